@@ -1,8 +1,8 @@
 //! The current state of the quorum, and what of it the daemon does not announce.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use quorate_fixtures::corosync::engine;
+use quorate_fixtures::corosync::{Fault, engine};
 use tokio::time::{sleep, timeout};
 use votequorum::{Client, MasterWins, QuorumState, RingId, TrackFlags, Vote};
 
@@ -39,6 +39,62 @@ fn memberships_without_this_node_are_counted() {
         fake.merge();
         watch.wait_for(whole).await.unwrap();
         assert_eq!(watch.now().known().unwrap().missed_rings, before + 2);
+    });
+}
+
+/// Longer than anything takes on the slowest machine.
+const LONG: Duration = Duration::from_secs(60);
+
+/// Nothing is awaited once there is a watch, so the runtime does not run.
+#[test]
+fn the_state_is_current_while_the_runtime_is_blocked() {
+    over_both_transports(|qb_ipc_type| {
+        let fake = Fake::with(qb_ipc_type, engine::Config::new([1, 2, 3]));
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let watch =
+            runtime.block_on(async { connect(fake.options()).await.watch().await.unwrap() });
+        let deadline = Instant::now() + LONG;
+        assert!(watch.now().is_quorate());
+        fake.partition(&[vec![1], vec![2, 3]]);
+        while watch.now().is_quorate() {
+            assert!(Instant::now() < deadline, "the loss of quorum is not noticed");
+        }
+        // The end of the connection comes behind an announcement.
+        let delivered = fake.delivered();
+        fake.merge();
+        while fake.delivered() < delivered + 2 {
+            assert!(Instant::now() < deadline, "the fake announces nothing");
+        }
+        drop(fake);
+        assert_eq!(watch.now(), QuorumState::Unknown);
+    });
+}
+
+#[test]
+fn a_loss_of_quorum_does_not_wait_for_an_answer() {
+    let fake = Fake::with(QbIpcType::Shm, engine::Config::new([1, 2, 3]));
+    on_runtime(async {
+        let mut watch = connect(fake.options().call_timeout(None)).await.watch().await.unwrap();
+        fake.inject(Fault::DropReplies(u32::MAX));
+        fake.partition(&[vec![1], vec![2, 3]]);
+        let state = timeout(LONG, watch.changed()).await.expect("it is reported").unwrap();
+        assert!(state.known().is_some() && !state.is_quorate(), "{state:?}");
+    });
+}
+
+#[test]
+fn a_state_that_wait_for_returned_is_no_change() {
+    let fake = Fake::start(QbIpcType::Shm);
+    on_runtime(async {
+        let client = connect(fake.options()).await;
+        let mut watch = client.watch().await.unwrap();
+        let first = watch.now();
+        client.set_qdevice_votes(1).await.unwrap();
+        assert_ne!(watch.refresh().await.unwrap(), first);
+        let seen = watch.wait_for(|_| true).await.unwrap();
+        if let Ok(next) = timeout(Duration::ZERO, watch.changed()).await {
+            assert_ne!(next.unwrap(), seen);
+        }
     });
 }
 
@@ -119,7 +175,7 @@ fn what_is_announced(daemon: &Daemon) {
                     sleep(Duration::from_millis(2)).await;
                 }
             };
-            timeout(Duration::from_secs(60), gone_round).await.expect("it changes something");
+            timeout(LONG, gone_round).await.expect("it changes something");
             // What the daemon has sent by now comes before this answer.
             let info = client.local_info().await.unwrap();
             let is_announced = !track.try_take_all().unwrap().is_empty();
@@ -142,10 +198,8 @@ mod cases {
     use tokio::time::timeout;
     use votequorum::{Client, Event, NodeId, QuorumState, TrackFlags, Watch};
 
+    use super::LONG;
     use crate::support::{Daemon, Node, connect};
-
-    /// Longer than anything takes on the slowest machine.
-    const LONG: Duration = Duration::from_secs(60);
 
     fn votes(state: &QuorumState) -> Option<u32> {
         state.known()?.info.as_ref().map(|info| info.votes)

@@ -4,7 +4,7 @@ use bytes::BytesMut;
 use quorate_codec::qb::auth::ConnectionType;
 use tokio::net::UnixStream;
 
-use crate::setup::{is_at_end, take_bytes};
+use crate::setup::is_at_end;
 use crate::transport::Transport;
 use crate::{ChannelError, PeerCredentials, Transmit, TransmitError};
 
@@ -129,16 +129,14 @@ impl Connection {
     /// Reads bytes that announced events, for callers that do not wait with
     /// [`poll_rung`](Self::poll_rung).
     ///
-    /// Reads at most one buffer (4 KiB), so a server that sends continuously cannot keep the caller
-    /// here.
+    /// Reads at most 1 MiB, so a server that sends continuously cannot keep the caller here.
     ///
     /// # Errors
     ///
     /// [`ChannelError::Closed`] if the server has closed the connection. What it sent before that
     /// may still be in the channels.
     pub fn drain_wakeups(&mut self) -> Result<(), ChannelError> {
-        take_bytes(self.setup.as_fd())?;
-        Ok(())
+        if is_at_end(self.setup.as_fd()) { Err(ChannelError::Closed) } else { Ok(()) }
     }
 
     /// Removes what the server left of this connection in shared memory, files and directory.

@@ -42,7 +42,7 @@ const CAPACITY: usize = 64;
 pub struct Watch {
     client: Client,
     reader: Reader<Quorum>,
-    /// The state that `changed` returned last.
+    /// The state that was returned last.
     told: QuorumState,
     over: bool,
 }
@@ -66,18 +66,23 @@ impl Client {
         let reader = self.inner.subscribe_with(topic, Begin::Snapshot, CAPACITY).await?;
         let (client, told) = (self.clone(), QuorumState::Unknown);
         let mut watch = Watch { client, reader, told, over: false };
-        watch.told = watch.now();
+        watch.told = watch.state();
         Ok(watch)
     }
 }
 
 impl Watch {
     /// Returns the current state.
+    ///
+    /// It first receives what the daemon has sent, which takes a system call or a few, so the state is
+    /// current even if the runtime has not run for a while.
     pub fn now(&self) -> QuorumState {
-        self.reader.view().map_or(QuorumState::Unknown, |view| QuorumState::of(&view))
+        self.reader.catch_up();
+        self.state()
     }
 
-    /// Waits for a state other than the last one returned, or than the first, and returns it.
+    /// Waits until the state differs from the one that this or [`wait_for`](Self::wait_for) returned
+    /// last, and returns it. The first call compares with the state the watch was made with.
     ///
     /// States in between may be skipped, never the last.
     ///
@@ -109,7 +114,13 @@ impl Watch {
         while !wanted(&state) {
             state = self.changed().await?;
         }
+        self.told = state.clone();
         Ok(state)
+    }
+
+    /// The state that the events received so far lead to.
+    fn state(&self) -> QuorumState {
+        self.reader.view().map_or(QuorumState::Unknown, |view| QuorumState::of(&view))
     }
 
     fn poll_changed(&mut self, cx: &mut Context<'_>) -> Poll<Result<QuorumState, Error>> {
@@ -121,7 +132,7 @@ impl Watch {
                 None => return Poll::Ready(Err(self.client.inner.close_error())),
             }
         }
-        let state = self.now();
+        let state = self.state();
         if state == self.told {
             return Poll::Pending;
         }

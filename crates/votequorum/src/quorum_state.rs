@@ -48,7 +48,8 @@ pub struct QuorumView {
     /// announce a change of votes by `set_votes`, the registration of a device, or the end of a
     /// last-man-standing window; see [`Watch::refresh`](crate::Watch::refresh).
     ///
-    /// `None` if an announcement came since it was asked for.
+    /// `None` if an announcement came since it was asked for. [`Watch::changed`](crate::Watch::changed)
+    /// waits for the new one, except that it reports a loss of quorum at once.
     pub info: Option<NodeInfo>,
 }
 

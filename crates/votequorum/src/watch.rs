@@ -58,16 +58,14 @@ pub struct Watch {
     reader: Reader<Votequorum>,
     info: Option<(Version, NodeInfo)>,
     fetch: Fetch,
-    /// Whether the daemon did not answer when it was asked last.
-    unanswered: bool,
     refresh: Option<Refresh>,
-    /// The state that `changed` returned last.
-    told: Option<QuorumState>,
+    /// The state that was returned last.
+    told: QuorumState,
     over: bool,
 }
 
 /// Which announcements a fact takes into account.
-type Version = (Option<Epoch>, u64);
+type Version = (Epoch, u64);
 
 type Asking = Pin<Box<dyn Future<Output = Result<NodeInfo, Error>> + Send + Sync>>;
 
@@ -107,29 +105,28 @@ impl Client {
             reader,
             info: None,
             fetch: Fetch::Idle,
-            unanswered: false,
             refresh: None,
-            told: None,
+            told: QuorumState::Unknown,
             over: false,
         };
         watch.refresh().await?;
-        watch.told = Some(watch.now());
+        watch.told = watch.state();
         Ok(watch)
     }
 }
 
 impl Watch {
     /// Returns the current state.
+    ///
+    /// It first receives what the daemon has sent, which takes a system call or a few, so the state is
+    /// current even if the runtime has not run for a while.
     pub fn now(&self) -> QuorumState {
-        let Some(view) = self.reader.view().filter(|_| !self.unanswered) else {
-            return QuorumState::Unknown;
-        };
-        let version = (self.client.inner.epoch(), view.announcements());
-        let info = self.info.as_ref().filter(|(of, _)| *of == version);
-        QuorumState::of(&view, info.map(|(_, info)| info.clone()))
+        self.reader.catch_up();
+        self.state()
     }
 
-    /// Waits for a state other than the last one returned, or than the first, and returns it.
+    /// Waits until the state differs from the one that this or [`wait_for`](Self::wait_for) returned
+    /// last, and returns it. The first call compares with the state the watch was made with.
     ///
     /// States in between may be skipped, never the last.
     ///
@@ -161,6 +158,7 @@ impl Watch {
         while !wanted(&state) {
             state = self.changed().await?;
         }
+        self.told = state.clone();
         Ok(state)
     }
 
@@ -181,8 +179,7 @@ impl Watch {
             if before == self.version() || before.is_none() {
                 self.info = before.map(|version| (version, info));
                 self.fetch = Fetch::Idle;
-                self.unanswered = false;
-                return Ok(self.now());
+                return Ok(self.state());
             }
         }
     }
@@ -200,18 +197,31 @@ impl Watch {
         });
     }
 
+    /// The state that the events received so far lead to.
+    fn state(&self) -> QuorumState {
+        let Some((epoch, view)) = self.reader.view_with_epoch() else {
+            return QuorumState::Unknown;
+        };
+        let version = (epoch, view.announcements());
+        let info = self.info.as_ref().filter(|(of, _)| *of == version);
+        QuorumState::of(&view, info.map(|(_, info)| info.clone()))
+    }
+
     fn poll_changed(&mut self, cx: &mut Context<'_>) -> Poll<Result<QuorumState, Error>> {
         loop {
             self.read(cx)?;
             let asking = self.poll_fetch(cx)?.is_pending();
-            let state = self.now();
+            let state = self.state();
             if !asking && state.known().is_some_and(|known| known.info.is_none()) {
                 // Something was announced meanwhile.
                 continue;
             }
-            let settled = !asking || state == QuorumState::Unknown;
-            if settled && self.told.as_ref() != Some(&state) {
-                self.told = Some(state.clone());
+            // A state waits for its `info`, unless it is bad news or the daemon has refused to give that.
+            let lost_quorum = self.told.is_quorate() && !state.is_quorate();
+            let is_urgent = lost_quorum || state == QuorumState::Unknown;
+            let waits = matches!(self.fetch, Fetch::Asking(..)) && !is_urgent;
+            if !waits && self.told != state {
+                self.told = state.clone();
                 return Poll::Ready(Ok(state));
             }
             return Poll::Pending;
@@ -225,7 +235,6 @@ impl Watch {
                 Some(Ok(Item::Lost { .. })) => {
                     self.info = None;
                     self.fetch = Fetch::Idle;
-                    self.unanswered = false;
                 }
                 Some(item) => drop(item?),
                 None => return Err(self.client.inner.close_error()),
@@ -263,12 +272,13 @@ impl Watch {
                         Ok(info) => {
                             self.info = Some((version, info));
                             self.fetch = Fetch::Idle;
-                            self.unanswered = false;
                         }
                         Err(error) if error.is_closed() => return Err(error),
                         Err(error) => {
                             debug!(%error, "the daemon is asked again");
-                            self.unanswered = true;
+                            if error.is_timeout() {
+                                self.client.inner.assume_silent();
+                            }
                             self.fetch = Fetch::Failed(Box::pin(sleep(ASK_AGAIN_AFTER)));
                         }
                     }
@@ -285,7 +295,8 @@ impl Watch {
 
     /// Which announcements have been taken into account; `None` if the state is not known.
     fn version(&self) -> Option<Version> {
-        Some((self.client.inner.epoch(), self.reader.view()?.announcements()))
+        let (epoch, view) = self.reader.view_with_epoch()?;
+        Some((epoch, view.announcements()))
     }
 
     fn info_is_old(&self) -> bool {

@@ -20,8 +20,6 @@ fn a_daemon_that_says_nothing_is_asked_and_then_silent_until_it_is_heard() {
     let (mut client, reader) = watched();
     assert_eq!(client.session.poll_timeout(), Some(client.now + INTERVAL));
     client.after(INTERVAL);
-    assert_eq!(client.go(), [], "it was heard in that time");
-    client.after(INTERVAL);
     assert_eq!(client.go(), [(id::PING, 0)]);
     assert!(!client.session.is_silent());
     client.after(INTERVAL);
@@ -44,20 +42,19 @@ fn a_daemon_that_says_nothing_is_asked_and_then_silent_until_it_is_heard() {
 #[test]
 fn anything_it_says_is_a_sign_of_life() {
     let (mut client, reader) = watched();
-    (0..3).for_each(|_| client.after(INTERVAL));
+    (0..2).for_each(|_| client.after(INTERVAL));
     assert!(client.session.is_silent());
     client.go();
     client.added(2, 8);
     assert!(!client.session.is_silent());
     client.items(reader);
     client.after(INTERVAL);
-    client.after(INTERVAL);
     assert!(client.session.is_silent(), "it has not answered yet");
     client.reply(id::PING, 0);
     assert!(!client.session.is_silent());
     for _ in 0..5 {
         client.added(2, 9);
-        client.after(INTERVAL);
+        client.after(INTERVAL / 2);
         assert_eq!(client.go(), []);
     }
 }
@@ -68,19 +65,17 @@ fn a_reader_that_has_ended_is_not_told() {
     let (once, _) = client.subscribe(Topic::Once, Begin::Snapshot, 8);
     assert_eq!(client.items(once).1, Some(End::Complete));
     client.outputs();
-    (0..3).for_each(|_| client.after(INTERVAL));
+    (0..2).for_each(|_| client.after(INTERVAL));
     assert_eq!(client.outputs(), [Output::Readable(reader)]);
 }
 
 #[test]
 fn a_refusal_is_a_sign_of_life() {
     let (mut client, _) = watched();
-    (0..3).for_each(|_| client.after(INTERVAL));
+    (0..2).for_each(|_| client.after(INTERVAL));
     client.go();
     client.refuse(CsError::InvalidParam);
     assert!(!client.session.is_silent());
-    client.after(INTERVAL);
-    assert_eq!(client.go(), [], "it was heard in that time");
     client.after(INTERVAL);
     assert!(!client.session.is_silent());
     assert_eq!(client.go(), [(id::PING, 0)], "it is asked each time");
@@ -89,7 +84,7 @@ fn a_refusal_is_a_sign_of_life() {
 #[test]
 fn a_loss_is_no_silence_and_the_next_connection_starts_anew() {
     let (mut client, reader) = watched();
-    (0..3).for_each(|_| client.after(INTERVAL));
+    (0..2).for_each(|_| client.after(INTERVAL));
     client.go();
     client.lose();
     assert!(!client.session.is_silent());
@@ -107,7 +102,7 @@ fn a_loss_is_no_silence_and_the_next_connection_starts_anew() {
 #[test]
 fn a_client_can_be_closed_while_it_waits() {
     let (mut client, reader) = watched();
-    (0..3).for_each(|_| client.after(INTERVAL));
+    (0..2).for_each(|_| client.after(INTERVAL));
     client.session.close();
     assert!(!client.session.is_silent());
     client.session.unsubscribe(reader);
@@ -144,4 +139,20 @@ fn an_interval_of_nothing_leaves_time_for_other_things() {
     client.lose();
     client.connect();
     assert!(client.session.poll_timeout() > Some(client.now));
+}
+
+#[test]
+fn a_daemon_that_did_not_answer_is_silent_until_it_does() {
+    let (mut client, reader) = watched();
+    client.session.assume_silent();
+    assert!(client.session.is_silent());
+    assert_eq!(client.outputs(), [Output::Readable(reader)]);
+    assert_eq!(client.go(), [(id::PING, 0)]);
+    client.session.assume_silent();
+    assert_eq!((client.go(), client.outputs()), (vec![], vec![]));
+    client.reply(id::PING, 0);
+    assert!(!client.session.is_silent());
+    client.lose();
+    client.session.assume_silent();
+    assert!(!client.session.is_silent(), "there is no connection that could be heard again");
 }

@@ -184,8 +184,8 @@ impl<S: Service, T: From<Client<S>>> Builder<S, T> {
     /// ms. Disabled by default.
     ///
     /// If it does not answer within another interval, the current state is not known any more: see
-    /// [`Reader::view`](super::Reader::view). It is known again when the daemon answers. Calls and
-    /// events are not affected.
+    /// [`Reader::view`](super::Reader::view). So a daemon that stops is noticed within two intervals.
+    /// The state is known again when the daemon answers. Calls and events are not affected.
     #[must_use]
     pub fn keep_alive(mut self, interval: impl Into<Option<Duration>>) -> Self {
         self.settings.keep_alive = interval.into();

@@ -227,6 +227,15 @@ impl<S: Service> Client<S> {
         send_detached(self.handle.shared(), epoch, request);
     }
 
+    /// Takes the daemon to be silent until something comes from it, as if it had not answered a
+    /// [keep-alive](super::Builder::keep_alive): for when it has not answered a call that it should
+    /// have. The current state is not known meanwhile, for any reader.
+    pub fn assume_silent(&self) {
+        let mut state = self.handle.shared().lock();
+        state.session.assume_silent();
+        state.request_flush();
+    }
+
     /// Returns how messages travel, which the daemon decides (`system.qb_ipc_type`); `None` while
     /// there is no connection.
     pub fn transport(&self) -> Option<Transport> {

@@ -6,7 +6,7 @@ use std::task::{Context, Poll, Waker, ready};
 use std::time::{Duration, Instant};
 
 use futures_core::Stream;
-use quorate_codec::qb::service::Service;
+use quorate_codec::qb::service::{Epoch, Service};
 use quorate_codec::qb::session::{Begin, Capacity, End, Item, ReaderId};
 use tokio::task::consume_budget;
 
@@ -118,23 +118,29 @@ impl<S: Service> Reader<S> {
     /// Returns the current state, as far as events have shown it, however many of them were read;
     /// `None` if it is not known: there is no connection, the daemon has not sent all of it yet, or
     /// it does not answer keep-alives.
+    ///
+    /// Events are received while the runtime runs, and by [`catch_up`](Self::catch_up).
     pub fn view(&self) -> Option<S::View> {
-        self.handle.shared().lock().session.view(self.id).cloned()
+        self.view_with_epoch().map(|(_, view)| view)
+    }
+
+    /// As [`view`](Self::view), with the connection the state is of.
+    pub fn view_with_epoch(&self) -> Option<(Epoch, S::View)> {
+        let session = &self.handle.shared().lock().session;
+        Some((session.epoch()?, session.view(self.id)?.clone()))
+    }
+
+    /// Receives what the daemon has sent so far, and notices if it has closed the connection, whether or
+    /// not the runtime runs. This does not wait, and receives no more than the largest ring holds.
+    pub fn catch_up(&self) {
+        let mut state = self.handle.shared().lock();
+        let enough = state.link.received + MORE_THAN_A_RING;
+        while state.pump_by_hand(Instant::now(), |_| {}) && state.link.received < enough {}
     }
 
     /// Returns the daemon's handle of the subscription, while it is established.
     pub fn handle(&self) -> Option<S::Handle> {
         self.handle.shared().lock().session.handle(self.id).cloned()
-    }
-
-    /// Has the task of `cx` woken when there is something to read, or when what
-    /// [`view`](Self::view) returns may have changed. It replaces a task that was registered before.
-    ///
-    /// To wait without a race, register first and then look.
-    pub fn register(&self, cx: &Context<'_>) {
-        let mut waker = Some(cx.waker().clone());
-        let mut state = self.handle.shared().lock();
-        state.readers.swap(self.id, &mut waker);
     }
 
     /// Ends the subscription, and waits until the daemon has ended it. If other readers share it,

@@ -1,4 +1,5 @@
 use std::future::poll_fn;
+use std::pin::pin;
 use std::sync::Arc;
 
 use bytes::BytesMut;
@@ -67,16 +68,16 @@ async fn a_subscription_starts_though_a_reader_of_the_state_alone_is_kept() {
     drop(following.expect("it is started").unwrap());
 }
 
-/// A task that takes nothing learns of it too.
+/// Nothing can be taken, and still the task is woken.
 #[tokio::test(start_paused = true)]
 async fn a_daemon_that_is_silent_is_told_to_whoever_looks_at_the_state() {
     let wire = Wire::served();
     let port = Port::accepting(&wire);
     let client = port.builder::<Made<Tracked>>().keep_alive(SECOND).connect().await.unwrap();
-    let reader = client.subscribe(Topic::Follow, Begin::Now).await.unwrap();
-    let until = async |known: bool| {
+    let mut reader = client.subscribe(Topic::Follow, Begin::Now).await.unwrap();
+    let mut until = async |known: bool| {
         let changed = poll_fn(|cx| {
-            reader.register(cx);
+            while pin!(reader.next()).poll(cx).is_ready() {}
             if reader.view().is_some() == known { Poll::Ready(()) } else { Poll::Pending }
         });
         timeout(60 * SECOND, changed).await.expect("it is woken");

@@ -75,9 +75,10 @@ fn a_waker_may_be_the_last_owner_of_a_reader() {
         // Of a reader that is dropped, and of one that is replaced.
         for _ in 0..2 {
             wire.with(|state| state.serves = true);
-            let reader = subscribe(&client).await;
-            reader.register(&Context::from_waker(&next()));
-            reader.register(&Context::from_waker(&next()));
+            let mut reader = subscribe(&client).await;
+            while reader.try_next().unwrap().is_some() {}
+            assert!(poll_with(pin!(reader.next()), &next()).is_pending());
+            assert!(poll_with(pin!(reader.next()), &next()).is_pending());
         }
         // Of one that waits for the end.
         let mut closed = Box::pin(client.closed());

@@ -12,12 +12,12 @@ const SHORTEST: Duration = Duration::from_millis(1);
 #[derive(Debug, Default)]
 pub(super) struct KeepAlive {
     interval: Option<Duration>,
-    /// When the interval is over.
+    /// When to look whether anything came.
     due: Option<Instant>,
+    /// When something came last.
+    heard_at: Option<Instant>,
     /// The request that asks for a sign of life, until it is answered.
     ping: Option<Ticket>,
-    /// Whether anything came in this interval.
-    heard: bool,
     silent: bool,
 }
 
@@ -33,8 +33,8 @@ impl KeepAlive {
 
     /// There is a connection.
     pub(super) fn start<S: Service>(&mut self, now: Instant) {
-        self.heard = true;
-        self.next_interval::<S>(now);
+        self.heard_at = Some(now);
+        self.due = S::ping().and_then(|_| self.an_interval_after(now));
     }
 
     /// The connection is over.
@@ -47,8 +47,8 @@ impl KeepAlive {
 
     /// Something came from the daemon. Returns whether it had been silent.
     #[inline]
-    pub(super) fn heard(&mut self) -> bool {
-        self.heard = true;
+    pub(super) fn heard(&mut self, now: Instant) -> bool {
+        self.heard_at = Some(now);
         std::mem::take(&mut self.silent)
     }
 
@@ -61,8 +61,8 @@ impl KeepAlive {
         self.due
     }
 
-    /// Looks whether the interval is over, and asks for a sign of life if nothing came in it. Returns
-    /// whether the daemon has become silent: it has not answered that either.
+    /// Asks for a sign of life if nothing came for an interval. Returns whether the daemon has become
+    /// silent: it has not answered that for another.
     pub(super) fn handle_timeout<S: Service>(
         &mut self,
         now: Instant,
@@ -71,20 +71,35 @@ impl KeepAlive {
         if self.due.is_none_or(|due| now < due) {
             return false;
         }
-        self.next_interval::<S>(now);
-        if std::mem::take(&mut self.heard) {
+        let quiet_at = self.heard_at.and_then(|at| self.an_interval_after(at));
+        if quiet_at.is_some_and(|at| now < at) {
+            self.due = quiet_at;
             return false;
         }
-        if self.ping.is_none() {
-            self.ping = S::ping().map(|request| calls.call_own(request, Owner::KeepAlive));
-            return false;
-        }
+        self.due = self.an_interval_after(now);
+        let asked = self.ping.is_some();
+        self.ask(calls);
         // While a late reply is owed, the daemon cannot be asked.
-        !calls.owes_late() && !std::mem::replace(&mut self.silent, true)
+        asked && !calls.owes_late() && !std::mem::replace(&mut self.silent, true)
     }
 
-    fn next_interval<S: Service>(&mut self, now: Instant) {
-        let interval = self.interval.filter(|_| S::ping().is_some());
-        self.due = interval.and_then(|interval| now.checked_add(interval));
+    /// The daemon did not answer a call as it should have. Returns whether it has become silent.
+    pub(super) fn assume_silent<S: Service>(&mut self, calls: &mut Calls<S>) -> bool {
+        if calls.epoch().is_none() || S::ping().is_none() {
+            return false;
+        }
+        // Its answer ends the silence.
+        self.ask(calls);
+        !std::mem::replace(&mut self.silent, true)
+    }
+
+    fn ask<S: Service>(&mut self, calls: &mut Calls<S>) {
+        if self.ping.is_none() {
+            self.ping = S::ping().map(|request| calls.call_own(request, Owner::KeepAlive));
+        }
+    }
+
+    fn an_interval_after(&self, time: Instant) -> Option<Instant> {
+        time.checked_add(self.interval?)
     }
 }

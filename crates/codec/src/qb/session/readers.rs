@@ -78,7 +78,7 @@ impl<S: Service> Session<S> {
         message: &mut BytesMut,
         now: Instant,
     ) -> Result<(), DecodeError> {
-        self.heard();
+        self.heard(now);
         self.subscriptions.handle_event(message, now, &mut self.calls)
     }
 

@@ -109,7 +109,7 @@ impl<S: Service> Session<S> {
         message: &mut BytesMut,
         now: Instant,
     ) -> Result<(), ProtocolError> {
-        self.heard();
+        self.heard(now);
         match self.calls.handle_response(message, now)? {
             Some((Owner::Subscription(id), answer)) => {
                 self.subscriptions.answered(id, answer, now, &mut self.calls);

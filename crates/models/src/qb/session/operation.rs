@@ -27,7 +27,7 @@ pub const LOSE: u8 = 19;
 pub const CONNECT: u8 = 20;
 /// The daemon asks for flow control, or no longer.
 pub const STOP: u8 = 21;
-/// Keep-alives: how long a silence may be, and whether.
+/// Keep-alives: how long a silence may be, and whether; or 0, and the daemon is taken to be silent.
 pub const KEEP_ALIVE: u8 = 22;
 /// All requests go out, the daemon answers as in [`SERVE`], and everything arrives.
 pub const PUMP: u8 = 23;

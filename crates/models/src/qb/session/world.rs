@@ -100,10 +100,13 @@ impl<V: Variant> World<V> {
             operation::LOSE | operation::CONNECT if self.daemon.is_none() => self.connect(),
             operation::CONNECT => self.daemon.iter_mut().for_each(Daemon::answer_late),
             operation::STOP => self.set_stopped(input.one_in(2)),
-            operation::KEEP_ALIVE => {
-                let interval = Duration::from_millis(1 + input.below(20) as u64);
-                self.session.set_keep_alive(input.one_in(2).then_some(interval));
-            }
+            operation::KEEP_ALIVE => match input.below(20) {
+                0 => self.session.assume_silent(),
+                most => {
+                    let interval = Duration::from_millis(most as u64);
+                    self.session.set_keep_alive(input.one_in(2).then_some(interval));
+                }
+            },
             _ => {
                 self.transmit(usize::MAX);
                 self.serve(input);
