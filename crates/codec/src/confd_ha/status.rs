@@ -1,6 +1,6 @@
 //! Status, order 4: which role the node has, and the nodes it is connected to.
 
-use std::fmt;
+use std::{fmt, iter};
 
 use bytes::{Bytes, BytesMut};
 
@@ -160,7 +160,13 @@ fn push_typical(nodes: &mut Vec<Node>, reader: &mut TermReader<'_>) -> bool {
     let Some(id) = ahead.take_pair_of_binary() else { return false };
     let Some(octets) = ahead.take_octets() else { return false };
     *reader = ahead;
-    nodes.push(Node { id: NodeId::Buf(reader.slice(id)), address: Address::V4(octets.into()) });
+    // The node is made in its place, and gets its name there. `push` would copy both from the stack right
+    // after they were written, which stalls the processor for as long as all the rest takes.
+    let unnamed = || Node { id: NodeId::Buf(Bytes::new()), address: Address::V4(octets.into()) };
+    nodes.extend(iter::once_with(unnamed));
+    if let Some(Node { id: NodeId::Buf(name), .. }) = nodes.last_mut() {
+        *name = reader.slice(id);
+    }
     true
 }
 
