@@ -103,6 +103,15 @@ impl Connection {
         self.transport.pop_response(out)
     }
 
+    /// Whether [`pop_response`](Self::pop_response) is worth its cost; this takes no system call.
+    #[inline(always)]
+    pub(crate) fn is_worth_a_look(&self) -> bool {
+        match &self.transport {
+            Transport::Shm(_) => true,
+            Transport::Socket(sockets) => sockets.has_counted_response(),
+        }
+    }
+
     /// Receives the next event, as [`pop_response`](Self::pop_response) does a response.
     ///
     /// # Errors

@@ -149,10 +149,8 @@ impl<'a, S: Service, C: Channels> Call<'a, S, C> {
         if state.session.owed() != 1 || state.session.queued() > 0 {
             return state.session.take(ticket);
         }
-        let cheap = state.link.connection.as_ref().is_some_and(C::looks_are_cheap);
         let until = state.spin.until()?;
         drop(state);
-        let mut looks = 0;
         loop {
             let now = Instant::now();
             let mut state = self.shared.lock();
@@ -167,10 +165,7 @@ impl<'a, S: Service, C: Channels> Call<'a, S, C> {
                 return outcome;
             }
             drop(state);
-            // Over sockets a look is a system call: fewer of them, further and further apart.
-            looks += 1;
-            let pause = if cheap { 16 } else { 256 << looks.min(4) };
-            (0..pause).for_each(|_| std::hint::spin_loop());
+            (0..16).for_each(|_| std::hint::spin_loop());
         }
     }
 
@@ -311,8 +306,7 @@ fn look_once<S: Service, C: Channels>(
     ticket: Ticket,
     now: Instant,
 ) -> Option<Result<Outcome<S>, CallError>> {
-    let cheap = state.link.connection.as_ref().is_some_and(C::looks_are_cheap);
-    if !cheap || !state.spin.may_look_once() {
+    if !state.spin.may_look_once() {
         return None;
     }
     if state.pump_responses(now) {

@@ -30,8 +30,9 @@ pub(crate) trait Channels: Debug + Send + 'static {
     /// What the session is allowed to have in flight.
     fn limits(&self, window: NonZeroU8) -> Limits;
 
-    /// Whether looking for a message costs no system call.
-    fn looks_are_cheap(&self) -> bool;
+    /// Whether to look for a response though nothing rang: that is free, or the daemon has counted one.
+    /// Only a hint, which takes no system call.
+    fn is_worth_a_look(&self) -> bool;
 
     /// Requests pushed into it become visible, and are announced by one write, when it ends, however
     /// it ends.
@@ -91,8 +92,9 @@ impl Channels for Connection {
         Limits { window, largest_request: self.largest_request() }
     }
 
-    fn looks_are_cheap(&self) -> bool {
-        self.connection_type() == ConnectionType::Shm
+    #[inline(always)]
+    fn is_worth_a_look(&self) -> bool {
+        Self::is_worth_a_look(self)
     }
 
     fn transmit(&mut self) -> crate::Transmit<'_> {

@@ -40,10 +40,10 @@ impl<S: Service, C: Channels> State<S, C> {
         }
     }
 
-    /// As [`pump`](Self::pump) if a response has come; otherwise does nothing.
+    /// As [`pump`](Self::pump) if a response has come; otherwise does nothing, without a system call.
     pub(super) fn pump_responses(&mut self, now: Instant) -> bool {
         let (link, session) = (&mut self.link, &mut self.session);
-        let taken = match take_responses(link, session, now) {
+        let taken = match take_responses(link, session, now, C::is_worth_a_look) {
             Ok(true) => take_events(link, session, now, MAX_EVENTS),
             other => other,
         };

@@ -33,7 +33,7 @@ pub(super) fn receive<S: Service, C: Channels>(
     now: Instant,
     most: usize,
 ) -> Result<bool, CloseReason> {
-    take_responses(link, session, now)?;
+    take_responses(link, session, now, |_| true)?;
     take_events(link, session, now, most)
 }
 
@@ -73,15 +73,16 @@ pub(super) fn take_events<S: Service, C: Channels>(
     Ok(true)
 }
 
-/// Takes in all responses. Returns whether any came.
+/// Takes in responses while `look` allows it. Returns whether any came.
 pub(super) fn take_responses<S: Service, C: Channels>(
     link: &mut Link<C>,
     session: &mut Session<S>,
     now: Instant,
+    look: impl Fn(&C) -> bool,
 ) -> Result<bool, CloseReason> {
     let Link { connection: Some(connection), incoming, .. } = link else { return Ok(false) };
     let mut came = false;
-    while connection.pop_response(incoming)? {
+    while look(connection) && connection.pop_response(incoming)? {
         came = true;
         session.handle_response(incoming, now)?;
     }

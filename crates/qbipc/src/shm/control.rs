@@ -38,6 +38,11 @@ impl ChannelCounters {
         self.sent.fetch_sub(1, Ordering::Relaxed);
     }
 
+    /// Whether more messages were counted in than out. A sender counts a message after it has sent it.
+    pub(crate) fn has_messages(&self) -> bool {
+        self.sent.load(Ordering::Relaxed) > 0
+    }
+
     /// What the server lets through; used for requests only.
     pub(crate) fn flow_control(&self) -> &AtomicU32 {
         &self.flow_control

@@ -100,6 +100,11 @@ impl SocketTransport {
         }
     }
 
+    /// Whether the server has counted a response that was not received yet.
+    pub(crate) fn has_counted_response(&self) -> bool {
+        self.control.response.has_messages()
+    }
+
     pub(crate) fn pop_response(&mut self, out: &mut BytesMut) -> Result<bool, ChannelError> {
         let came = receive(&self.response, self.max_len, &mut self.received, out)?;
         if came {

@@ -67,6 +67,11 @@ impl Connection {
         self.wire.poll_rung(cx)
     }
 
+    /// Over sockets it is a daemon that does not count its responses.
+    pub(crate) fn is_worth_a_look(&self) -> bool {
+        self.connection_type() == ConnectionType::Shm
+    }
+
     pub(crate) fn drain_wakeups(&mut self) -> Result<(), ChannelError> {
         self.wire.with(|state| if state.ended { Err(ChannelError::Closed) } else { Ok(()) })
     }
