@@ -1,7 +1,7 @@
 //! The way into the lab, which the scripts in `lab` make.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::{Mutex, PoisonError};
 
@@ -29,7 +29,9 @@ pub(crate) fn run_inside(test: &str, body: impl FnOnce()) {
 /// other packages for a test.
 fn build_programs() -> PathBuf {
     let output = Command::new(env!("CARGO"))
-        .args(["build", "--offline", "--bins", "-p", "quorate-ocf", "-p", "quorate-fixtures"])
+        // With an example the features are those of `cargo test --workspace`, so no library is built again.
+        .args(["build", "--workspace", "--example", "cmap"])
+        .args(["--bin", "quorate-confd-ocf", "--bin", "fake-confd"])
         .arg("--message-format=json-render-diagnostics")
         .current_dir(env!("CARGO_MANIFEST_DIR"))
         .stderr(Stdio::inherit())
@@ -39,7 +41,8 @@ fn build_programs() -> PathBuf {
     let messages = String::from_utf8_lossy(&output.stdout);
     let built = messages.lines().find_map(|line| {
         let message: serde_json::Value = serde_json::from_str(line).ok()?;
-        Some(Path::new(message["executable"].as_str()?).parent()?.to_owned())
+        let program = message["executable"].as_str()?;
+        program.strip_suffix("/quorate-confd-ocf").map(PathBuf::from)
     });
     built.expect("cargo says where its programs are")
 }

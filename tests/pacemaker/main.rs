@@ -30,6 +30,7 @@ mod trial;
 mod writers;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::time::Duration;
 
 use quorate_fixtures::live::available;
 
@@ -39,6 +40,9 @@ use crate::history::History;
 use crate::plan::Plan;
 use crate::results::Results;
 use crate::trial::Trial;
+
+/// A longer outage fails nothing, since the machine may be busy, but its logs are kept.
+const SUSPICIOUS: Duration = Duration::from_secs(30);
 
 #[test]
 fn faults() {
@@ -65,6 +69,9 @@ fn try_all(plan: &Plan) {
                 Ok(history) => {
                     let (outage, open) = (history.outage(), history.open_without_role());
                     println!("  {outage:.2?} without a primary, {open:.0?} open without a role");
+                    if outage > SUSPICIOUS {
+                        println!("  logs: {}", cluster.keep_logs(fault.name).display());
+                    }
                     results.succeeded(kind, fault.name, &history);
                 }
                 Err(failure) => {
