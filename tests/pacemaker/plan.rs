@@ -64,7 +64,8 @@ impl Plan {
         let mut faults = faults::of(kind);
         faults.retain(|fault| match &self.only {
             Some(texts) => {
-                let name = format!("{kind}: {}", fault.name);
+                // Commas separate the texts.
+                let name = format!("{}: {}", kind.name(), fault.name).replace(',', "");
                 texts.split(',').any(|text| name.contains(text))
             }
             None => EVERY_DAY.contains(&(kind.application, kind.nodes, fault.name)),
