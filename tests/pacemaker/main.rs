@@ -42,7 +42,7 @@ use crate::results::Results;
 use crate::trial::Trial;
 
 /// A longer outage fails nothing, since the machine may be busy, but its logs are kept.
-const SUSPICIOUS: Duration = Duration::from_secs(30);
+const SUSPICIOUS: Duration = Duration::from_secs(45);
 
 #[test]
 fn faults() {
@@ -70,7 +70,8 @@ fn try_all(plan: &Plan) {
                     let (outage, open) = (history.outage(), history.open_without_role());
                     println!("  {outage:.2?} without a primary, {open:.0?} open without a role");
                     if outage > SUSPICIOUS {
-                        println!("  logs: {}", cluster.keep_logs(fault.name).display());
+                        let logs = cluster.keep_logs(&format!("{}, {outage:.2?}", fault.name));
+                        println!("  logs: {}", logs.display());
                     }
                     results.succeeded(kind, fault.name, &history);
                 }
