@@ -102,7 +102,7 @@ async fn watch_through(client: Client, sees: UnboundedSender<u32>) {
     loop {
         match watch.changed().await.unwrap() {
             QuorumState::Known(view) => {
-                let votes = view.info.as_ref().unwrap().votes;
+                let Some(votes) = view.info.as_ref().map(|info| info.votes) else { continue };
                 if votes == 1000 {
                     return;
                 }

@@ -1,8 +1,9 @@
 //! The current state of the quorum, and what of it the daemon does not announce.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use quorate_fixtures::corosync::{Fault, engine};
+use quorate_fixtures::live::wait_until;
 use tokio::time::{sleep, timeout};
 use votequorum::{Client, MasterWins, QuorumState, RingId, TrackFlags, Vote};
 
@@ -53,21 +54,29 @@ fn the_state_is_current_while_the_runtime_is_blocked() {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         let watch =
             runtime.block_on(async { connect(fake.options()).await.watch().await.unwrap() });
-        let deadline = Instant::now() + LONG;
         assert!(watch.now().is_quorate());
-        fake.partition(&[vec![1], vec![2, 3]]);
-        while watch.now().is_quorate() {
-            assert!(Instant::now() < deadline, "the loss of quorum is not noticed");
-        }
-        // The end of the connection comes behind an announcement.
         let delivered = fake.delivered();
+        fake.partition(&[vec![1], vec![2, 3]]);
+        wait_until("quorum is lost", || !watch.now().is_quorate());
+        assert!(watch.now().known().is_some());
+        // The end of the connection comes behind announcements: two for each membership.
         fake.merge();
-        while fake.delivered() < delivered + 2 {
-            assert!(Instant::now() < deadline, "the fake announces nothing");
-        }
+        wait_until("the merge is announced", || fake.delivered() >= delivered + 4);
         drop(fake);
         assert_eq!(watch.now(), QuorumState::Unknown);
     });
+}
+
+#[test]
+fn silence_is_noticed_while_the_runtime_is_blocked() {
+    let fake = Fake::start(QbIpcType::Shm);
+    let options = fake.options().keep_alive(Duration::from_millis(10));
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let watch = runtime.block_on(async { connect(options).await.watch().await.unwrap() });
+    fake.inject(Fault::StopReading);
+    wait_until("the state is unknown", || watch.now() == QuorumState::Unknown);
+    fake.inject(Fault::ResumeReading);
+    wait_until("it is known again", || watch.now().is_quorate());
 }
 
 #[test]

@@ -75,7 +75,8 @@ impl Watch {
     /// Returns the current state.
     ///
     /// It first receives what the daemon has sent, which takes a system call or a few, so the state is
-    /// current even if the runtime has not run for a while.
+    /// current even if the runtime has not run for a while. Meanwhile keep-alives go out only when this is
+    /// called, so it takes two calls, an interval apart, to notice a daemon that is stopped.
     pub fn now(&self) -> QuorumState {
         self.reader.catch_up();
         self.state()
@@ -105,17 +106,16 @@ impl Watch {
     ///
     /// # Cancel safety
     ///
-    /// Nothing is lost if the future is dropped.
+    /// If the future is dropped, the states that `wanted` has seen count as returned; no other is lost.
     pub async fn wait_for(
         &mut self,
         mut wanted: impl FnMut(&QuorumState) -> bool,
     ) -> Result<QuorumState, Error> {
-        let mut state = self.now();
-        while !wanted(&state) {
-            state = self.changed().await?;
+        self.told = self.now();
+        while !wanted(&self.told) {
+            self.changed().await?;
         }
-        self.told = state.clone();
-        Ok(state)
+        Ok(self.told.clone())
     }
 
     /// The state that the events received so far lead to.

@@ -7,7 +7,8 @@ async fn main() -> Result<(), Error> {
     // Waits for a corosync that does not run yet.
     let client = Client::builder().reconnect(Reconnect::new().including_first()).connect().await?;
     let mut watch = client.watch().await?;
-    let mut state = watch.now();
+    // The current state, from which `changed` goes on.
+    let mut state = watch.wait_for(|_| true).await?;
     loop {
         match state {
             QuorumState::Known(now) => {

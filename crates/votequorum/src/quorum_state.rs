@@ -49,7 +49,7 @@ pub struct QuorumView {
     /// last-man-standing window; see [`Watch::refresh`](crate::Watch::refresh).
     ///
     /// `None` if an announcement came since it was asked for. [`Watch::changed`](crate::Watch::changed)
-    /// waits for the new one, except that it reports a loss of quorum at once.
+    /// waits for the new one, unless quorum was lost or the request for it has failed.
     pub info: Option<NodeInfo>,
 }
 

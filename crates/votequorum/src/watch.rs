@@ -72,7 +72,8 @@ type Asking = Pin<Box<dyn Future<Output = Result<NodeInfo, Error>> + Send + Sync
 /// Asking the daemon for what it does not announce.
 enum Fetch {
     Idle,
-    Asking(Version, Asking),
+    /// With the time at which it was asked.
+    Asking(Version, Instant, Asking),
     /// The daemon did not answer, and is asked again after a pause.
     Failed(Pin<Box<Sleep>>),
 }
@@ -119,7 +120,8 @@ impl Watch {
     /// Returns the current state.
     ///
     /// It first receives what the daemon has sent, which takes a system call or a few, so the state is
-    /// current even if the runtime has not run for a while.
+    /// current even if the runtime has not run for a while. Meanwhile keep-alives go out only when this is
+    /// called, so it takes two calls, an interval apart, to notice a daemon that is stopped.
     pub fn now(&self) -> QuorumState {
         self.reader.catch_up();
         self.state()
@@ -149,17 +151,16 @@ impl Watch {
     ///
     /// # Cancel safety
     ///
-    /// Nothing is lost if the future is dropped.
+    /// If the future is dropped, the states that `wanted` has seen count as returned; no other is lost.
     pub async fn wait_for(
         &mut self,
         mut wanted: impl FnMut(&QuorumState) -> bool,
     ) -> Result<QuorumState, Error> {
-        let mut state = self.now();
-        while !wanted(&state) {
-            state = self.changed().await?;
+        self.told = self.now();
+        while !wanted(&self.told) {
+            self.changed().await?;
         }
-        self.told = state.clone();
-        Ok(state)
+        Ok(self.told.clone())
     }
 
     /// Asks the daemon for what it does not announce, and returns the state with it.
@@ -261,10 +262,10 @@ impl Watch {
                     };
                     let client = self.client.clone();
                     let asking = Box::pin(async move { client.local_info().await });
-                    self.fetch = Fetch::Asking(version, asking);
+                    self.fetch = Fetch::Asking(version, Instant::now(), asking);
                 }
-                Fetch::Asking(version, asking) => {
-                    let version = *version;
+                Fetch::Asking(version, asked_at, asking) => {
+                    let (version, asked_at) = (*version, asked_at.into_std());
                     let Poll::Ready(info) = asking.as_mut().poll(cx) else {
                         return Ok(Poll::Pending);
                     };
@@ -277,7 +278,7 @@ impl Watch {
                         Err(error) => {
                             debug!(%error, "the daemon is asked again");
                             if error.is_timeout() {
-                                self.client.inner.assume_silent();
+                                self.client.inner.assume_silent(asked_at);
                             }
                             self.fetch = Fetch::Failed(Box::pin(sleep(ASK_AGAIN_AFTER)));
                         }

@@ -144,15 +144,25 @@ fn an_interval_of_nothing_leaves_time_for_other_things() {
 #[test]
 fn a_daemon_that_did_not_answer_is_silent_until_it_does() {
     let (mut client, reader) = watched();
-    client.session.assume_silent();
+    client.session.assume_silent(client.now);
     assert!(client.session.is_silent());
     assert_eq!(client.outputs(), [Output::Readable(reader)]);
     assert_eq!(client.go(), [(id::PING, 0)]);
-    client.session.assume_silent();
+    client.session.assume_silent(client.now);
     assert_eq!((client.go(), client.outputs()), (vec![], vec![]));
     client.reply(id::PING, 0);
     assert!(!client.session.is_silent());
     client.lose();
-    client.session.assume_silent();
+    client.session.assume_silent(client.now);
     assert!(!client.session.is_silent(), "there is no connection that could be heard again");
+}
+
+#[test]
+fn a_timeout_that_is_older_than_the_last_message_is_no_silence() {
+    let (mut client, _) = watched();
+    let asked_at = client.now;
+    client.after(INTERVAL / 2);
+    client.added(2, 8);
+    client.session.assume_silent(asked_at);
+    assert!(!client.session.is_silent());
 }

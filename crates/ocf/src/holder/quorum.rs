@@ -26,7 +26,8 @@ async fn watch(inbox: &Sender<Input>) -> Result<(), Error> {
     let client =
         Client::builder().reconnect(Reconnect::new()).keep_alive(SILENCE).connect().await?;
     let mut watch = client.watch().await?;
-    let mut state = watch.now();
+    // The current state, from which `changed` goes on.
+    let mut state = watch.wait_for(|_| true).await?;
     loop {
         let quorate = match &state {
             QuorumState::Known(view) => Some(view.quorate),

@@ -1,6 +1,6 @@
 use std::fmt;
 use std::io;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use quorate_codec::qb::auth::ConnectionType;
 use quorate_codec::qb::service::{Epoch, Service};
@@ -228,11 +228,12 @@ impl<S: Service> Client<S> {
     }
 
     /// Takes the daemon to be silent until something comes from it, as if it had not answered a
-    /// [keep-alive](super::Builder::keep_alive): for when it has not answered a call that it should
-    /// have. The current state is not known meanwhile, for any reader.
-    pub fn assume_silent(&self) {
+    /// [keep-alive](super::Builder::keep_alive): for when a call made at `asked_at` has timed out.
+    /// The current state is not known meanwhile, for any reader. This does nothing if anything has come
+    /// since that time.
+    pub fn assume_silent(&self, asked_at: Instant) {
         let mut state = self.handle.shared().lock();
-        state.session.assume_silent();
+        state.session.assume_silent(asked_at);
         state.request_flush();
     }
 

@@ -130,12 +130,18 @@ impl<S: Service> Reader<S> {
         Some((session.epoch()?, session.view(self.id)?.clone()))
     }
 
-    /// Receives what the daemon has sent so far, and notices if it has closed the connection, whether or
-    /// not the runtime runs. This does not wait, and receives no more than the largest ring holds.
+    /// Receives what the daemon has sent so far, notices if it has closed the connection, and sends or
+    /// judges a keep-alive that is due, whether or not the runtime runs. This does not wait, and receives
+    /// no more than the largest ring holds.
     pub fn catch_up(&self) {
+        let now = crate::runtime::Instant::now().into_std();
         let mut state = self.handle.shared().lock();
         let enough = state.link.received + MORE_THAN_A_RING;
-        while state.pump_by_hand(Instant::now(), |_| {}) && state.link.received < enough {}
+        while state.pump_by_hand(now, |_| {}) && state.link.received < enough {}
+        if state.session.poll_timeout().is_some_and(|due| due <= now) {
+            state.session.handle_timeout(now);
+            state.send(now);
+        }
     }
 
     /// Returns the daemon's handle of the subscription, while it is established.

@@ -84,8 +84,12 @@ impl KeepAlive {
     }
 
     /// The daemon did not answer a call as it should have. Returns whether it has become silent.
-    pub(super) fn assume_silent<S: Service>(&mut self, calls: &mut Calls<S>) -> bool {
-        if calls.epoch().is_none() || S::ping().is_none() {
+    pub(super) fn assume_silent<S: Service>(
+        &mut self,
+        asked_at: Instant,
+        calls: &mut Calls<S>,
+    ) -> bool {
+        if self.heard_at > Some(asked_at) || calls.epoch().is_none() || S::ping().is_none() {
             return false;
         }
         // Its answer ends the silence.

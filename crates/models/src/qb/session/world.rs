@@ -101,7 +101,7 @@ impl<V: Variant> World<V> {
             operation::CONNECT => self.daemon.iter_mut().for_each(Daemon::answer_late),
             operation::STOP => self.set_stopped(input.one_in(2)),
             operation::KEEP_ALIVE => match input.below(20) {
-                0 => self.session.assume_silent(),
+                0 => self.session.assume_silent(self.now),
                 most => {
                     let interval = Duration::from_millis(most as u64);
                     self.session.set_keep_alive(input.one_in(2).then_some(interval));
