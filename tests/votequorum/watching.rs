@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use quorate_fixtures::corosync::{Fault, engine};
 use quorate_fixtures::live::wait_until;
+use tokio::runtime::Runtime;
 use tokio::time::{sleep, timeout};
-use votequorum::{Client, MasterWins, QuorumState, RingId, TrackFlags, Vote};
+use votequorum::{Builder, Client, MasterWins, QuorumState, RingId, TrackFlags, Vote, Watch};
 
 use crate::support::{
     Config, Daemon, Fake, Node, QbIpcType, available, connect, on_every_daemon, on_live_daemons,
@@ -19,7 +20,7 @@ on_every_daemon!(
     a_watch_is_a_stream,
 );
 
-on_live_daemons!(a_stopped_daemon_is_unknown_with_keep_alive);
+on_live_daemons!(a_stopped_daemon_is_unknown_with_keep_alive, a_dead_daemon_is_unknown_at_once);
 
 /// A node that was out of the cluster is told of the membership it came back to, and of nothing
 /// before.
@@ -46,24 +47,22 @@ fn memberships_without_this_node_are_counted() {
 /// Longer than anything takes on the slowest machine.
 const LONG: Duration = Duration::from_secs(60);
 
-/// Nothing is awaited once there is a watch, so the runtime does not run.
+/// Returns a watch, and its runtime, which runs no more.
+fn watch_in_a_blocked_runtime(options: Builder) -> (Runtime, Watch) {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let watch = runtime.block_on(async { connect(options).await.watch().await.unwrap() });
+    (runtime, watch)
+}
+
 #[test]
 fn the_state_is_current_while_the_runtime_is_blocked() {
     over_both_transports(|qb_ipc_type| {
         let fake = Fake::with(qb_ipc_type, engine::Config::new([1, 2, 3]));
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        let watch =
-            runtime.block_on(async { connect(fake.options()).await.watch().await.unwrap() });
+        let (_runtime, watch) = watch_in_a_blocked_runtime(fake.options());
         assert!(watch.now().is_quorate());
-        let delivered = fake.delivered();
         fake.partition(&[vec![1], vec![2, 3]]);
         wait_until("quorum is lost", || !watch.now().is_quorate());
         assert!(watch.now().known().is_some());
-        // The end of the connection comes behind announcements: two for each membership.
-        fake.merge();
-        wait_until("the merge is announced", || fake.delivered() >= delivered + 4);
-        drop(fake);
-        assert_eq!(watch.now(), QuorumState::Unknown);
     });
 }
 
@@ -71,8 +70,7 @@ fn the_state_is_current_while_the_runtime_is_blocked() {
 fn silence_is_noticed_while_the_runtime_is_blocked() {
     let fake = Fake::start(QbIpcType::Shm);
     let options = fake.options().keep_alive(Duration::from_millis(10));
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    let watch = runtime.block_on(async { connect(options).await.watch().await.unwrap() });
+    let (_runtime, watch) = watch_in_a_blocked_runtime(options);
     fake.inject(Fault::StopReading);
     wait_until("the state is unknown", || watch.now() == QuorumState::Unknown);
     fake.inject(Fault::ResumeReading);
@@ -207,7 +205,7 @@ mod cases {
     use tokio::time::timeout;
     use votequorum::{Client, Event, NodeId, QuorumState, TrackFlags, Watch};
 
-    use super::LONG;
+    use super::{LONG, watch_in_a_blocked_runtime};
     use crate::support::{Daemon, Node, connect};
 
     fn votes(state: &QuorumState) -> Option<u32> {
@@ -292,6 +290,21 @@ mod cases {
             assert!(next().await.unwrap().unwrap_err().is_closed());
             assert!(next().await.is_none());
         });
+    }
+
+    /// The end of the connection comes behind an announcement that was not read.
+    pub(super) fn a_dead_daemon_is_unknown_at_once(node: &Node) {
+        let (_runtime, watch) = node.in_namespace(watch_in_a_blocked_runtime);
+        node.run(async |options| {
+            let actor = connect(options).await;
+            let mut track = actor.track(TrackFlags::CHANGES_ONLY, 0).await.unwrap();
+            actor.set_votes(1, 2).await.unwrap();
+            timeout(LONG, track.next()).await.unwrap().unwrap().unwrap();
+            // When it answers, it has told all its clients.
+            actor.local_info().await.unwrap();
+        });
+        node.end(Signal::KILL);
+        assert_eq!(watch.now(), QuorumState::Unknown);
     }
 
     pub(super) fn a_stopped_daemon_is_unknown_with_keep_alive(node: &Node) {

@@ -119,11 +119,6 @@ impl Fake {
         self.fake().merge();
     }
 
-    /// How many notifications it has sent.
-    pub(crate) fn delivered(&self) -> u64 {
-        self.fake().delivered()
-    }
-
     fn fake(&self) -> &FakeCorosync {
         self.fake.as_ref().expect("it is there until it is dropped")
     }
