@@ -11,12 +11,11 @@ use crate::node::Node;
 use crate::trial::Trial;
 
 /// Stands before the agent, and kills it in the middle of the action that a file names, once on a node. An
-/// action that is quicker has another turn.
+/// action that is quicker dies at its end, before Pacemaker has its result.
 const ASSASSIN: &str = r#"#!/bin/sh
 [ "$(cat /run/kill-in 2>/dev/null)" = "$1" ] || exec quorate-confd-ocf "$@"
-timeout --signal=KILL 0.02 quorate-confd-ocf "$@"
-status=$?
-[ $status = 137 ] || exit $status
+case $1 in monitor | notify) after=0.004 ;; *) after=0.02 ;; esac
+timeout --signal=KILL $after quorate-confd-ocf "$@"
 rm /run/kill-in
 kill -KILL $$
 "#;
