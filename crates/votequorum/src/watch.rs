@@ -277,8 +277,10 @@ impl Watch {
                         Err(error) if error.is_closed() => return Err(error),
                         Err(error) => {
                             debug!(%error, "the daemon is asked again");
-                            if error.is_timeout() {
-                                self.client.inner.assume_silent(asked_at);
+                            let timeout = self.client.inner.timeout();
+                            if let Some(timeout) = timeout.filter(|_| error.is_timeout()) {
+                                // That may be long ago, if this was not polled meanwhile.
+                                self.client.inner.assume_silent(asked_at + timeout);
                             }
                             self.fetch = Fetch::Failed(Box::pin(sleep(ASK_AGAIN_AFTER)));
                         }
