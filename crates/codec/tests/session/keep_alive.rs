@@ -160,9 +160,9 @@ fn a_daemon_that_did_not_answer_is_silent_until_it_does() {
 #[test]
 fn a_timeout_that_is_older_than_the_last_message_is_no_silence() {
     let (mut client, _) = watched();
-    let asked_at = client.now;
+    let deadline = client.now;
     client.after(INTERVAL / 2);
     client.added(2, 8);
-    client.session.assume_silent(asked_at);
+    client.session.assume_silent(deadline);
     assert!(!client.session.is_silent());
 }

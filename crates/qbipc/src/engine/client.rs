@@ -228,12 +228,12 @@ impl<S: Service> Client<S> {
     }
 
     /// Takes the daemon to be silent until something comes from it, as if it had not answered a
-    /// [keep-alive](super::Builder::keep_alive): for when a call made at `asked_at` has timed out.
+    /// [keep-alive](super::Builder::keep_alive): for when a call has missed its `deadline`.
     /// The current state is not known meanwhile, for any reader. This does nothing if anything has come
     /// since that time.
-    pub fn assume_silent(&self, asked_at: Instant) {
+    pub fn assume_silent(&self, deadline: Instant) {
         let mut state = self.handle.shared().lock();
-        state.session.assume_silent(asked_at);
+        state.session.assume_silent(deadline);
         state.request_flush();
     }
 

@@ -86,10 +86,10 @@ impl KeepAlive {
     /// The daemon did not answer a call as it should have. Returns whether it has become silent.
     pub(super) fn assume_silent<S: Service>(
         &mut self,
-        asked_at: Instant,
+        deadline: Instant,
         calls: &mut Calls<S>,
     ) -> bool {
-        if self.heard_at > Some(asked_at) || calls.epoch().is_none() || S::ping().is_none() {
+        if self.heard_at > Some(deadline) || calls.epoch().is_none() || S::ping().is_none() {
             return false;
         }
         // Its answer ends the silence.
