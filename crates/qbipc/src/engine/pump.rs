@@ -9,7 +9,7 @@ use quorate_codec::qb::session::{Output, Session};
 use super::after::After;
 use super::channels::Channels;
 use super::state::State;
-use super::transfer::{MAX_BYTES, MAX_EVENTS, receive, send, take_events, take_responses};
+use super::transfer::{Look, MAX_BYTES, MAX_EVENTS, receive, send, take_events, take_responses};
 use crate::Rung;
 
 impl<S: Service, C: Channels> State<S, C> {
@@ -43,7 +43,7 @@ impl<S: Service, C: Channels> State<S, C> {
     /// As [`pump`](Self::pump) if a response has come; otherwise does nothing, without a system call.
     pub(super) fn pump_responses(&mut self, now: Instant) -> bool {
         let (link, session) = (&mut self.link, &mut self.session);
-        let taken = match take_responses(link, session, now, C::is_worth_a_look) {
+        let taken = match take_responses(link, session, now, Look::IfWorthIt) {
             Ok(true) => take_events(link, session, now, MAX_EVENTS),
             other => other,
         };

@@ -33,7 +33,7 @@ pub(super) fn receive<S: Service, C: Channels>(
     now: Instant,
     most: usize,
 ) -> Result<bool, CloseReason> {
-    take_responses(link, session, now, |_| true)?;
+    take_responses(link, session, now, Look::Always)?;
     take_events(link, session, now, most)
 }
 
@@ -73,16 +73,26 @@ pub(super) fn take_events<S: Service, C: Channels>(
     Ok(true)
 }
 
-/// Takes in responses while `look` allows it. Returns whether any came.
+/// When to look for a response.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Look {
+    Always,
+    /// See [`Channels::is_worth_a_look`]. What that misses, the driver receives.
+    IfWorthIt,
+}
+
+/// Takes in all responses that it finds. Returns whether any came.
 pub(super) fn take_responses<S: Service, C: Channels>(
     link: &mut Link<C>,
     session: &mut Session<S>,
     now: Instant,
-    look: impl Fn(&C) -> bool,
+    look: Look,
 ) -> Result<bool, CloseReason> {
     let Link { connection: Some(connection), incoming, .. } = link else { return Ok(false) };
     let mut came = false;
-    while look(connection) && connection.pop_response(incoming)? {
+    while (look == Look::Always || connection.is_worth_a_look())
+        && connection.pop_response(incoming)?
+    {
         came = true;
         session.handle_response(incoming, now)?;
     }
