@@ -4,7 +4,6 @@ use corosync_cpg::{Address, Event, NodeId, Reason};
 use quorate_fixtures::live::Signal;
 
 use crate::support::{CMember, Cluster, client, on_clusters, run, until_members};
-use crate::thorough::repetitions;
 
 const MESSAGES: u32 = 1000;
 
@@ -26,7 +25,7 @@ fn all_members_see_all_messages_in_the_same_order() {
                 .collect();
             members.into_iter().map(|member| member.join().unwrap()).collect()
         });
-        assert_eq!(seen[0].len(), 3 * repetitions(MESSAGES) as usize);
+        assert_eq!(seen[0].len(), 3 * MESSAGES as usize);
         assert!(seen[0] == seen[1] && seen[1] == seen[2], "the same messages in the same order");
         for node in 1..=3 {
             let of_node = seen[0].iter().filter(|(from, _)| from.get() == node);
@@ -42,7 +41,7 @@ fn all_members_see_all_messages_in_the_same_order() {
             let hash = seen[0].iter().fold(0xcbf2_9ce4_8422_2325, |sum, (from, bytes)| {
                 hash(hash(sum, &from.get().to_ne_bytes()), bytes)
             });
-            assert_eq!(c_member.line(), format!("{} {hash:x}", 3 * repetitions(MESSAGES)));
+            assert_eq!(c_member.line(), format!("{} {hash:x}", 3 * MESSAGES));
         }
     });
 }
@@ -53,7 +52,7 @@ async fn member(count: usize) -> Vec<(NodeId, Vec<u8>)> {
     let (member, mut events) = client.join("order").await.unwrap();
     until_members(&mut events, count).await;
     let sender = tokio::spawn(async move {
-        for i in 0..repetitions(MESSAGES) {
+        for i in 0..MESSAGES {
             let mut bytes = i.to_ne_bytes().to_vec();
             bytes.resize(4 + (i as usize * 7) % 3000, 0);
             member.send(bytes).await.unwrap();
@@ -61,7 +60,7 @@ async fn member(count: usize) -> Vec<(NodeId, Vec<u8>)> {
         member
     });
     let mut seen = Vec::new();
-    while seen.len() < 3 * repetitions(MESSAGES) as usize {
+    while seen.len() < 3 * MESSAGES as usize {
         if let Event::Message(message) = events.next().await.unwrap().unwrap() {
             seen.push((message.from.node, message.payload.to_vec()));
         }

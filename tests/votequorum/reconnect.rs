@@ -102,7 +102,10 @@ async fn watch_through(client: Client, sees: UnboundedSender<u32>) {
     loop {
         match watch.changed().await.unwrap() {
             QuorumState::Known(view) => {
-                let Some(votes) = view.info.as_ref().map(|info| info.votes) else { continue };
+                let Some(votes) = view.info.as_ref().map(|info| info.votes) else {
+                    assert!(!view.quorate, "only a loss of quorum comes without the votes");
+                    continue;
+                };
                 if votes == 1000 {
                     return;
                 }

@@ -4,14 +4,13 @@ use crate::cluster::wait_until;
 use crate::history::Hit;
 use crate::trial::Trial;
 
-/// Both shoot. `priority-fencing-delay` gives the primary a head start, which it can lose on a busy machine.
-/// The rules hold whichever node survives, and only one may be fenced.
+/// Both shoot. `priority-fencing-delay` gives the primary the first shot.
 pub(super) fn cut_off(trial: &Trial<'_>) -> Vec<Hit> {
-    let primary = trial.primary();
+    let (primary, secondary) = (trial.primary(), trial.secondary());
     primary.cut();
-    wait_until("one of them is fenced", || !trial.fenced().is_empty());
+    trial.wait_until_fenced(secondary);
     primary.mend();
-    vec![Hit::Machine(trial.fenced()[0])]
+    vec![Hit::Machine(secondary)]
 }
 
 /// The other one may have newer data. It must be there once before one of them may be alone.
