@@ -87,10 +87,6 @@ fn problem(page: &Path, link: &str) -> Option<&'static str> {
         None => page.parent()?.join(path),
     };
     let Ok(target) = root().join(target).canonicalize() else { return Some("leads nowhere") };
-    let book = root().join("docs").canonicalize().ok()?;
-    if address.is_none() && page.starts_with("docs") && !target.starts_with(book) {
-        return Some("is not in the book: link to its address on GitHub");
-    }
     let has_anchor = || anchors(&read(target)).contains(anchor);
     let is_page = path.is_empty() || path.ends_with(".md");
     (is_page && !anchor.is_empty() && !has_anchor())
@@ -119,7 +115,7 @@ fn links_that_lead_nowhere_are_found() {
         assert_eq!(problem(fine), None, "{fine}");
     }
     assert_eq!(address("/blob/HEAD/SECURITY.md#sigbus"), None);
-    for wrong in ["#nothing", "nothing.md", "../../SECURITY.md", "../README.md#nothing"] {
+    for wrong in ["#nothing", "nothing.md", "../SECURITY.md", "../README.md#nothing"] {
         assert!(problem(wrong).is_some(), "{wrong}");
     }
     assert!(

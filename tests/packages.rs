@@ -67,13 +67,14 @@ fn each_crate_has_the_licences() {
 }
 
 #[test]
-fn links_of_a_readme_do_not_depend_on_where_it_is_shown() {
+fn links_of_a_readme_lead_somewhere() {
     for package in crates() {
         let readme = package.join("README.md");
         let text = read(&readme);
         assert!(links(&text).next().is_some(), "{} links to nothing", readme.display());
         for link in links(&text) {
-            assert!(link.starts_with("https://"), "{}: relative: {link}", readme.display());
+            let exists = package.join(link.split('#').next().unwrap()).exists();
+            assert!(exists || link.starts_with("https://"), "{}: {link}", readme.display());
         }
     }
 }
@@ -83,11 +84,37 @@ fn addresses_in_the_repository_exist() {
     let mut found = 0;
     for package in crates() {
         for page in pages(&package) {
+            found += 1;
             for path in addressed(&read(&page)) {
-                found += 1;
                 assert!(root().join(path).exists(), "{}: there is no {path}", page.display());
             }
         }
     }
     assert!(found > 10, "{found}");
+}
+
+/// Test programs are listed in the manifests, so a file that none includes would never run.
+#[test]
+fn every_test_file_is_in_a_program() {
+    let mut found = 0;
+    for package in crates().into_iter().chain([root().to_owned()]) {
+        let (manifest, tests) = (read(&package.join("Cargo.toml")), package.join("tests"));
+        if !manifest.contains("autotests = false") {
+            continue;
+        }
+        let programs = manifest.split("[[test]]\nname = \"").skip(1);
+        let programs: Vec<_> = programs.map(|rest| rest.split('"').next().unwrap()).collect();
+        let roots = programs.iter().map(|name| tests.join(name).with_extension("rs"));
+        let roots: String = roots.filter(|path| path.exists()).map(|path| read(&path)).collect();
+        for path in fs::read_dir(&tests).unwrap().map(|entry| entry.unwrap().path()) {
+            let is_file = path.extension().is_some_and(|extension| extension == "rs");
+            if is_file || path.join("mod.rs").exists() || path.join("main.rs").exists() {
+                found += 1;
+                let name = path.file_stem().unwrap().to_str().unwrap();
+                let runs = programs.contains(&name) || roots.contains(&format!("mod {name};"));
+                assert!(runs, "{} is in no test program", path.display());
+            }
+        }
+    }
+    assert!(found > 50, "only {found} files were found");
 }

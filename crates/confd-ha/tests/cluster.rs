@@ -1,10 +1,9 @@
 //! Fakes that replicate, each with a controller and a watcher.
 
-mod common;
-
-use common::{Daemon, next_ha};
 use confd_ha::{CdbInitialized, Client, ErrorCode, Events, HaEvent, HaState, Node, Wait};
 use quorate_fixtures::confd::{Cluster, FakeConfd};
+
+use crate::common::{Daemon, next_ha};
 
 /// A node of a cluster.
 struct Member {

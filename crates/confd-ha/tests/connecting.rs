@@ -1,18 +1,17 @@
 //! Handshakes, access checks, and the settings of a builder.
 
-mod common;
-
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 
-use common::script::Script;
-use common::{Daemon, LONG, on_every_transport};
 use confd_ha::{
     AccessCheck, BadVersion, Client, Endpoint, ErrorKind, LibraryVersion, ProtocolVersion,
     Reconnect, Sizes,
 };
 use quorate_fixtures::confd::{Delivery, FakeConfd, Greeting};
 use tokio::time::timeout;
+
+use crate::common::script::Script;
+use crate::common::{Daemon, LONG, on_every_transport};
 
 async fn refused(greeting: Greeting) -> confd_ha::Error {
     Daemon::start(FakeConfd::builder().greeting(greeting))

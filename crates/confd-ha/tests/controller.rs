@@ -1,15 +1,14 @@
 //! A controller that lives for long: orders that are given up, answers that wait while the process is
 //! busy, and a daemon that comes and goes.
 
-mod common;
-
 use std::time::Duration;
 
-use common::script::{OK, STATUS_NONE, Script};
-use common::{LONG, next};
 use confd_ha::{Builder, Client, ErrorKind, Event, HaState, Reconnect};
 use tokio::io::AsyncReadExt;
 use tokio::time::{advance, timeout};
+
+use crate::common::script::{OK, STATUS_NONE, Script};
+use crate::common::{LONG, next};
 
 fn builder(script: &Script) -> Builder {
     Client::builder().tcp(script.address()).token("t")

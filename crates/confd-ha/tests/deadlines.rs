@@ -1,14 +1,13 @@
 //! Deadlines, and orders that are given up.
 
-mod common;
-
 use std::time::Duration;
 
-use common::{Daemon, LONG, node0};
 use confd_ha::{HaState, Wait};
 use quorate_codec::confd_ha::OrderNumber;
 use quorate_fixtures::confd::{FakeConfd, Greeting, Reaction};
 use tokio::time::{Instant, timeout};
+
+use crate::common::{Daemon, LONG, node0};
 
 const SECOND: Duration = Duration::from_secs(1);
 

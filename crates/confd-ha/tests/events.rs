@@ -1,17 +1,16 @@
 //! Every event, over every transport.
 
-mod common;
-
 use std::net::Ipv6Addr;
 
 use bytes::BytesMut;
-use common::{Daemon, next, next_ha, node0, on_both_runtimes, on_every_transport};
 use confd_ha::events::SubscriptionForm;
 use confd_ha::{CdbInitialized, ErrorCode, ErrorKind, Event, EventMask, HaEvent, Node};
 use futures::StreamExt;
 use quorate_codec::confd_ha::Notification;
 use quorate_codec::confd_ha::term::{Dialect, Term};
 use quorate_fixtures::confd::{Delivery, FakeConfd};
+
+use crate::common::{Daemon, next, next_ha, node0, on_both_runtimes, on_every_transport};
 
 fn all_events() -> Vec<HaEvent> {
     let node = || Node::new("node2", Ipv6Addr::LOCALHOST);

@@ -1,12 +1,11 @@
 //! Who else controls the daemon, and whether it is there at all.
 
-mod common;
-
-use common::{Daemon, LONG};
 use confd_ha::{ErrorKind, HaState, Reconnect};
 use quorate_codec::confd_ha::OrderNumber;
 use quorate_fixtures::confd::{FakeConfd, Reaction};
 use tokio::time::timeout;
+
+use crate::common::{Daemon, LONG};
 
 #[tokio::test]
 async fn a_second_controller_evicts_the_first() {

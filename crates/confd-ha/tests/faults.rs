@@ -1,14 +1,13 @@
 //! What a broken daemon does to an order: a typed error, and the connection is closed unless it is in
 //! step.
 
-mod common;
-
 use std::time::Duration;
 
-use common::{Daemon, LONG};
 use confd_ha::{Client, Error, ErrorKind};
 use quorate_codec::confd_ha::OrderNumber;
 use quorate_fixtures::confd::{FakeConfd, Reaction};
+
+use crate::common::{Daemon, LONG};
 
 /// Meets the reaction with a status order, and another one after it.
 async fn meet(daemon: &Daemon, reaction: Reaction) -> (Error, Error) {
@@ -91,10 +90,10 @@ async fn an_end_inside_a_frame() {
 
 #[tokio::test]
 async fn an_answer_to_an_order_that_has_none() {
-    let daemon = Daemon::start(FakeConfd::builder().peer(common::node0())).await;
+    let daemon = Daemon::start(FakeConfd::builder().peer(crate::common::node0())).await;
     let client = daemon.client().await;
     daemon.react(OrderNumber::BeSecondary, Reaction::AnswerAnyway);
-    client.be_secondary("node1", common::node0(), confd_ha::Wait::No).await.unwrap();
+    client.be_secondary("node1", crate::common::node0(), confd_ha::Wait::No).await.unwrap();
     // The answer may be on its way while the next order is sent; then it is found with its answer.
     let mut result = client.status().await.map(drop);
     if result.is_ok() {
@@ -143,5 +142,5 @@ async fn nothing_hangs() {
 
 async fn be_secondary(client: &Client) -> Result<(), Error> {
     let client = client.with_timeout(Duration::from_secs(20));
-    client.be_secondary("n", common::node0(), confd_ha::Wait::ForSync).await
+    client.be_secondary("n", crate::common::node0(), confd_ha::Wait::ForSync).await
 }

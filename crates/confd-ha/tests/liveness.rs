@@ -1,12 +1,11 @@
 //! A daemon that hangs is noticed.
 
-mod common;
-
 use std::time::Duration;
 
-use common::{Daemon, next};
 use confd_ha::{Event, HaEvent};
 use quorate_fixtures::confd::FakeConfd;
+
+use crate::common::{Daemon, next};
 
 const SECOND: Duration = Duration::from_secs(1);
 

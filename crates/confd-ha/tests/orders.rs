@@ -1,13 +1,12 @@
 //! Every order, over every transport and on both runtimes.
 
-mod common;
-
 use std::net::{Ipv4Addr, Ipv6Addr};
 
-use common::{Daemon, node0, on_both_runtimes, on_every_transport};
 use confd_ha::{Address, HaState, Node, NodeId, Status, Wait};
 use quorate_codec::confd_ha::Order;
 use quorate_fixtures::confd::{Delivery, FakeConfd};
+
+use crate::common::{Daemon, node0, on_both_runtimes, on_every_transport};
 
 async fn every_order(daemon: &Daemon) {
     let client = daemon.client().await;

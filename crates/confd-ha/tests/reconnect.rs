@@ -1,15 +1,14 @@
 //! Connecting again, where it was wished for.
 
-mod common;
-
 use std::pin::pin;
 use std::time::Duration;
 
-use common::{Daemon, LONG, next, next_ha};
 use confd_ha::{Client, ErrorKind, Event, HaEvent, HaState, Reconnect};
 use quorate_codec::confd_ha::OrderNumber;
 use quorate_fixtures::confd::{FakeConfd, Reaction};
 use tokio::time::{sleep, timeout};
+
+use crate::common::{Daemon, LONG, next, next_ha};
 
 fn quick() -> Reconnect {
     let pause = Duration::from_millis(5);

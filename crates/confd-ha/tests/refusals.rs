@@ -1,11 +1,10 @@
 //! What a daemon refuses, with every code and in both shapes.
 
-mod common;
-
-use common::{Daemon, node0};
 use confd_ha::{Client, Error, ErrorCode, ErrorKind, Wait};
 use quorate_codec::confd_ha::{OrderNumber, Refusal};
 use quorate_fixtures::confd::{FakeConfd, Reaction};
+
+use crate::common::{Daemon, node0};
 
 async fn give(client: &Client, order: OrderNumber) -> Result<(), Error> {
     match order {

@@ -1,13 +1,12 @@
 //! Becoming secondary without occupying the socket.
 
-mod common;
-
 use std::time::Duration;
 
-use common::{Daemon, LONG, node0};
 use confd_ha::{CdbInitialized, ErrorCode, ErrorKind, HaEvent, HaState, Node, Reconnect};
 use quorate_codec::confd_ha::{OrderNumber, Refusal};
 use quorate_fixtures::confd::{FakeConfd, Reaction};
+
+use crate::common::{Daemon, LONG, node0};
 
 const SECOND: Duration = Duration::from_secs(1);
 

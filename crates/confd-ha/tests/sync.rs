@@ -1,14 +1,11 @@
 //! A daemon that is blocked by its events goes on.
 
-mod common;
-
 use std::pin::pin;
 use std::sync::{Arc, mpsc};
 use std::task::{Context, Wake, Waker};
 use std::thread;
 
 use bytes::BytesMut;
-use common::{Daemon, LONG, next};
 use confd_ha::{Client, Event, Events, HaEvent};
 use quorate_codec::confd_ha::Notification;
 use quorate_fixtures::confd::FakeConfd;
@@ -16,6 +13,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixListener;
 use tokio::runtime::Builder;
 use tokio::time::timeout;
+
+use crate::common::{Daemon, LONG, next};
 
 async fn blocking(daemon: &Daemon) -> Events {
     daemon.builder().events().unwrap().sync().subscribe().await.unwrap()

@@ -1,10 +1,7 @@
 //! The role and the secondaries of a daemon, kept from its events.
 
-mod common;
-
 use std::time::Duration;
 
-use common::{Daemon, LONG, node0};
 use confd_ha::{
     ErrorCode, ErrorKind, HaEvent, HaState, HaView, Node, Reconnect, Status, Synchronised, Wait,
     Watch, WatchState,
@@ -13,6 +10,8 @@ use futures::StreamExt;
 use quorate_codec::confd_ha::Order;
 use quorate_fixtures::confd::FakeConfd;
 use tokio::time::{Instant, timeout};
+
+use crate::common::{Daemon, LONG, node0};
 
 async fn wait_for(watch: &mut Watch, wanted: impl Fn(&HaView) -> bool) -> HaView {
     let known = |state: &WatchState| state.known().is_some_and(&wanted);

@@ -15,7 +15,7 @@ use quorate_codec::cfg::{
 };
 use quorate_codec::corosync::NodeId;
 
-use crate::sample::{MARK, Sample, check_all, text_at, u32_at};
+use super::sample::{MARK, Sample, check_all, text_at, u32_at};
 
 check_all!(
     cfg,

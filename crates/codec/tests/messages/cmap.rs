@@ -13,7 +13,7 @@ use quorate_codec::cmap::{
     Value, ValueType,
 };
 
-use crate::sample::{MARK, MARK64, Sample, check_all, text_at, u32_at, u64_at};
+use super::sample::{MARK, MARK64, Sample, check_all, text_at, u32_at, u64_at};
 
 check_all!(
     cmap,

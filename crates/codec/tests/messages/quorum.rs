@@ -9,7 +9,7 @@ use quorate_codec::quorum::{
     V0Notification,
 };
 
-use crate::sample::{MARK, MARK64, Sample, check_all, u32_at, u64_at};
+use super::sample::{MARK, MARK64, Sample, check_all, u32_at, u64_at};
 
 check_all!(
     quorum,

@@ -1,0 +1,8 @@
+//! Tests that span the crates: traits, allocations, and replays of captures and fuzz inputs.
+
+mod allocations;
+mod auto_traits;
+mod fuzz_replay;
+mod migration;
+mod replay;
+mod serde;
