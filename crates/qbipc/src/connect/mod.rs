@@ -125,14 +125,15 @@ async fn enter(
     service: &ServiceName,
     deadline: Instant,
 ) -> Result<Connection, ConnectError> {
-    let asking = authenticate(&setup, &address, options.max_msg_size);
+    let asked = options.requested_msg_size();
+    let asking = authenticate(&setup, &address, asked);
     let Ok(accepted) = time::timeout_at(deadline, asking).await else {
         return Err(ConnectError::Timeout { address, within: options.timeout, source: None });
     };
     let accepted = accepted?;
     // Room is made for one message of that size, so it is not for the server to choose at will.
-    if !(options.max_msg_size..=MAX_MSG_SIZE).contains(&accepted.max_msg_size) {
-        let (asked, granted) = (options.max_msg_size, accepted.max_msg_size);
+    if !(asked..=MAX_MSG_SIZE).contains(&accepted.max_msg_size) {
+        let granted = accepted.max_msg_size;
         return Err(ConnectError::MessageSize { address, asked, granted });
     }
     let transport = match accepted.connection_type {

@@ -15,10 +15,10 @@ use crate::{ConnectError, Connection, ServiceName, SocketNamespace};
 /// ```
 #[derive(Clone, Debug)]
 pub struct ConnectOptions {
-    pub(crate) service: String,
+    service: Option<String>,
     pub(crate) namespace: SocketNamespace,
     pub(crate) shm_root: PathBuf,
-    pub(crate) max_msg_size: u32,
+    max_msg_size: Option<u32>,
     pub(crate) server_uids: Vec<u32>,
     pub(crate) timeout: Duration,
 }
@@ -32,20 +32,26 @@ impl ConnectOptions {
 
     /// Connects to the service of that name, run by root, wherever its socket is.
     pub fn new(service: impl Into<String>) -> Self {
+        Self::default().service(service)
+    }
+
+    /// Takes the service name and the message size from `base`, unless they are set.
+    pub(crate) fn inherit(self, base: Self) -> Self {
         Self {
-            service: service.into(),
-            namespace: SocketNamespace::Auto,
-            shm_root: PathBuf::from("/dev/shm"),
-            max_msg_size: Self::DEFAULT_MAX_MSG_SIZE,
-            server_uids: vec![0],
-            timeout: Self::DEFAULT_TIMEOUT,
+            service: self.service.or(base.service),
+            max_msg_size: self.max_msg_size.or(base.max_msg_size),
+            ..self
         }
+    }
+
+    pub(super) fn requested_msg_size(&self) -> u32 {
+        self.max_msg_size.unwrap_or(Self::DEFAULT_MAX_MSG_SIZE)
     }
 
     /// Sets the service's name. Names are checked when connecting.
     #[must_use]
     pub fn service(mut self, service: impl Into<String>) -> Self {
-        self.service = service.into();
+        self.service = Some(service.into());
         self
     }
 
@@ -73,7 +79,7 @@ impl ConnectOptions {
     /// The server allocates three rings of this size for the connection.
     #[must_use]
     pub fn max_msg_size(mut self, bytes: u32) -> Self {
-        self.max_msg_size = bytes.clamp(MIN_MSG_SIZE, MAX_MSG_SIZE);
+        self.max_msg_size = Some(bytes.clamp(MIN_MSG_SIZE, MAX_MSG_SIZE));
         self
     }
 
@@ -99,7 +105,7 @@ impl ConnectOptions {
     ///
     /// # Errors
     ///
-    /// See [`ConnectError`]; its [`remedy`](ConnectError::remedy) is what can be done.
+    /// See [`ConnectError`]; its [`hint`](ConnectError::hint) suggests a fix.
     ///
     /// # Panics
     ///
@@ -111,7 +117,22 @@ impl ConnectOptions {
     ///
     /// Dropping the future closes what was opened; the server then cleans up on its side.
     pub async fn connect(&self) -> Result<Connection, ConnectError> {
-        let service = ServiceName::new(self.service.as_str())?;
+        let service = ServiceName::new(self.service.as_deref().unwrap_or_default())?;
         super::connect(self, &service).await
+    }
+}
+
+/// Options without a service name, for
+/// [`Builder::connect_options`](crate::engine::Builder::connect_options).
+impl Default for ConnectOptions {
+    fn default() -> Self {
+        Self {
+            service: None,
+            namespace: SocketNamespace::Auto,
+            shm_root: PathBuf::from("/dev/shm"),
+            max_msg_size: None,
+            server_uids: vec![0],
+            timeout: Self::DEFAULT_TIMEOUT,
+        }
     }
 }

@@ -68,6 +68,17 @@ impl<S: Service, T: From<Client<S>>> Builder<S, T> {
         }
     }
 
+    /// Replaces the namespace, shared-memory root, server uids and connect timeout with those of
+    /// `options`.
+    ///
+    /// The service name and the message size are replaced only if `options` sets them, so a value
+    /// built from [`ConnectOptions::default`] can configure the clients of all services.
+    #[must_use]
+    pub fn connect_options(mut self, options: ConnectOptions) -> Self {
+        self.connect = options.inherit(self.connect);
+        self
+    }
+
     /// Sets the name of the service's socket. Defaults to the service's own name.
     #[must_use]
     pub fn service(mut self, name: impl Into<String>) -> Self {

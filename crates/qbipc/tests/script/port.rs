@@ -101,6 +101,10 @@ impl ConnectOptions {
         Self { service: service.into() }
     }
 
+    pub(crate) fn inherit(self, _: Self) -> Self {
+        self
+    }
+
     pub(crate) fn namespace(self, _: SocketNamespace) -> Self {
         self
     }
