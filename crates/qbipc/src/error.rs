@@ -8,7 +8,7 @@ use crate::ring::{PushError, RingError};
 
 /// Why there is no connection.
 ///
-/// Its text has the address and the cause; [`remedy`](Self::remedy) is what to do about it.
+/// Its text has the address and the cause; [`hint`](Self::hint) suggests a fix.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ConnectError {

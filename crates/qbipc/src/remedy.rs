@@ -6,38 +6,68 @@ use quorate_codec::qb::errno;
 use rustix::io::Errno;
 
 use crate::ConnectError;
+use crate::engine::{Hint, Setting};
 
 /// The uid by which the kernel shows users that have no number in the user namespace.
 const OVERFLOW_UID: u32 = 65534;
 
 /// The servers that this library supports.
-const SUPPORTED: &str =
-    "supported are 64-bit servers with libqb 1.0.4 or later (corosync 2.4 and 3)";
+const SUPPORTED: &str = "supported are 64-bit servers with libqb 1.0.4 or later";
 
 impl ConnectError {
-    /// Returns what can be done about it, for the operator of the system.
+    /// Returns the likely cause or a fix, if one is known.
     ///
-    /// Names of options are those of [`ConnectOptions`](crate::ConnectOptions).
+    /// It refers to corosync only if the address is that of a corosync service.
+    pub fn hint(&self) -> Option<Hint> {
+        let service = match self {
+            Self::Unavailable { address, .. }
+            | Self::Refused { address, .. }
+            | Self::Timeout { address, .. } => address.rsplit(['@', '/']).next(),
+            // "...-SERVICE-request" or "...-SERVICE-event-tx"
+            Self::Datagram { address, .. } => address.rsplit('-').find(|part| is_corosync(part)),
+            _ => None,
+        };
+        self.hint_for(service.unwrap_or_default())
+    }
+
+    /// Returns advice as plain text, assuming that the server is corosync. Prefer
+    /// [`hint`](Self::hint), which suits any server.
     pub fn remedy(&self) -> Option<&'static str> {
-        Some(match self {
-            Self::ServiceName { .. } => {
-                "use the service's name, such as votequorum, cpg, cmap, quorum or cfg"
+        let hint = self.hint_for("votequorum")?;
+        Some(match hint.setting() {
+            Some(Setting::ServerUids) => {
+                "is this corosync? if so, accept its user with `server_uids`"
             }
+            Some(Setting::ShmRoot) => {
+                "the daemon's shared memory is not visible here: share /dev/shm with the container, \
+                 or name the directory where it is mounted with `shm_root`"
+            }
+            _ => hint.text(),
+        })
+    }
+
+    /// Returns the hint for a client of `service`, whatever its socket is called.
+    pub(crate) fn hint_for(&self, service: &str) -> Option<Hint> {
+        Some(Hint::new(match self {
+            Self::ServiceName { .. } => "use the name of the service, not the path of its socket",
             Self::NoRuntime { .. } => {
                 "call this within a tokio runtime that has the time and I/O drivers enabled"
             }
-            Self::Unavailable { source, .. } => for_absence(source),
+            Self::Unavailable { source, .. } => for_absence(source, service),
             Self::Denied { .. } => {
                 "a security module (SELinux, AppArmor) or the permissions of the socket's directory \
-                 forbid it: see the audit log, and allow this process to connect to corosync"
+                 forbid it: see the audit log, and allow this process to connect to the daemon"
             }
             Self::Untrusted { uid: OVERFLOW_UID, .. } => {
-                "the server's user has no number in this user namespace: run in the namespace of \
-                 the daemon, or map its user. Do not accept uid 65534 with `server_uids`: it stands \
-                 for every user that is not mapped"
+                "the server's user is not mapped in this user namespace: run in the namespace of \
+                 the daemon, or map its user. Do not accept uid 65534: it stands for every \
+                 unmapped user"
             }
-            Self::Untrusted { .. } => "is this corosync? if so, accept its user with `server_uids`",
-            Self::Refused { source, .. } => return for_refusal(source),
+            Self::Untrusted { .. } => {
+                let hint = Hint::new("if this is the right server, accept its user");
+                return Some(hint.with_setting(Setting::ServerUids));
+            }
+            Self::Refused { source, .. } => for_refusal(source, service)?,
             Self::Closed { .. } => "the daemon is stopping, or has crashed: see its log",
             Self::Answer { .. }
             | Self::Transport { .. }
@@ -49,35 +79,45 @@ impl ConnectError {
                 "another process has changed the daemon's shared memory, or the daemon is not \
                  supported: supported are 64-bit servers with libqb 1.0.4 or later"
             }
-            Self::Datagram { source, .. } => return for_datagram(source),
-            Self::Timeout { source: Some(source), .. } => return source.remedy(),
+            Self::Datagram { source, .. } => for_datagram(source, service)?,
+            Self::Timeout { source: Some(source), .. } => return source.hint_for(service),
             Self::Timeout { source: None, .. } => "the daemon is stopped or overloaded",
-            Self::Listen { source, .. } => return for_listening(source),
-            Self::System { source, .. } => return for_system(source),
-        })
+            Self::Listen { source, .. } => for_listening(source)?,
+            Self::System { source, .. } => for_system(source)?,
+        }))
     }
 }
 
-fn for_absence(error: &io::Error) -> &'static str {
+fn is_corosync(service: &str) -> bool {
+    matches!(service, "votequorum" | "quorum" | "cpg" | "cmap" | "cfg")
+}
+
+fn for_absence(error: &io::Error, service: &str) -> &'static str {
     match Errno::from_io_error(error) {
         Some(Errno::AGAIN) => "the daemon is stopped or overloaded: too many clients are waiting",
-        _ => {
+        _ if service == "votequorum" => {
             "corosync is not running, does not provide this service (votequorum needs `provider: \
              corosync_votequorum` in `quorum`), or runs in another network namespace"
         }
+        _ if is_corosync(service) => {
+            "corosync is not running, or runs in another network namespace"
+        }
+        _ => "the daemon is not running, or runs in another network namespace",
     }
 }
 
-fn for_refusal(error: &io::Error) -> Option<&'static str> {
+fn for_refusal(error: &io::Error, service: &str) -> Option<&'static str> {
     let number = error.raw_os_error()?;
     if errno::is_access(number) {
-        return Some(
+        return Some(if is_corosync(service) {
             "run as root, or name the user as `uid` in a section `uidgid` of corosync.conf or of a \
-             file in /etc/corosync/uidgid.d, then run `corosync-cfgtool -R`",
-        );
+             file in /etc/corosync/uidgid.d, then run `corosync-cfgtool -R`"
+        } else {
+            "run as a user or in a group that the daemon authorizes"
+        });
     }
     if errno::is_starting(number) {
-        return Some("corosync is starting or stopping");
+        return Some("the daemon is starting or stopping");
     }
     Some(match Errno::from_raw_os_error(number) {
         Errno::NOSPC => {
@@ -88,16 +128,19 @@ fn for_refusal(error: &io::Error) -> Option<&'static str> {
         Errno::ROFS | Errno::NOENT => {
             "the daemon cannot write to its /dev/shm: see how it is mounted"
         }
-        Errno::NOSYS => "this corosync does not provide the service",
+        Errno::NOSYS => "the daemon does not provide the service",
         _ => return None,
     })
 }
 
-fn for_file(error: &io::Error) -> Option<&'static str> {
-    Some(match Errno::from_io_error(error)? {
+fn for_file(error: &io::Error) -> Option<Hint> {
+    Some(Hint::new(match Errno::from_io_error(error)? {
         Errno::NOENT | Errno::NOTDIR => {
-            "the daemon's shared memory is not visible here: share /dev/shm with the container, \
-             or name the directory where it is mounted with `shm_root`. A daemon that has just stopped removes it"
+            let hint = Hint::new(
+                "the daemon has just stopped, or its shared memory is not visible here: share \
+                 /dev/shm with the container, or name the directory where it is mounted",
+            );
+            return Some(hint.with_setting(Setting::ShmRoot));
         }
         Errno::ACCESS | Errno::PERM => {
             "the daemon's shared memory is not accessible: does the container map user ids, or does \
@@ -108,11 +151,14 @@ fn for_file(error: &io::Error) -> Option<&'static str> {
         Errno::NOMEM => "there is no memory left to map it",
         Errno::LOOP => "another process has changed the daemon's shared memory",
         _ => return None,
-    })
+    }))
 }
 
-fn for_datagram(error: &io::Error) -> Option<&'static str> {
+fn for_datagram(error: &io::Error, service: &str) -> Option<&'static str> {
     match Errno::from_io_error(error)? {
+        Errno::CONNREFUSED if !is_corosync(service) => {
+            Some("the daemon uses sockets: run in its network namespace")
+        }
         Errno::CONNREFUSED => Some(
             "the daemon uses sockets, which only processes of its network namespace reach: run \
              there, or set `qb_ipc_type: shm` in `system` of corosync.conf",
@@ -198,6 +244,19 @@ mod tests {
             let text = error.to_string();
             assert!(text.contains("@cpg") || text.contains("/dev/shm/qb-1"), "{text}");
             assert!(text.contains(&io::Error::from(errno).to_string()), "{text}");
+        }
+    }
+
+    #[test]
+    fn other_servers_get_no_advice_about_corosync() {
+        for error in (1..134).map(Errno::from_raw_os_error).flat_map(errors) {
+            let hint = error.hint_for("cib_ro");
+            assert!(hint.is_none_or(|hint| !hint.text().contains("corosync")), "{hint:?}");
+        }
+        for (address, expected) in [("@cpg", true), ("/run/cmap", true), ("@cib_ro", false)] {
+            let error =
+                ConnectError::Refused { address: address.into(), source: Errno::ACCESS.into() };
+            assert_eq!(error.hint().unwrap().text().contains("corosync"), expected, "{address}");
         }
     }
 

@@ -132,7 +132,7 @@ pub trait Service: Sized + Send + 'static {
     }
 
     /// What the user can do about a refused request, as a clause of an error's text. For
-    /// [`CsError::Timeout`] it is what else the reason may be why there is no reply.
+    /// [`CsError::Timeout`] it is the likely reason why a request that was sent has no reply.
     fn remedy(_request: &'static str, _status: CsError) -> Option<&'static str> {
         None
     }

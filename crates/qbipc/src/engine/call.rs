@@ -243,7 +243,9 @@ impl<'a, S: Service, C: Channels> Call<'a, S, C> {
             }
             CallError::Lost { sent } if !over => Error::lost(self.name, sent, reason),
             CallError::TooLarge => Error::too_large(self.name),
-            _ => Error::closed::<S>(reason),
+            CallError::Lost { sent } => Error::closed::<S>(reason).with_may_have_executed(sent),
+            // A subscription that was being started.
+            _ => Error::closed::<S>(reason).with_may_have_executed(true),
         }
     }
 }
@@ -256,7 +258,7 @@ pub(super) fn try_send<S: Service, C: Channels>(
 ) -> Result<bool, Error> {
     let name = request.name();
     if request.class() != Class::OneWay {
-        return Err(Error::unexpected_reply(name));
+        return Err(Error::unexpected_reply(name).with_may_have_executed(false));
     }
     if pass(shared, &request, false) != Passed::No {
         return Ok(true);

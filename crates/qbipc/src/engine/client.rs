@@ -291,6 +291,15 @@ impl<S: Service> Client<S> {
         self.handle.shared().begin_close();
     }
 
+    /// As [`begin_close`](Self::begin_close), because of an error. Later errors have kind
+    /// [`Closed`](super::ErrorKind::Closed), include the message and the hint of `cause`, and return
+    /// it as their source. A client that is already closing keeps its first reason.
+    pub fn close_with(&self, cause: Error) {
+        let mut state = self.handle.shared().lock();
+        state.lifecycle.set_cause(&cause);
+        state.drain(super::lifecycle::WaitFor::AllCalls);
+    }
+
     /// Returns whether the client is closed.
     pub fn is_closed(&self) -> bool {
         self.handle.shared().close_reason().is_some()

@@ -3,15 +3,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_codec::qb::service::Service;
+use quorate_codec::qb::session::QueueLimit;
 use quorate_codec::qb::{CsError, errno};
 use tokio::runtime::TryCurrentError;
 
+use super::hint::{Hint, Setting};
 use super::lifecycle::CloseReason;
 use crate::ConnectError;
 
 /// Why there is no connection, or a call failed.
 ///
-/// Its text includes a remedy. Match on [`kind`](Self::kind).
+/// `Display` prints the [`message`](Self::message), then the [`hint`](Self::hint). Match on
+/// [`kind`](Self::kind), not on the text.
 ///
 /// ```
 /// # use qbipc::engine::{Error, ErrorKind};
@@ -21,7 +24,7 @@ use crate::ConnectError;
 /// }
 /// ```
 #[derive(Clone)]
-pub struct Error(Arc<Cause>);
+pub struct Error(Arc<Inner>);
 
 /// What kind of failure an [`Error`] is.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
@@ -56,103 +59,131 @@ pub enum ErrorKind {
     Protocol,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
+struct Inner {
+    cause: Cause,
+    request: Option<&'static str>,
+    hint: Option<Hint>,
+    retryable: bool,
+    may_have_executed: bool,
+}
+
+#[derive(Clone, Debug)]
 enum Cause {
-    Connect {
-        service: &'static str,
-        error: Arc<ConnectError>,
-    },
-    NoRuntime(TryCurrentError),
-    Refused {
-        request: &'static str,
-        status: CsError,
-        remedy: Option<&'static str>,
-        over: bool,
-    },
-    Timeout {
-        request: &'static str,
-        within: Option<Duration>,
-        sent: bool,
-        remedy: Option<&'static str>,
-        over: bool,
-    },
+    Connect { service: &'static str, error: Arc<ConnectError> },
+    NoRuntime(Arc<TryCurrentError>),
+    Refused { status: CsError },
+    Timeout { within: Option<Duration> },
     CloseTimeout(Option<Duration>),
-    Lost {
-        request: &'static str,
-        sent: bool,
-        reason: CloseReason,
-    },
-    Closed {
-        service: &'static str,
-        reason: CloseReason,
-    },
+    Lost { reason: CloseReason },
+    Closed { service: &'static str, reason: CloseReason },
     Overflowed,
-    Missed(Box<dyn std::error::Error + Send + Sync>),
-    TooLarge {
-        request: &'static str,
-    },
-    InvalidInput(Box<dyn std::error::Error + Send + Sync>),
-    NotSupported {
-        request: &'static str,
-        since: &'static str,
-    },
-    UnexpectedReply {
-        request: &'static str,
-    },
+    Missed(Arc<dyn std::error::Error + Send + Sync>),
+    TooLarge,
+    InvalidInput(Arc<dyn std::error::Error + Send + Sync>),
+    NotSupported { since: &'static str },
+    UnexpectedReply,
 }
 
 impl Error {
-    fn new(cause: Cause) -> Self {
-        Self(Arc::new(cause))
+    fn new(cause: Cause, hint: Option<Hint>) -> Self {
+        Self(Arc::new(Inner {
+            cause,
+            request: None,
+            hint,
+            retryable: false,
+            may_have_executed: false,
+        }))
     }
 
     pub(super) fn connect<S: Service>(error: Arc<ConnectError>) -> Self {
-        Self::new(Cause::Connect { service: S::NAME, error })
+        let (hint, retryable) = (error.hint_for(S::NAME), is_retryable(&error));
+        Self::new(Cause::Connect { service: S::NAME, error }, hint).with_retryable(retryable)
     }
 
     pub(super) fn no_runtime(error: TryCurrentError) -> Self {
-        Self::new(Cause::NoRuntime(error))
+        Self::new(Cause::NoRuntime(Arc::new(error)), Some(Hint::new("connect from within one")))
     }
 
-    /// `over`: the client accepts no more calls.
-    pub(super) fn refused<S: Service>(request: &'static str, status: CsError, over: bool) -> Self {
-        Self::new(Cause::Refused { request, status, remedy: S::remedy(request, status), over })
+    /// `closed`: the client accepts no more calls.
+    pub(super) fn refused<S: Service>(
+        request: &'static str,
+        status: CsError,
+        closed: bool,
+    ) -> Self {
+        use CsError::{Busy, Interrupt, NoResources, TryAgain};
+        Self::new(Cause::Refused { status }, S::remedy(request, status).map(Hint::new))
+            .with_request(request)
+            .with_retryable(!closed && matches!(status, TryAgain | Busy | NoResources | Interrupt))
     }
 
-    /// `over`: the client accepts no more calls.
+    /// `closed`: the client accepts no more calls.
     pub(super) fn timeout(
         request: &'static str,
         within: Option<Duration>,
         sent: bool,
         remedy: Option<&'static str>,
-        over: bool,
+        closed: bool,
     ) -> Self {
-        Self::new(Cause::Timeout { request, within, sent, remedy, over })
+        let hint = if sent {
+            remedy.unwrap_or("the daemon is stopped or overloaded")
+        } else {
+            "the daemon is not accepting requests"
+        };
+        Self::new(Cause::Timeout { within }, Some(Hint::new(hint)))
+            .with_request(request)
+            .with_retryable(!closed)
+            .with_may_have_executed(sent)
     }
 
     pub(super) fn close_timeout(within: Option<Duration>) -> Self {
-        Self::new(Cause::CloseTimeout(within))
+        Self::new(Cause::CloseTimeout(within), None).with_may_have_executed(true)
     }
 
     pub(super) fn lost(request: &'static str, sent: bool, reason: CloseReason) -> Self {
-        Self::new(Cause::Lost { request, sent, reason })
+        Self::new(Cause::Lost { reason }, None)
+            .with_request(request)
+            .with_retryable(true)
+            .with_may_have_executed(sent)
     }
 
     pub(super) fn closed<S: Service>(reason: CloseReason) -> Self {
-        Self::new(Cause::Closed { service: S::NAME, reason })
+        let hint = match &reason {
+            CloseReason::DriverGone => Some(Hint::new("connect again in another one")),
+            CloseReason::Server => Some(Hint::new("connect again")),
+            CloseReason::NoConnection(error) => error.hint_for(S::NAME),
+            CloseReason::Failed(cause) => cause.hint(),
+            CloseReason::Local | CloseReason::Channel(_) | CloseReason::Protocol(_) => None,
+        };
+        Self::new(Cause::Closed { service: S::NAME, reason }, hint)
     }
 
-    pub(super) fn overflowed() -> Self {
-        Self::new(Cause::Overflowed)
+    pub(super) fn overflowed(limit: QueueLimit) -> Self {
+        let hint = Hint::new("read faster, or raise the limit").with_setting(match limit {
+            QueueLimit::Events => Setting::EventCapacity,
+            QueueLimit::Bytes => Setting::EventBytes,
+        });
+        Self::new(Cause::Overflowed, Some(hint))
     }
 
     pub(super) fn too_large(request: &'static str) -> Self {
-        Self::new(Cause::TooLarge { request })
+        let hint = Hint::new("raise the message size limit").with_setting(Setting::MaxMsgSize);
+        Self::new(Cause::TooLarge, Some(hint)).with_request(request)
+    }
+
+    /// Returns what went wrong, without the [`hint`](Self::hint).
+    pub fn message(&self) -> impl fmt::Display + '_ {
+        &*self.0
+    }
+
+    /// Returns the likely cause or a fix, if one is known.
+    pub fn hint(&self) -> Option<Hint> {
+        self.0.hint
     }
 
     /// Returns what kind of failure it is.
     pub fn kind(&self) -> ErrorKind {
-        match &*self.0 {
+        match &self.0.cause {
             Cause::Connect { error, .. } => connect_kind(error),
             Cause::NoRuntime(_) => ErrorKind::Unavailable,
             Cause::Refused { .. } => ErrorKind::Refused,
@@ -160,9 +191,9 @@ impl Error {
             Cause::Lost { .. } => ErrorKind::Lost,
             Cause::Closed { .. } => ErrorKind::Closed,
             Cause::Overflowed | Cause::Missed(_) => ErrorKind::Overflowed,
-            Cause::TooLarge { .. } | Cause::InvalidInput(_) => ErrorKind::InvalidInput,
+            Cause::TooLarge | Cause::InvalidInput(_) => ErrorKind::InvalidInput,
             Cause::NotSupported { .. } => ErrorKind::NotSupported,
-            Cause::UnexpectedReply { .. } => ErrorKind::Protocol,
+            Cause::UnexpectedReply => ErrorKind::Protocol,
         }
     }
 
@@ -179,33 +210,31 @@ impl Error {
     /// Returns whether the same call on the same client may succeed later by itself; for an error
     /// of `connect`, whether connecting may.
     ///
-    /// Never once the client is closed: connect a new one. A retry is not always safe: after
-    /// [`Timeout`](ErrorKind::Timeout) or [`Lost`](ErrorKind::Lost) the daemon may have acted on
-    /// the request.
+    /// Always `false` once the client is closed: connect a new one. Check
+    /// [`may_have_executed`](Self::may_have_executed) before retrying a call that is not idempotent.
     pub fn is_retryable(&self) -> bool {
-        match &*self.0 {
-            Cause::Connect { error, .. } => is_retryable(error),
-            Cause::Refused { status, over, .. } => {
-                use CsError::{Busy, Interrupt, NoResources, TryAgain};
-                !over && matches!(status, TryAgain | Busy | NoResources | Interrupt)
-            }
-            Cause::Timeout { over, .. } => !over,
-            Cause::Lost { .. } => true,
-            _ => false,
-        }
+        self.0.retryable
+    }
+
+    /// Returns whether the daemon may have executed the request, or may still do so.
+    ///
+    /// `false` means that the request was refused or never sent, so a retry cannot apply it twice.
+    /// For an operation made of several requests, this describes the one that failed.
+    pub fn may_have_executed(&self) -> bool {
+        self.0.may_have_executed
     }
 
     /// Returns the error the daemon answered with, if it did.
     pub fn status(&self) -> Option<CsError> {
-        match &*self.0 {
-            Cause::Refused { status, .. } => Some(*status),
+        match &self.0.cause {
+            Cause::Refused { status } => Some(*status),
             _ => None,
         }
     }
 
     /// Returns the code that corosync's C libraries return in this case.
     pub fn as_cs_error(&self) -> CsError {
-        match &*self.0 {
+        match &self.0.cause {
             Cause::Connect { error, .. } => match &**error {
                 ConnectError::Refused { source, .. } => {
                     errno::to_cs_error(source.raw_os_error().unwrap_or_default())
@@ -214,18 +243,20 @@ impl Error {
                 ConnectError::ServiceName { .. } => CsError::InvalidParam,
                 _ => CsError::Library,
             },
-            Cause::Refused { status, .. } => *status,
+            Cause::Refused { status } => *status,
             Cause::Timeout { .. } | Cause::CloseTimeout(_) => CsError::Timeout,
-            Cause::Closed { reason: CloseReason::Local, .. } => CsError::BadHandle,
+            Cause::Closed { reason: CloseReason::Local | CloseReason::Failed(_), .. } => {
+                CsError::BadHandle
+            }
             Cause::InvalidInput(_) => CsError::InvalidParam,
-            Cause::TooLarge { .. } => CsError::TooBig,
+            Cause::TooLarge => CsError::TooBig,
             Cause::NotSupported { .. } => CsError::NotSupported,
             Cause::NoRuntime(_)
             | Cause::Lost { .. }
             | Cause::Closed { .. }
             | Cause::Overflowed
             | Cause::Missed(_)
-            | Cause::UnexpectedReply { .. } => CsError::Library,
+            | Cause::UnexpectedReply => CsError::Library,
         }
     }
 }
@@ -234,13 +265,13 @@ impl Error {
 impl Error {
     /// Returns an error for an argument that is not valid, when nothing was sent.
     pub fn invalid_input(problem: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Self {
-        Self::new(Cause::InvalidInput(problem.into()))
+        Self::new(Cause::InvalidInput(problem.into().into()), None)
     }
 
     /// Returns an error for a request that the daemon's version does not have; `since` is the version
     /// that does.
     pub fn not_supported(request: &'static str, since: &'static str) -> Self {
-        Self::new(Cause::NotSupported { request, since })
+        Self::new(Cause::NotSupported { since }, None).with_request(request)
     }
 
     /// Returns an error for a request that was sent, and whose effect has not come within this time.
@@ -250,12 +281,44 @@ impl Error {
 
     /// Returns an error for a reply that the request cannot have.
     pub fn unexpected_reply(request: &'static str) -> Self {
-        Self::new(Cause::UnexpectedReply { request })
+        Self::new(Cause::UnexpectedReply, Some(Hint::new("see its version and log")))
+            .with_request(request)
+            .with_may_have_executed(true)
     }
 
     /// Returns an error for a reader that has missed something where nothing may be missed.
     pub fn missed(reason: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Self {
-        Self::new(Cause::Missed(reason.into()))
+        Self::new(Cause::Missed(reason.into().into()), None)
+    }
+
+    /// Replaces the [`hint`](Self::hint).
+    #[must_use]
+    pub fn with_hint(mut self, hint: Hint) -> Self {
+        Arc::make_mut(&mut self.0).hint = Some(hint);
+        self
+    }
+
+    /// Sets the request name that the message starts with.
+    #[must_use]
+    pub fn with_request(mut self, request: &'static str) -> Self {
+        Arc::make_mut(&mut self.0).request = Some(request);
+        self
+    }
+
+    /// Overrides [`is_retryable`](Self::is_retryable), for example where each attempt opens its own
+    /// connection.
+    #[must_use]
+    pub fn with_retryable(mut self, retryable: bool) -> Self {
+        Arc::make_mut(&mut self.0).retryable = retryable;
+        self
+    }
+
+    /// Overrides [`may_have_executed`](Self::may_have_executed), for example where an earlier step
+    /// has sent the request.
+    #[must_use]
+    pub fn with_may_have_executed(mut self, may_have_executed: bool) -> Self {
+        Arc::make_mut(&mut self.0).may_have_executed = may_have_executed;
+        self
     }
 }
 
@@ -299,58 +362,53 @@ pub(super) fn is_retryable(error: &ConnectError) -> bool {
     }
 }
 
-impl fmt::Display for Error {
+/// The message.
+impl fmt::Display for Inner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &*self.0 {
-            Cause::Connect { service, error } => {
-                write!(f, "cannot connect to {service}: {error}")?;
-                error.remedy().map_or(Ok(()), |remedy| write!(f, "; {remedy}"))
-            }
-            Cause::NoRuntime(_) => {
-                f.write_str("there is no tokio runtime here; connect from within one")
-            }
-            Cause::Refused { request, status, remedy, .. } => {
-                write!(f, "{request}: the daemon answered {status}")?;
-                remedy.map_or(Ok(()), |remedy| write!(f, ": {remedy}"))
-            }
-            Cause::Timeout { request, within, sent, remedy, .. } => {
-                write!(f, "{request}: no reply")?;
+        self.request.map_or(Ok(()), |request| write!(f, "{request}: "))?;
+        match &self.cause {
+            Cause::Connect { service, error } => write!(f, "cannot connect to {service}: {error}"),
+            Cause::NoRuntime(_) => f.write_str("there is no tokio runtime here"),
+            Cause::Refused { status } => write!(f, "the daemon answered {status}"),
+            Cause::Timeout { within } => {
+                f.write_str("no reply")?;
                 within.map_or(Ok(()), |within| write!(f, " within {within:?}"))?;
-                f.write_str(if *sent {
-                    "; the daemon is stopped or overloaded, and may still act on the request"
+                f.write_str(if self.may_have_executed {
+                    " (the request may still be executed)"
                 } else {
-                    "; the daemon is not accepting requests, and this one was not sent"
-                })?;
-                remedy.filter(|_| *sent).map_or(Ok(()), |remedy| write!(f, "; or {remedy}"))
+                    " (the request was not sent)"
+                })
             }
             Cause::CloseTimeout(within) => {
                 f.write_str("the client is closed; some calls were still unanswered")?;
                 within.map_or(Ok(()), |within| write!(f, " after {within:?}"))
             }
-            Cause::Lost { request, sent, reason } => {
-                write!(f, "{request}: the connection was lost ({reason}); ")?;
-                f.write_str(if *sent {
+            Cause::Lost { reason } => {
+                write!(f, "the connection was lost ({reason}); ")?;
+                f.write_str(if self.may_have_executed {
                     "the daemon may have acted on the request"
                 } else {
                     "the request was not sent"
                 })
             }
             Cause::Closed { service, reason } => write!(f, "{service}: {reason}"),
-            Cause::Overflowed => f.write_str(
-                "the reader was too slow and has missed events; read faster, or raise \
-                 `event_capacity`",
-            ),
-            Cause::TooLarge { request } => {
-                write!(f, "{request}: the request or its reply is too large for this connection")
+            Cause::Overflowed => f.write_str("the reader was too slow and has missed events"),
+            Cause::TooLarge => {
+                f.write_str("the request or its reply is too large for this connection")
             }
             Cause::InvalidInput(problem) | Cause::Missed(problem) => problem.fmt(f),
-            Cause::NotSupported { request, since } => {
-                write!(f, "{request}: not supported by this corosync; {since}")
-            }
-            Cause::UnexpectedReply { request } => {
-                write!(f, "{request}: unexpected reply from the daemon; see its version and log")
-            }
+            Cause::NotSupported { since } => write!(f, "not supported by this corosync; {since}"),
+            Cause::UnexpectedReply => f.write_str("unexpected reply from the daemon"),
         }
+    }
+}
+
+impl fmt::Display for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.message().fmt(f)?;
+        // The hint of a refusal explains its status code.
+        let separator = if self.status().is_some() { ':' } else { ';' };
+        self.hint().map_or(Ok(()), |hint| write!(f, "{separator} {hint}"))
     }
 }
 
@@ -368,10 +426,10 @@ impl fmt::Debug for Error {
 
 impl std::error::Error for Error {
     fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        match &*self.0 {
+        match &self.0.cause {
             Cause::Connect { error, .. } => Some(&**error),
-            Cause::NoRuntime(error) => Some(error),
-            Cause::Closed { reason, .. } | Cause::Lost { reason, .. } => reason.source(),
+            Cause::NoRuntime(error) => Some(&**error),
+            Cause::Closed { reason, .. } | Cause::Lost { reason } => reason.source(),
             Cause::InvalidInput(problem) | Cause::Missed(problem) => problem.source(),
             _ => None,
         }

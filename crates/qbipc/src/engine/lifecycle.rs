@@ -3,6 +3,7 @@ use std::sync::Arc;
 
 use quorate_codec::qb::session::{LossReason, ProtocolError};
 
+use super::Error;
 use crate::{ChannelError, ConnectError};
 
 /// Why a client is closed, or a connection was lost.
@@ -10,6 +11,8 @@ use crate::{ChannelError, ConnectError};
 pub(crate) enum CloseReason {
     /// It was closed here.
     Local,
+    /// It was closed here, because of this error.
+    Failed(Error),
     /// The task that drove it was dropped, with its runtime.
     DriverGone,
     /// The daemon closed the connection.
@@ -54,11 +57,13 @@ pub(super) struct Lifecycle {
     reconnects: bool,
     /// Why the last connection was lost.
     loss: Option<CloseReason>,
+    /// The error that started the draining.
+    cause: Option<Error>,
 }
 
 impl Lifecycle {
     pub(super) fn new(reconnects: bool) -> Self {
-        Self { phase: Phase::default(), reconnects, loss: None }
+        Self { phase: Phase::default(), reconnects, loss: None, cause: None }
     }
 
     pub(super) fn phase(&self) -> &Phase {
@@ -75,14 +80,14 @@ impl Lifecycle {
 
     /// Why the last connection was lost, or the client is closed.
     pub(super) fn last_reason(&self) -> CloseReason {
-        self.reason().or(self.loss.as_ref()).cloned().unwrap_or(CloseReason::Local)
+        self.admit().err().or_else(|| self.loss.clone()).unwrap_or(CloseReason::Local)
     }
 
     /// Accepts a call, or returns the reason why not.
     pub(super) fn admit(&self) -> Result<(), CloseReason> {
         match &self.phase {
             Phase::Connecting | Phase::Up => Ok(()),
-            Phase::Draining(_) => Err(CloseReason::Local),
+            Phase::Draining(_) => Err(self.cause_or(CloseReason::Local)),
             Phase::Closed(reason) => Err(reason.clone()),
         }
     }
@@ -118,6 +123,17 @@ impl Lifecycle {
         again
     }
 
+    /// Records why the client is about to close, unless it is closing already.
+    pub(super) fn set_cause(&mut self, cause: &Error) {
+        if self.admit().is_ok() {
+            self.cause = Some(cause.clone());
+        }
+    }
+
+    fn cause_or(&self, reason: CloseReason) -> CloseReason {
+        self.cause.clone().map_or(reason, CloseReason::Failed)
+    }
+
     pub(super) fn drain(&mut self, wait_for: WaitFor) {
         if !matches!(self.phase, Phase::Closed(_)) {
             self.phase = Phase::Draining(wait_for);
@@ -129,7 +145,7 @@ impl Lifecycle {
     pub(super) fn close(&mut self, reason: CloseReason) -> bool {
         let first = !matches!(self.phase, Phase::Closed(_));
         if first {
-            self.phase = Phase::Closed(reason);
+            self.phase = Phase::Closed(self.cause_or(reason));
         }
         first
     }
@@ -141,6 +157,7 @@ impl CloseReason {
         match self {
             Self::Channel(error) => Some(&**error),
             Self::Protocol(error) => Some(error),
+            Self::Failed(error) => Some(error),
             Self::NoConnection(error) => Some(&**error),
             Self::Local | Self::DriverGone | Self::Server => None,
         }
@@ -179,10 +196,9 @@ impl fmt::Display for CloseReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Local => f.write_str("the client was closed"),
-            Self::DriverGone => f.write_str(
-                "the runtime that drove the connection was shut down; connect again in another one",
-            ),
-            Self::Server => f.write_str("the daemon closed the connection; connect again"),
+            Self::Failed(cause) => write!(f, "the client was closed: {}", cause.message()),
+            Self::DriverGone => f.write_str("the runtime that drove the connection was shut down"),
+            Self::Server => f.write_str("the daemon closed the connection"),
             Self::Channel(error) => write!(f, "the connection is unusable: {error}"),
             Self::Protocol(error) => write!(f, "the daemon broke the protocol: {error}"),
             Self::NoConnection(error) => write!(f, "no connection: {error}"),

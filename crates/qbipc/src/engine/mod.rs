@@ -21,6 +21,7 @@ mod driver;
 mod error;
 mod event_fd;
 mod handle;
+mod hint;
 mod lent;
 mod lifecycle;
 mod linger;
@@ -42,6 +43,7 @@ pub use self::builder::Builder;
 pub use self::client::{Client, Transport};
 pub use self::error::{Error, ErrorKind};
 pub use self::event_fd::EventFd;
+pub use self::hint::{Hint, Setting};
 pub use self::reader::Reader;
 
 pub use quorate_codec::qb::service::{self, Epoch, Service};

@@ -5,6 +5,7 @@ use std::time::Instant;
 use bytes::BytesMut;
 use quorate_codec::qb::service::{Request, Service};
 
+use super::Error;
 use super::after::Note;
 use super::channels::{Channels, Transmit};
 use super::lifecycle::{CloseReason, Phase, WaitFor};
@@ -56,7 +57,7 @@ impl<S: Service, C: Channels> State<S, C> {
         if self.lifecycle.close(reason) {
             self.after.note(Note::Closed(self.lifecycle.last_reason()));
             self.close_connection(daemon_is_gone);
-            self.session.close();
+            self.session.abort();
             self.signal.over();
             self.phase_changed();
             self.wake_driver();
@@ -107,6 +108,9 @@ impl<S: Service, C: Channels> State<S, C> {
     /// waiting.
     pub(super) fn leave(&mut self) {
         if self.lifecycle.admit().is_ok() {
+            if let Some(limit) = self.session.any_exceeded() {
+                self.lifecycle.set_cause(&Error::overflowed(limit));
+            }
             self.drain(WaitFor::LateReply);
             self.end_if_drained();
         }

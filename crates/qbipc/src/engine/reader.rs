@@ -207,10 +207,11 @@ impl<S: Service> Reader<S> {
         let mut state = self.handle.shared().lock();
         state.signal.set(self.id, false);
         let (reason, over) = (state.lifecycle.last_reason(), state.lifecycle.admit().is_err());
+        let exceeded = state.session.exceeded(self.id);
         drop(state);
         match end {
             End::Refused(status) => Some(Err(Error::refused::<S>("subscribe", status, over))),
-            End::Overflowed => Some(Err(Error::overflowed())),
+            End::Overflowed => exceeded.map(Error::overflowed).map(Err),
             End::Closed => Some(Err(Error::closed::<S>(reason))),
             _ => None,
         }

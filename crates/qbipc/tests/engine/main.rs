@@ -5,6 +5,7 @@ mod calls;
 mod deadlines;
 mod descriptor;
 mod ending;
+mod errors;
 mod flow;
 mod linger;
 mod readers;

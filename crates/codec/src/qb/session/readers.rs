@@ -7,7 +7,7 @@ use bytes::BytesMut;
 
 use super::Session;
 use super::keys::{ReaderId, Ticket};
-use super::subscriptions::{Begin, Capacity, End, Item};
+use super::subscriptions::{Begin, Capacity, End, Item, QueueLimit};
 use crate::DecodeError;
 use crate::qb::service::Service;
 
@@ -54,6 +54,16 @@ impl<S: Service> Session<S> {
         batch: &mut VecDeque<Item<S::Event>>,
     ) -> Option<End> {
         self.subscriptions.take_items(reader, batch)
+    }
+
+    /// Returns the limit that a reader exceeded, if it ended with [`End::Overflowed`].
+    pub fn exceeded(&self, reader: ReaderId) -> Option<QueueLimit> {
+        self.subscriptions.exceeded(reader)
+    }
+
+    /// As [`exceeded`](Self::exceeded), for any reader that has not been removed. Takes linear time.
+    pub fn any_exceeded(&self) -> Option<QueueLimit> {
+        self.subscriptions.any_exceeded()
     }
 
     /// Returns the current state, as far as events show it; `None` if it is not known: there is no

@@ -22,7 +22,7 @@ use super::output::Output;
 use super::slots::Slots;
 use crate::qb::service::Service;
 
-pub use self::reader::{Begin, Capacity, End, Item};
+pub use self::reader::{Begin, Capacity, End, Item, QueueLimit};
 
 /// All subscriptions of a client, and their readers.
 #[derive(Debug)]
@@ -108,6 +108,14 @@ impl<S: Service> Subscriptions<S> {
             Some(reader) => reader.take(batch),
             None => Some(End::Closed),
         }
+    }
+
+    pub(super) fn exceeded(&self, reader: ReaderId) -> Option<QueueLimit> {
+        self.readers.get(reader)?.exceeded
+    }
+
+    pub(super) fn any_exceeded(&self) -> Option<QueueLimit> {
+        self.readers.keys().find_map(|reader| self.exceeded(reader))
     }
 
     /// The current state, once all of it has come.

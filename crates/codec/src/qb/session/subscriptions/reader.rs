@@ -70,6 +70,8 @@ pub(super) struct Reader<S: Service> {
     /// Whether its owner was notified that there is something to take.
     pub(super) notified: bool,
     capacity: Capacity,
+    /// The limit that ended it.
+    pub(super) exceeded: Option<QueueLimit>,
     /// How many items of the queue are events.
     events: usize,
     /// How much memory those hold.
@@ -85,6 +87,15 @@ pub struct Capacity {
     pub events: usize,
     /// How much memory they may [hold](Service::held_by), in bytes.
     pub bytes: usize,
+}
+
+/// One of the two limits of a [`Capacity`].
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum QueueLimit {
+    /// [`Capacity::events`].
+    Events,
+    /// [`Capacity::bytes`].
+    Bytes,
 }
 
 /// This many events, however large they are.
@@ -124,6 +135,7 @@ impl<S: Service> Reader<S> {
             end: None,
             notified: false,
             capacity,
+            exceeded: None,
             events: 0,
             bytes: 0,
             queue: VecDeque::new(),
@@ -167,7 +179,11 @@ impl<S: Service> Reader<S> {
     fn make_room(&mut self) -> bool {
         match S::OVERFLOW {
             Overflow::Lag => self.drop_oldest(),
-            Overflow::End => self.end = Some(End::Overflowed),
+            Overflow::End => {
+                let by_count = self.events >= self.capacity.events || self.bytes == 0;
+                self.exceeded = Some(if by_count { QueueLimit::Events } else { QueueLimit::Bytes });
+                self.end = Some(End::Overflowed);
+            }
         }
         self.end.is_none()
     }
