@@ -96,11 +96,26 @@ fn a_leave_that_is_given_up_leaves() {
 fn names_that_hurt_a_daemon_are_not_sent() {
     on_a_node(async || {
         let client = client(1001, |b| b).await;
-        for name in [&b""[..], b"a\0b", &[b'x'; 128]] {
+        for name in [&b""[..], b"\0", b"a\0b", b"a\0\0", &[b'x'; 128]] {
             let error = client.join(name).await.unwrap_err();
             assert_eq!(error.kind(), ErrorKind::InvalidInput);
         }
         let _joined = client.join([0xff; 127]).await.unwrap();
+    });
+}
+
+#[test]
+fn a_trailing_nul_is_part_of_the_name() {
+    on_a_node(async || {
+        let client = client(1001, |b| b).await;
+        for stem in ["crmd", &"x".repeat(127)] {
+            let name = format!("{stem}\0");
+            let (member, _events) = client.join(&name).await.unwrap();
+            let listed = client.iterate(IterationType::NameOnly).await.unwrap();
+            assert!(listed.iter().any(|entry| entry.group == name), "{listed:?}");
+            assert_eq!(*client.membership(member.group()).await.unwrap(), [member.address()]);
+            assert!(client.membership(stem).await.unwrap().is_empty());
+        }
     });
 }
 

@@ -77,8 +77,7 @@ impl Client {
         Builder::new()
     }
 
-    /// Joins a group, whose name has 1 to 127 bytes, none of them NUL. Returns when this process is a
-    /// member.
+    /// Joins a group, and returns when this process is a member. See [`GroupName`] for valid names.
     ///
     /// The first of the events is the configuration that this process is part of. What other members
     /// sent before is not delivered.

@@ -3,10 +3,13 @@ use std::str::FromStr;
 
 use bytes::Bytes;
 
-/// The name of a group: 1 to 127 bytes, none of them NUL. It need not be text.
+/// The name of a group: 1 to 127 bytes other than NUL, optionally followed by one NUL. It need not be
+/// text.
 ///
-/// The daemon also takes the empty name, and its members then stay in the group until the daemon is
-/// restarted. Names with a NUL or of 128 bytes are something else to programs in C.
+/// The daemon compares length and bytes, so `"crmd"` and `"crmd\0"` are different groups. Pacemaker,
+/// Proxmox and dlm include the NUL in their names.
+///
+/// The empty name is rejected because the daemon never removes the members of that group.
 ///
 /// In a request of another client that was [decoded](super::Request::decode) it is what that client has
 /// sent: 0 to 128 bytes.
@@ -14,13 +17,13 @@ use bytes::Bytes;
 #[doc(alias = "cpg_name")]
 pub struct GroupName(Bytes);
 
-/// A name that no group may have: it is empty, longer than 127 bytes, or contains a NUL.
+/// A name that no group may have: see [`GroupName`].
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
-#[error("a group name has 1 to 127 bytes, none of them NUL")]
+#[error("a group name has 1 to 127 bytes other than NUL, optionally followed by one NUL")]
 pub struct InvalidGroupName(());
 
 impl GroupName {
-    /// Most bytes of a name.
+    /// The maximum length of a name in bytes, not counting a trailing NUL.
     #[doc(alias = "CPG_MAX_NAME_LENGTH")]
     pub const MAX_LEN: usize = 127;
 
@@ -28,10 +31,11 @@ impl GroupName {
     ///
     /// # Errors
     ///
-    /// If it is empty, longer than 127 bytes, or contains a NUL.
+    /// If, apart from one trailing NUL, it is empty, longer than 127 bytes, or contains a NUL.
     pub fn new(name: impl Into<Bytes>) -> Result<Self, InvalidGroupName> {
         let name = name.into();
-        if name.is_empty() || name.len() > Self::MAX_LEN || name.contains(&0) {
+        let stem = name.strip_suffix(b"\0").unwrap_or(&name);
+        if stem.is_empty() || stem.len() > Self::MAX_LEN || stem.contains(&0) {
             return Err(InvalidGroupName(()));
         }
         Ok(Self(name))
@@ -44,6 +48,12 @@ impl GroupName {
 
     /// Returns its bytes.
     pub fn as_bytes(&self) -> &[u8] {
+        &self.0
+    }
+}
+
+impl AsRef<[u8]> for GroupName {
+    fn as_ref(&self) -> &[u8] {
         &self.0
     }
 }
