@@ -46,9 +46,11 @@ const SUSPICIOUS: Duration = Duration::from_secs(45);
 
 #[test]
 fn faults() {
+    let plan = Plan::from_environment();
+    plan.validate().unwrap();
     let needed = ["corosync", "pacemakerd", "nft", "/usr/lib/ocf/resource.d/pacemaker/Stateful"];
     if available(&needed) {
-        lab::run_inside("faults", || try_all(&Plan::from_environment()));
+        lab::run_inside("faults", || try_all(&plan));
     }
 }
 

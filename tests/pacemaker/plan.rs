@@ -5,7 +5,6 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
 
-use crate::application::Application;
 use crate::cluster::Kind;
 use crate::faults::{self, Fault};
 
@@ -14,8 +13,8 @@ pub(crate) struct Plan {
     /// Corosync's token timeouts, each of which means another cluster.
     tokens: Vec<Duration>,
     trials: usize,
-    /// Which faults, by parts of their names and of their clusters'; `None` for a few that take little time.
-    only: Option<String>,
+    /// Selects scenarios; see `--faults` in `run`.
+    patterns: Vec<String>,
     /// The file with the table.
     pub(crate) update: Option<PathBuf>,
 }
@@ -25,10 +24,11 @@ impl Plan {
     pub(crate) fn from_environment() -> Self {
         let tokens = var("QUORATE_TOKENS").unwrap_or_else(|_| "1000".into());
         let token = |token: &str| Duration::from_millis(token.parse().expect("milliseconds"));
+        let patterns = var("QUORATE_FAULTS").unwrap_or_else(|_| SHORT_SET.join(","));
         Self {
             tokens: tokens.split(',').map(token).collect(),
             trials: var("QUORATE_TRIALS").map_or(1, |trials| trials.parse().expect("a number")),
-            only: var("QUORATE_FAULTS").ok(),
+            patterns: patterns.split(',').map(str::to_owned).collect(),
             update: var("QUORATE_TABLE").ok().map(PathBuf::from),
         }
     }
@@ -62,25 +62,70 @@ impl Plan {
     /// What happens to such a cluster, in this order.
     pub(crate) fn faults(&self, kind: Kind) -> Vec<Fault> {
         let mut faults = faults::of(kind);
-        faults.retain(|fault| match &self.only {
-            Some(texts) => {
-                // Commas separate the texts.
-                let name = format!("{}: {}", kind.name(), fault.name).replace(',', "");
-                texts.split(',').any(|text| name.contains(text))
-            }
-            None => EVERY_DAY.contains(&(kind.application, kind.nodes, fault.name)),
-        });
+        faults.retain(|fault| self.patterns.iter().any(|pattern| selects(pattern, kind, fault)));
         std::iter::repeat_n(faults, self.trials).flatten().collect()
+    }
+
+    /// Fails if nothing would run, or if a pattern selects nothing.
+    pub(crate) fn validate(&self) -> Result<(), String> {
+        if let Some(unknown) = self.patterns.iter().find(|pattern| selected_by(pattern) == 0) {
+            return Err(format!("no scenario matches {unknown:?}"));
+        }
+        if self.clusters().all(|kind| self.faults(kind).is_empty()) {
+            return Err("the plan is empty".to_owned());
+        }
+        Ok(())
     }
 }
 
-const EVERY_DAY: [(Application, u8, &str); 8] = [
-    (Application::Stateful, 3, "power loss"),
-    (Application::Confd, 3, "switchover"),
-    (Application::Confd, 3, "power loss"),
-    (Application::Confd, 3, "cut off"),
-    (Application::Confd, 3, "ConfD crashes"),
-    (Application::Confd, 3, "cold start with an outdated node"),
-    (Application::Confd, 3, "a primary that is cut off changes the configuration"),
-    (Application::Confd, 2, "one of two nodes boots alone"),
+fn selects(pattern: &str, kind: Kind, fault: &Fault) -> bool {
+    // Commas separate patterns.
+    format!("{}: {}$", kind.name(), fault.name).replace(',', "").contains(pattern)
+}
+
+fn selected_by(pattern: &str) -> usize {
+    let count =
+        |kind| faults::of(kind).iter().filter(|fault| selects(pattern, kind, fault)).count();
+    Kind::all(Duration::ZERO).map(count).sum()
+}
+
+/// What `cargo test` runs.
+const SHORT_SET: &[&str] = &[
+    "Stateful 3 nodes: power loss$",
+    "ConfD 3 nodes: switchover$",
+    "ConfD 3 nodes: power loss$",
+    "ConfD 3 nodes: cut off$",
+    "ConfD 3 nodes: ConfD crashes$",
+    "ConfD 3 nodes: cold start with an outdated node$",
+    "ConfD 3 nodes: a primary that is cut off changes the configuration$",
+    "ConfD 2 nodes: one of two nodes boots alone$",
 ];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn validate(trials: usize, patterns: &[&str]) -> Result<(), String> {
+        let patterns = patterns.iter().map(ToString::to_string).collect();
+        Plan { tokens: vec![Duration::from_secs(1)], trials, patterns, update: None }.validate()
+    }
+
+    #[test]
+    fn each_entry_of_the_short_set_is_one_scenario() {
+        assert_eq!(validate(1, SHORT_SET), Ok(()));
+        for pattern in SHORT_SET {
+            assert_eq!(selected_by(pattern), 1, "{pattern}");
+        }
+    }
+
+    #[test]
+    fn an_unknown_scenario_fails_beside_known_ones() {
+        assert!(validate(1, &["standby", "earthquake"]).unwrap_err().contains("earthquake"));
+    }
+
+    #[test]
+    fn an_empty_plan_fails() {
+        assert_eq!(validate(0, &["standby"]).unwrap_err(), "the plan is empty");
+        assert_eq!(validate(1, &[]).unwrap_err(), "the plan is empty");
+    }
+}
