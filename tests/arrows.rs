@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
 
 /// What each crate may depend on, of this workspace; development dependencies aside.
-const ARROWS: [(&str, &[&str]); 13] = [
+const ARROWS: [(&str, &[&str]); 14] = [
     ("quorate-codec", &[]),
+    ("quorate-support", &[]),
     ("qbipc", &["quorate-codec"]),
     ("votequorum", &["qbipc", "quorate-codec"]),
     ("corosync-cpg", &["qbipc", "quorate-codec"]),

@@ -1,0 +1,9 @@
+//! Code shared by the quorate crates that belongs to neither corosync nor ConfD.
+//!
+//! Applications do not need to depend on this crate: no client exposes its types.
+
+#![forbid(unsafe_code)]
+#![warn(clippy::indexing_slicing, clippy::unwrap_used, clippy::panic)]
+
+pub mod duration;
+pub mod watch;
