@@ -3,6 +3,7 @@
 use quorate_codec::confd_ha::{HaEvent, Node, NodeId, Refusal, Wait};
 
 use crate::client::deadline_after;
+use crate::error::Cause;
 use crate::events::{Event, Events};
 use crate::{Client, Error};
 
@@ -39,15 +40,17 @@ impl Client {
         primary: Node,
     ) -> Result<(), Error> {
         let timeout = self.timeout().unwrap_or(self.options().sync_timeout);
+        let mut submitted = false;
         let joined = async {
             let mut events = self.events().once().subscribe().await?;
+            submitted = true;
             self.be_secondary(node, primary, Wait::No).await?;
             result(&mut events).await.map_err(|error| {
                 if !error.is_closed() {
-                    return error;
+                    return error.sent();
                 }
                 // Only this stream is certainly over; whether the client is depends on its connecting again.
-                let lost = Error::result_lost(error);
+                let lost = Error::from(Cause::ResultLost(error)).sent();
                 if self.options().reconnect.is_some() { lost } else { lost.over() }
             })
         };
@@ -55,7 +58,8 @@ impl Client {
             None => joined.await,
             Some(deadline) => match tokio::time::timeout_at(deadline, joined).await {
                 Ok(result) => result,
-                Err(_elapsed) => Err(Error::sync_timeout()),
+                Err(_elapsed) if submitted => Err(Error::from(Cause::SyncTimeout).sent()),
+                Err(_elapsed) => Err(Cause::SyncTimeout.into()),
             },
         }
     }

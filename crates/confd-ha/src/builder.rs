@@ -7,12 +7,14 @@ use quorate_codec::confd_ha::access::AccessCheck;
 use quorate_codec::confd_ha::handshake::{LibraryVersion, ProtocolVersion, Sizes};
 use quorate_codec::confd_ha::{CONFD_PORT, NSO_PORT};
 use quorate_codec::limits::MAX_FRAME;
+use tracing::warn;
 
 use crate::environment::Environment;
+use crate::error::Cause;
 use crate::events::{EventsBuilder, SubscriptionForm};
 use crate::options::{BadVersion, Options};
 use crate::secret::{Secret, TrailingNewline};
-use crate::{Client, Endpoint, Error, Reconnect};
+use crate::{Client, Endpoint, Error, Reconnect, Token};
 
 /// Settings of a client: where the daemon is, and how to talk to it. Made by [`Client::builder`].
 ///
@@ -21,6 +23,7 @@ use crate::{Client, Endpoint, Error, Reconnect};
 #[must_use = "nothing happens until it connects"]
 pub struct Builder {
     options: Options,
+    token_file: Option<PathBuf>,
     access_file: Option<PathBuf>,
     newline: TrailingNewline,
     /// Defaults to what the daemon's product speaks.
@@ -51,6 +54,7 @@ impl Builder {
         };
         Self {
             options,
+            token_file: None,
             access_file: None,
             newline: TrailingNewline::Keep,
             access_check: None,
@@ -125,7 +129,9 @@ impl Builder {
         self
     }
 
-    /// Sets the cluster's token, the same on all nodes. An HA socket needs one; it may be empty.
+    /// Sets the cluster's token, the same on all nodes. An HA socket needs one.
+    ///
+    /// The bytes are used as they are, even if empty. Validate user input with [`Token`].
     ///
     /// The token of the last HA socket *replaces* the daemon's: with a wrong one nothing fails here, but
     /// secondaries that come later are refused (`HA_BADTOKEN`), and so is this node by its primary. So
@@ -136,6 +142,16 @@ impl Builder {
     /// last client is dropped.
     pub fn token(mut self, token: impl AsRef<[u8]>) -> Self {
         self.options.token = Some(Secret::new(token.as_ref()));
+        self.token_file = None;
+        self
+    }
+
+    /// Reads the [token](Self::token) from a file, as [`Token::from_file`] does.
+    ///
+    /// [`connect`](Self::connect) reads the file once, with blocking I/O, and logs any
+    /// [warning](Token::warning). Reconnections reuse that token.
+    pub fn token_file(mut self, path: impl AsRef<Path>) -> Self {
+        self.token_file = Some(path.as_ref().to_owned());
         self
     }
 
@@ -269,12 +285,17 @@ impl Builder {
     ///
     /// Outside of a tokio runtime with I/O and time enabled.
     #[doc(alias = "confd_ha_connect")]
-    pub async fn connect(self) -> Result<Client, Error> {
+    pub async fn connect(mut self) -> Result<Client, Error> {
+        if let Some(path) = self.token_file.take() {
+            let token = Token::from_file(&path)?;
+            if let Some(warning) = token.warning() {
+                warn!(path = %path.display(), "{warning}");
+            }
+            self = self.token(token);
+        }
         let options = self.settle()?;
         if options.token.is_none() {
-            return Err(Error::invalid(
-                "an HA socket needs the cluster's token: set Builder::token".into(),
-            ));
+            return Err(Cause::NoToken.into());
         }
         Client::connect(options).await
     }

@@ -268,10 +268,10 @@ impl Client {
                 Err(Error::refused("status", refusal))
             }
             Some(Answered::Status(StatusReply::Unexpected(term))) => {
-                Err(Error::unexpected("status", &term))
+                Err(Error::unexpected("status", &term).sent())
             }
             Some(Answered::Malformed(error)) => Err(Error::malformed_answer("status", error)),
-            _ => Err(Error::unexpected("status", &"nothing")),
+            _ => Err(Error::unexpected("status", &"nothing").sent()),
         }
     }
 
@@ -346,9 +346,11 @@ impl Client {
         match self.send(order).await? {
             None | Some(Answered::Reply(Reply::Ok)) => Ok(()),
             Some(Answered::Reply(Reply::Refused(refusal))) => Err(Error::refused(name, refusal)),
-            Some(Answered::Reply(Reply::Unexpected(term))) => Err(Error::unexpected(name, &term)),
+            Some(Answered::Reply(Reply::Unexpected(term))) => {
+                Err(Error::unexpected(name, &term).sent())
+            }
             Some(Answered::Malformed(error)) => Err(Error::malformed_answer(name, error)),
-            _ => Err(Error::unexpected(name, &"something else")),
+            _ => Err(Error::unexpected(name, &"something else").sent()),
         }
     }
 
@@ -360,7 +362,7 @@ impl Client {
         let deadline = deadline_after(self.timeout_of(&order));
         self.command(Command::Order(Pending { order, name, deadline, reply }))?;
         let span = debug_span!("confd_ha_order", order = name);
-        answered.instrument(span).await.unwrap_or_else(|_| Err(Error::runtime_gone()))
+        answered.instrument(span).await.unwrap_or_else(|_| Err(Error::runtime_gone().sent()))
     }
 
     fn timeout_of(&self, order: &Order) -> Option<Duration> {

@@ -8,6 +8,7 @@ use tokio::time::timeout;
 use tokio_util::codec::Framed;
 use tracing::{debug, warn};
 
+use crate::error::Cause;
 use crate::options::{BadVersion, Options};
 use crate::socket::{self, Socket, is_hangup};
 use crate::{Error, ErrorKind};
@@ -22,7 +23,7 @@ pub(crate) async fn in_time<T>(
 ) -> Result<T, Error> {
     match timeout(options.connect_timeout, connecting).await {
         Ok(connected) => connected,
-        Err(_elapsed) => Err(Error::connect_timeout(&options.endpoint)),
+        Err(_elapsed) => Err(Cause::ConnectTimeout(options.endpoint.clone()).into()),
     }
 }
 
@@ -59,7 +60,7 @@ async fn shake_hands(
     let Options { library, sizes, .. } = *options;
     let request = HandshakeRequest { kind, access, protocol, library, sizes };
     let closed = || {
-        let error = Error::closed_in_handshake(endpoint, access);
+        let error = Error::from(Cause::ClosedInHandshake { endpoint: endpoint.clone(), access });
         // A client that connects again may go on like this for ever, if it has no secret for example.
         warn!(%error, "not admitted");
         error
@@ -67,7 +68,7 @@ async fn shake_hands(
     let failed = |error: HandshakeError| match error {
         HandshakeError::Io(error) if is_hangup(&error) => closed(),
         HandshakeError::Io(error) => Error::connect(endpoint, error),
-        HandshakeError::Failed(failure) => Error::handshake(failure, &request),
+        HandshakeError::Failed(failure) => Cause::Handshake { failure, request }.into(),
         other => Error::unexpected("the handshake", &other),
     };
     let socket = socket::open(endpoint).await.map_err(|error| Error::connect(endpoint, error))?;

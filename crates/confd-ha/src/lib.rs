@@ -105,12 +105,13 @@ mod reconnect;
 mod secret;
 mod socket;
 mod timer;
+mod token;
 mod watch;
 
 pub use builder::Builder;
 pub use client::Client;
 pub use endpoint::Endpoint;
-pub use error::{Error, ErrorKind};
+pub use error::{Error, ErrorKind, Hint, Setting};
 #[doc(inline)]
 pub use events::{Event, Events};
 pub use options::BadVersion;
@@ -125,6 +126,7 @@ pub use quorate_codec::confd_ha::{
 };
 pub use quorate_codec::confd_ha::{node_id, term};
 pub use secret::TrailingNewline;
+pub use token::Token;
 pub use watch::{HaView, Secondary, Synchronised, Watch, WatchState};
 
 /// The example of the README.

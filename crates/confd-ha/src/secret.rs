@@ -11,7 +11,7 @@ use quorate_codec::confd_ha::access::{AccessChallenge, AccessResponse, secret_of
 use sha2::Sha256;
 use zeroize::Zeroizing;
 
-use crate::error::Error;
+use crate::error::{Cause, Error, SecretProblem};
 
 /// Bytes that are wiped when dropped and not shown by `Debug`.
 #[derive(Clone)]
@@ -64,40 +64,60 @@ impl Secret {
     /// Unlike libconfd, which goes without a check then, it refuses a file that is missing, empty,
     /// or open to others than its owner and group.
     pub(crate) fn of_file(path: &Path, newline: TrailingNewline) -> Result<Self, Error> {
-        let failed = |why: String| Error::access_file(path, &why);
-        let mut file = open(path).map_err(|error| failed(error.to_string()))?;
-        let metadata = file.metadata().map_err(|error| failed(error.to_string()))?;
+        Self::read(path, newline)
+            .map_err(|problem| Cause::AccessFile { path: path.to_owned(), problem }.into())
+    }
+
+    fn read(path: &Path, newline: TrailingNewline) -> Result<Self, SecretProblem> {
+        let file = open(path)?;
+        let metadata = file.metadata()?;
         if !metadata.is_file() {
-            return Err(failed("it is not a regular file".into()));
+            return Err(SecretProblem::NotRegular);
         }
         let mode = metadata.permissions().mode();
         if mode & TOO_OPEN != 0 {
-            let mode = mode & 0o777;
-            return Err(failed(format!(
-                "its mode {mode:03o} lets others read or write it; chmod it to 640 or less"
-            )));
+            return Err(SecretProblem::Mode(mode));
         }
-        let mut content = Zeroizing::new(vec![0; LONGEST + 1]);
-        let mut filled = 0;
-        while let Some(space) = content.get_mut(filled..).filter(|space| !space.is_empty()) {
-            match file.read(space).map_err(|error| failed(error.to_string()))? {
-                0 => break,
-                read => filled += read,
-            }
-        }
-        if filled > LONGEST {
-            return Err(failed(format!("it has more than {LONGEST} bytes")));
-        }
-        let mut secret = content.get(..filled).unwrap_or_default();
+        let content = read_limited(file, LONGEST)?;
+        let mut secret = content.as_slice();
         if newline == TrailingNewline::Strip {
             secret = secret.strip_suffix(b"\n").unwrap_or(secret);
             secret = secret.strip_suffix(b"\r").unwrap_or(secret);
         }
         if secret_of_file(secret).is_empty() {
-            return Err(failed("there is no secret in it".into()));
+            return Err(SecretProblem::Empty);
         }
         Ok(Self::new(secret))
     }
+}
+
+/// Reads to the end, or to one byte past `limit`, leaving no unwiped copy in memory.
+pub(crate) fn read_limited(
+    mut reader: impl Read,
+    limit: usize,
+) -> Result<Zeroizing<Vec<u8>>, SecretProblem> {
+    let mut content = Zeroizing::new(Vec::new());
+    let mut filled = 0;
+    while filled <= limit {
+        if filled == content.len() {
+            // A reallocation would not wipe the old buffer.
+            let len = (2 * filled + 256).min(limit + 1);
+            let mut larger = Zeroizing::new(Vec::with_capacity(len));
+            larger.extend_from_slice(&content);
+            larger.resize(len, 0);
+            content = larger;
+        }
+        match reader.read(content.split_at_mut(filled).1) {
+            Ok(0) => {
+                content.truncate(filled);
+                return Ok(content);
+            }
+            Ok(read) => filled += read,
+            Err(error) if error.kind() == std::io::ErrorKind::Interrupted => {}
+            Err(error) => return Err(error.into()),
+        }
+    }
+    Err(SecretProblem::TooLong(limit))
 }
 
 /// The longest secret file, in bytes.

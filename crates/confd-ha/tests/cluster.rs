@@ -91,3 +91,19 @@ async fn what_keeps_a_secondary_out() {
     let client = two.daemon.client().await;
     assert_eq!(refused(&client, "node2", one_node()).await, ErrorCode::HaClosed);
 }
+
+#[tokio::test]
+async fn a_token_file_from_windows_matches_the_plain_token() {
+    let cluster = Cluster::new();
+    let (one, two) = (member(&cluster, 1).await, member(&cluster, 2).await);
+    one.client.be_primary("node1").await.unwrap();
+    let file = tempfile::NamedTempFile::new().unwrap();
+    for (content, refusal) in
+        [("other\n", Some(ErrorCode::HaBadToken)), ("\u{feff}tok\r\n\r\n", None)]
+    {
+        std::fs::write(&file, content).unwrap();
+        let client = two.daemon.builder().token_file(&file).connect().await.unwrap();
+        let joined = client.be_secondary("node2", one.node.clone(), Wait::ForSync).await;
+        assert_eq!(joined.err().map(|error| error.status().unwrap()), refusal);
+    }
+}

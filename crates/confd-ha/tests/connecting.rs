@@ -62,6 +62,12 @@ async fn sizes_that_are_too_small_are_an_error_with_those_needed() {
     let error = daemon.builder().sizes(Sizes::CONFD).connect().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::BadSizes);
     assert!(error.to_string().contains("Builder::sizes"), "{error}");
+    let hint = error.hint().unwrap();
+    assert_eq!(hint.setting(), Some(confd_ha::Setting::Sizes));
+    assert_eq!(
+        error.to_string(),
+        format!("{}; {} with Builder::sizes", error.message(), hint.text())
+    );
     assert_eq!(error.daemon().unwrap().sizes, Sizes::NSO);
     assert!(error.to_string().contains("MAXDEPTH 60 and MAXKEYLEN 18"), "{error}");
     let client = daemon.builder().sizes(Sizes::NSO).connect().await.unwrap();

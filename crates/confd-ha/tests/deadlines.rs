@@ -19,6 +19,7 @@ async fn an_order_has_five_seconds() {
     let start = Instant::now();
     let error = client.be_none().await.unwrap_err();
     assert!(error.is_timeout() && !error.is_retryable(), "{error}");
+    assert!(error.may_have_executed(), "{error}");
     let taken = start.elapsed();
     assert!(taken >= 5 * SECOND && taken < 6 * SECOND, "{taken:?}");
     // Its answer is owed: no other order is sent before it came, or there is a new socket.
@@ -26,6 +27,7 @@ async fn an_order_has_five_seconds() {
         let error = client.clone().status().await.unwrap_err();
         assert!(error.is_timeout() && error.is_retryable(), "{error}");
         assert!(error.to_string().contains("be-none was still unanswered"), "{error}");
+        assert!(!error.may_have_executed(), "{error}");
     }
     assert_eq!(daemon.orders().len(), 1);
     client.reconnect().await.unwrap();

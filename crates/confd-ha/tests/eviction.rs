@@ -83,3 +83,18 @@ async fn a_daemon_that_dies_with_an_order_on_its_way() {
     assert_eq!(error.kind(), ErrorKind::Closed);
     assert!(!error.is_retryable() && error.to_string().contains("not known"), "{error}");
 }
+
+#[tokio::test]
+async fn only_the_order_in_flight_at_an_eviction_may_have_executed() {
+    let daemon = Daemon::start(FakeConfd::builder()).await;
+    daemon.react(OrderNumber::BeNone, Reaction::Silent);
+    let client = daemon.client().await.with_timeout(None);
+    let (in_flight, _rival) = tokio::join!(client.be_none(), async {
+        daemon.wait_for_orders(1).await;
+        daemon.client().await
+    });
+    for (result, executed) in [(in_flight, true), (client.be_none().await, false)] {
+        let error = result.unwrap_err();
+        assert_eq!((error.kind(), error.may_have_executed()), (ErrorKind::Evicted, executed));
+    }
+}

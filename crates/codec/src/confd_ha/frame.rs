@@ -82,7 +82,7 @@ impl Encoder<Bytes> for FrameCodec {
 /// Takes the content of the next frame out of `src`, if all of it has arrived; one that announces more
 /// than `limit` bytes is an error.
 pub(super) fn next_frame(src: &mut BytesMut, limit: usize) -> Result<Option<Bytes>, DecodeError> {
-    let mut fields = Fields::new("frame", src);
+    let mut fields = Fields::new(FRAME, src);
     let Ok(announced) = fields.get("length", Buf::try_get_u32) else { return Ok(None) };
     let len = usize::try_from(announced).unwrap_or(usize::MAX);
     if len > limit {
@@ -123,6 +123,16 @@ pub(super) fn limit_frame(out: &mut BytesMut, start: usize, limit: usize) -> Res
     }
     out.truncate(start);
     Err(len)
+}
+
+/// The name of a frame in errors.
+const FRAME: &str = "frame";
+
+impl DecodeError {
+    /// Returns whether a ConfD frame announced a length above the limit.
+    pub fn is_oversized_frame(&self) -> bool {
+        self.message() == FRAME
+    }
 }
 
 #[cfg(test)]

@@ -72,7 +72,7 @@ impl Notification {
         let flag: i64 = reader.integer("flag", "an integer of 64 bits")?;
         let known = u32::try_from(flag).map_or(EventMask::empty(), EventMask::from_bits_retain);
         let notification = if known == EventMask::HA_INFO {
-            reader.rename("HA_INFO");
+            reader.rename(HA_EVENT);
             let Some(more) = more.checked_sub(1) else {
                 let expected = "a tuple of the flag and what happened";
                 return Err(reader.form("notification", whole.offset(), expected));
@@ -117,6 +117,17 @@ impl Notification {
                 }
             }
         });
+    }
+}
+
+/// The name of an HA event in errors.
+const HA_EVENT: &str = "HA_INFO";
+
+impl DecodeError {
+    /// Returns whether the malformed message is a ConfD HA event, which a synchronous subscriber
+    /// must still acknowledge.
+    pub fn is_in_ha_event(&self) -> bool {
+        self.message() == HA_EVENT
     }
 }
 

@@ -1,19 +1,20 @@
-mod constructors;
-mod hints;
+mod cause;
+mod hint;
 
 use std::fmt;
-use std::io;
 use std::sync::Arc;
 
-use quorate_codec::DecodeError;
 use quorate_codec::confd_ha::handshake::HandshakeReply;
+use quorate_codec::confd_ha::session::HandshakeFailure;
 use quorate_codec::confd_ha::{ErrorCode, Refusal};
 
-pub(crate) use constructors::Sent;
+pub(crate) use cause::{Cause, SecretProblem};
+pub use hint::{Hint, Setting};
 
 /// Why something failed, and what can be done about it.
 ///
-/// The text has both. To act on it, match on [`kind`](Self::kind), or use the `is_*` predicates.
+/// `Display` prints the [`message`](Self::message) followed by the [`hint`](Self::hint).
+/// To act on it, match on [`kind`](Self::kind), or use the `is_*` predicates.
 ///
 /// ```
 /// use confd_ha::{Error, ErrorCode};
@@ -25,9 +26,11 @@ pub(crate) use constructors::Sent;
 /// ```
 #[derive(Clone)]
 pub struct Error {
-    inner: Arc<Inner>,
+    cause: Arc<Cause>,
     /// The client or the stream of events that returned it has ended.
     over: bool,
+    /// The order was sent and its outcome is unknown.
+    sent: bool,
 }
 
 /// What kind of failure an [`Error`] is.
@@ -64,27 +67,10 @@ pub enum ErrorKind {
     Protocol,
 }
 
-#[derive(Debug)]
-struct Inner {
-    kind: ErrorKind,
-    text: String,
-    retryable: bool,
-    refusal: Option<Refusal>,
-    daemon: Option<HandshakeReply>,
-    source: Option<Source>,
-}
-
-#[derive(Debug)]
-enum Source {
-    Io(io::Error),
-    Decode(DecodeError),
-    Earlier(Error),
-}
-
 impl Error {
     /// Returns what kind of failure it is.
     pub fn kind(&self) -> ErrorKind {
-        match self.inner.kind {
+        match self.cause.kind() {
             // Whether it is connected again is not known where a loss is noticed.
             ErrorKind::Lost if self.over => ErrorKind::Closed,
             kind => kind,
@@ -93,7 +79,7 @@ impl Error {
 
     /// Returns whether a deadline passed.
     pub fn is_timeout(&self) -> bool {
-        self.inner.kind == ErrorKind::Timeout
+        self.cause.kind() == ErrorKind::Timeout
     }
 
     /// Returns whether the client, or the stream of events, has ended. [`kind`](Self::kind) may
@@ -107,39 +93,92 @@ impl Error {
 
     /// Returns whether the same call may succeed after a pause, and cannot do harm.
     ///
-    /// False where an order may have been obeyed although no answer arrived, where another
+    /// False where an order [may have been executed](Self::may_have_executed), where another
     /// controller has taken over, and once the client is closed: when its connection is lost and it
     /// does not [connect again](crate::Builder::reconnect) by itself.
     pub fn is_retryable(&self) -> bool {
-        self.inner.retryable && !self.over
+        self.cause.is_transient() && !self.sent && !self.over
+    }
+
+    /// Returns whether the order may have reached the daemon, with an unknown outcome.
+    ///
+    /// If so, check the [status](crate::Client::status) before repeating it. Returns `false` if the
+    /// order was never sent or the daemon refused it.
+    pub fn may_have_executed(&self) -> bool {
+        self.sent
+    }
+
+    /// Returns what happened, including underlying causes, without advice.
+    pub fn message(&self) -> impl fmt::Display + '_ {
+        Message(self)
+    }
+
+    /// Returns advice on resolving the error, if there is any.
+    pub fn hint(&self) -> Option<Hint> {
+        if self.over && self.cause.kind() == ErrorKind::Lost {
+            return Some(Hint::RECONNECT);
+        }
+        hint::for_cause(&self.cause).or_else(|| self.sent.then_some(Hint::CHECK_STATUS))
     }
 
     /// Returns the daemon's `confd_errno`, if it refused.
     #[doc(alias = "confd_errno")]
     pub fn status(&self) -> Option<ErrorCode> {
-        self.inner.refusal.as_ref().map(|refusal| refusal.code)
+        self.refusal().map(|refusal| refusal.code)
     }
 
     /// Returns the daemon's explanation, if it sent one with its refusal.
     #[doc(alias = "confd_lasterr")]
     pub fn reason(&self) -> Option<&str> {
-        self.inner.refusal.as_ref()?.reason.as_deref()
+        self.refusal()?.reason.as_deref()
     }
 
     /// Returns the daemon's reply when it refused the handshake: the protocol version it speaks,
     /// and the sizes it needs.
     pub fn daemon(&self) -> Option<HandshakeReply> {
-        self.inner.daemon
+        match &*self.cause {
+            Cause::Handshake {
+                failure: HandshakeFailure::BadVersion(reply) | HandshakeFailure::BadSizes(reply),
+                ..
+            } => Some(*reply),
+            _ => None,
+        }
+    }
+
+    fn refusal(&self) -> Option<&Refusal> {
+        match &*self.cause {
+            Cause::Refused { refusal, .. } => Some(refusal),
+            _ => None,
+        }
+    }
+
+    /// Marks the client or stream that returns this error as closed.
+    pub(crate) fn over(self) -> Self {
+        Self { over: true, ..self }
+    }
+
+    /// Marks the order as sent, so that its outcome is unknown unless it was refused.
+    pub(crate) fn sent(self) -> Self {
+        Self { sent: self.refusal().is_none(), ..self }
+    }
+}
+
+struct Message<'a>(&'a Error);
+
+impl fmt::Display for Message<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}", self.0.cause)?;
+        if self.0.sent {
+            f.write_str("; whether the order was executed is not known")?;
+        }
+        Ok(())
     }
 }
 
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.inner.text)?;
-        match self.inner.kind {
-            ErrorKind::Lost if self.over => f.write_str("; connect again"),
-            _ => Ok(()),
-        }
+        write!(f, "{}", self.message())?;
+        self.hint().map_or(Ok(()), |hint| write!(f, "; {hint}"))
     }
 }
 
@@ -148,8 +187,12 @@ impl fmt::Display for Error {
 impl fmt::Debug for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if f.alternate() {
-            let Self { inner, over } = self;
-            f.debug_struct("Error").field("inner", inner).field("over", over).finish()
+            let Self { cause, over, sent } = self;
+            f.debug_struct("Error")
+                .field("cause", cause)
+                .field("sent", sent)
+                .field("over", over)
+                .finish()
         } else {
             fmt::Display::fmt(self, f)
         }
@@ -158,22 +201,12 @@ impl fmt::Debug for Error {
 
 impl std::error::Error for Error {
     fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        match self.inner.source.as_ref()? {
-            Source::Io(error) => Some(error),
-            Source::Decode(error) => Some(error),
-            Source::Earlier(error) => Some(error),
-        }
+        self.cause.source()
     }
 }
 
-impl From<Inner> for Error {
-    fn from(inner: Inner) -> Self {
-        Self { inner: Arc::new(inner), over: false }
-    }
-}
-
-impl Inner {
-    fn new(kind: ErrorKind, text: String) -> Self {
-        Self { kind, text, retryable: false, refusal: None, daemon: None, source: None }
+impl From<Cause> for Error {
+    fn from(cause: Cause) -> Self {
+        Self { cause: Arc::new(cause), over: false, sent: false }
     }
 }

@@ -8,15 +8,15 @@ use futures_core::Stream;
 use quorate_codec::confd_ha::handshake::ClientKind;
 use quorate_codec::confd_ha::session::{Closed, EventItem, EventSession};
 use quorate_codec::confd_ha::{Notification, Subscription};
-use quorate_codec::{Backoff, DecodeError, Reconnect};
+use quorate_codec::{Backoff, Reconnect};
 use tokio::time::{Instant, Sleep, sleep};
 use tokio_util::codec::{Framed, FramedParts};
 use tracing::{debug, info};
 
 use super::ack::Link;
 use super::{Event, EventsBuilder, SyncGuard};
-use crate::Error;
 use crate::connect::{connect, in_time};
+use crate::error::{Cause, Error};
 use crate::reconnect::{connect_first, keep_trying};
 use crate::socket::{self, ReadHalf};
 use crate::timer::poll_timer;
@@ -255,19 +255,14 @@ impl Open {
             EventItem::Notification(Notification::Other(other)) => Ok(Event::Other(other)),
             EventItem::Malformed(error) => {
                 // The daemon waits for an acknowledgement all the same.
-                if is_ha_info(&error) {
+                if error.is_in_ha_event() {
                     drop(guard());
                 }
-                Err(Error::malformed_notification(error))
+                Err(Cause::MalformedNotification(error).into())
             }
             _ => return None,
         })
     }
-}
-
-/// Whether the malformed notification is an HA event, as far as it was read.
-fn is_ha_info(error: &DecodeError) -> bool {
-    error.message() == "HA_INFO"
 }
 
 impl std::fmt::Debug for State {

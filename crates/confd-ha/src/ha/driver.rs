@@ -16,7 +16,7 @@ use super::in_flight::InFlight;
 use super::queue::Queue;
 use super::witness::Witness;
 use super::{Command, HaSocket, Link, LinkState};
-use crate::error::{Error, Sent};
+use crate::error::{Cause, Error};
 use crate::options::Options;
 use crate::timer::poll_timer;
 use crate::{ErrorKind, Reconnect};
@@ -190,7 +190,9 @@ impl Driver {
     fn finish(&mut self, result: Result<Option<Answered>, Error>) {
         let Some(in_flight) = self.in_flight.take() else { return };
         match in_flight.pending {
-            Some(pending) if !pending.reply.is_closed() => pending.finish(result),
+            Some(pending) if !pending.reply.is_closed() => {
+                pending.finish(result.map_err(Error::sent));
+            }
             _ => info!(order = in_flight.name, ?result, "how an order ended that was given up"),
         }
     }
@@ -198,7 +200,6 @@ impl Driver {
     /// The socket has ended.
     fn end(&mut self, end: End) {
         let Phase::Open(socket) = &self.phase else { return };
-        let sent = if self.in_flight.is_some() { Sent::Yes } else { Sent::No };
         let (answered, lasted) = (socket.answered, socket.since.elapsed());
         debug!(?end, "HA socket closed");
         if let Some(backoff) = &mut self.backoff {
@@ -206,7 +207,7 @@ impl Driver {
         }
         let options = Arc::clone(&self.options);
         let witness = std::mem::replace(&mut self.witness, Witness::Absent);
-        self.phase = Phase::Judging(Box::pin(end.reason(options, witness, sent, answered)));
+        self.phase = Phase::Judging(Box::pin(end.reason(options, witness, answered)));
     }
 
     /// Why the socket ended is known. One whose daemon went away is opened again, if that was asked for.
@@ -281,7 +282,8 @@ impl Driver {
     fn poll_closed(&mut self) -> Poll<()> {
         let Phase::Closed { reason, told } = &mut self.phase else { return Poll::Ready(()) };
         while let Some(pending) = self.queue.pop() {
-            let error = if *told { reason.repeated() } else { reason.clone() };
+            let error =
+                if *told { Cause::AlreadyClosed(reason.clone()).into() } else { reason.clone() };
             *told = true;
             pending.finish(Err(error.over()));
         }
@@ -316,8 +318,8 @@ impl Driver {
         }
         let busy = self.in_flight.as_ref().map(|in_flight| in_flight.name);
         self.queue.expire(now, |_| match busy {
-            Some(other) => Error::busy(other),
-            None => Error::away(&self.options.endpoint),
+            Some(other) => Cause::Busy(other).into(),
+            None => Cause::Disconnected(self.options.endpoint.clone()).into(),
         });
         Poll::Ready(())
     }

@@ -8,7 +8,7 @@ use tokio::time::timeout;
 
 use super::witness::Witness;
 use crate::Endpoint;
-use crate::error::{Error, Sent};
+use crate::error::{Cause, Error};
 use crate::options::Options;
 use crate::socket::{self, is_hangup};
 
@@ -46,7 +46,6 @@ impl End {
         self,
         options: Arc<Options>,
         witness: Witness,
-        sent: Sent,
         answered: bool,
     ) -> Error {
         let cause = match self {
@@ -54,7 +53,7 @@ impl End {
             Self::EofInFrame => return Error::session(&Closed::EofInFrame),
             Self::TooLong(len) => return Error::too_long("an order", len),
             // No controller's doing.
-            Self::Io(cause) if !is_hangup(&cause) => return Error::lost(sent, Some(cause)),
+            Self::Io(cause) if !is_hangup(&cause) => return Cause::Lost(Some(cause)).into(),
             Self::Io(cause) => Some(cause),
             Self::Eof => None,
         };
@@ -62,7 +61,7 @@ impl End {
             Some(has_stopped) => has_stopped,
             None => !is_alive(&options.endpoint).await,
         };
-        if has_stopped { Error::lost(sent, cause) } else { Error::evicted(!answered) }
+        if has_stopped { Cause::Lost(cause).into() } else { Cause::Evicted { answered }.into() }
     }
 }
 

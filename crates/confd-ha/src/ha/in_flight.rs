@@ -2,7 +2,7 @@ use quorate_codec::confd_ha::Answer;
 use tokio::time::Instant;
 
 use super::Pending;
-use crate::Error;
+use crate::error::{Cause, Error};
 
 /// An order that was sent, until it is answered.
 #[derive(Debug)]
@@ -32,7 +32,7 @@ impl InFlight {
     pub(super) fn expire(&mut self, now: Instant) {
         if self.deadline().is_some_and(|deadline| deadline <= now) {
             if let Some(pending) = self.pending.take() {
-                pending.finish(Err(Error::order_timeout(self.name)));
+                pending.finish(Err(Error::from(Cause::OrderTimeout(self.name)).sent()));
             }
         }
     }

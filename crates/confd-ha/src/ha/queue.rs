@@ -118,7 +118,7 @@ mod tests {
             replies.push(reply);
         }
         assert_eq!(queue.deadline(), Some(now));
-        queue.expire(now, |order| Error::busy(order.name));
+        queue.expire(now, |order| crate::error::Cause::Busy(order.name).into());
         assert_eq!(queue.deadline(), Some(now + second));
         let left: Vec<_> = std::iter::from_fn(|| queue.pop()).map(|order| order.name).collect();
         assert_eq!(left, ["a", "c"]);

@@ -1,0 +1,358 @@
+//! What went wrong. An error's kind, message and hint are all derived from its cause.
+
+use std::path::PathBuf;
+use std::{fmt, io};
+
+use quorate_codec::DecodeError;
+use quorate_codec::confd_ha::access::AccessCheck;
+use quorate_codec::confd_ha::handshake::HandshakeRequest;
+use quorate_codec::confd_ha::session::{Closed, HandshakeFailure, SessionError};
+use quorate_codec::confd_ha::{ErrorCode, Refusal};
+
+use super::{Error, ErrorKind};
+use crate::Endpoint;
+
+#[derive(Debug)]
+pub(crate) enum Cause {
+    Invalid(String),
+    NoToken,
+    Token {
+        path: Option<PathBuf>,
+        problem: SecretProblem,
+    },
+    AccessFile {
+        path: PathBuf,
+        problem: SecretProblem,
+    },
+    TooLong {
+        what: &'static str,
+        len: usize,
+    },
+
+    Connect {
+        endpoint: Endpoint,
+        error: io::Error,
+    },
+    ConnectTimeout(Endpoint),
+    Handshake {
+        failure: HandshakeFailure,
+        request: HandshakeRequest,
+    },
+    ClosedInHandshake {
+        endpoint: Endpoint,
+        access: Option<AccessCheck>,
+    },
+    ClosedInSubscription(Option<io::Error>),
+
+    Refused {
+        what: &'static str,
+        refusal: Refusal,
+    },
+    /// Malformed data that closes the connection.
+    Malformed(DecodeError),
+    MalformedAnswer {
+        what: &'static str,
+        error: DecodeError,
+    },
+    MalformedNotification(DecodeError),
+    Unexpected {
+        what: &'static str,
+        answer: String,
+    },
+    Unsolicited,
+
+    /// The deadline passed behind this other order.
+    Busy(&'static str),
+    /// The deadline passed while reconnecting.
+    Disconnected(Endpoint),
+    OrderTimeout(&'static str),
+    SyncTimeout,
+
+    Lost(Option<io::Error>),
+    SessionEnded(Closed),
+    /// The event socket was lost while an order's result was expected on it.
+    ResultLost(Error),
+    Evicted {
+        answered: bool,
+    },
+    RuntimeGone,
+    AlreadyClosed(Error),
+}
+
+/// Why a token or access secret is unusable.
+#[derive(Debug)]
+pub(crate) enum SecretProblem {
+    Io(io::Error),
+    NotRegular,
+    Mode(u32),
+    TooLong(usize),
+    Empty,
+}
+
+impl Cause {
+    pub(super) fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Invalid(_)
+            | Self::NoToken
+            | Self::Token { .. }
+            | Self::AccessFile { .. }
+            | Self::TooLong { .. } => ErrorKind::InvalidInput,
+            Self::Connect { error, .. } => match error.kind() {
+                io::ErrorKind::PermissionDenied => ErrorKind::AccessDenied,
+                io::ErrorKind::InvalidInput => ErrorKind::InvalidInput,
+                _ => ErrorKind::Unavailable,
+            },
+            Self::Handshake { failure, .. } => match failure {
+                HandshakeFailure::BadVersion(_) => ErrorKind::BadVersion,
+                HandshakeFailure::BadSizes(_) => ErrorKind::BadSizes,
+                HandshakeFailure::AccessDenied | HandshakeFailure::NotChallenged(_) => {
+                    ErrorKind::AccessDenied
+                }
+                HandshakeFailure::Unavailable => ErrorKind::Unavailable,
+                _ => ErrorKind::Protocol,
+            },
+            Self::ClosedInHandshake { .. } | Self::ClosedInSubscription(_) => {
+                ErrorKind::Unavailable
+            }
+            Self::Refused { .. } => ErrorKind::Refused,
+            Self::Malformed(_)
+            | Self::MalformedAnswer { .. }
+            | Self::MalformedNotification(_)
+            | Self::Unexpected { .. }
+            | Self::Unsolicited => ErrorKind::Protocol,
+            Self::ConnectTimeout(_)
+            | Self::Busy(_)
+            | Self::Disconnected(_)
+            | Self::OrderTimeout(_)
+            | Self::SyncTimeout => ErrorKind::Timeout,
+            Self::Lost(_) | Self::SessionEnded(_) | Self::ResultLost(_) => ErrorKind::Lost,
+            Self::Evicted { .. } => ErrorKind::Evicted,
+            Self::AlreadyClosed(first) if first.kind() == ErrorKind::Evicted => ErrorKind::Evicted,
+            Self::AlreadyClosed(_) | Self::RuntimeGone => ErrorKind::Closed,
+        }
+    }
+
+    /// Whether the condition may clear without intervention.
+    pub(super) fn is_transient(&self) -> bool {
+        match self {
+            Self::Refused { refusal, .. } => matches!(
+                refusal.code,
+                ErrorCode::BadState
+                    | ErrorCode::InUse
+                    | ErrorCode::Locked
+                    | ErrorCode::HaConnect
+                    | ErrorCode::HaClosed
+                    | ErrorCode::HaNoTick
+                    | ErrorCode::Timeout
+                    | ErrorCode::Unavailable
+                    | ErrorCode::UpgradeInProgress
+            ),
+            Self::ConnectTimeout(_)
+            | Self::Busy(_)
+            | Self::Disconnected(_)
+            | Self::Lost(_)
+            | Self::SessionEnded(Closed::Eof) => true,
+            _ => self.kind() == ErrorKind::Unavailable,
+        }
+    }
+
+    pub(super) fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
+        match self {
+            Self::Connect { endpoint, error } if endpoint.places().len() == 1 => Some(error),
+            Self::Token { problem: SecretProblem::Io(error), .. }
+            | Self::AccessFile { problem: SecretProblem::Io(error), .. }
+            | Self::ClosedInSubscription(Some(error))
+            | Self::Lost(Some(error)) => Some(error),
+            Self::Handshake { failure: HandshakeFailure::Malformed(error), .. }
+            | Self::Malformed(error)
+            | Self::MalformedAnswer { error, .. }
+            | Self::MalformedNotification(error) => Some(error),
+            Self::ResultLost(error) | Self::AlreadyClosed(error) => Some(error),
+            _ => None,
+        }
+    }
+}
+
+impl fmt::Display for Cause {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Invalid(text) => f.write_str(text),
+            Self::NoToken => f.write_str("an HA socket needs the cluster's token"),
+            Self::Token { path: None, problem } => write!(f, "the token {problem}"),
+            Self::Token { path: Some(path), problem } => write!(f, "the token file {} {problem}", path.display()),
+            Self::AccessFile { path, problem } => write!(f, "the access file {} {problem}", path.display()),
+            Self::TooLong { what, len } => write!(f, "{what} takes {len} bytes, more than a frame may hold"),
+            Self::Connect { endpoint, error } => {
+                match endpoint.places() {
+                    [_] => write!(f, "cannot connect to {endpoint}: ")?,
+                    // The error names each address that was tried.
+                    _ => f.write_str("cannot connect: ")?,
+                }
+                match error.kind() {
+                    io::ErrorKind::ConnectionRefused => write!(f, "no daemon listens there: {error}"),
+                    _ => error.fmt(f),
+                }
+            }
+            Self::ConnectTimeout(endpoint) => write!(f, "no answer from {endpoint} within the connect timeout"),
+            Self::Handshake { failure, request } => fmt_handshake(failure, request, f),
+            Self::ClosedInHandshake { endpoint, .. } => write!(f, "the daemon at {endpoint} closed the connection without a reply"),
+            Self::ClosedInSubscription(error) => {
+                f.write_str("the daemon closed the connection before accepting the subscription")?;
+                error.iter().try_for_each(|error| write!(f, ": {error}"))
+            }
+            Self::Refused { what, refusal } => {
+                write!(f, "the daemon refused {what}: {}", refusal.code)?;
+                refusal.reason.iter().try_for_each(|reason| write!(f, " ({})", shorten(reason)))
+            }
+            Self::Malformed(error) if error.is_oversized_frame() => write!(f, "the daemon sent an oversized frame ({error}); the connection is closed"),
+            Self::Malformed(error) => write!(f, "the daemon violated the protocol ({error}); the connection is closed"),
+            Self::MalformedAnswer { what, error } => {
+                let (field, offset, problem) = (error.field(), error.offset(), error.problem());
+                write!(f, "malformed answer to {what}: {field} at offset {offset}: {problem}")
+            }
+            Self::MalformedNotification(error) => write!(f, "skipped a malformed notification from the daemon ({error})"),
+            Self::Unexpected { what, answer } => write!(f, "unexpected answer to {what}: {answer}"),
+            Self::Unsolicited => f.write_str("the daemon sent an unsolicited answer; the connection is closed"),
+            Self::Busy(other) => write!(f, "this order was not sent: {other} was still unanswered at the deadline"),
+            Self::Disconnected(endpoint) => write!(f, "this order was not sent: no connection to {endpoint} by the deadline"),
+            Self::OrderTimeout(what) => write!(f, "no answer to {what} within its timeout"),
+            Self::SyncTimeout => f.write_str("the node did not become secondary within the timeout"),
+            Self::Lost(None) => f.write_str("the daemon closed the connection and is gone"),
+            Self::Lost(Some(error)) => write!(f, "the connection to the daemon was lost: {error}"),
+            Self::SessionEnded(closed) => closed.fmt(f),
+            Self::ResultLost(error) => write!(f, "the event socket was lost before the result arrived ({})", error.cause),
+            Self::Evicted { answered: true } => f.write_str(
+                "the daemon closed the HA socket but is still running: another controller has taken over",
+            ),
+            Self::Evicted { answered: false } => f.write_str(
+                "the daemon closed the HA socket before answering any order: HA may not be enabled \
+                 in its configuration, or another controller has taken over",
+            ),
+            Self::RuntimeGone => f.write_str("the client's runtime has shut down"),
+            Self::AlreadyClosed(first) => write!(f, "the connection is already closed ({})", first.cause),
+        }
+    }
+}
+
+fn fmt_handshake(
+    failure: &HandshakeFailure,
+    request: &HandshakeRequest,
+    f: &mut fmt::Formatter<'_>,
+) -> fmt::Result {
+    match failure {
+        HandshakeFailure::BadVersion(reply) => write!(
+            f,
+            "the daemon ({}) speaks protocol version {}, this client {}",
+            reply.daemon, reply.protocol, request.protocol
+        ),
+        HandshakeFailure::BadSizes(reply) => write!(
+            f,
+            "the daemon's data model needs MAXDEPTH {} and MAXKEYLEN {}, this client sent {} and {}",
+            reply.sizes.max_depth,
+            reply.sizes.max_keys,
+            request.sizes.max_depth,
+            request.sizes.max_keys
+        ),
+        HandshakeFailure::AccessDenied => f.write_str("the daemon rejected the access secret"),
+        HandshakeFailure::NotChallenged(byte) => {
+            write!(f, "the daemon answered {byte} instead of an access challenge")
+        }
+        HandshakeFailure::Unavailable => {
+            f.write_str("the daemon is not available yet: it is starting")
+        }
+        HandshakeFailure::Malformed(error) => {
+            write!(f, "the daemon violated the protocol ({error})")
+        }
+        other => write!(f, "{other}"),
+    }
+}
+
+/// Escapes and truncates a daemon's text to fit one log line.
+fn shorten(text: &str) -> String {
+    const LONGEST: usize = 200;
+    let mut short: String = text.chars().take(LONGEST).flat_map(char::escape_debug).collect();
+    if text.chars().nth(LONGEST).is_some() {
+        short.push_str("..");
+    }
+    short
+}
+
+impl fmt::Display for SecretProblem {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Io(error) => write!(f, "cannot be read: {error}"),
+            Self::NotRegular => f.write_str("is not a regular file"),
+            Self::Mode(mode) => write!(f, "is accessible to others (mode {:03o})", mode & 0o777),
+            Self::TooLong(limit) => write!(f, "is longer than {limit} bytes"),
+            Self::Empty => f.write_str("is empty"),
+        }
+    }
+}
+
+impl From<io::Error> for SecretProblem {
+    fn from(error: io::Error) -> Self {
+        Self::Io(error)
+    }
+}
+
+impl Error {
+    pub(crate) fn invalid(text: String) -> Self {
+        Cause::Invalid(text).into()
+    }
+
+    pub(crate) fn too_long(what: &'static str, len: usize) -> Self {
+        Cause::TooLong { what, len }.into()
+    }
+
+    pub(crate) fn connect(endpoint: &Endpoint, error: io::Error) -> Self {
+        Cause::Connect { endpoint: endpoint.clone(), error }.into()
+    }
+
+    pub(crate) fn refused(what: &'static str, refusal: Refusal) -> Self {
+        Cause::Refused { what, refusal }.into()
+    }
+
+    pub(crate) fn unexpected(what: &'static str, answer: &dyn fmt::Display) -> Self {
+        Cause::Unexpected { what, answer: shorten(&answer.to_string()) }.into()
+    }
+
+    pub(crate) fn malformed_answer(what: &'static str, error: DecodeError) -> Self {
+        Self::from(Cause::MalformedAnswer { what, error }).sent()
+    }
+
+    pub(crate) fn runtime_gone() -> Self {
+        Self::from(Cause::RuntimeGone).over()
+    }
+
+    pub(crate) fn events_ended() -> Self {
+        Self::session(&Closed::Eof).over()
+    }
+
+    pub(crate) fn session(closed: &Closed) -> Self {
+        match closed.clone() {
+            Closed::Malformed(error) => Cause::Malformed(error).into(),
+            Closed::Refused(refusal) => Self::refused("the subscription", refusal),
+            Closed::Unsolicited => Cause::Unsolicited.into(),
+            other => Cause::SessionEnded(other).into(),
+        }
+    }
+
+    pub(crate) fn of_session(error: SessionError, what: &'static str) -> Self {
+        match error {
+            SessionError::Io(error) => Cause::Lost(Some(error)).into(),
+            SessionError::Closed(closed) => Self::session(&closed),
+            SessionError::TooLong(len) => Self::too_long(what, len),
+            other => Self::unexpected(what, &other),
+        }
+    }
+
+    pub(crate) fn subscribing(error: SessionError) -> Self {
+        match error {
+            SessionError::Io(error) => Cause::ClosedInSubscription(Some(error)).into(),
+            SessionError::Closed(Closed::Eof | Closed::EofInFrame) => {
+                Cause::ClosedInSubscription(None).into()
+            }
+            other => Self::of_session(other, "the subscription"),
+        }
+    }
+}

@@ -1,0 +1,218 @@
+//! Advice on resolving an error, kept apart from its message.
+
+use std::{fmt, io};
+
+use quorate_codec::confd_ha::ErrorCode;
+use quorate_codec::confd_ha::access::AccessCheck;
+use quorate_codec::confd_ha::session::HandshakeFailure;
+
+use super::{Cause, SecretProblem};
+
+/// Advice on resolving an [`Error`](super::Error).
+///
+/// `Display` names the [`Builder`](crate::Builder) method to call. A program with its own flags can
+/// print [`text`](Self::text), then "with" and its name for the [`setting`](Self::setting).
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+pub struct Hint {
+    text: &'static str,
+    setting: Option<Setting>,
+}
+
+/// A [`Builder`](crate::Builder) setting that a [`Hint`] suggests changing.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+#[non_exhaustive]
+pub enum Setting {
+    /// [`Builder::token`](crate::Builder::token).
+    Token,
+    /// [`Builder::access_file`](crate::Builder::access_file).
+    AccessFile,
+    /// [`Builder::access_check`](crate::Builder::access_check).
+    AccessCheck,
+    /// [`Builder::protocol`](crate::Builder::protocol).
+    Protocol,
+    /// [`Builder::sizes`](crate::Builder::sizes).
+    Sizes,
+    /// [`Builder::subscription_form`](crate::Builder::subscription_form).
+    SubscriptionForm,
+    /// [`Builder::max_frame`](crate::Builder::max_frame).
+    MaxFrame,
+}
+
+impl Hint {
+    pub(super) const RECONNECT: Self = Self::new("connect again");
+    pub(super) const CHECK_STATUS: Self = Self::new("check the status");
+
+    const fn new(text: &'static str) -> Self {
+        Self { text, setting: None }
+    }
+
+    const fn set(setting: Setting, text: &'static str) -> Self {
+        Self { text, setting: Some(setting) }
+    }
+
+    /// Returns the advice as a complete clause that names no Rust identifier.
+    pub const fn text(&self) -> &'static str {
+        self.text
+    }
+
+    /// Returns the setting to change, if any.
+    pub const fn setting(&self) -> Option<Setting> {
+        self.setting
+    }
+}
+
+impl Setting {
+    /// Returns the name of the builder method.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Token => "token",
+            Self::AccessFile => "access_file",
+            Self::AccessCheck => "access_check",
+            Self::Protocol => "protocol",
+            Self::Sizes => "sizes",
+            Self::SubscriptionForm => "subscription_form",
+            Self::MaxFrame => "max_frame",
+        }
+    }
+}
+
+impl fmt::Display for Hint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.text)?;
+        self.setting.map_or(Ok(()), |setting| write!(f, " with Builder::{setting}"))
+    }
+}
+
+impl fmt::Display for Setting {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+pub(super) fn for_cause(cause: &Cause) -> Option<Hint> {
+    const RAISE_LIMIT: Hint = Hint::set(Setting::MaxFrame, "raise the limit");
+    Some(match cause {
+        Cause::NoToken => Hint::set(Setting::Token, "set it"),
+        Cause::Token { problem: SecretProblem::Mode(_), .. }
+        | Cause::AccessFile { problem: SecretProblem::Mode(_), .. } => {
+            Hint::new("chmod it to 640 or less")
+        }
+        Cause::TooLong { .. } => RAISE_LIMIT,
+        Cause::Malformed(error) if error.is_oversized_frame() => RAISE_LIMIT,
+        Cause::Connect { error, .. } => for_connect(error)?,
+        Cause::ConnectTimeout(_) => {
+            Hint::new("the daemon is unresponsive, or another program listens there")
+        }
+        Cause::Handshake { failure, request } => for_handshake(failure, request.access)?,
+        Cause::ClosedInHandshake { access, .. } => for_access_mismatch(*access),
+        Cause::ClosedInSubscription(_) => Hint::set(
+            Setting::SubscriptionForm,
+            "unless the daemon is stopping, try the older four-field subscription format",
+        ),
+        Cause::Refused { refusal, .. } => for_refusal(refusal.code)?,
+        Cause::OrderTimeout(_) => {
+            Hint::new("check the status, or reconnect if the daemon is unresponsive")
+        }
+        Cause::SyncTimeout => {
+            Hint::new("a synchronisation in progress goes on, so check the status")
+        }
+        Cause::Evicted { answered: true } => {
+            Hint::new("a daemon has one HA socket, so decide which controller owns it")
+        }
+        Cause::RuntimeGone => Hint::RECONNECT,
+        Cause::AlreadyClosed(first) => first.hint()?,
+        _ => return None,
+    })
+}
+
+fn for_connect(error: &io::Error) -> Option<Hint> {
+    Some(Hint::new(match error.kind() {
+        io::ErrorKind::ConnectionRefused => {
+            "start it, or give its address (ConfD's default port is 4565, NSO's 4569 up to 6.6; \
+             NSO 6.7 listens on /tmp/nso/nso-ipc)"
+        }
+        io::ErrorKind::NotFound => {
+            "NSO 6.7 listens on /tmp/nso/nso-ipc or the ncs-local-ipc path in ncs.conf; ConfD and \
+             NSO up to 6.6 listen on TCP"
+        }
+        io::ErrorKind::PermissionDenied => {
+            "run as root or as the daemon's user, or grant this user local_ipc_access in NSO's aaa"
+        }
+        _ => return None,
+    }))
+}
+
+fn for_handshake(failure: &HandshakeFailure, access: Option<AccessCheck>) -> Option<Hint> {
+    Some(match failure {
+        HandshakeFailure::BadVersion(_) => Hint::set(Setting::Protocol, "set the daemon's version"),
+        HandshakeFailure::BadSizes(_) => Hint::set(Setting::Sizes, "set the daemon's sizes"),
+        HandshakeFailure::AccessDenied if access == Some(AccessCheck::Md5) => Hint::set(
+            Setting::AccessCheck,
+            "use the daemon's own file, including any final newline; for a daemon without MD5, \
+             select SHA-256",
+        ),
+        HandshakeFailure::AccessDenied if access.is_some() => Hint::set(
+            Setting::AccessCheck,
+            "use the daemon's own file, including any final newline; for ConfD or NSO before 5.4, \
+             select MD5",
+        ),
+        HandshakeFailure::AccessDenied | HandshakeFailure::NotChallenged(_) => {
+            for_access_mismatch(access)
+        }
+        HandshakeFailure::Unavailable => Hint::new("try again"),
+        _ => return None,
+    })
+}
+
+/// The daemon may expect a different access check than the one requested.
+fn for_access_mismatch(requested: Option<AccessCheck>) -> Hint {
+    match requested {
+        None => Hint::set(Setting::AccessFile, "it is stopping, or may want a secret: supply one"),
+        Some(AccessCheck::Md5) => Hint::set(
+            Setting::AccessCheck,
+            "if it does not check access, connect without a secret; for a daemon without MD5, \
+             select SHA-256",
+        ),
+        Some(_) => Hint::set(
+            Setting::AccessCheck,
+            "if it does not check access, connect without a secret; for ConfD or NSO before 5.4, \
+             select MD5",
+        ),
+    }
+}
+
+fn for_refusal(code: ErrorCode) -> Option<Hint> {
+    Some(Hint::new(match code {
+        ErrorCode::BadState => {
+            "the daemon is still in start phase 0, or starting phase 2 (wait until it has \
+             started), or its role does not allow this order"
+        }
+        ErrorCode::HaConnect => {
+            "the primary cannot be reached; check that its daemon is primary, its address, and \
+             the route to its HA port"
+        }
+        ErrorCode::HaClosed => {
+            "the primary closed the connection, or did not answer the synchronisation in time; \
+             see its log, then try again"
+        }
+        ErrorCode::HaNoTick => {
+            "nothing was heard of the other node for three ticks; check it and the network \
+             between the nodes; if it is gone, make another node primary"
+        }
+        ErrorCode::HaAbort => "a change of role came first; ask for the status, then try again",
+        ErrorCode::HaBadFxs => "load the same data models on both nodes",
+        ErrorCode::HaBadToken => "connect to both nodes' daemons with the same token",
+        ErrorCode::HaBadName => "the node at that address has another id",
+        ErrorCode::HaBind => "the daemon cannot listen on its HA port; find out which process does",
+        ErrorCode::HaBadVsn => "run compatible versions on both nodes",
+        ErrorCode::HaBadConfig => {
+            "give both nodes the same notification streams, and the same \
+             /confdConfig/cdb/operational/persistent"
+        }
+        ErrorCode::HaWithUpgrade => "finish the upgrade first, also one in service",
+        ErrorCode::NotImplemented => {
+            "this daemon does not know the order (be-relay is gone in newer ones)"
+        }
+        _ => return None,
+    }))
+}
