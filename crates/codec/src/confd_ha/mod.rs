@@ -29,6 +29,7 @@ pub mod be_secondary;
 pub mod frame;
 pub mod handshake;
 pub mod node_id;
+pub mod read_only;
 pub mod secondary_dead;
 pub mod session;
 pub mod status;
