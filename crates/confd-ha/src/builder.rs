@@ -311,7 +311,7 @@ impl Builder {
         Ok(EventsBuilder::new(self.settle()?))
     }
 
-    fn settle(mut self) -> Result<Arc<Options>, Error> {
+    pub(crate) fn settle(mut self) -> Result<Arc<Options>, Error> {
         if let Some(invalid) = self.invalid {
             return Err(invalid);
         }

@@ -101,6 +101,7 @@ mod error;
 pub mod events;
 mod ha;
 mod options;
+mod read_only;
 mod reconnect;
 mod secret;
 mod socket;

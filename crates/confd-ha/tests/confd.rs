@@ -10,6 +10,7 @@ mod eviction;
 mod faults;
 mod liveness;
 mod orders;
+mod read_only;
 mod reconnect;
 mod refusals;
 mod replay;
