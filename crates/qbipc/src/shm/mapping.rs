@@ -31,6 +31,7 @@ pub(crate) struct Mapped<T: Shared> {
 impl<T: Shared> Mapped<T> {
     /// Maps the first `size_of::<T>()` bytes of `file`.
     pub(crate) fn new(file: impl AsFd) -> io::Result<Self> {
+        const { assert!(align_of::<T>() <= 4096, "a mapping is only aligned to a page") };
         Ok(Self { region: Region::new(file, size_of::<T>())?, as_type: PhantomData })
     }
 }
@@ -42,7 +43,7 @@ impl<T: Shared> Deref for Mapped<T> {
         // SAFETY:
         // - The region is as long as a `T` (see `new`) and mapped for as long as it lives, which
         //   `self` has borrowed.
-        // - It starts at a page, and no `T` here is aligned to more than that.
+        // - It starts at a page, and `new` asserts that `T` needs no greater alignment.
         // - Others may write it at any time, and any bit pattern may be in it: `T` is `Shared`.
         unsafe { self.region.start.cast::<T>().as_ref() }
     }

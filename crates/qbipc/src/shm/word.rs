@@ -31,7 +31,10 @@ impl Word for SharedWord {
     #[inline]
     fn copy_out(words: &[Self], len: usize, out: &mut impl bytes::BufMut) {
         let room = out.chunk_mut();
-        let len = len.min(size_of_val(words)).min(room.len());
+        let len = len.min(size_of_val(words));
+        if room.len() < len {
+            return copy_out_chunked(words, len, out);
+        }
         // SAFETY: the words and the room have at least `len` bytes each, and the room is ours alone.
         unsafe { copy(words.as_ptr().cast(), room.as_mut_ptr(), len) };
         // SAFETY: the first `len` bytes of the room were written.
@@ -46,6 +49,14 @@ impl Word for SharedWord {
         // be written through a shared reference.
         unsafe { copy(bytes.as_ptr(), words.as_ptr().cast_mut().cast(), len) };
     }
+}
+
+/// Copies into a buffer whose spare capacity is not contiguous.
+#[cfg(all(target_arch = "x86_64", not(miri)))]
+#[cold]
+fn copy_out_chunked(words: &[SharedWord], len: usize, out: &mut impl bytes::BufMut) {
+    let bytes = words.iter().flat_map(|word| word.load(Ordering::Relaxed).to_ne_bytes());
+    bytes.take(len).for_each(|byte| out.put_u8(byte));
 }
 
 /// Copies bytes from or to shared memory, where another process may read and write them meanwhile.
@@ -113,6 +124,13 @@ mod tests {
             SharedWord::copy_out(&ring[1..], len, &mut out);
             assert_eq!(out, [b"before", &*message].concat());
         }
+    }
+
+    #[test]
+    fn a_buffer_of_several_chunks_gets_everything() {
+        let (ring, mut head, mut tail) = (words(3), [9; 5], Vec::new());
+        SharedWord::copy_out(&ring, 11, &mut bytes::BufMut::chain_mut(&mut head[..], &mut tail));
+        assert_eq!([&head[..], &tail].concat(), bytes_of(&ring)[..11]);
     }
 
     #[test]
