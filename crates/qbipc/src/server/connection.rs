@@ -43,7 +43,7 @@ pub struct ServerConnection {
 
 #[derive(Debug)]
 pub(super) enum ServerTransport {
-    Shm(ServerShm),
+    Shm(Box<ServerShm>),
     Socket(Box<ServerSocket>),
 }
 

@@ -4,10 +4,11 @@ use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::os::fd::OwnedFd;
 use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::{chown, fchown};
 use std::path::{Path, PathBuf};
 
 use quorate_codec::qb::ring::{RingSize, file};
-use rustix::fs::{self, FallocateFlags, Gid, Mode, OFlags, Uid};
+use rustix::fs::{self, FallocateFlags, Mode, OFlags};
 use rustix::io::Errno;
 
 use crate::PeerCredentials;
@@ -16,21 +17,70 @@ use crate::shm::{Mapped, MappedRing, RingHeader};
 /// How many random names are tried for a directory.
 const NAMES_TRIED: usize = 16;
 
+/// Who may use the files of a connection.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Access {
+    uid: u32,
+    gid: u32,
+    /// The server chose `gid`.
+    needs_group: bool,
+    pub(super) mode: Mode,
+}
+
+impl Access {
+    pub(super) fn new(client: PeerCredentials) -> Self {
+        Self {
+            uid: client.uid(),
+            gid: client.gid(),
+            needs_group: false,
+            mode: Mode::RUSR | Mode::WUSR,
+        }
+    }
+
+    pub(super) fn set_group(&mut self, gid: u32) {
+        (self.gid, self.needs_group) = (gid, true);
+    }
+
+    fn dir_mode(self) -> Mode {
+        let others = if self.mode.intersects(Mode::RWXO) { Mode::XOTH } else { Mode::empty() };
+        Mode::RWXU | Mode::RWXG | others
+    }
+
+    /// Gives a file to the client. An unprivileged server keeps it, as with libqb, but a group that
+    /// was asked for must be set: otherwise the mode would apply to the wrong one.
+    fn assign(self, chown: impl Fn(Option<u32>, Option<u32>) -> io::Result<()>) -> io::Result<()> {
+        match chown(Some(self.uid), Some(self.gid)) {
+            Err(error) if Errno::from_io_error(&error) == Some(Errno::PERM) => {
+                if self.needs_group {
+                    chown(None, Some(self.gid))
+                } else {
+                    Ok(())
+                }
+            }
+            result => result,
+        }
+    }
+}
+
 /// A directory and the files in it, which are removed when this is dropped.
 #[derive(Debug)]
 pub(super) struct ConnectionDir {
     path: PathBuf,
     /// To be removed in the end.
     files: Vec<PathBuf>,
-    owner: (Uid, Gid),
+    access: Access,
 }
 
 impl ConnectionDir {
     /// Makes a directory for a client, named as libqb would, and gives it to the client's user.
-    pub(super) fn create(root: &Path, peer: &PeerCredentials, fd: i32) -> io::Result<Self> {
+    pub(super) fn create(
+        root: &Path,
+        peer: &PeerCredentials,
+        fd: i32,
+        access: Access,
+    ) -> io::Result<Self> {
         let server = std::process::id();
         let client = peer.pid().unwrap_or(0);
-        let owner = (Uid::from_raw(peer.uid()), Gid::from_raw(peer.gid()));
         for _ in 0..NAMES_TRIED {
             // No other process can guess the name, and so make it first.
             let random = RandomState::new().hash_one(fd) >> 32;
@@ -40,9 +90,9 @@ impl ConnectionDir {
                 Err(Errno::EXIST) => continue,
                 Err(errno) => return Err(errno.into()),
             }
-            let dir = Self { path, files: Vec::new(), owner };
-            fs::chmod(&dir.path, Mode::RWXU | Mode::RWXG)?;
-            fs::chown(&dir.path, Some(owner.0), Some(owner.1))?;
+            let dir = Self { path, files: Vec::new(), access };
+            fs::chmod(&dir.path, access.dir_mode())?;
+            access.assign(|uid, gid| chown(&dir.path, uid, gid))?;
             return Ok(dir);
         }
         Err(Errno::EXIST.into())
@@ -61,7 +111,9 @@ impl ConnectionDir {
         self.files.push(path);
         // Memory that was promised and is not there would end a process that touches it.
         fs::fallocate(&fd, FallocateFlags::empty(), 0, len as u64)?;
-        fs::fchown(&fd, Some(self.owner.0), Some(self.owner.1))?;
+        // The mode comes first: changing it takes another privilege once the file is given away.
+        fs::fchmod(&fd, self.access.mode)?;
+        self.access.assign(|uid, gid| fchown(&fd, uid, gid))?;
         Ok(fd)
     }
 
@@ -83,7 +135,7 @@ impl ConnectionDir {
         Self {
             path: std::mem::take(&mut self.path),
             files: std::mem::take(&mut self.files),
-            owner: self.owner,
+            access: self.access,
         }
     }
 

@@ -31,9 +31,7 @@
 //! client either.
 //!
 //! But an accepted client can end the whole server, by truncating the connection's files: see
-//! [SECURITY.md]. The same holds for libqb's servers. So look at [`Incoming::peer`] first.
-//!
-//! [SECURITY.md]: https://github.com/quorate/quorate/blob/HEAD/SECURITY.md
+//! `SECURITY.md`. The same holds for libqb's servers. So look at [`Incoming::peer`] first.
 
 mod connection;
 mod event_queue;

@@ -11,6 +11,7 @@ use std::thread;
 
 use qbipc::server::{ListenOptions, Listener};
 use qbipc::{ConnectError, ConnectOptions, SocketNamespace};
+use quorate_codec::qb::auth::ConnectionType;
 use rustix::process::{Gid, Uid};
 use rustix::thread::{set_thread_groups, set_thread_res_gid, set_thread_res_uid};
 
@@ -230,6 +231,52 @@ fn files_of_the_real_user() {
         });
     });
     as_another.join().unwrap();
+}
+
+/// Connects user 2000 to a server of user 1000, who is also a member of group 2000.
+fn connect_as_another_user(
+    connection_type: ConnectionType,
+    prepare: fn(qbipc::server::Incoming) -> qbipc::server::Incoming,
+) -> Result<(), ConnectError> {
+    let name = service_name();
+    let listen = ListenOptions::new(&name).connection_type(connection_type);
+    let (listening, listens) = std::sync::mpsc::channel();
+    let server = thread::spawn(move || {
+        set_thread_groups(&[Gid::from_raw(2000)]).unwrap();
+        rustix::thread::set_thread_uid(Uid::from_raw(1000)).unwrap();
+        on_runtime(async {
+            let mut listener = listen.listen().unwrap();
+            listening.send(()).unwrap();
+            if let Ok(mut connection) = prepare(listener.accept().await.unwrap()).accept().await {
+                connection.recv(&mut Vec::new()).await.unwrap_err();
+            }
+        });
+    });
+    listens.recv().unwrap();
+    let client = thread::spawn(move || {
+        become_user(Uid::from_raw(2000), Uid::from_raw(2000));
+        on_runtime(async {
+            ConnectOptions::new(name).server_uids([1000]).connect().await.map(drop)
+        })
+    });
+    server.join().unwrap();
+    client.join().unwrap()
+}
+
+#[test]
+fn a_server_that_is_not_root_serves_other_users() {
+    if !is_root() {
+        return;
+    }
+    for transport in BOTH {
+        connect_as_another_user(transport, |client| client.file_group(2000).file_mode(0o660))
+            .unwrap();
+        connect_as_another_user(transport, |client| client.file_mode(0o666)).unwrap();
+        let private = connect_as_another_user(transport, |client| client);
+        assert!(matches!(private, Err(ConnectError::File { .. })), "{private:?}");
+        let foreign = connect_as_another_user(transport, |client| client.file_group(3000));
+        assert!(matches!(foreign, Err(ConnectError::Refused { .. })), "{foreign:?}");
+    }
 }
 
 /// Makes the calling thread run as these users.

@@ -23,10 +23,12 @@ pub(crate) fn our_uid() -> u32 {
     rustix::process::geteuid().as_raw()
 }
 
-/// Whether this is root. If not, prints that this test does not run.
+/// Whether this is root. If not, prints that this test does not run, or fails if it is required.
 pub(crate) fn is_root() -> bool {
     let is_root = our_uid() == 0;
     if !is_root {
+        let is_required = std::env::var_os("QUORATE_LIVE").is_some_and(|value| value == "required");
+        assert!(!is_required, "QUORATE_LIVE=required, but this test needs root");
         // Not by `eprintln`: the test runner would keep that, and drop it as the test passes.
         let name = std::thread::current().name().unwrap_or_default().to_owned();
         let _ = std::io::stderr().write_all(format!("SKIPPED {name}: it needs root\n").as_bytes());
