@@ -10,7 +10,7 @@
 //!   all services share.
 //! - `confd_ha` holds ConfD's HA orders, their answers and its notifications, and the sessions of
 //!   the two sockets they go over.
-//! - [`Reconnect`] is a schedule of pauses, for the clients.
+//! - [`Reconnect`] is the backoff policy of the clients.
 //!
 //! corosync's messages are encoded into [`bytes::BytesMut`] and decoded from slices. What users keep
 //! of them is cheap to clone: payloads are [`bytes::Bytes`], lists of nodes are `Arc<[_]>`.

@@ -2,7 +2,7 @@
 //!
 //! - [`auth`]: the handshake on the setup socket.
 //! - [`header`]: what every message starts with.
-//! - [`ring`]: where things are in a shared-memory ring, as pure arithmetic.
+//! - [`service`]: the description of a service. [`session`]: the sans-IO state of its client.
 //! - [`errno`] and [`CsError`]: the two kinds of error numbers, and how corosync maps one to the
 //!   other.
 
@@ -12,6 +12,7 @@ pub mod errno;
 pub mod header;
 pub(crate) mod message;
 mod response;
+#[doc(hidden)]
 pub mod ring;
 pub mod service;
 pub mod session;

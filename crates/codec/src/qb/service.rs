@@ -7,6 +7,7 @@ use std::time::Instant;
 use bytes::BytesMut;
 
 use super::CsError;
+use super::header::ResponseHeader;
 use crate::DecodeError;
 
 /// One service: its messages, and how its subscriptions begin, are told apart, and end.
@@ -48,10 +49,25 @@ pub trait Service: Sized + Send + 'static {
     /// The current state, as far as events show it.
     type View: View<Self>;
 
+    /// Decides whether a response reports success.
+    ///
+    /// libqb leaves the meaning of the header's `error` field to the service. The default is
+    /// corosync's: a `cs_error_t`, where 1 is success. Pacemaker uses 0; `header.error.code()` is the
+    /// raw value. To read the body of a failure, return `Ok` here and make the failure a part of
+    /// [`Reply`](Self::Reply).
+    ///
+    /// # Errors
+    ///
+    /// The status that the call fails with. The body is discarded.
+    #[inline]
+    fn status(header: ResponseHeader) -> Result<(), CsError> {
+        header.error.into_result()
+    }
+
     /// Decodes a successful reply. The header was checked; `id` is the one in it.
     ///
-    /// A payload that is kept can be split off `message` without a copy. Replies with another status
-    /// than success are never decoded: their body is uninitialised memory of the daemon.
+    /// A payload that is kept can be split off `message` without a copy. Replies that
+    /// [`status`](Self::status) rejects are never decoded: corosync leaves their body uninitialised.
     ///
     /// # Errors
     ///

@@ -39,7 +39,7 @@ pub enum ProtocolError {
         found: i32,
     },
     /// Another response came than the one that was owed.
-    #[error("response {found} came where {expected} was owed")]
+    #[error("response {found} came where {expected} was expected")]
     Unexpected {
         /// Its id.
         found: i32,
@@ -55,6 +55,14 @@ pub enum ProtocolError {
         len: usize,
         /// The most bytes it can have.
         most: u32,
+    },
+    /// The daemon answered only some requests of a batch, and the replies do not say which.
+    #[error("a reply is missing: {received} came for {sent} requests")]
+    Missing {
+        /// The requests in flight.
+        sent: usize,
+        /// The replies to them.
+        received: usize,
     },
 }
 

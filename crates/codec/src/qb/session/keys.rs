@@ -2,10 +2,12 @@ use super::slots::Key;
 
 /// Marks keys of calls.
 #[derive(Debug)]
+#[doc(hidden)]
 pub enum CallKey {}
 
 /// Marks keys of readers.
 #[derive(Debug)]
+#[doc(hidden)]
 pub enum ReaderKey {}
 
 /// A call: to [take](super::Session::take) its outcome by, or to [abandon](super::Session::abandon)

@@ -62,6 +62,7 @@ impl<S: Service> Session<S> {
     }
 
     /// As [`exceeded`](Self::exceeded), for any reader that has not been removed. Takes linear time.
+    #[doc(hidden)]
     pub fn any_exceeded(&self) -> Option<QueueLimit> {
         self.subscriptions.any_exceeded()
     }
@@ -99,12 +100,14 @@ impl<S: Service> Session<S> {
 
     /// Returns whether the daemon may send events: anything of a subscription stands, or is on its
     /// way.
+    #[doc(hidden)]
     pub fn expects_events(&self) -> bool {
         self.subscriptions.expects_events()
     }
 
     /// Returns whether something waits for [`events_drained`](Self::events_drained): the end of a
     /// subscription, and the start of the next, or the first state of one.
+    #[doc(hidden)]
     pub fn is_settling(&self) -> bool {
         self.subscriptions.is_settling()
     }

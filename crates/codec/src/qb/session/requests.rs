@@ -43,6 +43,13 @@ impl<S: Service> Session<S> {
         self.calls.take(ticket)
     }
 
+    /// Returns whether [`take`](Self::take) would return an outcome.
+    #[inline]
+    #[doc(hidden)]
+    pub fn is_complete(&self, ticket: Ticket) -> bool {
+        self.calls.is_complete(ticket)
+    }
+
     /// The caller went away. A request that was not sent never is; the reply to one that was is
     /// discarded, and [undone](Service::undo).
     pub fn abandon(&mut self, ticket: Ticket) {
@@ -77,7 +84,7 @@ impl<S: Service> Session<S> {
         head: &mut BytesMut,
         send: impl FnOnce(&[u8], &[u8]) -> Result<(), E>,
     ) -> Result<bool, E> {
-        let Self { calls, subscriptions, keep_alive } = self;
+        let Self { calls, subscriptions, keep_alive, .. } = self;
         calls.transmit(head, send, |calls, owner| match owner {
             Owner::Subscription(id) => subscriptions.too_large(id, calls),
             Owner::KeepAlive => keep_alive.ping_over(),
@@ -90,16 +97,81 @@ impl<S: Service> Session<S> {
     /// then, and if it goes out, [`passed`](Self::passed) is to be called.
     ///
     /// The session keeps nothing of it.
+    #[doc(hidden)]
     pub fn lets_pass(&self, request: &S::Request, head: &mut BytesMut) -> bool {
         self.calls.lets_pass(request, head)
     }
 
     /// A request that [`lets_pass`](Self::lets_pass) let out is in the daemon's hands.
+    #[doc(hidden)]
     pub fn passed(&mut self) {
         self.calls.passed();
     }
 
-    /// Handles a message of the response channel.
+    /// Receives a message of the response channel, and leaves unspecified bytes in `message`.
+    ///
+    /// The reply is held while it could also belong to a later request in flight, so a dropped reply
+    /// never gives a call the outcome of another. While any are [`held`](Self::held), call
+    /// [`check_held`](Self::check_held) periodically.
+    ///
+    /// # Errors
+    ///
+    /// If a reply is malformed or out of order. The connection is unusable then.
+    #[inline(always)]
+    pub fn receive_response(
+        &mut self,
+        message: &mut BytesMut,
+        now: Instant,
+    ) -> Result<(), ProtocolError> {
+        self.heard(now);
+        if self.calls.owed() > 1 {
+            let held = self.calls.held();
+            if self.calls.hold(message)? {
+                self.held.store(held, message, now);
+                return Ok(());
+            }
+            self.release(held, now)?;
+        }
+        self.dispatch(message, now)
+    }
+
+    #[inline(never)]
+    fn release(&mut self, held: usize, now: Instant) -> Result<(), ProtocolError> {
+        let mut buffers = std::mem::take(&mut self.held.buffers);
+        for message in buffers.iter_mut().take(held) {
+            self.dispatch(message, now)?;
+        }
+        self.held.buffers = buffers;
+        Ok(())
+    }
+
+    /// Returns how many of the [`owed`](Self::owed) replies have arrived and are held.
+    pub fn held(&self) -> usize {
+        self.calls.held()
+    }
+
+    /// Checks on held replies. If they have waited 250 ms for the next, queues a
+    /// [ping](Service::ping), whose reply would reveal a gap.
+    ///
+    /// # Errors
+    ///
+    /// If they have waited 30 s. The connection is unusable then.
+    pub fn check_held(&mut self, now: Instant) -> Result<(), ProtocolError> {
+        // A late reply may take any time.
+        if self.held() == 0 || self.owes_late() {
+            return Ok(());
+        }
+        if self.held.has_stalled(now) {
+            return Err(ProtocolError::Missing { sent: self.owed(), received: self.held() });
+        }
+        if self.held.should_probe(now) {
+            self.calls.probe();
+        }
+        Ok(())
+    }
+
+    /// Gives a response to the oldest request in flight, trusting that the daemon has dropped none.
+    /// Prefer [`receive_response`](Self::receive_response), and do not mix the two.
     ///
     /// # Errors
     ///
@@ -110,6 +182,11 @@ impl<S: Service> Session<S> {
         now: Instant,
     ) -> Result<(), ProtocolError> {
         self.heard(now);
+        self.dispatch(message, now)
+    }
+
+    #[inline(always)]
+    fn dispatch(&mut self, message: &mut BytesMut, now: Instant) -> Result<(), ProtocolError> {
         match self.calls.handle_response(message, now)? {
             Some((Owner::Subscription(id), answer)) => {
                 self.subscriptions.answered(id, answer, now, &mut self.calls);
@@ -138,12 +215,14 @@ impl<S: Service> Session<S> {
     /// Returns whether the daemon may not have read every request without a reply that went out:
     /// none that followed them was answered. A daemon may drop what it has not read when a
     /// connection ends.
+    #[doc(hidden)]
     pub fn has_unread(&self) -> bool {
         self.calls.has_unread()
     }
 
     /// Returns whether the last request that went out has no reply, so that no reply will show that
     /// the daemon has read it.
+    #[doc(hidden)]
     pub fn ends_one_way(&self) -> bool {
         self.calls.ends_one_way()
     }

@@ -108,6 +108,7 @@ impl<S: Service> Calls<S> {
 
     /// Fails all calls that have a request, sent or not.
     pub(super) fn fail_all(&mut self, error: impl Fn(bool) -> CallError) {
+        self.owed.release();
         while let Some(owed) = self.owed.pop() {
             self.complete(owed.call, Err(error(true)));
         }

@@ -197,6 +197,15 @@ impl<S: Service> Calls<S> {
         self.owed.len() as usize
     }
 
+    pub(super) fn held(&self) -> usize {
+        self.owed.held()
+    }
+
+    #[inline]
+    pub(super) fn is_complete(&self, ticket: Ticket) -> bool {
+        self.calls.get(ticket).is_some_and(|call| matches!(call.stage, Stage::Done(_)))
+    }
+
     /// Whether a late reply is owed.
     pub(super) fn owes_late(&self) -> bool {
         self.owed.is_late()

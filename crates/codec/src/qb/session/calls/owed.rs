@@ -11,6 +11,8 @@ use crate::qb::session::keys::Ticket;
 #[derive(Debug)]
 pub(super) struct Owed {
     replies: VecDeque<Reply>,
+    /// How many of them, from the front, have arrived and are held.
+    held: usize,
     /// What they may take of the response channel.
     bytes: u32,
     late: bool,
@@ -26,7 +28,7 @@ pub(super) struct Reply {
 
 impl Owed {
     pub(super) fn new(window: Window) -> Self {
-        Self { replies: VecDeque::new(), bytes: 0, late: false, window }
+        Self { replies: VecDeque::new(), held: 0, bytes: 0, late: false, window }
     }
 
     /// Whether a request of this class may go out now.
@@ -36,7 +38,34 @@ impl Owed {
         let most = self.window.first.map_or(self.window.requests, |n| n.min(self.window.requests));
         let room = self.bytes.saturating_add(cost(answer)) <= self.window.reply_space;
         let inside = self.replies.is_empty() || (room && self.len() < most.max(1));
-        inside && !self.late
+        // Another request of a kind that is in flight would keep held replies ambiguous for longer.
+        inside && !self.late && (self.held == 0 || !self.expects_from(0, answer.id))
+    }
+
+    /// Whether a reply with this id is owed at `index` or later.
+    #[inline(always)]
+    pub(super) fn expects_from(&self, index: usize, id: i32) -> bool {
+        (index..self.replies.len()).any(|index| self.id_at(index) == Some(id))
+    }
+
+    #[inline(always)]
+    pub(super) fn id_at(&self, index: usize) -> Option<i32> {
+        self.replies.get(index).map(|reply| reply.answer.id)
+    }
+
+    #[inline]
+    pub(super) fn held(&self) -> usize {
+        self.held
+    }
+
+    #[inline]
+    pub(super) fn hold(&mut self) {
+        self.held += 1;
+    }
+
+    #[inline]
+    pub(super) fn release(&mut self) {
+        self.held = 0;
     }
 
     /// Whether its reply can ever have room.

@@ -7,14 +7,55 @@ use bytes::BytesMut;
 use super::call::{Call, Outcome, Owner, Stage};
 use super::{CallError, Calls, PAUSE};
 use crate::Fields;
-use crate::qb::CsError;
 use crate::qb::header::ResponseHeader;
 use crate::qb::service::{Advance, Answered, Request, Service};
 use crate::qb::session::error::ProtocolError;
 
 impl<S: Service> Calls<S> {
+    /// Returns whether a response has to be [held](crate::qb::session::held). If not, those held
+    /// before it are released.
+    #[inline(always)]
+    pub(in crate::qb::session) fn hold(&mut self, message: &[u8]) -> Result<bool, ProtocolError> {
+        let index = self.owed.held();
+        let id = message.first_chunk().map(|id| i32::from_ne_bytes(*id));
+        let ambiguous = match self.owed.id_at(index) {
+            Some(expected) if id == Some(expected) && expected != 0 => {
+                self.owed.expects_from(index + 1, expected)
+            }
+            _ => self.is_ambiguous(index, message)?,
+        };
+        if ambiguous {
+            self.owed.hold();
+        } else {
+            self.owed.release();
+        }
+        Ok(ambiguous)
+    }
+
+    /// The general case, which needs the whole header: a refusal with id 0 fits any request.
+    #[inline(never)]
+    fn is_ambiguous(&self, index: usize, message: &[u8]) -> Result<bool, ProtocolError> {
+        let header = ResponseHeader::decode(&mut Fields::new("response", message))?;
+        let found = header.id;
+        let expected = self.owed.id_at(index).ok_or(ProtocolError::NothingOwed { found })?;
+        if found == 0 && S::status(header).is_err() {
+            Ok(index + 1 < self.owed())
+        } else if found == expected {
+            Ok(self.owed.expects_from(index + 1, found))
+        } else {
+            Err(ProtocolError::Unexpected { found, expected })
+        }
+    }
+
+    /// Queues a ping, if it can be sent while replies are held.
+    pub(in crate::qb::session) fn probe(&mut self) {
+        if let Some(ping) = S::ping().filter(|ping| self.owed.allows(ping.class())) {
+            self.call_own(ping, Owner::Detached);
+        }
+    }
+
     /// Handles a message of the response channel. Returns the answer if it is for a part of the session.
-    #[inline]
+    #[inline(always)]
     pub(in crate::qb::session) fn handle_response(
         &mut self,
         message: &mut BytesMut,
@@ -30,8 +71,9 @@ impl<S: Service> Calls<S> {
         if len > most as usize {
             return Err(ProtocolError::TooLong { id: header.id, len, most });
         }
+        let status = S::status(header);
         // The daemon refuses some requests before it looks at them, with id 0.
-        let is_refusal = header.error != CsError::Ok && header.id == 0;
+        let is_refusal = status.is_err() && header.id == 0;
         if header.id != owed.answer.id && !is_refusal {
             let (found, expected) = (header.id, owed.answer.id);
             return Err(ProtocolError::Unexpected { found, expected });
@@ -43,14 +85,14 @@ impl<S: Service> Calls<S> {
         let Some(Call { stage: Stage::Asks(asks), owner, .. }) = call else {
             // The call has ended.
             self.owed.pop();
-            if header.error == CsError::Ok {
+            if status.is_ok() {
                 S::decode_reply(header.id, message).iter().for_each(|reply| self.undo(reply));
             }
             return Ok(None);
         };
-        let answer = match header.error {
-            CsError::Ok => Ok(S::decode_reply(header.id, message)?),
-            error => Err(error),
+        let answer = match status {
+            Ok(()) => Ok(S::decode_reply(header.id, message)?),
+            Err(error) => Err(error),
         };
         self.owed.pop();
         if *owner != Owner::User {
