@@ -5,6 +5,7 @@
 
 mod calls;
 mod cmapctl;
+mod dropped_replies;
 mod fake;
 #[path = "../common/fake.rs"]
 mod fakes;

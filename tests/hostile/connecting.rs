@@ -147,7 +147,12 @@ fn a_server_of_another_user_is_refused_before_a_word() {
             let listener = tokio::net::UnixListener::from_std(listener).unwrap();
             let error = options.server_uids(accepted_uids).connect().await.unwrap_err();
             assert_eq!(error.kind(), ErrorKind::Untrusted, "{error}");
-            assert!(!error.is_retryable() && error.to_string().contains("server_uids"), "{error}");
+            assert!(!error.is_retryable(), "{error}");
+            // Accepting 65534 would accept every unmapped user.
+            let text = error.to_string();
+            let advice =
+                if text.contains("as uid 65534") { "Do not accept" } else { "server_uids" };
+            assert!(text.contains(advice), "{error}");
             let (mut client, _) = listener.accept().await.unwrap();
             let mut heard = Vec::new();
             client.read_to_end(&mut heard).await.unwrap();

@@ -1,25 +1,27 @@
+use std::future::poll_fn;
 use std::os::fd::{AsFd, BorrowedFd};
+use std::task::{Context, Poll};
 
 use bytes::BytesMut;
 use quorate_codec::qb::auth::ConnectionType;
 use tokio::net::UnixStream;
 
+use crate::engine::channels::{self, Channels, MAX_POLL_INTERVAL, MIN_POLL_INTERVAL};
 use crate::setup::is_at_end;
 use crate::transport::Transport;
-use crate::{ChannelError, PeerCredentials, Transmit, TransmitError};
+use crate::{ChannelError, PeerCredentials, Rung, Transmit, TransmitError};
 
 /// A connection to a libqb service, as a client: three channels, requests out, responses and events
 /// in.
 ///
-/// Moving messages never waits: a message is moved at once or not at all. To wait, see
-/// [`poll_rung`](Self::poll_rung).
+/// [`recv_response`](Self::recv_response) and [`recv_event`](Self::recv_event) wait for a message.
+/// All other methods return at once.
 ///
 /// When this is dropped, the server sees the end of the connection and removes its files. If the
 /// server is gone by then, the client removes them: see [`remove_files`](Self::remove_files).
 ///
 /// ```no_run
 /// use bytes::BytesMut;
-/// use std::future::poll_fn;
 ///
 /// # async fn example(request: &[u8]) -> Result<(), Box<dyn std::error::Error>> {
 /// let mut connection = qbipc::ConnectOptions::new("votequorum").connect().await?;
@@ -27,9 +29,7 @@ use crate::{ChannelError, PeerCredentials, Transmit, TransmitError};
 /// transmit.push(request, &[])?;
 /// transmit.finish()?;
 /// let mut response = BytesMut::new();
-/// while !connection.pop_response(&mut response)? {
-///     poll_fn(|cx| connection.poll_rung(cx)).await?;
-/// }
+/// connection.recv_response(&mut response).await?;
 /// # Ok(())
 /// # }
 /// ```
@@ -90,6 +90,58 @@ impl Connection {
         Transmit::new(self)
     }
 
+    /// Waits for the next response, which replaces the contents of `out`.
+    ///
+    /// Over shared memory nothing announces a response that the server sends after its request
+    /// handler has returned, so this also polls, with a backoff from 1 ms to 64 ms.
+    ///
+    /// # Errors
+    ///
+    /// If the connection is unusable, or closed with no response left.
+    ///
+    /// # Cancel safety
+    ///
+    /// No message is lost if the future is dropped.
+    ///
+    /// # Panics
+    ///
+    /// In a runtime without the time driver.
+    pub async fn recv_response(&mut self, out: &mut BytesMut) -> Result<(), ChannelError> {
+        let mut interval = MIN_POLL_INTERVAL;
+        while !self.pop_response(out)? {
+            match tokio::time::timeout(interval, self.ready()).await {
+                Ok(Ok(())) => {}
+                Ok(Err(error)) => return self.pop_response(out)?.then_some(()).ok_or(error),
+                Err(_elapsed) => interval = (interval * 2).min(MAX_POLL_INTERVAL),
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits for the next event, which replaces the contents of `out`.
+    ///
+    /// # Errors
+    ///
+    /// If the connection is unusable, or closed with no event left.
+    ///
+    /// # Cancel safety
+    ///
+    /// No message is lost if the future is dropped.
+    pub async fn recv_event(&mut self, out: &mut BytesMut) -> Result<(), ChannelError> {
+        while !self.pop_event(out)? {
+            if let Err(error) = self.ready().await {
+                return self.pop_event(out)?.then_some(()).ok_or(error);
+            }
+        }
+        Ok(())
+    }
+
+    async fn ready(&mut self) -> Result<(), ChannelError> {
+        // Sends the notification bytes that a full socket has left over.
+        self.commit()?;
+        poll_fn(|cx| self.poll_rung(cx)).await.map(drop)
+    }
+
     /// Receives the next response, which replaces the contents of `out`.
     ///
     /// Returns `false`, and leaves `out` alone, if there is none. `out` needs no capacity: it may
@@ -105,7 +157,7 @@ impl Connection {
 
     /// Whether [`pop_response`](Self::pop_response) is worth its cost; this takes no system call.
     #[inline(always)]
-    pub(crate) fn is_worth_a_look(&self) -> bool {
+    pub(crate) fn may_have_response(&self) -> bool {
         match &self.transport {
             Transport::Shm(_) => true,
             Transport::Socket(sockets) => sockets.has_counted_response(),
@@ -201,5 +253,83 @@ impl Drop for Connection {
         if is_at_end(self.setup.as_fd()) {
             self.remove_files();
         }
+    }
+}
+
+impl Channels for Connection {
+    type Transmit<'a> = Transmit<'a>;
+
+    fn connection_type(&self) -> ConnectionType {
+        Self::connection_type(self)
+    }
+
+    fn max_msg_size(&self) -> u32 {
+        Self::max_msg_size(self)
+    }
+
+    fn largest_request(&self) -> usize {
+        Self::largest_request(self)
+    }
+
+    #[inline(always)]
+    fn may_have_response(&self) -> bool {
+        Self::may_have_response(self)
+    }
+
+    fn transmit(&mut self) -> Transmit<'_> {
+        Self::transmit(self)
+    }
+
+    fn stage(&mut self, head: &[u8], body: &[u8]) -> Result<(), TransmitError> {
+        Self::stage(self, head, body)
+    }
+
+    fn has_unread(&self) -> bool {
+        Self::has_unread(self)
+    }
+
+    // Every message comes this way: it is inlined down to the ring.
+    #[inline(always)]
+    fn pop_response(&mut self, out: &mut BytesMut) -> Result<bool, ChannelError> {
+        Self::pop_response(self, out)
+    }
+
+    #[inline(always)]
+    fn pop_event(&mut self, out: &mut BytesMut) -> Result<bool, ChannelError> {
+        Self::pop_event(self, out)
+    }
+
+    fn is_stopped(&self) -> bool {
+        Self::is_stopped(self)
+    }
+
+    fn poll_rung(&self, cx: &mut Context<'_>) -> Poll<Result<Rung, ChannelError>> {
+        Self::poll_rung(self, cx)
+    }
+
+    fn drain_wakeups(&mut self) -> Result<(), ChannelError> {
+        Self::drain_wakeups(self)
+    }
+
+    fn poll_fds(&self) -> impl Iterator<Item = BorrowedFd<'_>> {
+        Self::poll_fds(self)
+    }
+
+    fn has_to_linger(&self, owed: usize) -> bool {
+        Self::has_to_linger(self, owed)
+    }
+
+    fn remove_files(&mut self) {
+        Self::remove_files(self);
+    }
+}
+
+impl channels::Transmit for Transmit<'_> {
+    fn push(&mut self, head: &[u8], body: &[u8]) -> Result<(), TransmitError> {
+        Self::push(self, head, body)
+    }
+
+    fn finish(self) -> Result<(), ChannelError> {
+        Self::finish(self)
     }
 }

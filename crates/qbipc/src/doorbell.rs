@@ -28,9 +28,9 @@ impl Connection {
     /// before that does not ring a second time. It may ring for nothing. One task at a time can
     /// wait.
     ///
-    /// Over shared memory a server announces its events with a byte each, and its responses not at
-    /// all. But it reads the bytes that announced the requests only when it has answered them, and
-    /// when the kernel has freed those, the socket is writable anew: that rings too.
+    /// Over shared memory a server announces events but not responses. This wakes when the server's
+    /// request handler has returned, and **not for a response that is sent after that**. Use
+    /// [`recv_response`](Self::recv_response), or poll with a timer while a response is outstanding.
     ///
     /// # Errors
     ///

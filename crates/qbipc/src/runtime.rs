@@ -1,5 +1,5 @@
-//! What the engine stands on. `tests/engine_loom` puts a model in the place of this, which goes
-//! through every order in which its threads can run.
+//! The engine's locks, clock, tasks and connections. Unit tests replace the connections with a
+//! script, and `tests/engine_loom` replaces the whole module with a loom model.
 
 use std::{io, thread};
 
@@ -8,6 +8,11 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 pub(crate) use std::sync::{Arc, Mutex, MutexGuard};
 pub(crate) use tokio::spawn;
 pub(crate) use tokio::time::{Instant, Sleep, sleep, timeout};
+
+#[cfg(test)]
+pub(crate) use crate::tests::script::{Connection, connect};
+#[cfg(not(test))]
+pub(crate) use crate::{Connection, connect::connect};
 
 /// Starts a thread that no runtime knows of.
 pub(crate) fn spawn_thread(name: &str, run: fn()) -> io::Result<()> {

@@ -37,8 +37,12 @@ const RETRY_AFTER: Duration = Duration::from_millis(20);
 /// A time limit that is as good as none, for those too long to compute with.
 const FAR_AWAY: Duration = Duration::from_secs(86400 * 365 * 30);
 
-#[instrument(level = "debug", skip_all, fields(service = service.as_str()))]
-async fn connect(
+pub(crate) async fn connect(options: &ConnectOptions) -> Result<Connection, ConnectError> {
+    connect_to(options, &ServiceName::new(options.service_name())?).await
+}
+
+#[instrument(name = "connect", level = "debug", skip_all, fields(service = service.as_str()))]
+async fn connect_to(
     options: &ConnectOptions,
     service: &ServiceName,
 ) -> Result<Connection, ConnectError> {

@@ -3,7 +3,7 @@ use std::time::Duration;
 
 use quorate_codec::limits::{MAX_MSG_SIZE, MIN_MSG_SIZE};
 
-use crate::{ConnectError, Connection, ServiceName, SocketNamespace};
+use crate::{ConnectError, Connection, SocketNamespace};
 
 /// Settings for connecting to a libqb service.
 ///
@@ -42,6 +42,11 @@ impl ConnectOptions {
             max_msg_size: self.max_msg_size.or(base.max_msg_size),
             ..self
         }
+    }
+
+    /// Returns the service's name; empty if none is set.
+    pub fn service_name(&self) -> &str {
+        self.service.as_deref().unwrap_or_default()
     }
 
     pub(super) fn requested_msg_size(&self) -> u32 {
@@ -117,8 +122,7 @@ impl ConnectOptions {
     ///
     /// Dropping the future closes what was opened; the server then cleans up on its side.
     pub async fn connect(&self) -> Result<Connection, ConnectError> {
-        let service = ServiceName::new(self.service.as_deref().unwrap_or_default())?;
-        super::connect(self, &service).await
+        super::connect(self).await
     }
 }
 
@@ -134,5 +138,20 @@ impl Default for ConnectOptions {
             server_uids: vec![0],
             timeout: Self::DEFAULT_TIMEOUT,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn shared_options_keep_the_name_and_size_of_each_service() {
+        let cpg = || ConnectOptions::new("cpg").max_msg_size(1 << 20);
+        let options = ConnectOptions::default().server_uids([7]).inherit(cpg());
+        assert_eq!((options.service_name(), options.requested_msg_size()), ("cpg", 1 << 20));
+        assert_eq!(options.server_uids, [7]);
+        let options = ConnectOptions::new("fake").max_msg_size(1 << 16).inherit(cpg());
+        assert_eq!((options.service_name(), options.requested_msg_size()), ("fake", 1 << 16));
     }
 }

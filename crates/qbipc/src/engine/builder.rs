@@ -12,8 +12,8 @@ use super::Error;
 use super::client::Client;
 use super::connect::Connector;
 use super::lifecycle::CloseReason;
-use super::shared::Shared;
-use super::start::Settings;
+use super::shared::{Handle, Shared};
+use super::state::Settings;
 use crate::{ConnectOptions, SocketNamespace};
 
 /// Settings of a client: where it connects, and how it behaves.
@@ -163,7 +163,7 @@ impl<S: Service, T: From<Client<S>>> Builder<S, T> {
         self
     }
 
-    /// Sets how long a call may look for its reply before it parks; 0 for not at all. Defaults to
+    /// Sets how long a call may busy-poll for its reply before it parks; 0 for not at all. Defaults to
     /// 20 us.
     ///
     /// A reply typically comes within 5 us; parking and waking a task takes several times that. The
@@ -225,7 +225,8 @@ impl<S: Service, T: From<Client<S>>> Builder<S, T> {
         let connector = Connector::new(self.connect.clone(), self.reconnect);
         let shared = Shared::start(connector, &self.settings).map_err(Error::no_runtime)?;
         // Dropped with this future, it closes the client.
-        let client = Client::new(shared.clone(), self.call_timeout, self.event_capacity);
+        let handle = Handle::new(shared.clone(), self.event_capacity, self.connect.clone());
+        let client = Client::new(handle, self.call_timeout);
         match shared.connected().await {
             Ok(()) => Ok(client.into()),
             Err(CloseReason::NoConnection(error)) => Err(Error::connect::<S>(error)),

@@ -1,33 +1,18 @@
 use std::future::Future;
 use std::pin::{Pin, pin};
-use std::task::{Context, Poll, Waker, ready};
+use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 
-use quorate_codec::qb::CsError;
-use quorate_codec::qb::service::{Class, Epoch, Request, Service};
-use quorate_codec::qb::session::{Begin, CallError, Capacity, Outcome, ReaderId, Ticket};
+use quorate_codec::qb::service::{Request, Service};
+use quorate_codec::qb::session::{CallError, Outcome, ReaderId, Ticket};
 use tokio::runtime::Handle;
 use tokio::task::yield_now;
 use tokio::time::{Sleep, sleep_until};
 
 use super::Error;
 use super::channels::Channels;
-use super::pass::{Passed, pass};
 use super::shared::Shared;
-use super::state::State;
-
-/// What a call asks for.
-#[derive(Debug)]
-pub(super) enum Operation<S: Service> {
-    /// Send a request.
-    Request(S::Request),
-    /// Send a request that means something on this connection only.
-    RequestIn(Epoch, S::Request),
-    /// Add a reader.
-    Subscribe { topic: S::Topic, begin: Begin, capacity: Capacity },
-    /// Remove a reader.
-    Unsubscribe(ReaderId),
-}
+use super::state::{Next, Operation, Submitted};
 
 /// One operation, from its submission to its outcome.
 ///
@@ -51,8 +36,8 @@ pub(super) struct Call<'a, S: Service, C: Channels> {
 #[derive(Debug)]
 enum Stage<S: Service> {
     New(Operation<S>),
-    /// It has let others run, and looks for its reply for a moment when it is its turn again.
-    GaveWay(Ticket),
+    /// It has yielded, and spins when it is next polled.
+    Yielded(Ticket),
     Parked(Ticket),
     Done,
 }
@@ -75,117 +60,52 @@ impl<'a, S: Service, C: Channels> Call<'a, S, C> {
         Self { shared, name, timeout, deadline: None, stage, reader: None, own_timer: None }
     }
 
-    /// Queues the request. One that is alone goes out at once; others wait for the driver, which lets
-    /// them go together.
     fn submit(
         &mut self,
         operation: Operation<S>,
         cx: &mut Context<'_>,
     ) -> Poll<Result<Outcome<S>, Error>> {
-        let now = crate::runtime::Instant::now().into_std();
-        let deadline = self.timeout.and_then(|timeout| now.checked_add(timeout));
-        self.deadline = deadline;
         let mut waker = Some(cx.waker().clone());
         let mut state = self.shared.lock();
-        if let Err(reason) = state.lifecycle.admit() {
-            drop(state);
-            return Poll::Ready(Err(Error::closed::<S>(reason)));
-        }
-        let alone = state.session.under_way() == 0;
-        let ticket = match self.queue(operation, &mut state, deadline) {
-            Ok(ticket) => ticket,
-            Err(error) => {
-                drop(state);
-                return Poll::Ready(Err(self.error(error)));
-            }
-        };
-        self.stage = Stage::Parked(ticket);
-        if alone {
-            state.send(now);
-            if let Some(outcome) = look_once(&mut state, ticket, now) {
+        let Submitted { ticket, reader, deadline, next } =
+            match state.submit(operation, self.timeout, &mut waker) {
+                Ok(submitted) => submitted,
+                Err(error) => return Poll::Ready(Err(state.call_error(self.name, None, error))),
+            };
+        (self.stage, self.reader, self.deadline) = (Stage::Parked(ticket), reader, deadline);
+        if next == Next::Take {
+            if let Some(outcome) = state.take_reply(ticket) {
                 drop(state);
                 return Poll::Ready(self.finish(outcome));
             }
-            state.check_timer(deadline);
-        } else {
-            state.request_flush();
         }
-        if alone && state.spin.is_worth_it() {
-            self.stage = Stage::GaveWay(ticket);
-            drop(state);
-            // Other tasks may be about to call as well. They are not kept waiting, and their requests
-            // go out together. It is polled again soon, so its reply need not wake it.
+        drop(state);
+        if next == Next::Spin {
+            self.stage = Stage::Yielded(ticket);
+            // Other tasks may be about to call too. They run first, and their requests are batched.
             let _ = pin!(yield_now()).poll(cx);
             return Poll::Pending;
         }
-        state.callers.swap(ticket, &mut waker);
-        drop(state);
         if self.poll_own_timer(cx) { self.wait(ticket, cx) } else { Poll::Pending }
     }
 
-    fn queue(
-        &mut self,
-        operation: Operation<S>,
-        state: &mut State<S, C>,
-        deadline: Option<Instant>,
-    ) -> Result<Ticket, CallError> {
-        let session = &mut state.session;
-        Ok(match operation {
-            Operation::Request(request) => session.call(request, deadline),
-            Operation::RequestIn(epoch, request) => session.call_in(epoch, request, deadline)?,
-            Operation::Subscribe { topic, begin, capacity } => {
-                let (reader, ticket) = session.subscribe(topic, begin, capacity, deadline);
-                self.reader = Some(reader);
-                ticket
-            }
-            Operation::Unsubscribe(reader) => session.unsubscribe_call(reader, deadline),
-        })
-    }
-
-    /// Looks for the reply for a moment.
-    fn spin(&self, ticket: Ticket) -> Option<Result<Outcome<S>, CallError>> {
-        let mut state = self.shared.lock();
-        // Others have called meanwhile: the driver sees to all.
-        if state.session.owed() != 1 || state.session.queued() > 0 {
-            return state.session.take(ticket);
-        }
-        let until = state.spin.until()?;
-        drop(state);
-        loop {
-            let now = Instant::now();
-            let mut state = self.shared.lock();
-            if state.pump_responses(now) {
-                state.wake_driver();
-            }
-            let outcome = state.session.take(ticket);
-            if outcome.is_some() || now >= until {
-                state.spin.learn(outcome.is_some());
-                // The daemon may have asked for another try, after a pause.
-                state.check_timer(None);
-                return outcome;
-            }
-            drop(state);
+    fn spin(&self, ticket: Ticket) {
+        let Some(until) = self.shared.lock().spin_until() else { return };
+        while self.shared.lock().spin(ticket, until) {
             (0..16).for_each(|_| std::hint::spin_loop());
         }
     }
 
     fn wait(&mut self, ticket: Ticket, cx: &mut Context<'_>) -> Poll<Result<Outcome<S>, Error>> {
         loop {
-            // A call is mostly polled because its outcome is there.
-            let outcome = self.shared.lock().session.take(ticket);
+            // Usually the outcome is ready, and no waker has to be cloned.
+            let outcome = self.shared.lock().take_reply(ticket);
             if let Some(outcome) = outcome {
                 return Poll::Ready(self.finish(outcome));
             }
-            // A waker is cloned and dropped where no lock is held: that runs the user's code.
-            let mut waker: Option<Waker> = Some(cx.waker().clone());
-            let mut state = self.shared.lock();
-            if let Some(outcome) = state.session.take(ticket) {
-                drop(state);
-                return Poll::Ready(self.finish(outcome));
-            }
-            state.callers.swap(ticket, &mut waker);
-            drop(state);
-            if !self.poll_own_timer(cx) {
+            let mut waker = Some(cx.waker().clone());
+            let pending = self.shared.lock().poll_reply(ticket, &mut waker).is_pending();
+            if pending && !self.poll_own_timer(cx) {
                 return Poll::Pending;
             }
         }
@@ -204,11 +124,7 @@ impl<'a, S: Service, C: Channels> Call<'a, S, C> {
         let fired = self.own_timer.as_mut().is_some_and(|timer| timer.as_mut().poll(cx).is_ready());
         if fired {
             (self.own_timer, self.deadline) = (None, None);
-            let now = crate::runtime::Instant::now().into_std();
-            let mut state = self.shared.lock();
-            state.handle_timeouts(now);
-            // What has waited for that time goes out.
-            state.pump(now);
+            self.shared.lock().expire();
         }
         fired
     }
@@ -227,94 +143,8 @@ impl<'a, S: Service, C: Channels> Call<'a, S, C> {
             // Where no lock is held.
             drop(waker);
         }
-        self.error(error)
+        self.shared.lock().call_error(self.name, self.timeout, error)
     }
-
-    fn error(&self, error: CallError) -> Error {
-        let state = self.shared.lock();
-        // A client that is being closed accepts no call either.
-        let (reason, over) = (state.lifecycle.last_reason(), state.lifecycle.admit().is_err());
-        drop(state);
-        match error {
-            CallError::Status(status) => Error::refused::<S>(self.name, status, over),
-            CallError::Timeout { sent } => {
-                let remedy = S::remedy(self.name, CsError::Timeout);
-                Error::timeout(self.name, self.timeout, sent, remedy, over)
-            }
-            CallError::Lost { sent } if !over => Error::lost(self.name, sent, reason),
-            CallError::TooLarge => Error::too_large(self.name),
-            CallError::Lost { sent } => Error::closed::<S>(reason).with_may_have_executed(sent),
-            // A subscription that was being started.
-            _ => Error::closed::<S>(reason).with_may_have_executed(true),
-        }
-    }
-}
-
-/// Sends a request that has no reply, if it can go out at once. Returns whether it has; if not, it
-/// never will.
-pub(super) fn try_send<S: Service, C: Channels>(
-    shared: &Shared<S, C>,
-    request: S::Request,
-) -> Result<bool, Error> {
-    let name = request.name();
-    if request.class() != Class::OneWay {
-        return Err(Error::unexpected_reply(name).with_may_have_executed(false));
-    }
-    if pass(shared, &request, false) != Passed::No {
-        return Ok(true);
-    }
-    let now = crate::runtime::Instant::now().into_std();
-    let mut state = shared.lock();
-    if let Err(reason) = state.lifecycle.admit() {
-        drop(state);
-        return Err(Error::closed::<S>(reason));
-    }
-    let ticket = state.session.call(request, None);
-    if state.pump(now) {
-        state.wake_driver();
-    }
-    let outcome = state.session.take(ticket);
-    if outcome.is_none() {
-        // It has no waker yet.
-        let _ = state.abandon(ticket);
-    }
-    let reason = state.lifecycle.last_reason();
-    drop(state);
-    match outcome {
-        None => Ok(false),
-        Some(Ok(_)) => Ok(true),
-        Some(Err(CallError::TooLarge)) => Err(Error::too_large(name)),
-        Some(Err(_)) => Err(Error::closed::<S>(reason)),
-    }
-}
-
-/// Sends a request for which no caller waits.
-pub(super) fn send_detached<S: Service, C: Channels>(
-    shared: &Shared<S, C>,
-    epoch: Epoch,
-    request: S::Request,
-) {
-    let now = crate::runtime::Instant::now().into_std();
-    let mut state = shared.lock();
-    state.session.call_detached(epoch, request);
-    if state.pump(now) {
-        state.wake_driver();
-    }
-}
-
-/// A daemon that runs on the same processor has answered when the request is sent.
-fn look_once<S: Service, C: Channels>(
-    state: &mut State<S, C>,
-    ticket: Ticket,
-    now: Instant,
-) -> Option<Result<Outcome<S>, CallError>> {
-    if !state.spin.may_look_once() {
-        return None;
-    }
-    if state.pump_responses(now) {
-        state.wake_driver();
-    }
-    state.session.take(ticket)
 }
 
 impl<S: Service, C: Channels> Future for Call<'_, S, C> {
@@ -324,12 +154,10 @@ impl<S: Service, C: Channels> Future for Call<'_, S, C> {
         let this = &mut *self;
         match this.stage {
             Stage::Parked(ticket) => this.wait(ticket, cx),
-            Stage::GaveWay(ticket) => {
+            Stage::Yielded(ticket) => {
                 this.stage = Stage::Parked(ticket);
-                match this.spin(ticket) {
-                    Some(outcome) => Poll::Ready(this.finish(outcome)),
-                    None => this.wait(ticket, cx),
-                }
+                this.spin(ticket);
+                this.wait(ticket, cx)
             }
             Stage::New(_) | Stage::Done => match std::mem::replace(&mut this.stage, Stage::Done) {
                 Stage::New(operation) => this.submit(operation, cx),
@@ -359,9 +187,9 @@ impl<S: Service, C: Channels> Future for Asking<'_, S, C> {
 /// The caller went away.
 impl<S: Service, C: Channels> Drop for Call<'_, S, C> {
     fn drop(&mut self) {
-        let (Stage::GaveWay(ticket) | Stage::Parked(ticket)) = self.stage else { return };
+        let (Stage::Yielded(ticket) | Stage::Parked(ticket)) = self.stage else { return };
         let mut state = self.shared.lock();
-        let caller = state.abandon(ticket);
+        let caller = state.cancel(ticket);
         let reader = self.reader.take().map(|reader| state.unsubscribe(reader));
         // The wakers are dropped after the lock is released.
         drop(state);

@@ -1,14 +1,14 @@
 use std::fmt::Debug;
-use std::io;
 use std::num::NonZeroU8;
+use std::os::fd::BorrowedFd;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use bytes::BytesMut;
 use quorate_codec::qb::auth::ConnectionType;
 use quorate_codec::qb::session::{Limits, Window};
 
-use super::EventFd;
-use crate::{ChannelError, Connection, Rung, TransmitError};
+use crate::{ChannelError, Rung, TransmitError};
 
 /// Most requests in flight over sockets: the replies to more could overflow the daemon's socket.
 const SOCKET_WINDOW: u32 = 64;
@@ -16,6 +16,12 @@ const SOCKET_WINDOW: u32 = 64;
 /// Most requests in flight over sockets until the daemon has connected back, which it does to
 /// reply. For each reply to a client that is gone meanwhile, it blocks for a second.
 const SOCKET_FIRST_WINDOW: u32 = 1;
+
+/// The first delay before polling for what a server does not announce: a late reply, or the end of
+/// flow control. It doubles up to [`MAX_POLL_INTERVAL`].
+pub(crate) const MIN_POLL_INTERVAL: Duration = Duration::from_millis(1);
+
+pub(crate) const MAX_POLL_INTERVAL: Duration = Duration::from_millis(64);
 
 /// What the engine needs of a connection. Moving a message never waits.
 ///
@@ -28,11 +34,29 @@ pub(crate) trait Channels: Debug + Send + 'static {
         Self: 'a;
 
     /// What the session is allowed to have in flight.
-    fn limits(&self, window: NonZeroU8) -> Limits;
+    fn limits(&self, window: NonZeroU8) -> Limits {
+        let requests = u32::from(window.get());
+        let window = Window { requests, reply_space: self.max_msg_size(), first: None };
+        let window = match self.connection_type() {
+            ConnectionType::Socket => Window {
+                requests: requests.min(SOCKET_WINDOW),
+                first: Some(SOCKET_FIRST_WINDOW),
+                ..window
+            },
+            _ => window,
+        };
+        Limits { window, largest_request: self.largest_request() }
+    }
+
+    fn connection_type(&self) -> ConnectionType;
+
+    fn max_msg_size(&self) -> u32;
+
+    fn largest_request(&self) -> usize;
 
     /// Whether to look for a response though nothing rang: that is free, or the daemon has counted one.
     /// Only a hint, which takes no system call.
-    fn is_worth_a_look(&self) -> bool;
+    fn may_have_response(&self) -> bool;
 
     /// Requests pushed into it become visible, and are announced by one write, when it ends, however
     /// it ends.
@@ -58,8 +82,8 @@ pub(crate) trait Channels: Debug + Send + 'static {
     /// Takes in the bytes that announce events, for callers that do not wait.
     fn drain_wakeups(&mut self) -> Result<(), ChannelError>;
 
-    /// Makes the descriptor readable when something may have come.
-    fn watched_by(&self, event_fd: &EventFd) -> io::Result<()>;
+    /// The sockets that become readable when an event may have arrived.
+    fn poll_fds(&self) -> impl Iterator<Item = BorrowedFd<'_>>;
 
     /// Whether the daemon suffers if the sockets are closed before it has answered.
     fn has_to_linger(&self, owed: usize) -> bool;
@@ -73,84 +97,4 @@ pub(crate) trait Transmit {
     fn push(&mut self, head: &[u8], body: &[u8]) -> Result<(), TransmitError>;
 
     fn finish(self) -> Result<(), ChannelError>;
-}
-
-impl Channels for Connection {
-    type Transmit<'a> = crate::Transmit<'a>;
-
-    fn limits(&self, window: NonZeroU8) -> Limits {
-        let requests = u32::from(window.get());
-        let window = Window { requests, reply_space: self.max_msg_size(), first: None };
-        let window = match self.connection_type() {
-            ConnectionType::Socket => Window {
-                requests: requests.min(SOCKET_WINDOW),
-                first: Some(SOCKET_FIRST_WINDOW),
-                ..window
-            },
-            _ => window,
-        };
-        Limits { window, largest_request: self.largest_request() }
-    }
-
-    #[inline(always)]
-    fn is_worth_a_look(&self) -> bool {
-        Self::is_worth_a_look(self)
-    }
-
-    fn transmit(&mut self) -> crate::Transmit<'_> {
-        Self::transmit(self)
-    }
-
-    fn stage(&mut self, head: &[u8], body: &[u8]) -> Result<(), TransmitError> {
-        Self::stage(self, head, body)
-    }
-
-    fn has_unread(&self) -> bool {
-        Self::has_unread(self)
-    }
-
-    // Every message comes this way: it is inlined down to the ring.
-    #[inline(always)]
-    fn pop_response(&mut self, out: &mut BytesMut) -> Result<bool, ChannelError> {
-        Self::pop_response(self, out)
-    }
-
-    #[inline(always)]
-    fn pop_event(&mut self, out: &mut BytesMut) -> Result<bool, ChannelError> {
-        Self::pop_event(self, out)
-    }
-
-    fn is_stopped(&self) -> bool {
-        Self::is_stopped(self)
-    }
-
-    fn poll_rung(&self, cx: &mut Context<'_>) -> Poll<Result<Rung, ChannelError>> {
-        Self::poll_rung(self, cx)
-    }
-
-    fn drain_wakeups(&mut self) -> Result<(), ChannelError> {
-        Self::drain_wakeups(self)
-    }
-
-    fn watched_by(&self, event_fd: &EventFd) -> io::Result<()> {
-        event_fd.watch(self.poll_fds())
-    }
-
-    fn has_to_linger(&self, owed: usize) -> bool {
-        Self::has_to_linger(self, owed)
-    }
-
-    fn remove_files(&mut self) {
-        Self::remove_files(self);
-    }
-}
-
-impl Transmit for crate::Transmit<'_> {
-    fn push(&mut self, head: &[u8], body: &[u8]) -> Result<(), TransmitError> {
-        Self::push(self, head, body)
-    }
-
-    fn finish(self) -> Result<(), ChannelError> {
-        Self::finish(self)
-    }
 }

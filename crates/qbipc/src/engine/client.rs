@@ -3,18 +3,19 @@ use std::io;
 use std::time::{Duration, Instant};
 
 use quorate_codec::qb::auth::ConnectionType;
-use quorate_codec::qb::service::{Epoch, Service};
+use quorate_codec::qb::service::{Class, Epoch, Request, Service};
 use quorate_codec::qb::session::{Begin, Capacity};
 use tokio::task::yield_now;
 
-use super::call::{Asking, Call, Operation, send_detached, try_send};
-use super::handle::Handle;
-use super::pass::{Passed, pass};
+use super::call::{Asking, Call};
+use super::channels::Channels;
+use super::lifecycle::WaitFor;
 use super::reader::Reader;
-use super::shared::Shared;
+use super::shared::Handle;
+use super::state::{Direct, Operation};
 use super::{Error, EventFd};
-use crate::Connection;
-use crate::runtime::Arc;
+use crate::ConnectOptions;
+use crate::runtime::{Arc, Connection};
 
 /// A client of one service of a daemon.
 ///
@@ -47,12 +48,13 @@ pub struct Client<S: Service> {
 }
 
 impl<S: Service> Client<S> {
-    pub(super) fn new(
-        shared: Arc<Shared<S, Connection>>,
-        timeout: Option<Duration>,
-        event_capacity: Capacity,
-    ) -> Self {
-        Self { handle: Arc::new(Handle::new(shared, event_capacity)), timeout }
+    pub(super) fn new(handle: Handle<S>, timeout: Option<Duration>) -> Self {
+        Self { handle: Arc::new(handle), timeout }
+    }
+
+    /// Returns the options that this client connects with, including its service name and message size.
+    pub fn connect_options(&self) -> ConnectOptions {
+        self.handle.options.clone()
     }
 
     /// Returns a handle to the same connection whose calls use `timeout`; `None` disables the
@@ -112,10 +114,10 @@ impl<S: Service> Client<S> {
     ///
     /// See [`Client`].
     pub async fn send(&self, request: S::Request) -> Result<(), Error> {
-        match pass(self.handle.shared(), &request, true) {
-            Passed::No => self.run(Operation::Request(request)).await.map(drop),
-            Passed::Yes => Ok(()),
-            Passed::PauseNow => {
+        match self.send_direct(&request, self.handle.shared().driver_runs_by_itself()) {
+            Direct::Blocked => self.run(Operation::Request(request)).await.map(drop),
+            Direct::Sent => Ok(()),
+            Direct::Yield => {
                 yield_now().await;
                 Ok(())
             }
@@ -131,7 +133,13 @@ impl<S: Service> Client<S> {
     ///
     /// As [`call`](Self::call); [`Protocol`](super::ErrorKind::Protocol) if the request has a reply.
     pub fn try_send(&self, request: S::Request) -> Result<bool, Error> {
-        try_send(self.handle.shared(), request)
+        if request.class() != Class::OneWay {
+            return Err(Error::unexpected_reply(request.name()).with_may_have_executed(false));
+        }
+        match self.send_direct(&request, false) {
+            Direct::Blocked => self.handle.shared().lock().try_send(request),
+            Direct::Sent | Direct::Yield => Ok(true),
+        }
     }
 
     /// As [`send`](Self::send), for what means something on one connection only. It fails if that is
@@ -176,7 +184,7 @@ impl<S: Service> Client<S> {
 
     /// Returns which connection there is now; `None` while there is none.
     pub fn epoch(&self) -> Option<Epoch> {
-        self.handle.shared().lock().session.epoch()
+        self.handle.shared().lock().session().epoch()
     }
 
     /// Subscribes to a topic. Returns when the first state can be read.
@@ -224,7 +232,7 @@ impl<S: Service> Client<S> {
     /// caller waits for either: it is for what ends something at the daemon, also in a `drop`. If the
     /// connection is lost, so is the request.
     pub fn send_detached(&self, epoch: Epoch, request: S::Request) {
-        send_detached(self.handle.shared(), epoch, request);
+        self.handle.shared().lock().send_detached(epoch, request);
     }
 
     /// Takes the daemon to be silent until something comes from it, as if it had not answered a
@@ -232,16 +240,14 @@ impl<S: Service> Client<S> {
     /// The current state is not known meanwhile, for any reader. This does nothing if anything has come
     /// since that time.
     pub fn assume_silent(&self, deadline: Instant) {
-        let mut state = self.handle.shared().lock();
-        state.session.assume_silent(deadline);
-        state.request_flush();
+        self.handle.shared().lock().assume_silent(deadline);
     }
 
     /// Returns how messages travel, which the daemon decides (`system.qb_ipc_type`); `None` while
     /// there is no connection.
     pub fn transport(&self) -> Option<Transport> {
         let state = self.handle.shared().lock();
-        state.link.connection.as_ref().map(|connection| match connection.connection_type() {
+        state.link().connection().map(|connection| match connection.connection_type() {
             ConnectionType::Socket => Transport::Socket,
             _ => Transport::Shm,
         })
@@ -250,7 +256,7 @@ impl<S: Service> Client<S> {
     /// Returns the largest request the connection carries, in bytes; `None` while there is none.
     pub fn largest_request(&self) -> Option<usize> {
         let state = self.handle.shared().lock();
-        state.link.connection.as_ref().map(Connection::largest_request)
+        state.link().connection().map(Channels::largest_request)
     }
 
     /// Returns a descriptor that is readable while events wait, for event loops other than tokio's.
@@ -259,7 +265,7 @@ impl<S: Service> Client<S> {
     ///
     /// If the process can have no more descriptors.
     pub fn event_fd(&self) -> io::Result<EventFd> {
-        self.handle.shared().event_fd()
+        self.handle.shared().lock().event_fd()
     }
 
     /// Closes the client when all calls in flight are answered, and waits for that.
@@ -295,9 +301,7 @@ impl<S: Service> Client<S> {
     /// [`Closed`](super::ErrorKind::Closed), include the message and the hint of `cause`, and return
     /// it as their source. A client that is already closing keeps its first reason.
     pub fn close_with(&self, cause: Error) {
-        let mut state = self.handle.shared().lock();
-        state.lifecycle.set_cause(&cause);
-        state.drain(super::lifecycle::WaitFor::AllCalls);
+        self.handle.shared().lock().drain(WaitFor::AllCalls, Some(&cause));
     }
 
     /// Returns whether the client is closed.
@@ -307,7 +311,7 @@ impl<S: Service> Client<S> {
 
     /// Returns why calls fail now: the reason why the client is closed, if it is.
     pub fn close_error(&self) -> Error {
-        Error::closed::<S>(self.handle.shared().lock().lifecycle.last_reason())
+        Error::closed::<S>(self.handle.shared().lock().lifecycle().last_reason())
     }
 
     /// Waits until the client is closed, and returns the reason.
@@ -317,6 +321,10 @@ impl<S: Service> Client<S> {
     /// May be dropped and called again at any time.
     pub async fn closed(&self) -> Error {
         Error::closed::<S>(self.handle.shared().closed().await)
+    }
+
+    fn send_direct(&self, request: &S::Request, batch: bool) -> Direct {
+        self.handle.shared().lock().send_direct(request, batch)
     }
 
     fn run(&self, operation: Operation<S>) -> Call<'_, S, Connection> {

@@ -9,8 +9,8 @@ use tracing::debug;
 
 use super::error::is_retryable;
 use super::lifecycle::CloseReason;
-use crate::runtime::{Instant, sleep};
-use crate::{ConnectError, ConnectOptions, Connection};
+use crate::runtime::{self, Connection, Instant, sleep};
+use crate::{ConnectError, ConnectOptions};
 
 /// Makes the connections of a client, one after the other, with pauses between attempts. Fails when
 /// no further attempt is to be made.
@@ -36,7 +36,7 @@ impl Connector {
     }
 
     async fn attempt(&mut self) -> Result<Connection, ConnectError> {
-        let outcome = self.options.connect().await;
+        let outcome = runtime::connect(&self.options).await;
         match &outcome {
             Ok(_) => self.since = Some(Instant::now()),
             Err(error) => debug!(%error, "no connection"),

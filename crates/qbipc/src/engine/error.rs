@@ -62,6 +62,8 @@ pub enum ErrorKind {
 #[derive(Clone, Debug)]
 struct Inner {
     cause: Cause,
+    /// Printed first; empty, or ending in ": ".
+    context: String,
     request: Option<&'static str>,
     hint: Option<Hint>,
     retryable: bool,
@@ -89,6 +91,7 @@ impl Error {
     fn new(cause: Cause, hint: Option<Hint>) -> Self {
         Self(Arc::new(Inner {
             cause,
+            context: String::new(),
             request: None,
             hint,
             retryable: false,
@@ -298,6 +301,13 @@ impl Error {
         self
     }
 
+    /// Prefixes the message with `"{context}: "`.
+    #[must_use]
+    pub fn with_context(mut self, context: impl fmt::Display) -> Self {
+        Arc::make_mut(&mut self.0).context.insert_str(0, &format!("{context}: "));
+        self
+    }
+
     /// Sets the request name that the message starts with.
     #[must_use]
     pub fn with_request(mut self, request: &'static str) -> Self {
@@ -365,6 +375,7 @@ pub(super) fn is_retryable(error: &ConnectError) -> bool {
 /// The message.
 impl fmt::Display for Inner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.context)?;
         self.request.map_or(Ok(()), |request| write!(f, "{request}: "))?;
         match &self.cause {
             Cause::Connect { service, error } => write!(f, "cannot connect to {service}: {error}"),

@@ -78,18 +78,19 @@ impl Lifecycle {
         }
     }
 
-    /// Why the last connection was lost, or the client is closed.
+    /// Why the client is closing or closed, or else why the last connection was lost.
     pub(super) fn last_reason(&self) -> CloseReason {
-        self.admit().err().or_else(|| self.loss.clone()).unwrap_or(CloseReason::Local)
+        match &self.phase {
+            Phase::Connecting | Phase::Up => self.loss.clone().unwrap_or(CloseReason::Local),
+            Phase::Draining(_) => self.cause_or(CloseReason::Local),
+            Phase::Closed(reason) => reason.clone(),
+        }
     }
 
-    /// Accepts a call, or returns the reason why not.
-    pub(super) fn admit(&self) -> Result<(), CloseReason> {
-        match &self.phase {
-            Phase::Connecting | Phase::Up => Ok(()),
-            Phase::Draining(_) => Err(self.cause_or(CloseReason::Local)),
-            Phase::Closed(reason) => Err(reason.clone()),
-        }
+    /// Whether calls are accepted.
+    #[inline]
+    pub(super) fn is_open(&self) -> bool {
+        matches!(self.phase, Phase::Connecting | Phase::Up)
     }
 
     /// Whether it ends as soon as it waits for nothing.
@@ -115,7 +116,7 @@ impl Lifecycle {
     /// closed.
     #[must_use]
     pub(super) fn lost(&mut self, reason: &CloseReason) -> bool {
-        let again = self.reconnects && matches!(self.phase, Phase::Up | Phase::Connecting);
+        let again = self.reconnects && self.is_open();
         if again {
             self.phase = Phase::Connecting;
             self.loss = Some(reason.clone());
@@ -123,18 +124,14 @@ impl Lifecycle {
         again
     }
 
-    /// Records why the client is about to close, unless it is closing already.
-    pub(super) fn set_cause(&mut self, cause: &Error) {
-        if self.admit().is_ok() {
-            self.cause = Some(cause.clone());
-        }
-    }
-
     fn cause_or(&self, reason: CloseReason) -> CloseReason {
         self.cause.clone().map_or(reason, CloseReason::Failed)
     }
 
-    pub(super) fn drain(&mut self, wait_for: WaitFor) {
+    pub(super) fn drain(&mut self, wait_for: WaitFor, cause: Option<&Error>) {
+        if self.is_open() {
+            self.cause = cause.cloned();
+        }
         if !matches!(self.phase, Phase::Closed(_)) {
             self.phase = Phase::Draining(wait_for);
         }

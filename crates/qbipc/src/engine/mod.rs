@@ -1,43 +1,29 @@
-//! The engine: an async client of any libqb service.
+//! An async client for a libqb service.
 //!
-//! A service is a type that implements [`Service`]: its messages, and how its subscriptions begin and
-//! end. Everything else is here and in the [session](quorate_codec::qb::session): connecting and
-//! connecting again, matching replies, deadlines, back pressure, several readers of one subscription,
-//! and leaving nothing behind.
+//! Implement [`Service`] to describe the service's messages and subscriptions. [`Client`] adds
+//! connecting and reconnecting, pipelining, deadlines, cancellation, backpressure and shared
+//! subscriptions.
 //!
-//! [Another libqb service](https://github.com/quorate/quorate/blob/HEAD/docs/guide/libqb-service.md) is
-//! a guide to it, and
-//! [Architecture](https://github.com/quorate/quorate/blob/HEAD/docs/architecture.md#the-engine) shows
-//! its parts.
+//! `docs/guide/libqb-service.md` in the repository has a complete example.
 
-mod after;
 mod builder;
 mod call;
-mod channels;
+pub(crate) mod channels;
 mod client;
 mod client_methods;
 mod connect;
 mod driver;
 mod error;
 mod event_fd;
-mod handle;
 mod hint;
-mod lent;
+mod io;
 mod lifecycle;
 mod linger;
-mod link;
-mod pass;
-mod phases;
-mod pump;
 mod reader;
 mod shared;
 mod spin;
-mod start;
 mod state;
-mod summons;
-mod transfer;
-mod waiters;
-mod wakers;
+mod wake;
 
 pub use self::builder::Builder;
 pub use self::client::{Client, Transport};

@@ -3,7 +3,7 @@ use std::fmt;
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::task::{Context, Poll, Waker, ready};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_core::Stream;
 use quorate_codec::qb::service::{Epoch, Service};
@@ -11,9 +11,10 @@ use quorate_codec::qb::session::{Begin, Capacity, End, Item, ReaderId};
 use tokio::task::consume_budget;
 
 use super::Error;
-use super::call::{Call, Operation};
-use super::handle::Handle;
-use super::transfer::MORE_THAN_A_RING;
+use super::call::Call;
+use super::io::DRAIN_LIMIT;
+use super::shared::Handle;
+use super::state::Operation;
 use crate::runtime::Arc;
 
 /// What a subscription reports, as a [`Stream`] of [`Item`]s.
@@ -85,7 +86,7 @@ impl<S: Service> Reader<S> {
         if let Some(item) = self.next_in_batch() {
             return item.map(Some);
         }
-        self.pump_by_hand();
+        self.receive();
         self.fill(None);
         self.next_in_batch().transpose()
     }
@@ -99,8 +100,8 @@ impl<S: Service> Reader<S> {
     ///
     /// Once, before the end, when no items are left: see [`Reader`].
     pub fn try_take_all(&mut self) -> Result<VecDeque<Item<S::Event>>, Error> {
-        let enough = self.received() + MORE_THAN_A_RING;
-        while self.pump_by_hand() && self.received() < enough {}
+        let enough = self.received() + DRAIN_LIMIT;
+        while self.receive() && self.received() < enough {}
         let mut items = std::mem::take(&mut self.batch);
         self.fill(None);
         items.append(&mut self.batch);
@@ -126,7 +127,8 @@ impl<S: Service> Reader<S> {
 
     /// As [`view`](Self::view), with the connection the state is of.
     pub fn view_with_epoch(&self) -> Option<(Epoch, S::View)> {
-        let session = &self.handle.shared().lock().session;
+        let state = self.handle.shared().lock();
+        let session = state.session();
         Some((session.epoch()?, session.view(self.id)?.clone()))
     }
 
@@ -134,19 +136,12 @@ impl<S: Service> Reader<S> {
     /// judges a keep-alive that is due, whether or not the runtime runs. This does not wait, and receives
     /// no more than the largest ring holds.
     pub fn catch_up(&self) {
-        let now = crate::runtime::Instant::now().into_std();
-        let mut state = self.handle.shared().lock();
-        let enough = state.link.received + MORE_THAN_A_RING;
-        while state.pump_by_hand(now, |_| {}) && state.link.received < enough {}
-        if state.session.poll_timeout().is_some_and(|due| due <= now) {
-            state.session.handle_timeout(now);
-            state.send(now);
-        }
+        self.handle.shared().lock().catch_up();
     }
 
     /// Returns the daemon's handle of the subscription, while it is established.
     pub fn handle(&self) -> Option<S::Handle> {
-        self.handle.shared().lock().session.handle(self.id).cloned()
+        self.handle.shared().lock().session().handle(self.id).cloned()
     }
 
     /// Ends the subscription, and waits until the daemon has ended it. If other readers share it,
@@ -185,15 +180,13 @@ impl<S: Service> Reader<S> {
     }
 
     /// Takes in what has come. Returns whether there is more.
-    fn pump_by_hand(&mut self) -> bool {
-        let Self { handle, id, batch, end, .. } = self;
-        let mut state = handle.shared().lock();
-        state.pump_by_hand(Instant::now(), |session| *end = session.take_items(*id, batch))
+    fn receive(&mut self) -> bool {
+        self.handle.shared().lock().receive_items(self.id, &mut self.batch, &mut self.end)
     }
 
     /// How many bytes of events have come for all readers of the client.
     fn received(&self) -> u64 {
-        self.handle.shared().lock().link.received
+        self.handle.shared().lock().link().received()
     }
 
     /// The next thing to return, of what was taken from the session.
@@ -204,17 +197,7 @@ impl<S: Service> Reader<S> {
         }
         let end = self.end.filter(|_| !self.over)?;
         self.over = true;
-        let mut state = self.handle.shared().lock();
-        state.signal.set(self.id, false);
-        let (reason, over) = (state.lifecycle.last_reason(), state.lifecycle.admit().is_err());
-        let exceeded = state.session.exceeded(self.id);
-        drop(state);
-        match end {
-            End::Refused(status) => Some(Err(Error::refused::<S>("subscribe", status, over))),
-            End::Overflowed => exceeded.map(Error::overflowed).map(Err),
-            End::Closed => Some(Err(Error::closed::<S>(reason))),
-            _ => None,
-        }
+        self.handle.shared().lock().end_reader(self.id, end).map(Err)
     }
 
     /// Takes what the session has for this reader, if everything before was returned. Returns whether
@@ -223,14 +206,8 @@ impl<S: Service> Reader<S> {
         if !self.batch.is_empty() || self.end.is_some() {
             return false;
         }
-        let mut state = self.handle.shared().lock();
-        self.end = state.session.take_items(self.id, &mut self.batch);
-        let waits = self.batch.is_empty() && self.end.is_none();
-        state.signal.set(self.id, !waits);
-        if let Some(waker) = waker.filter(|_| waits) {
-            state.readers.swap(self.id, waker);
-        }
-        waits
+        self.end = self.handle.shared().lock().take_items(self.id, &mut self.batch, waker);
+        self.batch.is_empty() && self.end.is_none()
     }
 }
 

@@ -1,33 +1,72 @@
 use std::future::poll_fn;
-use std::io;
 use std::ops::{Deref, DerefMut};
 use std::sync::PoisonError;
 use std::task::Poll;
 use std::time::Duration;
 
 use quorate_codec::qb::service::Service;
-use tokio::runtime::Handle;
+use quorate_codec::qb::session::Capacity;
+use tokio::runtime::{Handle as Runtime, TryCurrentError};
 
-use super::EventFd;
 use super::channels::Channels;
+use super::connect::Connect;
+use super::driver::{Guard, drive};
 use super::lifecycle::{CloseReason, WaitFor};
-use super::state::State;
-use crate::runtime::{self, Mutex, MutexGuard};
+use super::state::{Settings, State};
+use crate::ConnectOptions;
+use crate::runtime::{self, Arc, Connection, Mutex, MutexGuard};
+
+/// Keeps a client alive. All users share it; when the last of them has gone, the client closes.
+pub(super) struct Handle<S: Service> {
+    shared: Arc<Shared<S, Connection>>,
+    /// How much may wait for a reader by default.
+    pub(super) event_capacity: Capacity,
+    pub(super) options: ConnectOptions,
+}
+
+impl<S: Service> Handle<S> {
+    pub(super) fn new(
+        shared: Arc<Shared<S, Connection>>,
+        event_capacity: Capacity,
+        options: ConnectOptions,
+    ) -> Self {
+        Self { shared, event_capacity, options }
+    }
+
+    pub(super) fn shared(&self) -> &Shared<S, Connection> {
+        &self.shared
+    }
+}
+
+impl<S: Service> Drop for Handle<S> {
+    fn drop(&mut self) {
+        self.shared.lock().drain(WaitFor::LateReply, None);
+    }
+}
 
 /// A client, as its handles, calls, readers and driver share it.
 #[derive(Debug)]
 pub(crate) struct Shared<S: Service, C: Channels> {
     state: Mutex<State<S, C>>,
     /// The runtime the driver runs in. Calls that are polled in another one keep their own time.
-    runtime: Handle,
+    runtime: Runtime,
     driver_runs_by_itself: bool,
 }
 
 impl<S: Service, C: Channels> Shared<S, C> {
-    /// A client without a connection, whose driver is to run in that runtime.
-    pub(super) fn new(state: State<S, C>, runtime: Handle) -> Self {
+    /// Starts a client, whose driver then makes the first connection.
+    pub(super) fn start(
+        connect: impl Connect<C>,
+        settings: &Settings,
+    ) -> Result<Arc<Self>, TryCurrentError> {
+        let runtime = Runtime::try_current()?;
         let driver_runs_by_itself = runtime::runs_by_itself(&runtime);
-        Self { state: Mutex::new(state), runtime, driver_runs_by_itself }
+        let state = Mutex::new(State::new(settings));
+        let shared = Arc::new(Self { state, runtime, driver_runs_by_itself });
+        // Created outside the task, so that it closes the client even if the task is never polled.
+        let guard = Guard::new(Arc::clone(&shared));
+        runtime::spawn(drive(guard, connect));
+        Ok(shared)
     }
 
     /// The one way to the state. What is to be woken or dropped is, once the lock is released.
@@ -40,7 +79,7 @@ impl<S: Service, C: Channels> Shared<S, C> {
 
     /// Whether the runtime that polls this is the driver's: then the driver keeps deadlines.
     pub(super) fn is_at_home(&self) -> bool {
-        Handle::try_current().is_ok_and(|here| here.id() == self.runtime.id())
+        Runtime::try_current().is_ok_and(|here| here.id() == self.runtime.id())
     }
 
     /// Whether the driver gets its turn whatever the task does that is polled now. A runtime without
@@ -51,26 +90,26 @@ impl<S: Service, C: Channels> Shared<S, C> {
 
     /// Waits until there is a connection.
     pub(super) async fn connected(&self) -> Result<(), CloseReason> {
-        self.wait(|state| match state.lifecycle.reason() {
+        self.wait(|state| match state.lifecycle().reason() {
             Some(reason) => Some(Err(reason.clone())),
-            None => (!state.lifecycle.is_connecting()).then_some(Ok(())),
+            None => (!state.lifecycle().is_connecting()).then_some(Ok(())),
         })
         .await
     }
 
     /// Waits until the client is closed.
     pub(super) async fn closed(&self) -> CloseReason {
-        self.wait(|state| state.lifecycle.reason().cloned()).await
+        self.wait(|state| state.lifecycle().reason().cloned()).await
     }
 
     async fn wait<T>(&self, mut condition: impl FnMut(&State<S, C>) -> Option<T>) -> T {
-        let mut seat = Seat { shared: self, number: None };
+        let mut waiter = Waiter { shared: self, key: None };
         poll_fn(|cx| {
             let mut waker = Some(cx.waker().clone());
             let mut state = self.lock();
             let met = condition(&state);
             if met.is_none() {
-                state.waiters.swap(&mut seat.number, &mut waker);
+                state.add_waiter(&mut waiter.key, &mut waker);
             }
             drop(state);
             met.map_or(Poll::Pending, Poll::Ready)
@@ -80,7 +119,7 @@ impl<S: Service, C: Channels> Shared<S, C> {
 
     /// Accepts no more calls, and ends the client when those in flight are answered.
     pub(super) fn begin_close(&self) {
-        self.lock().drain(WaitFor::AllCalls);
+        self.lock().drain(WaitFor::AllCalls, None);
     }
 
     /// As [`begin_close`](Self::begin_close), and waits for that, or until the time is up. Returns
@@ -95,7 +134,7 @@ impl<S: Service, C: Channels> Shared<S, C> {
             return true;
         };
         let closed = {
-            let _elsewhere = Handle::try_current().is_err().then(|| self.runtime.enter());
+            let _elsewhere = Runtime::try_current().is_err().then(|| self.runtime.enter());
             runtime::timeout(timeout, self.closed())
         };
         let drained = closed.await.is_ok();
@@ -106,37 +145,20 @@ impl<S: Service, C: Channels> Shared<S, C> {
     }
 
     pub(super) fn close_reason(&self) -> Option<CloseReason> {
-        self.lock().lifecycle.reason().cloned()
-    }
-
-    /// The descriptor for foreign event loops.
-    pub(super) fn event_fd(&self) -> io::Result<EventFd> {
-        let mut state = self.lock();
-        if let Some(fd) = state.signal.fd() {
-            return Ok(fd.clone());
-        }
-        let fd = EventFd::new()?;
-        if let Some(connection) = &state.link.connection {
-            connection.watched_by(&fd)?;
-        }
-        state.signal.set_fd(fd.clone());
-        if state.lifecycle.reason().is_some() {
-            state.signal.over();
-        }
-        Ok(fd)
+        self.lock().lifecycle().reason().cloned()
     }
 }
 
-/// The place of a task that waits for the phase to change.
-struct Seat<'a, S: Service, C: Channels> {
+/// The registration of a task that waits for the phase to change.
+struct Waiter<'a, S: Service, C: Channels> {
     shared: &'a Shared<S, C>,
-    number: Option<usize>,
+    key: Option<usize>,
 }
 
-impl<S: Service, C: Channels> Drop for Seat<'_, S, C> {
+impl<S: Service, C: Channels> Drop for Waiter<'_, S, C> {
     fn drop(&mut self) {
-        if let Some(number) = self.number {
-            let waker = self.shared.lock().waiters.leave(number);
+        if let Some(key) = self.key {
+            let waker = self.shared.lock().remove_waiter(key);
             // Where no lock is held.
             drop(waker);
         }
@@ -177,10 +199,10 @@ impl<S: Service, C: Channels> Locked<'_, S, C> {
     // Apart, so that the way without anything to do is short.
     #[inline(never)]
     fn settle_and_unlock(&mut self) {
-        let after = self.settle();
+        let deferred = self.settle();
         self.guard = None;
-        if let Some(after) = after {
-            after.run();
+        if let Some(deferred) = deferred {
+            deferred.run();
         }
     }
 }

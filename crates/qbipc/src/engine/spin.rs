@@ -56,6 +56,11 @@ impl Spin {
         Instant::now().checked_add(self.at_most)
     }
 
+    /// Spinning is measured in real time: under a paused clock it would never end.
+    pub(super) fn has_expired(until: Instant) -> bool {
+        Instant::now() >= until
+    }
+
     /// Whether a call whose request was just sent may look once. That is no waiting: a daemon that
     /// runs on the same processor has answered when the request is sent.
     pub(super) fn may_look_once(&mut self) -> bool {

@@ -1,8 +1,7 @@
 //! The shared-memory ring: one writer, one reader, in different processes.
 //!
-//! The logic here is safe code over [`RingMemory`], whatever that is: the mapping of a ring's two
-//! files (`src/shm`), plain memory ([`HeapRing`]), or loom's model of memory. Where things
-//! are is computed by [`quorate_codec::qb::ring`].
+//! Users of a connection need only [`Buffer`] and [`RingError`]. The reader and the writer are safe
+//! code, generic over the memory so that they can be fuzzed and model-checked.
 //!
 //! # The protocol
 //!
@@ -41,8 +40,14 @@ mod writer;
 mod tests;
 
 pub use buffer::Buffer;
-pub use error::{PushError, RingError};
+#[doc(hidden)]
+pub use error::PushError;
+pub use error::RingError;
+#[doc(hidden)]
 pub use heap::HeapRing;
+#[doc(hidden)]
 pub use memory::{DoubleWord, RingMemory, Word};
+#[doc(hidden)]
 pub use reader::RingReader;
+#[doc(hidden)]
 pub use writer::RingWriter;

@@ -12,12 +12,15 @@ mod engine;
 #[expect(dead_code, unreachable_pub, reason = "it is the library's")]
 #[path = "../../src/error.rs"]
 mod error;
+mod options;
 #[expect(unreachable_pub, reason = "it is the library's")]
 #[path = "../../src/remedy.rs"]
 mod remedy;
+#[expect(dead_code, reason = "no ring takes part")]
+mod ring;
 mod runtime;
 #[expect(dead_code, reason = "the tests of the engine use the rest")]
-#[path = "../script/mod.rs"]
+#[path = "../../src/tests/script/mod.rs"]
 mod script;
 #[expect(dead_code, reason = "other tests use the rest")]
 #[path = "../../../../tests/common/thorough.rs"]
@@ -41,8 +44,9 @@ use tokio::runtime::{Builder, Runtime};
 use crate::daemon::Daemon;
 use crate::engine::{Begin, Client, Error, Item};
 use crate::error::{ChannelError, ConnectError, TransmitError};
+use crate::options::ConnectOptions;
 use crate::runtime::block_on;
-use crate::script::{Attempt, ConnectOptions, Connection, Port, Transmit, Wire, ring};
+use crate::script::{Attempt, Port, Wire};
 use crate::thorough::is_thorough;
 
 /// How many orders each test goes through unless it is thorough.

@@ -12,6 +12,8 @@ pub(crate) use loom::sync::{Mutex, MutexGuard};
 pub(crate) use std::sync::Arc;
 pub(crate) use tokio::time::Instant;
 
+pub(crate) use crate::script::{Connection, connect};
+
 pub(crate) fn spawn<F: Future<Output = ()> + Send + 'static>(future: F) {
     loom::thread::spawn(move || block_on(future));
 }

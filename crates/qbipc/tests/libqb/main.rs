@@ -5,6 +5,7 @@
 //! environment.
 
 mod judge;
+mod pacemaker;
 
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::ExitStatusExt;
@@ -193,6 +194,33 @@ async fn permissions_of_another_user() {
         }
     }
     std::fs::remove_dir_all(&dir).unwrap();
+}
+
+/// Such a server cannot give its files away, and root does not need it to.
+#[test]
+fn a_server_that_is_not_root_serves_root() {
+    let Some(judge) = Judge::get() else { return };
+    if !rustix::process::geteuid().is_root() {
+        return judge::skip("only root can run servers of other users");
+    }
+    for connection_type in [ConnectionType::Shm, ConnectionType::Socket] {
+        let service = format!("quorate-libqb-{}-user-{connection_type:?}", std::process::id());
+        let options = ListenOptions::new(&service).connection_type(connection_type);
+        let (listening, listens) = std::sync::mpsc::channel();
+        let server = std::thread::spawn(move || {
+            rustix::thread::set_thread_uid(rustix::process::Uid::from_raw(1234)).unwrap();
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+            runtime.unwrap().block_on(async {
+                let mut listener = options.listen().unwrap();
+                listening.send(()).unwrap();
+                greet(listener.accept().await.unwrap(), Greeting::None).await;
+            });
+        });
+        listens.recv().unwrap();
+        let status = std::process::Command::new(judge.client()).args(["block", &service]).status();
+        assert!(status.unwrap().success(), "over {connection_type:?}");
+        server.join().unwrap();
+    }
 }
 
 /// Messages as large as a connection can carry.

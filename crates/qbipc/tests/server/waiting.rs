@@ -2,9 +2,12 @@
 
 use std::future::poll_fn;
 use std::task::Poll;
+use std::time::Duration;
 
+use bytes::BytesMut;
 use qbipc::{ChannelError, Connection, Rung};
 use quorate_codec::qb::auth::ConnectionType;
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::support::{BOTH, connected, request, response, send};
 
@@ -45,5 +48,40 @@ async fn a_response_rings_an_event_rings_and_so_does_the_end() {
         assert_eq!(rings(&client).await.unwrap(), Rung::Any);
         drop(server);
         while rings(&client).await.is_ok() {}
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_late_response_wakes_the_receiver() {
+    let (mut client, mut server) = connected(ConnectionType::Shm, 65536).await;
+    let (second, start) = (Duration::from_secs(1), Instant::now());
+    send(&mut client, &request(1, 24));
+    let _server = tokio::spawn(async move {
+        server.recv(&mut Vec::new()).await.unwrap();
+        timeout(second, server.recv(&mut Vec::new())).await.unwrap_err();
+        server.respond(&response(1, 24)).unwrap();
+        sleep(60 * second).await;
+    });
+    let mut message = BytesMut::new();
+    client.recv_response(&mut message).await.unwrap();
+    assert_eq!(message, response(1, 24));
+    assert!(start.elapsed() < 30 * second, "only the close has woken it");
+}
+
+#[tokio::test]
+async fn messages_are_received_before_the_close() {
+    for connection_type in BOTH {
+        let (mut client, mut server) = connected(connection_type, 65536).await;
+        tokio::spawn(async move {
+            server.respond(&response(1, 24)).unwrap();
+            server.send_event(&response(2, 24)).unwrap();
+        });
+        let mut message = BytesMut::new();
+        client.recv_event(&mut message).await.unwrap();
+        assert_eq!(message, response(2, 24));
+        client.recv_response(&mut message).await.unwrap();
+        assert_eq!(message, response(1, 24));
+        assert!(matches!(client.recv_event(&mut message).await, Err(ChannelError::Closed)));
+        assert!(matches!(client.recv_response(&mut message).await, Err(ChannelError::Closed)));
     }
 }

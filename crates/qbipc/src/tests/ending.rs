@@ -118,16 +118,16 @@ async fn nothing_is_retryable_on_a_client_that_is_over() {
             spawn(async move { client.close().await })
         });
         settle().await;
-        wire.reply(id::GET, CsError::TryAgain, 0);
-        let refused = refused.await.unwrap().unwrap_err();
-        assert_eq!(refused.status(), Some(CsError::TryAgain));
         let late = late.await.unwrap().unwrap_err();
         assert!(late.is_timeout(), "{late}");
+        wire.reply(id::GET, CsError::TryAgain, 0);
+        wire.reply(id::GET, CsError::Ok, 2);
+        let refused = refused.await.unwrap().unwrap_err();
+        assert_eq!(refused.status(), Some(CsError::TryAgain));
         for error in [refused, late] {
             assert_eq!(error.is_retryable(), !closes, "{error}");
         }
         if let Some(closing) = closing {
-            wire.reply(id::GET, CsError::Ok, 2);
             closing.await.unwrap().unwrap();
             assert!(!get(&client, 3).await.unwrap_err().is_retryable());
         }
@@ -218,7 +218,8 @@ async fn what_came_before_the_end_is_delivered() {
     let client = connect::<Tracked>(&wire).await;
     let mut reader = client.subscribe(Topic::Follow, Begin::Now).await.unwrap();
     wire.with(|state| state.serves = false);
-    let calls = [1, 2].map(|number| spawn(get(&client, number)));
+    // Of different kinds: otherwise the one reply could belong to either.
+    let calls = [spawn(get(&client, 1)), spawn(async move { client.call(Request::Ping).await })];
     settle().await;
     wire.with(|state| {
         state.requests.clear();

@@ -10,40 +10,27 @@ mod flow;
 mod linger;
 mod readers;
 mod reconnecting;
+mod replies;
 mod runtimes;
 mod turns;
 mod wakers;
 
-#[expect(dead_code, unused_imports, unreachable_pub, reason = "it is the library's")]
-#[path = "../../src/engine/mod.rs"]
-mod engine;
-#[expect(dead_code, unreachable_pub, reason = "it is the library's")]
-#[path = "../../src/error.rs"]
-mod error;
-#[expect(unreachable_pub, reason = "it is the library's")]
-#[path = "../../src/remedy.rs"]
-mod remedy;
-#[path = "../../src/runtime.rs"]
-mod runtime;
-#[expect(dead_code, reason = "the models use the rest")]
-#[path = "../script/mod.rs"]
-mod script;
+#[expect(dead_code, reason = "the loom model uses the rest")]
+pub(crate) mod script;
 
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use bytes::Bytes;
-use qbipc::{Rung, SocketNamespace};
 use quorate_codec::Reconnect;
 use quorate_codec::qb::CsError;
 use quorate_models::qb::session::service::{Made, Reply, Request, Topic, id};
 use quorate_models::qb::session::variant::{Group, Keyed, Tracked, Variant};
 use tokio::time::sleep;
 
+use self::script::{Attempt, Port, Wire};
 use crate::engine::{Begin, Client, Error, ErrorKind, Item, Reader};
-use crate::error::{ChannelError, ConnectError, TransmitError};
-use crate::script::{Attempt, ConnectOptions, Connection, Port, Transmit, Wire, ring};
 
 const SECOND: Duration = Duration::from_secs(1);
 

@@ -1,76 +1,101 @@
+//! Stored wakers, and the work that is deferred until the lock is released.
+
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::task::Waker;
 
 use quorate_codec::qb::service::Service;
+use quorate_codec::qb::session::Key;
+use smallvec::SmallVec;
 use tracing::{debug, error, info};
 
 use super::channels::Channels;
 use super::lifecycle::CloseReason;
 use super::linger::Closing;
 
-/// How many wakers are kept without an allocation.
-const INLINE: usize = 8;
-
-/// What is to be done when the lock is released.
+/// Wakers of tasks that wait, by ticket or reader.
 ///
-/// Wakers to wake, payloads to drop and the subscriber of traces are the user's: what they do is
-/// unknown. The end of a connection makes system calls.
+/// They are stored by slot. The key is stored beside: a slot is used again when its owner has
+/// ended, and a late caller with an old key must not take the waker of the next owner.
 #[derive(Debug)]
-pub(super) struct After<S: Service, C: Channels> {
-    first: [Option<Waker>; INLINE],
-    woken: usize,
-    more: Vec<Waker>,
+pub(super) struct Wakers<K>(Vec<Option<(Key<K>, Waker)>>);
+
+impl<K> Default for Wakers<K> {
+    fn default() -> Self {
+        Self(Vec::new())
+    }
+}
+
+impl<K> Wakers<K> {
+    /// Stores a waker. `waker` becomes the one that was there before, to be dropped by the caller when
+    /// it holds no lock.
+    pub(super) fn swap(&mut self, key: Key<K>, waker: &mut Option<Waker>) {
+        let slot = key.slot();
+        if self.0.len() <= slot {
+            self.0.resize_with(slot + 1, || None);
+        }
+        if let Some(place) = self.0.get_mut(slot) {
+            let new = waker.take().map(|waker| (key, waker));
+            *waker = std::mem::replace(place, new).map(|(_, waker)| waker);
+        }
+    }
+
+    #[must_use]
+    pub(super) fn take(&mut self, key: Key<K>) -> Option<Waker> {
+        let place = self.0.get_mut(key.slot())?;
+        place.take_if(|(owner, _)| *owner == key).map(|(_, waker)| waker)
+    }
+}
+
+/// Work that must not run under the lock: wakers, destructors of payloads and tracing subscribers
+/// are user code, and closing a connection makes system calls.
+#[derive(Debug)]
+pub(super) struct Deferred<S: Service, C: Channels> {
+    wakers: SmallVec<[Waker; 8]>,
     payloads: Vec<S::Request>,
     closing: Option<Closing<C>>,
     notes: Vec<Note>,
-    idle: bool,
+    empty: bool,
 }
 
-impl<S: Service, C: Channels> Default for After<S, C> {
+impl<S: Service, C: Channels> Default for Deferred<S, C> {
     fn default() -> Self {
         Self {
-            first: [const { None }; INLINE],
-            woken: 0,
-            more: Vec::new(),
+            wakers: SmallVec::new(),
             payloads: Vec::new(),
             closing: None,
             notes: Vec::new(),
-            idle: true,
+            empty: true,
         }
     }
 }
 
-impl<S: Service, C: Channels> After<S, C> {
+impl<S: Service, C: Channels> Deferred<S, C> {
     pub(super) fn wake(&mut self, waker: Waker) {
-        self.idle = false;
-        match self.first.get_mut(self.woken) {
-            Some(place) => *place = Some(waker),
-            None => self.more.push(waker),
-        }
-        self.woken += 1;
+        self.empty = false;
+        self.wakers.push(waker);
     }
 
     pub(super) fn drop_payloads(&mut self, payloads: Vec<S::Request>) {
         if !payloads.is_empty() {
-            self.idle = false;
+            self.empty = false;
             self.payloads.extend(payloads);
         }
     }
 
     pub(super) fn close(&mut self, closing: Closing<C>) {
-        self.idle = false;
+        self.empty = false;
         self.closing = Some(closing);
     }
 
     pub(super) fn note(&mut self, note: Note) {
-        self.idle = false;
+        self.empty = false;
         self.notes.push(note);
     }
 
     /// Whether there is nothing to do.
-    pub(super) fn is_idle(&self) -> bool {
-        self.idle
+    pub(super) fn is_empty(&self) -> bool {
+        self.empty
     }
 
     /// Does it all, with no lock held. What a waker or a payload does, and whether it panics, is its
@@ -78,7 +103,7 @@ impl<S: Service, C: Channels> After<S, C> {
     pub(super) fn run(self) {
         drop(self.closing);
         self.notes.into_iter().for_each(|note| guarded(|| note.trace(S::NAME)));
-        self.first.into_iter().flatten().chain(self.more).for_each(wake);
+        self.wakers.into_iter().for_each(|waker| guarded(|| waker.wake()));
         self.payloads.into_iter().for_each(|payload| guarded(|| drop(payload)));
     }
 }
@@ -101,10 +126,6 @@ impl Note {
             }
         }
     }
-}
-
-fn wake(waker: Waker) {
-    guarded(|| waker.wake());
 }
 
 fn guarded(run: impl FnOnce()) {

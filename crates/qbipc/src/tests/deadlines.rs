@@ -68,3 +68,16 @@ async fn a_late_deadline_of_one_call_does_not_delay_another() {
     sleep(SECOND).await;
     assert_eq!(calls.each_ref().map(tokio::task::JoinHandle::is_finished), [false, true, true]);
 }
+
+/// With the real clock, which is an hour behind, the daemon would seem silent since the deadline.
+#[tokio::test(start_paused = true)]
+async fn receiving_without_the_driver_uses_the_paused_clock() {
+    let wire = Wire::served();
+    let client = connect::<Tracked>(&wire).await;
+    let mut reader = client.subscribe(Topic::Follow, Begin::Now).await.unwrap();
+    sleep(3600 * SECOND).await;
+    wire.tell(1, 43);
+    assert!(reader.try_next().unwrap().is_some());
+    client.assume_silent((Instant::now() - SECOND).into_std());
+    assert!(reader.view().is_some());
+}

@@ -5,6 +5,7 @@ use bytes::BytesMut;
 use quorate_codec::qb::auth::ConnectionType;
 
 use super::Wire;
+use crate::engine::channels::{self, Channels};
 use crate::{ChannelError, Rung, TransmitError};
 
 /// The client's end of a wire.
@@ -19,27 +20,35 @@ impl Connection {
         Self { wire, staged: Vec::new() }
     }
 
-    pub(crate) fn connection_type(&self) -> ConnectionType {
+    fn commit(&mut self) -> Result<(), ChannelError> {
+        self.wire.send(std::mem::take(&mut self.staged))
+    }
+}
+
+impl Channels for Connection {
+    type Transmit<'a> = Transmit<'a>;
+
+    fn connection_type(&self) -> ConnectionType {
         self.wire.connection_type()
     }
 
-    pub(crate) fn max_msg_size(&self) -> u32 {
+    fn max_msg_size(&self) -> u32 {
         1 << 16
     }
 
-    pub(crate) fn largest_request(&self) -> usize {
+    fn largest_request(&self) -> usize {
         1 << 16
     }
 
-    pub(crate) fn is_stopped(&self) -> bool {
+    fn is_stopped(&self) -> bool {
         self.wire.is_stopped()
     }
 
-    pub(crate) fn transmit(&mut self) -> Transmit<'_> {
+    fn transmit(&mut self) -> Transmit<'_> {
         Transmit { connection: self, finished: false }
     }
 
-    pub(crate) fn stage(&mut self, head: &[u8], body: &[u8]) -> Result<(), TransmitError> {
+    fn stage(&mut self, head: &[u8], body: &[u8]) -> Result<(), TransmitError> {
         if self.staged.len() >= self.wire.room() {
             return Err(TransmitError::Busy);
         }
@@ -47,45 +56,41 @@ impl Connection {
         Ok(())
     }
 
-    pub(crate) fn has_unread(&self) -> bool {
+    fn has_unread(&self) -> bool {
         self.wire.with(|state| !state.requests.is_empty())
     }
 
-    fn commit(&mut self) -> Result<(), ChannelError> {
-        self.wire.send(std::mem::take(&mut self.staged))
-    }
-
-    pub(crate) fn pop_response(&mut self, out: &mut BytesMut) -> Result<bool, ChannelError> {
+    fn pop_response(&mut self, out: &mut BytesMut) -> Result<bool, ChannelError> {
         Ok(take(self.wire.with(|state| state.responses.pop_front()), out))
     }
 
-    pub(crate) fn pop_event(&mut self, out: &mut BytesMut) -> Result<bool, ChannelError> {
+    fn pop_event(&mut self, out: &mut BytesMut) -> Result<bool, ChannelError> {
         Ok(take(self.wire.with(|state| state.next_event()), out))
     }
 
-    pub(crate) fn poll_rung(&self, cx: &mut Context<'_>) -> Poll<Result<Rung, ChannelError>> {
+    fn poll_rung(&self, cx: &mut Context<'_>) -> Poll<Result<Rung, ChannelError>> {
         self.wire.poll_rung(cx)
     }
 
     /// Over sockets it is a daemon that does not count its responses.
-    pub(crate) fn is_worth_a_look(&self) -> bool {
+    fn may_have_response(&self) -> bool {
         self.connection_type() == ConnectionType::Shm
     }
 
-    pub(crate) fn drain_wakeups(&mut self) -> Result<(), ChannelError> {
+    fn drain_wakeups(&mut self) -> Result<(), ChannelError> {
         self.wire.with(|state| if state.ended { Err(ChannelError::Closed) } else { Ok(()) })
     }
 
     /// Nothing rings for a foreign event loop.
-    pub(crate) fn poll_fds(&self) -> impl Iterator<Item = BorrowedFd<'_>> {
+    fn poll_fds(&self) -> impl Iterator<Item = BorrowedFd<'_>> {
         std::iter::empty()
     }
 
-    pub(crate) fn has_to_linger(&self, owed: usize) -> bool {
+    fn has_to_linger(&self, owed: usize) -> bool {
         owed > 0 && self.connection_type() == ConnectionType::Socket
     }
 
-    pub(crate) fn remove_files(&mut self) {
+    fn remove_files(&mut self) {
         self.wire.with(|state| state.removals += 1);
     }
 }
@@ -109,12 +114,12 @@ pub(crate) struct Transmit<'a> {
     finished: bool,
 }
 
-impl Transmit<'_> {
-    pub(crate) fn push(&mut self, head: &[u8], body: &[u8]) -> Result<(), TransmitError> {
+impl channels::Transmit for Transmit<'_> {
+    fn push(&mut self, head: &[u8], body: &[u8]) -> Result<(), TransmitError> {
         self.connection.stage(head, body)
     }
 
-    pub(crate) fn finish(mut self) -> Result<(), ChannelError> {
+    fn finish(mut self) -> Result<(), ChannelError> {
         self.finished = true;
         self.connection.commit()
     }

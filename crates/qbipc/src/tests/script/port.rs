@@ -1,14 +1,13 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::future::poll_fn;
 use std::io;
-use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use super::{Connection, Wire};
 use crate::engine::{Builder, Client, Service};
-use crate::{ConnectError, SocketNamespace};
+use crate::{ConnectError, ConnectOptions};
 
 /// The ports there are, by the names of services.
 static PORTS: Mutex<BTreeMap<String, Arc<Mutex<State>>>> = Mutex::new(BTreeMap::new());
@@ -86,59 +85,20 @@ impl Drop for Port {
     }
 }
 
-/// In the place of the library's: the name of the service selects the port.
-#[derive(Clone, Debug)]
-pub(crate) struct ConnectOptions {
-    service: String,
-}
-
-impl ConnectOptions {
-    pub(crate) fn new(service: impl Into<String>) -> Self {
-        Self { service: service.into() }
-    }
-
-    pub(crate) fn service(self, service: impl Into<String>) -> Self {
-        Self { service: service.into() }
-    }
-
-    pub(crate) fn inherit(self, _: Self) -> Self {
-        self
-    }
-
-    pub(crate) fn namespace(self, _: SocketNamespace) -> Self {
-        self
-    }
-
-    pub(crate) fn shm_root(self, _: impl AsRef<Path>) -> Self {
-        self
-    }
-
-    pub(crate) fn max_msg_size(self, _: u32) -> Self {
-        self
-    }
-
-    pub(crate) fn server_uids(self, _: impl IntoIterator<Item = u32>) -> Self {
-        self
-    }
-
-    pub(crate) fn timeout(self, _: Duration) -> Self {
-        self
-    }
-
-    pub(crate) async fn connect(&self) -> Result<Connection, ConnectError> {
-        let attempt = UnderWay::at(&self.service);
-        let attempt = poll_fn(|cx| attempt.poll(cx)).await;
-        let address = self.service.clone();
-        match attempt {
-            Attempt::Accepted(wire) => Ok(Connection::new(wire)),
-            Attempt::NoDaemon => {
-                let source = io::ErrorKind::ConnectionRefused.into();
-                Err(ConnectError::Unavailable { address, source, elsewhere: None })
-            }
-            Attempt::Denied => {
-                let source = io::ErrorKind::PermissionDenied.into();
-                Err(ConnectError::Denied { address, source })
-            }
+/// Connects to the port that the service name selects.
+pub(crate) async fn connect(options: &ConnectOptions) -> Result<Connection, ConnectError> {
+    let attempt = UnderWay::at(options.service_name());
+    let attempt = poll_fn(|cx| attempt.poll(cx)).await;
+    let address = options.service_name().to_owned();
+    match attempt {
+        Attempt::Accepted(wire) => Ok(Connection::new(wire)),
+        Attempt::NoDaemon => {
+            let source = io::ErrorKind::ConnectionRefused.into();
+            Err(ConnectError::Unavailable { address, source, elsewhere: None })
+        }
+        Attempt::Denied => {
+            let source = io::ErrorKind::PermissionDenied.into();
+            Err(ConnectError::Denied { address, source })
         }
     }
 }

@@ -2,10 +2,14 @@
 
 use std::error::Error as _;
 
+use bytes::BytesMut;
+use quorate_codec::DecodeError;
+use quorate_codec::qb::header::ResponseHeader;
+use quorate_codec::qb::service::{self, Answer, Answered, Class, Open, Overflow};
 use tokio::spawn;
 
 use super::*;
-use crate::engine::{Hint, Service, Setting};
+use crate::engine::{Capacity, Hint, Service, Setting};
 
 /// Fails one call that is in flight and one that is queued.
 async fn sent_and_queued(reconnects: bool, fail: impl FnOnce(&Wire)) -> [Error; 2] {
@@ -48,6 +52,7 @@ async fn the_message_has_no_advice() {
     let changed = error.clone().with_request("JOIN").with_hint(hint).with_retryable(false);
     let text = changed.to_string();
     assert!(text.starts_with("JOIN: ") && text.ends_with("; wait longer with `call_timeout`"));
+    assert_eq!(error.clone().with_context("key a").to_string(), format!("key a: {error}"));
     assert!(error.is_retryable() && !changed.is_retryable());
 }
 
@@ -92,5 +97,80 @@ async fn an_overflow_is_the_cause_of_the_close_that_follows() {
     for error in [overflow, closed, client.send(say(1, true)).await.unwrap_err()] {
         assert!(error.to_string().contains("too slow"), "{error}");
         assert_eq!(error.hint().unwrap().setting(), Some(Setting::EventCapacity));
+    }
+}
+
+/// A service whose status is 0 or a negative errno, and whose events hold 100 bytes each.
+enum Foreign {}
+
+impl service::Request<Foreign> for () {
+    fn name(&self) -> &'static str {
+        "GET"
+    }
+
+    fn class(&self) -> Class {
+        Class::Ordinary(Answer { id: id::GET, max_len: 64 })
+    }
+
+    fn encode(&self, out: &mut BytesMut) {
+        quorate_models::qb::session::wire::request(out, id::GET, [0, 0], 0);
+    }
+}
+
+impl Service for Foreign {
+    const NAME: &'static str = "foreign";
+    const OVERFLOW: Overflow = Overflow::End;
+    type Request = ();
+    type Reply = ();
+    type Event = ();
+    type Topic = ();
+    type Handle = ();
+    type View = ();
+
+    fn status(header: ResponseHeader) -> Result<(), CsError> {
+        if header.error.code() == 0 { Ok(()) } else { Err(CsError::NotExist) }
+    }
+
+    fn decode_reply(_: i32, _: &mut BytesMut) -> Result<(), DecodeError> {
+        Ok(())
+    }
+
+    fn decode_event(_: &mut BytesMut) -> Result<(), DecodeError> {
+        Ok(())
+    }
+
+    fn held_by((): &()) -> usize {
+        100
+    }
+
+    fn open((): &(), _: u64, _: &[Answered<Self>]) -> Open<Self> {
+        Open::Stands(())
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_service_decides_what_a_status_means() {
+    let wire = Wire::idle();
+    let client = Port::accepting(&wire).builder::<Foreign>().connect().await.unwrap();
+    for (code, expected) in [(0, Ok(())), (-2, Err(Some(CsError::NotExist)))] {
+        let (outcome, ()) = tokio::join!(client.call(()), async {
+            settle().await;
+            wire.reply(id::GET, code.into(), 0);
+        });
+        assert_eq!(outcome.map_err(|error| error.status()), expected);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_overflow_names_the_limit_that_was_hit() {
+    for (events, bytes, setting) in
+        [(2, 1000, Setting::EventCapacity), (10, 200, Setting::EventBytes)]
+    {
+        let wire = Wire::idle();
+        let client = Port::accepting(&wire).builder::<Foreign>().connect().await.unwrap();
+        let _reader =
+            client.subscribe_with((), Begin::Now, Capacity { events, bytes }).await.unwrap();
+        (0..3).for_each(|value| wire.tell(1, value));
+        assert_eq!(client.closed().await.hint().unwrap().setting(), Some(setting));
     }
 }

@@ -1,0 +1,303 @@
+//! Moves messages between a connection and the session.
+
+use std::collections::VecDeque;
+use std::io;
+use std::task::{Context, Poll};
+use std::time::Instant;
+
+use bytes::BytesMut;
+use quorate_codec::limits::MAX_MSG_SIZE;
+use quorate_codec::qb::service::{Request, Service};
+use quorate_codec::qb::session::Session;
+
+use super::channels::{Channels, Transmit};
+use super::lifecycle::CloseReason;
+use super::linger::Closing;
+use crate::{ChannelError, Rung, TransmitError};
+
+/// The most events received at a time, so that other tasks are not starved.
+pub(super) const MAX_EVENTS: usize = 256;
+
+/// The same limit in bytes.
+pub(super) const MAX_BYTES: u64 = 1024 * 1024;
+
+/// More bytes than any ring or socket holds. Bounds draining against a daemon that keeps sending.
+pub(super) const DRAIN_LIMIT: u64 = 2 * MAX_MSG_SIZE as u64;
+
+/// After this many bytes of one-way requests, the sender receives events and yields: a daemon that
+/// finds no room for an event delays it by tens of milliseconds.
+const BATCH_BYTES: usize = 64 * 1024;
+
+/// The least that a request counts towards [`BATCH_BYTES`], which bounds the length of a batch.
+const MIN_REQUEST_COST: usize = 2 * 1024;
+
+/// The current connection, if any, and the buffers that messages pass through.
+#[derive(Debug)]
+pub(super) struct Link<C> {
+    connection: Option<C>,
+    /// There may be events even if the session expects none.
+    events_announced: bool,
+    request: BytesMut,
+    /// Separate from `event`, which can grow large: the session keeps the buffers of held replies.
+    response: BytesMut,
+    event: BytesMut,
+    pool: BufferPool,
+    received: u64,
+    batched: usize,
+}
+
+/// The result of [`Link::stage`].
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Staged {
+    /// The request has to be queued.
+    No,
+    Sent,
+    /// The next [`Link::send`] announces it.
+    Batched,
+    /// As `Batched`, and that send is due now.
+    BatchFull,
+}
+
+impl<C> Default for Link<C> {
+    fn default() -> Self {
+        Self {
+            connection: None,
+            events_announced: false,
+            request: BytesMut::new(),
+            response: BytesMut::new(),
+            event: BytesMut::new(),
+            pool: BufferPool::default(),
+            received: 0,
+            batched: 0,
+        }
+    }
+}
+
+impl<C: Channels> Link<C> {
+    pub(super) fn connection(&self) -> Option<&C> {
+        self.connection.as_ref()
+    }
+
+    /// Returns the bytes of events received over all connections.
+    pub(super) fn received(&self) -> u64 {
+        self.received
+    }
+
+    pub(super) fn open(&mut self, connection: C) {
+        self.connection = Some(connection);
+    }
+
+    /// Flushes and detaches the connection.
+    pub(super) fn close<S: Service>(
+        &mut self,
+        session: &Session<S>,
+        daemon_is_gone: bool,
+    ) -> Option<Closing<C>> {
+        let mut connection = self.connection.take()?;
+        // An error no longer matters.
+        let _ = connection.transmit().finish();
+        let mut closing = Closing::new(connection, session.owed() - session.held(), daemon_is_gone);
+        if session.has_unread() {
+            closing = closing.with_unread();
+        }
+        let ping = || session.ends_one_way().then(S::ping).flatten();
+        let farewell = session.expects_events().then(S::farewell).flatten();
+        if let Some(request) = farewell.or_else(ping) {
+            let mut message = BytesMut::new();
+            request.encode(&mut message);
+            message.extend_from_slice(request.body());
+            // Sent under the lock, so a task that sees the close can rely on it.
+            closing = closing.with_last_request(message);
+        }
+        Some(closing)
+    }
+
+    /// Waits until a message may have arrived.
+    pub(super) fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), ChannelError>> {
+        let Some(connection) = &self.connection else { return Poll::Pending };
+        connection.poll_rung(cx).map_ok(|rung| self.events_announced |= rung == Rung::Any)
+    }
+
+    /// Replaces [`poll_ready`](Self::poll_ready) for callers that do not wait.
+    pub(super) fn drain_wakeups(&mut self) -> Result<(), ChannelError> {
+        self.events_announced = true;
+        self.connection.as_mut().map_or(Ok(()), C::drain_wakeups)
+    }
+
+    /// Receives all responses, then up to `events` events. Returns whether there may be more.
+    ///
+    /// The daemon queues the events that a request causes before its reply, so this order separates
+    /// the events of one subscription from those of the next.
+    pub(super) fn receive<S: Service>(
+        &mut self,
+        session: &mut Session<S>,
+        events: usize,
+        now: Instant,
+    ) -> Result<bool, CloseReason> {
+        self.receive_responses(session, true, now)?;
+        self.receive_events(session, events, now)
+    }
+
+    /// As [`receive`](Self::receive) if a response has arrived. Otherwise makes no system call.
+    pub(super) fn receive_if_answered<S: Service>(
+        &mut self,
+        session: &mut Session<S>,
+        now: Instant,
+    ) -> Result<bool, CloseReason> {
+        Ok(self.receive_responses(session, false, now)?
+            && self.receive_events(session, MAX_EVENTS, now)?)
+    }
+
+    /// Returns whether there were any. Without `force` it trusts [`Channels::may_have_response`].
+    fn receive_responses<S: Service>(
+        &mut self,
+        session: &mut Session<S>,
+        force: bool,
+        now: Instant,
+    ) -> Result<bool, CloseReason> {
+        let Self { connection: Some(connection), response, .. } = self else { return Ok(false) };
+        let mut any = false;
+        while (force || connection.may_have_response()) && connection.pop_response(response)? {
+            any = true;
+            session.receive_response(response, now)?;
+        }
+        Ok(any)
+    }
+
+    fn receive_events<S: Service>(
+        &mut self,
+        session: &mut Session<S>,
+        events: usize,
+        now: Instant,
+    ) -> Result<bool, CloseReason> {
+        let Self { connection: Some(connection), event, pool, events_announced, received, .. } =
+            self
+        else {
+            return Ok(false);
+        };
+        if !*events_announced && !session.expects_events() {
+            return Ok(false);
+        }
+        let limit = *received + MAX_BYTES;
+        for _ in 0..events {
+            if !connection.pop_event(event)? {
+                *events_announced = false;
+                session.events_drained();
+                return Ok(false);
+            }
+            let len = event.len();
+            session.handle_event(event, now)?;
+            // An event with a long payload takes the buffer's memory.
+            if event.capacity() < len {
+                pool.exchange(event, len);
+            }
+            *received += len as u64;
+            if *received >= limit {
+                break;
+            }
+        }
+        Ok(true)
+    }
+
+    /// Sends as many queued requests as possible. One write announces them all, even after an error.
+    pub(super) fn send<S: Service>(&mut self, session: &mut Session<S>) -> Result<(), CloseReason> {
+        let Self { connection: Some(connection), request, .. } = self else { return Ok(()) };
+        session.set_stopped(connection.is_stopped());
+        let mut transmit = connection.transmit();
+        loop {
+            match session.transmit(request, |head, body| transmit.push(head, body)) {
+                Ok(true) => {}
+                Ok(false) | Err(TransmitError::Busy) => break,
+                Err(TransmitError::Channel(error)) => return Err(error.into()),
+                Err(error) => return Err(ChannelError::from(io::Error::other(error)).into()),
+            }
+        }
+        Ok(transmit.finish()?)
+    }
+
+    /// Writes a one-way request without queueing it. With `batch`, it is not announced while the
+    /// daemon has unread requests.
+    #[inline(always)]
+    pub(super) fn stage<S: Service>(
+        &mut self,
+        session: &mut Session<S>,
+        request: &S::Request,
+        batch: bool,
+    ) -> Result<Staged, ChannelError> {
+        let Self { connection: Some(connection), request: head, batched, .. } = self else {
+            return Ok(Staged::No);
+        };
+        session.set_stopped(connection.is_stopped());
+        head.clear();
+        if !session.lets_pass(request, head) {
+            return Ok(Staged::No);
+        }
+        let batch = batch && connection.has_unread();
+        let body = request.body();
+        if connection.stage(head, body).is_err() {
+            // Queueing the request reports a broken connection.
+            return Ok(Staged::No);
+        }
+        session.passed();
+        request.sent();
+        *batched += (head.len() + body.len()).max(MIN_REQUEST_COST);
+        if *batched >= BATCH_BYTES {
+            *batched = 0;
+            Ok(Staged::BatchFull)
+        } else if batch {
+            Ok(Staged::Batched)
+        } else {
+            connection.transmit().finish().map(|()| Staged::Sent)
+        }
+    }
+}
+
+/// Buffers whose memory is held by events, to be reused once those are dropped.
+///
+/// Fresh memory can cost several times as much as the copy out of the ring, because the allocator
+/// may return freed pages to the kernel.
+#[derive(Debug, Default)]
+struct BufferPool(VecDeque<BytesMut>);
+
+impl BufferPool {
+    /// As many as a ring of 1 MiB holds messages of 64 KiB.
+    const MAX_BUFFERS: usize = 16;
+
+    /// Larger buffers are not kept.
+    const MAX_LEN: usize = 128 * 1024;
+
+    /// Replaces a buffer that an event of `len` bytes has taken with a reclaimed or a new one.
+    fn exchange(&mut self, buffer: &mut BytesMut, len: usize) {
+        // The newest is the most likely to be cached.
+        let free = self.0.iter_mut().rposition(|buffer| buffer.try_reclaim(len));
+        let next = free.and_then(|index| self.0.remove(index)).unwrap_or_default();
+        let taken = std::mem::replace(buffer, next);
+        if len <= Self::MAX_LEN {
+            self.0.push_back(taken);
+        }
+        if self.0.len() > Self::MAX_BUFFERS {
+            // The oldest may never be released.
+            self.0.pop_front();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn memory_is_used_again_though_some_events_are_kept() {
+        let (mut buffer, mut pool) = (BytesMut::new(), BufferPool::default());
+        let mut receive = || {
+            buffer.extend_from_slice(&[7; 5000]);
+            let event = buffer.split().freeze();
+            pool.exchange(&mut buffer, event.len());
+            event
+        };
+        let _kept: Vec<_> = (0..2 * BufferPool::MAX_BUFFERS).map(|_| receive()).collect();
+        let [first, second, third, fourth] = [(); 4].map(|()| receive().as_ptr());
+        assert_ne!(first, second);
+        assert_eq!([first, second], [third, fourth]);
+    }
+}
