@@ -55,11 +55,11 @@ oldest-versions:
 packages:
     .ci/run packages
 
-# Every combination of features
-features:
-    .ci/run features
+# shellcheck
+scripts:
+    .ci/run scripts
 
-# The public items of each crate, against docs/api. `.ci/api --update` writes the lists
+# Compatibility of the public API with the last release
 api:
     .ci/run api
 

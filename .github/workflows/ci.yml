@@ -8,6 +8,9 @@ on:
 permissions:
   contents: read
 
+env:
+  QUORATE_NETWORK: required
+
 concurrency:
   group: ${{ github.workflow }}-${{ github.ref }}
   cancel-in-progress: true
@@ -27,8 +30,10 @@ jobs:
         step:
           - format
           - spelling
+          - scripts
           - dependencies
           - lints
+          - api
           - documentation
           - book
           - tests
@@ -39,6 +44,9 @@ jobs:
           - fuzzing
     steps:
       - uses: actions/checkout@v4
+        with:
+          # The api step builds the last release.
+          fetch-depth: 0
       - run: |
           git config --global --add safe.directory "$PWD"
           rustup component add clippy rustfmt
@@ -46,3 +54,29 @@ jobs:
         with:
           key: ${{ matrix.step }}
       - run: .ci/run ${{ matrix.step }}
+
+  # Shared memory is copied by other code on aarch64. A musl client has to work with a glibc daemon.
+  targets:
+    name: ${{ matrix.target }}
+    runs-on: ${{ matrix.runner }}
+    container:
+      image: rust:1-bookworm
+      options: --privileged --shm-size=1g
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { target: aarch64-unknown-linux-gnu, runner: ubuntu-24.04-arm }
+          - { target: x86_64-unknown-linux-musl, runner: ubuntu-24.04 }
+    env:
+      CARGO_BUILD_TARGET: ${{ matrix.target }}
+    steps:
+      - uses: actions/checkout@v4
+      - run: |
+          git config --global --add safe.directory "$PWD"
+          rustup target add "$CARGO_BUILD_TARGET"
+      - uses: Swatinem/rust-cache@v2
+        with:
+          key: ${{ matrix.target }}
+      - run: .ci/run tests
