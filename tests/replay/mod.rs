@@ -5,6 +5,7 @@ mod of_c;
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
 
 use bytes::BytesMut;
 use qbipc::{ChannelError, ConnectOptions, Connection, TransmitError};
@@ -12,6 +13,7 @@ use quorate_codec::corosync::NodeId;
 use quorate_codec::votequorum::{Event as Wire, Request, Response};
 use quorate_fixtures::captures::corosync::{self, Capture, Channel, Recorded};
 use quorate_fixtures::captures::{Decoded, Direction};
+use quorate_fixtures::corosync::engine::ServiceName;
 use quorate_fixtures::replay::{CorosyncReplay, ReplayError};
 use votequorum::{Builder, Client, Error, Event, TrackFlags};
 
@@ -37,8 +39,12 @@ impl Raw {
     async fn send(&mut self, recorded: &Recorded) {
         let mut bytes = BytesMut::new();
         Request::decode(&recorded.bytes).unwrap().encode(&mut bytes);
+        self.send_bytes(&bytes).await;
+    }
+
+    async fn send_bytes(&mut self, bytes: &[u8]) {
         loop {
-            match self.0.transmit().push(&bytes, &[]) {
+            match self.0.transmit().push(bytes, &[]) {
                 Ok(()) => return,
                 // More than the kernel queues before the daemon has answered.
                 Err(TransmitError::Busy) => tokio::task::yield_now().await,
@@ -63,7 +69,11 @@ impl Raw {
     ) -> BytesMut {
         let mut bytes = BytesMut::new();
         while !pop(&mut self.0, &mut bytes).unwrap() {
-            let rung = std::future::poll_fn(|cx| self.0.poll_rung(cx)).await;
+            // Over shared memory nothing announces a late response.
+            let rung = std::future::poll_fn(|cx| self.0.poll_rung(cx));
+            let Ok(rung) = tokio::time::timeout(Duration::from_millis(10), rung).await else {
+                continue;
+            };
             // What a daemon has sent before it left is there.
             if rung.is_err() {
                 assert!(pop(&mut self.0, &mut bytes).unwrap(), "the daemon has left");
@@ -112,6 +122,64 @@ async fn every_recorded_client_of_corosync() {
         };
         tokio::join!(played, act(&capture, &service));
     }
+}
+
+/// Plays a capture of one connection to a client that sends and expects the bytes of `script`.
+async fn exchange(capture: &Capture, script: &[Recorded], same: impl Fn(&[u8], &Recorded) -> bool) {
+    let name = service_name();
+    let replay = CorosyncReplay::publish(capture.clone(), &name).unwrap();
+    let client = async {
+        let mut raw = Raw::connect(&name).await;
+        for recorded in script {
+            let received = match recorded.channel {
+                Channel::Request => {
+                    raw.send_bytes(&recorded.bytes).await;
+                    continue;
+                }
+                Channel::Response => raw.next(Connection::pop_response).await,
+                Channel::Event => raw.next(Connection::pop_event).await,
+                _ => continue,
+            };
+            assert!(same(&received, recorded), "{}: message {}", capture.name, recorded.number);
+        }
+    };
+    tokio::join!(async { replay.play().await.unwrap() }, client);
+}
+
+#[tokio::test]
+async fn every_capture_is_recognised_and_replayed() {
+    for service in ServiceName::ALL {
+        let captures = corosync::of_service(service.as_str()).unwrap();
+        assert!(captures.len() >= 2, "{service}");
+        for capture in captures {
+            assert_eq!(capture.service().unwrap(), service, "{}", capture.name);
+            // `every_recorded_client_of_corosync` replays those of votequorum.
+            if service != ServiceName::Votequorum {
+                exchange(&capture, &capture.messages, |bytes, recorded| bytes == recorded.bytes)
+                    .await;
+            }
+        }
+    }
+}
+
+/// libcmap draws the instance of a track at random.
+#[tokio::test]
+async fn a_cmap_track_gets_its_own_instance_back() {
+    use quorate_codec::cmap::{Event, Response};
+
+    let capture =
+        Capture::load(corosync::directory().with_file_name("cmap/c-client.json")).unwrap();
+    let instance = &capture.messages[0].bytes[288..];
+    let mut script = capture.messages.clone();
+    let words = script.iter_mut().flat_map(|message| message.bytes.chunks_exact_mut(8));
+    let words: Vec<_> = words.filter(|word| *word == instance).collect();
+    assert!(words.len() >= 13, "the request, 11 events and a response");
+    words.into_iter().for_each(|word| word.fill(7));
+    exchange(&capture, &script, |bytes, recorded| match recorded.channel {
+        Channel::Event => Event::decode(bytes) == Event::decode(&recorded.bytes),
+        _ => Response::decode(bytes) == Response::decode(&recorded.bytes),
+    })
+    .await;
 }
 
 /// A client that differs is told from the one that was recorded, by message and field.

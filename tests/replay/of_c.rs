@@ -28,11 +28,9 @@ struct Asked<R> {
 /// The daemon answers a request as it has answered the same one when it was recorded.
 type Recording<R> = Arc<Mutex<Vec<Asked<R>>>>;
 
-/// What the client in C has exchanged. In one of the files there are no times.
+/// What the client in C has exchanged.
 fn recorded(service: &str, file: &str) -> Capture {
-    let path = directory().with_file_name(service).join(file);
-    let text = std::fs::read_to_string(path).unwrap();
-    serde_json::from_str(&text.replace("\"t\": null", "\"t\": 0")).unwrap()
+    Capture::load(directory().with_file_name(service).join(file)).unwrap()
 }
 
 /// Runs a client of the service of this name against the recorded daemon. It has to ask all that the
