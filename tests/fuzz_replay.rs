@@ -1,6 +1,9 @@
 //! Everything the fuzzers have learnt, without a fuzzer: each input of their corpora, and each that
 //! has once made something crash.
 
+#[path = "../fuzz/src/seeds/mod.rs"]
+mod seeds;
+
 use std::collections::BTreeSet;
 use std::fs;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -36,35 +39,38 @@ fn run(target: &Target, bytes: &[u8]) {
     });
 }
 
-/// Runs all inputs in the directories of targets; returns how many each target has.
-fn replay(inputs: &Path) -> Vec<(&'static str, usize)> {
-    let mut counts = Vec::new();
-    let mut failed = Vec::new();
-    for target in targets().filter(|target| inputs.join(target.name).exists()) {
-        let files = list(&inputs.join(target.name));
-        counts.push((target.name, files.len()));
-        for file in files {
-            let bytes = fs::read(&file).unwrap();
-            if catch_unwind(AssertUnwindSafe(|| run(target, &bytes))).is_err() {
-                failed.push(file);
+/// Runs the inputs of every target, and returns how many there are.
+fn replay(inputs: &seeds::Corpus) -> usize {
+    let (mut count, mut failed) = (0, Vec::new());
+    for target in targets() {
+        for (name, bytes) in inputs.get(target.name).into_iter().flatten() {
+            count += 1;
+            if catch_unwind(AssertUnwindSafe(|| run(target, bytes))).is_err() {
+                failed.push(format!("{}/{name}", target.name));
             }
         }
     }
     assert!(failed.is_empty(), "see above for what is wrong with {failed:#?}");
-    counts
+    count
 }
 
 #[test]
 fn every_input_of_the_corpora() {
-    for (target, count) in replay(&directory("corpus")) {
-        println!("{target}: {count} inputs");
-    }
+    let count = replay(&seeds::corpus(&directory("packed")).unwrap());
+    println!("{count} inputs");
+    assert!(count > 3000);
 }
 
 #[test]
 fn every_crash_of_the_past() {
-    let counts = replay(&directory("crashes"));
-    assert!(counts.iter().any(|(_, count)| *count > 0), "there were some");
+    let read = |file: PathBuf| {
+        (file.file_name().unwrap().to_string_lossy().into_owned(), fs::read(&file).unwrap())
+    };
+    let crashes = targets()
+        .map(|target| (target.name, directory("crashes").join(target.name)))
+        .filter(|(_, directory)| directory.exists())
+        .map(|(target, directory)| (target, list(&directory).into_iter().map(read).collect()));
+    assert!(replay(&crashes.collect()) > 0, "there were some");
 }
 
 /// A target that is not replayed here, or not fuzzed, would not be missed.
@@ -73,10 +79,14 @@ fn every_target_is_fuzzed_and_replayed() {
     let known: BTreeSet<_> = targets().map(|target| target.name.to_owned()).collect();
     assert_eq!(known.len(), targets().count(), "two targets have the same name");
     assert_eq!(names(&directory("fuzz_targets")), known);
-    assert_eq!(names(&directory("corpus")), known);
+    assert_eq!(names(&directory("packed")), known);
     assert!(names(&directory("crashes")).is_subset(&known));
+    let corpus = seeds::corpus(&directory("packed")).unwrap();
     for name in &known {
-        assert!(!list(&directory("corpus").join(name)).is_empty(), "{name} has no inputs");
+        assert!(
+            corpus.get(name.as_str()).is_some_and(|inputs| !inputs.is_empty()),
+            "{name} has no inputs"
+        );
     }
 }
 
