@@ -28,4 +28,5 @@ mod process;
 mod qdevice_run;
 mod reconnect;
 mod refused;
+mod released;
 mod target;
