@@ -12,7 +12,6 @@ use std::process::{Command, Stdio};
 use serde_json::{Value, json};
 
 use crate::host::Host;
-use crate::row;
 use crate::runs::Programs;
 use crate::{Outcome, TRANSPORTS};
 
@@ -192,18 +191,16 @@ impl Cost {
 /// All costs, as Markdown.
 pub(crate) fn table(costs: &[Cost]) -> String {
     let mut table = String::from(
-        "| per operation | instructions: ours | C | goal | met | system calls: ours | C |\n\
-         |---|---|---|---|---|---|---|\n",
+        "| per operation | instructions: ours | C | system calls: ours | C |\n\
+         |---|---|---|---|---|\n",
     );
     for cost in costs {
         let _ = writeln!(
             table,
-            "| {} | {:.0} | {:.0} | {} | {} | {} | {} |",
+            "| {} | {:.0} | {:.0} | {} | {} |",
             cost.what,
             cost.ours.instructions,
             cost.theirs.instructions,
-            cost.goal.map(|most| format!("<= {most}")).unwrap_or_default(),
-            row::met(cost.is_met()),
             cost.ours.text(),
             cost.theirs.text(),
         );

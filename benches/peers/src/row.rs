@@ -57,31 +57,16 @@ impl Row {
 
 /// All rows, as Markdown.
 pub(crate) fn table(rows: &[Row]) -> String {
-    let mut table = String::from(
-        "| measure | unit | ours | theirs | ratio | goal | met |\n|---|---|---|---|---|---|---|\n",
-    );
+    let mut table =
+        String::from("| measure | unit | ours | theirs | ratio |\n|---|---|---|---|---|\n");
     for row in rows {
         let theirs = row.theirs.map(short).unwrap_or_default();
-        let ratio = row.ratio().map(|ratio| match ratio {
-            ratio if ratio < 0.5 => format!("1/{:.1}", 1.0 / ratio),
-            ratio => format!("{ratio:.2}"),
-        });
-        let met = met(row.is_met());
-        let (what, unit, goal) = (&row.what, row.unit, row.goal());
+        let ratio = row.ratio().map(|ratio| format!("{ratio:.2}"));
+        let (what, unit) = (&row.what, row.unit);
         let (ours, ratio) = (short(row.ours), ratio.unwrap_or_default());
-        let _ =
-            writeln!(table, "| {what} | {unit} | {ours} | {theirs} | {ratio} | {goal} | {met} |");
+        let _ = writeln!(table, "| {what} | {unit} | {ours} | {theirs} | {ratio} |");
     }
     table
-}
-
-/// Whether a goal is met, as Markdown; empty where there is no goal.
-pub(crate) fn met(is_met: Option<bool>) -> &'static str {
-    match is_met {
-        None => "",
-        Some(true) => "yes",
-        Some(false) => "**no**",
-    }
 }
 
 /// A number with as many digits as mean something.
