@@ -162,28 +162,31 @@ fn every_example_is_compiled() {
 #[test]
 fn errors_are_quoted_as_they_are() {
     let page = read("docs/guide/troubleshooting.md");
-    // Strings that go on in the next line are one.
-    let sources: Vec<_> = files("crates", ".rs")
-        .iter()
-        .map(|path| {
-            read(path)
-                .lines()
-                .map(str::trim_start)
-                .collect::<Vec<_>>()
-                .join("\n")
-                .replace("\\\n", "")
-        })
-        .collect();
-    // Of the kernel, of tokio, and of ConfD.
-    let others = ["Permission denied", "there is no reactor running", "HA_BADTOKEN"];
+    // Without tests and comments. Strings that go on in the next line are one.
+    let code = |path: PathBuf| {
+        let source = read(path);
+        let lines = source.split("\nmod tests {").next().unwrap().lines().map(str::trim_start);
+        lines
+            .filter(|line| !line.starts_with("//"))
+            .collect::<Vec<_>>()
+            .join("\n")
+            .replace("\\\n", "")
+    };
+    let is_product = |path: &PathBuf| !path.with_extension("").iter().any(|part| part == "tests");
+    let mut sources: Vec<_> =
+        files("crates", ".rs").into_iter().filter(is_product).map(code).collect();
+    // Texts of the system and of tokio.
+    sources.push(std::io::Error::from(rustix::io::Errno::ACCESS).to_string());
+    sources.push(tokio::runtime::Handle::try_current().unwrap_err().to_string());
     let quoted = prose(&page).filter_map(|line| line.strip_prefix("### `")?.strip_suffix('`'));
     let quoted: Vec<_> = quoted.collect();
     assert!(quoted.len() > 10, "{quoted:?}");
     for text in quoted {
-        let ours = others.iter().fold(text, |text, other| text.trim_end_matches(other));
-        let is_there =
-            sources.iter().any(|source| source.contains(ours.trim_end_matches([' ', ':'])));
-        assert!(is_there, "no error says {text:?}");
+        // An error and its cause are joined by a colon.
+        for part in text.split(": ") {
+            let is_there = !part.is_empty() && sources.iter().any(|source| source.contains(part));
+            assert!(is_there, "no error says {part:?} of {text:?}");
+        }
     }
 }
 
