@@ -162,6 +162,17 @@ async fn every_capture_is_recognised_and_replayed() {
     }
 }
 
+#[tokio::test]
+async fn a_cpg_client_may_exit_with_or_without_finalize() {
+    let file = corosync::directory().with_file_name("cpg/c-client-cpg-shm.json");
+    let with = Capture::load(file).unwrap();
+    let (mut without, finalize) = (with.clone(), with.messages.len() - 2);
+    without.messages.truncate(finalize);
+    let same = |bytes: &[u8], recorded: &Recorded| bytes == recorded.bytes;
+    exchange(&with, &without.messages, same).await;
+    exchange(&without, &with.messages[..=finalize], same).await;
+}
+
 /// libcmap draws the instance of a track at random.
 #[tokio::test]
 async fn a_cmap_track_gets_its_own_instance_back() {

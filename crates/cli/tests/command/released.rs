@@ -34,10 +34,10 @@ fn shape(path: &str, value: &Value, facts: &mut BTreeSet<String>) {
         Value::String(word) if is_word => facts.extend([format!("{path} = {word}")]),
         Value::String(_) => facts.extend([format!("{path}: string")]),
         Value::Array(items) => {
-            items.iter().for_each(|item| shape(&format!("{path}[]"), item, facts))
+            items.iter().for_each(|item| shape(&format!("{path}[]"), item, facts));
         }
         Value::Object(fields) => {
-            fields.iter().for_each(|(key, field)| shape(&format!("{path}.{key}"), field, facts))
+            fields.iter().for_each(|(key, field)| shape(&format!("{path}.{key}"), field, facts));
         }
     }
 }
