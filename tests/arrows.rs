@@ -16,7 +16,7 @@ const ARROWS: [(&str, &[&str]); 14] = [
     ("confd-ha", &["quorate-codec"]),
     ("quorate-models", &["qbipc", "quorate-codec"]),
     ("quorate-fixtures", &["qbipc", "quorate-codec"]),
-    ("quorate-ocf", &["confd-ha", "corosync-cmap", "corosync-cpg", "corosync-quorum"]),
+    ("quorate-ocf", &["confd-ha", "corosync-cmap", "corosync-cpg", "corosync-quorum", "quorate-support"]),
     (
         "quorate-cli",
         &[

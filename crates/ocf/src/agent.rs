@@ -1,324 +1,317 @@
-//! The actions of the resource, each as Pacemaker expects it.
+//! The actions of the resource. Most are a request to the supervisor; `stop` never depends on it.
 
 use std::fs;
 use std::time::Duration;
 
-use confd_ha::{Error, ErrorCode, ErrorKind, HaState};
 use tokio::time::{Instant, sleep};
 
-use crate::daemon::{Daemon, Mark};
-use crate::environment::{Environment, SPARE};
-use crate::holder::{HolderClient, NoAnswer, Request, address};
+use crate::daemon::{Daemon, DaemonState, Mark, is_starting};
+use crate::database::Moment;
+use crate::environment::Environment;
+use crate::error::Error;
+use crate::ledger::Names;
 use crate::log::Log;
 use crate::notification::Duty;
 use crate::outcome::{Code, Outcome};
-use crate::parameters::Parameters;
-use crate::remark::remark;
-use crate::situation;
+use crate::pacemaker::Pacemaker;
+use crate::remark::{cluster_remark, remark};
+use crate::store::Store;
+use crate::supervisor::{NoAnswer, Request, SupervisorClient, topology};
 
-/// How often a daemon that is starting or stopping is ordered to give up its role.
-const TRY_EVERY: Duration = Duration::from_millis(100);
+/// A supervisor that takes longer over what it answers at once is hung.
+const PING_LIMIT: Duration = Duration::from_secs(3);
+
+/// How often a daemon that is starting or stopping is ordered to drop its role.
+const BACKOFF: Duration = Duration::from_millis(100);
 
 /// An agent that was called for one action.
 pub(crate) struct Agent {
     environment: Environment,
-    parameters: Parameters,
     daemon: Daemon,
-    holder: HolderClient,
+    supervisor: SupervisorClient,
+    pacemaker: Pacemaker,
+    store: Store,
     log: Log,
-    begun: Instant,
+    deadline: Instant,
 }
 
 impl Agent {
-    /// # Errors
-    ///
-    /// If its files cannot be used.
-    pub(crate) fn new(environment: Environment, parameters: Parameters) -> Result<Self, Outcome> {
-        let run = &environment.run_directory;
-        fs::create_dir_all(run)
-            .map_err(|error| Code::Failed.because(format_args!("{}: {error}", run.display())))?;
-        let daemon = Daemon::new(&parameters, run);
-        let (holder, log) = (HolderClient::new(run), Log::open(&environment));
-        Ok(Self { environment, parameters, daemon, holder, log, begun: Instant::now() })
+    pub(crate) fn new(environment: Environment, daemon: Daemon, log: Log) -> Self {
+        Self {
+            supervisor: SupervisorClient::new(&environment.run_directory),
+            pacemaker: Pacemaker::new(&environment),
+            store: Store::new(&environment.resource),
+            deadline: Instant::now() + environment.time(),
+            environment,
+            daemon,
+            log,
+        }
     }
 
-    /// When this part of the action's time is over.
-    fn after(&self, numerator: u32, denominator: u32) -> Instant {
-        self.begun + self.environment.time() * numerator / denominator
+    pub(crate) async fn run(&self, action: &str) -> Result<Outcome, Error> {
+        let directory = &self.environment.run_directory;
+        fs::create_dir_all(directory).map_err(Error::file(directory))?;
+        match action {
+            "start" => return self.start().await,
+            "monitor" | "status" => return self.monitor().await,
+            "promote" => return self.ask(&Request::Promote, self.remaining()).await,
+            "stop" => self.stop().await?,
+            "demote" => self.demote().await?,
+            "notify" => self.warn(self.notify().await),
+            "reload-agent" if !self.has(Mark::Active) => return Ok(Code::NotRunning.into()),
+            "reload-agent" => self.replace_supervisor().await?,
+            _ => return Ok(Code::Unimplemented.because(format_args!("unknown action {action:?}"))),
+        }
+        Ok(Code::Success.into())
     }
 
-    fn remaining(&self) -> Duration {
-        self.after(1, 1).saturating_duration_since(Instant::now())
-    }
-
-    /// Starts the daemon with its north side closed, and a holder that gives it its place. Waits for that,
-    /// but not for a copy of the database that takes longer than the action may.
-    pub(crate) async fn start(&self) -> Outcome {
+    /// Waits for the node's role, but not for a copy that outlasts the action.
+    async fn start(&self) -> Result<Outcome, Error> {
         self.daemon.marks.set_start_limit(self.environment.timeout);
-        if !self.is_running().await {
-            if let Err(problem) = self.start_anew().await {
-                return Code::Failed.because(problem);
+        let running = self.supervisor.ask(&Request::Monitor, self.remaining() / 2).await;
+        if !running.is_ok_and(|outcome| outcome.code.is_running()) {
+            self.prepare().await?;
+        }
+        match self.supervisor.ask(&Request::Start, self.remaining()).await {
+            Err(NoAnswer::Late) if self.has(Mark::Starting) => {
+                self.supervisor.kill().await?;
+                self.daemon.kill().await?;
+                self.daemon.marks.reset();
+                let what = "the start of the daemon".to_owned();
+                Err(Error::Timeout { what, limit: self.environment.time() })
             }
-        }
-        match self.holder.ask(&Request::Settle, self.remaining()).await {
-            Ok(outcome) => outcome,
-            // The holder goes on.
-            Err(NoAnswer::Late) => Code::Success.into(),
-            Err(NoAnswer::Missing) => Code::Failed.because("the holder has ended; see the log"),
+            Err(NoAnswer::Late) => Ok(Code::Success.into()),
+            answer => Ok(answer?),
         }
     }
 
-    /// Whether there is a daemon that this agent has started, and a holder.
-    async fn is_running(&self) -> bool {
-        let answer = match self.is_active() {
-            true => self.holder.ask(&Request::Monitor, self.remaining() / 2).await,
-            false => return false,
-        };
-        answer.is_ok_and(|outcome| outcome.code.is_running())
-    }
-
-    /// Ends the holder, and what it was doing.
-    async fn kill_holder(&self) -> Result<(), String> {
-        self.holder.kill().await?;
-        self.daemon.await_interrupted_start().await;
+    /// Brings the node into a known state, and starts a supervisor, which starts the daemon.
+    async fn prepare(&self) -> Result<(), Error> {
+        let Daemon { parameters, marks, .. } = &self.daemon;
+        // The supervisor could only log these errors.
+        topology(&self.environment.node, parameters.ha_address.as_deref()).await?;
+        self.store.inherit(&parameters.installation.database)?;
+        self.store.load()?;
+        self.supervisor.kill().await?;
+        if !parameters.rules.managed {
+            self.daemon.close().await?;
+            self.daemon.await_phase1(self.remaining()).await?;
+        }
+        self.shut_down(self.remaining() / 3).await?;
+        marks.reset();
+        if parameters.rules.managed {
+            marks.set(Mark::Starting)?;
+        }
+        marks.set(Mark::Active)?;
+        self.replace_supervisor().await?;
+        self.warn(self.pacemaker.publish(None).await);
         Ok(())
     }
 
-    async fn start_anew(&self) -> Result<(), String> {
-        // The holder would wait for it.
-        address(&self.parameters, &self.environment.node).await?;
-        self.kill_holder().await?;
-        if self.parameters.is_managed {
-            // What an unknown daemon is open for, is not known either.
-            self.daemon.stop(self.after(1, 3)).await?;
-            self.daemon.start(self.after(1, 1)).await?;
-        } else {
-            self.daemon.close_north().await?;
-            self.daemon.start(self.after(1, 1)).await?;
-            self.give_up_role().await?;
+    /// Succeeds only if the daemon is gone or, with `mode=roles`, closed and without a role.
+    async fn stop(&self) -> Result<(), Error> {
+        let _optional = self.supervisor.ask(&Request::Leave, PING_LIMIT).await;
+        self.supervisor.kill().await?;
+        match self.shut_down(self.remaining() * 2 / 3).await {
+            // The agent has never been able to give this daemon a role, and a monitor says so.
+            Err(Error::State(DaemonState::Refusing(_))) if !self.has(Mark::Active) => {}
+            result => result?,
         }
-        self.start_holder()
-    }
-
-    fn start_holder(&self) -> Result<(), String> {
-        let started = self.holder.start(self.parameters.flavour);
-        started.map_err(|error| format!("the holder cannot be started: {error}"))
-    }
-
-    /// Stops the daemon, or in the mode `roles` makes it harmless.
-    pub(crate) async fn stop(&self) -> Outcome {
-        let stopped = async {
-            self.kill_holder().await?;
-            if self.has_ended().await? {
-                return Ok(());
-            }
-            if !self.parameters.is_managed {
-                return self.give_up_role().await;
-            }
-            self.close_if_commanded().await;
-            self.daemon.stop(self.after(2, 3)).await
-        };
-        if let Err(problem) = stopped.await {
-            return Code::Failed.because(problem);
+        let parameters = &self.daemon.parameters;
+        if parameters.rules.managed && self.has(Mark::Active) {
+            self.warn(self.daemon.remove_rules().await);
+            self.warn(self.store.check(&parameters.installation.database, Moment::Stopped));
         }
+        self.warn(self.publish().await);
         let _missing = fs::remove_dir_all(&self.environment.run_directory);
-        Code::Success.into()
+        Ok(())
     }
 
-    /// Leaves the daemon running without a role, and closed.
-    pub(crate) async fn demote(&self) -> Outcome {
-        let demoted = async {
-            self.kill_holder().await?;
-            if self.has_ended().await? {
-                return Ok(());
-            }
-            if self.parameters.demotes_by_restart {
-                self.close_if_commanded().await;
-                self.daemon.stop(self.after(1, 2)).await?;
-                self.daemon.start(self.after(1, 1)).await?;
-            } else {
-                self.give_up_role().await?;
-            }
-            self.start_holder()
-        };
-        match demoted.await {
-            Ok(()) => Code::Success.into(),
-            Err(problem) => Code::Failed.because(problem),
-        }
-    }
-
-    /// Whether there is nothing to stop or to demote: a daemon that hangs is killed.
-    async fn has_ended(&self) -> Result<bool, String> {
-        let is_silent = self.daemon.marks.has(Mark::Silent)
-            || match self.daemon.look().await {
-                situation::Daemon::Gone => return Ok(true),
-                daemon => daemon == situation::Daemon::Silent,
-            };
-        if is_silent && self.parameters.is_managed {
-            self.log.note("the daemon does not answer: killing it");
-            self.daemon.kill().await?;
-            return Ok(true);
-        }
-        Ok(false)
-    }
-
-    /// Whoever writes to a daemon that stops is told at once.
-    async fn close_if_commanded(&self) {
-        if self.parameters.north_down.is_some() {
-            if let Err(problem) = self.daemon.close_north().await {
-                self.log.error(problem);
+    async fn demote(&self) -> Result<(), Error> {
+        if self.has(Mark::Active) || self.adopt().await? {
+            match self.ask(&Request::Demote, self.remaining() * 2 / 3).await {
+                Ok(outcome) if outcome.code == Code::Success => return Ok(()),
+                Ok(outcome) => self.log.error(outcome.reason),
+                Err(error) => self.log.error(error),
             }
         }
+        self.supervisor.kill().await?;
+        self.shut_down(self.remaining() / 2).await
     }
 
-    async fn give_up_role(&self) -> Result<(), String> {
-        self.daemon.close_north().await?;
+    /// Ends the daemon, or with `mode=roles` its role, without the supervisor.
+    async fn shut_down(&self, patience: Duration) -> Result<(), Error> {
+        let daemon = &self.daemon;
+        if !daemon.parameters.rules.managed {
+            return self.drop_role().await;
+        }
+        if [Mark::Silent, Mark::Suspended, Mark::Starting].into_iter().any(|mark| self.has(mark)) {
+            return daemon.kill().await;
+        }
+        if self.poll().await.has_failed() {
+            return daemon.kill().await;
+        }
+        self.warn(daemon.close().await);
+        daemon.stop(patience.min(self.remaining() * 3 / 4)).await
+    }
+
+    async fn drop_role(&self) -> Result<(), Error> {
+        let closed = self.daemon.close().await;
+        if self.poll().await == DaemonState::Gone {
+            return Ok(());
+        }
+        closed?;
         loop {
-            match self.daemon.look().await {
-                situation::Daemon::Gone => return Ok(()),
-                // One that has just started takes no orders yet, and needs none.
-                situation::Daemon::Running(status) if status.state == HaState::None => {
-                    return Ok(());
+            match self.poll().await {
+                DaemonState::Gone => return Ok(()),
+                // A daemon that is copying has no role yet, but would get one.
+                DaemonState::NoRole if !self.has(Mark::Ordered) => return Ok(()),
+                state @ (DaemonState::Refusing(_) | DaemonState::Silent) => {
+                    return Err(Error::State(state));
                 }
                 _ => {}
             }
             match self.daemon.orders.be_none().await {
-                Ok(()) => return Ok(()),
-                // It is starting or stopping, and will soon be one of the above.
-                Err(error) if may_pass(&error) && !self.remaining().is_zero() => {
-                    sleep(TRY_EVERY).await;
+                Err(error) if is_starting(&error) && !self.remaining().is_zero() => {
+                    sleep(BACKOFF).await
                 }
-                Err(error) => return Err(error.to_string()),
+                result => return result,
             }
         }
     }
 
-    /// Makes the node primary, unless that would lose data.
-    pub(crate) async fn promote(&self) -> Outcome {
-        match self.ask_even_if_missing(&Request::Promote, self.remaining()).await {
+    async fn monitor(&self) -> Result<Outcome, Error> {
+        if !self.environment.is_recurring {
+            return Ok(self.probe().await);
+        }
+        if self.is_paused().await || !(self.has(Mark::Active) || self.adopt().await?) {
+            return Ok(self.observe().await);
+        }
+        let outcome = self.ask(&Request::Monitor, self.remaining()).await?;
+        if self.has(Mark::Starting) {
+            return Ok(outcome);
+        }
+        let parameters = &self.daemon.parameters;
+        let mut remark = remark(&self.environment, parameters);
+        if outcome.code == Code::Promoted && remark.is_none() {
+            let has_started =
+                self.has(Mark::Open) && self.has(Mark::Phase2) == parameters.rules.managed;
+            remark = match has_started && self.daemon.has_rule_based_ha(self.remaining() / 2).await
+            {
+                true => Some(Error::RuleBasedHa.to_string()),
+                false => cluster_remark(parameters).await,
+            };
+        }
+        Ok(outcome.with_remark(remark))
+    }
+
+    /// A monitor that is not recurring starts nothing.
+    async fn probe(&self) -> Outcome {
+        if !self.has(Mark::Active) {
+            self.warn(self.publish().await);
+        }
+        match self.supervisor.ask(&Request::Monitor, self.remaining() / 2).await {
             Ok(outcome) => outcome,
-            Err(NoAnswer::Late) => Code::Failed.because("the node did not become primary in time"),
-            Err(NoAnswer::Missing) => Code::Failed.because("the holder has ended; see the log"),
+            Err(_) => self.observe().await,
         }
     }
 
-    /// Asks the holder, or another one in its place if it has ended.
-    async fn ask_even_if_missing(
-        &self,
-        request: &Request,
-        limit: Duration,
-    ) -> Result<Outcome, NoAnswer> {
-        match self.holder.ask(request, limit).await {
-            Err(NoAnswer::Missing) => {}
-            answer => return answer,
-        }
-        if let Err(problem) = self.replace_holder().await {
-            return Ok(Code::Failed.because(problem));
-        }
-        self.holder.ask(request, limit.min(self.remaining())).await
-    }
-
-    /// Tells whether the daemon runs, whether it is primary, and what an operator has to mend. Unless it is a
-    /// probe, a holder that has ended is replaced.
-    pub(crate) async fn monitor(&self) -> Outcome {
-        let outcome = self.ask_what_runs().await;
-        match self.environment.is_recurring {
-            true => outcome.with_remark(remark(&self.environment, &self.parameters)),
-            false => outcome,
-        }
-    }
-
-    async fn ask_what_runs(&self) -> Outcome {
-        if !self.is_active() {
-            return self.look_for_stranger().await;
-        }
-        let patience = (self.remaining() / 2).min(self.parameters.order_timeout + SPARE);
-        match self.holder.ask(&Request::Monitor, patience).await {
-            Ok(outcome) => outcome,
-            Err(_) if !self.environment.is_recurring => self.probe().await,
-            Err(_) if self.daemon.look().await == situation::Daemon::Gone => {
-                Code::NotRunning.into()
+    /// The result of a monitor without a supervisor. A daemon that the agent has not started counts
+    /// only if it is or may be primary; `start` replaces any other.
+    async fn observe(&self) -> Outcome {
+        let is_active = self.has(Mark::Active);
+        match self.poll().await {
+            DaemonState::Gone => Code::NotRunning.into(),
+            DaemonState::Primary(_) => Code::Promoted.into(),
+            state if state.is_running() && is_active => Code::Success.into(),
+            state @ DaemonState::Refusing(_) if self.daemon.parameters.rules.managed => {
+                Code::Failed.because(Error::State(state))
             }
-            Err(_) => {
-                self.log.error("the holder has ended or hangs: starting another");
-                if let Err(problem) = self.replace_holder().await {
-                    return Code::Failed.because(problem);
-                }
-                // Without one, nobody would strike lost nodes off the ledger, nor close the north side. Another
-                // node does better, even if this daemon works.
-                let answer = self.holder.ask(&Request::Monitor, self.remaining()).await;
-                answer.unwrap_or_else(|_| Code::Failed.because("the holder does not answer"))
-            }
-        }
-    }
-
-    async fn replace_holder(&self) -> Result<(), String> {
-        self.holder.kill().await?;
-        // The next one would not know in which start phase the daemon is.
-        if self.daemon.await_interrupted_start().await {
-            return Err("a start of the daemon was interrupted".to_owned());
-        }
-        self.start_holder()
-    }
-
-    /// A daemon that no action `start` has brought to its place: somebody else's, or one whose start was
-    /// interrupted. Unless it is primary it counts as none, and `start` begins anew with it.
-    async fn look_for_stranger(&self) -> Outcome {
-        match self.daemon.look().await {
-            situation::Daemon::Running(status) if status.state == HaState::Primary => {
-                Code::Promoted.into()
-            }
-            // It may be primary: Pacemaker stops it.
-            daemon @ situation::Daemon::Refusing(_) if self.parameters.is_managed => {
-                Code::Failed.because(format_args!("the daemon {daemon}"))
-            }
+            state if is_active => Code::Failed.because(Error::State(state)),
             _ => Code::NotRunning.into(),
         }
     }
 
-    /// What there is, although the holder says nothing.
-    async fn probe(&self) -> Outcome {
-        match self.daemon.look().await {
-            situation::Daemon::Gone => Code::NotRunning.into(),
-            situation::Daemon::Running(status) if status.state == HaState::Primary => {
-                Code::Promoted.into()
-            }
-            situation::Daemon::Running(_) => Code::Success.into(),
-            daemon => Code::Failed.because(format_args!("the daemon {daemon}")),
+    /// Takes charge of a primary that the agent has not started. Returns whether there is one.
+    async fn adopt(&self) -> Result<bool, Error> {
+        let is_primary = self.poll().await.is_primary();
+        if is_primary {
+            self.store.inherit(&self.daemon.parameters.installation.database)?;
+            self.daemon.marks.set(Mark::Opening)?;
+            self.daemon.marks.set(Mark::Active)?;
         }
+        Ok(is_primary)
     }
 
-    /// Takes part in what happens on other nodes. What it returns has no effect.
-    pub(crate) async fn notify(&self) -> Outcome {
-        let time = self.remaining();
+    /// Every notification replaces a hung supervisor, before a change of roles depends on it.
+    async fn notify(&self) -> Result<(), Error> {
+        if !self.has(Mark::Active) || self.is_paused().await {
+            return Ok(());
+        }
+        self.revive().await?;
         let (request, limit) = match self.environment.notification.duty(&self.environment.node) {
-            _ if !self.is_active() => return Code::Success.into(),
             // What is ordered after the promotion, such as an address, waits for this.
-            Some(Duty::Settle) => (Request::Settle, time.min(self.parameters.rules.join_wait)),
-            Some(Duty::Forget(nodes)) => (Request::Forget(nodes.into_iter().collect()), time),
-            None => return Code::Success.into(),
+            Some(Duty::Settle) => (Request::Settle, self.daemon.parameters.rules.join_wait),
+            Some(Duty::Forget(nodes)) => (Request::Stopped(nodes), PING_LIMIT),
+            None => return Ok(()),
         };
-        let _no_effect = self.ask_even_if_missing(&request, limit).await;
-        Code::Success.into()
+        let _no_effect = self.supervisor.ask(&request, limit.min(self.remaining())).await;
+        Ok(())
     }
 
-    /// Lets the holder read the parameters anew.
-    pub(crate) async fn reload(&self) -> Outcome {
-        if !self.is_active() {
-            return Code::NotRunning.into();
+    /// A pause lasts for as long as Pacemaker does not manage the resource.
+    async fn is_paused(&self) -> bool {
+        self.has(Mark::Paused) && self.pacemaker.status().await.is_some_and(|it| it.unmanaged)
+    }
+
+    async fn ask(&self, request: &Request, limit: Duration) -> Result<Outcome, Error> {
+        self.revive().await?;
+        Ok(self.supervisor.ask(request, limit.min(self.remaining())).await?)
+    }
+
+    /// Replaces a supervisor that has ended, hangs or is of another version.
+    async fn revive(&self) -> Result<(), Error> {
+        if self.supervisor.ask(&Request::Stopped(Names::new()), PING_LIMIT).await.is_ok() {
+            return Ok(());
         }
-        match self.replace_holder().await {
-            Ok(()) => Code::Success.into(),
-            Err(problem) => Code::Failed.because(problem),
+        self.log.note("the supervisor does not answer: starting another");
+        self.replace_supervisor().await
+    }
+
+    async fn replace_supervisor(&self) -> Result<(), Error> {
+        self.supervisor.kill().await?;
+        let marks = &self.daemon.marks;
+        if marks.has(Mark::Paused) {
+            // The operator may have restarted the daemon, up to any phase, or changed the firewall.
+            marks.set(Mark::Opening)?;
+            [Mark::Open, Mark::Silent, Mark::Paused].into_iter().for_each(|mark| marks.clear(mark));
+        }
+        self.supervisor.start(self.daemon.parameters.flavour)
+    }
+
+    /// Tells the other nodes what this one has stored, while it has no supervisor to do so.
+    async fn publish(&self) -> Result<(), Error> {
+        match self.store.load()?.report(&self.environment.node, self.store.position()) {
+            Some(report) => self.pacemaker.publish(Some(report)).await,
+            None => Ok(()),
         }
     }
 
-    fn is_active(&self) -> bool {
-        self.daemon.marks.has(Mark::Active)
+    async fn poll(&self) -> DaemonState {
+        self.daemon.poll(self.remaining() / 2).await
     }
-}
 
-/// Whether a daemon that gives this answer may take the order later. One that hangs does not.
-fn may_pass(error: &Error) -> bool {
-    error.kind() == ErrorKind::Unavailable || error.status() == Some(ErrorCode::BadState)
+    fn warn<T>(&self, result: Result<T, Error>) {
+        if let Err(error) = result {
+            self.log.error(error);
+        }
+    }
+
+    fn has(&self, mark: Mark) -> bool {
+        self.daemon.marks.has(mark)
+    }
+
+    fn remaining(&self) -> Duration {
+        self.deadline.duration_since(Instant::now())
+    }
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use crate::notification::Notification;
 use crate::outcome::{Code, Outcome};
+use crate::parameters::boolean;
 
 /// The environment of an action.
 #[derive(Clone, Debug)]
@@ -29,7 +30,7 @@ pub(crate) struct Environment {
 const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// What an action leaves of its time, so that it ends before Pacemaker ends it.
-pub(crate) const SPARE: Duration = Duration::from_secs(3);
+const SPARE: Duration = Duration::from_secs(3);
 
 impl Environment {
     /// How long the action takes at most.
@@ -55,7 +56,7 @@ impl Environment {
             timeout: milliseconds("timeout").unwrap_or(TIMEOUT),
             is_recurring: milliseconds("interval").is_some_and(|interval| !interval.is_zero()),
             is_notified: meta("notify")
-                .map_or_else(|| meta("clone_max").is_none(), |value| value == "true"),
+                .map_or_else(|| meta("clone_max").is_none(), |value| boolean(&value) == Some(true)),
             notification: Notification::read(&variable),
             run_directory: PathBuf::from(run).join(format!("quorate-{resource}")),
             log_file: variable("HA_LOGFILE").map(PathBuf::from),

@@ -47,6 +47,19 @@ impl Flavour {
         }
     }
 
+    /// The default port for replication.
+    pub(crate) fn ha_port(self) -> u16 {
+        match self {
+            Self::Confd => 4569,
+            Self::Nso => 4570,
+        }
+    }
+
+    /// A variable such as `NCS_IPC_PORT`, by its last word.
+    pub(crate) fn ipc_variable(self, name: &str) -> String {
+        format!("{}_IPC_{name}", self.command().to_uppercase())
+    }
+
     /// Where it is installed if nothing says otherwise.
     pub(crate) fn directory(self) -> &'static str {
         match self {

@@ -1,22 +1,23 @@
 //! `ocf:quorate:confd` and `ocf:quorate:nso`: ConfD and NSO as a promotable resource of Pacemaker.
 //!
 //! Pacemaker decides which node is primary, corosync tells who is there, and this agent makes the daemons
-//! follow: [`agent`] has the actions, [`holder`] the process that looks after the daemon between them, and
-//! [`decide`] what either does next.
+//! follow: [`agent`] has the actions, and [`supervisor`] is the process that manages the daemon
+//! between them.
 
 #![forbid(unsafe_code)]
 
 mod agent;
 mod command;
 mod daemon;
-mod decide;
+mod database;
 mod environment;
+mod error;
+mod files;
 mod flavour;
-mod holder;
+mod installation;
 mod ledger;
 mod log;
 mod man;
-mod memory;
 mod meta_data;
 mod notification;
 mod operator;
@@ -25,7 +26,8 @@ mod pacemaker;
 mod parameters;
 mod remark;
 mod report;
-mod situation;
+mod store;
+mod supervisor;
 mod validate;
 
 use std::io;
@@ -37,7 +39,9 @@ use std::process::ExitCode;
 use crate::agent::Agent;
 use crate::daemon::Daemon;
 use crate::environment::Environment;
+use crate::error::Error;
 use crate::flavour::Flavour;
+use crate::log::Log;
 use crate::outcome::{Code, Outcome};
 use crate::parameters::{Parameters, WrongValues};
 
@@ -61,7 +65,8 @@ fn main() -> ExitCode {
             if let Some(code) = operator::run(&words).await {
                 return Err(code);
             }
-            Ok(act(flavour, words.first().map_or("", String::as_str)).await)
+            let action = words.first().map_or("", String::as_str);
+            Ok(Box::pin(act(flavour, action)).await.unwrap_or_else(|refusal| refusal))
         }),
         Err(error) => Ok(Code::Failed.because(error)),
     };
@@ -69,68 +74,57 @@ fn main() -> ExitCode {
 }
 
 /// Does what Pacemaker wants, by the environment it gives.
-async fn act(flavour: Flavour, action: &str) -> Outcome {
+async fn act(flavour: Flavour, action: &str) -> Result<Outcome, Outcome> {
     let variable = |name: &str| std::env::var(name).ok();
     // A node whose resource cannot be stopped is fenced, and a wrong parameter is no reason for that.
     let wrong_values = match action {
-        "stop" | "demote" | "notify" => WrongValues::Ignored,
+        "stop" | "demote" | "notify" | "hold" => WrongValues::Ignored,
         _ => WrongValues::Refused,
     };
-    let read = || {
-        let environment = Environment::read(variable)?;
-        let parameters = Parameters::read(flavour, variable, wrong_values)?;
-        // A daemon that runs goes on with the token it has, and the monitor tells.
-        if matches!(action, "start" | "validate-all") {
-            daemon::token(&parameters)?;
+    let environment = Environment::read(variable)?;
+    let parameters = Parameters::read(flavour, variable, wrong_values)?;
+    let log = Log::open(&environment);
+    // A daemon that runs goes on with the token it has, and the monitor tells.
+    if matches!(action, "start" | "validate-all") {
+        let token = daemon::token(&parameters).map_err(|error| match error {
+            Error::NoToken => Code::Configured.because(error),
+            error => Code::Arguments.because(error),
+        })?;
+        if let Some(warning) = token.warning() {
+            eprintln!("warning: {warning}");
         }
-        if action == "start" {
-            validate::installation(&parameters)?;
-        }
-        Ok((environment, parameters))
-    };
-    let (environment, parameters) = match read() {
-        Ok(read) => read,
-        Err(outcome) => return outcome,
-    };
+    }
     match action {
-        "validate-all" => return validate::validate(&parameters).await,
-        "hold" => return hold(&environment, &parameters).await,
+        "validate-all" => {
+            return validate::validate(&parameters).await.map(|()| Code::Success.into());
+        }
+        "start" => validate::installation(&parameters)?,
         _ => {}
     }
     if !rustix::process::geteuid().is_root() {
-        return Code::Permission.because("only root can do this");
+        return Err(Code::Permission.because("only root can do this"));
     }
-    let agent = match Agent::new(environment, parameters) {
-        Ok(agent) => agent,
-        Err(outcome) => return outcome,
+    let daemon = Daemon::new(parameters, &environment);
+    let outcome = match action {
+        "hold" => supervise(&environment, &daemon, &log).await,
+        _ => Agent::new(environment, daemon, log.clone()).run(action).await,
     };
-    match action {
-        "start" => agent.start().await,
-        "stop" => agent.stop().await,
-        "monitor" | "status" => agent.monitor().await,
-        "promote" => agent.promote().await,
-        "demote" => agent.demote().await,
-        "notify" => agent.notify().await,
-        "reload-agent" => agent.reload().await,
-        _ => Code::Unimplemented.because(format_args!("{action:?} is no action of this agent")),
-    }
+    let outcome = outcome.inspect_err(|error| log.error(format_args!("{action}: {error}")));
+    log.flush();
+    outcome.map_err(|error| Code::Failed.because(error))
 }
 
-/// The holder, whose socket is its standard input.
-async fn hold(environment: &Environment, parameters: &Parameters) -> Outcome {
-    let held = async {
+/// Runs the supervisor, whose socket is its standard input.
+async fn supervise(
+    environment: &Environment,
+    daemon: &Daemon,
+    log: &Log,
+) -> Result<Outcome, Error> {
+    let listen = || {
         let listener = io::stdin().as_fd().try_clone_to_owned().map(UnixListener::from)?;
         listener.set_nonblocking(true)?;
-        let listener = tokio::net::UnixListener::from_std(listener)?;
-        let daemon = Daemon::new(parameters, &environment.run_directory);
-        holder::hold(environment, parameters, daemon, listener).await.map_err(io::Error::other)
+        tokio::net::UnixListener::from_std(listener)
     };
-    match held.await {
-        Ok(()) => Code::Success.into(),
-        Err(error) => {
-            let problem = format!("the holder ends: {error}");
-            log::Log::open(environment).error(&problem);
-            Code::Failed.because(problem)
-        }
-    }
+    let listener = listen().map_err(Error::file(Path::new("/dev/stdin")))?;
+    match supervisor::run(environment, daemon, listener, log).await? {}
 }

@@ -3,7 +3,7 @@
 use roff::{Roff, bold, italic, roman};
 
 use crate::flavour::Flavour;
-use crate::meta_data::{ACTIONS, Action, long_description, short_description};
+use crate::meta_data::{Action, actions, long_description, short_description};
 use crate::parameters::{Content, PARAMETERS};
 
 /// The page, in the format of `man`.
@@ -26,13 +26,13 @@ pub(crate) fn man(flavour: Flavour) -> String {
         };
         page.control("TP", []).text([bold(parameter.name), roman("="), italic(values)]);
         let mut text = parameter.long.to_owned();
-        if !parameter.default.is_empty() {
-            text += &format!(" Defaults to {}.", parameter.default);
+        if !parameter.default(flavour).is_empty() {
+            text += &format!(" Defaults to {}.", parameter.default(flavour));
         }
         page.text([roman(text)]);
     }
     page.control("SH", ["ACTIONS"]);
-    for Action { name, timeout, repeated } in ACTIONS {
+    for Action { name, timeout, repeated } in actions(flavour) {
         let every = repeated.map(|(interval, role)| format!(", every {interval} as {role}"));
         page.control("TP", [])
             .text([bold(name)])
@@ -40,4 +40,34 @@ pub(crate) fn man(flavour: Flavour) -> String {
     }
     page.control("SH", ["SEE ALSO"]).text([roman("crm_mon(8), crm_resource(8), quorate(1)")]);
     page.render()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// `QUORATE_UPDATE=1` rewrites the table.
+    #[test]
+    fn the_reference_has_the_table_of_parameters() {
+        let mut table =
+            "| parameter | default | reloadable | meaning |\n|---|---|---|---|\n".to_owned();
+        for it in PARAMETERS {
+            let default = match (it.default(Flavour::Confd), it.default(Flavour::Nso)) {
+                (confd, nso) if confd == nso => confd.to_owned(),
+                (confd, nso) => format!("{confd}; NSO: {nso}"),
+            };
+            let reloadable = if it.is_reloadable { "yes" } else { "" };
+            let (first, rest) = it.short.split_at(1);
+            let meaning = format!("{}{rest}. {}", first.to_uppercase(), it.long);
+            table += &format!("| `{}` | {default} | {reloadable} | {meaning} |\n", it.name);
+        }
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/agent.md");
+        let page = std::fs::read_to_string(path).unwrap();
+        let (before, rest) = page.split_at(page.find("| parameter |").unwrap());
+        let expected = format!("{before}{table}\n{}", rest.split_once("\n\n").unwrap().1);
+        if std::env::var_os("QUORATE_UPDATE").is_some() {
+            std::fs::write(path, &expected).unwrap();
+        }
+        assert!(page == expected, "docs/agent.md is out of date: run this with QUORATE_UPDATE=1");
+    }
 }

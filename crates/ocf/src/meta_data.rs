@@ -21,20 +21,27 @@ const fn monitor(interval: &'static str, role: &'static str) -> Action {
     Action { name: "monitor", timeout: "20s", repeated: Some((interval, role)) }
 }
 
-pub(crate) const ACTIONS: [Action; 11] = [
-    action("start", "120s"),
-    action("stop", "60s"),
-    // Two monitors of a resource need different intervals.
-    monitor("10s", "Promoted"),
-    monitor("11s", "Unpromoted"),
-    action("promote", "60s"),
-    action("demote", "120s"),
-    action("notify", "60s"),
-    action("reload-agent", "20s"),
-    action("validate-all", "10s"),
-    action("meta-data", "5s"),
-    action("status", "20s"),
-];
+pub(crate) fn actions(flavour: Flavour) -> [Action; 11] {
+    // Without a firewall, a promotion waits for a start.
+    let (start, stop, promote, demote) = match flavour {
+        Flavour::Confd => ("120s", "60s", "120s", "120s"),
+        Flavour::Nso => ("600s", "180s", "600s", "180s"),
+    };
+    [
+        action("start", start),
+        action("stop", stop),
+        // Two monitors of a resource need different intervals.
+        monitor("10s", "Promoted"),
+        monitor("11s", "Unpromoted"),
+        action("promote", promote),
+        action("demote", demote),
+        action("notify", "60s"),
+        action("reload-agent", "20s"),
+        action("validate-all", "10s"),
+        action("meta-data", "5s"),
+        action("status", "20s"),
+    ]
+}
 
 /// The XML that Pacemaker's tools read.
 pub(crate) fn meta_data(flavour: Flavour) -> String {
@@ -54,10 +61,10 @@ fn write(xml: &mut String, flavour: Flavour) -> fmt::Result {
     description(xml, "shortdesc", &short_description(flavour))?;
     writeln!(xml, "<parameters>")?;
     for parameter in PARAMETERS {
-        write_parameter(xml, parameter)?;
+        write_parameter(xml, parameter, flavour)?;
     }
     writeln!(xml, "</parameters>\n<actions>")?;
-    for Action { name, timeout, repeated } in ACTIONS {
+    for Action { name, timeout, repeated } in actions(flavour) {
         write!(xml, r#"<action name="{name}" timeout="{timeout}""#)?;
         if let Some((interval, role)) = repeated {
             write!(xml, r#" interval="{interval}" depth="0" role="{role}""#)?;
@@ -78,13 +85,14 @@ pub(crate) fn long_description(flavour: Flavour) -> String {
     format!(
         "Makes one {product} (by Tail-f, now Cisco) of a cluster the primary and the others its secondaries, \
          by {product}'s HA control. A promotable clone: set promotable=true, notify=true and \
-         interleave=true. Pacemaker decides who is primary; the agent lets only a node be it that has all \
-         data, and blocks client access to a daemon whose writes would be lost. It needs fencing, and corosync."
+         interleave=true. Pacemaker decides who is primary; the agent allows only an in-sync \
+         node, and blocks client access to a daemon whose writes would be lost. It needs fencing, and corosync."
     )
 }
 
-fn write_parameter(xml: &mut String, parameter: &Definition) -> fmt::Result {
-    let Definition { name, content, default, is_reloadable, short, long } = parameter;
+fn write_parameter(xml: &mut String, parameter: &Definition, flavour: Flavour) -> fmt::Result {
+    let Definition { name, content, is_reloadable, short, long, .. } = parameter;
+    let default = parameter.default(flavour);
     let reloadable = u8::from(*is_reloadable);
     writeln!(xml, r#"<parameter name="{name}" reloadable="{reloadable}">"#)?;
     description(xml, "longdesc", long)?;
@@ -128,5 +136,26 @@ mod tests {
             assert_eq!(names.len(), PARAMETERS.len());
             assert!(names.contains(&"token_file"));
         }
+    }
+
+    /// Each parameter's name with each fact about it, and the names of the actions.
+    fn facts(xml: &str) -> Vec<String> {
+        let document = roxmltree::Document::parse(xml).unwrap();
+        let mut facts = Vec::new();
+        for node in document.root_element().descendants().skip(1) {
+            let name = node.ancestors().find_map(|it| it.attribute("name")).unwrap();
+            let attributes = node.attributes().filter(|it| it.name() != "timeout");
+            facts.extend(attributes.map(|it| format!("{name} {}={}", it.name(), it.value())));
+        }
+        facts
+    }
+
+    #[test]
+    fn released_parameters_and_actions_remain() {
+        let now = facts(&meta_data(Flavour::Confd));
+        let mut lost = facts(include_str!("released/meta-data.xml"));
+        lost.retain(|fact| !now.contains(fact));
+        // `auto` still restarts wherever nothing else closes the node.
+        assert_eq!(lost, ["demote default=restart"]);
     }
 }

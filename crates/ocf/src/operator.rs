@@ -1,67 +1,104 @@
-//! What people ask the agent by hand.
+//! The commands that operators run by hand.
 
 use std::env;
+use std::fmt::Display;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use crate::holder::{HolderClient, Request};
+use crate::daemon::{Mark, Marks, Ports, firewall};
+use crate::error::Error;
 use crate::outcome::Code;
+use crate::store::{Store, Stored};
+use crate::supervisor::{NoAnswer, Request, SupervisorClient};
 
-pub(crate) const HELP: &str = "\
+const HELP: &str = "\
 ocf:quorate:confd, ConfD and NSO as a promotable resource of Pacemaker.
 
-Pacemaker calls it for its actions. By hand, on a node of the cluster, as root:
+Pacemaker calls it for its actions. By hand, as root on a cluster node:
 
-  quorate-confd-ocf status RESOURCE       what this node knows, and what it waits for
-  quorate-confd-ocf bless RESOURCE NODE   the data of NODE count; what only others have is lost
-  quorate-confd-ocf pause RESOURCE        in maintenance mode: the daemon is left alone until that ends
-  quorate-confd-ocf meta-data             parameters and actions, as XML
-  quorate-confd-ocf man                   the manual page: | man -l -
+Usage: quorate-confd-ocf COMMAND
+
+  status RESOURCE              Show this node's view of the resource
+  force-primary RESOURCE NODE  Make NODE's database authoritative; discards writes held only
+                               by other nodes (alias: bless)
+  discard RESOURCE             Mark this node's database as outdated, to be overwritten
+  pause RESOURCE               Stop the supervisor while the resource is unmanaged
+  close RESOURCE PORT...       Close the northbound ports, as northbound_ports does
+  meta-data                    Print parameters and actions as XML
+  man                          Print the manual page: | man -l -
 
 See docs/pacemaker.md.";
 
 const LIMIT: Duration = Duration::from_secs(10);
 
-/// Runs a command of an operator; `None` if it is none.
+/// Runs an operator's command; `None` if the words are an action of Pacemaker's.
 pub(crate) async fn run(words: &[String]) -> Option<ExitCode> {
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
-    let (resource, request) = match words.as_slice() {
-        ["pause", resource] => return Some(pause(&holder_of(resource)).await),
-        ["status", resource] => (resource, Request::Show),
-        ["bless", resource, node] => (resource, Request::Bless((*node).to_owned())),
+    Some(match words.as_slice() {
+        ["status", resource] => ask(resource, Request::Show).await,
+        ["force-primary" | "bless", resource, node] => {
+            ask(resource, Request::Force((*node).to_owned())).await
+        }
+        ["discard", resource] if !is_started(resource) => exit(discard(resource)),
+        ["discard", resource] => ask(resource, Request::Discard).await,
+        ["pause", resource] => exit(pause(resource).await),
+        ["close", resource, ports @ ..] => match ports.join(" ").parse::<Ports>() {
+            Ok(ports) => exit(firewall::apply(resource, Some(&ports), None).await),
+            Err(error) => exit(Err(error)),
+        },
         [] | ["help" | "--help" | "-h"] => {
             println!("{HELP}");
-            return Some(ExitCode::SUCCESS);
+            ExitCode::SUCCESS
+        }
+        ["force-primary" | "bless" | "discard" | "pause" | "close", ..] => {
+            eprintln!("{HELP}");
+            ExitCode::from(Code::Arguments as u8)
         }
         _ => return None,
-    };
-    match holder_of(resource).ask(&request, LIMIT).await {
+    })
+}
+
+async fn ask(resource: &str, request: Request) -> ExitCode {
+    match SupervisorClient::new(&run_directory(resource)).ask(&request, LIMIT).await {
         Ok(outcome) => {
-            for part in outcome.reason.split("; ") {
-                println!("{part}");
-            }
-            Some(if outcome.code == Code::Success { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+            outcome.reason.split("; ").for_each(|line| println!("{line}"));
+            if outcome.code == Code::Success { ExitCode::SUCCESS } else { ExitCode::FAILURE }
         }
-        Err(_) => {
-            eprintln!("{resource} does not run on this node: see crm_mon");
-            Some(ExitCode::FAILURE)
+        Err(NoAnswer::Missing) => {
+            exit(Err(format!("{resource} does not run on this node: see crm_mon")))
         }
+        Err(late) => exit(Err(late)),
     }
 }
 
-fn holder_of(resource: &str) -> HolderClient {
+async fn pause(resource: &str) -> Result<(), Error> {
+    let directory = run_directory(resource);
+    if is_started(resource) {
+        Marks::new(&directory).set(Mark::Paused)?;
+    }
+    SupervisorClient::new(&directory).kill().await
+}
+
+fn discard(resource: &str) -> Result<(), Error> {
+    let store = Store::new(resource);
+    match store.load()? {
+        Stored { ledger: None, .. } => Err(Error::NoState(resource.to_owned())),
+        stored => store.save(&Stored { outdated: true, diverged: false, ..stored }),
+    }
+}
+
+fn is_started(resource: &str) -> bool {
+    Marks::new(&run_directory(resource)).has(Mark::Active)
+}
+
+fn run_directory(resource: &str) -> PathBuf {
     let run = env::var("HA_RSCTMP").unwrap_or_else(|_| "/run/resource-agents".to_owned());
-    HolderClient::new(&PathBuf::from(run).join(format!("quorate-{resource}")))
+    PathBuf::from(run).join(format!("quorate-{resource}"))
 }
 
-/// Ends the holder. The next monitor starts another, and there is none in maintenance mode.
-async fn pause(holder: &HolderClient) -> ExitCode {
-    match holder.kill().await {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(problem) => {
-            eprintln!("{problem}");
-            ExitCode::FAILURE
-        }
-    }
+fn exit(result: Result<(), impl Display>) -> ExitCode {
+    result
+        .inspect_err(|error| eprintln!("{error}"))
+        .map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)
 }

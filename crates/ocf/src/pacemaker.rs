@@ -1,18 +1,56 @@
-//! What is asked of Pacemaker, by its own tools.
+//! What is asked of Pacemaker, through its command-line tools.
 
+use std::fmt;
 use std::time::Duration;
 
-use crate::command::ask;
-use crate::ledger::Ledger;
-use crate::situation::Score;
+use roxmltree::{Document, Node};
 
-/// A tool that takes longer waits for a cluster that does not answer.
+use crate::command;
+use crate::environment::Environment;
+use crate::error::Error;
+use crate::ledger::{Ledger, Names};
+use crate::parameters::boolean;
+use crate::report::Report;
+
+/// A tool that takes longer is waiting for a cluster that does not answer.
 const LIMIT: Duration = Duration::from_secs(10);
 
-/// What `crm_attribute` exits with if there is no such attribute, in Pacemaker 2 and before.
-const NOT_FOUND: [i32; 2] = [105, 6];
+/// The limit for what an action can do without.
+const SHORT_LIMIT: Duration = Duration::from_secs(2);
 
-/// A resource, as Pacemaker's tools know it.
+/// What `crm_attribute` exits with if there is no such attribute, in Pacemaker 2 and before.
+const NOT_FOUND: [Option<i32>; 2] = [Some(105), Some(6)];
+
+/// How much Pacemaker should want to promote this node. Among equals, it leaves the role in place.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub(crate) enum Score {
+    Never,
+    Bootstrap,
+    InSync,
+}
+
+impl fmt::Display for Score {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Never => "-INFINITY",
+            Self::Bootstrap => "1",
+            Self::InSync => "100",
+        })
+    }
+}
+
+/// What `crm_mon` says about the resource.
+#[derive(Debug, Default)]
+pub(crate) struct ClusterStatus {
+    /// The nodes on which it may be running, including all that await fencing.
+    pub(crate) active: Names,
+    /// The reports that probes and stops have left in node attributes.
+    pub(crate) published: Vec<Report>,
+    /// Pacemaker does not manage it on this node.
+    pub(crate) unmanaged: bool,
+}
+
+/// A resource on this node.
 #[derive(Clone, Debug)]
 pub(crate) struct Pacemaker {
     resource: String,
@@ -20,65 +58,116 @@ pub(crate) struct Pacemaker {
 }
 
 impl Pacemaker {
-    pub(crate) fn new(resource: &str, node: &str) -> Self {
-        Self { resource: resource.to_owned(), node: node.to_owned() }
+    pub(crate) fn new(environment: &Environment) -> Self {
+        Self { resource: environment.resource.clone(), node: environment.node.clone() }
     }
 
-    /// The ledger in the cluster's configuration.
-    ///
-    /// # Errors
-    ///
-    /// If the cluster does not answer, or it is malformed.
-    pub(crate) async fn ledger(&self) -> Result<Option<Ledger>, String> {
-        let (set, name) = self.ledger_names();
-        let arguments = ["-t", "crm_config", "-s", &set, "-n", &name, "-G", "-q"];
-        match ask("crm_attribute", arguments, LIMIT).await? {
-            (0, text) if text.is_empty() => Ok(None),
-            (0, text) => text.parse().map(Some).map_err(|error| format!("{error}")),
-            (code, _) if NOT_FOUND.contains(&code) => Ok(None),
-            (code, text) => Err(format!("crm_attribute failed ({code}): {text}")),
+    pub(crate) async fn ledger(&self) -> Result<Option<Ledger>, Error> {
+        match self.ledger_property(["-G", "-q"]).await {
+            Ok(text) if text.is_empty() => Ok(None),
+            Ok(text) => Ok(Some(text.parse()?)),
+            Err(Error::Exit { status, .. }) if NOT_FOUND.contains(&status.code()) => Ok(None),
+            Err(error) => Err(error),
         }
     }
 
-    /// Writes it, to the configuration of every node.
-    ///
-    /// # Errors
-    ///
-    /// If the cluster does not take it.
-    pub(crate) async fn set_ledger(&self, ledger: &Ledger) -> Result<(), String> {
-        let (set, name) = self.ledger_names();
-        let text = ledger.to_string();
-        self.change("crm_attribute", &["-t", "crm_config", "-s", &set, "-n", &name, "-v", &text])
+    pub(crate) async fn set_ledger(&self, ledger: &Ledger) -> Result<(), Error> {
+        self.ledger_property(["-v", &ledger.to_string()]).await.map(drop)
+    }
+
+    async fn ledger_property(&self, [option, value]: [&str; 2]) -> Result<String, Error> {
+        let (set, name) =
+            (format!("quorate_{}", self.resource), format!("{}-ledger", self.resource));
+        run(&["crm_attribute", "-t", "crm_config", "-s", &set, "-n", &name, option, value], LIMIT)
             .await
     }
 
-    fn ledger_names(&self) -> (String, String) {
-        (format!("quorate_{}", self.resource), format!("{}-ledger", self.resource))
-    }
-
-    /// Sets this node's promotion score, until it is restarted.
-    ///
-    /// # Errors
-    ///
-    /// If the cluster does not take it.
-    pub(crate) async fn set_score(&self, score: Score) -> Result<(), String> {
-        let promotion = format!("--promotion={}", self.resource);
-        self.change("crm_attribute", &[&promotion, "-N", &self.node, "-v", &score.to_value()]).await
+    /// Sets this node's promotion score, until it reboots.
+    pub(crate) async fn set_score(&self, score: Score) -> Result<(), Error> {
+        let (promotion, score) = (format!("--promotion={}", self.resource), score.to_string());
+        run(&["crm_attribute", &promotion, "-N", &self.node, "-v", &score], LIMIT).await.map(drop)
     }
 
     /// Reports the resource as failed on this node, so that Pacemaker recovers it at once.
-    ///
-    /// # Errors
-    ///
-    /// If the cluster does not take it.
-    pub(crate) async fn report_failure(&self) -> Result<(), String> {
-        self.change("crm_resource", &["--fail", "-r", &self.resource, "-N", &self.node]).await
+    pub(crate) async fn report_failure(&self) -> Result<(), Error> {
+        let words = ["crm_resource", "--fail", "-r", &self.resource, "-N", &self.node];
+        run(&words, LIMIT).await.map(drop)
     }
 
-    async fn change(&self, program: &str, arguments: &[&str]) -> Result<(), String> {
-        match ask(program, arguments, LIMIT).await? {
-            (0, _) => Ok(()),
-            (code, text) => Err(format!("{program} failed ({code}): {text}")),
+    /// Leaves a report for the time in which this node has no supervisor, or withdraws it.
+    pub(crate) async fn publish(&self, report: Option<Report>) -> Result<(), Error> {
+        let change = report.map_or_else(|| "--delete".to_owned(), |it| format!("--update={it}"));
+        let words = ["attrd_updater", "-N", &self.node, "-n", &self.attribute(), &change];
+        run(&words, SHORT_LIMIT).await.map(drop)
+    }
+
+    fn attribute(&self) -> String {
+        format!("quorate-{}", self.resource)
+    }
+
+    /// `None` if Pacemaker does not say.
+    pub(crate) async fn status(&self) -> Option<ClusterStatus> {
+        self.parse_status(&run(&["crm_mon", "--one-shot", "--output-as=xml"], LIMIT).await.ok()?)
+    }
+
+    fn parse_status(&self, xml: &str) -> Option<ClusterStatus> {
+        let document = Document::parse(xml).ok()?;
+        let all = |tag: &'static str| document.descendants().filter(move |it| it.has_tag_name(tag));
+        let name = |element: Node<'_, '_>| element.attribute("name").map(str::to_owned);
+        let unclean = all("nodes").next()?.children();
+        let unclean = unclean.filter(|node| node.attribute("unclean") == Some("true"));
+        let active = unclean.filter_map(name).collect();
+        let mut status = ClusterStatus { active, ..ClusterStatus::default() };
+        for instance in all("resource") {
+            if instance.attribute("id").and_then(|id| id.split(':').next()) == Some(&self.resource)
+            {
+                let nodes: Names = instance.children().filter_map(name).collect();
+                status.unmanaged |=
+                    nodes.contains(&self.node) && instance.attribute("managed") == Some("false");
+                status.active.extend(nodes);
+            }
         }
+        let ours = all("attribute").filter(|it| name(*it) == Some(self.attribute()));
+        status.published = ours.filter_map(|it| Report::parse(it.attribute("value")?)).collect();
+        Some(status)
+    }
+}
+
+/// The cluster property that disables fencing, if one does. Pacemaker 3.0.2 renames it.
+pub(crate) async fn fencing_disabled_by() -> Option<&'static str> {
+    for name in ["fencing-enabled", "stonith-enabled"] {
+        let words = ["crm_attribute", "-t", "crm_config", "-n", name, "-G", "-q"];
+        if let Some(enabled) = run(&words, SHORT_LIMIT).await.ok().as_deref().and_then(boolean) {
+            return (!enabled).then_some(name);
+        }
+    }
+    None
+}
+
+async fn run(words: &[&str], limit: Duration) -> Result<String, Error> {
+    command::run(command::new(words), limit).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_node_that_awaits_fencing_counts_as_active() {
+        let xml = r#"<pacemaker-result>
+            <nodes><node name="n2" unclean="true"/><node name="n3" unclean="false"/></nodes>
+            <resources>
+              <clone><resource id="app" managed="false"><node name="n1"/></resource></clone>
+              <resource id="vip" managed="true"><node name="n3"/></resource>
+            </resources>
+            <node_attributes><node name="n3">
+              <attribute name="quorate-app" value="n3 - none v1 epoch=2 seq=1 primary=n1 isr=n1 {}"/>
+            </node></node_attributes>
+        </pacemaker-result>"#;
+        let pacemaker = Pacemaker { resource: "app".into(), node: "n1".into() };
+        let status = pacemaker.parse_status(xml).unwrap();
+        assert!(status.active.iter().eq(["n1", "n2"]) && status.unmanaged);
+        assert_eq!(status.published[0].node, "n3");
+        assert!(pacemaker.parse_status("<pacemaker-result/>").is_none());
     }
 }

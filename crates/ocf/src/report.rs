@@ -1,19 +1,26 @@
-//! What the holders of a cluster tell each other, as messages of a group of corosync.
+//! What the supervisors of a cluster tell each other through a corosync process group.
+//!
+//! A report is one line: `NODE ADDRESS ROLE [LEDGER [DETAILS]]`. The details are a JSON object.
+//! Older agents send none, and skip them as an extension of the ledger.
 
+use std::collections::BTreeMap;
 use std::fmt;
-use std::str::FromStr;
+use std::time::Duration;
 
-use crate::ledger::Ledger;
+use serde::{Deserialize, Serialize};
 
-/// What one node knows and does.
+use crate::ledger::{Ledger, Names};
+
+/// The state of one node.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Report {
     pub(crate) node: String,
     /// Where its daemon listens for secondaries.
     pub(crate) address: String,
     pub(crate) role: Role,
-    /// The newest ledger it has seen.
+    /// The newest ledger it has stored.
     pub(crate) ledger: Option<Ledger>,
+    pub(crate) details: Option<Details>,
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -24,6 +31,105 @@ pub(crate) enum Role {
     Secondary(u64),
 }
 
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(default)]
+pub(crate) struct Details {
+    /// See [`Stored`](crate::store::Stored).
+    pub(crate) outdated: bool,
+    /// See [`Stored`](crate::store::Stored).
+    pub(crate) learner: bool,
+    /// See [`Mark::Current`](crate::daemon::Mark::Current).
+    pub(crate) current: bool,
+    /// Its daemon runs, and is not about to stop.
+    pub(crate) ready: bool,
+    /// Its last attempt to follow the primary failed.
+    pub(crate) refused: bool,
+    /// It can lose its role without taking writes.
+    pub(crate) closed: bool,
+    pub(crate) followed: Position,
+    /// It asks the primary for admission.
+    pub(crate) ticket: Option<u64>,
+    /// Its daemon is connecting to the primary, or copying.
+    pub(crate) copying: bool,
+    /// Of a primary: it is closed, and drops its role once the secondaries are.
+    pub(crate) yielding: bool,
+    /// Of a primary: the secondaries in its daemon's status.
+    pub(crate) connected: Names,
+    /// Of a primary: the tickets it has accepted.
+    pub(crate) admitted: BTreeMap<String, u64>,
+}
+
+/// Until when a node had every write of the primary. The HA API has no transaction id to compare.
+#[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+pub(crate) struct Position {
+    epoch: u64,
+    /// Milliseconds since the Unix epoch.
+    until: u64,
+}
+
+impl Position {
+    /// Nodes that notice the same event differ by less than this.
+    pub(crate) const TOLERANCE: Duration = Duration::from_millis(250);
+
+    pub(crate) fn at(epoch: u64, time: Duration) -> Self {
+        Self { epoch, until: Self::milliseconds(time) }
+    }
+
+    /// Of a node that still follows, or did so until the primary had closed. It needs no clock.
+    pub(crate) fn end_of(epoch: u64) -> Self {
+        Self { epoch, until: u64::MAX }
+    }
+
+    pub(crate) fn milliseconds(time: Duration) -> u64 {
+        time.as_millis().try_into().unwrap_or(u64::MAX)
+    }
+
+    pub(crate) fn is_of(self, ledger: Option<&Ledger>) -> bool {
+        ledger.is_some_and(|ledger| ledger.epoch == self.epoch)
+    }
+
+    pub(crate) fn is_past(self, other: Self) -> bool {
+        let margin = other.until.saturating_add(Self::milliseconds(Self::TOLERANCE));
+        (self.epoch, self.until) > (other.epoch, margin)
+    }
+}
+
+impl Report {
+    /// Whether it has details, and they satisfy `condition`.
+    pub(crate) fn says(&self, condition: impl FnOnce(&Details) -> bool) -> bool {
+        self.details.as_ref().is_some_and(condition)
+    }
+
+    /// The ledger under which the node is primary, if it is.
+    pub(crate) fn leads(&self) -> Option<&Ledger> {
+        let is_primary = self.role == Role::Primary && !self.says(|it| it.outdated);
+        self.ledger.as_ref().filter(|ledger| is_primary && ledger.is_led_by(&self.node))
+    }
+
+    pub(crate) fn followed(&self) -> Position {
+        match (&self.details, self.role) {
+            (Some(details), _) => details.followed,
+            (None, Role::Secondary(epoch)) => Position::end_of(epoch),
+            (None, _) => Position::default(),
+        }
+    }
+
+    /// Reads what `Display` writes.
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        let (text, details) = text.split_at(text.find(" {").unwrap_or(text.len()));
+        let mut words = text.splitn(4, ' ');
+        let (node, address) = (words.next()?.to_owned(), words.next()?.to_owned());
+        let role = match words.next()? {
+            "none" => Role::None,
+            "primary" => Role::Primary,
+            role => Role::Secondary(role.strip_prefix("secondary:")?.parse().ok()?),
+        };
+        let ledger = words.next().map(str::parse).transpose().ok()?;
+        let details = (!details.is_empty()).then(|| serde_json::from_str(details));
+        Some(Self { node, address, role, ledger, details: details.transpose().ok()? })
+    }
+}
+
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {} ", self.node, self.address)?;
@@ -32,30 +138,16 @@ impl fmt::Display for Report {
             Role::Primary => f.write_str("primary")?,
             Role::Secondary(epoch) => write!(f, "secondary:{epoch}")?,
         }
-        match &self.ledger {
-            Some(ledger) => write!(f, " {ledger}"),
-            None => Ok(()),
+        let Some(ledger) = &self.ledger else { return Ok(()) };
+        write!(f, " {ledger}")?;
+        let Some(details) = &self.details else { return Ok(()) };
+        // Operators see these lines, so defaults are left out.
+        let (mut json, defaults) =
+            (serde_json::json!(details), serde_json::json!(Details::default()));
+        if let Some(fields) = json.as_object_mut() {
+            fields.retain(|name, value| defaults.get(name) != Some(value));
         }
-    }
-}
-
-impl FromStr for Report {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        let mut words = text.splitn(4, ' ');
-        let mut word = |what: &str| words.next().ok_or_else(|| format!("the {what} is missing"));
-        let (node, address) = (word("node")?.to_owned(), word("address")?.to_owned());
-        let role = match word("role")? {
-            "none" => Role::None,
-            "primary" => Role::Primary,
-            role => {
-                let epoch = role.strip_prefix("secondary:").and_then(|epoch| epoch.parse().ok());
-                Role::Secondary(epoch.ok_or_else(|| format!("{role} is no role"))?)
-            }
-        };
-        let ledger = words.next().map(str::parse).transpose();
-        Ok(Self { node, address, role, ledger: ledger.map_err(|error| format!("{error}"))? })
+        write!(f, " {json}")
     }
 }
 
@@ -65,14 +157,15 @@ mod tests {
 
     #[test]
     fn a_report_is_read_as_it_was_written() {
-        let ledger = Some(Ledger::first("n1"));
-        for (role, ledger) in
-            [(Role::None, None), (Role::Primary, ledger.clone()), (Role::Secondary(7), ledger)]
-        {
-            let report = Report { node: "n1".into(), address: "10.0.0.1".into(), role, ledger };
-            assert_eq!(report.to_string().parse(), Ok(report));
+        for line in [
+            "n1 10.0.0.1 none",
+            "n1 10.0.0.1 primary v1 epoch=7 seq=3 primary=n1 isr=n1,n2",
+            "n2 10.0.0.2 secondary:7 v1 epoch=7 seq=3 primary=n1 isr=n1,n2 {}",
+            r#"n2 - none v1 epoch=7 seq=3 primary=- isr= origin=1f {"ready":true,"ticket":4}"#,
+        ] {
+            assert_eq!(Report::parse(line).unwrap().to_string(), line);
         }
-        assert!("n1 10.0.0.1 captain".parse::<Report>().is_err());
-        assert!("n1".parse::<Report>().is_err());
+        assert_eq!(Report::parse("n1 10.0.0.1 captain"), None);
+        assert_eq!(Report::parse("n1"), None);
     }
 }

@@ -1,56 +1,53 @@
-//! The action `validate-all`: what is wrong before anything is started.
+//! The checks of `validate-all` and `start`. They refuse only what is certainly wrong.
 
-use std::env;
-use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::time::Duration;
+use std::{env, fs};
 
-use crate::command::ask;
-use crate::flavour::Flavour;
+use crate::installation::Endpoint;
 use crate::outcome::{Code, Outcome};
 use crate::parameters::Parameters;
+use crate::remark;
 
-const LIMIT: Duration = Duration::from_secs(5);
-
-/// Looks at the values of the parameters, which are right if they could be read, and at the files and settings
-/// of this node.
-pub(crate) async fn validate(parameters: &Parameters) -> Outcome {
-    let checks =
-        [installation(parameters), hooks(parameters), unit(parameters).await, fencing().await];
-    checks.into_iter().find_map(Result::err).unwrap_or_else(|| Code::Success.into())
+/// The action `validate-all`.
+pub(crate) async fn validate(parameters: &Parameters) -> Result<(), Outcome> {
+    installation(parameters)?;
+    hooks(parameters)?;
+    refuse(Code::Installed, remark::enabled_unit(parameters))?;
+    refuse(Code::Configured, remark::no_fencing().await)
 }
 
-/// Looks at what a daemon needs on this node to start, and to take part in HA.
-///
-/// # Errors
-///
-/// If something is missing. Another attempt on this node would not help.
+/// Checks what the daemon needs on this node to start and to take part in HA.
 pub(crate) fn installation(parameters: &Parameters) -> Result<(), Outcome> {
-    program(parameters).and_then(|()| configuration(parameters))
+    refuse(Code::Configured, remark::never_reopened(parameters))?;
+    refuse(Code::Installed, program(parameters))?;
+    refuse(Code::Installed, configuration(parameters))?;
+    refuse(Code::Installed, missing_file(parameters))?;
+    refuse(Code::Installed, firewall(parameters))
 }
 
-fn program(parameters: &Parameters) -> Result<(), Outcome> {
-    let program = parameters.start.first().map(Path::new).filter(|_| parameters.is_managed);
-    match program {
-        Some(program) if program.is_absolute() && !program.exists() => {
-            let name = format!("{}_dir", parameters.flavour.command());
-            Err(Code::Installed
-                .because(format_args!("there is no {}: see {name}", program.display())))
-        }
-        _ => Ok(()),
-    }
+fn refuse(code: Code, problem: Option<String>) -> Result<(), Outcome> {
+    problem.map_or(Ok(()), |problem| Err(code.because(problem)))
 }
 
-/// The commands that open and close the north side.
+fn program(parameters: &Parameters) -> Option<String> {
+    let custom = parameters.start.as_ref().and_then(|words| words.first());
+    let program = custom.map_or(&*parameters.installation.program, Path::new);
+    (parameters.rules.managed && program.is_absolute() && !program.exists()).then(|| {
+        format!("there is no {}: see {}_dir", program.display(), parameters.flavour.command())
+    })
+}
+
 fn hooks(parameters: &Parameters) -> Result<(), Outcome> {
-    let hooks = [("north_down", &parameters.north_down), ("north_up", &parameters.north_up)];
-    for (name, words) in hooks {
-        let Some(program) = words.as_ref().and_then(|words| words.first()) else { continue };
-        if !is_command(program) {
-            let problem = format!("{name}: {program} is no program that can be run");
-            return Err(Code::Installed.because(problem));
-        }
+    for (name, words) in [
+        ("north_down", &parameters.north_down),
+        ("north_up", &parameters.north_up),
+        ("after_phase0", &parameters.after_phase0),
+        ("after_phase1", &parameters.after_phase1),
+    ] {
+        let missing = words.iter().flatten().next().filter(|program| !is_command(program));
+        refuse(Code::Installed, missing.map(|program| format!("{name}: {program} cannot be run")))?;
     }
     Ok(())
 }
@@ -70,64 +67,57 @@ fn is_command(word: &str) -> bool {
     }
 }
 
-/// Whether the daemon takes part in HA, and nothing else controls it.
-fn configuration(parameters: &Parameters) -> Result<(), Outcome> {
-    let path = &parameters.configuration;
-    let wrong =
-        |problem: String| Code::Installed.because(format_args!("{}: {problem}", path.display()));
-    if !parameters.is_managed && !path.exists() {
-        return Ok(());
+fn configuration(parameters: &Parameters) -> Option<String> {
+    let Parameters { installation, rules, .. } = parameters;
+    let settings = &installation.configuration;
+    if !rules.managed && !rules.strict && !installation.conf.exists() {
+        return None;
     }
-    let text = fs::read_to_string(path).map_err(|error| wrong(error.to_string()))?;
-    let document = roxmltree::Document::parse(&text).map_err(|error| wrong(error.to_string()))?;
-    let enabled = |section: &str| {
-        let section = document.descendants().find(|node| node.tag_name().name() == section)?;
-        let enabled = section.children().find(|node| node.tag_name().name() == "enabled")?;
-        enabled.text().map(|text| text.trim() == "true")
+    if let Some(error) = &installation.error {
+        return Some(error.to_string());
+    }
+    let problem = if !settings.has("ha/enabled") || settings.flag("ha/enabled") == Some(false) {
+        "ha/enabled is not true"
+    } else if settings.flag("haraft/enabled") == Some(true) {
+        "ha-raft is enabled, and would control the roles too"
+    } else if rules.strict && rules.tick != Some(Duration::ZERO) {
+        "durability=strict needs a tick timeout of PT0S"
+    } else if rules.strict && (settings.is_asynchronous() || settings.volatile_by().is_some()) {
+        "durability=strict needs synchronous replication and a persistent running datastore"
+    } else {
+        return None;
     };
-    if enabled("ha") != Some(true) {
-        return Err(wrong("ha/enabled is not true".to_owned()));
-    }
-    let others = ["ha-raft", "high-availability", "rule-based"];
-    match others.into_iter().find(|section| enabled(section) == Some(true)) {
-        Some(section) if parameters.flavour == Flavour::Nso => {
-            Err(wrong(format!("{section} is enabled: two would control the roles")))
-        }
-        _ => Ok(()),
-    }
+    Some(format!("{}: {problem}", installation.conf.display()))
 }
 
-/// Whether systemd starts the daemon too.
-async fn unit(parameters: &Parameters) -> Result<(), Outcome> {
-    let unit = parameters.flavour.command();
-    match ask("systemctl", ["is-enabled", unit], LIMIT).await {
-        Ok((0, _)) if parameters.is_managed => Err(Code::Installed.because(format_args!(
-            "systemd starts {unit} too: systemctl disable {unit}, or set mode=roles"
-        ))),
-        _ => Ok(()),
-    }
+fn missing_file(parameters: &Parameters) -> Option<String> {
+    let installation = &parameters.installation;
+    let has_tls = installation.configuration.flag("ha/ssl/enabled") != Some(false);
+    let tls = ["ha/ssl/keyfile", "ha/ssl/certfile", "ha/ssl/cacertfile"].into_iter();
+    let tls = tls.filter(|_| has_tls && parameters.rules.managed);
+    let others = [("access_file", &installation.access_file), ("work_dir", &installation.work_dir)];
+    let files = tls.map(|setting| ("ha/ssl", installation.file(setting)));
+    files.chain(others.map(|(name, path)| (name, path.clone()))).find_map(|(name, path)| {
+        path.filter(|it| !it.exists()).map(|it| format!("{name}: there is no {}", it.display()))
+    })
 }
 
-/// A primary that was cut off and not fenced goes on.
-async fn fencing() -> Result<(), Outcome> {
-    let arguments = ["-t", "crm_config", "-n", "stonith-enabled", "-G", "-q"];
-    match ask("crm_attribute", arguments, LIMIT).await {
-        Ok((0, value)) if is_false(&value) => {
-            Err(Code::Configured
-                .because("stonith-enabled is false: without fencing, data can be lost"))
-        }
-        _ => Ok(()),
+fn firewall(parameters: &Parameters) -> Option<String> {
+    let ports = parameters.ports.as_ref()?;
+    let ipc = parameters.installation.endpoints.iter().filter_map(|endpoint| match endpoint {
+        Endpoint::Tcp(address) => address.rsplit_once(':')?.1.parse().ok(),
+        Endpoint::Unix(_) => None,
+    });
+    match ipc.chain([parameters.rules.ha_port]).find(|port| ports.has_tcp(*port)) {
+        Some(port) => Some(format!("northbound_ports includes {port}, the IPC or HA port")),
+        None => (!is_command("nft")).then(|| "northbound_ports needs nft: install nftables".into()),
     }
-}
-
-/// As Pacemaker reads it.
-fn is_false(value: &str) -> bool {
-    ["false", "off", "no", "n", "0"].iter().any(|word| value.eq_ignore_ascii_case(word))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::flavour::Flavour;
     use crate::parameters::WrongValues;
 
     #[test]
@@ -156,8 +146,10 @@ mod tests {
         assert!(problem().unwrap().contains("confd.conf"));
         configure("false");
         assert!(problem().unwrap().contains("ha/enabled"));
-        configure("true");
-        assert_eq!(problem(), None);
+        for enabled in ["true", "${NOT_KNOWN_HERE}"] {
+            configure(enabled);
+            assert_eq!(problem(), None);
+        }
     }
 
     #[test]
@@ -172,6 +164,30 @@ mod tests {
             let outcome = with(command).unwrap_err();
             assert_eq!(outcome.code, Code::Installed);
             assert!(outcome.reason.contains("north_up"), "{outcome}");
+        }
+    }
+
+    #[test]
+    fn what_is_certainly_wrong_is_refused() {
+        let conf = tempfile::NamedTempFile::new().unwrap();
+        for (ha, set, problem) in [
+            ("", "north_down=true", "north_up"),
+            ("", "access_file=/nope", "/nope"),
+            ("", "northbound_ports=4570", "4570"),
+            ("", "northbound_ports=4000-4569", "4569"),
+            ("", "northbound_ports=830 durability=strict", "PT0S"),
+            ("<ssl><key-file>/no/key</key-file></ssl>", "", "/no/key"),
+        ] {
+            fs::write(&conf, format!("<c><ha><enabled>true</enabled>{ha}</ha></c>")).unwrap();
+            let set = format!("{set} start_command=true conf={}", conf.path().display());
+            let variable = |name: &str| {
+                let prefix = format!("{}=", name.strip_prefix("OCF_RESKEY_")?);
+                set.split(' ').find_map(|it| it.strip_prefix(&prefix)).map(str::to_owned)
+            };
+            let parameters =
+                Parameters::read(Flavour::Nso, variable, WrongValues::Refused).unwrap();
+            let outcome = installation(&parameters).unwrap_err();
+            assert!(outcome.reason.contains(problem), "{outcome}");
         }
     }
 }

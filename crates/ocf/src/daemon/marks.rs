@@ -1,6 +1,9 @@
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+
+use crate::error::Error;
 
 /// The file with the timeout of the action `start`.
 const START_LIMIT: &str = "start-limit";
@@ -10,23 +13,46 @@ const START_LIMIT: &str = "start-limit";
 #[derive(Clone, Debug)]
 pub(crate) struct Marks(PathBuf);
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(crate) enum Mark {
-    /// The agent has started it, and was not interrupted meanwhile.
+    /// The resource is started on this node.
     Active,
-    /// It is being started: it may appear after whoever started it was killed.
+    /// The daemon has to be started, or its start has not finished.
     Starting,
+    /// Start phase 2 was requested, so the northbound interfaces may be listening.
+    Opening,
     /// It is in start phase 2, from which only a restart leads back.
     Phase2,
-    /// Its north side is being opened: it may be open.
-    NorthOpening,
-    /// Its north side is open.
-    NorthOpen,
-    /// It does not answer: it has to be killed.
+    /// The gate was opened.
+    Open,
+    /// It was sent `SIGSTOP` in place of a firewall rule.
+    Suspended,
+    /// It does not answer, and has to be killed.
     Silent,
     /// It was ordered to be secondary, and has not said how that ended.
     Ordered,
+    /// The node has been in sync since the resource was started on it.
+    Current,
+    /// An older agent is in the cluster, which takes a CR or a byte order mark as part of the token.
+    RawToken,
+    /// An operator has stopped the supervisor.
+    Paused,
 }
+
+/// The names of the files.
+const FILES: [(Mark, &str); 11] = [
+    (Mark::Active, "active"),
+    (Mark::Starting, "starting"),
+    (Mark::Opening, "north-opening"),
+    (Mark::Phase2, "phase2"),
+    (Mark::Open, "north-open"),
+    (Mark::Suspended, "suspended"),
+    (Mark::Silent, "silent"),
+    (Mark::Ordered, "ordered"),
+    (Mark::Current, "current"),
+    (Mark::RawToken, "raw-token"),
+    (Mark::Paused, "paused"),
+];
 
 impl Marks {
     pub(crate) fn new(run_directory: &Path) -> Self {
@@ -40,9 +66,9 @@ impl Marks {
     /// # Errors
     ///
     /// If the file cannot be made.
-    pub(crate) fn set(&self, mark: Mark) -> Result<(), String> {
+    pub(crate) fn set(&self, mark: Mark) -> Result<(), Error> {
         let path = self.path(mark);
-        File::create(&path).map(drop).map_err(|error| format!("{}: {error}", path.display()))
+        File::create(&path).map(drop).map_err(Error::file(&path))
     }
 
     pub(crate) fn clear(&self, mark: Mark) {
@@ -51,10 +77,11 @@ impl Marks {
 
     /// Forgets what was done to a daemon that has ended.
     pub(crate) fn reset(&self) {
-        use Mark::{NorthOpen, NorthOpening, Ordered, Phase2, Silent};
-        for mark in [Phase2, NorthOpening, NorthOpen, Silent, Ordered] {
-            self.clear(mark);
-        }
+        FILES.iter().for_each(|(mark, _)| self.clear(*mark));
+    }
+
+    pub(crate) fn all(&self) -> BTreeSet<Mark> {
+        FILES.iter().map(|(mark, _)| *mark).filter(|mark| self.has(*mark)).collect()
     }
 
     /// How long the daemon may take to start again, and for start phase 2: as long as the action `start`.
@@ -64,21 +91,14 @@ impl Marks {
         noted.map_or(Duration::from_secs(120), Duration::from_millis)
     }
 
-    /// Notes the timeout of the action `start`, which other actions and the holder are not told.
+    /// Notes the timeout of the action `start`, which other actions and the supervisor are not told.
     pub(crate) fn set_start_limit(&self, limit: Duration) {
         let _stays = fs::write(self.0.join(START_LIMIT), limit.as_millis().to_string());
     }
 
     fn path(&self, mark: Mark) -> PathBuf {
-        self.0.join(match mark {
-            Mark::Active => "active",
-            Mark::Starting => "starting",
-            Mark::Phase2 => "phase2",
-            Mark::NorthOpening => "north-opening",
-            Mark::NorthOpen => "north-open",
-            Mark::Silent => "silent",
-            Mark::Ordered => "ordered",
-        })
+        let file = FILES.iter().find(|(other, _)| *other == mark);
+        self.0.join(file.expect("every mark is in the table").1)
     }
 }
 
@@ -94,5 +114,18 @@ mod tests {
         marks.set_start_limit(Duration::from_secs(600));
         marks.reset();
         assert_eq!(marks.start_limit(), Duration::from_secs(600));
+    }
+
+    #[test]
+    fn released_marks_keep_their_meaning() {
+        let directory = tempfile::tempdir().unwrap();
+        for name in "active starting north-opening phase2 north-open silent ordered".split(' ') {
+            fs::write(directory.path().join(name), "").unwrap();
+        }
+        fs::write(directory.path().join("start-limit"), "30000").unwrap();
+        use Mark::{Active, Open, Opening, Ordered, Phase2, Silent, Starting};
+        let marks = Marks::new(directory.path());
+        assert_eq!(marks.all(), [Active, Starting, Opening, Phase2, Open, Silent, Ordered].into());
+        assert_eq!(marks.start_limit(), Duration::from_secs(30));
     }
 }

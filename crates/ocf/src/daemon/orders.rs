@@ -1,76 +1,103 @@
-use std::path::Path;
+//! Orders to the daemon.
+
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use confd_ha::events::Events;
-use confd_ha::{Builder, Client, Error, ErrorKind, HaState, Node, Wait};
+use confd_ha::{Builder, Client, ErrorKind, HaState, Node, Status, Token, Wait};
+use tokio::net::UnixStream;
+use zeroize::Zeroizing;
 
-use super::token::{LastToken, token};
+use super::{Mark, Marks};
+use crate::error::Error;
+use crate::files;
+use crate::flavour::Flavour;
+use crate::installation::Endpoint;
 use crate::parameters::Parameters;
-use crate::situation::Daemon;
 
-/// How often a daemon shows its subscribers that it is alive.
 const HEARTBEAT: Duration = Duration::from_secs(1);
 
-/// Orders to the daemon, each over a connection of its own: a daemon has one HA socket, and another
-/// controller, such as an operator with confd_cmd, may need it too.
+/// A change of role may wait for a transaction. The timeout of the action ends it earlier.
+const ROLE_LIMIT: Duration = Duration::from_secs(600);
+
+/// Reads the HA token from `token_file`, or from where `cibsecret` puts it.
+pub(crate) fn token(parameters: &Parameters) -> Result<Token, Error> {
+    match &parameters.token_file {
+        Some(path) => Token::from_file(path).map_err(Error::Token),
+        None => {
+            let value = Zeroizing::new(std::env::var("OCF_RESKEY_token").unwrap_or_default());
+            Token::new(value.as_bytes()).map_err(|_| Error::NoToken)
+        }
+    }
+}
+
+/// Each order has a connection of its own: a daemon has one HA socket, and an operator may need it.
 #[derive(Clone, Debug)]
 pub(crate) struct Orders {
     parameters: Parameters,
-    /// The one that the daemon has: it goes on with that if the file of the parameter is gone.
-    token: LastToken,
+    marks: Marks,
+    /// A copy of the token that the daemon has, for when `token_file` cannot be read.
+    last_token: PathBuf,
 }
 
 impl Orders {
     pub(super) fn new(parameters: &Parameters, run_directory: &Path) -> Self {
-        Self { parameters: parameters.clone(), token: LastToken::new(run_directory) }
+        let (marks, last_token) = (Marks::new(run_directory), run_directory.join("token"));
+        Self { parameters: parameters.clone(), marks, last_token }
     }
 
-    fn client(&self) -> Builder {
-        let mut builder = match &self.parameters.unix {
-            Some(path) => Client::builder().unix(path),
-            None => Client::builder().tcp(&self.parameters.address),
-        };
-        if let Some(path) = &self.parameters.access_file {
-            builder = builder.access_file(path);
+    /// Of two possible endpoints, the one that is in use.
+    pub(super) async fn endpoint(&self) -> Option<&Endpoint> {
+        match self.parameters.installation.endpoints.as_slice() {
+            [unix @ Endpoint::Unix(path), _] if UnixStream::connect(path).await.is_ok() => {
+                Some(unix)
+            }
+            endpoints => endpoints.last(),
         }
-        let limit = self.parameters.order_timeout;
-        builder.connect_timeout(limit).call_timeout(limit)
     }
 
-    /// An HA socket. The daemon takes over the token it is opened with, so there is none without a token.
+    async fn builder(&self) -> Builder {
+        let Parameters { flavour, installation, order_timeout, .. } = &self.parameters;
+        let builder =
+            Client::builder().connect_timeout(*order_timeout).call_timeout(*order_timeout);
+        let builder = if *flavour == Flavour::Nso { builder.nso() } else { builder };
+        let builder = installation.access_file.iter().fold(builder, Builder::access_file);
+        match self.endpoint().await {
+            Some(Endpoint::Unix(path)) => builder.unix(path),
+            Some(Endpoint::Tcp(address)) => builder.tcp(address),
+            None => builder,
+        }
+    }
+
+    /// Opens the HA socket, which replaces the daemon's token.
     async fn connect(&self) -> Result<Client, Error> {
-        let Ok(token) = self.token() else { return self.client().connect().await };
-        let client = self.client().token(&token).connect().await?;
-        self.token.keep(&token);
+        let token = self.token()?;
+        let client = self.builder().await.token(&token).connect().await?;
+        if self.kept_token().as_ref() != Some(&token) {
+            let _not_kept = files::replace(&self.last_token, token.as_bytes(), 0o600);
+        }
         Ok(client)
     }
 
-    fn token(&self) -> Result<Vec<u8>, String> {
-        token(&self.parameters).or_else(|problem| self.token.read().ok_or(problem.reason))
-    }
-
-    /// What the daemon says of its role, or why it says nothing.
-    pub(crate) async fn status(&self) -> Daemon {
-        if let Err(problem) = self.token() {
-            return Daemon::Refusing(problem);
-        }
-        let answer = self.order(async |client| client.status().await).await;
-        let error = match answer {
-            Ok(status) => return Daemon::Running(status),
-            Err(error) => error,
-        };
-        match error.kind() {
-            ErrorKind::Unavailable => Daemon::Starting,
-            ErrorKind::Timeout => Daemon::Silent,
-            _ => Daemon::Refusing(error.to_string()),
+    fn token(&self) -> Result<Token, Error> {
+        let token = token(&self.parameters).or_else(|error| self.kept_token().ok_or(error))?;
+        match token.legacy() {
+            Some(raw) if self.marks.has(Mark::RawToken) => Token::new(raw).map_err(Error::Token),
+            _ => Ok(token),
         }
     }
 
-    /// Fails in start phase 0, in which a daemon obeys no order, and says that it has no role.
-    ///
-    /// Only an order shows that. This one would end a copy of the database, so it is for a daemon that has
-    /// just started and was ordered nothing.
-    pub(crate) async fn started(&self) -> Result<(), Error> {
+    fn kept_token(&self) -> Option<Token> {
+        Token::new(Zeroizing::new(std::fs::read(&self.last_token).ok()?).as_slice()).ok()
+    }
+
+    pub(super) async fn status(&self) -> Result<Status, Error> {
+        self.order(async |client| client.status().await).await
+    }
+
+    /// Fails in start phase 0. Only an order shows that, and this one would end a copy of the
+    /// database, so it is for a daemon that has just started.
+    pub(super) async fn started(&self) -> Result<(), Error> {
         self.order(async |client| match client.status().await?.state {
             HaState::None => client.be_none().await,
             _ => Ok(()),
@@ -79,14 +106,13 @@ impl Orders {
     }
 
     pub(crate) async fn be_primary(&self, me: &str) -> Result<(), Error> {
-        self.order(async |client| client.be_primary(me).await).await
+        self.order(async |client| client.with_timeout(ROLE_LIMIT).be_primary(me).await).await
     }
 
-    /// The daemon goes on by itself; how it ends is an event. The order is given once: another one begins the
-    /// copy of the database anew.
-    pub(crate) async fn be_secondary(&self, me: &str, primary: Node) -> Result<(), NotOrdered> {
-        let client = self.connect().await.map_err(NotOrdered::Unsent)?;
-        client.be_secondary(me, primary, Wait::No).await.map_err(NotOrdered::Unknown)
+    /// Never retried, since a second order restarts the copy. Its result is an event.
+    pub(crate) async fn be_secondary(&self, me: &str, primary: Node) -> Result<(), Error> {
+        let client = self.connect().await.map_err(|error| Error::NotSent(error.into()))?;
+        Ok(client.be_secondary(me, primary, Wait::No).await?)
     }
 
     pub(crate) async fn be_none(&self) -> Result<(), Error> {
@@ -97,37 +123,29 @@ impl Orders {
         self.order(async |client| client.secondary_dead(node).await).await
     }
 
-    /// The daemon's events, until it ends.
-    pub(crate) async fn events(&self) -> Result<Events, Error> {
-        self.client().events()?.heartbeat(HEARTBEAT).once().subscribe().await
+    pub(super) async fn set_read_only(&self, read_only: bool) -> Result<(), Error> {
+        Ok(self.builder().await.set_read_only(read_only).await?)
     }
 
-    async fn order<T>(&self, order: impl AsyncFn(&Client) -> Result<T, Error>) -> Result<T, Error> {
-        let answer = self.try_once(&order).await;
-        match &answer {
-            // Another controller has connected in this moment. None of these orders does harm twice.
-            Err(error) if matches!(error.kind(), ErrorKind::Evicted | ErrorKind::Closed) => {
-                self.try_once(&order).await
+    pub(crate) async fn events(&self) -> Result<Events, Error> {
+        Ok(self.builder().await.events()?.heartbeat(HEARTBEAT).once().subscribe().await?)
+    }
+
+    /// Gives an idempotent order, and repeats it if another controller took the socket meanwhile.
+    async fn order<T>(
+        &self,
+        order: impl AsyncFn(&Client) -> Result<T, confd_ha::Error>,
+    ) -> Result<T, Error> {
+        let attempt = async || Ok(order(&self.connect().await?).await?);
+        match attempt().await {
+            Err(Error::Daemon(error))
+                if matches!(error.kind(), ErrorKind::Evicted | ErrorKind::Closed) =>
+            {
+                attempt().await
             }
-            _ => answer,
+            answer => answer,
         }
     }
-
-    async fn try_once<T>(
-        &self,
-        order: &impl AsyncFn(&Client) -> Result<T, Error>,
-    ) -> Result<T, Error> {
-        order(&self.connect().await?).await
-    }
-}
-
-/// Why an order may not have reached the daemon.
-#[derive(Debug)]
-pub(crate) enum NotOrdered {
-    /// It was not sent.
-    Unsent(Error),
-    /// It may have been sent, and the daemon may obey it.
-    Unknown(Error),
 }
 
 #[cfg(test)]
@@ -138,7 +156,6 @@ mod tests {
     use quorate_fixtures::confd::FakeConfd;
 
     use super::*;
-    use crate::flavour::Flavour;
     use crate::parameters::WrongValues;
 
     #[tokio::test]
@@ -152,18 +169,23 @@ mod tests {
             _ => None,
         };
         let parameters = Parameters::read(Flavour::Confd, variable, WrongValues::Refused).unwrap();
-        // Each action and each holder has its own.
+        // Each action and each supervisor has its own.
         let orders = || Orders::new(&parameters, directory.path());
-        let Daemon::Refusing(why) = orders().status().await else { panic!("there is no token") };
+        let why = orders().status().await.unwrap_err().to_string();
         assert!(why.contains("secret"), "{why}");
         assert!(orders().be_none().await.is_err());
         assert_eq!(fake.connections(), 0);
 
         fs::write(&file, "a secret").unwrap();
         fs::set_permissions(&file, Permissions::from_mode(0o600)).unwrap();
-        assert!(matches!(orders().status().await, Daemon::Running(_)));
+        assert!(orders().status().await.is_ok());
         fs::remove_file(&file).unwrap();
-        assert!(matches!(orders().status().await, Daemon::Running(_)));
-        assert_eq!(orders().token(), Ok(b"a secret".to_vec()));
+        assert!(orders().status().await.is_ok());
+        assert_eq!(orders().token().unwrap().as_bytes(), b"a secret");
+
+        files::replace(&file, b"sec\r\n", 0o640).unwrap();
+        assert_eq!(orders().token().unwrap().as_bytes(), b"sec");
+        Marks::new(directory.path()).set(Mark::RawToken).unwrap();
+        assert_eq!(orders().token().unwrap().as_bytes(), b"sec\r", "beside an older agent");
     }
 }

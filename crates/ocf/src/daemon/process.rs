@@ -1,97 +1,163 @@
-use std::fmt;
-use std::io;
+//! Finding and signalling processes.
+
+use std::ffi::OsStr;
 use std::net::{IpAddr, SocketAddr};
-use std::os::fd::OwnedFd;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use procfs::net::{TcpState, UnixState};
-use procfs::process::{FDTarget, all_processes};
-use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use procfs::process::{FDTarget, Stat, all_processes};
+use procfs::{ProcError, process};
 use rustix::io::Errno;
-use rustix::process::{Pid, PidfdFlags, Signal, kill_process_group, pidfd_open, pidfd_send_signal};
-use tokio::time::sleep;
+use rustix::process::{Pid, Signal, kill_process, kill_process_group};
+use serde::{Deserialize, Serialize};
+use tokio::time::{Instant, sleep};
 
-/// How often to look whether a process has ended.
-const LOOK_EVERY: Duration = Duration::from_millis(5);
+use crate::error::Error;
 
-/// A process, by a descriptor of it: its number may be taken by another once it has ended.
-#[derive(Debug)]
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+/// How long a killed process may take to end.
+const KILL_LIMIT: Duration = Duration::from_secs(10);
+
+/// A process. Its start time tells it from a later one with the same id, on any kernel.
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(crate) struct Process {
-    pid: Pid,
-    descriptor: OwnedFd,
+    pid: i32,
+    started: u64,
 }
 
 impl Process {
-    /// The one that accepts connections to this address of this node. Of a name, only the port counts.
-    pub(crate) fn listening_at(address: &str) -> Option<Self> {
-        let (host, port) = address.rsplit_once(':')?;
-        let (host, port) = (host.trim_matches(['[', ']']).parse().ok(), port.parse().ok()?);
-        let sockets = procfs::net::tcp().into_iter().chain(procfs::net::tcp6()).flatten();
-        let mut sockets = sockets.filter(|socket| socket.state == TcpState::Listen);
-        Self::with_socket(sockets.find(|socket| accepts(socket.local_address, host, port))?.inode)
+    pub(super) fn with_id(pid: i32) -> Result<Option<Self>, Error> {
+        Ok(stat(pid)?.map(|stat| Self { pid, started: stat.starttime }))
     }
 
-    /// The one that accepts connections to this unix socket.
-    pub(crate) fn listening_at_path(path: &Path) -> Option<Self> {
-        let sockets = procfs::net::unix().ok()?;
-        let mut sockets =
-            sockets.into_iter().filter(|socket| socket.state == UnixState::UNCONNECTED);
-        Self::with_socket(sockets.find(|socket| socket.path.as_deref() == Some(path))?.inode)
+    /// The one that listens on this TCP address. Of a host name, only the port counts.
+    pub(super) fn listening_at(address: &str) -> Result<Option<Self>, Error> {
+        let (host, port) = address.rsplit_once(':').unwrap_or_default();
+        let (host, port) = (host.trim_matches(['[', ']']).parse().ok(), port.parse().unwrap_or(0));
+        // The second table is missing where IPv6 is disabled.
+        let sockets =
+            procfs::net::tcp()?.into_iter().chain(procfs::net::tcp6().unwrap_or_default());
+        let sockets = sockets
+            .filter(|it| it.state == TcpState::Listen && accepts(it.local_address, host, port));
+        Self::with_socket(&sockets.map(|socket| socket.inode).collect::<Vec<_>>())
     }
 
-    fn with_socket(inode: u64) -> Option<Self> {
-        let has_it = |process: &procfs::process::Process| {
-            let mut descriptors = process.fd().into_iter().flatten().flatten();
-            descriptors
-                .any(|descriptor| matches!(descriptor.target, FDTarget::Socket(n) if n == inode))
+    /// The one that listens on this Unix socket, by whatever path it has bound it.
+    pub(crate) fn listening_at_path(path: &Path) -> Result<Option<Self>, Error> {
+        let is_same = |bound: &PathBuf| {
+            let directory = |path: &Path| path.parent()?.canonicalize().ok();
+            let is_alias = || directory(path).is_some_and(|ours| directory(bound) == Some(ours));
+            bound == path || (bound.file_name() == path.file_name() && is_alias())
         };
-        let process = all_processes().ok()?.flatten().find(has_it)?;
-        Self::open(Pid::from_raw(process.pid)?).ok()
+        let sockets = procfs::net::unix()?.into_iter();
+        let sockets =
+            sockets.filter(|it| it.state == UnixState::UNCONNECTED && it.path.iter().any(is_same));
+        Self::with_socket(&sockets.map(|socket| socket.inode).collect::<Vec<_>>())
     }
 
-    /// The process of this number, if there is one.
-    fn open(pid: Pid) -> io::Result<Self> {
-        Ok(Self { pid, descriptor: pidfd_open(pid, PidfdFlags::empty())? })
-    }
-
-    /// Kills it, unless it has ended.
-    pub(crate) fn kill(&self) -> Result<(), String> {
-        self.signal(Signal::KILL)
-    }
-
-    /// Kills it and the commands that it runs, each of which is a process group, as it is itself.
-    pub(crate) fn kill_with_commands(&self) -> Result<(), String> {
-        // It starts no other meanwhile.
-        self.signal(Signal::STOP)?;
-        let us = self.pid.as_raw_nonzero().get();
-        let processes = all_processes().into_iter().flatten().flatten();
-        let children =
-            processes.filter_map(|process| process.stat().ok().filter(|stat| stat.ppid == us));
-        for group in children.filter_map(|child| Pid::from_raw(child.pgrp)).chain([self.pid]) {
-            let _ended = kill_process_group(group, Signal::KILL);
+    fn with_socket(inodes: &[u64]) -> Result<Option<Self>, Error> {
+        if inodes.is_empty() {
+            return Ok(None);
         }
-        self.kill()
+        Self::find(|process| {
+            let mut descriptors = process.fd().into_iter().flatten().flatten();
+            descriptors.any(|it| matches!(it.target, FDTarget::Socket(n) if inodes.contains(&n)))
+        })
     }
 
-    fn signal(&self, signal: Signal) -> Result<(), String> {
-        match pidfd_send_signal(&self.descriptor, signal) {
+    /// One that has inherited this environment variable.
+    pub(super) fn with_variable(name: &str, value: &str) -> Result<Option<Self>, Error> {
+        Self::find(|process| {
+            process
+                .environ()
+                .is_ok_and(|all| all.get(OsStr::new(name)).is_some_and(|it| it == value))
+        })
+    }
+
+    fn find(is_wanted: impl FnMut(&process::Process) -> bool) -> Result<Option<Self>, Error> {
+        let found = all_processes()?.flatten().filter(is_wanted);
+        found.filter_map(|process| Self::with_id(process.pid).transpose()).next().transpose()
+    }
+
+    fn stat(self) -> Result<Option<Stat>, Error> {
+        Ok(stat(self.pid)?.filter(|stat| stat.starttime == self.started))
+    }
+
+    pub(super) fn is_running(self) -> Result<bool, Error> {
+        Ok(self.stat()?.is_some())
+    }
+
+    pub(super) fn is_stopped(self) -> bool {
+        self.stat().is_ok_and(|stat| stat.is_some_and(|stat| stat.state == 'T'))
+    }
+
+    /// Does nothing if the process has ended.
+    pub(super) fn signal(self, signal: Signal) -> Result<(), Error> {
+        let Some(pid) = self.stat()?.and_then(|_| Pid::from_raw(self.pid)) else { return Ok(()) };
+        match kill_process(pid, signal) {
             Ok(()) | Err(Errno::SRCH) => Ok(()),
-            Err(error) => Err(format!("process {self} cannot be killed: {error}")),
+            Err(errno) => Err(Error::Signal { pid: self.pid, cause: errno.into() }),
         }
     }
 
-    /// Returns when it has ended.
-    pub(crate) async fn ended(&self) {
-        while self.is_running() {
-            sleep(LOOK_EVERY).await;
-        }
+    /// Stops it, and waits until that has taken effect.
+    pub(super) async fn suspend(self) -> Result<(), Error> {
+        self.signal(Signal::STOP)?;
+        self.wait_while(|stat| stat.state != 'T', KILL_LIMIT).await
     }
 
-    fn is_running(&self) -> bool {
-        let mut descriptors = [PollFd::new(&self.descriptor, PollFlags::IN)];
-        // It is readable once the process has ended.
-        poll(&mut descriptors, Some(&Timespec::default())) == Ok(0)
+    /// Kills it, and waits for its end.
+    pub(super) async fn kill(self) -> Result<(), Error> {
+        self.signal(Signal::KILL)?;
+        self.ended(KILL_LIMIT).await
+    }
+
+    /// Kills it and the commands it runs, each of which is a process group.
+    pub(crate) async fn kill_with_commands(self) -> Result<(), Error> {
+        // It must not start another meanwhile.
+        self.signal(Signal::STOP)?;
+        let children = all_processes()?.flatten().filter_map(|process| process.stat().ok());
+        for child in children.filter(|stat| stat.ppid == self.pid) {
+            let _ended = Pid::from_raw(child.pgrp).map(|it| kill_process_group(it, Signal::KILL));
+        }
+        self.kill().await
+    }
+
+    pub(super) async fn ended(self, limit: Duration) -> Result<(), Error> {
+        self.wait_while(|_| true, limit).await
+    }
+
+    async fn wait_while(self, condition: fn(Stat) -> bool, limit: Duration) -> Result<(), Error> {
+        let deadline = Instant::now() + limit;
+        while self.stat()?.is_some_and(condition) {
+            if Instant::now() >= deadline {
+                return Err(Error::Timeout {
+                    what: format!("stopping process {}", self.pid),
+                    limit,
+                });
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+        Ok(())
+    }
+}
+
+/// `None` only if the process has certainly ended.
+fn stat(pid: i32) -> Result<Option<Stat>, Error> {
+    match process::Process::new(pid).and_then(|process| process.stat()) {
+        // Other threads can outlive the first, with all descriptors.
+        Ok(stat) if matches!(stat.state, 'Z' | 'X') && stat.num_threads <= 1 => Ok(None),
+        Ok(stat) => Ok(Some(stat)),
+        Err(ProcError::NotFound(_)) => Ok(None),
+        Err(_)
+            if Pid::from_raw(pid).map(rustix::process::test_kill_process)
+                == Some(Err(Errno::SRCH)) =>
+        {
+            Ok(None)
+        }
+        Err(error) => Err(error.into()),
     }
 }
 
@@ -99,12 +165,6 @@ impl Process {
 fn accepts(local: SocketAddr, host: Option<IpAddr>, port: u16) -> bool {
     let ip = local.ip().to_canonical();
     local.port() == port && (ip.is_unspecified() || host.is_none_or(|host| host == ip))
-}
-
-impl fmt::Display for Process {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.pid.as_raw_nonzero().fmt(f)
-    }
 }
 
 #[cfg(test)]
@@ -121,5 +181,15 @@ mod tests {
         assert!(accepts("0.0.0.0:4565", Some("127.0.0.1")) && accepts("[::1]:4565", None));
         assert!(!accepts("127.0.0.2:4565", Some("127.0.0.1")));
         assert!(!accepts("127.0.0.1:4566", None));
+    }
+
+    #[test]
+    fn a_socket_is_found_through_a_symbolic_link() {
+        let root = tempfile::tempdir().unwrap();
+        let _listener = std::os::unix::net::UnixListener::bind(root.path().join("ipc")).unwrap();
+        std::os::unix::fs::symlink(&root, root.path().join("alias")).unwrap();
+        let found = Process::listening_at_path(&root.path().join("alias/ipc")).unwrap().unwrap();
+        assert!(found.is_running().unwrap());
+        assert!(!Process { started: found.started + 1, ..found }.is_running().unwrap());
     }
 }

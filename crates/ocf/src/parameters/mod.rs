@@ -8,36 +8,69 @@ use std::str::FromStr;
 use std::time::Duration;
 
 pub(crate) use self::table::{Content, Definition, PARAMETERS};
+use crate::daemon::Ports;
 use crate::flavour::Flavour;
+use crate::installation::Installation;
 use crate::outcome::{Code, Outcome};
-use crate::situation::{Closing, Rules};
 
 /// What the operator has set, with defaults for the rest.
 #[derive(Clone, Debug)]
 pub(crate) struct Parameters {
     pub(crate) flavour: Flavour,
-    /// Whether the agent starts and stops the daemon.
-    pub(crate) is_managed: bool,
-    pub(crate) configuration: PathBuf,
-    pub(crate) start: Words,
-    pub(crate) phase1: Words,
-    pub(crate) phase2: Words,
-    pub(crate) stop: Words,
-    pub(crate) address: String,
-    pub(crate) unix: Option<PathBuf>,
-    pub(crate) access_file: Option<PathBuf>,
+    pub(crate) installation: Installation,
+    /// Replacements for the vendor's commands.
+    pub(crate) start: Option<Words>,
+    pub(crate) phase1: Option<Words>,
+    pub(crate) phase2: Option<Words>,
+    pub(crate) stop: Option<Words>,
+    pub(crate) after_phase0: Option<Words>,
+    pub(crate) after_phase1: Option<Words>,
+    /// `user` is set, and so applies to the replacements too.
+    pub(crate) has_user: bool,
+    /// `addr` or `unix` is set.
+    pub(crate) has_endpoint: bool,
     pub(crate) token_file: Option<PathBuf>,
     pub(crate) ha_address: Option<String>,
     pub(crate) order_timeout: Duration,
-    /// Whether a primary is demoted by a restart of its daemon.
-    pub(crate) demotes_by_restart: bool,
+    pub(crate) ports: Option<Ports>,
     pub(crate) north_down: Option<Words>,
     pub(crate) north_up: Option<Words>,
-    pub(crate) fast_fail: bool,
     pub(crate) rules: Rules,
 }
 
-/// What is done about values that make no sense.
+/// The settings that the supervisor's policy depends on.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Rules {
+    /// The agent starts and stops the daemon.
+    pub(crate) managed: bool,
+    pub(crate) strict: bool,
+    pub(crate) gate: Gate,
+    pub(crate) read_only: bool,
+    /// `on_no_primary=ignore`: only a demotion closes the node.
+    pub(crate) stays_open: bool,
+    pub(crate) demotes_by_restart: bool,
+    pub(crate) join_wait: Duration,
+    pub(crate) min_in_sync: usize,
+    pub(crate) min_in_sync_closes: bool,
+    pub(crate) bootstrap: Option<String>,
+    pub(crate) fast_fail: bool,
+    /// The daemon's tick timeout, if it is known.
+    pub(crate) tick: Option<Duration>,
+    pub(crate) ha_port: u16,
+}
+
+/// How northbound access is closed.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub(crate) enum Gate {
+    /// By firewall rules, a hook or read-only mode, which takes milliseconds.
+    #[default]
+    Firewall,
+    /// By suspending or restarting the daemon.
+    Process,
+    None,
+}
+
+/// What is done about invalid values.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum WrongValues {
     Refused,
@@ -45,11 +78,11 @@ pub(crate) enum WrongValues {
     Ignored,
 }
 
-/// A command, and its arguments.
+/// A command and its arguments.
 pub(crate) type Words = Vec<String>;
 
 impl Parameters {
-    /// Reads the environment of an action.
+    /// Reads the environment of an action, and the installation that it names.
     ///
     /// # Errors
     ///
@@ -59,69 +92,95 @@ impl Parameters {
         variable: impl Fn(&str) -> Option<String>,
         wrong_values: WrongValues,
     ) -> Result<Self, Outcome> {
-        let values = Values { variable, wrong_values };
+        let values = Values { flavour, variable, wrong_values };
         let name = format!("{}_dir", flavour.command());
         let directory = values.text(&name).or_else(|| (values.variable)(&name.to_uppercase()));
         let directory = PathBuf::from(directory.unwrap_or_else(|| flavour.directory().to_owned()));
-        let configuration = values.text("conf").map(PathBuf::from);
-        let configuration =
-            configuration.unwrap_or_else(|| directory.join(flavour.configuration()));
-        let command = |name: &str, arguments: &[&str]| {
-            values.words(name).unwrap_or_else(|| {
-                let program = directory.join("bin").join(flavour.command());
-                let arguments = arguments.iter().map(|word| (*word).to_owned());
-                [program.to_string_lossy().into_owned()].into_iter().chain(arguments).collect()
-            })
+        let installation = Installation::read(flavour, &directory, |name| values.text(name));
+        values.parse::<u64>("max_files")?;
+
+        let managed = values.choice("mode")? == "managed";
+        let (ports, north_down) =
+            (values.parse::<Ports>("northbound_ports")?, values.words("north_down"));
+        let read_only = values.flag("read_only")?;
+        let gate = match managed {
+            _ if ports.is_some() || north_down.is_some() || read_only => Gate::Firewall,
+            true => Gate::Process,
+            false => Gate::None,
         };
-        let is_managed = values.choice("mode")? == "managed";
-        let north_down = values.words("north_down");
-        let (has_north_down, min_in_sync) = (north_down.is_some(), values.parse("min_in_sync")?);
-        let closing = match (values.choice("on_no_primary")?.as_str(), has_north_down) {
-            ("ignore", _) => Closing::Never,
-            (_, true) => Closing::AtOnce,
-            (_, false) => Closing::ByRestart,
+        let demotes_by_restart = match values.choice("demote")?.as_str() {
+            "auto" => gate == Gate::Process,
+            choice => managed && choice == "restart",
         };
-        let min_in_sync_closes_north = values.choice("min_in_sync_action")? == "close-north";
-        let is_strict = wrong_values == WrongValues::Refused;
-        if is_strict && !is_managed && closing == Closing::ByRestart {
-            return Err(wrong("mode", "is roles: set north_down, or on_no_primary to ignore"));
-        }
-        if is_strict && min_in_sync_closes_north && !has_north_down {
-            return Err(wrong("min_in_sync_action", "is close-north: set north_down"));
-        }
+        let configured_port =
+            installation.configuration.get("ha/port").and_then(|it| it.parse().ok());
         let rules = Rules {
+            managed,
+            strict: values.choice("durability")? == "strict",
+            gate,
+            read_only,
+            stays_open: values.choice("on_no_primary")? == "ignore",
+            demotes_by_restart,
             join_wait: values.time("join_wait")?,
-            min_in_sync,
-            min_in_sync_closes_north,
-            closing,
+            min_in_sync: values.parse("min_in_sync")?.unwrap_or(0),
+            min_in_sync_closes: values.choice("min_in_sync_action")? == "close-north",
             bootstrap: values.text("bootstrap"),
+            fast_fail: values.flag("fast_fail")?,
+            tick: installation.configuration.tick(),
+            ha_port: values
+                .parse("ha_port")?
+                .or(configured_port)
+                .unwrap_or_else(|| flavour.ha_port()),
         };
-        let conf = configuration.to_string_lossy().into_owned();
-        Ok(Self {
+        let parameters = Self {
             flavour,
-            is_managed,
-            start: command("start_command", &["--start-phase0", "-c", &conf]),
-            phase1: command("phase1_command", &["--start-phase1"]),
-            phase2: command("phase2_command", &["--start-phase2"]),
-            stop: command("stop_command", &["--stop"]),
-            configuration,
-            address: values.text("addr").unwrap_or_else(|| format!("127.0.0.1:{}", flavour.port())),
-            unix: values.text("unix").map(PathBuf::from),
-            access_file: values.text("access_file").map(PathBuf::from),
+            installation,
+            start: values.words("start_command"),
+            phase1: values.words("phase1_command"),
+            phase2: values.words("phase2_command"),
+            stop: values.words("stop_command"),
+            after_phase0: values.words("after_phase0"),
+            after_phase1: values.words("after_phase1"),
+            has_user: values.text("user").is_some(),
+            has_endpoint: values.text("addr").is_some() || values.text("unix").is_some(),
             token_file: values.text("token_file").map(PathBuf::from),
             ha_address: values.text("ha_address"),
             order_timeout: values.time("order_timeout")?,
-            demotes_by_restart: is_managed && values.choice("demote")? == "restart",
+            ports,
             north_down,
             north_up: values.words("north_up"),
-            fast_fail: values.choice("fast_fail")? == "true",
             rules,
-        })
+        };
+        match parameters.contradiction() {
+            Some((name, problem)) if wrong_values == WrongValues::Refused => {
+                Err(wrong(name, problem))
+            }
+            _ => Ok(parameters),
+        }
+    }
+
+    fn contradiction(&self) -> Option<(&'static str, &'static str)> {
+        let rules = &self.rules;
+        if rules.gate == Gate::None && !rules.stays_open {
+            Some((
+                "mode",
+                "is roles: set north_down or northbound_ports, or on_no_primary to ignore",
+            ))
+        } else if rules.min_in_sync_closes && rules.gate != Gate::Firewall {
+            Some(("min_in_sync_action", "is close-north: set north_down or northbound_ports"))
+        } else if rules.strict && self.ports.is_none() {
+            Some(("durability", "is strict: list the clients' ports in northbound_ports"))
+        } else if rules.strict && rules.stays_open {
+            Some(("durability", "is strict: on_no_primary must not be ignore"))
+        } else {
+            None
+        }
     }
 }
 
 /// The values of the environment, and the defaults of the table.
 struct Values<F> {
+    flavour: Flavour,
     variable: F,
     wrong_values: WrongValues,
 }
@@ -130,42 +189,52 @@ impl<F: Fn(&str) -> Option<String>> Values<F> {
     fn text(&self, name: &str) -> Option<String> {
         let set = (self.variable)(&format!("OCF_RESKEY_{name}")).filter(|value| !value.is_empty());
         set.or_else(|| {
-            let default = definition(name).default;
+            let default = definition(name).default(self.flavour);
             (!default.is_empty()).then(|| default.to_owned())
         })
     }
 
+    /// Splits as a shell does. Without matching quotes, only blanks are special.
     fn words(&self, name: &str) -> Option<Words> {
-        let words: Words = self.text(name)?.split_whitespace().map(str::to_owned).collect();
+        let text = self.text(name)?;
+        let quoted = shlex::split(&text).filter(|_| text.contains(['"', '\'']));
+        let words = quoted.unwrap_or_else(|| text.split_whitespace().map(str::to_owned).collect());
         (!words.is_empty()).then_some(words)
     }
 
-    fn value<T>(&self, name: &str, read: impl Fn(&str) -> Result<T, String>) -> Result<T, Outcome> {
+    fn value<T, E: Display>(
+        &self,
+        name: &str,
+        read: impl Fn(&str) -> Result<T, E>,
+    ) -> Result<T, Outcome> {
         let text = self.text(name).unwrap_or_default();
-        let value = match read(&text) {
-            Err(_) if self.wrong_values == WrongValues::Ignored => read(definition(name).default),
+        let value = match read(text.trim()) {
+            Err(_) if self.wrong_values == WrongValues::Ignored => {
+                read(definition(name).default(self.flavour))
+            }
             value => value,
         };
-        value.map_err(|problem| wrong(name, format_args!("is {text:?}{problem}")))
+        value.map_err(|problem| wrong(name, format_args!("is {text:?}: {problem}")))
     }
 
-    fn parse<T: FromStr<Err: Display>>(&self, name: &str) -> Result<T, Outcome> {
-        self.value(name, |text| text.parse().map_err(|error| format!(": {error}")))
+    fn parse<T: FromStr<Err: Display>>(&self, name: &str) -> Result<Option<T>, Outcome> {
+        self.value(name, |text| (!text.is_empty()).then(|| text.parse()).transpose())
     }
 
     fn choice(&self, name: &str) -> Result<String, Outcome> {
-        let choices = match definition(name).content {
-            Content::Select(choices) => choices,
-            _ => &["true", "false"],
-        };
+        let choices = definition(name).content.options();
         self.value(name, |text| match choices.contains(&text) {
             true => Ok(text.to_owned()),
-            false => Err(format!(", not {}", choices.join(" or "))),
+            false => Err(format!("not {}", choices.join(" or "))),
         })
     }
 
+    fn flag(&self, name: &str) -> Result<bool, Outcome> {
+        self.value(name, |text| boolean(text).ok_or("not true or false"))
+    }
+
     fn time(&self, name: &str) -> Result<Duration, Outcome> {
-        self.value(name, |text| time(text).ok_or_else(|| ", and no time such as 5s".to_owned()))
+        self.value(name, quorate_support::duration::parse)
     }
 }
 
@@ -178,25 +247,19 @@ fn wrong(name: &str, problem: impl Display) -> Outcome {
     Code::Configured.because(format_args!("the parameter {name} {problem}"))
 }
 
-/// A time as Pacemaker writes it: a number of seconds, or with a unit.
-pub(crate) fn time(text: &str) -> Option<Duration> {
-    let text = text.trim();
-    let at = text.find(|character: char| !character.is_ascii_digit()).unwrap_or(text.len());
-    let (number, unit) = text.split_at(at);
-    let number: u64 = number.parse().ok()?;
-    let milliseconds = match unit.trim() {
-        "ms" | "msec" => 1,
-        "" | "s" | "sec" => 1000,
-        "m" | "min" => 60 * 1000,
-        "h" | "hr" => 60 * 60 * 1000,
-        _ => return None,
-    };
-    number.checked_mul(milliseconds).map(Duration::from_millis)
+/// Reads a boolean as Pacemaker does.
+pub(crate) fn boolean(text: &str) -> Option<bool> {
+    match text.to_ascii_lowercase().as_str() {
+        "true" | "on" | "yes" | "y" | "1" => Some(true),
+        "false" | "off" | "no" | "n" | "0" => Some(false),
+        _ => None,
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::installation::Endpoint;
 
     fn read(set: &[(&str, &str)]) -> Result<Parameters, Outcome> {
         read_with(set, WrongValues::Refused)
@@ -213,12 +276,15 @@ mod tests {
     #[test]
     fn all_have_defaults() {
         let parameters = read(&[]).unwrap();
-        assert_eq!(parameters.address, "127.0.0.1:4565");
+        let Parameters { installation, rules, .. } = &parameters;
+        assert_eq!(installation.endpoints, [Endpoint::Tcp("127.0.0.1:4565".into())]);
+        assert_eq!(installation.program.to_str(), Some("/opt/confd/bin/confd"));
         assert_eq!(
-            parameters.start,
-            ["/opt/confd/bin/confd", "--start-phase0", "-c", "/opt/confd/etc/confd/confd.conf"]
+            installation.start_options(Flavour::Confd),
+            ["--start-phase0", "-c", "/opt/confd/etc/confd/confd.conf"]
         );
-        assert!(parameters.is_managed && parameters.demotes_by_restart && parameters.fast_fail);
+        assert!(rules.managed && rules.demotes_by_restart && rules.fast_fail);
+        assert!(!read(&[("northbound_ports", "2022")]).unwrap().rules.demotes_by_restart);
         assert_eq!(parameters.rules.join_wait, Duration::from_secs(5));
     }
 
@@ -227,10 +293,12 @@ mod tests {
         for (name, value, problem) in [
             ("mode", "both", "not managed or roles"),
             ("mode", "roles", "set north_down"),
-            ("order_timeout", "soon", "no time such as 5s"),
+            ("order_timeout", "soon", "soon"),
             ("min_in_sync", "-1", "invalid digit"),
             ("min_in_sync_action", "close-north", "set north_down"),
-            ("fast_fail", "yes", "not true or false"),
+            ("fast_fail", "maybe", "not true or false"),
+            ("durability", "strict", "northbound_ports"),
+            ("northbound_ports", "22; flush ruleset", "22;"),
         ] {
             let outcome = read(&[(name, value)]).unwrap_err();
             assert_eq!(outcome.code, Code::Configured);
@@ -242,12 +310,23 @@ mod tests {
     fn a_wrong_value_takes_no_right_one_with_it() {
         let set = [("mode", "roles"), ("order_timeout", "5sek"), ("min_in_sync", "-1")];
         let parameters = read_with(&set, WrongValues::Ignored).unwrap();
-        assert!(!parameters.is_managed);
+        assert!(!parameters.rules.managed);
         assert_eq!(parameters.order_timeout, Duration::from_secs(5));
     }
 
     #[test]
+    fn booleans_and_commands_have_their_usual_spellings() {
+        for (text, value) in [("yes", true), ("True", true), ("1", true), ("off", false)] {
+            assert_eq!(read(&[("fast_fail", text)]).unwrap().rules.fast_fail, value);
+        }
+        let words = |text| read(&[("north_up", text)]).unwrap().north_up.unwrap();
+        assert_eq!(words("sh -c 'a b'"), ["sh", "-c", "a b"]);
+        assert_eq!(words(r"say #1 a\b"), ["say", "#1", r"a\b"]);
+    }
+
+    #[test]
     fn times_have_units() {
+        let time = |text| Some(read(&[("order_timeout", text)]).ok()?.order_timeout);
         for (text, milliseconds) in [("500ms", 500), ("5", 5000), ("5s", 5000), ("2 min", 120_000)]
         {
             assert_eq!(time(text), Some(Duration::from_millis(milliseconds)), "{text}");

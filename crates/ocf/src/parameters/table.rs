@@ -1,12 +1,14 @@
 //! Every parameter of the agent, once: its default, its type, and what people are told.
 
+use crate::flavour::Flavour;
+
 /// A parameter of the resource.
 #[derive(Debug)]
 pub(crate) struct Definition {
     pub(crate) name: &'static str,
     pub(crate) content: Content,
     /// What it is where it is not set; empty for none.
-    pub(crate) default: &'static str,
+    default: &'static str,
     /// Whether a change takes effect without a restart of the daemon.
     pub(crate) is_reloadable: bool,
     pub(crate) short: &'static str,
@@ -21,6 +23,22 @@ pub(crate) enum Content {
     /// With a unit, or in seconds.
     Time,
     Select(&'static [&'static str]),
+}
+
+impl Definition {
+    pub(crate) fn default(&self, flavour: Flavour) -> &'static str {
+        match (self.name, flavour) {
+            // Recovering an NSO that was merely busy takes minutes.
+            ("order_timeout", Flavour::Nso) => "30s",
+            _ => self.default,
+        }
+    }
+}
+
+impl Content {
+    pub(crate) fn options(self) -> &'static [&'static str] {
+        if let Select(options) = self { options } else { &[] }
+    }
 }
 
 /// One that needs a restart; see the functions below for the others.
@@ -46,41 +64,239 @@ pub(crate) const PARAMETERS: &[Definition] = &[
         Select(&["managed", "roles"]),
         "managed",
         "who starts the daemon",
-        "managed: this agent starts and stops the daemon. Disable its systemd unit. roles: something else \
-         does, such as systemd or a container engine; the agent only gives the daemon its role.",
+        "managed: the agent starts and stops the daemon. Disable its systemd unit. roles: systemd \
+         or a container engine does, and the agent only assigns the role.",
     ),
+    reloadable(parameter(
+        "bootstrap",
+        Text,
+        "",
+        "node that becomes the first primary",
+        "The node whose database the others copy when there is no ledger yet. Remove it after the \
+         first start.",
+    )),
+    reloadable(parameter(
+        "token_file",
+        Text,
+        "",
+        "file with the HA token",
+        "The shared secret, the same on every node and not accessible to other users. Required \
+         unless token is set.",
+    )),
+    reloadable(parameter(
+        "token",
+        Text,
+        "",
+        "HA token, for cibsecret only",
+        "Replaces token_file. Set it with cibsecret, which keeps the value out of the CIB.",
+    )),
+    parameter(
+        "durability",
+        Select(&["normal", "strict"]),
+        "normal",
+        "whether commits block rather than risk a loss",
+        "strict: commits wait for a lost secondary until its removal is stored safely, and only \
+         the primary is open. Needs northbound_ports and a tick timeout of PT0S.",
+    ),
+    parameter(
+        "northbound_ports",
+        Text,
+        "",
+        "ports of the northbound interfaces",
+        "The ports that the agent closes with nftables, such as 2022 8080-8089 161/udp. Without \
+         this, north_down or read_only, the agent closes a node by suspending or restarting its \
+         daemon.",
+    ),
+    reloadable(parameter(
+        "north_down",
+        Text,
+        "",
+        "command that blocks northbound access",
+        "It has to block both directions. Must be idempotent and finish \
+         within 10 seconds. Runs every 2 seconds while the node is closed. Needs north_up.",
+    )),
+    reloadable(parameter(
+        "north_up",
+        Text,
+        "",
+        "command that allows northbound access",
+        "Undoes north_down.",
+    )),
+    parameter(
+        "read_only",
+        Boolean,
+        "false",
+        "keep all but the open primary read-only",
+        "Keeps every node but the open primary in read-only mode, which also stops local writers. \
+         Not verified against a real daemon.",
+    ),
+    reloadable(parameter(
+        "on_no_primary",
+        Select(&["close-north", "ignore"]),
+        "close-north",
+        "whether a node closes to protect writes",
+        "ignore: only a demotion closes a node, so writes to a node without a role or quorum are \
+         lost. Required with mode=roles if nothing can close the node.",
+    )),
+    parameter(
+        "demote",
+        Select(&["auto", "restart", "none"]),
+        "auto",
+        "how a primary is demoted",
+        "none: the node is closed and drops its role. restart: the daemon is stopped, and started \
+         again in the background. auto: none if the node can be closed without a restart. With \
+         mode=roles it is always none.",
+    ),
+    reloadable(parameter(
+        "join_wait",
+        Time,
+        "5s",
+        "how long a new primary waits for its secondaries",
+        "A new primary opens when all in-sync nodes follow it, or after this time.",
+    )),
+    reloadable(parameter(
+        "min_in_sync",
+        Integer,
+        "0",
+        "expected number of in-sync secondaries",
+        "A primary with fewer in-sync secondaries is reported as degraded.",
+    )),
+    reloadable(parameter(
+        "min_in_sync_action",
+        Select(&["report", "close-north"]),
+        "report",
+        "what a primary does below min_in_sync",
+        "close-north: the primary is closed until enough secondaries are in sync. Needs \
+         northbound_ports, north_down or read_only.",
+    )),
+    parameter(
+        "ha_address",
+        Text,
+        "",
+        "address of this node for replication",
+        "Defaults to the node's first corosync link. For another network, set it per node with a \
+         rule: params rule #uname eq n1 ha_address=192.0.2.1.",
+    ),
+    parameter(
+        "ha_port",
+        Integer,
+        "",
+        "port on which the daemons replicate",
+        "Defaults to ha/port in the configuration, or to 4569 for ConfD and 4570 for NSO. It \
+         tells the agent and does not configure the daemon.",
+    ),
+    reloadable(parameter(
+        "order_timeout",
+        Time,
+        "5s",
+        "timeout for one answer of the daemon",
+        "A daemon that misses it twice in a row has failed.",
+    )),
+    reloadable(parameter(
+        "fast_fail",
+        Boolean,
+        "true",
+        "report failures at once",
+        "Reports a daemon that dies or hangs to Pacemaker without waiting for the next monitor.",
+    )),
     parameter(
         "confd_dir",
         Text,
         "",
         "directory of ConfD",
-        "The directory that has bin/confd. Defaults to that in the environment variable CONFD_DIR, or to \
-         /opt/confd.",
+        "The directory that has bin/confd. Defaults to CONFD_DIR, or to /opt/confd.",
     ),
     parameter(
         "ncs_dir",
         Text,
         "",
         "directory of NSO",
-        "The directory that has bin/ncs. Defaults to that in the environment variable NCS_DIR, or to \
-         /opt/ncs/current.",
+        "The directory that has bin/ncs. Defaults to NCS_DIR, or to /opt/ncs/current.",
     ),
     parameter(
         "conf",
         Text,
         "",
         "configuration file",
-        "Defaults to etc/confd/confd.conf in the directory of the installation, or to /etc/ncs/ncs.conf. HA \
-         has to be enabled in it, with the same port and tick timeout on every node; NSO's own HA has to \
-         be disabled.",
+        "Defaults to etc/confd/confd.conf in confd_dir, or to ncs.conf in NCS_CONFIG_DIR or \
+         /etc/ncs.",
     ),
+    parameter(
+        "env_file",
+        Text,
+        "",
+        "file with environment variables for the daemon",
+        "NAME=VALUE lines, as for systemd. For NSO it is read after ncsrc, installdirs and \
+         ncs.systemd.conf.",
+    ),
+    parameter(
+        "user",
+        Text,
+        "",
+        "user that runs the daemon",
+        "Defaults to the owner of the database, else to the owner of ncs.systemd.conf, else to \
+         User in the systemd unit. Commands that replace the vendor's run as root unless this is \
+         set.",
+    ),
+    parameter(
+        "work_dir",
+        Text,
+        "",
+        "working directory of the daemon",
+        "The base of relative paths in the configuration. Defaults to NCS_RUN_DIR, or to the \
+         directory of conf.",
+    ),
+    reloadable(parameter(
+        "db_dir",
+        Text,
+        "",
+        "database directory",
+        "Where the agent checks the database's identity. Defaults to that in the configuration.",
+    )),
+    parameter(
+        "max_files",
+        Integer,
+        "",
+        "limit of open files for the daemon",
+        "Defaults to LimitNOFILE in the systemd unit, else to 65535 for NSO.",
+    ),
+    parameter(
+        "addr",
+        Text,
+        "",
+        "address of the daemon's IPC port",
+        "HOST:PORT. Defaults to that in the configuration, or to 127.0.0.1:4565 for ConfD and \
+         127.0.0.1:4569 for NSO.",
+    ),
+    parameter(
+        "unix",
+        Text,
+        "",
+        "the daemon's local IPC socket",
+        "A path that is used in place of addr. Defaults to NSO's ncs-local-ipc.",
+    ),
+    reloadable(parameter(
+        "access_file",
+        Text,
+        "",
+        "file with the secret of the IPC access check",
+        "Defaults to that in the configuration, if the check is enabled.",
+    )),
     parameter(
         "start_command",
         Text,
         "",
-        "command that starts the daemon in start phase 0",
-        "Words separated by blanks; there is no shell. Defaults to confd --start-phase0 -c CONF, run by root. \
-         For another user: runuser -u USER -- /opt/confd/bin/confd --start-phase0 -c CONF.",
+        "command that starts the daemon in phase 0",
+        "Defaults to confd --start-phase0 -c CONF. In all commands, quotes group words, but there \
+         is no shell.",
+    ),
+    parameter(
+        "after_phase0",
+        Text,
+        "",
+        "command to run between start phases 0 and 1",
+        "Runs as root at every start of the daemon, for example to start validation callbacks. \
+         Its failure fails the start.",
     ),
     parameter(
         "phase1_command",
@@ -90,142 +306,25 @@ pub(crate) const PARAMETERS: &[Definition] = &[
         "Defaults to confd --start-phase1.",
     ),
     parameter(
+        "after_phase1",
+        Text,
+        "",
+        "command to run after start phase 1",
+        "Like after_phase0, for subscribers and data providers. The node has no role yet.",
+    ),
+    parameter(
         "phase2_command",
         Text,
         "",
         "command for start phase 2",
-        "Opens the north side. Defaults to confd --start-phase2.",
+        "Starts the northbound interfaces. Defaults to confd --start-phase2.",
     ),
     parameter(
         "stop_command",
         Text,
         "",
         "command that stops the daemon",
-        "Defaults to confd --stop. A daemon that is still there after two thirds of the action's timeout is \
-         killed.",
+        "Defaults to confd --stop. A daemon that still runs after two thirds of the action's \
+         timeout is killed.",
     ),
-    parameter(
-        "addr",
-        Text,
-        "",
-        "address of the daemon's IPC port",
-        "HOST:PORT. Defaults to 127.0.0.1:4565, for NSO to 127.0.0.1:4569.",
-    ),
-    parameter(
-        "unix",
-        Text,
-        "",
-        "the daemon's local IPC socket",
-        "A path, which is used in place of addr: for NSO with ncs-local-ipc, /tmp/nso/nso-ipc.",
-    ),
-    reloadable(parameter(
-        "access_file",
-        Text,
-        "",
-        "file with the secret of the IPC access check",
-        "Needed where the daemon's configuration enables that check.",
-    )),
-    reloadable(parameter(
-        "token_file",
-        Text,
-        "",
-        "file with the HA token",
-        "The secret that the nodes show each other, the same on every node. Owned by root, mode 600. Required, \
-         unless token is set.",
-    )),
-    reloadable(parameter(
-        "token",
-        Text,
-        "",
-        "HA token, for cibsecret only",
-        "In place of token_file. Everybody can read Pacemaker's configuration, so have cibsecret set it, which \
-         keeps the value out of there.",
-    )),
-    parameter(
-        "ha_address",
-        Text,
-        "",
-        "address at which the other nodes reach this node's HA port",
-        "Defaults to that of the node's first link in corosync. For another network, each node needs a value of \
-         its own, by a rule of Pacemaker: params rule #uname eq n1 ha_address=192.0.2.1. The port is that of \
-         the configuration file, the same on every node.",
-    ),
-    reloadable(parameter(
-        "order_timeout",
-        Time,
-        "5s",
-        "time for one answer of the daemon",
-        "A daemon that needs longer counts as hanging, and is restarted. The timeout of monitor has to be more \
-         than twice as long.",
-    )),
-    parameter(
-        "demote",
-        Select(&["restart", "none"]),
-        "restart",
-        "how a primary is demoted",
-        "restart: the daemon is stopped, and started with its north side closed. none: it is ordered to be \
-         neither primary nor secondary, in which role it takes writes that are lost, unless north_down \
-         closes it. In the mode roles it is always none.",
-    ),
-    reloadable(parameter(
-        "north_down",
-        Text,
-        "",
-        "command that closes the north side",
-        "Closes what people and programs write to the daemon by, such as NETCONF, CLI and REST, for example \
-         with a rule of the firewall. It has to return soon, and it is called again after a success. Without \
-         it, a daemon that has lost its primary is killed and started anew.",
-    )),
-    reloadable(parameter(
-        "north_up",
-        Text,
-        "",
-        "command that opens the north side",
-        "The opposite of north_down.",
-    )),
-    reloadable(parameter(
-        "on_no_primary",
-        Select(&["close-north", "ignore"]),
-        "close-north",
-        "what a secondary does that has lost its primary",
-        "ConfD is open for writes then, and what is written is lost as soon as it has a primary again. \
-         ignore: the north side stays open, always. In the mode roles without north_down it has to be \
-         ignore.",
-    )),
-    reloadable(parameter(
-        "join_wait",
-        Time,
-        "5s",
-        "how long a new primary waits for its secondaries",
-        "Its north side opens when all nodes that have all data follow it, or after this time.",
-    )),
-    reloadable(parameter(
-        "min_in_sync",
-        Integer,
-        "0",
-        "how many secondaries there should be",
-        "A primary with fewer secondaries that have all data is shown as degraded.",
-    )),
-    reloadable(parameter(
-        "min_in_sync_action",
-        Select(&["report", "close-north"]),
-        "report",
-        "what a primary does that has too few secondaries",
-        "close-north: its north side is closed until they are back; needs north_down.",
-    )),
-    reloadable(parameter(
-        "bootstrap",
-        Text,
-        "",
-        "node that becomes the first primary",
-        "The node whose data count when there is no ledger yet. Without effect as soon as there is one.",
-    )),
-    reloadable(parameter(
-        "fast_fail",
-        Boolean,
-        "true",
-        "report failures at once",
-        "A daemon that dies or hangs is reported to Pacemaker when it is noticed, and not with the next \
-         monitor.",
-    )),
 ];

@@ -1,0 +1,81 @@
+//! The agent's nftables rules.
+
+use std::ops::RangeInclusive;
+use std::str::FromStr;
+use std::time::Duration;
+
+use crate::command;
+use crate::error::Error;
+
+const LIMIT: Duration = Duration::from_secs(10);
+
+/// The ports of the northbound interfaces.
+#[derive(Clone, Debug)]
+pub(crate) struct Ports(Vec<(&'static str, RangeInclusive<u16>)>);
+
+#[derive(Debug, thiserror::Error)]
+#[error("{0:?} is not a port such as 2022, 8080-8089 or 161/udp")]
+pub(crate) struct InvalidPort(String);
+
+impl FromStr for Ports {
+    type Err = InvalidPort;
+
+    fn from_str(text: &str) -> Result<Self, InvalidPort> {
+        let port = |word: &str| {
+            let (range, protocol) = word.split_once('/').unwrap_or((word, "tcp"));
+            let protocol =
+                ["tcp", "udp"].into_iter().find(|it| it.eq_ignore_ascii_case(protocol))?;
+            let (first, last) = range.split_once('-').unwrap_or((range, range));
+            let (first, last) = (first.parse().ok()?, last.parse().ok()?);
+            (0 < first && first <= last).then_some((protocol, first..=last))
+        };
+        let words = text.split(',').flat_map(str::split_whitespace);
+        let ports = words.map(|word| port(word).ok_or_else(|| InvalidPort(word.to_owned())));
+        let ports: Vec<_> = ports.collect::<Result<_, _>>()?;
+        if ports.is_empty() { Err(InvalidPort(text.to_owned())) } else { Ok(Self(ports)) }
+    }
+}
+
+impl Ports {
+    pub(crate) fn has_tcp(&self, port: u16) -> bool {
+        self.0.iter().any(|(protocol, range)| *protocol == "tcp" && range.contains(&port))
+    }
+}
+
+/// Replaces the resource's table in one transaction, or removes it if there are no rules.
+///
+/// Connections to `held_port` cannot be ended by their peer, so that a primary goes on waiting for
+/// a secondary that has died.
+pub(crate) async fn apply(
+    resource: &str,
+    closed: Option<&Ports>,
+    held_port: Option<u16>,
+) -> Result<(), Error> {
+    let (mut input, mut output) = (String::new(), String::new());
+    for (protocol, range) in closed.iter().flat_map(|ports| &ports.0) {
+        let ports = match range.clone().into_inner() {
+            (first, last) if first == last => first.to_string(),
+            (first, last) => format!("{first}-{last}"),
+        };
+        let verdict = match *protocol {
+            "tcp" => "tcp flags & rst == 0 reject with tcp reset",
+            _ => "drop",
+        };
+        input += &format!("{protocol} dport {ports} {verdict}\n");
+        // A commit that was waiting must not be acknowledged later.
+        output += &format!("{protocol} sport {ports} {verdict}\n");
+    }
+    if let Some(port) = held_port {
+        input += &format!("tcp dport {port} tcp flags & (fin | rst) != 0 drop\n");
+    }
+    let name = resource.replace(|it: char| !it.is_ascii_alphanumeric() && !"-.".contains(it), "_");
+    let table = format!("table inet quorate_{name}");
+    let mut script = format!("add {table}\ndelete {table}\n");
+    for (hook, rules) in [("input", input), ("output", output)] {
+        if !rules.is_empty() {
+            let chain = format!("type filter hook {hook} priority -10\n{rules}");
+            script += &format!("{table} {{\nchain {hook} {{\n{chain}}}\n}}\n");
+        }
+    }
+    command::run(command::new(&["nft", &script]), LIMIT).await.map(drop)
+}

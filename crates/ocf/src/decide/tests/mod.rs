@@ -1,3 +1,0 @@
-mod cases;
-mod cluster;
-mod faults;

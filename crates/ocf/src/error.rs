@@ -1,0 +1,90 @@
+//! Why an operation of the agent failed.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::ExitStatus;
+use std::time::Duration;
+
+use confd_ha::ErrorCode;
+
+use crate::daemon::DaemonState;
+use crate::ledger::Malformed;
+use crate::supervisor::NoAnswer;
+
+/// Each message includes its cause, since Pacemaker shows a single line.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Error {
+    #[error("{}: {cause}", path.display())]
+    File { path: PathBuf, cause: io::Error },
+    #[error("{program} cannot be run: {cause}")]
+    Spawn { program: String, cause: io::Error },
+    #[error("{program} failed ({status}): {}", summary(output))]
+    Exit { program: String, status: ExitStatus, output: String },
+    #[error("{what} took longer than {} s", limit.as_secs())]
+    Timeout { what: String, limit: Duration },
+    #[error("{}", .0.message())]
+    Daemon(#[from] confd_ha::Error),
+    /// An order that has certainly not reached the daemon.
+    #[error(transparent)]
+    NotSent(Box<Self>),
+    #[error("token_file: {0}")]
+    Token(confd_ha::Error),
+    #[error("the parameter token_file is not set: name the file with the HA token")]
+    NoToken,
+    #[error(transparent)]
+    Ledger(#[from] Malformed),
+    #[error("corosync: {0}")]
+    Corosync(#[from] corosync_cmap::Error),
+    #[error("corosync.conf gives no usable address for {0}: set the parameter ha_address")]
+    NoAddress(String),
+    #[error("cannot inspect processes: {0}")]
+    Procfs(#[from] procfs::ProcError),
+    #[error("cannot signal process {pid}: {cause}")]
+    Signal { pid: i32, cause: io::Error },
+    #[error("{0} accepts connections, and its process cannot be found")]
+    Untraceable(String),
+    #[error("the user {0} does not exist")]
+    NoUser(String),
+    #[error("this node has no ledger of a resource {0}")]
+    NoState(String),
+    #[error("NSO's rule-based HA is enabled too: run `high-availability disable` in ncs_cli")]
+    RuleBasedHa,
+    #[error("the daemon {0}")]
+    State(DaemonState),
+    #[error(transparent)]
+    Supervisor(#[from] NoAnswer),
+}
+
+impl Error {
+    /// For `map_err`.
+    pub(crate) fn file(path: &Path) -> impl FnOnce(io::Error) -> Self {
+        move |cause| Self::File { path: path.to_owned(), cause }
+    }
+
+    /// The daemon's error code, if it refused an order.
+    pub(crate) fn status(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Daemon(error) => error.status(),
+            _ => None,
+        }
+    }
+}
+
+/// The line that gives the reason. ConfD follows its reason with a line that has only a number.
+fn summary(output: &str) -> &str {
+    let mut lines = output.lines().map(str::trim).filter(|line| !line.is_empty());
+    let reason = lines.clone().rfind(|line| !line.starts_with("Daemon died status="));
+    reason.or_else(|| lines.next_back()).unwrap_or("no output")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failed_start_shows_the_reason_of_the_daemon() {
+        let output = "starting\nAddress already in use\nDaemon died status=20\n\n";
+        assert_eq!(summary(output), "Address already in use");
+        assert_eq!(summary("Daemon died status=20\n"), "Daemon died status=20");
+    }
+}

@@ -1,0 +1,49 @@
+//! Bounded reads and atomic writes of small files.
+
+use std::fs::{self, File, Permissions};
+use std::io::{self, ErrorKind, Read, Write};
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+
+use crate::error::Error;
+
+/// The most that is read of any file.
+const LIMIT: u64 = 4 << 20;
+
+/// Reads a file as text, without a byte order mark. Returns `None` if it does not exist.
+///
+/// What is not UTF-8 is read as Latin-1, the other encoding that configuration files use.
+pub(crate) fn read(path: &Path) -> Result<Option<String>, Error> {
+    let mut bytes = Vec::new();
+    match File::open(path).and_then(|file| file.take(LIMIT + 1).read_to_end(&mut bytes)) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+        Ok(length) if length as u64 > LIMIT => return Err(invalid(path, "larger than 4 MiB")),
+        result => result.map_err(Error::file(path))?,
+    };
+    let text = String::from_utf8(bytes)
+        .unwrap_or_else(|error| error.into_bytes().into_iter().map(char::from).collect());
+    Ok(Some(text.trim_start_matches('\u{feff}').to_owned()))
+}
+
+/// Replaces a file atomically. It is on disk when this returns.
+pub(crate) fn replace(path: &Path, content: &[u8], mode: u32) -> Result<(), Error> {
+    let write = || {
+        let directory = path.parent().ok_or(ErrorKind::InvalidInput)?;
+        fs::create_dir_all(directory)?;
+        let mut file = tempfile::NamedTempFile::new_in(directory)?;
+        file.as_file().set_permissions(Permissions::from_mode(mode))?;
+        file.write_all(content)?;
+        file.as_file().sync_all()?;
+        file.persist(path)?;
+        File::open(directory)?.sync_all()
+    };
+    write().map_err(Error::file(path))
+}
+
+/// The error for a file whose content is wrong.
+pub(crate) fn invalid(
+    path: &Path,
+    problem: impl Into<Box<dyn std::error::Error + Send + Sync>>,
+) -> Error {
+    Error::file(path)(io::Error::new(ErrorKind::InvalidData, problem))
+}

@@ -1,0 +1,258 @@
+//! What a node remembers across reboots.
+
+use std::fmt;
+use std::fs::{self, OpenOptions};
+use std::io::Write;
+use std::path::{Path, PathBuf};
+
+use crate::database::{Database, Identity, Moment};
+use crate::error::Error;
+use crate::files;
+use crate::ledger::Ledger;
+use crate::report::{Details, Position, Report, Role};
+
+/// Has a directory for each resource.
+const ROOT: &str = "/var/lib/quorate-ocf";
+
+/// The content of the file `ledger`: the ledger's line, and perhaps the line `outdated`. The other
+/// flags are words after the ledger, which older agents skip.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub(crate) struct Stored {
+    /// The newest ledger that this node has seen.
+    pub(crate) ledger: Option<Ledger>,
+    /// The database is not the one that the ledger means: blank, replaced or partly copied.
+    pub(crate) outdated: bool,
+    /// This node is the only one in sync, and that is committed. Nobody else can change the ledger.
+    pub(crate) sole: bool,
+    /// This node has lost its state and not followed a primary since. It may have forgotten a
+    /// ledger that it once acknowledged.
+    pub(crate) learner: bool,
+    /// The database has writes of another history, and only an operator may let it be overwritten.
+    pub(crate) diverged: bool,
+}
+
+impl fmt::Display for Stored {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let word = |is_set: bool, word: &'static str| if is_set { word } else { "" };
+        if let Some(ledger) = &self.ledger {
+            let (sole, learner) = (word(self.sole, " sole"), word(self.learner, " learner"));
+            writeln!(f, "{ledger}{sole}{learner}{}", word(self.diverged, " diverged"))?;
+        }
+        f.write_str(word(self.outdated, "outdated\n"))
+    }
+}
+
+impl Stored {
+    /// The report of a node on which the resource is stopped.
+    pub(crate) fn report(self, node: &str, followed: Position) -> Option<Report> {
+        let Self { ledger, outdated, learner, .. } = self;
+        Some(Report {
+            node: node.to_owned(),
+            address: "-".to_owned(),
+            role: Role::None,
+            ledger: Some(ledger?),
+            details: Some(Details { outdated, learner, followed, ..Details::default() }),
+        })
+    }
+}
+
+/// The state directory of a resource. All methods block.
+#[derive(Clone, Debug)]
+pub(crate) struct Store(PathBuf);
+
+impl Store {
+    pub(crate) fn new(resource: &str) -> Self {
+        Self(Path::new(ROOT).join(resource))
+    }
+
+    /// Takes over the state that belongs to this database, if the resource was renamed.
+    pub(crate) fn inherit(&self, database: &Database) -> Result<(), Error> {
+        let Some(root) = self.0.parent().filter(|_| !self.0.exists()) else { return Ok(()) };
+        let others = fs::read_dir(root).into_iter().flatten().flatten();
+        let is_owner =
+            |other: &Self| other.identity().is_ok_and(|it| it.is_some_and(|it| database.has(&it)));
+        match others.map(|entry| Self(entry.path())).find(is_owner) {
+            Some(owner) => fs::rename(&owner.0, &self.0).map_err(Error::file(&self.0)),
+            None => Ok(()),
+        }
+    }
+
+    pub(crate) fn load(&self) -> Result<Stored, Error> {
+        let path = self.0.join("ledger");
+        let mut stored = Stored::default();
+        for line in files::read(&path)?.unwrap_or_default().lines().map(str::trim) {
+            if line == "outdated" {
+                stored.outdated = true;
+            } else if !line.is_empty() {
+                let has = |flag: &str| line.split(' ').any(|word| word == flag);
+                (stored.sole, stored.learner) = (has("sole"), has("learner"));
+                stored.diverged = has("diverged");
+                stored.ledger = Some(line.parse().map_err(|error| files::invalid(&path, error))?);
+            }
+        }
+        // Agents that keep no identity leave the mark on a node that an operator has forced.
+        let is_forced = stored.ledger.as_ref().is_some_and(|ledger| ledger.primary.is_none());
+        if is_forced && !stored.learner && !self.0.join("database").exists() {
+            stored.outdated = false;
+        }
+        Ok(stored)
+    }
+
+    pub(crate) fn save(&self, stored: &Stored) -> Result<(), Error> {
+        files::replace(&self.0.join("ledger"), stored.to_string().as_bytes(), 0o644)
+    }
+
+    pub(crate) fn position(&self) -> Position {
+        let text = files::read(&self.0.join("position")).ok().flatten().unwrap_or_default();
+        serde_json::from_str(&text).unwrap_or_default()
+    }
+
+    /// Called every second, so it overwrites in place and does not sync. A position that is lost
+    /// only ranks this node lower.
+    pub(crate) fn save_position(&self, position: Position) {
+        let path = self.0.join("position");
+        let text = format!("{:<63}\n", serde_json::json!(position).to_string());
+        let file = OpenOptions::new().write(true).create(true).truncate(false).open(path);
+        let _lost = file.and_then(|mut file| file.write_all(text.as_bytes()));
+    }
+
+    fn identity(&self) -> Result<Option<Identity>, Error> {
+        let path = self.0.join("database");
+        let identity = files::read(&path)?.map(|text| serde_json::from_str(&text));
+        identity.transpose().map_err(|error| files::invalid(&path, error))
+    }
+
+    /// Returns whether the database is the one that was last seen. If not, stores that it is
+    /// outdated. Either way, the present database is the one to expect next time.
+    pub(crate) fn check(&self, database: &Database, moment: Moment) -> Result<bool, Error> {
+        let (known, mut stored) = (self.identity()?, self.load()?);
+        // Without a ledger, any database needs an operator's decision anyway.
+        let is_intact = stored.ledger.is_none() || database.is_intact(known.as_ref(), moment)?;
+        stored.outdated |= !is_intact;
+        let needs_save = !is_intact || (known.is_none() && stored.ledger.is_some());
+        let saved = if needs_save { self.save(&stored) } else { Ok(()) };
+        let renewed = saved.and_then(|()| {
+            let identity = database.stamp(known.as_ref().filter(|_| is_intact), moment)?;
+            let text = serde_json::json!(identity).to_string();
+            files::replace(&self.0.join("database"), text.as_bytes(), 0o644)
+        });
+        // On a full disk, an intact database still matches its previous identity.
+        if is_intact { Ok(true) } else { renewed.map(|()| false) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tempfile::TempDir;
+
+    use super::*;
+
+    /// State files as the agent of commit b95c2f1 writes them.
+    const IN_SYNC: &str = include_str!("released/ledger");
+    const OUTDATED: &str = include_str!("released/ledger.outdated");
+
+    struct Node {
+        root: TempDir,
+        store: Store,
+        database: Database,
+    }
+
+    impl Node {
+        /// A node that was just upgraded: it has a ledger and a database, but no identity.
+        fn new(state: &str) -> Self {
+            let root = tempfile::tempdir().unwrap();
+            let store = Store(root.path().join("state/app"));
+            let database = Database::new(Some(root.path().join("cdb")), false);
+            let node = Self { root, store, database };
+            node.shell("mkdir -p state/app cdb; echo a >cdb/A.cdb; touch cdb/O.cdb cdb/aaa.xml");
+            fs::write(node.store.0.join("ledger"), state).unwrap();
+            node
+        }
+
+        fn shell(&self, script: &str) {
+            let mut command = std::process::Command::new("sh");
+            assert!(
+                command.args(["-ec", script]).current_dir(&self.root).status().unwrap().success()
+            );
+        }
+
+        fn check(&self, moment: Moment) -> bool {
+            self.store.check(&self.database, moment).unwrap()
+        }
+    }
+
+    #[test]
+    fn released_state_files_open_whole() {
+        for (text, outdated) in [(IN_SYNC, false), (OUTDATED, true), ("outdated\n", true)] {
+            let node = Node::new(text);
+            assert!(node.check(Moment::BeforeLaunch), "an upgraded node is not a blank one");
+            let stored = node.store.load().unwrap();
+            assert_eq!((stored.outdated, stored.to_string().as_str()), (outdated, text));
+        }
+        let forced = Node::new("v1 epoch=8 seq=0 primary=- isr=n3\noutdated\n");
+        assert!(forced.check(Moment::Running) && !forced.store.load().unwrap().outdated);
+    }
+
+    #[test]
+    fn what_is_saved_is_loaded() {
+        let Node { store, root: _root, .. } = Node::new(OUTDATED);
+        let stored = Stored { sole: true, learner: true, diverged: true, ..store.load().unwrap() };
+        store.save(&stored).unwrap();
+        assert_eq!(store.load().unwrap(), stored);
+        for position in [Position::end_of(u64::MAX), Position::at(1, Position::TOLERANCE)] {
+            store.save_position(position);
+            assert_eq!(store.position(), position);
+        }
+    }
+
+    #[test]
+    fn a_file_that_cannot_be_used_is_named() {
+        let error = Node::new("v9 something").store.load().unwrap_err().to_string();
+        assert!(error.contains("app/ledger") && error.contains("v1"), "{error}");
+        assert!(Store("/proc/quorate".into()).save(&Stored::default()).is_err());
+    }
+
+    #[test]
+    fn a_database_that_was_tampered_with_is_outdated() {
+        for (script, was_stopped, is_intact) in [
+            ("echo more >>cdb/A.cdb", false, true),
+            ("rm cdb/O.cdb; mv cdb moved; cp -r moved cdb", true, true),
+            ("rm -r cdb", false, false),
+            ("rm cdb/*.cdb", false, false),
+            (": >cdb/A.cdb", false, false),
+            ("echo 1 1 >cdb/.quorate-identity", false, false),
+            ("rm -r cdb; mv backup cdb", false, false),
+            ("cp backup/A.cdb cdb", true, false),
+        ] {
+            let node = Node::new(IN_SYNC);
+            assert!(node.check(Moment::BeforeLaunch));
+            node.shell("cp -a cdb backup; echo b >>cdb/A.cdb");
+            assert!(node.check(if was_stopped { Moment::Stopped } else { Moment::Running }));
+            node.shell(script);
+            assert_eq!(node.check(Moment::BeforeLaunch), is_intact, "{script}");
+            node.shell("mkdir -p cdb; echo c >>cdb/A.cdb");
+            assert!(node.check(Moment::Running), "{script}: it is reported once");
+            assert_eq!(node.store.load().unwrap().outdated, !is_intact, "{script}");
+        }
+    }
+
+    #[test]
+    fn a_blank_or_volatile_database_needs_no_identity_to_be_outdated() {
+        let node = Node::new(IN_SYNC);
+        node.shell("rm cdb/*.cdb");
+        assert!(!node.check(Moment::BeforeLaunch));
+        let node = Node { database: Database::new(None, true), ..Node::new(IN_SYNC) };
+        assert!(node.check(Moment::Running) && !node.check(Moment::BeforeLaunch));
+    }
+
+    #[test]
+    fn a_renamed_resource_keeps_its_ledger() {
+        let node = Node::new(OUTDATED);
+        node.check(Moment::Stopped);
+        let renamed = Store(node.root.path().join("state/renamed"));
+        renamed.inherit(&Node::new("").database).unwrap();
+        assert_eq!(renamed.load().unwrap(), Stored::default(), "that is another database");
+        renamed.inherit(&node.database).unwrap();
+        assert_eq!(renamed.load().unwrap().to_string(), OUTDATED);
+    }
+}

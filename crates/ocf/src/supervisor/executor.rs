@@ -1,0 +1,102 @@
+//! Carries out the supervisor's tasks.
+
+use std::cell::RefCell;
+
+use confd_ha::Node;
+use tokio::task::spawn_blocking;
+
+use super::protocol::{Output, Task};
+use crate::daemon::{Daemon, DaemonState, stalled_peers};
+use crate::database::Moment;
+use crate::environment::Environment;
+use crate::error::Error;
+use crate::ledger::Names;
+use crate::pacemaker::Pacemaker;
+use crate::store::Store;
+
+pub(super) struct Executor<'a> {
+    me: &'a str,
+    daemon: &'a Daemon,
+    pacemaker: Pacemaker,
+    store: Store,
+    /// The nodes in the daemon's last status, for their addresses.
+    nodes: RefCell<Vec<Node>>,
+}
+
+impl<'a> Executor<'a> {
+    pub(super) fn new(environment: &'a Environment, daemon: &'a Daemon, store: Store) -> Self {
+        let pacemaker = Pacemaker::new(environment);
+        Self { me: &environment.node, daemon, pacemaker, store, nodes: RefCell::default() }
+    }
+
+    /// Dropping the future kills any command that it runs.
+    pub(super) async fn execute(&self, task: Task) -> Result<Output, Error> {
+        let Self { me, daemon, pacemaker, .. } = self;
+        let store = self.store.clone();
+        match task {
+            Task::Open { writable } => daemon.open(writable).await?,
+            Task::Close => daemon.close().await?,
+            Task::Suspend => daemon.suspend().await?,
+            Task::Resume => daemon.resume().await?,
+            Task::Launch => daemon.launch().await?,
+            Task::Phase2 => daemon.enter_phase2().await?,
+            Task::Stop => daemon.stop(daemon.marks.start_limit() / 2).await?,
+            Task::Kill => daemon.kill().await?,
+            Task::Poll => return Ok(self.poll().await),
+            Task::BePrimary => daemon.orders.be_primary(me).await?,
+            Task::BeSecondary { primary, address } => {
+                daemon
+                    .orders
+                    .be_secondary(me, Node::new(primary.as_str(), address.as_str()))
+                    .await?;
+            }
+            Task::BeNone => daemon.orders.be_none().await?,
+            Task::SecondaryDead(node) => daemon.orders.secondary_dead(&node).await?,
+            Task::Store(stored) => blocking(move || store.save(&stored)).await?,
+            Task::CheckDatabase { before_launch } => {
+                let moment = if before_launch { Moment::BeforeLaunch } else { Moment::Running };
+                let database = daemon.parameters.installation.database.clone();
+                let intact = blocking(move || store.check(&database, moment)).await?;
+                return Ok(Output::Database { intact });
+            }
+            Task::ReadCib { with_status } => {
+                let status = async { if with_status { pacemaker.status().await } else { None } };
+                let (ledger, status) = tokio::join!(pacemaker.ledger(), status);
+                return Ok(Output::Cib(ledger?, status));
+            }
+            Task::WriteCib(ledger) => pacemaker.set_ledger(&ledger).await?,
+            Task::SetScore(score) => pacemaker.set_score(score).await?,
+            Task::ReportFailure => pacemaker.report_failure().await?,
+            Task::Probe => return self.probe().await.map(Output::Stalled),
+        }
+        Ok(Output::Done)
+    }
+
+    async fn poll(&self) -> Output {
+        if self.daemon.is_suspended().await {
+            return Output::Suspended;
+        }
+        Output::Daemon(match self.daemon.status().await {
+            Ok(status) => {
+                self.nodes.borrow_mut().clone_from(&status.nodes);
+                DaemonState::from(status)
+            }
+            Err(state) => state,
+        })
+    }
+
+    async fn probe(&self) -> Result<Names, Error> {
+        let port = self.daemon.parameters.rules.ha_port;
+        let stalled = blocking(move || stalled_peers(port)).await?;
+        let nodes = self.nodes.borrow();
+        let names = stalled.iter().map(ToString::to_string).map(|address| {
+            let node = nodes.iter().find(|node| node.address.to_string() == address);
+            node.map_or(address, |node| node.id.to_string())
+        });
+        Ok(names.collect())
+    }
+}
+
+pub(super) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
+    spawn_blocking(work).await.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()))
+}

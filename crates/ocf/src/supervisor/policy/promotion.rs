@@ -1,0 +1,142 @@
+//! Which node may become primary.
+
+use super::agreement;
+use crate::daemon::Mark;
+use crate::ledger::Ledger;
+use crate::pacemaker::Score;
+use crate::report::{Report, Role};
+use crate::supervisor::timers::Timer;
+use crate::supervisor::view::View;
+
+/// Why this node must not be promoted.
+#[derive(Debug, thiserror::Error)]
+pub(in crate::supervisor) enum Refusal<'a> {
+    #[error("there is no ledger yet: set the parameter bootstrap to the node with the data")]
+    NoBootstrap,
+    #[error("there is no ledger yet, and {0} is to be the first primary")]
+    NotBootstrap(&'a str),
+    #[error("this node is not in the in-sync set: {0}")]
+    NotInSync(&'a Ledger),
+    #[error("the database is blank, replaced or an incomplete copy: {0}")]
+    Outdated(&'a Ledger),
+    #[error("too few nodes confirm the ledger, and an absent one may have newer data: {0}")]
+    Unconfirmed(&'a Ledger),
+    #[error("{0} followed the primary for longer")]
+    Behind(&'a str),
+    #[error("the daemon was restarted, and that of {0} kept running")]
+    Restarted(&'a str),
+    #[error("{0} is primary")]
+    OtherPrimary(&'a str),
+    #[error("the partition has no quorum, or corosync does not answer")]
+    NoQuorum,
+    #[error("the CIB or another node's report has not been read")]
+    Uninformed,
+}
+
+impl Refusal<'_> {
+    /// Whether a message that is in flight can lift it.
+    pub(in crate::supervisor) fn is_transient(&self) -> bool {
+        use Refusal::{Behind, NoQuorum, OtherPrimary, Unconfirmed, Uninformed};
+        matches!(self, Unconfirmed(_) | Behind(_) | OtherPrimary(_) | NoQuorum | Uninformed)
+    }
+}
+
+/// Whether this node may be made primary now.
+pub(in crate::supervisor) fn may_lead(view: &View) -> Result<(), Refusal<'_>> {
+    has_best_data(view)?;
+    if !view.cluster.is_quorate() {
+        return Err(Refusal::NoQuorum);
+    }
+    view.other_primary().map_or(Ok(()), |peer| Err(Refusal::OtherPrimary(&peer.node)))
+}
+
+/// Whether promoting this node would lose no data that promoting another would keep.
+pub(in crate::supervisor) fn has_best_data(view: &View) -> Result<(), Refusal<'_>> {
+    let is_informed = view.cluster.has_heard_all() && view.cluster.cib_is_fresh;
+    match view.ledger() {
+        Some(ledger) if !view.is_listed() => Err(Refusal::NotInSync(ledger)),
+        Some(ledger) if view.state.outdated => Err(Refusal::Outdated(ledger)),
+        _ if !is_informed => Err(Refusal::Uninformed),
+        Some(ledger) if !agreement::is_latest(view, ledger) => Err(Refusal::Unconfirmed(ledger)),
+        Some(ledger) => rank(view, ledger),
+        None => match &view.rules.bootstrap {
+            Some(node) if *node == view.me => Ok(()),
+            Some(node) => Err(Refusal::NotBootstrap(node)),
+            None => Err(Refusal::NoBootstrap),
+        },
+    }
+}
+
+/// Compares this node with the other in-sync nodes: the primary may have gone on without one of
+/// them, and failed before it could say so.
+fn rank<'a>(view: &'a View, ledger: &'a Ledger) -> Result<(), Refusal<'a>> {
+    let followed = view.followed();
+    let mut ahead = view.reports().filter(|peer| {
+        is_candidate(peer, ledger)
+            && peer.role != Role::Primary
+            && peer.followed().is_past(followed)
+    });
+    if view.is_named() {
+        // The last primary has every write, unless its database went back when it restarted.
+        let restarted = !view.daemon.is_running() || view.timers.is_running(Timer::Defer);
+        let better = ahead.find(|peer| restarted && !view.restarting && kept_running(peer));
+        return better.map_or(Ok(()), |peer| Err(Refusal::Restarted(&peer.node)));
+    }
+    // A failover does not wait for the primary that has failed.
+    let counts = |peer: &&Report| !ledger.is_led_by(&peer.node) || peer.says(|it| it.ready);
+    // With strict durability, all in-sync nodes have every acknowledged write.
+    let better = ahead.find(counts).filter(|_| !view.rules.strict);
+    better.map_or(Ok(()), |peer| Err(Refusal::Behind(&peer.node)))
+}
+
+fn is_candidate(peer: &Report, ledger: &Ledger) -> bool {
+    ledger.in_sync.contains(&peer.node)
+        && peer.ledger.as_ref().is_some_and(|theirs| !theirs.is_foreign(ledger))
+        && !peer.says(|it| it.outdated)
+}
+
+fn kept_running(peer: &Report) -> bool {
+    peer.says(|it| it.ready && it.current)
+}
+
+/// Whether another node could be promoted right now. Pacemaker promotes only after all starts.
+pub(in crate::supervisor) fn is_failover_waiting(view: &View) -> bool {
+    let Some(ledger) = view.ledger().filter(|_| view.other_primary().is_none()) else {
+        return false;
+    };
+    view.cluster.has_heard_all()
+        && view.cluster.peers().any(|peer| is_candidate(peer, ledger) && kept_running(peer))
+}
+
+/// Why no running node can be promoted, if an operator has to know.
+pub(super) fn impasse(view: &View) -> Option<Refusal<'_>> {
+    let refusal = has_best_data(view).err()?;
+    let is_stuck = match &refusal {
+        Refusal::NotInSync(ledger) | Refusal::Outdated(ledger) => {
+            !view.cluster.peers().any(|peer| is_candidate(peer, ledger))
+        }
+        Refusal::NotBootstrap(node) => view.cluster.peer(node).is_none(),
+        Refusal::NoBootstrap => true,
+        _ => view.timers.has_expired(Timer::Redundancy),
+    };
+    (is_stuck && view.cluster.has_heard_all()).then_some(refusal)
+}
+
+/// The promotion score; `None` leaves it as it is.
+pub(in crate::supervisor) fn score(view: &View) -> Option<Score> {
+    if view.is_leader() {
+        return Some(Score::InSync);
+    }
+    if (view.daemon.has_failed() || view.has(Mark::Starting)) && !view.restarting {
+        return Some(Score::Never);
+    }
+    if !view.daemon.is_running() || !view.checked || view.timers.is_running(Timer::Takeover) {
+        return None;
+    }
+    match has_best_data(view) {
+        Ok(()) if view.ledger().is_none() => Some(Score::Bootstrap),
+        Ok(()) => Some(Score::InSync),
+        Err(Refusal::Uninformed) => None,
+        Err(_) => Some(Score::Never),
+    }
+}

@@ -1,0 +1,72 @@
+//! How a node follows the leader.
+
+use confd_ha::ErrorCode;
+
+use crate::daemon::DaemonState;
+use crate::report::Report;
+use crate::supervisor::timers::Timer;
+use crate::supervisor::view::{Link, View};
+
+/// The leader that this node should ask to follow.
+pub(in crate::supervisor) fn leader_to_join(view: &View) -> Option<&Report> {
+    let leader = view.leader().filter(|leader| !leader.says(|it| it.yielding))?;
+    let is_free = match (&view.daemon, &view.secondary.link) {
+        (DaemonState::NoRole, Link::Idle) => true,
+        (DaemonState::Secondary(primary), Link::Following { .. }) => *primary != leader.node,
+        _ => false,
+    };
+    let waits = view.state.diverged || view.is_leaving() || view.timers.is_running(Timer::Rejoin);
+    (is_free && view.checked && !waits).then_some(leader)
+}
+
+/// Whether the leader does not know of a connection that this daemon believes it has. Without
+/// ticks, nothing else ends a half-open connection.
+pub(in crate::supervisor) fn is_unlisted(view: &View) -> bool {
+    let Some(leader) = view.leader() else { return false };
+    leader.says(|it| match &view.secondary.link {
+        _ if it.connected.contains(&view.me) => false,
+        Link::Ordered { join, .. } => it.admitted.get(&view.me) != Some(&join.ticket),
+        Link::Following { primary, .. } => *primary == leader.node,
+        Link::Idle | Link::Unknown => false,
+    })
+}
+
+/// Whether the daemon's connection has to end before the node can follow the leader.
+pub(in crate::supervisor) fn must_disconnect(view: &View) -> bool {
+    let Some(ledger) = view.leader().and_then(|_| view.ledger()) else { return false };
+    let is_dead = view.timers.has_expired(Timer::Unlisted) || !view.cluster.stalled.is_empty();
+    match &view.secondary.link {
+        Link::Idle => false,
+        Link::Unknown => true,
+        Link::Ordered { join, .. } => is_dead || join.epoch != ledger.epoch,
+        Link::Following { epoch, .. } => is_dead || (*epoch != ledger.epoch && is_unlisted(view)),
+    }
+}
+
+/// Whether the primary no longer waits for a node that is about to stop.
+pub(in crate::supervisor) fn has_left(view: &View) -> bool {
+    view.leader().is_none_or(|leader| {
+        let is_connected = leader.says(|it| it.connected.contains(&view.me));
+        !view.is_listed()
+            && view.acknowledged == view.state.ledger
+            && (view.is_reachable() || !is_connected)
+    })
+}
+
+/// What an operator has to do about a refusal that no retry will lift.
+pub(in crate::supervisor) fn remedy(code: ErrorCode) -> Option<&'static str> {
+    Some(match code {
+        ErrorCode::HaBadToken => "give all nodes the same token",
+        ErrorCode::HaBadFxs => "give all nodes the same data models",
+        ErrorCode::HaBadVsn => "give all nodes the same version of the daemon",
+        ErrorCode::HaBadName => "the primary has another HA node id than its node name",
+        ErrorCode::HaWithUpgrade => "finish the upgrade of the data models first",
+        ErrorCode::HaBadConfig => "give all nodes the same HA settings",
+        _ => return None,
+    })
+}
+
+/// Whether an order that failed with this code has not touched the database.
+pub(in crate::supervisor) fn failed_before_copy(code: ErrorCode) -> bool {
+    matches!(code, ErrorCode::BadState | ErrorCode::HaConnect) || remedy(code).is_some()
+}

@@ -1,0 +1,208 @@
+//! What goes into the supervisor and what comes out.
+
+use std::fmt;
+use std::time::Duration;
+
+use confd_ha::HaEvent;
+use corosync_cpg::Address;
+
+use crate::daemon::{DaemonState, Mark};
+use crate::error::Error;
+use crate::ledger::{Ledger, Names};
+use crate::outcome::Outcome;
+use crate::pacemaker::{ClusterStatus, Score};
+use crate::report::{Position, Report};
+use crate::store::Stored;
+
+/// Something the supervisor learns.
+#[derive(Debug)]
+pub(super) enum Event {
+    /// The deadline of `poll_timeout` has passed.
+    Timeout,
+    /// The subscription to the daemon's events has begun or ended.
+    Subscribed(bool),
+    Heartbeat,
+    Ha(HaEvent),
+    /// `None` while corosync does not answer.
+    Quorum(Option<Quorum>),
+    Topology(Topology),
+    /// The other members of the supervisors' group; `None` if this one is not a member.
+    Members(Option<Vec<Address>>),
+    Report(Address, Box<Report>),
+    Request(RequestId, Request),
+    /// Nobody waits for the answer any more.
+    Cancelled(RequestId),
+    /// The task on this lane has ended.
+    Finished(Lane, Result<Output, Error>),
+}
+
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) struct Quorum {
+    pub(super) quorate: bool,
+    /// The number of nodes in this partition.
+    pub(super) members: usize,
+}
+
+/// What corosync's configuration says.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(crate) struct Topology {
+    /// Where the other nodes reach this node's HA port.
+    pub(super) address: String,
+    /// The number of configured nodes.
+    pub(super) nodes: usize,
+    /// How long corosync takes to drop a node: token plus consensus timeout.
+    pub(super) detection: Duration,
+}
+
+pub(super) type RequestId = u64;
+
+/// What the agent's actions and operators ask of the supervisor.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(crate) enum Request {
+    /// Answered once the daemon has started and settled, or a failover waits for the answer.
+    Start,
+    Monitor,
+    Promote,
+    Demote,
+    /// The resource is about to stop on this node.
+    Leave,
+    /// Answered once the node has a role, or cannot get one for now.
+    Settle,
+    /// The resource has stopped on these nodes, or they were fenced. Answered at once.
+    Stopped(Names),
+    /// Makes this node's database authoritative.
+    Force(String),
+    /// Marks the local database as outdated, and allows it to be overwritten.
+    Discard,
+    Show,
+}
+
+/// Something the driver has to do. None of these blocks.
+#[derive(Debug)]
+pub(super) enum Action {
+    /// Starts a task, and cancels the one in flight on its lane.
+    Run(Task),
+    /// Cancels the task on this lane. No [`Event::Finished`] follows.
+    Cancel(Lane),
+    /// Sets or clears a mark, before any later action.
+    Mark(Mark, bool),
+    RecordPosition(Position),
+    Publish(Box<Report>),
+    Reply(RequestId, Outcome),
+    Log(String),
+}
+
+/// Lanes run concurrently, one task each, so that a slow disk or CIB never delays closing.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub(super) enum Lane {
+    Northbound,
+    Process,
+    /// The daemon has a single HA socket.
+    HaSocket,
+    Disk,
+    Cib,
+    Attributes,
+    Probe,
+}
+
+/// An operation that takes time and can fail.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(super) enum Task {
+    Open {
+        writable: bool,
+    },
+    Close,
+    Suspend,
+    Resume,
+    /// Starts the daemon up to phase 1.
+    Launch,
+    Phase2,
+    Stop,
+    Kill,
+    Poll,
+    BePrimary,
+    /// Does not wait for the copy: its result is an [`Event::Ha`].
+    BeSecondary {
+        primary: String,
+        address: String,
+    },
+    BeNone,
+    SecondaryDead(String),
+    Store(Stored),
+    /// Checks the database's identity, and stores that it is outdated if it has changed.
+    CheckDatabase {
+        before_launch: bool,
+    },
+    ReadCib {
+        with_status: bool,
+    },
+    WriteCib(Ledger),
+    SetScore(Score),
+    ReportFailure,
+    /// Finds the peers whose replication connections are stalled.
+    Probe,
+}
+
+/// The result of a task that succeeded.
+#[derive(Debug)]
+pub(super) enum Output {
+    Done,
+    Daemon(DaemonState),
+    /// The daemon is suspended, so its state has not changed.
+    Suspended,
+    Database {
+        intact: bool,
+    },
+    Cib(Option<Ledger>, Option<ClusterStatus>),
+    /// Node names, or addresses where the name is not known.
+    Stalled(Names),
+}
+
+impl Task {
+    pub(super) fn lane(&self) -> Lane {
+        self.describe().0
+    }
+
+    pub(super) fn name(&self) -> &'static str {
+        self.describe().1
+    }
+
+    fn describe(&self) -> (Lane, &'static str) {
+        match self {
+            Self::Open { .. } => (Lane::Northbound, "open northbound access"),
+            Self::Close => (Lane::Northbound, "close northbound access"),
+            Self::Suspend => (Lane::Northbound, "suspend the daemon"),
+            Self::Resume => (Lane::Northbound, "resume the daemon"),
+            Self::Launch => (Lane::Process, "start the daemon"),
+            Self::Phase2 => (Lane::Process, "enter start phase 2"),
+            Self::Stop => (Lane::Process, "stop the daemon"),
+            Self::Kill => (Lane::Process, "kill the daemon"),
+            Self::Poll => (Lane::HaSocket, "poll the daemon"),
+            Self::BePrimary => (Lane::HaSocket, "become primary"),
+            Self::BeSecondary { .. } => (Lane::HaSocket, "follow"),
+            Self::BeNone => (Lane::HaSocket, "drop the role"),
+            Self::SecondaryDead(_) => (Lane::HaSocket, "disconnect"),
+            Self::Store(_) => (Lane::Disk, "store"),
+            Self::CheckDatabase { .. } => (Lane::Disk, "check the database"),
+            Self::ReadCib { .. } => (Lane::Cib, "read the CIB"),
+            Self::WriteCib(_) => (Lane::Cib, "write to the CIB"),
+            Self::SetScore(_) => (Lane::Attributes, "set the promotion score"),
+            Self::ReportFailure => (Lane::Attributes, "report the failure"),
+            Self::Probe => (Lane::Probe, "probe replication"),
+        }
+    }
+}
+
+impl fmt::Display for Task {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())?;
+        match self {
+            Self::BeSecondary { primary, address } => write!(f, " {primary} at {address}"),
+            Self::SecondaryDead(node) => write!(f, " {node}"),
+            Self::Store(stored) => write!(f, " {}", stored.to_string().replace('\n', " ").trim()),
+            Self::WriteCib(ledger) => write!(f, " {ledger}"),
+            Self::SetScore(score) => write!(f, " {score}"),
+            _ => Ok(()),
+        }
+    }
+}

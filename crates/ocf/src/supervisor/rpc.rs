@@ -1,0 +1,171 @@
+//! The socket through which actions reach the supervisor: one line each way.
+
+use std::os::fd::OwnedFd;
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::time::Duration;
+use std::{fmt, fs, io};
+
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::net::{UnixListener, UnixStream};
+use tokio::select;
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::{sleep, timeout};
+
+use super::protocol::{Request, RequestId};
+use crate::daemon::Process;
+use crate::error::Error;
+use crate::flavour::Flavour;
+use crate::outcome::{Code, Outcome};
+
+/// The first word of a request. An action replaces a supervisor of another version.
+const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), "+2");
+
+/// That of the supervisors which may still run right after an upgrade.
+const PREVIOUS_VERSION: &str = "0.1.0";
+
+const LINE_LIMIT: u64 = 64 << 10;
+
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
+
+/// The supervisor of a resource on this node.
+#[derive(Clone, Debug)]
+pub(crate) struct SupervisorClient {
+    socket: PathBuf,
+}
+
+#[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
+pub(crate) enum NoAnswer {
+    /// There is no supervisor, or one of another version.
+    #[error("the supervisor is not running: see the log")]
+    Missing,
+    #[error("the supervisor did not finish in time: see the log")]
+    Late,
+}
+
+impl SupervisorClient {
+    pub(crate) fn new(run_directory: &Path) -> Self {
+        Self { socket: run_directory.join("holder") }
+    }
+
+    /// Starts a supervisor. Requests can be sent at once.
+    pub(crate) fn start(&self, flavour: Flavour) -> Result<(), Error> {
+        let _missing = fs::remove_file(&self.socket);
+        let listener = std::os::unix::net::UnixListener::bind(&self.socket);
+        // This path also works if an upgrade has replaced the file.
+        Command::new("/proc/self/exe")
+            .arg0(flavour.agent())
+            .arg("hold")
+            .stdin(OwnedFd::from(listener.map_err(Error::file(&self.socket))?))
+            // Pacemaker waits for whatever holds its pipes.
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .process_group(0)
+            .spawn()
+            .map(drop)
+            .map_err(|cause| Error::Spawn { program: "the supervisor".to_owned(), cause })
+    }
+
+    /// Kills the supervisor and the commands it runs, and waits for its end.
+    pub(crate) async fn kill(&self) -> Result<(), Error> {
+        // A child that has not called exec yet holds the socket too.
+        while let Some(supervisor) = Process::listening_at_path(&self.socket)? {
+            supervisor.kill_with_commands().await?;
+        }
+        Ok(())
+    }
+
+    /// Sends a request. It is cancelled if there is no answer within `limit`.
+    pub(crate) async fn ask(
+        &self,
+        request: &Request,
+        limit: Duration,
+    ) -> Result<Outcome, NoAnswer> {
+        let answer = async {
+            match (self.exchange(VERSION, request).await, request) {
+                (None, Request::Show) => self.exchange(PREVIOUS_VERSION, request).await,
+                (answer, _) => answer,
+            }
+        };
+        timeout(limit, answer).await.map_err(|_| NoAnswer::Late)?.ok_or(NoAnswer::Missing)
+    }
+
+    async fn exchange(&self, version: &str, request: &Request) -> Option<Outcome> {
+        let mut stream = UnixStream::connect(&self.socket).await.ok()?;
+        stream.write_all(format!("{version} {request}\n").as_bytes()).await.ok()?;
+        let mut line = String::new();
+        stream.take(LINE_LIMIT).read_to_string(&mut line).await.ok()?;
+        Outcome::parse(&line).filter(|outcome| outcome.code != Code::Unimplemented)
+    }
+}
+
+/// What the server tells the driver.
+pub(super) enum Call {
+    Begun(RequestId, Request, oneshot::Sender<Outcome>),
+    Cancelled(RequestId),
+}
+
+/// Serves each connection in a task of its own.
+pub(super) async fn serve(listener: UnixListener, calls: mpsc::Sender<Call>) {
+    for id in 0.. {
+        match listener.accept().await {
+            Ok((stream, _)) => drop(tokio::spawn(answer(id, stream, calls.clone()))),
+            Err(_) => sleep(ACCEPT_BACKOFF).await,
+        }
+    }
+}
+
+async fn answer(
+    id: RequestId,
+    mut stream: UnixStream,
+    calls: mpsc::Sender<Call>,
+) -> io::Result<()> {
+    let (read, mut write) = stream.split();
+    let mut read = BufReader::new(read.take(LINE_LIMIT));
+    let mut line = String::new();
+    read.read_line(&mut line).await?;
+    let mut outcome = Outcome::from(Code::Unimplemented);
+    if let Some(request) = parse(&line) {
+        let (sender, receiver) = oneshot::channel();
+        let _ended = calls.send(Call::Begun(id, request, sender)).await;
+        select! {
+            Ok(answer) = receiver => outcome = answer,
+            _closed = read.read_u8() => drop(calls.send(Call::Cancelled(id)).await),
+        }
+    }
+    write.write_all(format!("{outcome}\n").as_bytes()).await
+}
+
+fn parse(line: &str) -> Option<Request> {
+    use Request::{Demote, Discard, Force, Leave, Monitor, Promote, Settle, Show, Start, Stopped};
+    let mut words = line.split_whitespace();
+    words.next().filter(|version| *version == VERSION)?;
+    match words.next()? {
+        "stopped" => Some(Stopped(words.map(str::to_owned).collect())),
+        "force" => Some(Force(words.next()?.to_owned())),
+        word => [Start, Monitor, Promote, Demote, Leave, Settle, Discard, Show]
+            .into_iter()
+            .find(|request| request.to_string() == word),
+    }
+}
+
+impl fmt::Display for Request {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Start => f.write_str("start"),
+            Self::Monitor => f.write_str("monitor"),
+            Self::Promote => f.write_str("promote"),
+            Self::Demote => f.write_str("demote"),
+            Self::Leave => f.write_str("leave"),
+            Self::Settle => f.write_str("settle"),
+            Self::Stopped(nodes) => {
+                f.write_str("stopped")?;
+                nodes.iter().try_for_each(|node| write!(f, " {node}"))
+            }
+            Self::Force(node) => write!(f, "force {node}"),
+            Self::Discard => f.write_str("discard"),
+            Self::Show => f.write_str("show"),
+        }
+    }
+}

@@ -1,0 +1,213 @@
+//! Single situations, for what the random schedules do not judge: availability and messages.
+
+use confd_ha::{ErrorCode, HaEvent};
+
+use super::confd::Role;
+use super::faults::Kind::{self, *};
+use super::faults::Setup;
+use super::world::{Time, World};
+use crate::outcome::{Code, Outcome};
+use crate::parameters::Gate;
+use crate::supervisor::protocol::{Event, Request};
+
+/// Each fault is followed by so much time.
+fn after(setup: Setup, faults: &[(Kind, usize, Time)]) -> World {
+    let mut world = World::new(setup, 1);
+    for (kind, node, time) in faults {
+        world.inject((*kind, *node));
+        world.run(*time);
+    }
+    println!("{}", world.log.join("\n"));
+    assert_eq!(world.violation, None);
+    world
+}
+
+impl World {
+    #[track_caller]
+    fn expect(&mut self, node: usize, request: Request, code: Code, text: &str) {
+        let Outcome { code: found, reason } = self.ask(node, request).unwrap();
+        assert!(found == code && reason.contains(text), "{found:?} {reason}");
+    }
+
+    fn takes_writes(&self) -> bool {
+        self.checker.writes.values().last().is_some_and(|write| write.at + 200 > self.now)
+    }
+
+    #[track_caller]
+    fn expect_no_loss(mut self) {
+        self.finish();
+        assert_eq!((self.lost().count(), &self.violation), (0, &None));
+    }
+}
+
+#[test]
+fn a_planned_switchover_loses_nothing() {
+    let normal = Setup::NORMAL;
+    for setup in [
+        normal,
+        Setup::STRICT,
+        Setup { gate: Gate::Process, ..normal },
+        Setup { managed: false, ..normal },
+    ] {
+        let world = after(setup, &[(Move, 1, 6000), (Move, 2, 6000), (Standby, 2, 6000)]);
+        assert!(world.takes_writes() && world.primary() != Some(2), "{setup:?}");
+        world.expect_no_loss();
+    }
+}
+
+#[test]
+fn nothing_waits_for_a_slow_start() {
+    for setup in [Setup::NORMAL, Setup::STRICT] {
+        for (kind, node) in [(Move, 1), (Crash, 0), (Standby, 0), (WipeDatabase, 0)] {
+            let world = after(Setup { launch: 12_000, ..setup }, &[(kind, node, 2000)]);
+            assert!(world.takes_writes() && world.primary() != Some(0), "{kind:?}");
+        }
+    }
+}
+
+#[test]
+fn the_cluster_goes_on_while_one_fault_lasts() {
+    for setup in [Setup::NORMAL, Setup::STRICT] {
+        for kind in [Unplug, Isolate, Hang, CutReplication(!0, 0), Standby, KillSupervisor] {
+            for (nodes, node) in [(3, 0), (3, 1), (2, 0), (2, 1)] {
+                let world = after(Setup { nodes, ..setup }, &[(kind, node, 40_000)]);
+                assert!(world.takes_writes(), "{kind:?} on n{node} of {nodes}, {setup:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_node_that_is_behind_is_not_promoted() {
+    let faults = [(KillSupervisor, 0, 10), (Reset, 1, 3000), (Unplug, 0, 20_000)];
+    assert_eq!(after(Setup::NORMAL, &faults).primary(), Some(2));
+}
+
+#[test]
+fn a_blank_or_stale_node_needs_an_operator() {
+    let faults =
+        [(Standby, 1, 2000), (Standby, 2, 2000), (WipeDatabase, 0, 0), (Online, 1, 20_000)];
+    let mut world = after(Setup::NORMAL, &faults);
+    assert_eq!(world.primary(), None);
+    world.expect(0, Request::Monitor, Code::Degraded, "blank");
+    world.expect(1, Request::Monitor, Code::Degraded, "not in the in-sync set");
+    world.expect(1, Request::Promote, Code::Failed, "not in the in-sync set");
+    world.expect(0, Request::Force("n9".into()), Code::Failed, "n9 has not reported");
+    world.expect(0, Request::Force("n1".into()), Code::Success, "");
+    world.run(3000);
+    assert!(world.takes_writes());
+    world.expect(0, Request::Force("n0".into()), Code::Failed, "n1 is primary");
+}
+
+#[test]
+fn a_forced_primary_stays_when_the_lost_nodes_return() {
+    let moves = [(Move, 2, 3000), (Move, 0, 3000), (Move, 2, 3000), (Move, 1, 0)];
+    let faults = [&[(Unplug, 1, 15_000)], &moves[..], &[(Disaster, 1, 5000)]].concat();
+    let mut world = after(Setup::NORMAL, &faults);
+    assert!(world.takes_writes());
+    world.preferred = None;
+    world.repair();
+    world.run(10_000);
+    assert!(world.is_healthy() && world.primary() == Some(1));
+    world.expect_no_loss();
+}
+
+#[test]
+fn a_node_of_another_cluster_neither_wins_nor_is_overwritten() {
+    let mut world = after(Setup::NORMAL, &[(Unplug, 2, 15_000)]);
+    let disk = &mut world.hosts[2].disk;
+    disk.stored.ledger = "v1 epoch=99 seq=0 primary=n2 isr=n2 origin=1".parse().ok();
+    (disk.stored.sole, disk.data) = (true, [0].into());
+    world.repair();
+    world.run(20_000);
+    world.expect(2, Request::Monitor, Code::Degraded, "another history");
+    assert!(world.primary() == Some(0) && world.hosts[2].disk.data.contains(&0));
+    world.expect(2, Request::Discard, Code::Success, "");
+    world.expect_no_loss();
+}
+
+#[test]
+fn a_switchover_by_hand_is_adopted() {
+    let world = after(Setup::NORMAL, &[(SwitchByHand, 1, 10_000)]);
+    assert!(world.is_healthy());
+    world.expect_no_loss();
+}
+
+#[test]
+fn lost_redundancy_and_an_unsafe_tick_are_reported() {
+    let mut world = after(Setup::NORMAL, &[(CutReplication(!0, !0), 0, 40_000)]);
+    world.expect(0, Request::Monitor, Code::DegradedPromoted, "n1 is not connected to port 4569");
+    world.expect(1, Request::Monitor, Code::Degraded, "n0 at n0 port 4569: CONFD_ERR_HA_CONNECT");
+    world.finish();
+    world.expect(0, Request::Monitor, Code::Promoted, "");
+    world.expect(1, Request::Monitor, Code::Success, "");
+    after(Setup { tick: 1000, ..Setup::NORMAL }, &[]).expect(
+        0,
+        Request::Monitor,
+        Code::DegradedPromoted,
+        "PT5S",
+    );
+}
+
+#[test]
+fn a_long_copy_is_reported_and_not_restarted() {
+    let mut world = after(Setup { copy: 60_000, ..Setup::NORMAL }, &[(WipeDatabase, 1, 55_000)]);
+    world.expect(1, Request::Monitor, Code::Degraded, "is being copied");
+    world.run(8000);
+    assert!(world.is_healthy());
+}
+
+#[test]
+fn only_a_refusal_before_the_copy_leaves_the_database_complete() {
+    use ErrorCode::{BadState, HaBadToken, HaClosed, HaConnect, HaWithUpgrade};
+    for code in [HaConnect, HaBadToken, BadState, HaWithUpgrade, HaClosed] {
+        let mut world = after(Setup::NORMAL, &[(Reset, 1, 5), (CutReplication(!0, !0), 1, 1000)]);
+        assert!(world.role(1) == Some(Role::Copying) && world.hosts[1].disk.stored.outdated);
+        world.handle(1, Event::Ha(HaEvent::BeSecondaryResult(Err(code))), 0);
+        world.run(200);
+        assert_eq!(world.hosts[1].disk.stored.outdated, code == HaClosed, "{code}");
+        if code == HaBadToken {
+            world.expect(1, Request::Monitor, Code::Degraded, "the same token");
+        }
+    }
+}
+
+#[test]
+fn a_primary_below_min_in_sync_is_closed() {
+    let mut world =
+        after(Setup { nodes: 2, min_in_sync: 1, ..Setup::STRICT }, &[(Unplug, 1, 20_000)]);
+    assert!(world.checker.writes.keys().all(|id| world.hosts[1].disk.data.contains(id)));
+    world.expect(0, Request::Monitor, Code::DegradedPromoted, "0 of 1");
+}
+
+#[test]
+fn one_late_answer_is_not_a_failure_but_two_are() {
+    for (pause, primary_stays) in [(4000, true), (7000, false)] {
+        let mut world = after(Setup::NORMAL, &[(Hang, 0, 0)]);
+        world.ask(0, Request::Monitor);
+        world.run(pause);
+        world.hosts[0].daemon.iter_mut().for_each(|daemon| daemon.hung = false);
+        world.finish();
+        assert_eq!(world.primary() == Some(0), primary_stays);
+    }
+}
+
+#[test]
+fn a_replaced_supervisor_does_not_disturb_clients() {
+    for node in [0, 1] {
+        let mut world = after(Setup::NORMAL, &[(KillSupervisor, node, 0)]);
+        for _ in 0..4000 {
+            world.run(5);
+            assert!(world.nodes().all(|node| world.is_open(node)));
+        }
+        assert!(world.is_healthy());
+    }
+}
+
+#[test]
+fn a_flushed_firewall_is_closed_again() {
+    let mut world = after(Setup::STRICT, &[]);
+    world.hosts[1].firewall_closed = false;
+    world.run(2200);
+    assert!(!world.is_open(1));
+}

@@ -1,0 +1,146 @@
+//! The guarantees of docs/pacemaker.md. Every acknowledged write has to survive, unless it is one
+//! of those that the page lists as at risk.
+
+use std::collections::BTreeMap;
+
+use super::confd::Role;
+use super::world::{Time, World, members, name};
+use crate::ledger::Ledger;
+
+/// How long a supervisor may take to close its node.
+const REACTION: Time = 100;
+
+/// The same for one that has just started.
+const STARTUP: Time = 3300;
+
+/// How closely the nodes can tell who followed for longer, if one of them lost its daemon.
+const RESOLUTION: Time = 1400;
+
+#[derive(Default)]
+pub(super) struct Checker {
+    pub(super) writes: BTreeMap<u64, Write>,
+    /// Something other than a planned move has happened.
+    pub(super) had_fault: bool,
+    /// Something has happened after which the cluster may wait for an operator.
+    pub(super) may_need_operator: bool,
+    pub(super) cib_went_back: bool,
+    /// The ledger of an operator's last decision.
+    pub(super) forced: Option<Ledger>,
+    /// The CIB's ledger before the first fault.
+    pub(super) backup: Option<Option<Ledger>>,
+}
+
+pub(super) struct Write {
+    pub(super) at: Time,
+    node: usize,
+    by_primary: bool,
+    /// It was acknowledged before a supervisor could react.
+    pub(super) at_risk: bool,
+    /// Only the CIB told a majority of nodes about the in-sync set.
+    needs_cib: bool,
+}
+
+impl World {
+    fn was_unsupervised(&self, node: usize, since: Time) -> bool {
+        !self.is_supervised(node)
+            || self.hosts[node].disk.unsupervised_at.is_some_and(|at| at >= since)
+    }
+
+    pub(super) fn acknowledge(&mut self, node: usize, id: u64) {
+        let host = &self.hosts[node];
+        let daemon = host.daemon.as_ref().unwrap();
+        let by_primary = daemon.role == Role::Primary;
+        let is_blind = self.was_unsupervised(node, self.now.saturating_sub(STARTUP));
+        let is_surprised =
+            daemon.surprised_at.is_some_and(|at| is_blind || self.now <= at + REACTION);
+        let at_risk = !self.setup.strict && self.checker.had_fault && is_surprised;
+        let informed = self.hosts.iter().filter(|it| it.disk.stored.ledger >= host.disk.cib.1);
+        let nodes = self.hosts.len();
+        let needs_cib = !self.setup.strict && nodes > 2 && informed.count() <= nodes / 2;
+        let had_quorum = self.now <= host.quorate_at + 2 * REACTION;
+        let is_primary =
+            |other: &usize| self.role(*other) == Some(Role::Primary) && self.is_open(*other);
+        if !by_primary && !at_risk {
+            self.violate(format_args!("n{node} takes a write without a role"));
+        } else if by_primary && !had_quorum && !is_blind {
+            self.violate(format_args!("n{node} takes a write without quorum"));
+        } else if self.nodes().filter(is_primary).count() > 1 {
+            self.violate("two primaries are open");
+        }
+        // Nodes that an operator has declared lost must not form a cluster of their own.
+        let at_risk = at_risk || self.hosts[node].disk.stored.ledger < self.checker.forced;
+        self.checker
+            .writes
+            .insert(id, Write { at: self.now, node, by_primary, at_risk, needs_cib });
+    }
+
+    /// No node is promoted over a reachable in-sync one that has followed the primary for longer.
+    pub(super) fn check_promotion(&mut self, node: usize) {
+        let disk = &self.hosts[node].disk;
+        let is_better = |other: &usize| {
+            let theirs = &self.hosts[*other].disk;
+            let missed =
+                theirs.data.difference(&disk.data).filter_map(|id| self.checker.writes.get(id));
+            let mut missed = missed.filter(|write| write.by_primary && write.node != *other);
+            let Some(first) = missed.next() else { return false };
+            missed.last().is_some_and(|last| last.at > first.at + RESOLUTION)
+                && disk.stored.ledger.as_ref().is_some_and(|it| it.in_sync.contains(&name(*other)))
+                && !theirs.stored.outdated
+                && !self.was_unsupervised(*other, first.at.saturating_sub(STARTUP))
+        };
+        if let Some(other) = members(self.ring(node).unwrap_or(0)).find(is_better) {
+            self.violate(format_args!(
+                "n{node} is promoted over n{other}, which followed for longer"
+            ));
+        }
+    }
+
+    pub(super) fn primary(&self) -> Option<usize> {
+        self.nodes().find(|node| self.role(*node) == Some(Role::Primary))
+    }
+
+    /// One open primary, and all others in sync and, by default, readable.
+    pub(super) fn is_healthy(&self) -> bool {
+        let Some(primary) = self.primary().filter(|node| self.is_open(*node)) else { return false };
+        let data = &self.hosts[primary].disk.data;
+        self.hosts.iter().enumerate().all(|(node, host)| {
+            let follows = self.role(node) == Some(Role::Secondary(primary))
+                && self.is_open(node) != self.setup.strict;
+            let resource = &host.resource;
+            (node == primary || follows)
+                && self.is_supervised(node)
+                && self.ring(node).is_some_and(|ring| members(ring).count() == self.hosts.len())
+                && resource.promoted == (node == primary)
+                && (resource.action.is_none() && resource.fencing.is_none() && !resource.failed)
+                && resource.score == Some(crate::pacemaker::Score::InSync)
+                && host.disk.stored.ledger == host.disk.cib.1
+                && host.disk.cib.1.as_ref().is_some_and(|it| it.in_sync.len() == self.hosts.len())
+                && host.disk.data == *data
+        })
+    }
+
+    /// Gives up on the writes that none of these nodes has.
+    pub(super) fn keep_only_writes_on(&mut self, is_kept: impl Fn(usize) -> bool) {
+        let hosts = self.hosts.iter().enumerate().filter(|(node, _)| is_kept(*node));
+        self.checker
+            .writes
+            .retain(|id, _| hosts.clone().any(|(_, host)| host.disk.data.contains(id)));
+    }
+
+    pub(super) fn lost(&self) -> impl Iterator<Item = &Write> {
+        let data = &self.hosts[self.primary().unwrap_or(0)].disk.data;
+        self.checker.writes.iter().filter(|(id, _)| !data.contains(id)).map(|(_, write)| write)
+    }
+
+    pub(super) fn check_data(&mut self) {
+        let is_excused = |it: &Write| it.at_risk || (it.needs_cib && self.checker.cib_went_back);
+        let lost: Vec<_> =
+            self.lost().filter(|it| !is_excused(it)).map(|it| (it.node, it.at)).collect();
+        if let Some((node, at)) = lost.first() {
+            self.violate(format_args!(
+                "{} writes are lost, the first taken by n{node} at {at}",
+                lost.len()
+            ));
+        }
+    }
+}

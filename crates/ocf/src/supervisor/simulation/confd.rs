@@ -1,0 +1,341 @@
+//! ConfD as its manual describes it, its TCP connections, and one client on each node.
+
+use std::collections::BTreeSet;
+use std::mem;
+
+use confd_ha::{ErrorCode, HaEvent, Node};
+
+use super::world::{Time, World, name};
+use crate::daemon::DaemonState;
+use crate::ledger::Names;
+use crate::supervisor::protocol::{Event, Output};
+
+/// The ids of the writes in a database.
+pub(super) type Data = BTreeSet<u64>;
+
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub(super) enum Role {
+    #[default]
+    None,
+    Primary,
+    Copying,
+    Secondary(usize),
+}
+
+#[derive(Default)]
+pub(super) struct Daemon {
+    pub(super) role: Role,
+    pub(super) phase2: bool,
+    pub(super) suspended: bool,
+    pub(super) hung: bool,
+    /// When it last lost its primary or a secondary without being ordered to.
+    pub(super) surprised_at: Option<Time>,
+    /// The write that its client waits for.
+    commit: Option<u64>,
+}
+
+impl Daemon {
+    pub(super) fn is_frozen(&self) -> bool {
+        self.suspended || self.hung
+    }
+}
+
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum Socket {
+    Open,
+    /// The peer notices once the network lets it.
+    Closed,
+    /// The peer is not told.
+    Lost,
+}
+
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum Stage {
+    Connecting,
+    Copying { until: Time },
+    InSync,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Connection {
+    primary: usize,
+    secondary: usize,
+    at_primary: Socket,
+    at_secondary: Socket,
+    stage: Stage,
+    /// When the daemons, and when their kernels, last heard each other.
+    heard_at: Time,
+    acked_at: Time,
+}
+
+impl Connection {
+    fn is_served_by(&self, node: usize) -> bool {
+        self.primary == node && self.at_primary == Socket::Open
+    }
+}
+
+impl World {
+    pub(super) fn role(&self, node: usize) -> Option<Role> {
+        Some(self.hosts[node].daemon.as_ref()?.role)
+    }
+
+    pub(super) fn status(&self, node: usize) -> Output {
+        let served = self.connections.iter().filter(|it| it.is_served_by(node));
+        Output::Daemon(match &self.hosts[node].daemon {
+            None => DaemonState::Gone,
+            Some(daemon) if daemon.suspended => return Output::Suspended,
+            Some(daemon) => match daemon.role {
+                Role::None | Role::Copying => DaemonState::NoRole,
+                Role::Primary => {
+                    DaemonState::Primary(served.map(|it| name(it.secondary)).collect())
+                }
+                Role::Secondary(primary) => DaemonState::Secondary(name(primary)),
+            },
+        })
+    }
+
+    /// The kernel only retransmits if there is something to send.
+    pub(super) fn stalled(&self, node: usize) -> Names {
+        let has_commit = self.hosts[node].daemon.as_ref().is_some_and(|it| it.commit.is_some());
+        let silent = self.connections.iter().filter(|it| it.acked_at + 3000 < self.now);
+        let peer = |it: &Connection| match it.stage {
+            Stage::Connecting => (it.secondary == node).then_some(it.primary),
+            Stage::InSync if !has_commit => None,
+            _ => it.is_served_by(node).then_some(it.secondary),
+        };
+        silent.filter_map(peer).map(name).collect()
+    }
+
+    pub(super) fn launch(&mut self, node: usize) {
+        self.kill_daemon(node);
+        let host = &mut self.hosts[node];
+        host.daemon = Some(Daemon { phase2: !self.setup.managed, ..Daemon::default() });
+        // A unit's ExecStartPre.
+        host.firewall_closed |= !self.setup.managed;
+    }
+
+    pub(super) fn kill_daemon(&mut self, node: usize) {
+        self.hosts[node].daemon = None;
+        if self.hosts[node].process.as_mut().is_some_and(|it| mem::take(&mut it.subscribed)) {
+            self.send(node, Event::Subscribed(false));
+        }
+        self.drop_connections(node, true);
+    }
+
+    pub(super) fn drop_connections(&mut self, node: usize, tells_peer: bool) {
+        for it in &mut self.connections {
+            for (owner, socket) in
+                [(it.primary, &mut it.at_primary), (it.secondary, &mut it.at_secondary)]
+            {
+                if owner == node && *socket != Socket::Lost {
+                    *socket = if tells_peer { Socket::Closed } else { Socket::Lost };
+                }
+            }
+        }
+        self.after(0..3, Self::replicate);
+    }
+
+    pub(super) fn set_role(&mut self, node: usize, role: Role) {
+        let Some(daemon) = self.hosts[node].daemon.as_mut().filter(|it| it.role != role) else {
+            return;
+        };
+        daemon.commit = None;
+        if mem::replace(&mut daemon.role, role) == Role::Copying {
+            self.emit(node, HaEvent::BeSecondaryResult(Err(ErrorCode::HaAbort)));
+        }
+        match role {
+            Role::Primary => self.emit(node, HaEvent::IsPrimary),
+            Role::None => self.emit(node, HaEvent::IsNone),
+            _ => {}
+        }
+        self.drop_connections(node, true);
+    }
+
+    pub(super) fn follow(&mut self, secondary: usize, primary: usize) {
+        self.set_role(secondary, Role::Copying);
+        self.connections.push(Connection {
+            primary,
+            secondary,
+            at_primary: Socket::Lost,
+            at_secondary: Socket::Open,
+            stage: Stage::Connecting,
+            heard_at: self.now,
+            acked_at: self.now,
+        });
+    }
+
+    pub(super) fn disconnect(&mut self, primary: usize, secondary: usize) {
+        let is_it = |it: &&mut Connection| it.is_served_by(primary) && it.secondary == secondary;
+        if let Some(it) = self.connections.iter_mut().find(is_it) {
+            // The kernel does not repeat its FIN for ever.
+            let is_cut = it.acked_at + 1000 < self.now;
+            it.at_primary = if is_cut { Socket::Lost } else { Socket::Closed };
+            self.emit(primary, HaEvent::SecondaryDied(Node::new(name(secondary).as_str(), "")));
+        }
+    }
+
+    /// Something resets a secondary's connection.
+    pub(super) fn reset(&mut self, node: usize) {
+        if matches!(self.role(node), Some(Role::Secondary(_) | Role::Copying))
+            && self.is_awake(node)
+        {
+            self.drop_connections(node, true);
+            self.lose_primary(node, ErrorCode::HaClosed);
+        }
+    }
+
+    fn lose_primary(&mut self, node: usize, reason: ErrorCode) {
+        let daemon = self.hosts[node].daemon.as_mut().unwrap();
+        daemon.surprised_at = Some(self.now);
+        match mem::take(&mut daemon.role) {
+            Role::Copying => self.emit(node, HaEvent::BeSecondaryResult(Err(reason))),
+            _ => self.emit(node, HaEvent::NoPrimary { reason }),
+        }
+        // A client that is quicker than any supervisor.
+        self.write_to(node);
+    }
+
+    fn emit(&mut self, node: usize, event: HaEvent) {
+        if self.hosts[node].process.as_ref().is_some_and(|process| process.subscribed) {
+            self.send(node, Event::Ha(event));
+        }
+    }
+
+    fn is_awake(&self, node: usize) -> bool {
+        self.hosts[node].daemon.as_ref().is_some_and(|daemon| !daemon.is_frozen())
+    }
+
+    pub(super) fn is_open(&self, node: usize) -> bool {
+        let host = &self.hosts[node];
+        !host.firewall_closed && host.daemon.as_ref().is_some_and(|it| it.phase2 && !it.is_frozen())
+    }
+
+    fn passes(&self, from: usize, to: usize) -> bool {
+        self.hosts[from].powered && self.hosts[from].outside.replication_cut & (1 << to) == 0
+    }
+
+    pub(super) fn write(&mut self) {
+        self.nodes().for_each(|node| self.write_to(node));
+    }
+
+    fn write_to(&mut self, node: usize) {
+        let (id, is_open) = (self.id(), self.is_open(node));
+        let host = &mut self.hosts[node];
+        let Some(daemon) = host.daemon.as_mut().filter(|it| is_open && it.commit.is_none()) else {
+            return;
+        };
+        if matches!(daemon.role, Role::Primary | Role::None) {
+            daemon.commit = Some(id);
+            host.disk.data.insert(id);
+        }
+    }
+
+    pub(super) fn replicate(&mut self) {
+        for index in 0..self.connections.len() {
+            self.connections[index] = self.advance(self.connections[index]);
+        }
+        self.connections
+            .retain(|it| it.at_primary == Socket::Open || it.at_secondary == Socket::Open);
+        for node in self.nodes() {
+            let waits = self.connections.iter().any(|it| {
+                it.is_served_by(node) && it.stage == Stage::InSync && !self.is_working(it)
+            });
+            let daemon = self.hosts[node].daemon.as_mut().filter(|it| !waits && !it.is_frozen());
+            if let Some(id) = daemon.and_then(|it| it.commit.take()).filter(|_| self.is_open(node))
+            {
+                self.acknowledge(node, id);
+            }
+        }
+    }
+
+    fn is_intact(&self, it: &Connection) -> bool {
+        (it.at_primary, it.at_secondary) == (Socket::Open, Socket::Open)
+            && self.passes(it.primary, it.secondary)
+            && self.passes(it.secondary, it.primary)
+    }
+
+    fn is_working(&self, it: &Connection) -> bool {
+        self.is_intact(it) && self.is_awake(it.primary) && self.is_awake(it.secondary)
+    }
+
+    fn advance(&mut self, mut it: Connection) -> Connection {
+        let Connection { primary, secondary, .. } = it;
+        let is_overdue = self.setup.tick > 0 && it.heard_at + 3 * self.setup.tick < self.now;
+        if it.stage == Stage::Connecting {
+            return self.connect(it, is_overdue);
+        }
+        if self.is_intact(&it) {
+            it.acked_at = self.now;
+        }
+        if self.is_working(&it) {
+            return self.transfer(Connection { heard_at: self.now, ..it });
+        }
+        // Strict durability drops FIN and RST on their way to the primary.
+        let is_told = it.at_secondary == Socket::Closed
+            && self.passes(secondary, primary)
+            && !self.setup.strict;
+        if it.at_primary == Socket::Open && self.is_awake(primary) && (is_told || is_overdue) {
+            it.at_primary = Socket::Closed;
+            self.hosts[primary].daemon.as_mut().unwrap().surprised_at = Some(self.now);
+            self.emit(primary, HaEvent::SecondaryDied(Node::new(name(secondary).as_str(), "")));
+        }
+        let is_told = it.at_primary == Socket::Closed && self.passes(primary, secondary);
+        if it.at_secondary == Socket::Open && self.is_awake(secondary) && (is_told || is_overdue) {
+            it.at_secondary = Socket::Closed;
+            self.lose_primary(
+                secondary,
+                if is_overdue { ErrorCode::HaNoTick } else { ErrorCode::HaClosed },
+            );
+        }
+        it
+    }
+
+    fn connect(&mut self, mut it: Connection, is_overdue: bool) -> Connection {
+        let Connection { primary, secondary, .. } = it;
+        let arrives = self.passes(primary, secondary) && self.passes(secondary, primary);
+        let is_known =
+            self.connections.iter().any(|it| it.is_served_by(primary) && it.secondary == secondary);
+        let refusal = match self.role(primary) {
+            _ if it.at_secondary != Socket::Open || !self.is_awake(secondary) => return it,
+            _ if is_overdue => ErrorCode::HaConnect,
+            _ if !arrives => return it,
+            Some(Role::Primary) if !self.is_awake(primary) => return it,
+            Some(Role::Primary) if is_known => ErrorCode::HaClosed,
+            Some(Role::Primary) => {
+                let mut until = self.now;
+                if self.hosts[primary].disk.data != self.hosts[secondary].disk.data {
+                    // A copy destroys the old database first.
+                    self.hosts[secondary].disk.data.clear();
+                    until += self.setup.copy;
+                }
+                (it.at_primary, it.stage) = (Socket::Open, Stage::Copying { until });
+                self.emit(
+                    primary,
+                    HaEvent::SecondaryArrived(Node::new(name(secondary).as_str(), "")),
+                );
+                return Connection { heard_at: self.now, acked_at: self.now, ..it };
+            }
+            _ => ErrorCode::HaConnect,
+        };
+        self.lose_primary(secondary, refusal);
+        Connection { at_secondary: Socket::Lost, ..it }
+    }
+
+    fn transfer(&mut self, mut it: Connection) -> Connection {
+        let Connection { primary, secondary, .. } = it;
+        match it.stage {
+            Stage::Copying { until } if until <= self.now => {
+                it.stage = Stage::InSync;
+                self.hosts[secondary].disk.data = self.hosts[primary].disk.data.clone();
+                self.hosts[secondary].daemon.as_mut().unwrap().role = Role::Secondary(primary);
+                self.emit(secondary, HaEvent::BeSecondaryResult(Ok(())));
+            }
+            Stage::InSync => {
+                let commit = self.hosts[primary].daemon.as_ref().unwrap().commit;
+                self.hosts[secondary].disk.data.extend(commit);
+            }
+            _ => {}
+        }
+        it
+    }
+}

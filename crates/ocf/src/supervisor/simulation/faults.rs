@@ -1,0 +1,318 @@
+//! What goes wrong, and what operators do.
+
+use std::time::Duration;
+
+use fastrand::Rng;
+
+use super::confd::Role;
+use super::host::{Disk, Outside};
+use super::world::{Mask, Time, World, members, name};
+use crate::daemon::Mark;
+use crate::outcome::Code;
+use crate::parameters::{Gate, Rules};
+use crate::supervisor::protocol::Request;
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Setup {
+    pub(super) nodes: usize,
+    pub(super) strict: bool,
+    pub(super) managed: bool,
+    pub(super) gate: Gate,
+    pub(super) min_in_sync: usize,
+    pub(super) tick: Time,
+    pub(super) detection: Time,
+    pub(super) fencing: Time,
+    pub(super) launch: Time,
+    pub(super) copy: Time,
+}
+
+impl Setup {
+    /// That of the guide.
+    pub(super) const NORMAL: Self = Self {
+        nodes: 3,
+        strict: false,
+        managed: true,
+        gate: Gate::Firewall,
+        min_in_sync: 0,
+        tick: 5000,
+        detection: 8000,
+        fencing: 2000,
+        launch: 300,
+        copy: 100,
+    };
+    pub(super) const STRICT: Self = Self { strict: true, tick: 0, ..Self::NORMAL };
+
+    fn random(rng: &mut Rng) -> Self {
+        let strict = rng.u8(..5) < 2;
+        let gate = if !strict && rng.u8(..4) == 0 { Gate::Process } else { Gate::Firewall };
+        Self {
+            nodes: rng.choice([2, 2, 3, 3, 3, 3, 3, 5]).unwrap(),
+            strict,
+            managed: gate == Gate::Process || rng.u8(..5) > 0,
+            gate,
+            min_in_sync: usize::from(gate == Gate::Firewall && rng.u8(..8) == 0),
+            tick: if strict { 0 } else { rng.choice([1000, 5000]).unwrap() },
+            detection: rng.choice([3600, 8000]).unwrap(),
+            fencing: rng.choice([200, 2000, 25_000]).unwrap(),
+            launch: rng.choice([300, 300, 12_000]).unwrap(),
+            copy: rng.choice([100, 100, 7000]).unwrap(),
+        }
+    }
+
+    pub(super) fn rules(self) -> Rules {
+        Rules {
+            managed: self.managed,
+            strict: self.strict,
+            gate: self.gate,
+            demotes_by_restart: self.gate == Gate::Process,
+            join_wait: Duration::from_secs(5),
+            min_in_sync: self.min_in_sync,
+            min_in_sync_closes: self.min_in_sync > 0,
+            bootstrap: Some(name(0)),
+            fast_fail: true,
+            tick: Some(Duration::from_millis(self.tick)),
+            ha_port: 4569,
+            ..Rules::default()
+        }
+    }
+}
+
+/// Something that happens to a node.
+pub(super) type Fault = (Kind, usize);
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Kind {
+    PowerLoss,
+    /// It stays off until `PowerOn`, even if it is fenced.
+    Unplug,
+    PowerOn,
+    /// All nodes lose power, and this one comes back last.
+    Blackout,
+    Crash,
+    Hang,
+    Reset,
+    KillSupervisor,
+    StopSupervisor,
+    ContinueSupervisor,
+    KillCorosync,
+    /// Drops what the node sends to the first set of nodes and receives from the second.
+    CutCorosync(Mask, Mask),
+    CutReplication(Mask, Mask),
+    Isolate,
+    Heal,
+    SlowDisk,
+    WipeDatabase,
+    Reinstall,
+    Move,
+    Standby,
+    Online,
+    /// Restores the CIB of the healthy cluster.
+    RestoreCib,
+    /// A switchover to the node by hand, in maintenance mode.
+    SwitchByHand,
+    /// All other nodes are lost, and an operator forces this one.
+    Disaster,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Schedule {
+    pub(super) seed: u64,
+    pub(super) setup: Setup,
+    pub(super) faults: Vec<(Time, Fault)>,
+    /// How long the last fault lasts.
+    pub(super) aftermath: Time,
+}
+
+impl Schedule {
+    pub(super) fn random(seed: u64) -> Self {
+        use Kind::*;
+        let mut rng = Rng::with_seed(seed);
+        let setup = Setup::random(&mut rng);
+        let (mut at, mut faults) = (0, Vec::new());
+        let [a, b] = [1, setup.nodes - 1];
+        // Sequences that chance alone seldom finds. Their timing and what follows are random.
+        let opening: &[Fault] = match rng.u8(..16) {
+            0 => &[(KillSupervisor, 0), (Reset, a), (PowerLoss, 0)],
+            1 => &[(CutCorosync(!0, !0), 0), (Reset, a), (KillCorosync, 0)],
+            2 => &[(Unplug, a), (Move, b), (Move, 0), (Crash, 0), (Disaster, a)],
+            3 => &[(Unplug, a), (Standby, 0), (Standby, b), (RestoreCib, 0), (PowerOn, a)],
+            4 | 5 => &[(Isolate, 0)],
+_ => &[],
+        };
+        for fault in opening {
+            faults.push((at, *fault));
+            at += rng.u64(..if opening.len() > 3 { 20_000 } else { 5000 });
+        }
+        for _ in 0..rng.u8(1..9) {
+            let mut mask = || [0, !0, rng.u8(..)][rng.usize(..3)];
+            let (to, from) = (mask(), mask());
+            #[rustfmt::skip]
+            let kinds = [
+                PowerLoss, PowerLoss, Unplug, PowerOn, Blackout, Crash, Crash, Hang, Reset, Reset,
+                KillSupervisor, StopSupervisor, ContinueSupervisor, KillCorosync,
+                CutCorosync(to, from), CutReplication(to, from), CutReplication(from, to), Isolate,
+                Heal, SlowDisk, WipeDatabase, Reinstall, Move, Move, Standby, Online, RestoreCib,
+                SwitchByHand, Disaster,
+            ];
+            faults.push((at, (rng.choice(kinds).unwrap(), rng.usize(..setup.nodes))));
+            let longest = rng.choice([50, 600, 5000, 20_000]).unwrap();
+            at += rng.u64(..longest);
+        }
+        Self { seed, setup, faults, aftermath: rng.u64(..30_000) }
+    }
+}
+
+impl World {
+    pub(super) fn inject(&mut self, (kind, node): Fault) {
+        self.note(format_args!("=== {kind:?} n{node}"));
+        self.checker.had_fault |= kind != Kind::Move;
+        let backup =
+            self.checker.backup.get_or_insert_with(|| self.hosts[0].disk.cib.1.clone()).clone();
+        let host = &mut self.hosts[node];
+        match kind {
+            Kind::PowerLoss => self.power_off(node),
+            Kind::Unplug => {
+                host.outside.stays_off = true;
+                self.power_off(node);
+            }
+            Kind::PowerOn => {
+                host.outside.stays_off = false;
+                self.power_on(node);
+            }
+            Kind::Blackout => {
+                for other in self.nodes() {
+                    self.power_off(other);
+                    let delay = if other == node { 10_000..20_000 } else { 100..3000 };
+                    self.after(delay, move |world| world.power_on(other));
+                }
+            }
+            Kind::Crash => self.kill_daemon(node),
+            Kind::Hang => host.daemon.iter_mut().for_each(|daemon| daemon.hung = true),
+            Kind::Reset => self.reset(node),
+            Kind::KillSupervisor => host.process = None,
+            Kind::StopSupervisor => {
+                host.process.iter_mut().for_each(|it| _ = it.backlog.get_or_insert_default())
+            }
+            Kind::ContinueSupervisor => self.continue_process(node),
+            Kind::KillCorosync => host.corosync = None,
+            Kind::CutCorosync(to, from) => self.cut(node, to, from, |it| &mut it.corosync_cut),
+            Kind::CutReplication(to, from) => {
+                self.cut(node, to, from, |it| &mut it.replication_cut)
+            }
+            Kind::Isolate => {
+                self.cut(node, !0, !0, |it| &mut it.corosync_cut);
+                self.cut(node, !0, !0, |it| &mut it.replication_cut);
+            }
+            Kind::Heal => {
+                for host in &mut self.hosts {
+                    (host.outside.corosync_cut, host.outside.replication_cut) = (0, 0);
+                }
+            }
+            Kind::SlowDisk => host.outside.slow_disk = true,
+            Kind::WipeDatabase | Kind::Reinstall => self.wipe(node, kind),
+            Kind::Move => self.preferred = Some(node),
+            Kind::Standby | Kind::Online => host.outside.standby = kind == Kind::Standby,
+            Kind::RestoreCib => {
+                self.checker.cib_went_back = true;
+                self.write_cib(node, backup.as_ref());
+            }
+            Kind::SwitchByHand => self.switch_by_hand(node),
+            Kind::Disaster => self.recover_from_disaster(node),
+        }
+        if matches!(kind, Kind::KillSupervisor | Kind::StopSupervisor) {
+            self.hosts[node].disk.unsupervised_at = Some(self.now);
+        }
+    }
+
+    fn cut(&mut self, node: usize, to: Mask, from: Mask, network: fn(&mut Outside) -> &mut Mask) {
+        *network(&mut self.hosts[node].outside) |= to;
+        for other in members(from).filter(|other| *other < self.setup.nodes) {
+            *network(&mut self.hosts[other].outside) |= 1 << node;
+        }
+    }
+
+    fn wipe(&mut self, node: usize, kind: Kind) {
+        self.checker.may_need_operator = true;
+        self.keep_only_writes_on(|other| other != node);
+        if kind == Kind::Reinstall {
+            self.checker.cib_went_back = true;
+            self.power_off(node);
+            self.hosts[node].disk = Disk::default();
+        } else {
+            self.kill_daemon(node);
+            self.hosts[node].disk.data.clear();
+            self.hosts[node].disk.tampered = true;
+        }
+    }
+
+    fn switch_by_hand(&mut self, node: usize) {
+        let has_cuts = self.hosts.iter().any(|host| host.outside.replication_cut != 0);
+        if !self.is_healthy() || has_cuts || self.primary() == Some(node) {
+            return;
+        }
+        // While the supervisors are paused, the operator has to keep clients away.
+        (self.maintenance, self.checker.may_need_operator) = (true, true);
+        self.hosts.iter_mut().for_each(|host| host.process = None);
+        self.set_role(node, Role::Primary);
+        self.nodes().filter(|other| *other != node).for_each(|other| self.follow(other, node));
+        self.run(1000);
+        let is_refreshed = self.rng.bool();
+        for (other, host) in self.hosts.iter_mut().enumerate() {
+            host.marks.remove(&Mark::Open);
+            host.resource.monitor_at = 0;
+            if is_refreshed {
+                host.resource.promoted = other == node;
+            }
+        }
+        self.maintenance = false;
+        self.run(1000);
+    }
+
+    fn recover_from_disaster(&mut self, node: usize) {
+        self.checker.may_need_operator = true;
+        self.nodes().for_each(|other| self.inject((Kind::Unplug, other)));
+        self.inject((Kind::Online, node));
+        self.inject((Kind::PowerOn, node));
+        let corosync = self.hosts[node].corosync.as_mut().unwrap();
+        (corosync.needs_one_vote, corosync.unclean) = (true, 0);
+        self.run(self.setup.launch + 2000);
+        self.force(node);
+    }
+
+    fn force(&mut self, node: usize) {
+        if self.ask(node, Request::Force(name(node))).is_some_and(|it| it.code == Code::Success) {
+            self.keep_only_writes_on(|other| other == node);
+            self.checker.forced = self.hosts[node].disk.stored.ledger.clone();
+        }
+    }
+
+    /// Does what `crm_mon` asks for. Returns `false` if the cluster has no right to ask.
+    pub(super) fn call_operator(&mut self) -> bool {
+        if !self.checker.may_need_operator {
+            return false;
+        }
+        if self.primary().is_none() {
+            self.force(self.nodes().max_by_key(|node| self.hosts[*node].disk.data.len()).unwrap());
+            self.run(10_000);
+        }
+        for node in self.nodes() {
+            if self.hosts[node].disk.stored.diverged {
+                let data = &self.hosts[node].disk.data;
+                self.checker.writes.retain(|id, _| !data.contains(id));
+                self.ask(node, Request::Discard);
+            }
+        }
+        true
+    }
+
+    pub(super) fn repair(&mut self) {
+        self.note("=== repair");
+        for node in self.nodes() {
+            self.hosts[node].outside = Outside::default();
+            if self.hosts[node].corosync.is_none() {
+                self.power_off(node);
+            }
+            self.power_on(node);
+        }
+    }
+}

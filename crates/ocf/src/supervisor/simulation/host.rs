@@ -1,0 +1,321 @@
+//! A machine, and the driver of its supervisor.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
+use std::time::Duration;
+
+use corosync_cpg::Address;
+
+use super::confd::{Daemon, Data, Role};
+use super::corosync::Corosync;
+use super::pacemaker::Resource;
+use super::world::{Mask, Time, World, members, name, number};
+use crate::daemon::{DaemonState, Mark};
+use crate::error::Error;
+use crate::ledger::Ledger;
+use crate::outcome::Outcome;
+use crate::report::{Position, Report};
+use crate::store::Stored;
+use crate::supervisor::protocol::{Action, Event, Lane, Output, Quorum, Request, Task};
+use crate::supervisor::state::Supervisor;
+
+#[derive(Default)]
+pub(super) struct Host {
+    pub(super) powered: bool,
+    pub(super) disk: Disk,
+    pub(super) outside: Outside,
+    pub(super) marks: BTreeSet<Mark>,
+    pub(super) firewall_closed: bool,
+    pub(super) daemon: Option<Daemon>,
+    pub(super) process: Option<Process>,
+    pub(super) corosync: Option<Corosync>,
+    pub(super) resource: Resource,
+    pub(super) quorate_at: Time,
+}
+
+#[derive(Default)]
+pub(super) struct Disk {
+    pub(super) stored: Stored,
+    pub(super) position: Position,
+    pub(super) data: Data,
+    /// The next check of the database's identity fails.
+    pub(super) tampered: bool,
+    pub(super) cib: (u64, Option<Ledger>),
+    /// For the checker: when the daemon last ran without a working supervisor.
+    pub(super) unsupervised_at: Option<Time>,
+}
+
+/// Faults and settings that outlast a reboot.
+#[derive(Default)]
+pub(super) struct Outside {
+    /// The nodes that this one cannot send to, on each network.
+    pub(super) corosync_cut: Mask,
+    pub(super) replication_cut: Mask,
+    pub(super) stays_off: bool,
+    /// Pacemaker expects it to leave the ring.
+    pub(super) fenced: bool,
+    pub(super) standby: bool,
+    pub(super) slow_disk: bool,
+}
+
+pub(super) struct Process {
+    pub(super) pid: u32,
+    /// While it is stopped: the events that wait, each with its task's id.
+    pub(super) backlog: Option<Vec<(Event, u64)>>,
+    pub(super) subscribed: bool,
+    pub(super) unsent: Option<Report>,
+    /// What corosync has told it.
+    pub(super) group: Option<Vec<Address>>,
+    pub(super) quorum: Option<Quorum>,
+    pub(super) replies: BTreeMap<u64, Outcome>,
+    supervisor: Supervisor,
+    lanes: BTreeMap<Lane, u64>,
+    /// The latest delivery from the daemon and from corosync. Each is in order, but not with others.
+    delivered: [Time; 2],
+}
+
+fn timeout() -> Error {
+    Error::Timeout { what: "it".into(), limit: Duration::ZERO }
+}
+
+impl World {
+    pub(super) fn power_on(&mut self, node: usize) {
+        let host = &mut self.hosts[node];
+        if !host.powered && !host.outside.stays_off {
+            host.powered = true;
+            host.corosync = Some(Corosync::new(self.setup.nodes));
+            self.publish(node);
+            self.note(format_args!("n{node} boots"));
+        }
+    }
+
+    pub(super) fn power_off(&mut self, node: usize) {
+        let Host { disk, outside, .. } = mem::take(&mut self.hosts[node]);
+        self.hosts[node] = Host { disk, outside, ..Host::default() };
+        self.drop_connections(node, false);
+    }
+
+    pub(super) fn spawn(&mut self, node: usize) {
+        let (pid, now, rules) =
+            (self.id().try_into().unwrap(), self.clock(node), self.setup.rules());
+        let host = &mut self.hosts[node];
+        let (stored, marks) = (host.disk.stored.clone(), host.marks.clone());
+        host.process = Some(Process {
+            pid,
+            backlog: None,
+            subscribed: false,
+            unsent: None,
+            group: None,
+            quorum: None,
+            replies: BTreeMap::new(),
+            supervisor: Supervisor::new(name(node), rules, stored, marks, host.disk.position, now),
+            lanes: BTreeMap::new(),
+            delivered: [0; 2],
+        });
+        self.handle(node, Event::Timeout, 0);
+        self.after(1..30, Self::gossip);
+    }
+
+    /// Replaces a supervisor that is dead or stopped, as every action does.
+    pub(super) fn revive(&mut self, node: usize) {
+        if self.hosts[node].marks.contains(&Mark::Active) && !self.is_supervised(node) {
+            self.note(format_args!("n{node} gets a new supervisor"));
+            self.hosts[node].disk.unsupervised_at = Some(self.now);
+            self.spawn(node);
+        }
+    }
+
+    pub(super) fn is_supervised(&self, node: usize) -> bool {
+        self.hosts[node].process.as_ref().is_some_and(|process| process.backlog.is_none())
+    }
+
+    pub(super) fn continue_process(&mut self, node: usize) {
+        let backlog = self.hosts[node].process.as_mut().and_then(|it| it.backlog.take());
+        backlog.into_iter().flatten().for_each(|(event, id)| self.handle(node, event, id));
+    }
+
+    /// Delivers an event from the daemon or from corosync, a little later.
+    pub(super) fn send(&mut self, node: usize, event: Event) {
+        let Some(process) = &mut self.hosts[node].process else { return };
+        let is_daemons = matches!(event, Event::Ha(_) | Event::Heartbeat | Event::Subscribed(_));
+        let time = &mut process.delivered[usize::from(is_daemons)];
+        *time = (self.now + self.rng.u64(1..15)).max(*time);
+        let (time, pid) = (*time, process.pid);
+        self.at(time, move |world| {
+            if world.hosts[node].process.as_ref().is_some_and(|process| process.pid == pid) {
+                world.handle(node, event, 0);
+            }
+        });
+    }
+
+    /// Sends a request, and lets time pass until it is answered.
+    pub(super) fn ask(&mut self, node: usize, request: Request) -> Option<Outcome> {
+        let id = self.id();
+        self.handle(node, Event::Request(id, request), 0);
+        let outcome = (0..1000).find_map(|_| {
+            self.run(10);
+            self.hosts[node].process.as_mut()?.replies.remove(&id)
+        });
+        self.handle(node, Event::Cancelled(id), 0);
+        outcome
+    }
+
+    pub(super) fn show(&mut self, node: usize) -> String {
+        self.ask(node, Request::Show).map(|outcome| outcome.reason).unwrap_or_default()
+    }
+
+    /// `task` is the id of the task that an `Event::Finished` belongs to.
+    pub(super) fn handle(&mut self, node: usize, event: Event, task: u64) {
+        let now = self.clock(node);
+        let Some(process) = &mut self.hosts[node].process else { return };
+        match (&mut process.backlog, &event) {
+            (Some(backlog), _) => return backlog.push((event, task)),
+            (_, Event::Finished(lane, _)) if process.lanes.get(lane) != Some(&task) => return,
+            _ => process.supervisor.handle_event(event, now),
+        }
+        assert!(process.supervisor.poll_timeout().is_none_or(|at| at > now.monotonic), "it spins");
+        let actions: Vec<_> = std::iter::from_fn(|| process.supervisor.poll_action()).collect();
+        actions.into_iter().for_each(|action| self.act(node, action));
+    }
+
+    fn act(&mut self, node: usize, action: Action) {
+        let id = self.id();
+        let Host { process: Some(process), marks, disk, outside, .. } = &mut self.hosts[node]
+        else {
+            return;
+        };
+        match action {
+            Action::Run(task) => {
+                process.lanes.insert(task.lane(), id);
+                let takes = match (&task, task.lane()) {
+                    (Task::Launch, _) => self.setup.launch..self.setup.launch + 100,
+                    (Task::Phase2 | Task::Stop, _) => 20..300,
+                    (_, Lane::Disk) if outside.slow_disk => 200..3000,
+                    (_, Lane::Cib | Lane::Attributes) => 20..120,
+                    _ => 1..20,
+                };
+                let deadline = self.now + 5000;
+                self.after(takes, move |world| world.complete(node, id, task, deadline));
+            }
+            Action::Cancel(lane) => _ = process.lanes.remove(&lane),
+            Action::Mark(mark, true) => _ = marks.insert(mark),
+            Action::Mark(mark, false) => _ = marks.remove(&mark),
+            Action::RecordPosition(position) => disk.position = position,
+            Action::Publish(report) => {
+                process.unsent = Some(*report);
+                self.after(0..5, Self::gossip);
+            }
+            Action::Reply(id, outcome) => drop(process.replies.insert(id, outcome)),
+            Action::Log(line) => self.note(format_args!("  n{node}: {line}")),
+        }
+    }
+
+    fn complete(&mut self, node: usize, id: u64, task: Task, deadline: Time) {
+        let (lane, host) = (task.lane(), &self.hosts[node]);
+        if host.process.as_ref().is_none_or(|process| process.lanes.get(&lane) != Some(&id)) {
+            return;
+        }
+        let is_blocked = match (&task, &host.daemon) {
+            (Task::ReadCib { .. }, _) => host.corosync.is_none(),
+            _ if matches!(lane, Lane::Cib | Lane::Attributes) => self.ring(node).is_none(),
+            (Task::Poll, Some(daemon)) if daemon.suspended => false,
+            (_, Some(daemon)) => {
+                daemon.is_frozen() && (lane == Lane::HaSocket || task == Task::Phase2)
+            }
+            _ => false,
+        };
+        let result = match task {
+            _ if !is_blocked => self.execute(node, task),
+            _ if self.now < deadline => {
+                return self.after(50..150, move |world| world.complete(node, id, task, deadline));
+            }
+            Task::Poll => Ok(Output::Daemon(DaemonState::Silent)),
+            _ => Err(timeout()),
+        };
+        self.after(0..10, move |world| world.handle(node, Event::Finished(lane, result), id));
+    }
+
+    fn execute(&mut self, node: usize, task: Task) -> Result<Output, Error> {
+        let host = &mut self.hosts[node];
+        match (task, &mut host.daemon) {
+            (Task::Open { .. }, _) => host.firewall_closed = false,
+            (Task::Close, _) => host.firewall_closed = true,
+            (Task::Launch, _) => self.launch(node),
+            (Task::Stop | Task::Kill, _) => self.kill_daemon(node),
+            (Task::Poll, _) => return Ok(self.status(node)),
+            (Task::Store(stored), _) => host.disk.stored = stored,
+            (Task::CheckDatabase { .. }, _) => {
+                return Ok(Output::Database { intact: self.check_database(node) });
+            }
+            (Task::ReadCib { with_status }, _) => {
+                let ledger = host.disk.cib.1.clone();
+                return Ok(Output::Cib(ledger, with_status.then(|| self.cluster_status(node))));
+            }
+            (Task::WriteCib(ledger), _) => self.write_cib(node, Some(&ledger)),
+            (Task::SetScore(score), _) => host.resource.score = Some(score),
+            (Task::ReportFailure, _) => host.resource.failed = true,
+            (Task::Probe, _) => return Ok(Output::Stalled(self.stalled(node))),
+            (Task::Suspend | Task::Resume, None) => {}
+            (_, None) => return Err(Error::NotSent(timeout().into())),
+            (Task::Suspend, Some(daemon)) => daemon.suspended = true,
+            (Task::Resume, Some(daemon)) => daemon.suspended = false,
+            (Task::Phase2, Some(daemon)) => daemon.phase2 = true,
+            (Task::BeNone, _) => self.set_role(node, Role::None),
+            (Task::BePrimary, _) => {
+                self.check_promotion(node);
+                self.set_role(node, Role::Primary);
+            }
+            (Task::BeSecondary { primary, .. }, Some(daemon)) => {
+                if daemon.role == Role::Copying || !host.disk.stored.outdated {
+                    self.violate(format_args!("n{node} restarts a copy, or begins one unrecorded"));
+                }
+                self.follow(node, number(&primary));
+            }
+            (Task::SecondaryDead(secondary), _) => self.disconnect(node, number(&secondary)),
+        }
+        Ok(Output::Done)
+    }
+
+    pub(super) fn check_database(&mut self, node: usize) -> bool {
+        let disk = &mut self.hosts[node].disk;
+        let is_intact = !mem::take(&mut disk.tampered) || disk.stored.ledger.is_none();
+        disk.stored.outdated |= !is_intact;
+        is_intact
+    }
+
+    /// A write reaches the node's own partition, quorate or not.
+    pub(super) fn write_cib(&mut self, node: usize, ledger: Option<&Ledger>) {
+        for member in members(self.ring(node).unwrap_or(0)) {
+            let cib = &mut self.hosts[member].disk.cib;
+            *cib = (cib.0 + 1, ledger.cloned());
+        }
+    }
+
+    /// Timers, subscriptions and heartbeats.
+    pub(super) fn tick_hosts(&mut self) {
+        for node in self.nodes() {
+            if !self.is_supervised(node) && self.hosts[node].daemon.is_some() {
+                self.hosts[node].disk.unsupervised_at = Some(self.now);
+            }
+            if self.hosts[node].corosync.is_some_and(|it| it.quorate) {
+                self.hosts[node].quorate_at = self.now;
+            }
+            let now = self.clock(node).monotonic;
+            let Host { process: Some(process), daemon, .. } = &mut self.hosts[node] else {
+                continue;
+            };
+            let is_due = process.supervisor.poll_timeout().is_some_and(|at| at <= now);
+            let is_awake = process.backlog.is_none();
+            if daemon.as_ref().is_some_and(|daemon| !daemon.is_frozen()) {
+                if is_awake && !mem::replace(&mut process.subscribed, true) {
+                    self.send(node, Event::Subscribed(true));
+                } else if process.subscribed && self.now % 1000 == 200 * node as u64 {
+                    self.send(node, Event::Heartbeat);
+                }
+            }
+            if is_due && is_awake {
+                self.handle(node, Event::Timeout, 0);
+            }
+        }
+    }
+}

@@ -1,0 +1,53 @@
+//! Runs real supervisors in a simulated cluster, under seeded schedules of faults.
+//!
+//! `QUORATE_SCHEDULES=N` sets the number of schedules, and `QUORATE_SEED=N` the first seed. A
+//! schedule that fails is shrunk, and printed with the supervisors' log.
+
+mod cases;
+mod checker;
+mod confd;
+mod corosync;
+mod faults;
+mod host;
+mod pacemaker;
+mod world;
+
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use self::faults::Schedule;
+use self::world::World;
+
+#[test]
+fn random_faults_break_no_guarantee() {
+    let variable = |name| Some(std::env::var(name).ok()?.parse::<u64>().expect("a number"));
+    let first = variable("QUORATE_SEED").unwrap_or(0);
+    let end = first + variable("QUORATE_SCHEDULES").unwrap_or(1000);
+    assert!(first < end, "there is no schedule to run");
+    let next = AtomicU64::new(first);
+    let work = || {
+        let seeds = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
+        let mut schedules = seeds.take_while(|seed| *seed < end).map(Schedule::random);
+        let failed = schedules.find(|schedule| World::play(schedule).violation.is_some());
+        next.store(end, Ordering::Relaxed);
+        failed
+    };
+    let failed = std::thread::scope(|scope| {
+        let threads = std::thread::available_parallelism().unwrap().get();
+        let threads: Vec<_> = (0..threads).map(|_| scope.spawn(work)).collect();
+        threads.into_iter().find_map(|thread| thread.join().unwrap())
+    });
+    if let Some(schedule) = failed.map(shrink) {
+        let world = World::play(&schedule);
+        panic!("{}\n{schedule:?}\nviolation: {}", world.log.join("\n"), world.violation.unwrap());
+    }
+}
+
+/// Leaves out faults for as long as the schedule still fails.
+fn shrink(schedule: Schedule) -> Schedule {
+    let mut shorter = (0..schedule.faults.len()).rev().map(|index| {
+        let mut shorter = schedule.clone();
+        shorter.faults.remove(index);
+        shorter
+    });
+    shorter.find(|shorter| World::play(shorter).violation.is_some()).map_or(schedule, shrink)
+}

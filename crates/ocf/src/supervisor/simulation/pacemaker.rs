@@ -1,0 +1,217 @@
+//! Pacemaker's scheduler and fencing, and the agent's actions around their requests.
+
+use std::cmp::Reverse;
+
+use super::confd::Role;
+use super::world::{Mask, Time, World, members, name};
+use crate::daemon::Mark;
+use crate::outcome::Code;
+use crate::pacemaker::{ClusterStatus, Score};
+use crate::report::Report;
+use crate::supervisor::protocol::{Event, Request};
+
+/// What Pacemaker knows of one node.
+#[derive(Default)]
+pub(super) struct Resource {
+    pub(super) started: bool,
+    pub(super) promoted: bool,
+    pub(super) failed: bool,
+    pub(super) score: Option<Score>,
+    pub(super) monitor_at: Time,
+    /// The request of the action in flight, its id and its deadline.
+    pub(super) action: Option<(Request, u64, Time)>,
+    /// The node that this one is fencing, and when that is done.
+    pub(super) fencing: Option<(usize, Time)>,
+    published: Option<Report>,
+}
+
+impl World {
+    pub(super) fn publish(&mut self, node: usize) {
+        let host = &mut self.hosts[node];
+        host.resource.published = host.disk.stored.clone().report(&name(node), host.disk.position);
+    }
+
+    pub(super) fn cluster_status(&self, node: usize) -> ClusterStatus {
+        let corosync = self.hosts[node].corosync.unwrap();
+        // A node that has died counts as running until the ring says otherwise.
+        let is_active = |it: &usize| self.hosts[*it].resource.started || self.ring(node).is_none();
+        let active = members(corosync.ring).filter(is_active).chain(members(corosync.unclean));
+        let published =
+            members(corosync.ring).filter_map(|it| self.hosts[it].resource.published.clone());
+        ClusterStatus {
+            active: active.map(name).collect(),
+            published: published.collect(),
+            unmanaged: false,
+        }
+    }
+
+    pub(super) fn schedule_actions(&mut self) {
+        for node in self.nodes() {
+            let host = &mut self.hosts[node];
+            if let Some((victim, _)) = host.resource.fencing.take_if(|it| it.1 <= self.now) {
+                self.fence(node, victim);
+            } else if !self.setup.managed
+                && host.powered
+                && host.daemon.is_none()
+                && self.rng.bool()
+            {
+                self.launch(node);
+            }
+            self.collect_result(node);
+            let Some(ring) = self.ring(node).filter(|_| !self.maintenance) else { continue };
+            let resource = &self.hosts[node].resource;
+            if resource.started && resource.action.is_none() && resource.monitor_at <= self.now {
+                self.begin(node, Request::Monitor);
+            } else if members(ring).next() == Some(node) {
+                self.transition(node, ring);
+            }
+        }
+    }
+
+    fn transition(&mut self, coordinator: usize, ring: Mask) {
+        let corosync = self.hosts[coordinator].corosync.unwrap();
+        if let Some(victim) = members(corosync.unclean).next().filter(|_| corosync.quorate) {
+            // Either of two nodes may win the race.
+            let done = self.now + self.rng.u64(self.setup.fencing / 2..=self.setup.fencing);
+            self.hosts[coordinator].resource.fencing.get_or_insert((victim, done));
+            return;
+        }
+        let resource = |node: &usize| &self.hosts[*node].resource;
+        if members(ring).any(|node| resource(&node).action.is_some()) {
+            return;
+        }
+        let is_banned = |node: &usize| !corosync.quorate || self.hosts[*node].outside.standby;
+        let must_stop =
+            |node: &usize| resource(node).started && (is_banned(node) || resource(node).failed);
+        let candidates = members(ring).filter(|node| {
+            resource(node).started && !must_stop(node) && resource(node).score > Some(Score::Never)
+        });
+        // Ties go to the node with the least data.
+        let best = candidates.max_by_key(|node| {
+            let size = self.hosts[*node].disk.data.len();
+            (self.preferred == Some(*node), resource(node).promoted, Reverse(size))
+        });
+        let all =
+            |condition: &dyn Fn(&usize) -> bool| Vec::from_iter(members(ring).filter(condition));
+        let stages = [
+            (Request::Demote, all(&|node| resource(node).promoted && best != Some(*node))),
+            (Request::Leave, all(&must_stop)),
+            (Request::Start, all(&|node| !resource(node).started && !is_banned(node))),
+            (Request::Promote, all(&|node| !resource(node).promoted && best == Some(*node))),
+        ];
+        if let Some((request, nodes)) = stages.into_iter().find(|(_, nodes)| !nodes.is_empty()) {
+            members(ring).for_each(|node| self.revive(node));
+            nodes.into_iter().for_each(|node| self.begin(node, request.clone()));
+        }
+    }
+
+    fn fence(&mut self, coordinator: usize, victim: usize) {
+        self.note(format_args!("n{coordinator} fences n{victim}"));
+        self.power_off(victim);
+        self.hosts[victim].outside.fenced = true;
+        self.after(1000..12_000, move |world| world.power_on(victim));
+        for node in members(self.ring(coordinator).unwrap_or(0)) {
+            self.hosts[node].corosync.as_mut().unwrap().unclean &= !(1 << victim);
+        }
+        self.notify_stopped(coordinator, victim);
+    }
+
+    /// An aborted transition loses its notifications.
+    fn notify_stopped(&mut self, coordinator: usize, stopped: usize) {
+        let ring = self.ring(coordinator).filter(|_| self.rng.u8(..4) > 0);
+        for node in members(ring.unwrap_or(0) & !(1 << stopped)) {
+            let id = self.id();
+            self.revive(node);
+            self.send(node, Event::Request(id, Request::Stopped([name(stopped)].into())));
+        }
+    }
+
+    fn begin(&mut self, node: usize, request: Request) {
+        if request != Request::Monitor {
+            self.note(format_args!("Pacemaker: {request} n{node}"));
+        }
+        if request == Request::Start {
+            if !self.setup.managed && self.role(node).is_none() {
+                return;
+            }
+            let host = &mut self.hosts[node];
+            host.marks = [Mark::Active].into();
+            host.marks.extend(self.setup.managed.then_some(Mark::Starting));
+            (host.resource.started, host.resource.published) = (true, None);
+            self.spawn(node);
+        }
+        self.revive(node);
+        let limit = match request {
+            Request::Leave => 3000,
+            Request::Monitor => 17_000,
+            _ => 40_000,
+        };
+        let id = self.id();
+        let resource = &mut self.hosts[node].resource;
+        resource.promoted |= request == Request::Promote;
+        resource.action = Some((request.clone(), id, self.now + limit));
+        self.send(node, Event::Request(id, request));
+    }
+
+    fn collect_result(&mut self, node: usize) {
+        let host = &mut self.hosts[node];
+        let Some((request, id, deadline)) = host.resource.action.clone() else { return };
+        let code = match host.process.as_mut().map(|process| process.replies.remove(&id)) {
+            Some(Some(outcome)) => outcome.code,
+            Some(None) if self.now < deadline => return,
+            Some(None) if request == Request::Start => Code::Success,
+            _ => Code::Failed,
+        };
+        let resource = &mut host.resource;
+        (resource.action, resource.monitor_at) = (None, self.now + 10_000);
+        match request {
+            Request::Monitor => {
+                let is_promoted =
+                    matches!(code, Code::Promoted | Code::DegradedPromoted | Code::FailedPromoted);
+                resource.failed |= !code.is_running() || is_promoted != resource.promoted;
+                resource.promoted |= is_promoted;
+            }
+            Request::Demote => {
+                resource.promoted = false;
+                if code != Code::Success {
+                    self.shut_down(node);
+                }
+                if self.role(node) == Some(Role::Primary) {
+                    self.violate(format_args!("n{node} is still primary after its demotion"));
+                }
+            }
+            Request::Leave => self.stop(node),
+            _ => resource.failed |= code != Code::Success,
+        }
+        if !code.is_running() {
+            self.note(format_args!("Pacemaker: {request} on n{node} returned {code:?}"));
+        }
+        if deadline <= self.now {
+            self.handle(node, Event::Cancelled(id), 0);
+        }
+    }
+
+    fn shut_down(&mut self, node: usize) {
+        self.hosts[node].process = None;
+        if self.setup.managed || self.hosts[node].daemon.as_ref().is_some_and(|it| it.hung) {
+            self.kill_daemon(node);
+        } else {
+            self.hosts[node].firewall_closed = true;
+            self.set_role(node, Role::None);
+        }
+    }
+
+    fn stop(&mut self, node: usize) {
+        self.shut_down(node);
+        if self.setup.managed {
+            self.check_database(node);
+            self.hosts[node].firewall_closed = false;
+        }
+        let host = &mut self.hosts[node];
+        host.marks.clear();
+        (host.resource.started, host.resource.failed) = (false, false);
+        self.publish(node);
+        self.gossip();
+        self.notify_stopped(node, node);
+    }
+}

@@ -1,0 +1,142 @@
+//! The supervisor's timers.
+
+use std::time::Duration;
+
+/// A reading of both clocks.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Now {
+    /// Time since an arbitrary origin. Timers use this clock.
+    pub(super) monotonic: Duration,
+    /// Time since the Unix epoch, for what other nodes compare with their own.
+    pub(super) wall: Duration,
+}
+
+/// Each variant says what holds while the timer runs.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Timer {
+    /// A new supervisor leaves an open node open while it connects to corosync.
+    Startup,
+    /// The task of this name has failed and is not retried.
+    Backoff(&'static str),
+    /// The daemon has sent an event or a heartbeat recently.
+    Heartbeat,
+    /// Events may have waited in their sockets, so their time is unknown.
+    Backlog,
+    /// A daemon that is not running is not polled again.
+    Poll,
+    /// A monitor waits for the daemon's answer.
+    Monitor,
+    /// The CIB is not read again.
+    ReadCib,
+    /// Partitions may be merging, which can replace the CIB.
+    Merging,
+    /// The firewall rules are not applied again.
+    Reapply,
+    /// The replication connections are not probed again.
+    Probe,
+    /// A new primary waits for the in-sync nodes to follow it.
+    JoinWait,
+    /// A promotion waits for what it does not know yet.
+    Promotion,
+    /// A primary that the ledger does not name may still take the ledger over.
+    Takeover,
+    /// A primary that is demoted waits for its secondaries to close.
+    Handover,
+    /// A secondary that is stopped waits for its removal from the in-sync set.
+    Removal,
+    /// The resource is being stopped: the node does not follow a primary.
+    Leaving,
+    /// A demoted daemon is not started, since a `stop` often follows.
+    Relaunch,
+    /// A restarted primary lets a secondary that kept running go first.
+    Defer,
+    /// A failed attempt to follow the primary is not repeated.
+    Rejoin,
+    /// The primary may not have reported this node's connection yet.
+    Unlisted,
+    /// Commits may wait for a silent secondary. The kernel would release them eventually.
+    Blocked,
+    /// Missing redundancy is not reported yet.
+    Redundancy,
+    /// A promotion score that is likely to recover is not lowered yet.
+    Score,
+}
+
+impl Timer {
+    fn period(self) -> Duration {
+        Duration::from_secs(match self {
+            Self::Backoff(_) | Self::Poll | Self::Probe | Self::Relaunch => 1,
+            Self::Backlog | Self::Rejoin | Self::Score => 1,
+            Self::Reapply | Self::Removal => 2,
+            Self::Startup => 3,
+            Self::Heartbeat | Self::Monitor | Self::JoinWait | Self::Promotion => 5,
+            Self::Takeover | Self::Handover | Self::Unlisted => 5,
+            Self::Redundancy => 8,
+            Self::Leaving => 10,
+            Self::Defer => 15,
+            Self::Merging => 20,
+            Self::ReadCib => 30,
+            Self::Blocked => 60,
+        })
+    }
+}
+
+/// The deadlines of all timers. A timer is stopped, running or expired.
+#[derive(Debug, Default)]
+pub(super) struct Timers {
+    now: Duration,
+    deadlines: Vec<(Timer, Duration)>,
+}
+
+impl Timers {
+    /// Returns how much time has passed.
+    pub(super) fn advance(&mut self, now: Duration) -> Duration {
+        now.saturating_sub(std::mem::replace(&mut self.now, now))
+    }
+
+    pub(super) fn start(&mut self, timer: Timer) {
+        self.start_for(timer, timer.period());
+    }
+
+    pub(super) fn start_for(&mut self, timer: Timer, period: Duration) {
+        self.stop(timer);
+        self.deadlines.push((timer, self.now.saturating_add(period)));
+    }
+
+    pub(super) fn stop(&mut self, timer: Timer) {
+        self.deadlines.retain(|(other, _)| *other != timer);
+    }
+
+    /// Makes `timer` expire once `condition` has held for its whole period.
+    pub(super) fn track(&mut self, timer: Timer, condition: bool) {
+        match (condition, self.deadline(timer)) {
+            (true, None) => self.start(timer),
+            (false, Some(_)) => self.stop(timer),
+            _ => {}
+        }
+    }
+
+    /// Makes a running timer expire within `period`.
+    pub(super) fn shorten(&mut self, timer: Timer, period: Duration) {
+        if self.deadline(timer).is_some_and(|deadline| deadline > self.now + period) {
+            self.start_for(timer, period);
+        }
+    }
+
+    pub(super) fn is_running(&self, timer: Timer) -> bool {
+        self.deadline(timer).is_some_and(|deadline| deadline > self.now)
+    }
+
+    pub(super) fn has_expired(&self, timer: Timer) -> bool {
+        self.deadline(timer).is_some_and(|deadline| deadline <= self.now)
+    }
+
+    /// The next deadline. It is always in the future, so waiting for it cannot spin.
+    pub(super) fn next(&self) -> Option<Duration> {
+        self.deadlines.iter().map(|(_, deadline)| *deadline).filter(|at| *at > self.now).min()
+    }
+
+    fn deadline(&self, timer: Timer) -> Option<Duration> {
+        self.deadlines.iter().find(|(other, _)| *other == timer).map(|(_, deadline)| *deadline)
+    }
+}

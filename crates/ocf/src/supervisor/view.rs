@@ -1,0 +1,267 @@
+//! What the supervisor knows of its node and of the cluster.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use confd_ha::ErrorCode;
+use corosync_cpg::Address;
+
+use super::protocol::{Lane, Quorum, Topology};
+use super::timers::{Timer, Timers};
+use crate::daemon::{DaemonState, Mark};
+use crate::ledger::{Ledger, Names};
+use crate::pacemaker::{ClusterStatus, Score};
+use crate::parameters::{Gate, Rules};
+use crate::report::{Details, Position, Report, Role};
+use crate::store::Stored;
+
+/// Everything that the policy depends on.
+#[derive(Debug, Default)]
+pub(super) struct View {
+    pub(super) me: String,
+    pub(super) rules: Rules,
+    pub(super) timers: Timers,
+    pub(super) marks: BTreeSet<Mark>,
+    /// The durable state, including changes that are not on disk yet.
+    pub(super) state: Stored,
+    /// The newest ledger that this node has stored, and may therefore tell others.
+    pub(super) acknowledged: Option<Ledger>,
+    pub(super) position: Position,
+    pub(super) daemon: DaemonState,
+    /// The database's identity was checked since the daemon last started or ended.
+    pub(super) checked: bool,
+    /// The gate is known to be closed.
+    pub(super) blocked: bool,
+    /// The supervisor has ended a healthy daemon in order to start it again.
+    pub(super) restarting: bool,
+    /// A demotion is in progress.
+    pub(super) yielding: bool,
+    pub(super) primary: Primary,
+    pub(super) secondary: Secondary,
+    pub(super) cluster: Cluster,
+    /// The promotion score that was last set.
+    pub(super) score: Option<Score>,
+    /// The error of each lane whose last task failed.
+    pub(super) errors: BTreeMap<Lane, String>,
+}
+
+/// State that exists while this node leads.
+#[derive(Debug, Default)]
+pub(super) struct Primary {
+    /// The last ledger that was committed. Its nodes may be promoted until the next one is.
+    pub(super) committed: Option<Ledger>,
+    /// The tickets of the nodes that may connect.
+    pub(super) admitted: BTreeMap<String, u64>,
+}
+
+/// State of following a primary.
+#[derive(Debug, Default)]
+pub(super) struct Secondary {
+    pub(super) link: Link,
+    pub(super) join: Option<Join>,
+    /// Why the last attempt failed. Kept across retries.
+    pub(super) failure: Option<ErrorCode>,
+}
+
+/// The daemon's connection to a primary.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub(super) enum Link {
+    #[default]
+    Idle,
+    /// The daemon is connecting or copying the database. A second order would restart the copy.
+    Ordered { join: Join, was_outdated: bool },
+    /// A copy may be running, and its result will not be reported.
+    Unknown,
+    /// `epoch` is 0 until the primary is known to be the one that the ledger names.
+    Following { primary: String, epoch: u64, handover: bool },
+}
+
+/// A request to follow the primary of an epoch.
+///
+/// Following overwrites the database, so the node first gets proof that the primary is alive: if
+/// it is not, this node may have to replace it.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(super) struct Join {
+    pub(super) primary: String,
+    pub(super) epoch: u64,
+    pub(super) ticket: u64,
+    pub(super) admitted: bool,
+}
+
+/// What corosync, Pacemaker and the other supervisors say.
+#[derive(Debug, Default)]
+pub(super) struct Cluster {
+    pub(super) quorum: Option<Quorum>,
+    pub(super) topology: Option<Topology>,
+    /// The other supervisors, with their reports once those have arrived.
+    pub(super) members: Option<BTreeMap<Address, Option<Report>>>,
+    /// The ledger in the CIB. It can be stale: a minority's CIB may win a merge.
+    pub(super) cib: Option<Ledger>,
+    /// The CIB was read since the group last changed or a promotion was requested.
+    pub(super) cib_is_fresh: bool,
+    /// Only read while a node is missing from the group.
+    pub(super) status: Option<ClusterStatus>,
+    /// Nodes that were stopped or fenced and have not rejoined the group.
+    pub(super) stopped: Names,
+    pub(super) stalled: Names,
+}
+
+impl Cluster {
+    pub(super) fn peers(&self) -> impl Iterator<Item = &Report> {
+        self.members.iter().flat_map(BTreeMap::values).flatten()
+    }
+
+    pub(super) fn peer(&self, node: &str) -> Option<&Report> {
+        self.peers().find(|peer| peer.node == node)
+    }
+
+    pub(super) fn has_heard_all(&self) -> bool {
+        self.topology.is_some()
+            && self.members.as_ref().is_some_and(|members| members.values().all(Option::is_some))
+    }
+
+    pub(super) fn is_quorate(&self) -> bool {
+        self.quorum.is_some_and(|quorum| quorum.quorate)
+    }
+
+    /// The number of configured nodes. While it is unknown, nothing is a majority.
+    pub(super) fn size(&self) -> usize {
+        self.topology.as_ref().map_or(usize::MAX, |topology| topology.nodes)
+    }
+
+    pub(super) fn is_majority(&self, nodes: usize) -> bool {
+        nodes > self.size() / 2
+    }
+
+    /// Whether the resource is known not to run on another node.
+    pub(super) fn is_stopped(&self, node: &str) -> bool {
+        self.peer(node).is_none()
+            && (self.stopped.contains(node)
+                || self.status.as_ref().is_some_and(|status| !status.active.contains(node)))
+    }
+
+    pub(super) fn is_stalled(&self, node: &str) -> bool {
+        self.stalled.contains(node)
+    }
+}
+
+impl View {
+    pub(super) fn has(&self, mark: Mark) -> bool {
+        self.marks.contains(&mark)
+    }
+
+    pub(super) fn ledger(&self) -> Option<&Ledger> {
+        self.state.ledger.as_ref()
+    }
+
+    /// Whether the ledger names this node as the primary, whatever the daemon's role.
+    pub(super) fn is_named(&self) -> bool {
+        self.ledger().is_some_and(|ledger| ledger.is_led_by(&self.me))
+    }
+
+    /// Whether the ledger has this node in its in-sync set.
+    pub(super) fn is_listed(&self) -> bool {
+        self.ledger().is_some_and(|ledger| ledger.in_sync.contains(&self.me))
+    }
+
+    /// Whether the daemon is primary, and rightly so.
+    pub(super) fn is_leader(&self) -> bool {
+        self.daemon.is_primary() && self.is_named() && !self.state.outdated
+    }
+
+    /// Whether the daemon is primary without being the leader, as after a switchover by hand.
+    pub(super) fn is_stray(&self) -> bool {
+        self.daemon.is_primary() && !self.is_leader()
+    }
+
+    /// The peer that is primary according to both the ledger and its own report.
+    pub(super) fn leader(&self) -> Option<&Report> {
+        let peer = self.cluster.peer(self.ledger()?.primary.as_deref()?)?;
+        peer.leads().map(|_| peer)
+    }
+
+    pub(super) fn other_primary(&self) -> Option<&Report> {
+        self.cluster.peers().find(|peer| peer.role == Role::Primary)
+    }
+
+    /// The reports of the other supervisors, and those left by nodes where the resource is stopped.
+    pub(super) fn reports(&self) -> impl Iterator<Item = &Report> {
+        let published = self.cluster.status.iter().flat_map(|status| &status.published);
+        let is_valid = |left: &&Report| left.node != self.me && self.cluster.is_stopped(&left.node);
+        self.cluster.peers().chain(published.filter(is_valid))
+    }
+
+    /// Whether the resource runs on a node whose supervisor is not heard; `None` if unknown.
+    pub(super) fn misses_supervisor(&self) -> Option<bool> {
+        let cluster = &self.cluster;
+        if 1 + cluster.peers().count() + cluster.stopped.len() >= cluster.size() {
+            return Some(false);
+        }
+        let mut active = cluster.status.as_ref()?.active.iter().filter(|node| **node != self.me);
+        Some(active.any(|node| cluster.peer(node).is_none() && !cluster.stopped.contains(node)))
+    }
+
+    /// Whether clients may be able to write to the daemon.
+    pub(super) fn is_reachable(&self) -> bool {
+        let listens = !self.rules.managed || self.has(Mark::Opening) || self.has(Mark::Phase2);
+        listens && !self.blocked
+    }
+
+    /// Whether the node is as closed as its settings allow.
+    pub(super) fn is_closed(&self) -> bool {
+        !self.is_reachable() || self.rules.gate == Gate::None
+    }
+
+    pub(super) fn is_open(&self) -> bool {
+        self.has(Mark::Open) && (!self.rules.managed || self.has(Mark::Phase2))
+    }
+
+    pub(super) fn is_leaving(&self) -> bool {
+        self.timers.is_running(Timer::Leaving)
+    }
+
+    /// How far this node has followed the primary.
+    pub(super) fn followed(&self) -> Position {
+        match (self.role(), self.ledger()) {
+            (Role::Secondary(epoch), _) if epoch > 0 => Position::end_of(epoch),
+            (Role::Primary, Some(ledger)) => Position::end_of(ledger.epoch),
+            _ => self.position,
+        }
+    }
+
+    pub(super) fn role(&self) -> Role {
+        match (&self.daemon, &self.secondary.link) {
+            (DaemonState::Primary(_), _) => Role::Primary,
+            (DaemonState::Secondary(_), Link::Following { epoch, .. }) if !self.is_leaving() => {
+                Role::Secondary(*epoch)
+            }
+            _ => Role::None,
+        }
+    }
+
+    /// What the other supervisors are told; `None` until the node knows its own state.
+    pub(super) fn report(&self) -> Option<Report> {
+        let topology = self.cluster.topology.as_ref()?;
+        let Secondary { link, join, failure } = &self.secondary;
+        let details = Details {
+            outdated: self.state.outdated,
+            learner: self.state.learner,
+            current: self.has(Mark::Current),
+            ready: (self.daemon.is_running() || self.restarting) && !self.is_leaving(),
+            refused: failure.is_some(),
+            closed: self.is_closed() || self.rules.stays_open,
+            followed: self.followed(),
+            ticket: join.as_ref().map(|join| join.ticket),
+            copying: matches!(link, Link::Ordered { .. }),
+            yielding: self.yielding && self.is_closed(),
+            connected: self.daemon.secondaries().cloned().collect(),
+            admitted: self.primary.admitted.clone(),
+        };
+        (self.daemon != DaemonState::Unknown).then(|| Report {
+            node: self.me.clone(),
+            address: topology.address.clone(),
+            role: self.role(),
+            ledger: self.acknowledged.clone(),
+            details: self.acknowledged.as_ref().map(|_| details),
+        })
+    }
+}
