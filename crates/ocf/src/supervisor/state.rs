@@ -462,7 +462,8 @@ impl Supervisor {
             // Nothing says that this database is the one that the ledger means.
             None => (state.outdated, state.learner) = (true, true),
             Some(own) if own.is_foreign(&ledger) || *own > ledger => {
-                state.diverged |= has_data;
+                // Even a stale database may be all that is left of another cluster.
+state.diverged |= has_data || (own.is_foreign(&ledger) && !state.learner);
                 (state.outdated, state.learner) = (true, true);
             }
             Some(_) => {}

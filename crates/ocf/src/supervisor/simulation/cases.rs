@@ -127,6 +127,52 @@ fn a_node_of_another_cluster_neither_wins_nor_is_overwritten() {
 }
 
 #[test]
+fn a_second_bootstrap_does_not_overwrite_a_stale_survivor() {
+    let faults = [(Standby, 1, 3000), (Unplug, 1, 0), (Reinstall, 0, 0), (Disaster, 0, 3000)];
+    let mut world = after(Setup { nodes: 2, ..Setup::NORMAL }, &faults);
+    world.repair();
+    world.run(10_000);
+    world.expect(1, Request::Monitor, Code::Degraded, "another history");
+}
+
+#[test]
+fn a_node_that_never_closes_leads_alone_until_the_others_follow() {
+    let mut world = World::new(Setup { stays_open: true, ..Setup::NORMAL }, 1);
+    world.inject((Unplug, 0));
+    let primary = (0..10_000).find_map(|_| {
+        world.run(2);
+        world.primary()
+    });
+    let primary = primary.unwrap();
+    assert!(world.is_open(primary));
+    assert_eq!(world.hosts[primary].disk.stored.ledger.as_ref().unwrap().in_sync.len(), 1);
+    world.expect_no_loss();
+}
+
+#[test]
+fn a_replaced_supervisor_ends_a_copy_before_it_orders_another() {
+    let faults = [(WipeDatabase, 1, 45_000), (Hang, 1, 0), (KillSupervisor, 1, 0)];
+    let mut world = after(Setup { copy: 60_000, ..Setup::STRICT }, &faults);
+    // Its first status says nothing about the copy, and Pacemaker does not intervene.
+    world.maintenance = true;
+    world.revive(1);
+    world.run(11_000);
+    world.hosts[1].daemon.as_mut().unwrap().hung = false;
+    world.run(3000);
+    assert!(world.log.iter().any(|line| line.ends_with("n1: drop the role")));
+    assert_eq!((world.role(1), &world.violation), (Some(Role::Copying), &None));
+}
+
+#[test]
+fn a_promotion_waits_for_the_report_of_every_member() {
+    let mut world = after(Setup::NORMAL, &[(StopSupervisor, 2, 0), (KillSupervisor, 1, 0)]);
+    world.maintenance = true;
+    world.inject((Crash, 0));
+    world.revive(1);
+    world.expect(1, Request::Promote, Code::Failed, "report has not been read");
+}
+
+#[test]
 fn a_switchover_by_hand_is_adopted() {
     let world = after(Setup::NORMAL, &[(SwitchByHand, 1, 10_000)]);
     assert!(world.is_healthy());
