@@ -25,6 +25,12 @@ pub(crate) enum Application {
     /// The same where the node itself starts ConfD (`mode=roles`), and a primary without secondaries is
     /// closed.
     Service,
+    /// With `durability=strict`.
+    Strict,
+    /// With ticks that time out before corosync does, against the guide's advice.
+    ShortTicks,
+    /// With the released agent and its hooks, until a scenario upgrades it.
+    Released,
 }
 
 impl fmt::Display for Application {
@@ -34,6 +40,9 @@ impl fmt::Display for Application {
             Self::Confd => "ConfD",
             Self::Bare => "ConfD without a firewall",
             Self::Service => "ConfD as a service",
+            Self::Strict => "ConfD, strict",
+            Self::ShortTicks => "ConfD with short ticks",
+            Self::Released => "ConfD with the released agent",
         })
     }
 }
@@ -41,6 +50,11 @@ impl fmt::Display for Application {
 /// A client on the same node as the application.
 pub(crate) trait Client: Send {
     fn write(&mut self, value: &str) -> Answer;
+
+    /// Answers that have arrived for values whose write ended in [`Answer::Silence`].
+    fn late_answers(&mut self) -> Vec<(String, Answer)> {
+        Vec::new()
+    }
 }
 
 impl Application {
@@ -51,13 +65,16 @@ impl Application {
             Self::Confd => "confd",
             Self::Bare => "confd-bare",
             Self::Service => "confd-service",
+            Self::Strict => "confd-strict",
+            Self::ShortTicks => "confd-short-ticks",
+            Self::Released => "confd-released",
         }
     }
 
     pub(crate) fn client(self, node: Node) -> Box<dyn Client> {
         match self {
             Self::Stateful => Box::new(Role(node)),
-            _ => Box::new(North { node, connection: None }),
+            _ => Box::new(North { node, connection: None, unanswered: Vec::new() }),
         }
     }
 
@@ -74,7 +91,7 @@ impl Application {
         if self == Self::Stateful {
             return None;
         }
-        let json = node.run(&["fake-confd", "tell", "/var/lib/confd", "read"])?;
+        let json = node.sh("fake-confd tell /var/lib/confd read");
         let stored: serde_json::Map<_, _> = serde_json::from_str(&json).expect("it is JSON");
         Some(stored.values().map(|value| value.as_str().expect("a text").to_owned()).collect())
     }
@@ -98,30 +115,54 @@ impl Client for Role {
     }
 }
 
+/// After this a client sends its next write on a new connection.
+const TIMEOUT: Duration = Duration::from_millis(500);
+
 /// A connection to ConfD's north side, from the node itself.
 struct North {
     node: Node,
     connection: Option<BufReader<TcpStream>>,
+    /// Writes that have timed out. Their connections stay open, since a late answer counts too.
+    unanswered: Vec<(String, BufReader<TcpStream>)>,
 }
 
 impl Client for North {
     fn write(&mut self, value: &str) -> Answer {
         match self.exchange(&format!("write {value}\n")) {
-            Ok(answer) => match answer.split_whitespace().collect::<Vec<_>>()[..] {
-                ["ok", "primary", secondaries] => {
-                    Answer::Primary { secondaries: secondaries.parse().expect("a number") }
+            Ok(answer) => parse(&answer),
+            Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => {
+                if let Some(connection) = self.connection.take() {
+                    connection.get_ref().set_nonblocking(true).expect("it is a socket");
+                    self.unanswered.push((value.to_owned(), connection));
                 }
-                ["ok", ..] => Answer::NoRole,
-                _ => Answer::Refused,
-            },
-            Err(error) => {
+                Answer::Silence
+            }
+            Err(_) => {
                 self.connection = None;
-                match error.kind() {
-                    ErrorKind::WouldBlock | ErrorKind::TimedOut => Answer::Silence,
-                    _ => Answer::Refused,
-                }
+                Answer::Refused
             }
         }
+    }
+
+    fn late_answers(&mut self) -> Vec<(String, Answer)> {
+        let mut answers = Vec::new();
+        self.unanswered.retain_mut(|(value, connection)| {
+            let mut line = String::new();
+            let read = connection.read_line(&mut line);
+            answers.extend(read.is_ok().then(|| (value.clone(), parse(&line))));
+            read.is_err_and(|error| error.kind() == ErrorKind::WouldBlock)
+        });
+        answers
+    }
+}
+
+fn parse(answer: &str) -> Answer {
+    match answer.split_whitespace().collect::<Vec<_>>()[..] {
+        ["ok", "primary", secondaries] => {
+            Answer::Primary { secondaries: secondaries.parse().expect("a number") }
+        }
+        ["ok", ..] => Answer::NoRole,
+        _ => Answer::Refused,
     }
 }
 
@@ -142,8 +183,9 @@ impl North {
 fn connect(node: Node) -> io::Result<TcpStream> {
     let network = File::open(Path::new("/run/netns").join(node.to_string()))?;
     move_into_link_name_space(network.as_fd(), Some(LinkNameSpaceType::Network))?;
-    let stream = TcpStream::connect(SocketAddr::from((Ipv4Addr::LOCALHOST, 2022)))?;
+    let stream =
+        TcpStream::connect_timeout(&SocketAddr::from((Ipv4Addr::LOCALHOST, 2022)), TIMEOUT)?;
     stream.set_nodelay(true)?;
-    stream.set_read_timeout(Some(Duration::from_secs(5)))?;
+    stream.set_read_timeout(Some(TIMEOUT))?;
     Ok(stream)
 }

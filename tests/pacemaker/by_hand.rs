@@ -1,15 +1,16 @@
 //! Actions that are called by hand, in situations that a cluster seldom gets into.
 
 use std::fs;
+use std::panic::catch_unwind;
 
 use crate::cib;
 use crate::cluster::wait_until;
 use crate::conventions::AGENT;
-use crate::node::Node;
+use crate::node::{CONFIGURATION, Node};
 
 /// On a node whose own resource is stopped.
 pub(crate) fn all(node: Node) {
-    for situation in [
+    let situations = [
         configuration_that_cannot_be_read,
         interrupted_copy,
         daemon_that_died,
@@ -18,14 +19,33 @@ pub(crate) fn all(node: Node) {
         north_side_that_cannot_be_opened,
         token_that_is_gone,
         full_disk,
-    ] {
-        let agent = Agent { node, parameters: vec![("bootstrap", "n1")] };
-        situation(&agent);
-        // A wrong value is no reason to leave a daemon running.
-        assert_eq!(agent.with("order_timeout", "5sek").call("stop"), (0, String::new()));
-        assert_eq!(node.run(&["pidof", CONFD]), None);
-        fs::remove_dir_all(agent.memory()).expect("it has remembered something");
-    }
+        stop_through_a_symbolic_link,
+        stop_without_pidfd_open,
+        stop_after_a_refused_start,
+        interrupted_phase2,
+        hook_that_never_opens,
+        unusual_configurations,
+        unsafe_configurations,
+    ];
+    let failures = situations.into_iter().filter(|situation| {
+        // Each begins as a new resource.
+        node.sh(&format!(
+            "kill -KILL $(supervisor-pid) $(pidof {CONFD}) || true
+            rm -rf /var/lib/quorate-ocf/* /var/lib/confd /run/resource-agents/quorate-hand /opt/broken
+            cibadmin --delete-all --force --xpath '//cluster_property_set[starts-with(@id, \"quorate_\")]'
+            cibadmin --delete-all --force --xpath '//transient_attributes//nvpair[contains(@name, \"hand\")]'
+            nft flush ruleset"
+        ));
+        let agent = Agent { node, parameters: vec![("bootstrap", "n1")], launcher: "" };
+        let outcome = catch_unwind(|| {
+            situation(&agent);
+            // A wrong value is no reason to leave a daemon running.
+            assert_eq!(agent.with("order_timeout", "5sek").call("stop"), (0, String::new()));
+            assert_eq!(node.run(&["pidof", CONFD]), None);
+        });
+        outcome.is_err()
+    });
+    assert_eq!(failures.count(), 0, "see above");
 }
 
 const CONFD: &str = "/opt/confd/bin/confd";
@@ -37,6 +57,8 @@ const LEDGER: [&str; 2] = ["quorate_hand", "hand-ledger"];
 struct Agent<'a> {
     node: Node,
     parameters: Vec<(&'a str, &'a str)>,
+    /// A command that runs the agent.
+    launcher: &'a str,
 }
 
 impl<'a> Agent<'a> {
@@ -51,7 +73,8 @@ impl<'a> Agent<'a> {
         let variables = parameters.map(|(name, value)| format!("OCF_RESKEY_{name}={value}"));
         let script = format!(
             "PATH=/opt/broken:$PATH OCF_RESOURCE_INSTANCE=hand OCF_RESKEY_CRM_meta_timeout=20000 \
-             {AGENT} {action} 2>&1; echo $?"
+             {} {AGENT} {action} 2>&1; echo $?",
+            self.launcher
         );
         let command: Vec<_> = ["env".to_owned()].into_iter().chain(variables).collect();
         let command: Vec<_> =
@@ -61,6 +84,19 @@ impl<'a> Agent<'a> {
         let (reason, status) = said.rsplit_once('\n').unwrap_or(("", said));
         let reason = reason.trim_start_matches("ocf-exit-reason:").to_owned();
         (status.parse().expect("an exit status"), reason)
+    }
+
+    #[track_caller]
+    fn start_as_primary(&self) {
+        let (status, reason) = self.call("start");
+        assert_eq!(status, 0, "{reason}");
+        assert_eq!(self.call("promote"), (0, String::new()));
+    }
+
+    /// The agent with a copy of `confd.conf` that `sed` has edited.
+    fn configured(&self, edit: &str) -> Self {
+        self.node.sh(&format!("sed '{edit}' {CONFIGURATION} >/run/edited.conf"));
+        self.with("conf", "/run/edited.conf")
     }
 
     /// What an operator asks it.
@@ -99,7 +135,7 @@ fn configuration_that_cannot_be_read(agent: &Agent<'_>) {
     );
     assert_eq!(agent.call("start").0, 0);
     let (status, reason) = agent.call("promote");
-    assert!(status == 1 && reason.contains("not among those with all data"), "{status} {reason}");
+    assert!(status == 1 && reason.contains("not in the in-sync set"), "{status} {reason}");
     assert!(agent.node.run(&["rm", "-r", "/opt/broken"]).is_some());
 }
 
@@ -109,7 +145,7 @@ fn interrupted_copy(agent: &Agent<'_>) {
     assert_eq!(agent.call("start").0, 0);
     assert_eq!(agent.call("promote").0, 1);
     assert!(agent.ask("bless hand n9").contains("n9 has not reported"));
-    agent.ask("bless hand n1");
+    agent.ask("force-primary hand n1");
     assert_eq!(agent.call("promote"), (0, String::new()));
     assert!(agent.ask("bless hand n1").contains("n1 is primary"));
 }
@@ -127,8 +163,7 @@ fn role_lost_while_opening(agent: &Agent<'_>) {
     agent.install("/opt/open-slowly", "sleep 600");
     let agent = agent.with("north_up", "/opt/open-slowly").with("north_down", "true");
     let agent = agent.with("join_wait", "0").with("demote", "none");
-    assert_eq!(agent.call("start").0, 0);
-    assert_eq!(agent.call("promote"), (0, String::new()));
+    agent.start_as_primary();
     let is_opening = || agent.node.run(&["pidof", "-x", "open-slowly"]).is_some();
     wait_until("the north side is being opened", is_opening);
     assert_eq!(agent.call("monitor").0, 8, "while it is being opened");
@@ -138,14 +173,14 @@ fn role_lost_while_opening(agent: &Agent<'_>) {
 
 /// The firewall cannot be closed: ConfD is restarted in its place.
 fn broken_firewall(agent: &Agent<'_>) {
-    let agent = agent.with("north_down", "/opt/missing").with("join_wait", "0");
-    assert_eq!(agent.call("start").0, 0);
-    assert_eq!(agent.call("promote"), (0, String::new()));
-    wait_until("it is open", || agent.ask("status hand").contains("north side: open"));
+    let agent =
+        agent.with("north_down", "/opt/missing").with("north_up", "true").with("join_wait", "0");
+    agent.start_as_primary();
+    wait_until("it is open", || agent.ask("status hand").contains("northbound: open"));
     let before = agent.node.run(&["pidof", CONFD]);
     let agent = agent.with("min_in_sync", "1").with("min_in_sync_action", "close-north");
     assert_eq!(agent.call("reload-agent"), (0, String::new()));
-    wait_until("it is closed", || agent.ask("status hand").contains("north side: closed"));
+    wait_until("it is closed", || agent.ask("status hand").contains("northbound: closed"));
     let now = agent.node.run(&["pidof", CONFD]);
     assert!(now.is_some() && now != before, "{now:?}");
 }
@@ -153,8 +188,7 @@ fn broken_firewall(agent: &Agent<'_>) {
 /// The role is there, and clients are not let in: somebody has to be told.
 fn north_side_that_cannot_be_opened(agent: &Agent<'_>) {
     let agent = agent.with("north_up", "/opt/missing").with("join_wait", "0");
-    assert_eq!(agent.call("start").0, 0);
-    assert_eq!(agent.call("promote"), (0, String::new()));
+    agent.start_as_primary();
     wait_until("the monitor tells", || {
         let (status, reason) = agent.call("monitor");
         status == 191 && reason.contains("/opt/missing")
@@ -163,8 +197,7 @@ fn north_side_that_cannot_be_opened(agent: &Agent<'_>) {
 
 /// The daemon has its token, and goes on with it whoever asks.
 fn token_that_is_gone(agent: &Agent<'_>) {
-    assert_eq!(agent.call("start").0, 0);
-    assert_eq!(agent.call("promote"), (0, String::new()));
+    agent.start_as_primary();
     assert!(agent.node.run(&["mv", "/etc/confd.token", "/etc/gone"]).is_some());
     agent.ask("pause hand");
     assert_eq!(agent.call("monitor").0, 8, "without a holder");
@@ -180,12 +213,101 @@ fn full_disk(agent: &Agent<'_>) {
         "mount -t tmpfs -o size=4k full {disk} && mkdir {disk}/hand && ! cat /dev/zero >{disk}/hand/zeros"
     );
     assert!(agent.node.run(&["sh", "-c", &fill]).is_some());
-    assert_eq!(agent.call("start").0, 0);
-    assert_eq!(agent.call("promote"), (0, String::new()));
+    agent.start_as_primary();
     wait_until("the monitor tells", || {
         let (status, reason) = agent.call("monitor");
         status == 191 && reason.contains("No space left")
     });
     assert!(agent.node.run(&["umount", disk]).is_some());
     wait_until("all is well", || agent.call("monitor") == (8, String::new()));
+}
+
+/// The daemon has bound its socket under another path than the agent knows.
+fn stop_through_a_symbolic_link(agent: &Agent<'_>) {
+    agent.node.sh("ln -s /var/lib/confd /run/linked");
+    let agent = agent.with("unix", "/run/linked/control");
+    agent.start_as_primary();
+    assert_stops(&agent);
+}
+
+/// As on Linux before 5.3, also with a daemon that has to be killed.
+fn stop_without_pidfd_open(agent: &Agent<'_>) {
+    let launcher = "strace -o /dev/null -e trace=pidfd_open -e inject=pidfd_open:error=ENOSYS";
+    for signal in ["CONT", "STOP"] {
+        agent.start_as_primary();
+        agent.node.sh(&format!("kill -{signal} $(pidof {CONFD})"));
+        assert_stops(&Agent { launcher, ..agent.with("order_timeout", "1s") });
+    }
+}
+
+#[track_caller]
+fn assert_stops(agent: &Agent<'_>) {
+    assert_eq!(agent.call("stop"), (0, String::new()));
+    assert_eq!(agent.node.run(&["pidof", CONFD]), None);
+    assert_eq!(agent.node.run(&["supervisor-pid"]), None);
+}
+
+/// Pacemaker would fence the node for a failed stop.
+fn stop_after_a_refused_start(agent: &Agent<'_>) {
+    agent.node.sh(&format!("{CONFD} -c {CONFIGURATION}; mv /etc/confd.token /etc/gone"));
+    let agent = agent.with("mode", "roles").with("north_down", "true").with("north_up", "true");
+    let results = ["monitor", "start", "stop"].map(|action| agent.call(action));
+    agent.node.sh("mv /etc/gone /etc/confd.token");
+    assert!(matches!(results, [(7, _), (2, _), (0, _)]), "{results:?}");
+}
+
+/// The daemon completes phase 2 although its command is killed, and refuses to repeat it.
+fn interrupted_phase2(agent: &Agent<'_>) {
+    agent.install("/opt/phase2", &format!("{CONFD} --start-phase2 && sleep 600"));
+    let agent = agent.with("phase2_command", "/opt/phase2").with("join_wait", "0");
+    let agent = agent.with("north_down", "true").with("north_up", "touch /run/opened");
+    let agent = agent.with("demote", "none");
+    agent.start_as_primary();
+    agent.node.sh(&format!("{CONFD} --wait-started"));
+    assert_eq!(agent.call("demote"), (0, String::new()));
+    agent.node.sh("rm -f /run/opened");
+    assert_eq!(agent.call("promote"), (0, String::new()));
+    wait_until("it is open", || agent.node.run(&["test", "-e", "/run/opened"]).is_some());
+    wait_until("it is healthy", || agent.call("monitor").0 == 8);
+}
+
+fn hook_that_never_opens(agent: &Agent<'_>) {
+    let (status, reason) = agent.with("north_down", "true").call("validate-all");
+    assert!(status != 0 && reason.contains("north_up"), "{status} {reason}");
+}
+
+const ON_THIS_NODE: &str = "env OCF_CHECK_LEVEL=10";
+
+fn unusual_configurations(agent: &Agent<'_>) {
+    for edit in [
+        "s/>true</>${HA_ENABLED:-true}</",
+        "s/>true</><!-- on -->true</",
+        r#"1s/^/<?xml version="1.0" encoding="ISO-8859-1"?><!-- \xf6 -->/"#,
+    ] {
+        let agent = Agent { launcher: ON_THIS_NODE, ..agent.configured(edit) };
+        assert_eq!(
+            agent.with("fast_fail", "yes").call("validate-all"),
+            (0, String::new()),
+            "{edit}"
+        );
+    }
+}
+
+/// With these, a node in the in-sync set may lack acknowledged writes.
+fn unsafe_configurations(agent: &Agent<'_>) {
+    for (edit, cause) in [
+        ("s|<cdb>|&<replication>async</replication>|", "replication"),
+        ("s|<cdb>|&<persistent>false</persistent>|", "persistent"),
+    ] {
+        let launcher = "env OCF_RESKEY_CRM_meta_interval=10000 OCF_RESKEY_CRM_meta_notify=true";
+        let agent = Agent { launcher, ..agent.configured(&format!("{edit}; s/PT[0-9.]*S/PT0S/")) };
+        let strict = agent.with("durability", "strict").with("northbound_ports", "2022");
+        let (status, reason) = strict.call("start");
+        assert!(status == 5 && reason.contains(cause), "{edit}: {status} {reason}");
+        agent.start_as_primary();
+        wait_until("the monitor tells", || {
+            let (status, reason) = agent.call("monitor");
+            status == 191 && reason.contains(cause)
+        });
+    }
 }

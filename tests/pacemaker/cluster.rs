@@ -1,6 +1,7 @@
 //! A Pacemaker cluster in the lab.
 
 use std::path::{Path, PathBuf};
+use std::sync::Once;
 use std::time::{Duration, Instant};
 use std::{fmt, fs};
 
@@ -8,8 +9,8 @@ use crate::application::Application;
 use crate::lab;
 use crate::node::Node;
 
-/// Much longer than anything takes on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(180);
+/// In seconds. Much longer than anything takes on a busy machine.
+const PATIENCE: u64 = 180;
 
 /// Between two looks. Pacemaker's tools take processor time from the cluster.
 const PAUSE: Duration = Duration::from_millis(200);
@@ -32,6 +33,10 @@ impl Kind {
             (Application::Confd, 2),
             (Application::Bare, 3),
             (Application::Service, 3),
+            (Application::Strict, 3),
+            (Application::Strict, 2),
+            (Application::ShortTicks, 3),
+            (Application::Released, 3),
         ];
         kinds.into_iter().map(move |(application, nodes)| Self { application, nodes, token })
     }
@@ -52,15 +57,23 @@ impl fmt::Display for Kind {
 pub(crate) struct Cluster {
     pub(crate) application: Application,
     pub(crate) nodes: Vec<Node>,
+    pub(crate) token: Duration,
+    /// The wait for a new cluster. A trial leaves it settled for the next.
+    pub(crate) first_start: Once,
 }
 
 impl Cluster {
     /// Makes a cluster, in place of an earlier one.
     pub(crate) fn start(kind: Kind) -> Self {
         let Kind { application, nodes, token } = kind;
-        let token = token.as_millis().to_string();
-        lab::run("cluster", &[&token, application.name(), &nodes.to_string()]);
-        Self { application, nodes: (1..=nodes).map(Node).collect() }
+        let milliseconds = token.as_millis().to_string();
+        lab::run("cluster", &[&milliseconds, application.name(), &nodes.to_string()]);
+        Self {
+            application,
+            nodes: (1..=nodes).map(Node).collect(),
+            token,
+            first_start: Once::new(),
+        }
     }
 
     /// Waits until every node is there and has its role, and nothing is left to do.
@@ -86,11 +99,37 @@ impl Cluster {
         self.nodes.iter().find_map(|node| node.run(command))
     }
 
+    /// The failed and degraded actions that `crm_mon` shows, as XML elements.
+    pub(crate) fn failures(&self) -> Vec<String> {
+        let seen = self.run(&["crm_mon", "--one-shot", "--output-as=xml"]).expect("a node is up");
+        seen.lines().filter(|line| line.contains("<failure ")).map(str::to_owned).collect()
+    }
+
+    /// Undoes [`Node::filter`].
+    pub(crate) fn clear_filters(&self) {
+        for node in &self.nodes {
+            node.run(&["nft", "delete table ip lab"]);
+        }
+    }
+
+    /// Lets a fault last until corosync and ConfD's ticks have timed out, and clients could write after that.
+    pub(crate) fn outlast_ticks(&self) {
+        let tick = fs::read_to_string(lab::dir().join("tick")).expect("the cluster was made");
+        let tick = Duration::from_millis(tick.trim().parse().expect("milliseconds"));
+        std::thread::sleep((tick * 3).max(self.token * 4) + Duration::from_secs(4));
+    }
+
     /// Copies the logs of all nodes out of the lab, and returns the directory.
     pub(crate) fn keep_logs(&self, name: &str) -> PathBuf {
+        let name = name.replace([',', ':', '\''], "").replace(' ', "-");
         let kept = Path::new(env!("CARGO_TARGET_TMPDIR")).join("pacemaker").join(name);
         fs::create_dir_all(&kept).expect("the directory of cargo is writable");
+        let _ = fs::copy(lab::dir().join("clients"), kept.join("clients"));
         for node in &self.nodes {
+            let show =
+                "crm_mon -1Af; timeout 2 quorate-confd-ocf status app; nft list ruleset; ss -tn";
+            let state = node.run(&["timeout", "10", "sh", "-c", show]).unwrap_or_default();
+            fs::write(kept.join(format!("{node}-state")), state).expect("it was just made");
             for log in ["console", "disk/var/log/pacemaker/pacemaker.log"].map(Path::new) {
                 let name = log.file_name().unwrap_or_default().to_string_lossy();
                 // A node that never started has none.
@@ -122,7 +161,7 @@ impl Cluster {
 
 /// Looks again and again until `holds` returns true.
 pub(crate) fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + Duration::from_secs(lab::number("QUORATE_PATIENCE", PATIENCE));
     while !holds() {
         assert!(Instant::now() < deadline, "waited in vain: {what}");
         std::thread::sleep(PAUSE);

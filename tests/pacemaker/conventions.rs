@@ -14,8 +14,8 @@ pub(crate) const AGENT: &str = "/usr/lib/ocf/resource.d/quorate/confd";
 
 #[test]
 fn conventions() {
-    if available(&["corosync", "pacemakerd", "nft", "ocf-tester", "xmllint", "crm"]) {
-        lab::run_inside("conventions::conventions", || {
+    if available(&["corosync", "pacemakerd", "nft", "ocf-tester", "xmllint", "crm", "strace"]) {
+        lab::run_inside("conventions::conventions", false, || {
             let (application, token) = (Application::Confd, Duration::from_secs(1));
             let cluster = Cluster::start(Kind { application, nodes: 1, token });
             cluster.settle();

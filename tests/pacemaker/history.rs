@@ -1,6 +1,7 @@
 //! What the clients of a cluster saw of a fault, and the rules that it has to obey. No I/O, no clock.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::time::Duration;
 
 use crate::ledger::Ledger;
@@ -18,6 +19,31 @@ pub(crate) struct History {
     pub(crate) hits: Vec<Hit>,
     /// The nodes that were fenced.
     pub(crate) fenced: BTreeSet<Node>,
+    pub(crate) may_lose: MayLose,
+    /// Writes answered in this time were given up by an operator, who forced another primary.
+    pub(crate) forfeited: Range<Duration>,
+}
+
+/// How many acknowledged writes in a row a node may lose. One that a secondary had is never lost.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub(crate) struct MayLose {
+    /// Taken by a primary without secondaries.
+    alone: usize,
+    /// Taken by a node without a role.
+    no_role: usize,
+}
+
+impl MayLose {
+    pub(crate) const NOTHING: Self = Self { alone: 0, no_role: 0 };
+    /// A secondary that loses its primary is open until its supervisor reacts: two seconds of writes
+    /// allow for a busy machine.
+    pub(crate) const UNTIL_CLOSED: Self = Self { alone: 0, no_role: 200 };
+    /// The same, where ConfD also drops the last secondary of a primary that is still open.
+    pub(crate) const UNTIL_PRIMARY_CLOSED: Self = Self { alone: 100, ..Self::UNTIL_CLOSED };
+    /// The supervisor or its firewall rules are missing, until a periodic check.
+    pub(crate) const UNTIL_REPAIRED: Self = Self { alone: 0, no_role: 2000 };
+    /// The same, on the primary too.
+    pub(crate) const UNTIL_PRIMARY_REPAIRED: Self = Self { alone: 2000, ..Self::UNTIL_REPAIRED };
 }
 
 /// What a fault struck.
@@ -27,6 +53,10 @@ pub(crate) enum Hit {
     Machine(Node),
     /// The application on a node, or its role there.
     Service(Node),
+    /// An operator made the node primary.
+    Forced(Node),
+    /// The node has lost the newest ledger with its disk.
+    Reinstalled(Node),
 }
 
 /// An attempt to write, on the node itself. Times are since the beginning of the history.
@@ -77,12 +107,19 @@ impl History {
         gaps.max().unwrap_or_default()
     }
 
-    /// What a primary accepted, and is gone.
+    /// What any node acknowledged, and is gone.
     pub(crate) fn lost(&self) -> BTreeSet<&str> {
         let Some(database) = self.databases.values().next() else { return BTreeSet::new() };
         let stored: BTreeSet<_> = database.iter().map(String::as_str).collect();
-        let accepted = self.by_primaries().map(|(write, _)| &*write.value);
+        let accepted = self.acknowledged().map(|write| &*write.value);
         accepted.filter(|value| !stored.contains(value)).collect()
+    }
+
+    /// The writes that succeeded for their client, whatever the role of the node.
+    pub(crate) fn acknowledged(&self) -> impl Iterator<Item = &Write> {
+        self.writes
+            .iter()
+            .filter(|write| matches!(write.answer, Answer::Primary { .. } | Answer::NoRole))
     }
 
     /// The longest time for which a node took writes although it had lost its primary.
@@ -112,13 +149,26 @@ impl History {
             .collect()
     }
 
-    /// A write that a secondary has too must survive any single fault.
     fn lost_writes(&self) -> Vec<String> {
         let lost = self.lost();
-        self.by_primaries()
-            .filter(|(write, secondaries)| *secondaries > 0 && lost.contains(&*write.value))
-            .map(|(write, _)| format!("an acknowledged write was lost: {write:?}"))
-            .collect()
+        let is_lost = |write: &Write| {
+            lost.contains(&*write.value) && !self.forfeited.contains(&write.answered)
+        };
+        let mut writes: Vec<_> = self.writes.iter().collect();
+        writes.sort_by_key(|write| write.node);
+        let runs = writes.chunk_by(|one, next| (one.node, one.answer) == (next.node, next.answer));
+        runs.filter_map(|run| {
+            let allowed = match run[0].answer {
+                Answer::Primary { secondaries: 0 } => self.may_lose.alone,
+                Answer::Primary { .. } => 0,
+                Answer::NoRole => self.may_lose.no_role,
+                Answer::Refused | Answer::Silence => return None,
+            };
+            let lost: Vec<_> = run.iter().filter(|write| is_lost(write)).collect();
+            (lost.len() > allowed)
+                .then(|| format!("{} acknowledged writes lost, from {:?}", lost.len(), lost[0]))
+        })
+        .collect()
     }
 
     /// A node that has lost its primary takes writes in vain, until it is closed. That has to happen before
@@ -154,7 +204,8 @@ impl History {
     fn outdated_primaries(&self) -> Vec<String> {
         let ledgers = self.ledgers.iter().map(|(_, ledger)| ledger);
         ledgers
-            .filter(|ledger| !ledger.in_sync.contains(&ledger.primary))
+            // A forced ledger has no primary until the promotion.
+            .filter(|ledger| ledger.primary != "-" && !ledger.in_sync.contains(&ledger.primary))
             .map(|ledger| format!("the primary does not have all data: {ledger:?}"))
             .collect()
     }
@@ -167,7 +218,8 @@ impl History {
             let Some(before) = known.insert(node, ledger) else { continue };
             let has_become_primary =
                 ledger.primary == node.to_string() && ledger.version.0 > before.version.0;
-            if has_become_primary && !before.in_sync.contains(&ledger.primary) {
+            let was_forced = self.hits.contains(&Hit::Forced(*node));
+            if has_become_primary && !was_forced && !before.in_sync.contains(&ledger.primary) {
                 violations.push(format!("{node} became primary although it knew of {before:?}"));
             }
         }
@@ -179,7 +231,8 @@ impl History {
         let mut violations = Vec::new();
         for (node, ledger) in &self.ledgers {
             let before = newest.insert(node, ledger);
-            if before.is_some_and(|before| before.version > ledger.version) {
+            let remembers = !self.hits.contains(&Hit::Reinstalled(*node));
+            if remembers && before.is_some_and(|before| before.version > ledger.version) {
                 violations.push(format!("{node} went back from {before:?} to {ledger:?}"));
             }
         }
@@ -221,7 +274,8 @@ impl History {
                 Answer::Primary { .. } => {
                     let reign =
                         Reign { node: write.node, proven: write.answered, last: write.sent };
-                    present.entry(write.node).or_insert(reign).last = write.sent;
+                    let reign = present.entry(write.node).or_insert(reign);
+                    reign.last = reign.last.max(write.sent);
                 }
                 Answer::NoRole | Answer::Refused => past.extend(present.remove(&write.node)),
                 // It may still be the primary.
@@ -235,7 +289,10 @@ impl History {
 
 impl Hit {
     fn node(self) -> Node {
-        let (Self::Machine(node) | Self::Service(node)) = self;
+        let (Self::Machine(node)
+        | Self::Service(node)
+        | Self::Forced(node)
+        | Self::Reinstalled(node)) = self;
         node
     }
 }
@@ -304,6 +361,8 @@ mod tests {
             writes,
             hits: vec![Hit::Machine(N1)],
             fenced: [N1].into(),
+            may_lose: MayLose::UNTIL_PRIMARY_CLOSED,
+            forfeited: Range::default(),
         }
     }
 
@@ -346,6 +405,31 @@ mod tests {
         assert!(history.violations().is_empty(), "nobody else had it");
         assert_eq!(history.lost().len(), 1);
         assert_eq!(history.outage(), Duration::from_millis(110));
+    }
+
+    #[test]
+    fn every_acknowledged_write_counts() {
+        for answer in [Answer::NoRole, Answer::Primary { secondaries: 0 }] {
+            let mut history = failover();
+            history.writes[2].answer = answer;
+            assert_eq!(history.lost(), ["n1-20"].into());
+            history.may_lose = MayLose::NOTHING;
+            assert_violates(&history, "lost");
+            history.may_lose = MayLose { alone: 1, no_role: 1 };
+            assert!(history.violations().is_empty());
+            history.writes.insert(3, write(N1, 30, answer));
+            assert_violates(&history, "lost");
+        }
+    }
+
+    #[test]
+    fn only_forfeited_writes_are_excused() {
+        let mut history = failover();
+        history.writes[2] = accepted(N1, 20);
+        history.forfeited = Duration::from_millis(15)..Duration::from_millis(25);
+        assert!(history.violations().is_empty());
+        history.writes.insert(3, accepted(N1, 30));
+        assert_violates(&history, "lost");
     }
 
     #[test]

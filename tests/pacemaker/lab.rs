@@ -8,19 +8,24 @@ use std::sync::{Mutex, PoisonError};
 /// In the environment: the directory of the lab, for those inside.
 const LAB: &str = "QUORATE_LAB";
 
+/// In the environment: the agent that upgrades start from.
+const RELEASED_AGENT: &str = "QUORATE_RELEASED_AGENT";
+
 /// Runs `body` in a lab: calls this program again for the test, which then finds itself inside.
-pub(crate) fn run_inside(test: &str, body: impl FnOnce()) {
+pub(crate) fn run_inside(test: &str, needs_released_agent: bool, body: impl FnOnce()) {
     if std::env::var_os(LAB).is_some() {
         return body();
     }
     static ONE_LAB_AT_A_TIME: Mutex<()> = Mutex::new(());
     let _alone = ONE_LAB_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
-    let programs = build_programs();
+    let programs = std::env::var_os("QUORATE_PROGRAMS").map_or_else(build_programs, PathBuf::from);
+    let must_build = needs_released_agent && std::env::var_os(RELEASED_AGENT).is_none();
     let program = std::env::current_exe().expect("this program has a path");
     let status = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/pacemaker/lab/enter"))
         .arg(program)
         .args(["--exact", test, "--nocapture"])
         .env("QUORATE_PROGRAMS", programs)
+        .envs(must_build.then(|| (RELEASED_AGENT, build_released_agent())))
         .status();
     assert!(status.expect("there is a bash").success(), "{test} failed in the lab; see above");
 }
@@ -31,7 +36,7 @@ fn build_programs() -> PathBuf {
     let output = Command::new(env!("CARGO"))
         // With an example the features are those of `cargo test --workspace`, so no library is built again.
         .args(["build", "--workspace", "--example", "cmap"])
-        .args(["--bin", "quorate-confd-ocf", "--bin", "fake-confd"])
+        .args(["--bin", "quorate-confd-ocf", "--bin", "fake-confd", "--bin", "quorate"])
         .arg("--message-format=json-render-diagnostics")
         .current_dir(env!("CARGO_MANIFEST_DIR"))
         .stderr(Stdio::inherit())
@@ -45,6 +50,19 @@ fn build_programs() -> PathBuf {
         program.strip_suffix("/quorate-confd-ocf").map(PathBuf::from)
     });
     built.expect("cargo says where its programs are")
+}
+
+fn build_released_agent() -> String {
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/pacemaker/lab/released-agent");
+    let output = Command::new(script).stderr(Stdio::inherit()).output().expect("there is a bash");
+    assert!(output.status.success(), "the released agent is built");
+    String::from_utf8_lossy(&output.stdout).trim_end().to_owned()
+}
+
+/// Reads a number from the environment.
+pub(crate) fn number(variable: &str, default: u64) -> u64 {
+    let parse = |text: String| text.parse().unwrap_or_else(|error| panic!("{variable}: {error}"));
+    std::env::var(variable).map_or(default, parse)
 }
 
 /// The directory of the lab.

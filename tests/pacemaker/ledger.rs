@@ -16,8 +16,10 @@ pub(crate) struct Ledger {
 impl Ledger {
     /// The newest that a node has seen; `None` if it has seen none.
     pub(crate) fn seen_by(node: Node) -> Option<Self> {
-        let file = node.dir().join("disk/var/lib/quorate-ocf/app/ledger");
-        Self::parse(&fs::read_to_string(file).ok()?)
+        let state = node.dir().join("disk/var/lib/quorate-ocf");
+        let read = |resource| fs::read_to_string(state.join(resource).join("ledger"));
+        // One scenario renames the resource.
+        Self::parse(&read("renamed").or_else(|_| read("app")).ok()?)
     }
 
     /// Reads `v1 epoch=7 seq=3 primary=n1 isr=n1,n2`.

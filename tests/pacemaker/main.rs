@@ -30,10 +30,11 @@ mod trial;
 mod writers;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use quorate_fixtures::live::available;
 
+use crate::application::Application;
 use crate::cluster::Cluster;
 use crate::faults::Fault;
 use crate::history::History;
@@ -50,7 +51,10 @@ fn faults() {
     plan.validate().unwrap();
     let needed = ["corosync", "pacemakerd", "nft", "/usr/lib/ocf/resource.d/pacemaker/Stateful"];
     if available(&needed) {
-        lab::run_inside("faults", || try_all(&plan));
+        let upgrades = plan
+            .clusters()
+            .any(|kind| kind.application == Application::Released && !plan.faults(kind).is_empty());
+        lab::run_inside("faults", upgrades, || try_all(&plan));
     }
 }
 
@@ -63,25 +67,31 @@ fn try_all(plan: &Plan) {
         if faults.is_empty() {
             continue;
         }
-        let mut cluster = Cluster::start(kind);
+        let mut reusable = None;
         for fault in faults {
             let name = format!("{kind}: {}", fault.name);
             println!("{name}");
-            match attempt(&cluster, fault) {
+            let begun = Instant::now();
+            let cluster = reusable.take().unwrap_or_else(|| Cluster::start(kind));
+            match attempt(&cluster, fault, &name) {
                 Ok(history) => {
                     let (outage, open) = (history.outage(), history.open_without_role());
-                    println!("  {outage:.2?} without a primary, {open:.0?} open without a role");
+                    let (lost, all) = (history.lost().len(), history.acknowledged().count());
+                    println!(
+                        "  ok in {:.0?}: {outage:.2?} without a primary, {open:.0?} open without a role, {lost} of {all} writes lost",
+                        begun.elapsed()
+                    );
                     if outage > SUSPICIOUS {
-                        let logs = cluster.keep_logs(&format!("{}, {outage:.2?}", fault.name));
+                        let logs = cluster.keep_logs(&format!("{name}, {outage:.2?}"));
                         println!("  logs: {}", logs.display());
                     }
                     results.succeeded(kind, fault.name, &history);
+                    reusable = (!fault.spoils_cluster).then_some(cluster);
                 }
                 Err(failure) => {
                     println!("{failure}");
                     failures.push(format!("{name}: {failure}"));
                     results.failed(kind, fault.name);
-                    cluster = Cluster::start(kind);
                 }
             }
         }
@@ -99,14 +109,14 @@ fn try_all(plan: &Plan) {
 }
 
 /// Returns what clients saw, or what went wrong.
-fn attempt(cluster: &Cluster, fault: Fault) -> Result<History, String> {
+fn attempt(cluster: &Cluster, fault: Fault, name: &str) -> Result<History, String> {
     let violations = match catch_unwind(AssertUnwindSafe(|| Trial::run(cluster, fault))) {
         Ok(history) => match history.violations() {
             violations if violations.is_empty() => return Ok(history),
-            violations => violations.join("\n  "),
+            violations => violations[..violations.len().min(10)].join("\n  "),
         },
         Err(_) => "panicked; see above".to_owned(),
     };
-    let logs = cluster.keep_logs(fault.name);
+    let logs = cluster.keep_logs(name);
     Err(format!("{violations}\n  logs: {}", logs.display()))
 }

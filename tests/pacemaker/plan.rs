@@ -91,14 +91,18 @@ fn selected_by(pattern: &str) -> usize {
 
 /// What `cargo test` runs.
 const SHORT_SET: &[&str] = &[
-    "Stateful 3 nodes: power loss$",
     "ConfD 3 nodes: switchover$",
     "ConfD 3 nodes: power loss$",
-    "ConfD 3 nodes: cut off$",
     "ConfD 3 nodes: ConfD crashes$",
     "ConfD 3 nodes: cold start with an outdated node$",
     "ConfD 3 nodes: a primary that is cut off changes the configuration$",
+    "ConfD 3 nodes: database directory deleted$",
+    "ConfD 3 nodes: replication reset in a corosync partition$",
+    "ConfD 3 nodes: supervisors killed before a switchover$",
+    "ConfD 3 nodes: set-up of the README$",
     "ConfD 2 nodes: one of two nodes boots alone$",
+    "ConfD as a service 3 nodes: switchover$",
+    "ConfD strict 3 nodes: replication reset in a corosync partition$",
 ];
 
 #[cfg(test)]

@@ -15,7 +15,7 @@ pub(crate) struct Results(BTreeMap<Place, Trials>);
 #[derive(Debug, Default)]
 struct Trials {
     outages: Vec<Duration>,
-    /// How many writes that a primary accepted are gone.
+    /// How many acknowledged writes are gone.
     lost: usize,
     /// For how long a node took writes that had lost its primary.
     open_without_role: Duration,

@@ -1,8 +1,13 @@
 //! One fault, with clients that write meanwhile.
 
+use std::cell::Cell;
+use std::ops::Range;
+use std::time::{Duration, Instant};
+
 use crate::cluster::{Cluster, wait_until};
 use crate::faults::Fault;
-use crate::history::History;
+use crate::history::{History, Hit};
+use crate::ledger::Ledger;
 use crate::node::Node;
 use crate::writers::Writers;
 
@@ -12,25 +17,102 @@ pub(crate) struct Trial<'a> {
     writers: Writers,
     /// How many nodes had been fenced before.
     fenced_before: usize,
+    forfeited: Cell<Range<Duration>>,
+    has_preference: Cell<bool>,
 }
 
 impl<'a> Trial<'a> {
     /// Lets a fault happen to a healthy cluster, waits until it is healthy again, and returns what
     /// clients saw.
     pub(crate) fn run(cluster: &'a Cluster, fault: Fault) -> History {
-        cluster.settle();
         let clients = cluster.nodes.iter().map(|node| (*node, cluster.application.client(*node)));
         let fenced_before = cluster.fenced().len();
-        let trial = Self { cluster, writers: Writers::start(clients), fenced_before };
+        let trial = Self {
+            cluster,
+            writers: Writers::start(clients),
+            fenced_before,
+            forfeited: Cell::default(),
+            has_preference: Cell::default(),
+        };
+        cluster.first_start.call_once(|| trial.wait_until_healthy());
         trial.wait_until_in_sync();
         let hits = (fault.strike)(&trial);
-        cluster.settle();
-        trial.wait_until_in_sync();
+        cluster.clear_filters();
+        if trial.has_preference.get() {
+            trial.wait_for_a_write();
+            trial.prefer(&[]);
+        }
+        trial.wait_until_healthy();
         let fenced = trial.fenced().into_iter().collect();
         let (writes, ledgers) = trial.writers.finish();
         let database = |node: &Node| Some((*node, cluster.application.database(*node)?));
         let databases = cluster.nodes.iter().filter_map(database).collect();
-        History { writes, ledgers, databases, hits, fenced }
+        History {
+            writes,
+            ledgers,
+            databases,
+            hits,
+            fenced,
+            may_lose: fault.may_lose,
+            forfeited: trial.forfeited.take(),
+        }
+    }
+
+    /// Makes Pacemaker prefer these nodes as primary, best first, until the fault is over.
+    pub(crate) fn prefer(&self, nodes: &[Node]) {
+        let names: Vec<_> = nodes.iter().map(Node::to_string).collect();
+        self.primary().sh(&format!("prefer {}", names.join(" ")));
+        self.has_preference.set(!nodes.is_empty());
+    }
+
+    /// Runs `work`. The scenario then has an operator give up what was written meanwhile.
+    pub(crate) fn forfeiting<T>(&self, work: impl FnOnce() -> T) {
+        let since = self.writers.now();
+        work();
+        self.forfeited.set(since..self.writers.now());
+    }
+
+    pub(crate) fn without_clients<T>(&self, work: impl FnOnce() -> T) -> T {
+        self.writers.paused(work)
+    }
+
+    /// For a fault that may move the role anywhere, but justifies no fencing.
+    pub(crate) fn service_hits(&self) -> Vec<Hit> {
+        self.cluster.nodes.iter().copied().map(Hit::Service).collect()
+    }
+
+    /// Waits until the agent runs on so many nodes, and returns whether a primary appears soon after.
+    pub(crate) fn elects_a_primary(&self, running: usize) -> bool {
+        const OBSERVED: Duration = Duration::from_secs(8);
+        let now = self.writers.now();
+        wait_until("the agents run", || {
+            let nodes = self.cluster.nodes.iter();
+            nodes.filter(|node| node.run(&["supervisor-pid"]).is_some()).count() >= running
+        });
+        let started = Instant::now();
+        wait_until("a primary", || self.has_written_since(now) || started.elapsed() > OBSERVED);
+        self.has_written_since(now)
+    }
+
+    pub(crate) fn wait_for_a_write(&self) {
+        let now = self.writers.now();
+        wait_until("a primary takes a write", || self.has_written_since(now));
+    }
+
+    fn has_written_since(&self, time: Duration) -> bool {
+        self.writers.last_accepted().is_some_and(|(write, _)| write.sent > time)
+    }
+
+    /// Waits until all nodes replicate and are recorded as in sync, and Pacemaker is idle.
+    pub(crate) fn wait_until_healthy(&self) {
+        self.wait_until_in_sync();
+        let nodes = &self.cluster.nodes;
+        wait_until("all nodes are in the in-sync set", || {
+            let mut ledgers = nodes.iter().filter_map(|node| Ledger::seen_by(*node));
+            ledgers.all(|ledger| ledger.in_sync.len() == nodes.len())
+        });
+        self.cluster.settle();
+        self.wait_until_in_sync();
     }
 
     /// The node that accepted the last write.

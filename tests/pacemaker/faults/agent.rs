@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
+use std::time::Instant;
 
 use super::confd::CONFD;
 use super::{machines, operator};
@@ -86,4 +87,21 @@ pub(super) fn read_only_disk(trial: &Trial<'_>) -> Vec<Hit> {
     trial.wait_for_another_primary(primary);
     secondary.run(&["umount", directory]).expect("it was mounted");
     hits
+}
+
+/// The failover must not wait until a notification times out, which takes a minute.
+pub(super) fn secondary_supervisor_stopped(trial: &Trial<'_>) -> Vec<Hit> {
+    trial.secondary().signal_supervisor("STOP");
+    let begun = Instant::now();
+    trial.primary().kill(CONFD);
+    trial.wait_for_a_write();
+    assert!(begun.elapsed().as_secs() < 30, "no primary for {:?}", begun.elapsed());
+    trial.service_hits()
+}
+
+pub(super) fn supervisors_killed(trial: &Trial<'_>) -> Vec<Hit> {
+    for node in &trial.cluster.nodes {
+        node.signal_supervisor("KILL");
+    }
+    operator::switchover(trial)
 }

@@ -2,8 +2,9 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
+use std::time::Instant;
 
-use super::machines;
+use super::{machines, operator};
 use crate::application::Application;
 use crate::cluster::wait_until;
 use crate::history::Hit;
@@ -64,6 +65,28 @@ pub(super) fn slow_copy(trial: &Trial<'_>) -> Vec<Hit> {
     let hits = recovered(trial, secondary);
     fs::rename(&quick, &confd).expect("both are there");
     tell(secondary, &["sync-delay", "0"]);
+    hits
+}
+
+pub(super) fn slow_start_switchover(trial: &Trial<'_>) -> Vec<Hit> {
+    with_slow_start(trial, |trial| _ = operator::switchover(trial))
+}
+
+pub(super) fn slow_start_crash(trial: &Trial<'_>) -> Vec<Hit> {
+    with_slow_start(trial, |trial| trial.primary().kill(CONFD))
+}
+
+/// Writes resume before a restart of ConfD can have ended.
+fn with_slow_start(trial: &Trial<'_>, strike: fn(&Trial<'_>)) -> Vec<Hit> {
+    const START_SECONDS: u64 = 12;
+    let delay = |seconds| trial.cluster.nodes.iter().for_each(|node| node.delay_start(1, seconds));
+    delay(START_SECONDS);
+    let (primary, begun) = (trial.primary(), Instant::now());
+    strike(trial);
+    trial.wait_for_a_write();
+    assert!(begun.elapsed().as_secs() < START_SECONDS, "no primary for {:?}", begun.elapsed());
+    let hits = recovered(trial, primary);
+    delay(0);
     hits
 }
 

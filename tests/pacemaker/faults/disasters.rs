@@ -1,11 +1,13 @@
 //! Several faults at a time, as the agent's ledger is there for.
 
 use super::machines::fenced;
+use super::operator;
 use crate::cib::{get, set};
 use crate::cluster::wait_until;
 use crate::history::Hit;
 use crate::lab::Switch;
 use crate::ledger::Ledger;
+use crate::node::Node;
 use crate::trial::Trial;
 
 /// The last node has no quorum. It gets it back from a node whose data may be older.
@@ -88,6 +90,61 @@ pub(super) fn minority_writes(trial: &Trial<'_>) -> Vec<Hit> {
         configured.is_some() && configured == Ledger::seen_by(other)
     });
     hits
+}
+
+/// Fencing is slow, so the primary has to close by itself.
+pub(super) fn partition_with_slow_fencing(trial: &Trial<'_>) -> Vec<Hit> {
+    fenced_late(trial, Node::cut)
+}
+
+/// Nobody tells the primary that it has no quorum.
+pub(super) fn partition_without_corosync(trial: &Trial<'_>) -> Vec<Hit> {
+    fenced_late(trial, |primary| {
+        primary.cut();
+        primary.kill("corosync");
+    })
+}
+
+fn fenced_late(trial: &Trial<'_>, isolate: fn(Node)) -> Vec<Hit> {
+    let primary = trial.primary();
+    let _unreachable = Switch::on(&format!("bmc/cut-{primary}"));
+    let slow = Switch::on("bmc/slow");
+    isolate(primary);
+    trial.cluster.outlast_ticks();
+    drop(slow);
+    let hits = fenced(trial, primary);
+    trial.wait_for_another_primary(primary);
+    primary.mend();
+    hits
+}
+
+/// A node that has missed several epochs is forced to be primary, and then the lost nodes return.
+pub(super) fn lost_nodes_return(trial: &Trial<'_>) -> Vec<Hit> {
+    let (primary, [survivor, other]) = (trial.primary(), trial.secondaries());
+    let stays_off = Switch::on("bmc/stay-off");
+    trial.forfeiting(|| {
+        operator::shut_down(survivor);
+        for node in [other, primary, other] {
+            trial.prefer(&[node]);
+            wait_until("the role has moved", || trial.primary() == node);
+            trial.wait_until_acknowledged_by(1);
+        }
+        trial.prefer(&[]);
+        other.power_off();
+        primary.power_off();
+    });
+    survivor.power_on();
+    wait_until("the survivor has quorum", || {
+        survivor.run(&["corosync-quorumtool", "-e", "1"]);
+        survivor.run(&["corosync-quorumtool", "-s"]).is_some()
+    });
+    operator::force_primary_if_none(trial, survivor, 1);
+    drop(stays_off);
+    primary.power_on();
+    other.power_on();
+    trial.wait_until_healthy();
+    assert_eq!(trial.primary(), survivor);
+    vec![Hit::Forced(survivor), Hit::Machine(primary), Hit::Machine(other)]
 }
 
 /// Where the agent keeps its ledger in the cluster's configuration: a set, and a name in it.

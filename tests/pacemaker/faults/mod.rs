@@ -6,29 +6,52 @@ mod confd;
 mod daemons;
 mod disasters;
 mod machines;
+mod maintenance;
 mod operator;
+mod random;
+mod replication;
+mod set_up;
+mod storage;
 mod two_nodes;
+mod upgrade;
 
 use crate::application::Application;
 use crate::cluster::Kind;
-use crate::history::Hit;
+use crate::history::{Hit, MayLose};
 use crate::trial::Trial;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Fault {
     pub(crate) name: &'static str,
     pub(crate) strike: fn(&Trial<'_>) -> Vec<Hit>,
+    pub(crate) may_lose: MayLose,
+    /// The next fault needs a new cluster.
+    pub(crate) spoils_cluster: bool,
 }
 
 const fn fault(name: &'static str, strike: fn(&Trial<'_>) -> Vec<Hit>) -> Fault {
-    Fault { name, strike }
+    Fault { name, strike, may_lose: MayLose::UNTIL_CLOSED, spoils_cluster: false }
+}
+
+impl Fault {
+    const fn losing(self, may_lose: MayLose) -> Self {
+        Self { may_lose, ..self }
+    }
+
+    const fn lossless(self) -> Self {
+        self.losing(MayLose::NOTHING)
+    }
+
+    const fn spoiling(self) -> Self {
+        Self { spoils_cluster: true, ..self }
+    }
 }
 
 /// Those that any application knows.
 const COMMON: [Fault; 10] = [
-    fault("switchover", operator::switchover),
-    fault("standby", operator::standby),
-    fault("clean stop of the node", operator::clean_stop),
+    fault("switchover", operator::switchover).lossless(),
+    fault("standby", operator::standby).lossless(),
+    fault("clean stop of the node", operator::clean_stop).lossless(),
     fault("power loss", machines::power_loss),
     fault("cut off", machines::cut_off),
     fault("frozen", machines::freeze),
@@ -55,7 +78,7 @@ const CONFD: [Fault; 12] = [
 
 /// Those in which the other ways to run ConfD differ.
 const VARIANTS: [Fault; 6] = [
-    fault("switchover", operator::switchover),
+    fault("switchover", operator::switchover).lossless(),
     fault("power loss", machines::power_loss),
     fault("cut off", machines::cut_off),
     fault("ConfD crashes", confd::crash),
@@ -63,18 +86,92 @@ const VARIANTS: [Fault; 6] = [
     fault("secondary's ConfD crashes", confd::secondary_crash),
 ];
 
-const TWO_NODES: [Fault; 3] = [
+const TWO_NODES: [Fault; 7] = [
     fault("power loss", machines::power_loss),
     fault("cut off", two_nodes::cut_off),
     fault("one of two nodes boots alone", two_nodes::boots_alone),
+    fault("switchover", operator::switchover).lossless(),
+    fault("race to fence", two_nodes::fence_race),
+    fault("partition with slow fencing", disasters::partition_with_slow_fencing)
+        .losing(MayLose::UNTIL_PRIMARY_CLOSED),
+    fault("replication cut", replication::silent_cut),
+];
+
+/// Sequences that tempt the cluster to promote the wrong node, or to leave one open.
+const SEQUENCES: &[Fault] = &[
+    fault("switchover to each node", operator::round_trip).lossless(),
+    fault("resource restarted", operator::restart).lossless(),
+    fault("switchover with a 12 s start", confd::slow_start_switchover).lossless(),
+    fault("crash with a 12 s start", confd::slow_start_crash),
+    fault("database directory deleted", storage::directory_deleted),
+    fault("database files deleted", storage::files_deleted),
+    fault("old backup restored", storage::backup_restored),
+    fault("cold start with blank databases", storage::cold_start_without_database),
+    fault("cold start with reinstalled nodes", storage::cold_start_reinstalled),
+    fault("primary reinstalled after a shutdown", storage::reinstalled_while_stopped),
+    fault("last in-sync node reinstalled", storage::last_copy_reinstalled),
+    RESET_IN_PARTITION,
+    fault("replication reset, then power loss", replication::reset_then_power_loss),
+    fault("supervisor killed, reset, power loss", replication::supervisor_killed),
+    fault("supervisor stopped, reset, power loss", replication::supervisor_stopped),
+    fault("secondary dies before the primary", replication::secondary_dies_first),
+    STAGGERED_POWER_LOSS,
+    fault("one-way partition, then power loss", replication::one_way_partition),
+    fault("replication cut", replication::silent_cut),
+    fault("one-way replication cut, then power loss", replication::one_way_cut_then_power_loss),
+    fault("HA port refused", replication::port_refused),
+    fault("firewall flushed", replication::firewall_flushed).losing(MayLose::UNTIL_REPAIRED),
+    fault("partition with slow fencing", disasters::partition_with_slow_fencing),
+    fault("partition with a dead corosync", disasters::partition_without_corosync),
+    fault("lost nodes return to a forced primary", disasters::lost_nodes_return),
+    fault("supervisors killed before a switchover", agent::supervisors_killed).lossless(),
+    fault("secondary's supervisor stopped, then a crash", agent::secondary_supervisor_stopped)
+        .losing(MayLose::UNTIL_REPAIRED),
+    fault("manual switchover in maintenance", maintenance::manual_switchover),
+    fault("manual takeover from a stopped ConfD", maintenance::manual_takeover),
+    fault("paused while unmanaged", maintenance::paused_while_unmanaged),
+    fault("old CIB restored", maintenance::old_cib_restored),
+    fault("random faults", random::rounds).losing(MayLose::UNTIL_PRIMARY_REPAIRED),
+    fault("resource renamed", maintenance::renamed).spoiling(),
+];
+
+const RESET_IN_PARTITION: Fault =
+    fault("replication reset in a corosync partition", replication::reset_in_partition);
+
+const STAGGERED_POWER_LOSS: Fault =
+    fault("secondary loses power before the primary", replication::secondary_loses_power_first);
+
+const SHORT_TICKS: &[Fault] = &[
+    fault("unsafe tick timeout reported", replication::short_ticks_reported),
+    fault("cut off", machines::cut_off).losing(MayLose::UNTIL_PRIMARY_CLOSED),
+    STAGGERED_POWER_LOSS,
+];
+
+const SET_UPS: &[Fault] = &[
+    fault("set-up of the README", set_up::readme).lossless().spoiling(),
+    fault("set-up with pcs", set_up::pcs).lossless().spoiling(),
+    fault("set-up with crmsh", set_up::crmsh).lossless().spoiling(),
+];
+
+const UPGRADES: &[Fault] = &[
+    fault("rolling upgrade", upgrade::rolling).spoiling(),
+    fault("rolling upgrade with a CRLF token", upgrade::rolling_with_crlf_token).spoiling(),
+    fault("offline upgrade", upgrade::offline).spoiling(),
 ];
 
 /// All faults of such a cluster.
 pub(crate) fn of(kind: Kind) -> Vec<Fault> {
-    match kind.application {
+    let faults = match kind.application {
+        _ if kind.nodes == 2 => TWO_NODES.to_vec(),
         Application::Stateful => COMMON.to_vec(),
-        Application::Confd if kind.nodes == 2 => TWO_NODES.to_vec(),
-        Application::Bare | Application::Service => VARIANTS.to_vec(),
-        Application::Confd => [&COMMON[..], &CONFD].concat(),
+        Application::Bare | Application::Service => [&VARIANTS[..], &[RESET_IN_PARTITION]].concat(),
+        Application::Confd => [&COMMON[..], &CONFD, SEQUENCES, SET_UPS].concat(),
+        Application::Strict => [&COMMON[..], &CONFD, SEQUENCES].concat(),
+        Application::ShortTicks => SHORT_TICKS.to_vec(),
+        Application::Released => UPGRADES.to_vec(),
+    };
+    match kind.application {
+        Application::Strict => faults.into_iter().map(Fault::lossless).collect(),
+        _ => faults,
     }
 }

@@ -1,7 +1,10 @@
 //! What operators do on purpose.
 
+use super::confd::CONFD;
+use crate::application::Application;
 use crate::cluster::wait_until;
 use crate::history::Hit;
+use crate::node::Node;
 use crate::trial::Trial;
 
 /// The role of the primary moves, and its node stays.
@@ -34,9 +37,67 @@ pub(super) fn standby(trial: &Trial<'_>) -> Vec<Hit> {
 /// As `systemctl stop pacemaker corosync`, and a reboot.
 pub(super) fn clean_stop(trial: &Trial<'_>) -> Vec<Hit> {
     let primary = trial.primary();
-    primary.run(&["sh", "-c", "kill $(pidof pacemakerd)"]);
-    wait_until("the node has shut down", || primary.root().is_none());
+    shut_down(primary);
     trial.wait_for_another_primary(primary);
     primary.power_on();
     vec![Hit::Service(primary)]
+}
+
+pub(super) fn shut_down(node: Node) {
+    node.run(&["sh", "-c", "kill $(pidof pacemakerd)"]);
+    wait_until("the node has shut down", || node.root().is_none());
+}
+
+/// Each node is primary in turn. Secondaries are readable, unless the cluster is strict.
+pub(super) fn round_trip(trial: &Trial<'_>) -> Vec<Hit> {
+    let (first, [second, third]) = (trial.primary(), trial.secondaries());
+    let readable = trial.cluster.application != Application::Strict;
+    for node in [second, third, first] {
+        move_to(trial, node);
+        for secondary in trial.secondaries::<2>() {
+            wait_until("a secondary is as open as it should be", || {
+                secondary.is_readable() == readable
+            });
+        }
+    }
+    trial.service_hits()
+}
+
+pub(super) fn move_to(trial: &Trial<'_>, node: Node) {
+    trial.prefer(&[node]);
+    wait_until(&format!("{node} is primary"), || trial.primary() == node);
+    trial.prefer(&[]);
+    trial.wait_until_healthy();
+}
+
+pub(super) fn set_meta(node: Node, name: &str, value: &str) {
+    node.sh(&format!("crm_resource --resource app-clone --meta -p {name} -v {value}"));
+}
+
+pub(super) fn stop_resource(trial: &Trial<'_>) {
+    set_meta(trial.primary(), "target-role", "Stopped");
+    wait_until("ConfD has stopped", || trial.cluster.run(&["pidof", CONFD]).is_none());
+    trial.order(&["crm_resource", "--wait"]);
+}
+
+pub(super) fn while_stopped(trial: &Trial<'_>, work: impl FnOnce()) {
+    stop_resource(trial);
+    work();
+    set_meta(trial.primary(), "target-role", "Started");
+}
+
+pub(super) fn restart(trial: &Trial<'_>) -> Vec<Hit> {
+    while_stopped(trial, || {});
+    trial.service_hits()
+}
+
+/// Forces `node` to be primary unless the `running` nodes elect one. Returns whether it was needed.
+pub(super) fn force_primary_if_none(trial: &Trial<'_>, node: Node, running: usize) -> bool {
+    let is_needed = !trial.elects_a_primary(running);
+    if is_needed {
+        // The released agent knows the command by this name only.
+        node.sh(&format!("quorate-confd-ocf bless app {node}"));
+        trial.wait_for_a_write();
+    }
+    is_needed
 }

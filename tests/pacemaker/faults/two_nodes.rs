@@ -27,3 +27,17 @@ pub(super) fn boots_alone(trial: &Trial<'_>) -> Vec<Hit> {
     primary.power_on();
     [primary, secondary].map(Hit::Machine).to_vec()
 }
+
+/// Both fence without a delay, and either may win.
+pub(super) fn fence_race(trial: &Trial<'_>) -> Vec<Hit> {
+    let set_delay =
+        |delay| trial.order(&["crm_attribute", "-n", "priority-fencing-delay", "-v", delay]);
+    let primary = trial.primary();
+    set_delay("0");
+    primary.cut();
+    wait_until("one node is fenced", || !trial.fenced().is_empty());
+    primary.mend();
+    trial.wait_until_in_sync();
+    set_delay("2s");
+    vec![Hit::Machine(trial.fenced()[0])]
+}

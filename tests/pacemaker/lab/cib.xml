@@ -6,7 +6,7 @@
         <nvpair id="dc-deadtime" name="dc-deadtime" value="2s"/>
         <!-- Of two nodes that shoot at each other, the primary wins. -->
         <nvpair id="priority-fencing-delay" name="priority-fencing-delay" value="2s"/>
-        <nvpair id="stonith-timeout" name="stonith-timeout" value="20s"/>
+        <nvpair id="stonith-timeout" name="stonith-timeout" value="60s"/>
       </cluster_property_set>
     </crm_config>
     <nodes/>

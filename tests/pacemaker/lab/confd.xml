@@ -13,6 +13,8 @@
       <nvpair id="app-bootstrap" name="bootstrap" value="n1"/>
       <nvpair id="app-north-down" name="north_down" value="/usr/local/sbin/north down"/>
       <nvpair id="app-north-up" name="north_up" value="/usr/local/sbin/north up"/>
+      <nvpair id="app-ports" name="northbound_ports" value="2022"/>
+      <nvpair id="app-durability" name="durability" value="strict"/>
       <nvpair id="app-mode" name="mode" value="managed"/>
       <nvpair id="app-secondaries" name="min_in_sync" value="1"/>
       <nvpair id="app-without-secondaries" name="min_in_sync_action" value="report"/>

@@ -1,0 +1,112 @@
+//! An operator changes roles or the configuration without the agent's knowledge.
+
+use std::thread::sleep;
+use std::time::Duration;
+
+use super::confd::CONFD;
+use super::{operator, replication};
+use crate::cluster::wait_until;
+use crate::history::Hit;
+use crate::node::Node;
+use crate::trial::Trial;
+
+/// Longer than the monitor intervals in `lab/confd.xml`.
+const ONE_MONITOR: Duration = Duration::from_secs(13);
+
+fn command(node: Node, words: &str) -> String {
+    node.sh(&format!("quorate confd --token-file /etc/confd.token {words}"))
+}
+
+pub(super) fn manual_switchover(trial: &Trial<'_>) -> Vec<Hit> {
+    switch_by_hand(trial, false)
+}
+
+pub(super) fn manual_takeover(trial: &Trial<'_>) -> Vec<Hit> {
+    switch_by_hand(trial, true)
+}
+
+fn switch_by_hand(trial: &Trial<'_>, stop_old: bool) -> Vec<Hit> {
+    let (old, [new, other]) = (trial.primary(), trial.secondaries());
+    if stop_old {
+        trial.prefer(&[old]);
+    }
+    old.sh("crm_attribute --name maintenance-mode --update true; crm_resource --wait");
+    let follow = |node| command(node, &format!("be-secondary {node} {new} {}", new.address()));
+    // Nothing closes a node without a role while the supervisors are paused.
+    trial.without_clients(|| {
+        for node in [old, new, other] {
+            node.sh("quorate-confd-ocf pause app");
+        }
+        for node in [old, new, other] {
+            command(node, "be-none");
+        }
+        command(new, &format!("be-primary {new}"));
+        follow(other);
+        if stop_old { old.sh(&format!("{CONFD} --stop")) } else { follow(old) }
+    });
+    // A strict cluster keeps the former secondary closed.
+    if new.is_readable() {
+        trial.wait_for_a_write();
+    }
+    new.sh("crm_resource --refresh --resource app; crm_resource --wait");
+    new.sh("crm_attribute --name maintenance-mode --delete");
+    wait_until("the supervisors are back", || {
+        [old, new, other].iter().all(|node| node.run(&["supervisor-pid"]).is_some())
+    });
+    trial.wait_until_in_sync();
+    trial.service_hits()
+}
+
+/// Monitors continue for an unmanaged resource, and must not end a pause.
+pub(super) fn paused_while_unmanaged(trial: &Trial<'_>) -> Vec<Hit> {
+    let node = trial.secondary();
+    operator::set_meta(node, "is-managed", "false");
+    trial.without_clients(|| {
+        node.sh("crm_resource --wait; quorate-confd-ocf pause app");
+        command(node, "be-none");
+        let before = command(node, "status");
+        sleep(ONE_MONITOR);
+        assert_eq!(command(node, "status"), before, "the agent has changed the role");
+        operator::set_meta(node, "is-managed", "true");
+        wait_until("the node has a role again", || command(node, "status") != before);
+    });
+    vec![Hit::Service(node)]
+}
+
+/// The resource is created again under another name while its `bootstrap` node is behind.
+pub(super) fn renamed(trial: &Trial<'_>) -> Vec<Hit> {
+    let behind = trial.secondary();
+    replication::leave_behind(trial, behind);
+    operator::while_stopped(trial, || {
+        trial.cluster.clear_filters();
+        trial.prefer(&[behind]);
+        trial.primary().sh(&format!(
+            r#"cibadmin --query --scope resources |
+                sed 's/id="app"/id="renamed"/; /"bootstrap"/s/"n1"/"{behind}"/' |
+                cibadmin --replace --scope resources --xml-pipe"#
+        ));
+    });
+    trial.wait_until_in_sync();
+    trial.service_hits()
+}
+
+/// An old CIB names a node that is behind by now, and the nodes that know better cannot start.
+pub(super) fn old_cib_restored(trial: &Trial<'_>) -> Vec<Hit> {
+    let (primary, [behind, other]) = (trial.primary(), trial.secondaries());
+    let move_tokens =
+        |from, to| [primary, other].map(|node| node.sh(&format!("mv /etc/{from} /etc/{to}")));
+    primary.sh("cibadmin --query --scope crm_config >/run/backup.xml");
+    primary.sh(&format!("crm_standby --node {behind} --update on; crm_resource --wait"));
+    trial.wait_until_acknowledged_by(1);
+    operator::while_stopped(trial, || {
+        move_tokens("confd.token", "gone");
+        primary.sh("cibadmin --replace --scope crm_config --xml-file /run/backup.xml");
+        primary.sh(&format!("crm_standby --node {behind} --delete"));
+        trial.prefer(&[behind]);
+    });
+    assert!(!trial.elects_a_primary(1), "{behind} has missed writes");
+    move_tokens("gone", "confd.token");
+    primary.sh("crm_resource --cleanup --resource app");
+    trial.wait_until_in_sync();
+    trial.service_hits()
+}

@@ -1,0 +1,84 @@
+//! A node loses its database, or gets an old one back. Pacemaker prefers that node.
+
+use super::confd::CONFD;
+use super::{operator, replication};
+use crate::history::Hit;
+use crate::lab::Switch;
+use crate::node::Node;
+use crate::trial::Trial;
+
+pub(super) fn directory_deleted(trial: &Trial<'_>) -> Vec<Hit> {
+    crash_after(trial, "rm -r /var/lib/confd")
+}
+
+/// The vendor's remedy for a corrupt database. Other files in the directory remain.
+pub(super) fn files_deleted(trial: &Trial<'_>) -> Vec<Hit> {
+    crash_after(trial, "rm /var/lib/confd/database")
+}
+
+pub(super) fn backup_restored(trial: &Trial<'_>) -> Vec<Hit> {
+    trial.primary().sh("cp -a /var/lib/confd /var/lib/backup");
+    trial.wait_until_in_sync();
+    crash_after(trial, "rm -r /var/lib/confd; mv /var/lib/backup /var/lib/confd")
+}
+
+fn crash_after(trial: &Trial<'_>, damage: &str) -> Vec<Hit> {
+    let primary = trial.primary();
+    trial.prefer(&[primary]);
+    primary.sh(&format!("{damage}; kill -KILL $(pidof {CONFD})"));
+    trial.wait_until_in_sync();
+    vec![Hit::Service(primary)]
+}
+
+pub(super) fn cold_start_without_database(trial: &Trial<'_>) -> Vec<Hit> {
+    cold_start(trial, |node| node.erase("var/lib/confd"))
+}
+
+pub(super) fn cold_start_reinstalled(trial: &Trial<'_>) -> Vec<Hit> {
+    cold_start(trial, Node::reinstall)
+}
+
+fn cold_start(trial: &Trial<'_>, damage: fn(Node)) -> Vec<Hit> {
+    let (primary, [blank, other]) = (trial.primary(), trial.secondaries());
+    trial.prefer(&[primary, blank]);
+    let nodes = [primary, blank, other];
+    nodes.into_iter().for_each(Node::power_off);
+    damage(primary);
+    damage(blank);
+    nodes.into_iter().for_each(Node::power_on);
+    trial.wait_until_in_sync();
+    nodes.map(Hit::Machine).to_vec()
+}
+
+/// The cluster is shut down in order, the primary last, and that node is reinstalled.
+pub(super) fn reinstalled_while_stopped(trial: &Trial<'_>) -> Vec<Hit> {
+    let (primary, [first, second]) = (trial.primary(), trial.secondaries());
+    trial.prefer(&[primary]);
+    operator::shut_down(first);
+    // What only the reinstalled node had is gone with its disk.
+    trial.forfeiting(|| [second, primary].map(operator::shut_down));
+    primary.reinstall();
+    let nodes = [primary, first, second];
+    nodes.into_iter().for_each(Node::power_on);
+    operator::force_primary_if_none(trial, second, 3);
+    vec![Hit::Reinstalled(primary), Hit::Forced(second)]
+}
+
+/// The others wait for the only node that is in sync, and it returns blank.
+pub(super) fn last_copy_reinstalled(trial: &Trial<'_>) -> Vec<Hit> {
+    let (primary, secondaries) = (trial.primary(), trial.secondaries::<2>());
+    trial.prefer(&[primary]);
+    let stays_off = Switch::on("bmc/stay-off");
+    trial.forfeiting(|| {
+        for node in secondaries {
+            replication::leave_behind(trial, node);
+        }
+        primary.power_off();
+        trial.wait_until_fenced(primary);
+    });
+    primary.reinstall();
+    drop(stays_off);
+    primary.power_on();
+    assert!(operator::force_primary_if_none(trial, secondaries[0], 3), "no node was in sync");
+    vec![Hit::Machine(primary), Hit::Forced(secondaries[0])]
+}
