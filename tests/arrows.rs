@@ -9,7 +9,7 @@ const ARROWS: [(&str, &[&str]); 14] = [
     ("quorate-support", &[]),
     ("qbipc", &["quorate-codec"]),
     ("votequorum", &["qbipc", "quorate-codec"]),
-    ("corosync-cpg", &["qbipc", "quorate-codec"]),
+    ("corosync-cpg", &["corosync-quorum", "qbipc", "quorate-codec"]),
     ("corosync-quorum", &["qbipc", "quorate-codec"]),
     ("corosync-cmap", &["qbipc", "quorate-codec"]),
     ("corosync-cfg", &["qbipc", "quorate-codec"]),

@@ -27,8 +27,7 @@ fn messages() -> Vec<Recorded> {
                 continue;
             }
             let label = format!("{} {}: {}", path.display(), message["n"], message["label"]);
-            let digits = |at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap();
-            let bytes = (0..hex.len()).step_by(2).map(digits).collect();
+            let bytes = hex::decode(hex).unwrap().into();
             all.push(Recorded { label, channel, bytes });
         }
     }

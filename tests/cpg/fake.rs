@@ -246,6 +246,7 @@ async fn a_member_that_cannot_hear_finds_out_by_its_own_message() {
         let (other, mut events) = join(fake, 1).await;
         let deaf = client(fake, 2).await;
         let (member, mut unheard) = deaf.join("g").await.unwrap();
+        let member = member.with_timeout(Duration::from_secs(5));
         until_members(&mut unheard, 2).await;
         fake.inject_newest(Fault::OversizeEvent);
         let reading = tokio::spawn(async move {

@@ -5,7 +5,10 @@ mod counter;
 mod fake;
 #[path = "../common/fake.rs"]
 mod fakes;
+mod fidelity;
 mod groups;
+mod lab;
+mod membership;
 mod order;
 mod parts;
 mod runtimes;
@@ -15,5 +18,6 @@ mod support;
 mod thorough;
 mod three_nodes;
 mod unhurt;
+mod views;
 #[path = "../common/watched.rs"]
 mod watched;

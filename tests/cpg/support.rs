@@ -18,16 +18,21 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     fn start(count: usize, qb_ipc_type: QbIpcType) -> Self {
-        let cluster = if count == 1 {
-            let config = Config::single(qb_ipc_type);
-            let node = Corosync::new(&config, Arc::new(Namespace::new()));
-            Self { nodes: vec![node], network: None }
-        } else {
-            let network = Network::new(count);
-            let config = Config::cluster(qb_ipc_type, count);
-            let node = |id| Corosync::new(&config, Arc::clone(network.namespace(id)));
-            Self { nodes: (1..=count).map(node).collect(), network: Some(network) }
-        };
+        if count > 1 {
+            return Self::with_config(count, &Config::cluster(qb_ipc_type, count));
+        }
+        let node = Corosync::new(&Config::single(qb_ipc_type), Arc::new(Namespace::new()));
+        Self::boot(vec![node], None)
+    }
+
+    pub(crate) fn with_config(count: usize, config: &Config) -> Self {
+        let network = Network::new(count);
+        let node = |id| Corosync::new(config, Arc::clone(network.namespace(id)));
+        Self::boot((1..=count).map(node).collect(), Some(network))
+    }
+
+    fn boot(nodes: Vec<Corosync>, network: Option<Network>) -> Self {
+        let cluster = Self { nodes, network };
         cluster.nodes.iter().for_each(Corosync::start);
         cluster.wait_for_ring();
         cluster

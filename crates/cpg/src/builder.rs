@@ -2,9 +2,10 @@ use std::num::NonZeroU8;
 use std::path::Path;
 use std::time::Duration;
 
-use qbipc::SocketNamespace;
+use qbipc::{ConnectOptions, SocketNamespace};
 use quorate_codec::Reconnect;
 use quorate_codec::cpg::{Bounds, Cpg, JoinFlags};
+use quorate_codec::qb::service::Service;
 
 use crate::{Client, Error};
 
@@ -12,6 +13,10 @@ type Engine = qbipc::engine::Builder<Cpg>;
 
 /// How much memory the events may take by default that wait for a reader, in bytes.
 const EVENT_BYTES: usize = 64 * 1024 * 1024;
+
+/// The default deadline of calls that need the whole ring. With corosync's defaults, 16 nodes take 27 s
+/// to detect a failure, and then wait up to 30 s for a quorum device.
+pub(crate) const MEMBER_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Settings of a client and its members. Made by [`Client::builder`].
 #[derive(Clone, Debug)]
@@ -21,6 +26,8 @@ pub struct Builder {
     pub(crate) pid: u32,
     pub(crate) flags: JoinFlags,
     pub(crate) bounds: Bounds,
+    pub(crate) member_timeout: Option<Duration>,
+    pub(crate) keep_alive: Option<Duration>,
     reconnect: Option<Reconnect>,
 }
 
@@ -32,6 +39,8 @@ impl Builder {
             pid: std::process::id(),
             flags: JoinFlags::INITIAL_TOTEM_CONFCHG,
             bounds: Bounds::default(),
+            member_timeout: Some(MEMBER_TIMEOUT),
+            keep_alive: None,
             reconnect: None,
         }
     }
@@ -92,10 +101,30 @@ impl Builder {
         self
     }
 
-    /// Sets how long a call may take; `None` for no deadline. Defaults to 5 s. For messages that
-    /// includes the time in which the daemon asks for flow control.
+    /// Sets the deadline of all calls, including time spent under flow control; `None` disables it.
+    ///
+    /// Defaults to 60 s for [`Client::join`] and the calls of a [`Member`](crate::Member), which have to
+    /// outlast a membership change, and to 5 s for queries.
     pub fn call_timeout(mut self, timeout: impl Into<Option<Duration>>) -> Self {
-        self.engine = self.engine.call_timeout(timeout);
+        self.member_timeout = timeout.into();
+        self.engine = self.engine.call_timeout(self.member_timeout);
+        self
+    }
+
+    /// Makes members ping the daemon when nothing has arrived for `interval`. Disabled by default.
+    ///
+    /// Without a reply within another interval, the member gets
+    /// [`Event::Unresponsive`](crate::Event::Unresponsive).
+    pub fn keep_alive(mut self, interval: impl Into<Option<Duration>>) -> Self {
+        self.keep_alive = interval.into();
+        self
+    }
+
+    /// Sets where and how to connect, with a value that clients of other services can share.
+    ///
+    /// Its message size is ignored: a member has to accept the largest message that others can send.
+    pub fn connect_options(mut self, options: ConnectOptions) -> Self {
+        self.engine = self.engine.connect_options(options).max_msg_size(Cpg::MAX_MSG_SIZE);
         self
     }
 

@@ -1,13 +1,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use qbipc::engine::{Begin, Transport};
+use qbipc::engine::Transport;
 use quorate_codec::corosync::NodeId;
-use quorate_codec::cpg::{
-    Address, Call, Cpg, GroupName, Iterated, IterationType, Reply, Request, Topic,
-};
+use quorate_codec::cpg::{Address, Call, Cpg, GroupName, Iterated, IterationType, Reply, Request};
 
-use crate::confirmations::Confirmations;
+use crate::join::join;
 use crate::snapshot::Snapshot;
 use crate::{Builder, Error, Events, Member};
 
@@ -86,22 +84,16 @@ impl Client {
     ///
     /// [`InvalidInput`](crate::ErrorKind::InvalidInput) for a name that no group may have;
     /// [`Refused`](crate::ErrorKind::Refused) with [`CsError::Exist`](crate::CsError::Exist) if a process of this node is in
-    /// the group under the same [`pid`](Builder::pid); or as [`Builder::connect`].
+    /// the group under the same [`pid`](Builder::pid), and still is two seconds later;
+    /// [`Timeout`](crate::ErrorKind::Timeout), which is safe to retry; or as [`Builder::connect`].
     ///
     /// # Cancel safety
     ///
-    /// If the future is dropped, the process leaves the group again.
+    /// If the future is dropped or times out, the process leaves the group again. A join in flight
+    /// cannot be withdrawn, so a background task completes it first.
     #[doc(alias = "cpg_join")]
     pub async fn join(&self, group: impl AsRef<[u8]>) -> Result<(Member, Events), Error> {
-        let group = group_name(group.as_ref())?;
-        let Builder { engine, pid, flags, bounds, .. } = &self.builder;
-        let client = engine.connect().await?;
-        let topic = Topic { group: group.clone(), pid: *pid, flags: *flags };
-        let reader = client.subscribe(topic, Begin::Snapshot).await?;
-        let Some(us) = reader.handle() else { return Err(client.close_error()) };
-        let confirmations = Arc::<Confirmations>::default();
-        let events = Events::new(reader, us, *bounds, Arc::clone(&confirmations));
-        Ok((Member::new(client, group, us, confirmations, bounds.message), events))
+        join(&self.builder, group_name(group.as_ref())?).await
     }
 
     /// Returns the id of the local node.

@@ -1,4 +1,5 @@
 use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
@@ -23,7 +24,11 @@ pub struct Delivered {
 /// parts can be told from the others, and are counted apart: whether the daemon has accepted one is not
 /// known if its caller is gone before the last part was answered.
 #[derive(Debug, Default)]
-pub(crate) struct Confirmations(Mutex<State>);
+pub(crate) struct Confirmations {
+    state: Mutex<State>,
+    /// Outside the lock, because every send reads it.
+    left: AtomicBool,
+}
 
 #[derive(Debug, Default)]
 struct State {
@@ -36,7 +41,6 @@ struct State {
     echo_count: u64,
     /// Sent in parts, the last of which is in the daemon's hands.
     parts: VecDeque<SentParts>,
-    left: bool,
     over: bool,
 }
 
@@ -117,13 +121,13 @@ impl Confirmations {
         }
     }
 
-    /// The process leaves the group of its own accord.
-    pub(crate) fn leave(&self) {
-        self.lock().left = true;
+    /// The process leaves the group of its own accord. Returns whether this is the first call.
+    pub(crate) fn leave(&self) -> bool {
+        !self.left.swap(true, Ordering::AcqRel)
     }
 
     pub(crate) fn has_left(&self) -> bool {
-        self.lock().left
+        self.left.load(Ordering::Acquire)
     }
 
     /// There will be no more echoes.
@@ -137,7 +141,7 @@ impl Confirmations {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -28,6 +28,23 @@ pub enum Event {
     Ring(TotemConfchg),
     /// An event this library does not know.
     Unknown(UnknownEvent),
+    /// Other members receive a message at this point that this one cannot: its first fragment was
+    /// sent before this member joined, or before its partition merged with the sender's.
+    ///
+    /// A state copied from another member at that configuration lacks the message too. The
+    /// [`view`](crate::view) layer is not affected.
+    #[non_exhaustive]
+    Missed {
+        /// The sender.
+        from: Address,
+        /// The length of the message in bytes.
+        len: usize,
+    },
+    /// The daemon has not answered a [keep-alive](crate::Builder::keep_alive): it hangs, or is waiting
+    /// for a quorum device. The other members may be going on without this one.
+    Unresponsive,
+    /// The daemon answers again. If the others went on without this member, configurations follow.
+    Responsive,
 }
 
 /// A message of a member could not be put together from its parts, so this member has missed it: an
@@ -43,8 +60,7 @@ pub(crate) struct Discarded {
 impl fmt::Display for Discarded {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { from, reason } = self;
-        write!(f, "a message of {from} was missed: {reason}; join again, within wider bounds: ")?;
-        f.write_str("`max_message`, `max_assemblies`, `max_assembly_bytes`")
+        write!(f, "a message of {from} was missed: {reason}")
     }
 }
 

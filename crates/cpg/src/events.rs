@@ -1,17 +1,19 @@
 use std::future::poll_fn;
+use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll};
 
 use futures_core::Stream;
-use qbipc::engine::{Item, Reader};
+use qbipc::engine::{Client, EventFd, Hint, Item, Reader, Setting};
 use quorate_codec::cpg::{
-    Address, Assembler, Bounds, Confchg, Cpg, Event as Wire, PartialDeliver, TotemConfchg,
+    Address, Assembler, Bounds, Confchg, Cpg, Dropped, Event as Wire, FragmentType, PartialDeliver,
+    TotemConfchg,
 };
 
 use crate::confirmations::{Confirmations, Delivered};
 use crate::event::Discarded;
-use crate::{Configuration, Error, Event, Message};
+use crate::{Builder, Configuration, Error, Event, Message};
 
 /// What happens in a group, in the order in which it happens for all members, as a [`Stream`]. Made by
 /// [`Client::join`](crate::Client::join).
@@ -19,7 +21,7 @@ use crate::{Configuration, Error, Event, Message};
 /// It ends after an error with the reason why the membership has ended, or without one if this
 /// process has [left](crate::Member::leave). Dropping it leaves the group.
 ///
-/// # Nothing is missed
+/// # Gaps are reported
 ///
 /// A member that has missed a message is no replica any more, so its membership ends. It gets
 /// everything up to the first thing it missed, then the error
@@ -34,17 +36,18 @@ use crate::{Configuration, Error, Event, Message};
 ///   [`max_assembly_bytes`](crate::Builder::max_assembly_bytes) allow, or its parts do not fit
 ///   together. Messages that their senders have given up do not count.
 ///
-/// One thing no member can notice: a message in parts that began before it joined, or before its
-/// partition merged with the sender's. The sender begins it again for the new view, unless the last
-/// part was on its way already. Then only the members that have seen its beginning get it, as with
-/// libcpg.
+/// A fragmented message that began before this member joined does not end the membership. It is
+/// reported as [`Event::Missed`].
+///
+/// Every configuration contains this member, except the last one after it has left. If the daemon
+/// removes it unasked, the events end with [`Overflowed`](crate::ErrorKind::Overflowed) too.
 #[derive(Debug)]
-#[doc(alias = "cpg_fd_get")]
 #[doc(alias = "cpg_context_get")]
 #[doc(alias = "cpg_context_set")]
 #[must_use = "the process leaves the group when this is dropped"]
 pub struct Events {
-    /// `None` once a message was missed: the process has left the group.
+    client: Client<Cpg>,
+    /// `None` once the process has left the group.
     reader: Option<Reader<Cpg>>,
     missed: Option<Error>,
     us: Address,
@@ -56,26 +59,36 @@ pub struct Events {
     ring: Option<TotemConfchg>,
     /// The ring that came before the first configuration, which it follows.
     early_ring: Option<TotemConfchg>,
+    bounds: Bounds,
+    peak_assemblies: usize,
+    keep_alive: bool,
+    unresponsive: bool,
 }
 
 impl Events {
     pub(crate) fn new(
+        client: Client<Cpg>,
         reader: Reader<Cpg>,
         us: Address,
-        bounds: Bounds,
+        builder: &Builder,
         confirmations: Arc<Confirmations>,
     ) -> Self {
         Self {
+            client,
             reader: Some(reader),
             missed: None,
             us,
-            assembler: Assembler::new(bounds),
+            assembler: Assembler::new(builder.bounds),
             confirmations,
             view: 0,
             configuration: None,
             position: 0,
             ring: None,
             early_ring: None,
+            bounds: builder.bounds,
+            peak_assemblies: 0,
+            keep_alive: builder.keep_alive.is_some(),
+            unresponsive: false,
         }
     }
 
@@ -104,15 +117,18 @@ impl Events {
     /// Once, before the end: see [`Events`].
     #[doc(alias = "CS_DISPATCH_ONE_NONBLOCKING")]
     pub fn try_next(&mut self) -> Result<Option<Event>, Error> {
+        if let Some(reader) = self.reader.as_ref().filter(|_| self.keep_alive) {
+            reader.catch_up();
+        }
         loop {
-            if let Some(ring) = self.held_ring() {
-                return Ok(Some(ring));
+            if let Some(event) = self.pending() {
+                return Ok(Some(event));
             }
             let Some(reader) = &mut self.reader else {
                 return self.missed.take().map_or(Ok(None), Err);
             };
             match reader.try_next() {
-                Ok(None) => return Ok(None),
+                Ok(None) => return Ok(self.liveness()),
                 Ok(Some(item)) => {
                     if let Some(event) = self.event(item) {
                         return Ok(Some(event));
@@ -121,6 +137,17 @@ impl Events {
                 Err(error) => return self.ended(error).map_or(Ok(None), Err),
             }
         }
+    }
+
+    /// Returns a descriptor that is readable while events wait, for event loops other than tokio's.
+    /// When it is, call [`try_next`](Self::try_next) until that returns `None`.
+    ///
+    /// # Errors
+    ///
+    /// If the process has run out of descriptors.
+    #[doc(alias = "cpg_fd_get")]
+    pub fn event_fd(&self) -> io::Result<EventFd> {
+        self.client.event_fd()
     }
 
     /// Returns the last ring.
@@ -137,13 +164,16 @@ impl Events {
 
     fn poll_event(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Event, Error>>> {
         loop {
-            if let Some(ring) = self.held_ring() {
-                return Poll::Ready(Some(Ok(ring)));
+            if let Some(event) = self.pending() {
+                return Poll::Ready(Some(Ok(event)));
             }
             let Some(reader) = &mut self.reader else {
                 return Poll::Ready(self.missed.take().map(Err));
             };
-            match ready!(Pin::new(reader).poll_next(cx)) {
+            let Poll::Ready(item) = Pin::new(reader).poll_next(cx) else {
+                return self.liveness().map_or(Poll::Pending, |event| Poll::Ready(Some(Ok(event))));
+            };
+            match item {
                 Some(Ok(item)) => {
                     if let Some(event) = self.event(item) {
                         return Poll::Ready(Some(Ok(event)));
@@ -168,7 +198,7 @@ impl Events {
                 Some(Event::Message(Message { from: event.from, payload: event.payload, at }))
             }
             Wire::PartialDeliver(part) => self.part(&part),
-            Wire::Confchg(change) => Some(self.configuration(change)),
+            Wire::Confchg(change) => self.configuration(change),
             Wire::TotemConfchg(ring) => self.ring_changed(ring),
             Wire::FlowControl(_) => None,
             Wire::Unknown(event) => Some(Event::Unknown(event)),
@@ -177,7 +207,11 @@ impl Events {
 
     fn part(&mut self, part: &PartialDeliver) -> Option<Event> {
         let from = part.from;
+        self.peak_assemblies = self.peak_assemblies.max(self.assembler.under_way().0);
         match self.assembler.push(part) {
+            Ok(None) if part.kind == FragmentType::Last => {
+                Some(Event::Missed { from, len: part.total as usize })
+            }
             Ok(payload) => {
                 let (payload, at) = (payload?, self.deliver());
                 if from == self.us {
@@ -186,22 +220,67 @@ impl Events {
                 Some(Event::Message(Message { from, payload, at }))
             }
             Err(reason) => {
-                self.missed = Some(Error::missed(Discarded { from, reason }));
-                self.confirmations.end();
-                // It leaves the group.
-                self.reader = None;
+                self.fail(Error::missed(Discarded { from, reason }).with_hint(self.hint(reason)));
                 None
             }
         }
     }
 
-    fn configuration(&mut self, change: Confchg) -> Event {
+    fn configuration(&mut self, change: Confchg) -> Option<Event> {
         let Confchg { members, joined, left, .. } = change;
+        if !members.contains(&self.us) {
+            if !self.confirmations.has_left() {
+                let cause = "the daemon removed this member together with an earlier one that had the same pid";
+                self.fail(Error::missed(cause).with_hint(Hint::new("join again")));
+                return None;
+            }
+            // The daemon would go on delivering to a connection that has left.
+            self.confirmations.end();
+            self.reader = None;
+        }
         left.iter().for_each(|(member, _)| self.assembler.left(*member));
         self.view += 1;
         let configuration = Configuration { view: self.view, members, joined, left };
         self.configuration = Some(configuration.clone());
-        Event::Configuration(configuration)
+        Some(Event::Configuration(configuration))
+    }
+
+    /// Ends the membership. The member's calls report the same cause.
+    fn fail(&mut self, error: Error) {
+        self.client.close_with(error.clone());
+        self.missed = Some(error);
+        self.confirmations.end();
+        self.reader = None;
+    }
+
+    /// Names the limit that a fragmented message has exceeded.
+    fn hint(&self, reason: Dropped) -> Hint {
+        let setting = match reason {
+            Dropped::TooLong { .. } => Setting::MaxMessage,
+            Dropped::TooMuch if self.peak_assemblies >= self.bounds.assemblies => {
+                Setting::MaxAssemblies
+            }
+            Dropped::TooMuch => Setting::MaxAssemblyBytes,
+            _ => return Hint::new("join again"),
+        };
+        Hint::new("join again, and raise the limit").with_setting(setting)
+    }
+
+    /// An event that precedes whatever the reader has.
+    #[inline]
+    fn pending(&mut self) -> Option<Event> {
+        if self.unresponsive { self.liveness() } else { self.held_ring() }
+    }
+
+    /// Reports a change in whether the daemon answers keep-alives.
+    fn liveness(&mut self) -> Option<Event> {
+        let reader = self.reader.as_ref().filter(|_| self.keep_alive)?;
+        let unresponsive = reader.view().is_none();
+        if unresponsive == self.unresponsive || self.client.is_closed() {
+            return None;
+        }
+        self.unresponsive = unresponsive;
+        Some(if unresponsive { Event::Unresponsive } else { Event::Responsive })
     }
 
     /// The daemon tells a connection of rings whether or not it has joined, and may repeat the last one

@@ -3,11 +3,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use qbipc::engine::Transport;
+use qbipc::engine::{Begin, Hint, Item, Transport};
 use quorate_codec::cpg::{
-    Address, Call, Cpg, Fragments, GroupName, Leave, MAX_PAYLOAD, Mcast, PayloadTooLong, Request,
-    Sent,
+    Address, Call, Cpg, Event, Fragments, GroupName, JoinFlags, Leave, MAX_PAYLOAD, Mcast,
+    PayloadTooLong, Request, Sent, Topic,
 };
+use tokio::runtime::Handle;
 
 use crate::Error;
 use crate::confirmations::{Confirmations, Delivered};
@@ -52,6 +53,7 @@ pub struct Member {
     confirmations: Arc<Confirmations>,
     max_message: usize,
     max_part: usize,
+    runtime: Handle,
 }
 
 /// Bytes of an event before the payload, at most: a request has fewer.
@@ -76,7 +78,7 @@ impl Member {
         max_message: usize,
     ) -> Self {
         let max_part = max_part(client.largest_request().unwrap_or(usize::MAX));
-        Self { client, group, us, confirmations, max_message, max_part }
+        Self { client, group, us, confirmations, max_message, max_part, runtime: Handle::current() }
     }
 
     /// Returns its node and process id.
@@ -114,7 +116,7 @@ impl Member {
     /// for a second at most. A process that ends before that may lose it; [`leave`](Self::leave)
     /// waits.
     ///
-    /// A message of more than [`MAX_PAYLOAD`] bytes is sent in parts, between which this member sends
+    /// A message of more than [`MAX_PAYLOAD`] bytes is sent in fragments, between which this member sends
     /// nothing else. If the membership changes meanwhile, it is sent again from the start; it is
     /// delivered once.
     ///
@@ -140,7 +142,20 @@ impl Member {
     #[doc(alias = "CPG_TYPE_SAFE")]
     pub async fn send(&self, payload: impl Into<Bytes>) -> Result<(), Error> {
         let call = self.call(payload.into(), None)?;
-        self.client.send(call).await
+        self.client.send(call).await.map_err(explain_timeout)
+    }
+
+    /// Sends a copy of borrowed bytes, such as `b"hi"` or `&buffer[..len]`.
+    ///
+    /// # Errors
+    ///
+    /// As [`send`](Self::send).
+    ///
+    /// # Cancel safety
+    ///
+    /// As [`send`](Self::send).
+    pub async fn send_slice(&self, payload: &[u8]) -> Result<(), Error> {
+        self.send(Bytes::copy_from_slice(payload)).await
     }
 
     /// Sends a message of up to [`MAX_PAYLOAD`] bytes if the daemon takes it at once, behind all
@@ -157,10 +172,7 @@ impl Member {
     pub fn try_send(&self, payload: impl Into<Bytes>) -> Result<(), TrySendError> {
         let payload = payload.into();
         let failed = TrySendError::Failed;
-        let (len, most) = (payload.len(), self.max_part);
-        if len > most {
-            return Err(failed(Error::invalid_input(PayloadTooLong { len, most })));
-        }
+        self.admit(payload.len(), self.max_part.min(self.max_message)).map_err(failed)?;
         let message = Mcast::new(payload.clone()).map_err(Error::invalid_input).map_err(failed)?;
         let sent: Arc<dyn Sent> = self.confirmations.clone();
         match self.client.try_send(Call::Mcast(message, sent, None)) {
@@ -193,7 +205,8 @@ impl Member {
     /// # Errors
     ///
     /// As [`send`](Self::send), where the deadline is also that of the delivery: after
-    /// [`Timeout`](crate::ErrorKind::Timeout) the message may be delivered still.
+    /// [`Timeout`](crate::ErrorKind::Timeout) the message may still be delivered, so a retry can
+    /// duplicate it: see [`Error::may_have_executed`].
     /// [`Protocol`](crate::ErrorKind::Protocol) if the daemon has delivered another message in its
     /// place: it has dropped this one, or one before.
     ///
@@ -220,13 +233,17 @@ impl Member {
             None => confirmed.await,
             Some(within) => tokio::time::timeout(within, confirmed)
                 .await
-                .unwrap_or_else(|_| Err(Error::not_answered("MCAST", Some(within)))),
+                .unwrap_or_else(|_| Err(Error::not_answered("MCAST", Some(within))))
+                .map_err(explain_timeout),
         }
     }
 
-    /// Leaves the group. Its [`Events`](crate::Events) end, and so do calls of its clones. They do
-    /// not include what happens in the group from then on, nor messages of this member that were
-    /// sent just before.
+    /// Leaves the group, and waits until that has taken effect. Clones can send no more.
+    ///
+    /// The [`Events`](crate::Events) yield everything that was ordered before, and end with the
+    /// configuration in which this member has left. They need not be read meanwhile. If the daemon
+    /// accepts the request but does not deliver that configuration before the deadline, or this call
+    /// is cancelled, they end without it.
     ///
     /// Other members learn that it [left](crate::Reason::Leave). Without this, the reason is
     /// [`ProcDown`](crate::Reason::ProcDown) when the connection is closed.
@@ -243,12 +260,36 @@ impl Member {
     /// [`ProcDown`](crate::Reason::ProcDown) then.
     #[doc(alias = "cpg_leave")]
     pub async fn leave(self) -> Result<(), Error> {
-        self.confirmations.leave();
+        if !self.confirmations.leave() {
+            return Err(self.client.close_error());
+        }
         // Dropped after the request, so that one that was not sent yet does not keep it open.
         let _closing = Closing(self.client.clone());
-        let leave = Leave { group: self.group.clone(), pid: self.us.pid };
-        let left = self.client.send(Call::Request(Request::Leave(leave))).await;
+        let left = self.leave_in_order().await.map_err(explain_timeout);
         left.and(self.client.close().await)
+    }
+
+    async fn leave_in_order(&self) -> Result<(), Error> {
+        let (group, pid) = (self.group.clone(), self.us.pid);
+        // A second reader of the same subscription, because nobody may be reading the first.
+        let topic = Topic { group: group.clone(), pid, flags: JoinFlags::empty() };
+        let mut reader = self.client.subscribe(topic, Begin::Now).await?;
+        self.client.send(Call::Request(Request::Leave(Leave { group, pid }))).await?;
+        let left = async {
+            while let Some(Ok(Item::Event(event))) = reader.next().await {
+                if matches!(event, Event::Confchg(now) if !now.members.contains(&self.us)) {
+                    break;
+                }
+            }
+        };
+        // If the caller is outside of any runtime, the member's own keeps the deadline.
+        let left = {
+            let _runtime = Handle::try_current().is_err().then(|| self.runtime.enter());
+            tokio::time::timeout(self.client.timeout().unwrap_or(Duration::MAX), left)
+        };
+        // The daemon has accepted the request, so the member leaves in any case.
+        let _ = left.await;
+        Ok(())
     }
 
     /// Returns whether the membership has ended.
@@ -265,11 +306,22 @@ impl Member {
         self.client.closed().await
     }
 
-    fn call(&self, payload: Bytes, mark: Option<u64>) -> Result<Call, Error> {
-        let (len, most) = (payload.len(), self.max_message);
+    /// Checks that a message of `len` bytes can be sent.
+    #[inline]
+    fn admit(&self, len: usize, most: usize) -> Result<(), Error> {
         if len > most {
             return Err(Error::invalid_input(PayloadTooLong { len, most }));
         }
+        // The daemon silently drops messages that follow a LEAVE.
+        if self.confirmations.has_left() {
+            return Err(self.client.close_error());
+        }
+        Ok(())
+    }
+
+    fn call(&self, payload: Bytes, mark: Option<u64>) -> Result<Call, Error> {
+        let len = payload.len();
+        self.admit(len, self.max_message)?;
         let sent: Arc<dyn Sent> = self.confirmations.clone();
         if len > self.max_part {
             let parts = Fragments::new(payload).map_err(Error::invalid_input)?;
@@ -280,6 +332,15 @@ impl Member {
         let message = Mcast::new(payload).map_err(Error::invalid_input)?;
         Ok(Call::Mcast(message, sent, mark))
     }
+}
+
+/// Adds the usual cause to the timeout of a call that needs the whole ring.
+pub(crate) fn explain_timeout(error: Error) -> Error {
+    const HINT: Hint = Hint::new(
+        "a new ring may be forming, or the daemon is stopped or overloaded; allow more time",
+    )
+    .with_setting(crate::Setting::CallTimeout);
+    if error.is_timeout() { error.with_hint(HINT) } else { error }
 }
 
 /// The longest payload that goes over a connection both ways, if the daemon's sockets have as much room

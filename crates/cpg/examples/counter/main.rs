@@ -1,16 +1,14 @@
-//! A counter that is the same on all nodes. Run it on each: every line of standard input adds one.
-//!
-//! It answers with the sum, or that it must not answer. Answers never contradict each other, whatever
-//! becomes of nodes and of the network, as long as a replica remains where there is quorum.
+//! A replicated counter. Run it once on every node: each line of standard input adds one.
+//! Answers never contradict each other while a replica that has the latest sum keeps running.
+//! Each node has one vote. The guide, "Replicated state", explains when a side may answer.
 
-mod replica;
+use std::{collections::VecDeque, error::Error};
 
-use std::error::Error;
-
-use corosync_cpg::{Client, Event};
+use corosync_cpg::view::{Event, Group};
 use tokio::sync::{mpsc, oneshot};
 
-use replica::{Add, Replica};
+/// Gets the sum, or `None` if this replica must not answer. Dropped if the outcome is unknown.
+pub(crate) type Add = oneshot::Sender<Option<u64>>;
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
@@ -26,49 +24,50 @@ async fn main() -> Result<(), Box<dyn Error>> {
             }
         }
     });
-    run(Client::connect().await?, corosync_quorum::Client::connect().await?, requests).await
+    run(Group::join("counter").await?, votequorum::Client::builder(), requests).await
 }
 
-/// Takes part, until this process is no member any more.
 pub(crate) async fn run(
-    cpg: Client,
-    quorum: corosync_quorum::Client,
+    mut group: Group,
+    votes: votequorum::Builder,
     mut requests: mpsc::Receiver<Add>,
 ) -> Result<(), Box<dyn Error>> {
-    let mut quorum = quorum.watch().await?;
-    let (member, mut events) = cpg.join("counter").await?;
-    let mut replica = Replica::default();
-    let mut number = 0;
+    let votes = votes.reconnect(votequorum::Reconnect::new().including_first());
+    let votes = votes.call_timeout(None).connect().await?;
+    let (mut sum, mut base, mut in_sync, mut serving) = (0_u64, 0, false, false);
+    let mut waiting = VecDeque::new();
     loop {
-        let text = tokio::select! {
-            Some(add) = requests.recv() => {
-                number += 1;
-                replica.request(format!("{}/{number}", member.address()), add)
-            }
-            event = events.next() => match event.ok_or("this process has left the group")?? {
-                Event::Message(message) => {
-                    replica.apply(message.from, &String::from_utf8_lossy(&message.payload))
-                }
-                Event::Configuration(now) => {
-                    replica.members = now.members;
-                    Some(replica.changed())
-                }
-                Event::Ring(ring) => {
-                    replica.ring = ring.ring_id;
-                    // The quorum service reports a ring after cpg does.
-                    let now = quorum.wait_for(|now| {
-                        now.known().is_some_and(|now| {
-                            now.forming.is_none() && now.ring_seq >= ring.ring_id.seq
-                        })
-                    });
-                    replica.quorate = now.await?.is_quorate();
-                    Some(replica.changed())
-                }
-                _ => None,
+        tokio::select! {
+            Some(add) = requests.recv() => match serving && group.send("add").is_ok() {
+                true => waiting.push_back(add),
+                false => _ = add.send(None),
             },
-        };
-        if let Some(text) = text {
-            member.send(text).await?;
+            Some(event) = group.next() => match event? {
+                Event::View(view) => group.share(view.id, format!("{sum} {in_sync}"))?,
+                Event::States(view, states) => {
+                    let mut weight = 0;
+                    for (member, state) in &states {
+                        let state = std::str::from_utf8(state)?;
+                        let (theirs, in_sync) = state.split_once(' ').ok_or("invalid state")?;
+                        sum = sum.max(theirs.parse()?);
+                        // A restarted replica has forgotten what it confirmed. Node 1 breaks ties.
+                        if in_sync.parse()? {
+                            weight += 2 + usize::from(member.node.get() == 1);
+                        }
+                    }
+                    // This fails only if corosync is gone, which ends the view.
+                    let Ok(info) = votes.local_info().await else { continue };
+                    let nodes = info.highest_expected.saturating_sub(info.qdevice_votes) as usize;
+                    serving = view.quorate && (weight > nodes || states.len() >= nodes);
+                    (base, in_sync) = (sum, in_sync || serving);
+                }
+                Event::Message(_) => sum += 1,
+                Event::Confirmed { position, .. } => {
+                    _ = waiting.pop_front().map(|add| add.send(Some(base + position + 1)));
+                }
+                Event::Ended => (serving, waiting) = (false, VecDeque::new()),
+                _ => {}
+            },
         }
     }
 }

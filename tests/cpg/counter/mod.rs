@@ -3,14 +3,16 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use corosync_cpg::view::Group;
 use quorate_fixtures::live::{Corosync, Signal, wait_until};
 use tokio::sync::{mpsc, oneshot, watch};
 
-use crate::support::{client, on_clusters, run};
+use crate::support::{on_clusters, run};
 
-#[path = "../../crates/cpg/examples/counter/main.rs"]
+#[path = "../../../crates/cpg/examples/counter/main.rs"]
 #[expect(dead_code, reason = "its main function is not called")]
 mod example;
+mod faults;
 
 /// How many answers are waited for before something else happens.
 const A_WHILE: usize = 30;
@@ -91,8 +93,7 @@ fn it_survives_partitions_and_says_when_it_must_not_answer() {
 fn ask(node: &Corosync, answers: &Answers, mut is_over: watch::Receiver<bool>) {
     run(node, async || {
         let (adds, requests) = mpsc::channel(1);
-        let cpg = client(1001, |b| b).await;
-        let quorum = corosync_quorum::Client::connect().await.unwrap();
+        let group = Group::join("counter").await.unwrap();
         let asking = async {
             loop {
                 let asked = Instant::now();
@@ -110,7 +111,7 @@ fn ask(node: &Corosync, answers: &Answers, mut is_over: watch::Receiver<bool>) {
             }
         };
         tokio::select! {
-            ended = example::run(cpg, quorum, requests) => panic!("{ended:?}"),
+            ended = example::run(group, votequorum::Client::builder(), requests) => panic!("{ended:?}"),
             () = asking => {}
             _ = is_over.changed() => {}
         }

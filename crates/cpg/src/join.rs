@@ -1,0 +1,125 @@
+//! Joining a group without being confused with an earlier membership of the same process.
+//!
+//! The daemon identifies a member by group and pid alone. If a connection closes while its JOIN is in
+//! flight, the next one receives the configurations of that join and of the leave that follows it. An
+//! abandoned attempt therefore stays connected until it has taken effect; meanwhile the daemon refuses
+//! its successor, which retries.
+
+use std::collections::BTreeSet;
+use std::pin::Pin;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use qbipc::engine::{Begin, Client, Reader};
+use quorate_codec::cpg::{Cpg, Topic};
+use tokio::runtime::Handle;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::builder::MEMBER_TIMEOUT;
+use crate::confirmations::Confirmations;
+use crate::member::explain_timeout;
+use crate::{Builder, CsError, Error, Events, GroupName, Member};
+
+/// How long a closed connection may still hold its pid. The engine lingers for up to a second.
+const CLOSE_GRACE: Duration = Duration::from_secs(2);
+
+const RETRY_DELAY: Duration = Duration::from_millis(20);
+
+type Key = (GroupName, u32);
+type Subscribe = Pin<Box<dyn Future<Output = Result<Reader<Cpg>, Error>> + Send + Sync>>;
+
+pub(crate) async fn join(builder: &Builder, group: GroupName) -> Result<(Member, Events), Error> {
+    let engine = builder.engine.clone().call_timeout(builder.member_timeout);
+    let client = engine.keep_alive(builder.keep_alive).connect().await?;
+    let topic = Topic { group, pid: builder.pid, flags: builder.flags };
+    let reader = subscribe(&client, &topic).await.map_err(|error| error.with_request("JOIN"))?;
+    let Some(us) = reader.handle() else { return Err(client.close_error()) };
+    let confirmations = Arc::<Confirmations>::default();
+    let events = Events::new(client.clone(), reader, us, builder, Arc::clone(&confirmations));
+    Ok((Member::new(client, topic.group, us, confirmations, builder.bounds.message), events))
+}
+
+async fn subscribe(client: &Client<Cpg>, topic: &Topic) -> Result<Reader<Cpg>, Error> {
+    let key = (topic.group.clone(), topic.pid);
+    // The latest refusal that no abandoned attempt explains, and the time of the first.
+    let mut refused: Option<(Error, Instant)> = None;
+    let attempts = async {
+        loop {
+            match Attempt::new(client, topic).await {
+                Err(error) if error.status() == Some(CsError::Exist) => {
+                    let since = refused.take().map_or_else(Instant::now, |(_, since)| since);
+                    if !abandoned().contains(&key) {
+                        if since.elapsed() >= CLOSE_GRACE {
+                            return Err(error);
+                        }
+                        refused = Some((error, since));
+                    }
+                }
+                outcome => return outcome,
+            }
+            sleep(RETRY_DELAY).await;
+        }
+    };
+    let outcome = timeout(client.timeout().unwrap_or(Duration::MAX), attempts).await;
+    outcome.unwrap_or_else(|_| match refused {
+        Some((error, since)) if since.elapsed() < CLOSE_GRACE + RETRY_DELAY => Err(error),
+        _ => Err(explain_timeout(Error::not_answered("JOIN", client.timeout()))),
+    })
+}
+
+/// A JOIN that completes in the background if it is dropped.
+struct Attempt {
+    key: Key,
+    runtime: Handle,
+    subscribe: Option<Subscribe>,
+}
+
+impl Attempt {
+    fn new(client: &Client<Cpg>, topic: &Topic) -> Self {
+        let key = (topic.group.clone(), topic.pid);
+        let (client, topic) = (client.with_timeout(None), topic.clone());
+        let subscribe = Box::pin(async move { client.subscribe(topic, Begin::Snapshot).await });
+        Self { key, runtime: Handle::current(), subscribe: Some(subscribe) }
+    }
+}
+
+impl Future for Attempt {
+    type Output = Result<Reader<Cpg>, Error>;
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
+        let Some(subscribe) = &mut self.subscribe else { return Poll::Pending };
+        let outcome = ready!(subscribe.as_mut().poll(cx));
+        self.subscribe = None;
+        Poll::Ready(outcome)
+    }
+}
+
+impl Drop for Attempt {
+    fn drop(&mut self) {
+        let Some(subscribe) = self.subscribe.take() else { return };
+        // One is enough, since the daemon refuses the others.
+        if abandoned().insert(self.key.clone()) {
+            let entry = Abandoned(self.key.clone());
+            self.runtime.spawn(async move {
+                drop(timeout(MEMBER_TIMEOUT, subscribe).await);
+                drop(entry);
+            });
+        }
+    }
+}
+
+/// An entry of [`abandoned`], removed on drop.
+struct Abandoned(Key);
+
+impl Drop for Abandoned {
+    fn drop(&mut self) {
+        abandoned().remove(&self.0);
+    }
+}
+
+/// The attempts that complete in the background. Global, because a retry may use a new client.
+fn abandoned() -> MutexGuard<'static, BTreeSet<Key>> {
+    static ABANDONED: Mutex<BTreeSet<Key>> = Mutex::new(BTreeSet::new());
+    ABANDONED.lock().unwrap_or_else(PoisonError::into_inner)
+}

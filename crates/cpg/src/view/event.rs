@@ -1,0 +1,115 @@
+use std::cmp::Ordering;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+
+use crate::{Address, Bytes, Error, RingId};
+
+/// What a [`Group`](super::Group) yields.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum Event {
+    /// A view begins. It goes no further until every member has [shared](super::Group::share) a state.
+    View(View),
+    /// The state of every member, including this one. Messages can be sent from now on.
+    States(View, BTreeMap<Address, Bytes>),
+    /// A message of a member, possibly this one.
+    Message(Message),
+    /// Every member has received the oldest unconfirmed message of this member, and the same messages
+    /// before it.
+    #[non_exhaustive]
+    Confirmed {
+        /// The message's [`position`](Message::position).
+        position: u64,
+    },
+    /// The view is over: the members, the ring or the quorum status changed, a message was lost, or the
+    /// daemon is unresponsive or gone. An unconfirmed message may have reached all, some or none of the
+    /// members.
+    Ended,
+    /// There has been no progress for two seconds or more, for lack of a message from these members.
+    /// While the ring is broken, that includes this one.
+    Stalled(Vec<Address>),
+    /// The membership was lost, or an attempt to rejoin failed. Another attempt follows.
+    Disconnected(Error),
+}
+
+/// The members of a group and their quorum status. Equal on all members.
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+#[non_exhaustive]
+pub struct View {
+    /// Identifies the view.
+    pub id: ViewId,
+    /// The members in ascending order, including this one and without
+    /// [ghosts](crate::Configuration::ghosts).
+    pub members: Arc<[Address]>,
+    /// Whether the daemon of every member reported quorum for the ring of this view.
+    pub quorate: bool,
+}
+
+/// Identifies a view. Of two views that share a [`Group`](super::Group), the later has the greater id.
+///
+/// Ids are not persistent: they start over when no member of an earlier view is left.
+#[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
+#[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
+#[non_exhaustive]
+pub struct ViewId {
+    /// Greater than that of any earlier view of any member. Numbers are skipped.
+    pub number: u64,
+    /// The ring, which tells the views of different partitions apart.
+    pub ring: RingId,
+}
+
+impl Ord for ViewId {
+    fn cmp(&self, other: &Self) -> Ordering {
+        let key = |id: &Self| (id.number, id.ring.seq, id.ring.node);
+        key(self).cmp(&key(other))
+    }
+}
+
+impl PartialOrd for ViewId {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+/// `NUMBER@RING`.
+impl fmt::Display for ViewId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}@{}", self.number, self.ring)
+    }
+}
+
+/// A message within a view.
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+#[non_exhaustive]
+pub struct Message {
+    /// The sender.
+    pub from: Address,
+    /// What it sent.
+    pub payload: Bytes,
+    /// The number of messages before it in this view.
+    pub position: u64,
+}
+
+/// Why a state or message was not queued.
+#[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
+#[non_exhaustive]
+pub enum SendError {
+    /// Messages can only be sent between [`Event::States`] and [`Event::Ended`].
+    #[error("there is no view whose states have been exchanged")]
+    NotReady,
+    /// This member has already shared a state in this view.
+    #[error("a state was already shared in this view")]
+    AlreadyShared,
+    /// The [send buffer](super::Builder::send_buffer) is full. Retry after [`Event::Confirmed`].
+    #[error("the send buffer is full")]
+    Full,
+    /// The payload is longer than [`max_payload`](super::Builder::max_payload).
+    #[error("a payload of {len} bytes exceeds `max_payload`, {limit} bytes")]
+    TooLong {
+        /// Its length in bytes.
+        len: usize,
+        /// The limit in bytes.
+        limit: usize,
+    },
+}

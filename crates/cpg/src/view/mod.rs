@@ -1,0 +1,49 @@
+//! Views, state exchange and confirmed messages on top of a process group.
+//!
+//! A [`Group`] divides the life of a process group into *views*. Within a view the members, the ring
+//! and the quorum status are fixed. Each view goes through these events:
+//!
+//! 1. [`Event::View`]: all members have agreed on the view. Each now [shares](Group::share) its state.
+//! 2. [`Event::States`]: the states of all members. Each derives the same starting state from them,
+//!    and may now [send](Group::send).
+//! 3. [`Event::Message`], in the same order everywhere, and [`Event::Confirmed`] once every member has
+//!    received a message of this one.
+//! 4. [`Event::Ended`], at any point. No message is delivered outside the view it was sent in.
+//!
+//! ```no_run
+//! use corosync_cpg::view::{Event, Group};
+//!
+//! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
+//! let mut group = Group::join("example").await?;
+//! while let Some(event) = group.next().await {
+//!     match event? {
+//!         Event::View(view) => group.share(view.id, "my state")?,
+//!         Event::States(view, _states) if view.quorate => group.send("hello")?,
+//!         Event::Message(message) => println!("{}: {:?}", message.from, message.payload),
+//!         Event::Confirmed { .. } => println!("every member has my message"),
+//!         _ => {}
+//!     }
+//! }
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! This is neither a store nor an election: which state wins, and whether a view may accept writes, is
+//! up to the program. A view with quorum need not contain a member that has the latest state.
+//!
+//! # Limits
+//!
+//! Every process in the group has to use this module and keep polling its [`Group`]. One that does not,
+//! because it is stopped or is another program, stalls the others until it leaves;
+//! [`Event::Stalled`] names it. Members trust each other.
+
+mod builder;
+mod event;
+mod frame;
+mod group;
+mod protocol;
+mod round;
+
+pub use builder::Builder;
+pub use event::{Event, Message, SendError, View, ViewId};
+pub use group::Group;

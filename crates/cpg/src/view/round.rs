@@ -1,0 +1,262 @@
+//! The traffic of one view: chunking, loss detection, acknowledgements and flow control. No I/O.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::mem;
+
+use bytes::{Bytes, BytesMut};
+
+use super::frame::{Body, Frame};
+use super::{Event, Message, SendError, View};
+use crate::Address;
+
+/// Small enough that cpg never fragments a frame, on either transport.
+const CHUNK_LEN: usize = 64 * 1024;
+
+/// The unacknowledged bytes of all members together. Bounds what queues up for a slow member.
+const WINDOW: usize = 4 * 1024 * 1024;
+
+/// What a queued message is assumed to cost beyond its payload, in bytes.
+const OVERHEAD: usize = 512;
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Limits {
+    pub(super) max_payload: usize,
+    pub(super) send_buffer: usize,
+}
+
+/// Why a view cannot go on.
+#[derive(Debug)]
+pub(super) enum Fault {
+    /// Members have received different frames.
+    Diverged,
+    /// A payload exceeds [`Limits::max_payload`].
+    TooLong,
+}
+
+#[derive(Debug)]
+pub(super) struct Round {
+    view: View,
+    us: Address,
+    limits: Limits,
+    peers: BTreeMap<Address, Peer>,
+    /// `None` once the exchange is complete.
+    states: Option<BTreeMap<Address, Bytes>>,
+    shared: bool,
+    /// Payloads to send; the first may be partly sent.
+    outbox: VecDeque<Bytes>,
+    outbox_bytes: usize,
+    in_flight_bytes: usize,
+    next_seq: u64,
+    next_position: u64,
+    /// How many chunks and probes every member has acknowledged.
+    stable: u64,
+    /// Those received since.
+    unstable: VecDeque<Received>,
+    digest: u64,
+    /// The count in this member's last `Ack`.
+    acked: u64,
+    probe_due: bool,
+}
+
+#[derive(Debug, Default)]
+struct Peer {
+    next_seq: u64,
+    acked: u64,
+    partial: BytesMut,
+}
+
+#[derive(Debug)]
+struct Received {
+    digest: u64,
+    /// Its share of `in_flight_bytes`.
+    cost: usize,
+    /// The position of the message of this member that it completes.
+    confirms: Option<u64>,
+}
+
+impl Round {
+    pub(super) fn new(view: View, us: Address, limits: Limits) -> Self {
+        Self {
+            peers: view.members.iter().map(|member| (*member, Peer::default())).collect(),
+            view,
+            us,
+            limits,
+            states: Some(BTreeMap::new()),
+            shared: false,
+            outbox: VecDeque::new(),
+            outbox_bytes: 0,
+            in_flight_bytes: 0,
+            next_seq: 0,
+            next_position: 0,
+            stable: 0,
+            unstable: VecDeque::new(),
+            digest: 0,
+            acked: 0,
+            probe_due: false,
+        }
+    }
+
+    pub(super) fn view(&self) -> &View {
+        &self.view
+    }
+
+    pub(super) fn stable(&self) -> u64 {
+        self.stable
+    }
+
+    pub(super) fn share(&mut self, state: Bytes) -> Result<(), SendError> {
+        if self.shared {
+            return Err(SendError::AlreadyShared);
+        }
+        self.enqueue(state)?;
+        self.shared = true;
+        Ok(())
+    }
+
+    pub(super) fn send(&mut self, payload: Bytes) -> Result<(), SendError> {
+        if self.states.is_some() {
+            return Err(SendError::NotReady);
+        }
+        self.enqueue(payload)
+    }
+
+    fn enqueue(&mut self, payload: Bytes) -> Result<(), SendError> {
+        let (len, limit) = (payload.len(), self.limits.max_payload);
+        if len > limit {
+            return Err(SendError::TooLong { len, limit });
+        }
+        let queued = self.outbox_bytes + self.outbox.len() * OVERHEAD;
+        if queued > 0 && queued + len > self.limits.send_buffer {
+            return Err(SendError::Full);
+        }
+        self.outbox_bytes += len;
+        self.outbox.push_back(payload);
+        Ok(())
+    }
+
+    pub(super) fn poll_transmit(&mut self) -> Option<Frame> {
+        let received = self.stable + self.unstable.len() as u64;
+        // One `Ack` is in flight at a time, so under load each covers many frames.
+        let body = if self.acked < received && self.peers.get(&self.us)?.acked == self.acked {
+            self.acked = received;
+            Body::Ack { count: received, digest: self.digest }
+        } else if mem::take(&mut self.probe_due) {
+            Body::Probe
+        } else {
+            self.next_chunk()?
+        };
+        self.next_seq += 1;
+        Some(Frame::InView { view: self.view.id, seq: self.next_seq - 1, body })
+    }
+
+    fn next_chunk(&mut self) -> Option<Body> {
+        if self.in_flight_bytes >= WINDOW / self.peers.len() {
+            return None;
+        }
+        let payload = self.outbox.front_mut()?;
+        let bytes = payload.split_to(payload.len().min(CHUNK_LEN));
+        let last = payload.is_empty();
+        if last {
+            self.outbox.pop_front();
+        }
+        self.outbox_bytes -= bytes.len();
+        self.in_flight_bytes += bytes.len() + OVERHEAD;
+        Some(Body::Chunk { last, bytes })
+    }
+
+    pub(super) fn handle_frame(
+        &mut self,
+        from: Address,
+        seq: u64,
+        body: Body,
+        events: &mut VecDeque<Event>,
+    ) -> Result<(), Fault> {
+        let Some(peer) = self.peers.get_mut(&from) else { return Ok(()) };
+        if seq != peer.next_seq {
+            return Err(Fault::Diverged);
+        }
+        peer.next_seq += 1;
+        match body {
+            Body::Ack { count, digest } => {
+                let index =
+                    count.checked_sub(self.stable + 1).and_then(|n| usize::try_from(n).ok());
+                let ours = index.and_then(|index| self.unstable.get(index));
+                if ours.is_none_or(|ours| ours.digest != digest) {
+                    return Err(Fault::Diverged);
+                }
+                peer.acked = count;
+                self.confirm(events);
+            }
+            Body::Probe => self.record(from, 0, None),
+            Body::Chunk { last, bytes } => {
+                if peer.partial.len() + bytes.len() > self.limits.max_payload {
+                    return Err(Fault::TooLong);
+                }
+                peer.partial.extend_from_slice(&bytes);
+                let position = match last.then(|| mem::take(&mut peer.partial).freeze()) {
+                    Some(payload) => self.deliver(from, payload, events)?,
+                    None => None,
+                };
+                self.record(from, bytes.len() + OVERHEAD, position);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the position of the payload, unless it is a state.
+    fn deliver(
+        &mut self,
+        from: Address,
+        payload: Bytes,
+        events: &mut VecDeque<Event>,
+    ) -> Result<Option<u64>, Fault> {
+        let Some(states) = &mut self.states else {
+            let position = self.next_position;
+            self.next_position += 1;
+            events.push_back(Event::Message(Message { from, payload, position }));
+            return Ok(Some(position));
+        };
+        if states.insert(from, payload).is_some() {
+            // A message: its sender has received a state that this member has not.
+            return Err(Fault::Diverged);
+        }
+        if let Some(states) = self.states.take_if(|states| states.len() == self.peers.len()) {
+            events.push_back(Event::States(self.view.clone(), states));
+        }
+        Ok(None)
+    }
+
+    /// Sequence numbers fix what each member sent, so the order of senders identifies the history.
+    fn record(&mut self, from: Address, cost: usize, position: Option<u64>) {
+        const FNV_PRIME: u64 = 0x100_0000_01b3;
+        for word in [from.node.get(), from.pid] {
+            self.digest = (self.digest ^ u64::from(word)).wrapping_mul(FNV_PRIME);
+        }
+        let (cost, confirms) = if from == self.us { (cost, position) } else { (0, None) };
+        self.unstable.push_back(Received { digest: self.digest, cost, confirms });
+    }
+
+    fn confirm(&mut self, events: &mut VecDeque<Event>) {
+        let stable = self.peers.values().map(|peer| peer.acked).min().unwrap_or(0);
+        while self.stable < stable {
+            let Some(Received { cost, confirms, .. }) = self.unstable.pop_front() else { break };
+            self.stable += 1;
+            self.in_flight_bytes = self.in_flight_bytes.saturating_sub(cost);
+            events.extend(confirms.map(|position| Event::Confirmed { position }));
+        }
+    }
+
+    pub(super) fn probe(&mut self) {
+        self.probe_due = true;
+    }
+
+    /// Whether a state, an acknowledgement or the echo of a frame is outstanding from `member`.
+    pub(super) fn waits_for(&self, member: Address) -> bool {
+        self.peers.get(&member).is_some_and(|peer| {
+            (peer.acked == self.stable && !self.unstable.is_empty())
+                || (member == self.us && peer.next_seq < self.next_seq)
+                || (peer.partial.is_empty()
+                    && self.states.as_ref().is_some_and(|states| !states.contains_key(&member)))
+        })
+    }
+}
