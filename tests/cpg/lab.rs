@@ -162,7 +162,7 @@ impl Lab {
         match self {
             Self::Fake(fake) => fake.merge(),
             Self::Live(_, cluster) => {
-                (1..=cluster.nodes.len()).for_each(|node| cluster.network().heal(node))
+                (1..=cluster.nodes.len()).for_each(|node| cluster.network().heal(node));
             }
         }
     }
@@ -174,7 +174,7 @@ impl Lab {
             (Self::Fake(fake), Signal::TERM) => fake.leave(node).unwrap(),
             (Self::Fake(fake), _) => fake.crash(node).unwrap(),
             (Self::Live(_, cluster), Signal::STOP | Signal::CONT) => {
-                cluster.nodes[node as usize - 1].signal(signal)
+                cluster.nodes[node as usize - 1].signal(signal);
             }
             (Self::Live(_, cluster), _) => cluster.nodes[node as usize - 1].end(signal),
         }

@@ -141,7 +141,8 @@ fn replicas_and_plain_members_wait_for_a_slow_quorum_device() {
         };
         let (sent, joined, ()) =
             tokio::join!(member.send("x"), lab.join(2, "plain", |b| b), deciding);
-        sent.and(joined.map(drop)).unwrap();
+        sent.unwrap();
+        drop(joined.unwrap());
         check(&answers);
     });
 }
@@ -204,9 +205,12 @@ fn a_ghost_does_not_stop_it() {
     THREE.on_fake(async |lab| {
         let (replicas, answers) = start(lab, 3).await;
         lab.signal(3, Signal::TERM);
+        all_answer(&replicas[..2]).await;
         let ghost = Address::new(NodeId::new(3), 9);
         lab.fake().add_cpg_member(&GroupName::new("counter").unwrap(), ghost).unwrap();
         all_answer(&replicas[..2]).await;
+        let listed = lab.cpg(1).connect().await.unwrap().membership("counter").await.unwrap();
+        assert!(listed.contains(&ghost));
         lab.start(3);
         all_answer(&replicas).await;
         check(&answers);

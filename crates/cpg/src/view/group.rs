@@ -249,7 +249,7 @@ impl Connection {
             if let Poll::Ready(Some(event)) = Pin::new(track).poll_next(cx) {
                 match event.map_err(Failure::Lost)? {
                     QuorumEvent::Quorum(now) => {
-                        protocol.handle_quorum(now.ring_id.seq, now.quorate)
+                        protocol.handle_quorum(now.ring_id.seq, now.quorate);
                     }
                     QuorumEvent::V0(now) => protocol.handle_quorum(now.ring_seq, now.quorate),
                     _ => {}
