@@ -84,7 +84,7 @@ fn a_join_between_fragments_is_told_of_the_missed_message() {
             fake.inject_newest(Fault::DelayReplies(Duration::from_millis(4)));
         }
         // Whether a join lands between the fragments is a race, so repeat until one has.
-        for delay in (0..8).cycle() {
+        for delay in (0..16).cycle().take(160) {
             let joining = async {
                 sleep(Duration::from_millis(delay)).await;
                 lab.join(2, "g", |b| b).await.unwrap()
@@ -106,9 +106,10 @@ fn a_join_between_fragments_is_told_of_the_missed_message() {
             assert_eq!(len, due);
             newcomer.leave().await.unwrap();
             if missed {
-                return;
+                return println!("a join landed between fragments");
             }
         }
+        assert!(matches!(lab, Lab::Live(..)), "the fake's delays leave room for a join");
     });
 }
 
