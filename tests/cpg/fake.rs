@@ -271,7 +271,7 @@ async fn a_member_that_cannot_hear_finds_out_by_its_own_message() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reply_that_is_dropped_costs_its_own_call_only() {
+async fn a_dropped_reply_ends_its_connection_only() {
     on_fakes(Config::new([1]), async |fake| {
         let client = client(fake, 1).await;
         client.local_node().await.unwrap();
