@@ -112,12 +112,15 @@ impl Agent {
     async fn stop(&self) -> Result<(), Error> {
         let _optional = self.supervisor.ask(&Request::Leave, PING_LIMIT).await;
         self.supervisor.kill().await?;
-        match self.shut_down(self.remaining() * 2 / 3).await {
-            // The agent has never been able to give this daemon a role, and a monitor says so.
-            Err(Error::State(DaemonState::Refusing(_))) if !self.has(Mark::Active) => {}
-            result => result?,
-        }
         let parameters = &self.daemon.parameters;
+        // What made a start fail must not get the node fenced: the agent has given no role yet.
+        let is_untouched = !parameters.rules.managed
+            && !self.has(Mark::Active)
+            && !matches!(self.poll().await, DaemonState::Primary(_) | DaemonState::Secondary(_));
+        if !is_untouched {
+            self.shut_down(self.remaining() * 2 / 3).await?;
+        }
+
         if parameters.rules.managed && self.has(Mark::Active) {
             self.warn(self.daemon.remove_rules().await);
             self.warn(self.store.check(&parameters.installation.database, Moment::Stopped));
@@ -284,6 +287,9 @@ impl Agent {
         if marks.has(Mark::Paused) {
             // The operator may have restarted the daemon, up to any phase, or changed the firewall.
             marks.set(Mark::Opening)?;
+            if self.daemon.launched()?.is_none() {
+                marks.clear(Mark::Phase2);
+            }
             [Mark::Open, Mark::Silent, Mark::Paused].into_iter().for_each(|mark| marks.clear(mark));
         }
         self.supervisor.start(self.daemon.parameters.flavour)

@@ -36,6 +36,8 @@ pub(crate) struct Identity {
     files: BTreeMap<String, u64>,
     /// The daemon was stopped, so the sizes must not change.
     stopped: bool,
+    /// The daemon has run without data files in this directory, so it keeps them elsewhere.
+    unused: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -75,7 +77,7 @@ impl Database {
         }
         let files = self.files()?;
         if is_down && files.is_empty() {
-            return Ok(false);
+            return Ok(known.is_some_and(|known| known.unused));
         }
         let Some(known) = known else { return Ok(true) };
         let found = self.read_stamp()?;
@@ -93,12 +95,17 @@ impl Database {
 
     /// Advances the stamp of `known`, or gives the database a new one.
     pub(crate) fn stamp(&self, known: Option<&Identity>, at: Moment) -> Result<Identity, Error> {
-        let Some(directory) = self.directory() else { return Ok(Identity::default()) };
+        let files = self.files()?;
+        let is_unused = |known: &Identity| known.unused || at == Moment::Running;
+        let unused = self.directory.is_some() && files.is_empty() && known.is_some_and(is_unused);
+        let Some(directory) = self.directory() else {
+            return Ok(Identity { unused, ..Identity::default() });
+        };
         let previous = known.and_then(|known| known.stamp);
         let (id, serial) = previous.map_or_else(|| (fastrand::u64(..), 0), |(id, n)| (id, n + 1));
         files::replace(&directory.join(STAMP), format!("{id} {serial}\n").as_bytes(), 0o644)?;
         let stopped = at == Moment::Stopped;
-        Ok(Identity { stamp: Some((id, serial)), files: self.files()?, stopped })
+        Ok(Identity { stamp: Some((id, serial)), files, stopped, unused })
     }
 
     fn read_stamp(&self) -> Result<Option<(u64, u64)>, Error> {

@@ -71,6 +71,12 @@ impl Ledger {
         Self { sequence: self.sequence.saturating_add(1), in_sync, ..self.clone() }
     }
 
+    /// Gives an origin to a ledger that an older agent has begun; `None` if it has one.
+    pub(crate) fn with_origin(&self, now: Duration) -> Option<Self> {
+        let origin = now.as_millis().try_into().ok();
+        self.origin.is_none().then(|| Self { origin, ..self.with_in_sync(self.in_sync.clone()) })
+    }
+
     /// Begins an epoch in which no node may be promoted until an operator forces one.
     pub(crate) fn disputed(&self) -> Self {
         let epoch = self.epoch.saturating_add(1);
@@ -95,9 +101,10 @@ impl Ledger {
         self.origin.zip(other.origin).is_some_and(|(ours, theirs)| ours != theirs)
     }
 
-    /// Whether neither a bootstrap nor a forced primary separates the two.
+    /// Whether it can be a successor of `other`, with no bootstrap or forced primary in between.
     pub(crate) fn has_lineage_of(&self, other: &Self) -> bool {
-        !self.is_foreign(other) && self.generation() == other.generation()
+        (other.origin.is_none() || self.origin == other.origin)
+            && self.generation() == other.generation()
     }
 
     fn generation(&self) -> u64 {

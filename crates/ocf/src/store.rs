@@ -132,7 +132,8 @@ impl Store {
         let needs_save = !is_intact || (known.is_none() && stored.ledger.is_some());
         let saved = if needs_save { self.save(&stored) } else { Ok(()) };
         let renewed = saved.and_then(|()| {
-            let identity = database.stamp(known.as_ref().filter(|_| is_intact), moment)?;
+            let known = is_intact.then(|| known.unwrap_or_default());
+            let identity = database.stamp(known.as_ref(), moment)?;
             let text = serde_json::json!(identity).to_string();
             files::replace(&self.0.join("database"), text.as_bytes(), 0o644)
         });
@@ -243,6 +244,21 @@ mod tests {
         assert!(!node.check(Moment::BeforeLaunch));
         let node = Node { database: Database::new(None, true), ..Node::new(IN_SYNC) };
         assert!(node.check(Moment::Running) && !node.check(Moment::BeforeLaunch));
+    }
+
+    #[test]
+    fn a_directory_that_the_daemon_does_not_use_is_not_a_blank_database() {
+        let node = Node::new(IN_SYNC);
+        node.shell("rm -r cdb");
+        assert!(
+            [Moment::Running, Moment::Stopped, Moment::BeforeLaunch]
+                .iter()
+                .all(|it| node.check(*it))
+        );
+        let node = Node::new(IN_SYNC);
+        assert!(node.check(Moment::Running));
+        node.shell("rm -r cdb");
+        assert!(!node.check(Moment::Running) && !node.check(Moment::BeforeLaunch));
     }
 
     #[test]

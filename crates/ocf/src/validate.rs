@@ -7,7 +7,7 @@ use std::{env, fs};
 
 use crate::installation::Endpoint;
 use crate::outcome::{Code, Outcome};
-use crate::parameters::Parameters;
+use crate::parameters::{Gate, Parameters};
 use crate::remark;
 
 /// The action `validate-all`.
@@ -82,8 +82,10 @@ fn configuration(parameters: &Parameters) -> Option<String> {
         "ha-raft is enabled, and would control the roles too"
     } else if rules.strict && rules.tick != Some(Duration::ZERO) {
         "durability=strict needs a tick timeout of PT0S"
-    } else if rules.strict && (settings.is_asynchronous() || settings.volatile_by().is_some()) {
+    } else if rules.strict && (settings.is_asynchronous() || rules.volatile) {
         "durability=strict needs synchronous replication and a persistent running datastore"
+    } else if rules.gate == Gate::Process && !rules.stays_open && rules.volatile {
+        "a restart loses the running datastore, so nodes cannot be closed by one: set northbound_ports"
     } else {
         return None;
     };
@@ -173,6 +175,7 @@ mod tests {
         for (ha, set, problem) in [
             ("", "north_down=true", "north_up"),
             ("", "access_file=/nope", "/nope"),
+            ("</ha><cdb><persistent>false</persistent></cdb><ha>", "", "northbound_ports"),
             ("", "northbound_ports=4570", "4570"),
             ("", "northbound_ports=4000-4569", "4569"),
             ("", "northbound_ports=830 durability=strict", "PT0S"),

@@ -225,7 +225,15 @@ impl Daemon {
             self.set_read_only(true),
         );
         rules.and(hook)?;
-        read_only.or_else(|error| if is_starting(&error) { Ok(()) } else { Err(error) })
+        let has_firewall = self.parameters.ports.is_some() || self.parameters.north_down.is_some();
+        match read_only {
+            // Closing is repeated, and a slow daemon behind a firewall is no reason to kill it.
+            Err(Error::Daemon(error)) if has_firewall && error.kind() == ErrorKind::Timeout => {
+                Ok(())
+            }
+            Err(error) if is_starting(&error) => Ok(()),
+            result => result,
+        }
     }
 
     /// Removes the firewall rules of a daemon that has ended.
@@ -247,11 +255,18 @@ impl Daemon {
         }
     }
 
+    /// The process that the agent has started, if it still runs.
+    pub(crate) fn launched(&self) -> Result<Option<Process>, Error> {
+        match recall::<Process>(&self.run_directory.join("process")) {
+            Some(process) if process.is_running()? => Ok(Some(process)),
+            _ => Ok(None),
+        }
+    }
+
     /// The daemon's process. `None` only if there certainly is none.
     async fn process(&self) -> Result<Option<Process>, Error> {
-        match recall::<Process>(&self.run_directory.join("process")) {
-            Some(process) if process.is_running()? => return Ok(Some(process)),
-            _ => {}
+        if let Some(process) = self.launched()? {
+            return Ok(Some(process));
         }
         match self.listener().await? {
             None if self.marks.has(Mark::Starting) => Process::with_variable(TAG, &self.tag),

@@ -46,6 +46,8 @@ pub(crate) struct Rules {
     pub(crate) strict: bool,
     pub(crate) gate: Gate,
     pub(crate) read_only: bool,
+    /// The daemon loses its running datastore when it restarts.
+    pub(crate) volatile: bool,
     /// `on_no_primary=ignore`: only a demotion closes the node.
     pub(crate) stays_open: bool,
     pub(crate) demotes_by_restart: bool,
@@ -119,6 +121,7 @@ impl Parameters {
             strict: values.choice("durability")? == "strict",
             gate,
             read_only,
+            volatile: installation.configuration.volatile_by().is_some(),
             stays_open: values.choice("on_no_primary")? == "ignore",
             demotes_by_restart,
             join_wait: values.time("join_wait")?,

@@ -7,7 +7,7 @@ use corosync_cpg::{Address, Error as CorosyncError};
 use tokio::net::lookup_host;
 use tokio::sync::mpsc::Sender;
 use tokio::sync::watch::Receiver;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::protocol::{Event, Quorum, Topology};
 use crate::daemon::Orders;
@@ -22,6 +22,9 @@ const COROSYNC_BACKOFF: Duration = Duration::from_secs(1);
 
 /// Quorum is unknown once corosync has been silent for this long.
 const KEEP_ALIVE: Duration = Duration::from_secs(2);
+
+/// Or once a new ring has been without a verdict for this long.
+const DECISION_LIMIT: Duration = Duration::from_millis(500);
 
 const TOPOLOGY_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -68,7 +71,14 @@ impl Sources {
         let mut watch = client.watch().await?;
         let mut state = watch.wait_for(|_| true).await?;
         loop {
-            let known = state.known();
+            // The quorum of the previous ring says nothing while a quorum device decides.
+            let known = state.known().filter(|view| view.forming.is_none());
+            if known.is_none() && state.known().is_some() {
+                if let Ok(next) = timeout(DECISION_LIMIT, watch.changed()).await {
+                    state = next?;
+                    continue;
+                }
+            }
             let quorum = known.map(|it| Quorum { quorate: it.quorate, members: it.members.len() });
             self.send(Event::Quorum(quorum)).await;
             state = watch.changed().await?;

@@ -114,7 +114,14 @@ impl Supervisor {
                 self.view.cluster.quorum = quorum;
                 self.view.timers.start(Timer::Merging);
             }
-            Event::Topology(topology) => self.view.cluster.topology = Some(topology),
+            Event::Topology(topology) => {
+                let nodes = topology.nodes;
+                if self.view.cluster.topology.replace(topology).is_some_and(|it| it.nodes != nodes)
+                {
+                    self.view.cluster.stopped.clear();
+                    self.invalidate_cib();
+                }
+            }
             Event::Members(members) => self.on_members(members),
             Event::Report(member, report) => self.on_report(member, *report),
             Event::Request(id, request) => self.on_request(id, request),
@@ -275,7 +282,11 @@ impl Supervisor {
             // Only a primary is ever suspended. Who follows it cannot be asked.
             Output::Suspended => self.on_status(DaemonState::Primary(Names::new())),
             Output::Database { intact } => {
-                self.view.checked = true;
+                let View { rules, daemon, state, checked, .. } = &mut self.view;
+                *checked = true;
+                // Without a role, it may have been restarted by its service manager.
+                state.outdated |=
+                    rules.volatile && !rules.managed && *daemon == DaemonState::NoRole;
                 if !intact {
                     self.log("the database is missing or was replaced: it is outdated".to_owned());
                     self.view.state.outdated = true;
@@ -309,7 +320,11 @@ impl Supervisor {
                     self.view.timers.start(Timer::Relaunch);
                 }
             }
-            Task::BePrimary | Task::BeNone => self.set_link(Link::Idle),
+            Task::BePrimary | Task::BeNone => {
+                self.set_link(Link::Idle);
+                // A node that never closes was opened for its previous role.
+                self.mark(Mark::Open, false);
+            }
             Task::Store(stored) => {
                 self.view.acknowledged.clone_from(&stored.ledger);
                 self.on_disk = stored;
@@ -339,8 +354,9 @@ impl Supervisor {
                 self.on_launched();
             }
             Task::Close | Task::Suspend => {
-                self.view.blocked = false;
-                if self.view.rules.managed && self.view.is_reachable() {
+                // A node that was closed probably still is, so it gets a second attempt.
+                let was_blocked = mem::take(&mut self.view.blocked);
+                if self.view.rules.managed && self.view.is_reachable() && !was_blocked {
                     self.restart(Task::Kill);
                 }
             }
@@ -463,7 +479,7 @@ impl Supervisor {
             None => (state.outdated, state.learner) = (true, true),
             Some(own) if own.is_foreign(&ledger) || *own > ledger => {
                 // Even a stale database may be all that is left of another cluster.
-state.diverged |= has_data || (own.is_foreign(&ledger) && !state.learner);
+                state.diverged |= has_data || (own.is_foreign(&ledger) && !state.learner);
                 (state.outdated, state.learner) = (true, true);
             }
             Some(_) => {}
@@ -558,6 +574,11 @@ state.diverged |= has_data || (own.is_foreign(&ledger) && !state.learner);
             let nodes = primary::in_sync_set(view, ledger).filter(|it| *it != ledger.in_sync);
             if let Some(nodes) = nodes {
                 self.set_ledger(ledger.with_in_sync(nodes));
+            } else if let Some(ledger) = ledger.with_origin(self.wall) {
+                // No node can then hold another origin from an attempt that was cut off.
+                if agreement::is_unanimous(view) {
+                    self.set_ledger(ledger);
+                }
             }
         }
         if !self.view.yielding && self.view.checked && !self.view.has(Mark::Suspended) {
@@ -789,7 +810,7 @@ state.diverged |= has_data || (own.is_foreign(&ledger) && !state.learner);
     fn drive_disk(&mut self) {
         let view = &self.view;
         let before_launch = view.has(Mark::Starting);
-        if !view.checked && (before_launch || view.daemon.is_running()) {
+        if !view.checked && (before_launch || (view.daemon.is_running() && !self.must_poll)) {
             self.try_run(Task::CheckDatabase { before_launch });
         }
         let view = &self.view;

@@ -193,7 +193,10 @@ impl View {
     /// Whether the resource runs on a node whose supervisor is not heard; `None` if unknown.
     pub(super) fn misses_supervisor(&self) -> Option<bool> {
         let cluster = &self.cluster;
-        if 1 + cluster.peers().count() + cluster.stopped.len() >= cluster.size() {
+        // Counting is the last resort, since a stopped node may have been removed from the cluster.
+        let has_no_status = cluster.cib_is_fresh && cluster.status.is_none();
+        let stopped = if has_no_status { cluster.stopped.len() } else { 0 };
+        if 1 + cluster.peers().count() + stopped >= cluster.size() {
             return Some(false);
         }
         let mut active = cluster.status.as_ref()?.active.iter().filter(|node| **node != self.me);

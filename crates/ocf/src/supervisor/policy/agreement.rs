@@ -25,6 +25,12 @@ pub(in crate::supervisor) fn is_in_cib(view: &View) -> bool {
     view.cluster.cib == view.state.ledger
 }
 
+/// Whether every configured node has the ledger, and an agent that keeps its extensions.
+pub(in crate::supervisor) fn is_unanimous(view: &View) -> bool {
+    let agrees = |peer: &&Report| peer.details.is_some() && peer.ledger == view.state.ledger;
+    1 + view.cluster.peers().filter(agrees).count() >= view.cluster.size()
+}
+
 fn is_stored_by_majority(view: &View) -> bool {
     let copies = view.cluster.peers().filter(|peer| peer.ledger == view.state.ledger).count();
     view.acknowledged == view.state.ledger

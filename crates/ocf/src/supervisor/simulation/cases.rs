@@ -173,6 +173,33 @@ fn a_promotion_waits_for_the_report_of_every_member() {
 }
 
 #[test]
+fn an_upgraded_cluster_learns_to_recognize_foreign_nodes() {
+    let mut world = after(Setup::NORMAL, &[(Blackout, 0, 0)]);
+    for host in &mut world.hosts {
+        host.disk.cib.1 = "v1 epoch=7 seq=3 primary=n0 isr=n0,n1,n2".parse().ok();
+        host.disk.stored.ledger.clone_from(&host.disk.cib.1);
+    }
+    world.finish();
+    world.run(1000);
+    world.inject((Unplug, 2));
+    world.run(20_000);
+    world.hosts[2].disk.stored.ledger = "v1 epoch=99 seq=0 primary=n2 isr=n2".parse().ok();
+    world.repair();
+    world.run(10_000);
+    world.expect(2, Request::Monitor, Code::Degraded, "another history");
+    assert!(world.takes_writes());
+}
+
+#[test]
+fn a_node_that_was_removed_does_not_count_as_the_fenced_peer() {
+    let mut world = after(Setup { nodes: 2, fencing: 25_000, ..Setup::STRICT }, &[]);
+    world.expect(0, Request::Stopped(["n9".into()].into()), Code::Success, "");
+    world.inject((Isolate, 0));
+    world.run(15_000);
+    assert!(!world.takes_writes());
+}
+
+#[test]
 fn a_switchover_by_hand_is_adopted() {
     let world = after(Setup::NORMAL, &[(SwitchByHand, 1, 10_000)]);
     assert!(world.is_healthy());
