@@ -30,7 +30,7 @@ use crate::environment::Environment;
 use crate::error::Error;
 use crate::flavour::Flavour;
 use crate::installation::Endpoint;
-use crate::parameters::{Parameters, Words};
+use crate::parameters::{Parameters, Words, WrongValues};
 use crate::{command, files};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -44,7 +44,7 @@ const CONNECT_LIMIT: Duration = Duration::from_secs(1);
 const TAG: &str = "QUORATE_DAEMON";
 
 /// The daemon of one resource on this node.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Daemon {
     pub(crate) parameters: Parameters,
     pub(crate) orders: Orders,
@@ -94,11 +94,22 @@ impl Daemon {
     /// Starts the daemon up to phase 1. If that fails, no daemon is left.
     pub(crate) async fn launch(&self) -> Result<(), Error> {
         self.kill().await?;
-        let launched = self.run_phases().await;
+        let launched = self.reread().run_phases().await;
         if launched.is_err() {
             self.kill().await?;
         }
         launched
+    }
+
+    /// With the environment files as they are now. A supervisor outlives edits to them, such as the
+    /// removal of `NCS_RELOAD_PACKAGES`.
+    fn reread(&self) -> Self {
+        let mut daemon = self.clone();
+        let variable = |name: &str| std::env::var(name).ok();
+        if let Ok(now) = Parameters::read(self.parameters.flavour, variable, WrongValues::Ignored) {
+            daemon.parameters.installation.variables = now.installation.variables;
+        }
+        daemon
     }
 
     async fn run_phases(&self) -> Result<(), Error> {
