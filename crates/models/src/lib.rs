@@ -39,6 +39,7 @@ pub const TARGETS: &[Target] = &[
     cpg::SESSION,
     confd::TERMS,
     confd::NODE_IDS,
+    confd::READ_ONLY,
     confd::FRAMES,
     confd::MESSAGES,
     confd::HANDSHAKE,

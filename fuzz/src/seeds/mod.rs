@@ -5,6 +5,7 @@
 
 mod confd;
 mod confd_content;
+mod confd_read_only;
 mod confd_sessions;
 mod corosync;
 mod operations;
@@ -23,6 +24,7 @@ pub(crate) fn corpus(packed: &Path) -> Result<Corpus, Box<dyn Error>> {
     corosync::add(&mut seeds)?;
     services::add(&mut seeds)?;
     confd::add(&mut seeds)?;
+    confd_read_only::add(&mut seeds);
     operations::add(&mut seeds);
     for (target, inputs) in &mut seeds.targets {
         let file = packed.join(target).with_extension("hex");

@@ -6,6 +6,7 @@ mod ha;
 mod handshake;
 mod messages;
 mod node_ids;
+mod read_only;
 mod terms;
 mod wire;
 
@@ -15,6 +16,7 @@ pub use ha::HA_SESSION;
 pub use handshake::HANDSHAKE;
 pub use messages::MESSAGES;
 pub use node_ids::NODE_IDS;
+pub use read_only::READ_ONLY;
 pub use terms::TERMS;
 
 /// The operations of the models of sessions, for lists of them.
