@@ -1,10 +1,12 @@
 //! `quorate confd`: the HA role of a ConfD or NSO daemon, and its HA events.
 
+mod conformance;
 mod daemon;
 mod embedded;
 mod failure;
 mod ids;
 mod order;
+mod read_only;
 mod run;
 mod token;
 mod watch;
@@ -27,15 +29,19 @@ pub(crate) struct Args {
 enum Command {
     #[command(flatten)]
     Order(Order),
+    ReadOnly(read_only::Args),
     Run(run::Args),
     Watch(watch::Args),
+    Conformance(conformance::Args),
 }
 
 pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
     let daemon = args.target.open().await?;
     match &args.command {
         Command::Order(order) => order::run(daemon, order, json).await,
+        Command::ReadOnly(args) => read_only::run(daemon, args, json).await,
         Command::Run(args) => run::run(daemon, args).await,
         Command::Watch(args) => watch::run(daemon, args, json).await,
+        Command::Conformance(args) => conformance::run(daemon, args, json).await,
     }
 }

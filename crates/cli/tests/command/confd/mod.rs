@@ -1,6 +1,7 @@
 //! `quorate confd`, against `quorate fake confd`.
 
 mod cluster;
+mod conformance;
 mod connecting;
 mod orders;
 mod watch;

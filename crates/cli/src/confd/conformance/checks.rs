@@ -1,0 +1,81 @@
+//! The list of assumptions.
+
+use super::pair::Pair;
+use super::report::{Finding, Outcome};
+use super::{data, events, orders, silence};
+
+/// The doc comments appear in `--help` and in the report.
+#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+pub(super) enum Check {
+    /// be-primary makes a primary and sends IS_PRIMARY.
+    BePrimary,
+    /// be-secondary links the nodes and sends SECONDARY_ARRIVED and SECONDARY_INITIALIZED.
+    BeSecondary,
+    /// be-secondary without waiting reports failure and success as BESECONDARY_RESULT.
+    BeSecondaryResult,
+    /// be-none unlinks a secondary and sends IS_NONE and SECONDARY_DIED.
+    BeNone,
+    /// be-relay makes a relay, where the release supports it.
+    BeRelay,
+    /// secondary-dead disconnects the secondary.
+    SecondaryDead,
+    /// A secondary that loses its primary sends NOPRIMARY and has no role.
+    PrimaryLost,
+    /// Primary and secondary can swap roles without a restart.
+    Switchover,
+    /// A repeated order succeeds and keeps the nodes linked.
+    RepeatedOrder,
+    /// A secondary with another token is refused with HA_BADTOKEN.
+    WrongToken,
+    /// A new controller evicts the previous one, and the role stays.
+    NewController,
+    /// Heartbeats and health checks arrive.
+    Heartbeat,
+    /// An unacknowledged event holds back the next change of role.
+    SyncEvent,
+    /// A secondary refuses writes until it loses its primary.
+    SecondaryWrites,
+    /// A secondary receives the primary's database and each later commit.
+    Replication,
+    /// A secondary gives up a silent primary with HA_NOTICK.
+    SilentPrimary,
+    /// A commit waits until a silent secondary is dropped, at least two ticks.
+    SilentSecondary,
+    /// The request for read-only mode is accepted.
+    ReadOnlyRequest,
+    /// Read-only mode stops writes until it is turned off.
+    ReadOnly,
+    /// Read-only mode survives losing the primary and being promoted.
+    ReadOnlyRoles,
+    /// A read-only secondary still replicates.
+    ReadOnlyReplication,
+}
+
+impl Check {
+    pub(super) async fn run(self, pair: &mut Pair<'_>) -> Outcome {
+        pair.reset().await.map_err(Finding::in_setup)?;
+        match self {
+            Self::BePrimary => orders::be_primary(pair).await,
+            Self::BeSecondary => orders::be_secondary(pair).await,
+            Self::BeSecondaryResult => events::be_secondary_result(pair).await,
+            Self::BeNone => orders::be_none(pair).await,
+            Self::BeRelay => orders::be_relay(pair).await,
+            Self::SecondaryDead => orders::secondary_dead(pair).await,
+            Self::PrimaryLost => orders::primary_lost(pair).await,
+            Self::Switchover => orders::switchover(pair).await,
+            Self::RepeatedOrder => orders::repeated(pair).await,
+            Self::WrongToken => orders::wrong_token(pair).await,
+            Self::NewController => orders::new_controller(pair).await,
+            Self::Heartbeat => events::heartbeat(pair).await,
+            Self::SyncEvent => events::sync(pair).await,
+            Self::SecondaryWrites => data::secondary_writes(pair).await,
+            Self::Replication => data::replication(pair, false).await,
+            Self::ReadOnlyRequest => data::read_only_request(pair).await,
+            Self::ReadOnly => data::read_only(pair).await,
+            Self::ReadOnlyRoles => data::read_only_roles(pair).await,
+            Self::ReadOnlyReplication => data::replication(pair, true).await,
+            Self::SilentPrimary => silence::primary(pair).await,
+            Self::SilentSecondary => silence::secondary(pair).await,
+        }
+    }
+}
