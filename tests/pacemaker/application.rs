@@ -31,6 +31,10 @@ pub(crate) enum Application {
     ShortTicks,
     /// With the released agent and its hooks, until a scenario upgrades it.
     Released,
+    /// `ocf:quorate:nso` on a system install, with only `token_file` and `bootstrap`.
+    Nso,
+    /// The same with `read_only=true`.
+    NsoReadOnly,
 }
 
 impl fmt::Display for Application {
@@ -43,6 +47,8 @@ impl fmt::Display for Application {
             Self::Strict => "ConfD, strict",
             Self::ShortTicks => "ConfD with short ticks",
             Self::Released => "ConfD with the released agent",
+            Self::Nso => "NSO",
+            Self::NsoReadOnly => "NSO, read-only",
         })
     }
 }
@@ -68,6 +74,8 @@ impl Application {
             Self::Strict => "confd-strict",
             Self::ShortTicks => "confd-short-ticks",
             Self::Released => "confd-released",
+            Self::Nso => "nso",
+            Self::NsoReadOnly => "nso-read-only",
         }
     }
 
@@ -91,7 +99,10 @@ impl Application {
         if self == Self::Stateful {
             return None;
         }
-        let json = node.sh("fake-confd tell /var/lib/confd read");
+        let json = match self {
+            Self::Nso | Self::NsoReadOnly => crate::faults::nso::tell(node, "read"),
+            _ => node.sh("fake-confd tell /var/lib/confd read"),
+        };
         let stored: serde_json::Map<_, _> = serde_json::from_str(&json).expect("it is JSON");
         Some(stored.values().map(|value| value.as_str().expect("a text").to_owned()).collect())
     }

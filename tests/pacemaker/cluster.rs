@@ -37,6 +37,8 @@ impl Kind {
             (Application::Strict, 2),
             (Application::ShortTicks, 3),
             (Application::Released, 3),
+            (Application::Nso, 3),
+            (Application::NsoReadOnly, 3),
         ];
         kinds.into_iter().map(move |(application, nodes)| Self { application, nodes, token })
     }

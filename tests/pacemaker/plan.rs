@@ -103,6 +103,7 @@ const SHORT_SET: &[&str] = &[
     "ConfD 2 nodes: one of two nodes boots alone$",
     "ConfD as a service 3 nodes: switchover$",
     "ConfD strict 3 nodes: replication reset in a corosync partition$",
+    "NSO 3 nodes: system install$",
 ];
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ mod daemons;
 mod disasters;
 mod machines;
 mod maintenance;
+pub(crate) mod nso;
 mod operator;
 mod random;
 mod replication;
@@ -169,6 +170,8 @@ pub(crate) fn of(kind: Kind) -> Vec<Fault> {
         Application::Strict => [&COMMON[..], &CONFD, SEQUENCES].concat(),
         Application::ShortTicks => SHORT_TICKS.to_vec(),
         Application::Released => UPGRADES.to_vec(),
+        Application::Nso => nso::STOCK.to_vec(),
+        Application::NsoReadOnly => nso::READ_ONLY.to_vec(),
     };
     match kind.application {
         Application::Strict => faults.into_iter().map(Fault::lossless).collect(),
