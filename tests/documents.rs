@@ -5,8 +5,6 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-const REPOSITORY: &str = env!("CARGO_PKG_REPOSITORY");
-
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
@@ -35,7 +33,7 @@ fn files(directory: &str, ending: &str) -> Vec<PathBuf> {
 }
 
 /// The pages that people read, but for the READMEs of crates, which have rules of their own.
-fn pages() -> Vec<PathBuf> {
+pub(crate) fn pages() -> Vec<PathBuf> {
     let top =
         ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "packaging/README.md"];
     let github = files(".github", ".md");
@@ -75,18 +73,15 @@ fn anchors(page: &str) -> BTreeSet<String> {
 /// What is wrong with a link of a page, if anything is. Addresses of others are not looked at.
 fn problem(page: &Path, link: &str) -> Option<&'static str> {
     let (path, anchor) = link.split_once('#').unwrap_or((link, ""));
-    let address = path.strip_prefix(REPOSITORY).and_then(|path| {
-        path.strip_prefix("/blob/HEAD/").or_else(|| path.strip_prefix("/tree/HEAD/"))
-    });
-    if address.is_none() && path.contains("://") {
+    if path.contains("://") {
         return None;
     }
-    let target = match address {
-        Some(path) => path.into(),
-        None if path.is_empty() => page.to_owned(),
-        None => page.parent()?.join(path),
-    };
+    let target = if path.is_empty() { page.to_owned() } else { page.parent()?.join(path) };
     let Ok(target) = root().join(target).canonicalize() else { return Some("leads nowhere") };
+    let book = root().join("docs").canonicalize().unwrap();
+    if page.starts_with("docs") && !target.starts_with(book) {
+        return Some("is not in the book: name the file in backticks");
+    }
     let has_anchor = || anchors(&read(target)).contains(anchor);
     let is_page = path.is_empty() || path.ends_with(".md");
     (is_page && !anchor.is_empty() && !has_anchor())
@@ -109,18 +104,13 @@ fn links_lead_somewhere() {
 
 #[test]
 fn links_that_lead_nowhere_are_found() {
-    let problem = |link: &str| problem(Path::new("docs/guide/quorum.md"), link);
-    let address = |path: &str| problem(&format!("{REPOSITORY}{path}"));
-    for fine in ["#count-votes-and-change-them", "../README.md", "https://example.org/nothing"] {
+    let problem = |link: &str| problem(Path::new("docs/wire/cfg.md"), link);
+    for fine in ["#shutdown", "../README.md", "cmap.md#semantics", "https://example.org/nothing"] {
         assert_eq!(problem(fine), None, "{fine}");
     }
-    assert_eq!(address("/blob/HEAD/SECURITY.md#sigbus"), None);
-    for wrong in ["#nothing", "nothing.md", "../SECURITY.md", "../README.md#nothing"] {
+    for wrong in ["#nothing", "nothing.md", "../../SECURITY.md", "../README.md#nothing"] {
         assert!(problem(wrong).is_some(), "{wrong}");
     }
-    assert!(
-        address("/tree/HEAD/nothing").is_some() && address("/blob/HEAD/SECURITY.md#no").is_some()
-    );
 }
 
 #[test]

@@ -1,10 +1,7 @@
-//! What crates.io and docs.rs show of each crate: a README and licences of its own, and links that
-//! lead somewhere from there.
+//! Each crate has its README and licences, and runs all of its test files.
 
 use std::fs;
 use std::path::{Path, PathBuf};
-
-const REPOSITORY: &str = env!("CARGO_PKG_REPOSITORY");
 
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -46,16 +43,6 @@ fn links(text: &str) -> impl Iterator<Item = &str> {
     text.split("](").skip(1).filter_map(|rest| rest.split_once(')')).map(|(target, _)| target)
 }
 
-/// The files and directories of the repository that a text names by their address.
-fn addressed(text: &str) -> impl Iterator<Item = &str> {
-    let after = text.split(REPOSITORY).skip(1);
-    let inside = after.filter_map(|rest| {
-        let path = rest.strip_prefix("/blob/HEAD/").or_else(|| rest.strip_prefix("/tree/HEAD/"))?;
-        path.split(|byte: char| byte.is_whitespace() || ")>\"#".contains(byte)).next()
-    });
-    inside.filter(|path| !path.is_empty())
-}
-
 #[test]
 fn each_crate_has_the_licences() {
     for package in crates() {
@@ -79,18 +66,24 @@ fn links_of_a_readme_lead_somewhere() {
     }
 }
 
+/// The project has no public address, and its crates are not published.
 #[test]
-fn addresses_in_the_repository_exist() {
-    let mut found = 0;
-    for package in crates() {
-        for page in pages(&package) {
-            found += 1;
-            for path in addressed(&read(&page)) {
-                assert!(root().join(path).exists(), "{}: there is no {path}", page.display());
-            }
-        }
+fn nothing_links_to_an_unpublished_address() {
+    let mut addresses = vec!["github.com/quorate".to_owned()];
+    let mut files = crate::documents::pages();
+    for package in crates().into_iter().chain([root().to_owned()]) {
+        let manifest = read(&package.join("Cargo.toml"));
+        let name = manifest.lines().find_map(|line| line.strip_prefix("name = ")).unwrap();
+        let name = name.trim_matches('"');
+        addresses.extend([format!("docs.rs/{name}"), format!("crates.io/crates/{name}")]);
+        files.extend(pages(&package));
+        files.push(package.join("Cargo.toml"));
     }
-    assert!(found > 10, "{found}");
+    files.retain(|file| {
+        let text = read(&root().join(file));
+        addresses.iter().any(|address| text.contains(address))
+    });
+    assert!(files.is_empty(), "{files:#?}");
 }
 
 /// Test programs are listed in the manifests, so a file that none includes would never run.
