@@ -16,8 +16,8 @@ UNSTABLE = {"Freeze", "TrivialClone", "UnsafeUnpin"}
 IGNORED = {"has_body", "is_const", "const", "value", "expr"}
 
 
-def has_attribute(attribute, *words):
-    return any(word in json.dumps(attribute) for word in words)
+def has_attribute(attribute, word):
+    return word in json.dumps(attribute)
 
 
 def kind_of(item):
@@ -39,12 +39,12 @@ class Workspace:
         }
         self.names = {}
 
-    def unhide(self):
-        """Hiding or deprecating an item is allowed, and does not release it from the comparison."""
+    def drop_warnings(self):
+        """Deprecating an item, or marking it `must_use`, is allowed."""
         for crate in self.crates.values():
             for item in crate["index"].values():
                 item["deprecation"] = None
-                item["attrs"] = [a for a in item["attrs"] if not has_attribute(a, "doc(hidden", "must_use")]
+                item["attrs"] = [a for a in item["attrs"] if not has_attribute(a, "must_use")]
 
     def item(self, key):
         return self.crates[key[0]]["index"][str(key[1])]
@@ -169,18 +169,18 @@ class Workspace:
 
 
 def passes_semver_checks(released, current, crate):
-    unhidden = current.directory / f"{crate}.json"
-    unhidden.write_text(json.dumps(current.crates[crate]))
+    edited = current.directory / f"{crate}.json"
+    edited.write_text(json.dumps(current.crates[crate]))
     baseline = released.directory / "doc" / f"{crate}.json"
     command = ["cargo", "semver-checks", "--release-type", "patch"]
-    command += ["--baseline-rustdoc", baseline, "--current-rustdoc", unhidden]
+    command += ["--baseline-rustdoc", baseline, "--current-rustdoc", edited]
     print(crate, flush=True)
     return subprocess.run(command, check=False).returncode == 0
 
 
 def main():
     released, current = map(Workspace, sys.argv[1:])
-    current.unhide()
+    current.drop_warnings()
     paths = released.paths().keys()
     before, now = released.api(paths), current.api(paths)
     if len(before) < 1000:
