@@ -15,8 +15,11 @@ const ARROWS: [(&str, &[&str]); 14] = [
     ("corosync-cfg", &["qbipc", "quorate-codec"]),
     ("confd-ha", &["quorate-codec"]),
     ("quorate-models", &["qbipc", "quorate-codec"]),
-    ("quorate-fixtures", &["qbipc", "quorate-codec"]),
-    ("quorate-ocf", &["confd-ha", "corosync-cmap", "corosync-cpg", "corosync-quorum", "quorate-support"]),
+    ("quorate-fixtures", &["qbipc", "quorate-codec", "quorate-support"]),
+    (
+        "quorate-ocf",
+        &["confd-ha", "corosync-cmap", "corosync-cpg", "corosync-quorum", "quorate-support"],
+    ),
     (
         "quorate-cli",
         &[
@@ -28,6 +31,7 @@ const ARROWS: [(&str, &[&str]); 14] = [
             "qbipc",
             "quorate-codec",
             "quorate-fixtures",
+            "quorate-support",
             "votequorum",
         ],
     ),

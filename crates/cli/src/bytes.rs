@@ -2,7 +2,7 @@
 //! print them.
 
 use std::ffi::c_char;
-use std::fmt::Write;
+use std::fmt::{Display, Write};
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -52,20 +52,49 @@ pub(crate) fn base64(bytes: &[u8]) -> (String, Json) {
     ("base64".into(), BASE64_STANDARD.encode(bytes).into())
 }
 
-/// Two digits for each byte.
-pub(crate) fn hex(bytes: &[u8]) -> String {
+/// Reverses [`escaped`] and [`printable`]. A backslash that starts no escape stands for itself.
+pub(crate) fn unescaped(mut text: &[u8]) -> Vec<u8> {
+    fn hex_after<'a>(text: &'a [u8], prefix: &[u8]) -> Option<(u8, &'a [u8])> {
+        let (digits, rest) = text.strip_prefix(prefix)?.split_at_checked(2)?;
+        Some((hex::decode(digits).ok()?[0], rest))
+    }
+    let mut bytes = Vec::new();
+    while let Some((&first, rest)) = text.split_first() {
+        let (byte, rest) = hex_after(text, br"\xFFFFFF")
+            .filter(|(byte, _)| c_char::MIN != 0 && !byte.is_ascii())
+            .or_else(|| hex_after(text, br"\x"))
+            .or_else(|| Some((b'\\', text.strip_prefix(br"\\")?)))
+            .unwrap_or((first, rest));
+        bytes.push(byte);
+        text = rest;
+    }
+    bytes
+}
+
+/// Makes foreign text safe for a terminal: control characters and bidirectional overrides become `\xNN`.
+pub(crate) fn printable(foreign: impl Display) -> String {
     let mut text = String::new();
-    bytes.iter().for_each(|byte| push(&mut text, format_args!("{byte:02x}")));
+    for char in foreign.to_string().chars() {
+        if char.is_control() || matches!(char, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}') {
+            for byte in char.encode_utf8(&mut [0; 4]).bytes() {
+                push(&mut text, format_args!("\\x{byte:02x}"));
+            }
+        } else {
+            text.push(char);
+        }
+    }
     text
 }
 
-/// Reads bytes of two hexadecimal digits each; `None` if it is anything else.
+/// Returns the text that [`printable`] prints as `text`.
+pub(crate) fn from_printable(text: &str) -> String {
+    let raw = String::from_utf8(unescaped(text.as_bytes())).ok();
+    raw.filter(|raw| printable(raw) == text).unwrap_or_else(|| text.to_owned())
+}
+
+/// Decodes hexadecimal digits.
 pub(crate) fn unhex(text: &str) -> Option<Bytes> {
-    let digits = text.chars().map(|digit| digit.to_digit(16)?.try_into().ok());
-    let digits: Vec<u8> = digits.collect::<Option<_>>()?;
-    let pairs = digits.chunks_exact(2);
-    let is_whole = pairs.remainder().is_empty();
-    is_whole.then(|| pairs.map(|pair| pair[0] << 4 | pair[1]).collect())
+    hex::decode(text).ok().map(Bytes::from)
 }
 
 fn push(text: &mut String, more: std::fmt::Arguments<'_>) {
@@ -91,8 +120,20 @@ mod tests {
 
     #[test]
     fn hexadecimal_is_read_as_it_was_written() {
-        assert_eq!(unhex(&hex(b"\0\x9f\xff")), Some(Bytes::from_static(b"\0\x9f\xff")));
+        assert_eq!(unhex(&hex::encode(b"\0\x9f\xff")), Some(Bytes::from_static(b"\0\x9f\xff")));
         assert_eq!((unhex("0"), unhex("0x"), unhex("+1")), (None, None, None));
+    }
+
+    #[test]
+    fn escaped_names_are_read_back() {
+        let all: Vec<u8> = (0..=255).collect();
+        for name in [&all[..], b"crmd\0", br"a\x00", b"\xffFFFF80"] {
+            assert_eq!(unescaped(escaped(name).as_bytes()), name);
+        }
+        assert_eq!(unescaped(br"a\b\x4"), br"a\b\x4");
+        assert_eq!(printable("ä\x1b[2J\0\u{9b}"), r"ä\x1b[2J\x00\xc2\x9b");
+        assert_eq!(from_printable(r"a\x1b"), "a\x1b");
+        assert_eq!(from_printable(r"a\x41"), r"a\x41");
     }
 
     #[test]

@@ -7,18 +7,20 @@ use tokio::runtime::Builder;
 
 use crate::failure::Failure;
 use crate::{
-    bench, cmap, completions, confd, cpg, doctor, exporter, fake, man, nodes, notify, qdevice,
-    status, votes, watch,
+    admin, bench, cmap, completions, confd, cpg, doctor, exporter, man, nodes, notify, qdevice,
+    status, top, votes, wait, watch,
 };
 
 /// corosync and ConfD HA from a shell: quorum, nodes, configuration, messages, roles.
 ///
-/// Exit status: 0 done, 1 refused or failed, 2 wrong usage, 3 corosync (or ConfD) is not there or does
-/// not answer, 4 `status --check` and not quorate.
+/// Exit status: 0 success, 1 refused or failed, 2 usage error, 3 corosync or ConfD is unavailable or
+/// unresponsive, 4 not quorate (`status --check`, `wait`).
+///
+/// A DURATION is a number of seconds, or a number with a unit: 5, 1.5s, 500ms, 2min.
 #[derive(Debug, Parser)]
 #[command(name = "quorate", version, propagate_version = true)]
 pub(crate) struct Cli {
-    /// Prints JSON: one object, or one per line where things are shown as they come.
+    /// Prints JSON: one object, or one per line for streams of events.
     #[arg(long, global = true)]
     pub(crate) json: bool,
     #[command(subcommand)]
@@ -31,16 +33,21 @@ enum Command {
     Status(status::Args),
     Watch(watch::Args),
     Nodes(nodes::Args),
+    Top(top::Args),
+    Wait(wait::Args),
     Doctor(doctor::Args),
     Cmap(cmap::Args),
     Cpg(cpg::Args),
     Votes(votes::Args),
+    #[command(flatten)]
+    Admin(admin::Command),
     Qdevice(qdevice::Args),
     Exporter(exporter::Args),
     Notify(notify::Args),
     Confd(confd::Args),
+    #[cfg(feature = "fake")]
     #[command(subcommand)]
-    Fake(fake::Daemon),
+    Fake(crate::fake::Daemon),
     Bench(bench::Args),
     Completions(completions::Args),
     Man(man::Args),
@@ -67,6 +74,9 @@ impl Command {
             Self::Status(args) => status::run(&args, json).await,
             Self::Watch(args) => watch::run(&args, json).await,
             Self::Nodes(args) => nodes::run(&args, json).await,
+            Self::Top(args) => top::run(&args, json).await,
+            Self::Wait(args) => wait::run(&args, json).await,
+            Self::Admin(command) => admin::run(&command, json).await,
             Self::Doctor(args) => doctor::run(&args, json).await,
             Self::Cmap(args) => cmap::run(&args, json).await,
             Self::Cpg(args) => cpg::run(&args, json).await,
@@ -75,7 +85,8 @@ impl Command {
             Self::Exporter(args) => exporter::run(&args, json).await,
             Self::Notify(args) => notify::run(&args, json).await,
             Self::Confd(args) => confd::run(&args, json).await,
-            Self::Fake(daemon) => fake::run(daemon).await,
+            #[cfg(feature = "fake")]
+            Self::Fake(daemon) => crate::fake::run(daemon).await,
             Self::Bench(args) => bench::run(&args).await,
             Self::Completions(args) => completions::run(&args, Cli::command()),
             Self::Man(args) => man::run(&args, Cli::command()),

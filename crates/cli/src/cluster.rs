@@ -1,13 +1,15 @@
 //! The corosync that a command talks to, and a client of each of its services.
 
+use std::future::pending;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
-use corosync_cmap::{Error, Nodes};
-use quorate_fixtures::corosync::engine::ServiceName;
-use votequorum::SocketNamespace;
+use qbipc::engine::{Builder, Client};
+use qbipc::{ConnectOptions, SocketNamespace};
+use quorate_codec::qb::service::Service;
 
-use crate::embedded::Embedded;
+use crate::embedded::{Demo, Embedded};
 use crate::failure::Failure;
 use crate::seconds;
 
@@ -15,14 +17,14 @@ use crate::seconds;
 #[derive(Debug, clap::Args)]
 #[command(next_help_heading = "Connection")]
 pub(crate) struct Target {
-    /// How long corosync may take to let us in, and for each answer.
-    #[arg(long, value_name = "SECONDS", value_parser = seconds::parse, default_value = "5", global = true)]
-    timeout: Duration,
-    /// The name of votequorum's socket. With another name than its own, the other services are looked
-    /// for by that name, a "-" and their own, as `quorate fake corosync --service` has them.
+    /// Timeout for connecting and for each request. Defaults to 5s.
+    #[arg(long, value_name = "DURATION", value_parser = seconds::positive, global = true)]
+    pub(crate) timeout: Option<Duration>,
+    /// The name of votequorum's socket. With a custom NAME, the other services use NAME-cmap, NAME-cfg,
+    /// NAME-cpg and NAME-quorum.
     #[arg(long, value_name = "NAME", default_value = "votequorum", global = true)]
     service: String,
-    /// Looks for the sockets in this directory only, as `quorate fake corosync --socket-dir` has them.
+    /// Looks for the sockets in this directory only.
     #[arg(long, value_name = "DIR", global = true)]
     socket_dir: Option<PathBuf>,
     /// Where corosync's shared memory is mounted. Defaults to /dev/shm.
@@ -38,63 +40,71 @@ pub(crate) struct Target {
 }
 
 /// A cluster, and how to connect to its services.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Cluster {
     service: String,
     /// How long each answer may take.
     pub(crate) timeout: Duration,
-    namespace: Option<SocketNamespace>,
+    options: ConnectOptions,
+    cpg: corosync_cpg::Builder,
+    may_be_fake: bool,
     shm_root: Option<PathBuf>,
-    server_uids: Vec<u32>,
-    pub(crate) embedded: Option<Embedded>,
+    pub(crate) embedded: Option<Arc<Embedded>>,
 }
 
 impl Target {
     /// The cluster. Only `--embedded` starts a fake one.
     pub(crate) fn open(&self) -> Result<Cluster, Failure> {
-        let embedded = self.embedded.then(Embedded::start).transpose()?;
-        let service = embedded.as_ref().map_or(&*self.service, |embedded| embedded.fake.service());
-        let may_be_fake = service != "votequorum" || self.socket_dir.is_some();
-        let mut server_uids = self.server_uids.clone();
-        if server_uids.is_empty() && may_be_fake {
-            server_uids = vec![0, rustix::process::geteuid().as_raw()];
-        }
-        Ok(Cluster {
-            service: service.to_owned(),
-            timeout: self.timeout,
-            namespace: self.socket_dir.clone().map(SocketNamespace::Directory),
-            shm_root: self.shm_root.clone(),
-            server_uids,
-            embedded,
-        })
+        self.open_with(false)
     }
-}
 
-/// Sets a builder of any service: that of cpg is not of the same type as the others.
-macro_rules! prepared {
-    ($cluster:expr, $service:expr, $builder:expr) => {{
-        let cluster = $cluster;
-        let mut builder = $builder
-            .service($service.beside(&cluster.service))
-            .call_timeout(cluster.timeout)
-            .connect_timeout(cluster.timeout);
-        if let Some(namespace) = &cluster.namespace {
-            builder = builder.namespace(namespace.clone());
+    /// Like [`open`](Self::open), but an embedded cluster has a quorum device configured.
+    pub(crate) fn open_for_device(&self) -> Result<Cluster, Failure> {
+        self.open_with(true)
+    }
+
+    fn open_with(&self, has_device: bool) -> Result<Cluster, Failure> {
+        let embedded = self.embedded.then(|| Embedded::start(has_device)).transpose()?;
+        let service = embedded.as_ref().map_or(&*self.service, Embedded::service).to_owned();
+        let may_be_fake = service != "votequorum" || self.socket_dir.is_some();
+        let timeout = self.timeout.unwrap_or(Duration::from_secs(5));
+        let mut options = ConnectOptions::default().timeout(timeout);
+        if let Some(directory) = &self.socket_dir {
+            options = options.namespace(SocketNamespace::Directory(directory.clone()));
         }
-        if let Some(root) = &cluster.shm_root {
-            builder = builder.shm_root(root);
+        if let Some(root) = &self.shm_root {
+            options = options.shm_root(root);
         }
-        if !cluster.server_uids.is_empty() {
-            builder = builder.server_uids(cluster.server_uids.iter().copied());
+        if !self.server_uids.is_empty() {
+            options = options.server_uids(self.server_uids.iter().copied());
+        } else if may_be_fake {
+            options = options.server_uids([0, rustix::process::geteuid().as_raw()]);
         }
-        builder
-    }};
+        let name = if service == "votequorum" { "cpg".into() } else { format!("{service}-cpg") };
+        let mut cpg = corosync_cpg::Client::builder()
+            .service(name)
+            .call_timeout(timeout)
+            .connect_timeout(timeout);
+        if let Some(directory) = &self.socket_dir {
+            cpg = cpg.namespace(SocketNamespace::Directory(directory.clone()));
+        }
+        if let Some(root) = &self.shm_root {
+            cpg = cpg.shm_root(root);
+        }
+        if !self.server_uids.is_empty() {
+            cpg = cpg.server_uids(self.server_uids.iter().copied());
+        } else if may_be_fake {
+            cpg = cpg.server_uids([0, rustix::process::geteuid().as_raw()]);
+        }
+        let (shm_root, embedded) = (self.shm_root.clone(), embedded.map(Arc::new));
+        Ok(Cluster { service, timeout, options, cpg, may_be_fake, shm_root, embedded })
+    }
 }
 
 impl Cluster {
     /// Whether it can only be a corosync: a fake has another name, or another place.
     pub(crate) fn is_corosync(&self) -> bool {
-        self.service == "votequorum" && self.namespace.is_none()
+        !self.may_be_fake
     }
 
     /// Where corosync's shared memory is mounted.
@@ -102,33 +112,51 @@ impl Cluster {
         self.shm_root.as_deref().unwrap_or_else(|| Path::new("/dev/shm"))
     }
 
+    /// Runs a demonstration on the embedded cluster. Never returns for any other cluster.
+    pub(crate) async fn demonstrate(&self, demo: Demo) -> Result<(), Failure> {
+        match &self.embedded {
+            Some(embedded) => embedded.play(demo).await,
+            None => pending().await,
+        }
+    }
+
     pub(crate) fn votequorum(&self) -> votequorum::Builder {
-        prepared!(self, ServiceName::Votequorum, votequorum::Client::builder())
+        self.configure(votequorum::Client::builder())
     }
 
     pub(crate) fn quorum(&self) -> corosync_quorum::Builder {
-        prepared!(self, ServiceName::Quorum, corosync_quorum::Client::builder())
+        self.configure(corosync_quorum::Client::builder())
     }
 
     pub(crate) fn cmap(&self) -> corosync_cmap::Builder {
-        prepared!(self, ServiceName::Cmap, corosync_cmap::Client::builder())
-    }
-
-    /// The configured nodes.
-    pub(crate) async fn nodes(&self) -> Result<Nodes, Error> {
-        self.cmap().connect().await?.configured_nodes().await
+        self.configure(corosync_cmap::Client::builder())
     }
 
     /// The statistics, which are a map of their own.
     pub(crate) fn stats(&self) -> corosync_cmap::StatsBuilder {
-        prepared!(self, ServiceName::Cmap, corosync_cmap::Stats::builder())
+        self.configure(corosync_cmap::Stats::builder())
     }
 
     pub(crate) fn cfg(&self) -> corosync_cfg::Builder {
-        prepared!(self, ServiceName::Cfg, corosync_cfg::Client::builder())
+        self.configure(corosync_cfg::Client::builder())
     }
 
     pub(crate) fn cpg(&self) -> corosync_cpg::Builder {
-        prepared!(self, ServiceName::Cpg, corosync_cpg::Client::builder())
+        self.cpg.clone()
+    }
+
+    /// Applies the connection options to a builder.
+    pub(crate) fn configure<S: Service, T: From<Client<S>>>(
+        &self,
+        builder: Builder<S, T>,
+    ) -> Builder<S, T> {
+        builder.connect_options(self.options(S::NAME)).call_timeout(self.timeout)
+    }
+
+    fn options(&self, service: &str) -> ConnectOptions {
+        self.options.clone().service(match (&*self.service, service) {
+            ("votequorum", name) | (name, "votequorum") => name.to_owned(),
+            (prefix, name) => format!("{prefix}-{name}"),
+        })
     }
 }

@@ -6,7 +6,10 @@ use std::pin::Pin;
 use std::time::Duration;
 
 use clap::value_parser;
+use futures::future::select_all;
+use procfs::process::Process;
 use quorate_codec::qb::CsError;
+use rustix::process::Signal;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::sleep;
 
@@ -16,11 +19,11 @@ use crate::seconds;
 /// When a command ends that shows events as they come.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Until {
-    /// Ends after N events.
+    /// Exits after N events.
     #[arg(long, value_name = "N", value_parser = value_parser!(u64).range(1..))]
     pub(crate) count: Option<u64>,
-    /// Ends after S seconds.
-    #[arg(long, value_name = "S", value_parser = seconds::parse, allow_negative_numbers = true)]
+    /// Exits after this duration.
+    #[arg(long, value_name = "DURATION", value_parser = seconds::parse, allow_negative_numbers = true)]
     pub(crate) seconds: Option<Duration>,
 }
 
@@ -65,14 +68,31 @@ impl Ending {
     }
 }
 
-/// Resolves when this program is interrupted or terminated, also if that was before it is polled.
+/// Signals that would otherwise end the process without cleanup.
+const SIGNALS: [Signal; 9] = [
+    Signal::INT,
+    Signal::TERM,
+    Signal::HUP,
+    Signal::QUIT,
+    Signal::USR1,
+    Signal::USR2,
+    Signal::ALARM,
+    Signal::XCPU,
+    Signal::POWER,
+];
+
+/// Resolves on a terminating signal, including one that arrives before the first poll.
 pub(crate) fn interrupted() -> io::Result<impl Future<Output = ()>> {
-    let (mut interrupt, mut terminate) =
-        (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+    let handled = SIGNALS.into_iter().filter(|kind| *kind != Signal::HUP || !is_nohup());
+    let signals = handled.map(|kind| signal(SignalKind::from_raw(kind.as_raw())));
+    let mut signals = signals.collect::<io::Result<Vec<_>>>()?;
     Ok(async move {
-        tokio::select! {
-            _ = interrupt.recv() => {}
-            _ = terminate.recv() => {}
-        }
+        select_all(signals.iter_mut().map(|signal| Box::pin(signal.recv()))).await;
     })
+}
+
+/// Whether the process was started with SIGHUP ignored.
+fn is_nohup() -> bool {
+    let status = Process::myself().and_then(|process| process.status());
+    status.is_ok_and(|status| status.sigign & (1 << (Signal::HUP.as_raw() - 1)) != 0)
 }

@@ -8,7 +8,7 @@ use qbipc::engine::{Error, ErrorKind};
 use quorate_codec::qb::CsError;
 use serde_json::{Value, json};
 
-use crate::options;
+use crate::advice;
 
 /// What the exit status says. 0 is success.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -20,14 +20,14 @@ pub(crate) enum Exit {
     Usage = 2,
     /// corosync or ConfD does not run, or does not answer.
     NotThere = 3,
-    /// `status --check`, and the partition is not quorate.
+    /// `status --check` or `wait`: not quorate, or undecided.
     NotQuorate = 4,
 }
 
 /// Why the command failed.
 #[derive(Debug)]
 pub(crate) struct Failure {
-    exit: Exit,
+    status: u8,
     /// Empty if nothing is to be said.
     text: String,
     /// What programs are shown beside the text.
@@ -42,7 +42,7 @@ impl Failure {
     }
 
     pub(crate) fn without_code(exit: Exit, text: impl Display) -> Self {
-        Self { exit, text: text.to_string(), fields: Vec::new() }
+        Self { status: exit as u8, text: text.to_string(), fields: Vec::new() }
     }
 
     /// Shows programs one more field.
@@ -58,12 +58,23 @@ impl Failure {
 
     /// Whether corosync or ConfD does not run, or does not answer. It may again.
     pub(crate) fn is_not_there(&self) -> bool {
-        self.exit == Exit::NotThere
+        self.status == Exit::NotThere as u8
     }
 
     /// Ends with this status, and says nothing: what there was to say is printed.
     pub(crate) fn silent(exit: Exit) -> Self {
         Self::without_code(exit, "")
+    }
+
+    /// Exits silently with a status of another convention, such as that of Nagios plugins.
+    pub(crate) fn with_status(status: u8) -> Self {
+        Self { status, ..Self::silent(Exit::Failed) }
+    }
+
+    /// Appends advice.
+    pub(crate) fn advise(mut self, advice: impl Display) -> Self {
+        self.text = format!("{}; {advice}", self.text);
+        self
     }
 
     /// Says what it is about first.
@@ -76,7 +87,7 @@ impl Failure {
     pub(crate) fn or_embedded(error: Error) -> Self {
         let is_missing = error.kind() == ErrorKind::Unavailable;
         let mut failure = Self::from(error);
-        if is_missing {
+        if is_missing && cfg!(feature = "fake") {
             failure.text += ". To see a fake cluster, use --embedded";
         }
         failure
@@ -84,7 +95,7 @@ impl Failure {
 
     /// What the command's process returns.
     pub(crate) fn exit_code(&self) -> ExitCode {
-        ExitCode::from(self.exit as u8)
+        ExitCode::from(self.status)
     }
 
     /// What programs are shown.
@@ -113,7 +124,7 @@ impl From<Error> for Failure {
             ErrorKind::InvalidInput => Exit::Usage,
             _ => Exit::Failed,
         };
-        Self::new(exit, error.as_cs_error(), options::named(&error))
+        Self::new(exit, error.as_cs_error(), advice::text(&error))
     }
 }
 

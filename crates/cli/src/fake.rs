@@ -5,7 +5,7 @@ use quorate_fixtures::commands::{fake_confd, fake_corosync, with_causes};
 
 use crate::failure::{Exit, Failure};
 
-/// Plays the daemons of a cluster, for clients to be tried on.
+/// Simulates corosync or ConfD, for testing clients.
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum Daemon {
     Corosync(fake_corosync::Args),

@@ -1,7 +1,11 @@
 //! `quorate`: corosync and ConfD HA from a shell, without their libraries.
 
 #![forbid(unsafe_code)]
+// These macros panic on a closed pipe. Use `output` or `log`.
+#![deny(clippy::print_stdout, clippy::print_stderr)]
 
+mod admin;
+mod advice;
 mod bench;
 mod bytes;
 mod cli;
@@ -16,20 +20,26 @@ mod ending;
 mod exporter;
 mod extra_info;
 mod failure;
+#[cfg(feature = "fake")]
 mod fake;
+mod guard;
 mod hook;
+mod input;
+mod log;
 mod man;
 mod node;
 mod nodes;
 mod notify;
-mod options;
 mod output;
 mod qdevice;
 mod reconnect;
+mod replace;
 mod seconds;
 mod state;
 mod status;
+mod top;
 mod votes;
+mod wait;
 mod watch;
 
 use std::process::ExitCode;
@@ -38,7 +48,6 @@ use clap::Parser;
 
 use crate::cli::Cli;
 use crate::failure::{Failure, in_one_line};
-use crate::output::print;
 
 fn main() -> ExitCode {
     let cli = match Cli::try_parse() {
@@ -47,18 +56,23 @@ fn main() -> ExitCode {
         Err(error) if error.use_stderr() && std::env::args_os().any(|word| word == "--json") => {
             return end(Err(Failure::usage(in_one_line(&error))), true);
         }
+        Err(error) if error.use_stderr() && std::env::args_os().any(|word| word == "--nagios") => {
+            return end(doctor::nagios::unknown(in_one_line(&error)), false);
+        }
         Err(error) => error.exit(),
     };
     let json = cli.json;
-    end(cli.run(), json)
+    let status = end(cli.run(), json);
+    log::flush();
+    status
 }
 
 /// An error goes to standard output as JSON, or to standard error as text.
 fn end(outcome: Result<(), Failure>, as_json: bool) -> ExitCode {
     let Err(failure) = outcome else { return ExitCode::SUCCESS };
     let text = failure.to_string();
-    if !text.is_empty() && (!as_json || print(failure.to_json()).is_err()) {
-        eprintln!("quorate: {text}");
+    if !text.is_empty() && (!as_json || !log::line(failure.to_json())) {
+        log::warn(text);
     }
     failure.exit_code()
 }

@@ -1,56 +1,86 @@
 //! A node among the arguments.
 
-use std::convert::Infallible;
-use std::str::FromStr;
+use std::net::IpAddr;
 
-use corosync_cmap::{NodeId, Nodes};
+use corosync_cmap::{Node, NodeId};
 use quorate_codec::qb::CsError;
 
+use crate::bytes::unescaped;
 use crate::cluster::Cluster;
 use crate::failure::{Exit, Failure};
+use crate::output::join;
+use crate::state::{Config, Links};
 
-/// A node as an argument names it: by its id, or by its name in corosync's `nodelist`.
-///
-/// A number is always an id.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub(crate) enum NodeArg {
-    Id(NodeId),
-    Name(String),
+/// A node by its id (decimal, or hexadecimal with `0x`), its name, or one of its addresses.
+#[derive(Clone, Debug)]
+pub(crate) struct NodeArg(String);
+
+impl From<String> for NodeArg {
+    fn from(text: String) -> Self {
+        Self(text)
+    }
 }
 
 impl NodeArg {
-    /// The node of the corosync that is asked.
-    pub(crate) const LOCAL: Self = Self::Id(NodeId::new(0));
-
-    /// The node's id. Only a name needs a connection, to the cmap service.
+    /// Resolves the node. An id works without cmap, and wins over a name made of the same digits.
     pub(crate) async fn id(&self, cluster: &Cluster) -> Result<NodeId, Failure> {
-        match self {
-            Self::Id(id) => Ok(*id),
-            Self::Name(name) => {
-                let nodes = cluster.nodes().await.map_err(Failure::or_embedded)?;
-                id_of(name, &nodes)
+        let text = &*self.0;
+        let decimal = text.parse().ok().map(NodeId::new);
+        if let Some(zero) = decimal.filter(|id| id.get() == 0) {
+            return Ok(zero);
+        }
+        let hex = text.strip_prefix("0x").and_then(|digits| u32::from_str_radix(digits, 16).ok());
+        let number = decimal.or_else(|| hex.map(NodeId::new));
+        let config = match Config::fetch(cluster).await {
+            Ok(config) => config,
+            Err(error) if error.is_timeout() => return Err(error.into()),
+            Err(error) => return number.ok_or_else(|| Failure::or_embedded(error)),
+        };
+        if let Some(id) = decimal.filter(|id| !config.omits(*id)) {
+            return Ok(id);
+        }
+        let mut found = named(text, &config);
+        if let (true, Ok(address)) = (found.is_empty(), text.parse::<IpAddr>()) {
+            found = at(address, &Links::fetch(cluster, &config).await.unwrap_or_default());
+        }
+        match (&found[..], number) {
+            (&[id], _) | (&[], Some(id)) => Ok(id),
+            ([], None) => {
+                let names = join(config.nodes.iter().map(|node| config.name(node.id)), ", ");
+                let names = if names.is_empty() { "no nodes" } else { &names };
+                let text = format!("no node is named {text:?}: corosync's nodelist has {names}");
+                Err(Failure::new(Exit::Failed, CsError::NotExist, text))
             }
+            (ids, _) => Err(Failure::usage(format!(
+                "{text:?} matches nodes {}; use an id",
+                join(ids, ", ")
+            ))),
         }
     }
 }
 
-impl FromStr for NodeArg {
-    type Err = Infallible;
-
-    fn from_str(text: &str) -> Result<Self, Infallible> {
-        Ok(match text.parse() {
-            Ok(id) => Self::Id(NodeId::new(id)),
-            Err(_) => Self::Name(text.to_owned()),
-        })
+/// The nodes printed under this name; failing that, those with such a name or address in any case.
+fn named(text: &str, config: &Config) -> Vec<NodeId> {
+    let matching = |matches: &dyn Fn(&Node) -> bool| -> Vec<_> {
+        config.nodes.iter().filter(|node| matches(node)).map(|node| node.id).collect()
+    };
+    let exact = matching(&|node| config.name(node.id) == text);
+    if !exact.is_empty() {
+        return exact;
     }
+    let text = String::from_utf8_lossy(&unescaped(text.as_bytes())).to_lowercase();
+    matching(&|node| {
+        node.name.iter().chain(node.addresses.values()).any(|name| name.to_lowercase() == text)
+    })
 }
 
-fn id_of(name: &str, nodes: &Nodes) -> Result<NodeId, Failure> {
-    if let Some(node) = nodes.by_name(name) {
-        return Ok(node.id);
-    }
-    let names: Vec<_> = nodes.iter().filter_map(|node| node.name.as_deref()).collect();
-    let known = if names.is_empty() { "no names".to_owned() } else { names.join(", ") };
-    let text = format!("no node is named {name:?}: corosync's nodelist has {known}");
-    Err(Failure::new(Exit::Failed, CsError::NotExist, text))
+/// The nodes that corosync has resolved to this address.
+fn at(address: IpAddr, links: &Links) -> Vec<NodeId> {
+    let ends = links.all.iter().flat_map(|((node, _), link)| {
+        [(*node, Some(&link.address)), (links.local, link.local_address.as_ref())]
+    });
+    let ends = ends.filter(|(_, end)| end.is_some_and(|end| end.parse() == Ok(address)));
+    let mut ids: Vec<_> = ends.map(|(node, _)| node).collect();
+    ids.dedup();
+    ids
 }

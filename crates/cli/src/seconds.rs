@@ -1,9 +1,14 @@
-//! Times among the arguments.
+//! Durations among the arguments.
 
 use std::time::Duration;
 
-/// Reads a number of seconds, as `5` or `0.5`.
+use quorate_support::duration;
+
 pub(crate) fn parse(text: &str) -> Result<Duration, &'static str> {
-    let seconds = text.parse().ok().and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
-    seconds.ok_or("expected a number of seconds, 0 and up")
+    duration::parse(text).map_err(|error| error.as_str())
+}
+
+/// Parses a timeout, which cannot be zero.
+pub(crate) fn positive(text: &str) -> Result<Duration, &'static str> {
+    Some(parse(text)?).filter(|time| !time.is_zero()).ok_or("must be greater than 0")
 }

@@ -7,7 +7,7 @@ use crate::output::done;
 
 /// Sets the votes of nodes, and the expected votes.
 ///
-/// That holds in the whole cluster until corosync is restarted or reads corosync.conf again.
+/// Changes apply to the whole cluster until corosync restarts or reloads corosync.conf.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(flatten)]
@@ -22,7 +22,7 @@ enum Command {
     SetExpected { votes: u32 },
     /// Sets the votes of a node.
     Set {
-        /// Its id, or its name in corosync.conf.
+        /// Its id, name or address.
         node: NodeArg,
         votes: u32,
     },

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use clap::value_parser;
 use quorate_codec::qb::CsError;
-use quorate_fixtures::corosync::Fault;
 use tokio::time::sleep;
 use votequorum::{Event, TrackFlags};
 
@@ -12,6 +11,7 @@ use super::calls::Settings;
 use super::meter::Meter;
 use crate::cluster::Cluster;
 use crate::failure::{Exit, Failure};
+use crate::log;
 use crate::output::print;
 
 /// Tracks, waits, then takes N notifications.
@@ -41,8 +41,8 @@ pub(crate) async fn run(args: &Args, cluster: &Cluster) -> Result<(), Failure> {
     let client = args.settings.builder(cluster).connect().await.map_err(Failure::or_embedded)?;
     let mut track = client.track(TrackFlags::CURRENT | TrackFlags::CHANGES, 0).await?;
     match &cluster.embedded {
-        Some(embedded) => embedded.fake.inject(Fault::Flood(args.n)),
-        None => eprintln!("waiting for {} notifications: it takes `fault flood`", args.n),
+        Some(embedded) => embedded.flood(args.n),
+        None => log::warn(format_args!("waiting for {} notifications from `fault flood`", args.n)),
     }
     sleep(Duration::from_millis(args.delay_ms)).await;
     let meter = Meter::start();

@@ -26,6 +26,7 @@ pub(crate) struct Step {
 
 impl Delete {
     pub(super) async fn run(&self, client: &Client) -> Result<(), Failure> {
+        self.names.iter().try_for_each(|name| check_deletion(name, self.prefix))?;
         for name in &self.names {
             if delete(client, name, self.prefix).await? == 0 {
                 let which = if self.prefix { "no key begins with" } else { "there is no key" };
@@ -37,12 +38,20 @@ impl Delete {
     }
 }
 
+/// Validates the arguments of [`delete`].
+pub(super) fn check_deletion(name: &Prefix, prefix: bool) -> Result<(), Failure> {
+    match prefix {
+        true if name.as_str().is_empty() => {
+            Err(Failure::usage("an empty prefix would delete all keys"))
+        }
+        true => Ok(()),
+        false => Key::new(name.as_str()).map(drop).map_err(Failure::usage),
+    }
+}
+
 /// Deletes a key, or all that begin with its name. Returns how many were there.
 pub(super) async fn delete(client: &Client, name: &Prefix, prefix: bool) -> Result<usize, Failure> {
     let keys = match prefix {
-        true if name.as_str().is_empty() => {
-            return Err(Failure::usage("an empty prefix would delete all keys"));
-        }
         true => client.keys(name.as_str()).await?.collect().await?,
         false => vec![Key::new(name.as_str()).map_err(Failure::usage)?],
     };
@@ -64,7 +73,7 @@ impl Step {
         let value: Value = client.get(&self.key).await.map_err(about)?;
         if value.as_integer().is_none() {
             let value_type = types::name(value.value_type());
-            let text = format!("{} is of type {value_type}, and no integer", self.key);
+            let text = format!("{} is of type {value_type}, not an integer", self.key);
             return Err(Failure::new(Exit::Failed, CsError::InvalidParam, text));
         }
         client.adjust(&self.key, sign * self.step).await.map_err(about)

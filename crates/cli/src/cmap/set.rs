@@ -1,9 +1,8 @@
 //! `quorate cmap set`: gives a key a value of the type it has.
 
 use std::ffi::{OsStr, OsString};
-use std::fs;
-use std::io::{self, Read};
 use std::os::unix::ffi::OsStrExt;
+use std::path::Path;
 use std::str::FromStr;
 
 use corosync_cmap::{Client, CsError, Key, Value, ValueType};
@@ -11,6 +10,10 @@ use corosync_cmap::{Client, CsError, Key, Value, ValueType};
 use super::types;
 use crate::bytes::quoted;
 use crate::failure::{Exit, Failure};
+use crate::input;
+
+/// The largest value that corosync stores.
+const MAX_VALUE: usize = 16 * 1024;
 
 /// Sets the value of a key.
 ///
@@ -32,6 +35,14 @@ impl Set {
         let Self { key, r#type, value } = self;
         let value_type = match r#type {
             Some(value_type) => *value_type,
+            // Usually an empty shell variable: `set KEY str $VALUE`.
+            None if value.to_str().is_some_and(|word| types::named(word).is_ok()) => {
+                let word = value.to_string_lossy();
+                let text = format!(
+                    "the value is missing after the type; to store that word, use `str {word}`"
+                );
+                return Err(Failure::usage(text));
+            }
             None => present(client, key).await?.ok_or_else(|| {
                 let text =
                     format!("there is no key {key}; to create it, name its type before its value");
@@ -44,18 +55,27 @@ impl Set {
 
 /// Sets the value of a key, which has to be of the type it has, or creates the key.
 pub(super) async fn set(client: &Client, key: &Key, value: Value) -> Result<(), Failure> {
-    let wanted = value.value_type();
-    if let Some(present) = present(client, key).await?.filter(|present| *present != wanted) {
+    check_type(key, present(client, key).await?, value.value_type())?;
+    client.set(key, value).await.map_err(|error| Failure::from(error).about(key))
+}
+
+/// Fails if a key exists with another type.
+pub(super) fn check_type(
+    key: &Key,
+    present: Option<ValueType>,
+    wanted: ValueType,
+) -> Result<(), Failure> {
+    if let Some(present) = present.filter(|present| *present != wanted) {
         let (present, wanted) = (types::name(present), types::name(wanted));
         let text =
             format!("{key} is of type {present}, not {wanted}; to change that, delete it first");
         return Err(Failure::new(Exit::Failed, CsError::InvalidParam, text));
     }
-    client.set(key, value).await.map_err(|error| Failure::from(error).about(key))
+    Ok(())
 }
 
 /// The type of a key, if it exists.
-async fn present(client: &Client, key: &Key) -> Result<Option<ValueType>, Failure> {
+pub(super) async fn present(client: &Client, key: &Key) -> Result<Option<ValueType>, Failure> {
     Ok(client.find::<Value>(key).await?.map(|value| value.value_type()))
 }
 
@@ -73,24 +93,22 @@ pub(super) fn read(value_type: ValueType, text: &OsStr) -> Result<Value, Failure
         ValueType::U32 => number::<u32>(text),
         ValueType::I64 => number::<i64>(text),
         ValueType::U64 => number::<u64>(text),
-        ValueType::F32 => number::<f32>(text),
-        ValueType::F64 => number::<f64>(text),
+        ValueType::F32 => float::<f32>(text),
+        ValueType::F64 => float::<f64>(text),
         ValueType::String => Some(Value::String(text.as_bytes().to_vec().into())),
-        ValueType::Binary => Some(Value::Binary(content(text)?.into())),
+        ValueType::Binary => Some(Value::Binary(input::read(Path::new(text), MAX_VALUE)?.into())),
         _ => None,
     };
     let name = types::name(value_type);
-    value.ok_or_else(|| {
-        Failure::usage(format!("{} is no value of type {name}", quoted(text.as_bytes())))
-    })
+    value
+        .ok_or_else(|| Failure::usage(format!("{} is not a valid {name}", quoted(text.as_bytes()))))
 }
 
-/// What is in a file, or comes from standard input.
-pub(super) fn content(file: &OsStr) -> Result<Vec<u8>, Failure> {
-    let mut bytes = Vec::new();
-    let read = match file.as_bytes() {
-        b"-" => io::stdin().read_to_end(&mut bytes).map(|_| bytes),
-        _ => fs::read(file),
-    };
-    read.map_err(|error| Failure::from(error).about(quoted(file.as_bytes())))
+/// Parses a float, rejecting one that would overflow to infinity or underflow to zero.
+fn float<T: Copy + FromStr + Into<f64> + Into<Value>>(text: &OsStr) -> Option<Value> {
+    let text = text.to_str()?;
+    let number: T = text.parse().ok()?;
+    let wide: f64 = number.into();
+    let is_nonzero = text.split(['e', 'E']).next()?.contains(|digit| matches!(digit, '1'..='9'));
+    (!is_nonzero || (wide.is_finite() && wide != 0.0)).then(|| number.into())
 }

@@ -40,11 +40,26 @@ struct Options {
     binary: bool,
 }
 
+impl Options {
+    /// Points to the other map if a missing key belongs there.
+    fn suggest_map(&self, key: &str, failure: Failure) -> Failure {
+        match (key.starts_with("stats"), self.stats) {
+            (true, false) => failure.advise("use --stats to read statistics"),
+            (false, true) => failure.advise("with --stats, all keys begin with `stats.`"),
+            _ => failure,
+        }
+    }
+}
+
 impl Get {
     pub(super) async fn run(&self, cluster: &Cluster, json: bool) -> Result<(), Failure> {
         let map = Map::open(cluster, self.options.stats).await?;
         for key in &self.keys {
-            let value = map.get(key).await.map_err(|error| Failure::from(error).about(key))?;
+            let value = map.get(key).await.map_err(|error| {
+                let is_missing = error.status() == Some(CsError::NotExist);
+                let failure = Failure::from(error).about(key);
+                if is_missing { self.options.suggest_map(key.as_str(), failure) } else { failure }
+            })?;
             match (json, self.quiet) {
                 (true, _) => print(json::entry(key, &value))?,
                 (false, true) => write(&text::alone(&value))?,
@@ -67,7 +82,8 @@ impl List {
         if entries.is_empty() {
             let prefixes: Vec<_> = prefixes.iter().map(Prefix::as_str).collect();
             let text = format!("no key begins with {}", prefixes.join(" or "));
-            return Err(Failure::new(Exit::Failed, CsError::NotExist, text));
+            let failure = Failure::new(Exit::Failed, CsError::NotExist, text);
+            return Err(self.options.suggest_map(prefixes[0], failure));
         }
         if json {
             return print(json!({ "keys": json::entries(&entries) }));

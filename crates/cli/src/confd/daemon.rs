@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use confd_ha::{AccessCheck, Builder, Client, Error, ProtocolVersion, Reconnect, Sizes};
-use quorate_fixtures::confd::FakeConfd;
 
-use super::{embedded, failure, token};
+use super::{failure, token};
+use crate::embedded::EmbeddedConfd;
 use crate::failure::Failure;
+use crate::log;
 use crate::seconds;
 
 /// Where the daemon is, and how to talk to it.
@@ -30,11 +31,10 @@ pub(crate) struct Target {
     /// Uses a fake daemon inside this program.
     #[arg(long, global = true)]
     embedded: bool,
-    /// How long the daemon may take to accept the connection, and for each answer. A node that becomes
-    /// secondary may take as long as it needs.
-    #[arg(long, value_name = "SECONDS", value_parser = seconds::parse, default_value = "5", global = true)]
+    /// Timeout for connecting and for each request. It does not apply to be-secondary.
+    #[arg(long, value_name = "DURATION", value_parser = seconds::positive, default_value = "5", global = true)]
     timeout: Duration,
-    /// The file with the cluster's token, without the newline at its end; `-` is the first line of
+    /// The file with the cluster's token; `-` is the first line of
     /// standard input. Defaults to the environment variable CONFD_HA_TOKEN.
     #[arg(long, value_name = "FILE", global = true)]
     token_file: Option<PathBuf>,
@@ -64,15 +64,15 @@ enum Check {
 pub(crate) struct Daemon {
     pub(crate) builder: Builder,
     /// The fake one of `--embedded`.
-    pub(crate) fake: Option<FakeConfd>,
+    pub(crate) fake: Option<EmbeddedConfd>,
 }
 
 impl Target {
     /// The daemon. Only `--embedded` starts a fake one.
-    pub(crate) async fn open(&self) -> Result<Daemon, Failure> {
-        let fake = if self.embedded { Some(embedded::start().await?) } else { None };
-        let mut builder = match fake.as_ref().and_then(FakeConfd::tcp_addr) {
-            Some(address) => Client::builder().tcp(address.to_string()).token("embedded"),
+    pub(crate) async fn open(&self, sends_token: bool) -> Result<Daemon, Failure> {
+        let fake = if self.embedded { Some(EmbeddedConfd::start().await?) } else { None };
+        let mut builder = match &fake {
+            Some(fake) => fake.builder(),
             None => Client::builder().from_env(),
         };
         builder = builder.connect_timeout(self.timeout).call_timeout(self.timeout);
@@ -85,8 +85,10 @@ impl Target {
         if let Some(path) = &self.unix {
             builder = builder.unix(path);
         }
-        if let Some(token) = token::read(self.token_file.as_deref())? {
-            builder = builder.token(token);
+        if sends_token {
+            if let Some(token) = token::read(self.token_file.as_deref())? {
+                builder = builder.token(&token);
+            }
         }
         if let Some(path) = &self.access_file {
             builder = builder.access_file(path);
@@ -121,7 +123,7 @@ impl Daemon {
         }
         match connect(builder.clone().reconnect(Reconnect::new())).await {
             Err(error) if error.is_retryable() => {
-                eprintln!("{}; waiting for it", failure::text(&error));
+                log::warn(format_args!("{}; waiting for it", failure::text(&error)));
             }
             connected => return connected,
         }

@@ -2,11 +2,10 @@
 
 use std::fmt::Display;
 
-use confd_ha::{Error, ErrorCode, ErrorKind};
-use quorate_fixtures::commands::with_causes;
+use confd_ha::{Error, ErrorCode, ErrorKind, Hint, Setting};
 
+use crate::advice::advised;
 use crate::failure::{Exit, Failure};
-use crate::options;
 
 impl From<Error> for Failure {
     fn from(error: Error) -> Self {
@@ -16,7 +15,21 @@ impl From<Error> for Failure {
 
 /// An error and its causes, in the words of this command.
 pub(crate) fn text(error: &Error) -> String {
-    options::named(with_causes(error))
+    advised(error.message(), error.hint().and_then(advice))
+}
+
+/// The advice of a hint; `None` if it concerns a setting that has no flag.
+fn advice(hint: Hint) -> Option<String> {
+    let flag = match hint.setting() {
+        None | Some(Setting::SubscriptionForm) => return Some(hint.text().to_owned()),
+        Some(Setting::Token) => "CONFD_HA_TOKEN or --token-file",
+        Some(Setting::AccessFile) => "--access-file",
+        Some(Setting::AccessCheck) => "--access-check",
+        Some(Setting::Protocol) => "--protocol",
+        Some(Setting::Sizes) => "--sizes",
+        Some(_) => return None,
+    };
+    Some(format!("{} with {flag}", hint.text()))
 }
 
 /// A failure with the code that the daemon gave for it, if it did.

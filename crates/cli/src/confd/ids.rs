@@ -8,7 +8,7 @@ use bytes::{Bytes, BytesMut};
 use confd_ha::term::{Dialect, RawTerm, TermReader, TermWriter};
 use confd_ha::{Address, NodeId};
 
-use crate::bytes::{hex, unhex};
+use crate::bytes::{printable, unhex};
 
 const TYPES: [&str; 6] = ["ipv4:", "ipv6:", "int:", "hex:", "text:", "term:"];
 
@@ -45,7 +45,7 @@ pub(crate) fn show_id(id: &NodeId) -> String {
         other => {
             let mut term = BytesMut::new();
             other.write(&mut TermWriter::new(&mut term, Dialect::Erlang));
-            format!("term:{}", hex(&term))
+            format!("term:{}", hex::encode(&term))
         }
     }
 }
@@ -72,9 +72,17 @@ pub(crate) fn show_address(address: &Address) -> String {
             Address::Text(_) => split(text),
             _ => Some(("", text)),
         }),
-        Address::Other(term) => format!("term:{}", hex(term.as_bytes())),
+        Address::Other(term) => format!("term:{}", hex::encode(term.as_bytes())),
         address => address.to_string(),
     }
+}
+
+/// Rewrites a printed id or address in hexadecimal if it is not safe for a terminal.
+pub(crate) fn for_terminal(shown: String) -> String {
+    if printable(&shown) == shown {
+        return shown;
+    }
+    format!("hex:{}", hex::encode(shown.strip_prefix("text:").unwrap_or(&shown)))
 }
 
 /// Text as it is, unless it would be read as something else (`typed`) or is no text.
@@ -85,7 +93,7 @@ fn show_bytes<'a>(
     match std::str::from_utf8(bytes) {
         Ok(text) if typed(text).is_none() => text.to_owned(),
         Ok(text) => format!("text:{text}"),
-        Err(_) => format!("hex:{}", hex(bytes)),
+        Err(_) => format!("hex:{}", hex::encode(bytes)),
     }
 }
 

@@ -2,7 +2,6 @@
 
 mod conformance;
 mod daemon;
-mod embedded;
 mod failure;
 mod ids;
 mod order;
@@ -36,7 +35,7 @@ enum Command {
 }
 
 pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
-    let daemon = args.target.open().await?;
+    let daemon = args.target.open(!matches!(args.command, Command::Watch(_))).await?;
     match &args.command {
         Command::Order(order) => order::run(daemon, order, json).await,
         Command::ReadOnly(args) => read_only::run(daemon, args, json).await,

@@ -4,8 +4,9 @@ use confd_ha::{Address, Client, Error, Node, NodeId, Status, Wait};
 use serde_json::{Value, json};
 
 use super::daemon::Daemon;
-use super::ids::{parse_address, parse_id, show_address, show_id};
+use super::ids::{for_terminal, parse_address, parse_id, show_address, show_id};
 use crate::failure::Failure;
+use crate::log;
 use crate::output::print;
 
 #[derive(Debug, clap::Subcommand)]
@@ -52,7 +53,7 @@ pub(crate) async fn run(daemon: Daemon, order: &Order, json: bool) -> Result<(),
     let named = |error| Failure::from(error).with("order", order.name());
     let client = daemon.builder.connect().await.map_err(named)?;
     if matches!(order, Order::Status) && daemon.fake.is_none() {
-        eprintln!("{TAKES_SOCKET}");
+        log::warn(TAKES_SOCKET);
     }
     let status = order.send(&client).await.map_err(named)?;
     match status {
@@ -62,7 +63,7 @@ pub(crate) async fn run(daemon: Daemon, order: &Order, json: bool) -> Result<(),
     }
 }
 
-const TAKES_SOCKET: &str = "quorate: note: status takes the daemon's HA socket from the controller \
+const TAKES_SOCKET: &str = "note: status takes the daemon's HA socket from the controller \
     that has it, and replaces the daemon's token; watch does neither";
 
 impl Order {
@@ -111,7 +112,8 @@ pub(crate) fn node_json(node: &Node) -> Value {
 }
 
 pub(crate) fn node_text(node: &Node) -> String {
-    format!("{} at {}", show_id(&node.id), show_address(&node.address))
+    let [id, address] = [show_id(&node.id), show_address(&node.address)].map(for_terminal);
+    format!("{id} at {address}")
 }
 
 fn text(status: &Status) -> String {

@@ -1,18 +1,24 @@
 //! `quorate confd run -`: many orders on one connection.
 
+use std::fmt::Display;
+
 use clap::Parser;
 use confd_ha::{Builder, Client, ErrorKind};
 use serde_json::Value;
-use tokio::io::{AsyncBufReadExt, BufReader, stdin};
 
 use super::daemon::Daemon;
 use super::failure;
 use super::order::Order;
+use crate::bytes::quoted;
 use crate::failure::{Exit, Failure, in_one_line};
+use crate::input;
 use crate::output::print;
 
-/// Sends the orders on standard input, one per line, all on one connection. Prints a line of JSON for
-/// each.
+const MAX_LINE: usize = 64 * 1024;
+
+/// Executes commands from standard input, one per line, on one connection.
+///
+/// Each line is executed as it arrives and answered with a line of JSON. Blank lines and # comments are skipped.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Only `-`, standard input.
@@ -36,8 +42,11 @@ pub(crate) async fn run(daemon: Daemon, args: &Args) -> Result<(), Failure> {
     let client = connected.map_err(|error| Failure::from(error).with("order", "connect"))?;
     let mut all_obeyed = true;
     // No read that blocks: the client looks after its connection while it waits for the next line.
-    let mut lines = BufReader::new(stdin()).lines();
-    while let Some(line) = lines.next_line().await? {
+    let mut lines = input::in_background(input::lines(MAX_LINE));
+    while let Some(line) = lines.recv().await.transpose().map_err(invalid)? {
+        let Some(line) = input::statement(&line).map_err(invalid)? else { continue };
+        let line = std::str::from_utf8(line)
+            .map_err(|_| invalid(format!("{} is not UTF-8", quoted(line))))?;
         let words: Vec<&str> = line.split_whitespace().collect();
         let Some(first) = words.first() else { continue };
         match send(&client, &words).await {
@@ -52,9 +61,12 @@ pub(crate) async fn run(daemon: Daemon, args: &Args) -> Result<(), Failure> {
     if all_obeyed { Ok(()) } else { Err(Failure::silent(Exit::Failed)) }
 }
 
+fn invalid(text: impl Display) -> Failure {
+    failure::of(ErrorKind::InvalidInput, None, text)
+}
+
 async fn send(client: &Client, words: &[&str]) -> Result<Value, Failure> {
-    let line = Line::try_parse_from(words)
-        .map_err(|error| failure::of(ErrorKind::InvalidInput, None, in_one_line(&error)))?;
+    let line = Line::try_parse_from(words).map_err(|error| invalid(in_one_line(&error)))?;
     let status = line.order.send(client).await?;
     Ok(line.order.obeyed(status.as_ref()))
 }

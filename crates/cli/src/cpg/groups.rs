@@ -60,7 +60,14 @@ impl Members {
         let members = client.membership(self.group.as_bytes()).await?;
         if members.is_empty() {
             let text = format!("no process is in the group {}", quoted(self.group.as_bytes()));
-            return Err(Failure::new(Exit::Failed, CsError::NotExist, text));
+            let failure = Failure::new(Exit::Failed, CsError::NotExist, text);
+            let with_nul = [self.group.as_bytes(), b"\0"].concat();
+            return Err(match client.membership(&with_nul[..]).await {
+                Ok(members) if !members.is_empty() => {
+                    failure.advise(format!("did you mean '{}'?", escaped(&with_nul)))
+                }
+                _ => failure,
+            });
         }
         if json {
             return print(as_json(self.group.as_bytes(), &members));

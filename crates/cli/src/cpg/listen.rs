@@ -9,7 +9,7 @@ use super::{group_name, show};
 use crate::cluster::Cluster;
 use crate::ending::Ending;
 use crate::failure::Failure;
-use crate::output::stream;
+use crate::output::{Timestamps, stream};
 use crate::seconds;
 
 /// Joins a group, and shows its messages, and which processes join and leave.
@@ -20,16 +20,18 @@ use crate::seconds;
 pub(crate) struct Listen {
     #[arg(value_parser = group_name())]
     group: GroupName,
-    /// Ends after N messages.
+    /// Exits after N messages.
     #[arg(long, value_name = "N", value_parser = value_parser!(u64).range(1..))]
     count: Option<u64>,
-    /// Ends after S seconds.
-    #[arg(long, value_name = "S", value_parser = seconds::parse, allow_negative_numbers = true)]
+    /// Exits after this duration.
+    #[arg(long, value_name = "DURATION", value_parser = seconds::parse, allow_negative_numbers = true)]
     seconds: Option<Duration>,
-    /// How many events may wait for whatever reads the output. With one more, or more than 64 MiB, this
-    /// process is out of the group, and ends.
+    /// How many events may be queued for a slow reader. Beyond that, or 64 MiB, this process leaves the
+    /// group and fails.
     #[arg(long, value_name = "N")]
     event_capacity: Option<usize>,
+    #[command(flatten)]
+    timestamps: Timestamps,
 }
 
 impl Listen {
@@ -50,10 +52,10 @@ impl Listen {
             while left != Some(0) {
                 let Some(event) = events.next().await else { break };
                 if event.as_ref().is_err_and(|error| error.kind() == ErrorKind::Overflowed) {
-                    stream(show::evicted(json)).await?;
+                    stream(self.timestamps.add(show::evicted(json), json)).await?;
                 }
                 let event = event?;
-                stream(show::line(&event, json)).await?;
+                stream(self.timestamps.add(show::line(&event, json), json)).await?;
                 if let Event::Message(_) = event {
                     left = left.map(|left| left - 1);
                 }

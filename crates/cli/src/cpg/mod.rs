@@ -10,10 +10,13 @@ use std::os::unix::ffi::OsStringExt;
 use clap::builder::{OsStringValueParser, TypedValueParser};
 use corosync_cpg::{Address, GroupName};
 
+use crate::bytes::unescaped;
 use crate::cluster::Target;
 use crate::failure::Failure;
 
 /// Shows process groups, listens to their messages, and sends some.
+///
+/// GROUP accepts the escapes that `groups` prints. Pacemaker's names end in NUL: 'crmd\x00'.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(flatten)]
@@ -40,9 +43,9 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
     }
 }
 
-/// Reads the name of a group, which need not be text.
+/// Reads the name of a group, with the escapes that `groups` prints.
 fn group_name() -> impl TypedValueParser<Value = GroupName> {
-    OsStringValueParser::new().try_map(|name| GroupName::new(name.into_vec()))
+    OsStringValueParser::new().try_map(|name| GroupName::new(unescaped(&name.into_vec())))
 }
 
 /// A process for programs: its node and its process id.

@@ -1,9 +1,9 @@
 //! `quorate cpg send`: messages to a group.
 
 use std::ffi::OsString;
-use std::io::{self, BufRead, Read};
+use std::iter;
 use std::os::unix::ffi::OsStringExt;
-use std::{iter, thread};
+use std::path::Path;
 
 use bytes::Bytes;
 use clap::value_parser;
@@ -15,7 +15,11 @@ use tokio::time::timeout;
 use super::group_name;
 use crate::cluster::Cluster;
 use crate::failure::Failure;
+use crate::input;
 use crate::output::print;
+
+/// The largest message that a client accepts by default.
+const MAX_MESSAGE: usize = 16 * 1024 * 1024;
 
 /// Joins a group, sends it messages, waits until they are delivered, and leaves.
 #[derive(Debug, clap::Args)]
@@ -41,6 +45,7 @@ impl Send {
         let mut messages = self.messages();
         let mut sent = 0;
         while let Some(message) = messages.recv().await.transpose()? {
+            let message = Bytes::from(message);
             for _ in 0..self.count {
                 member.send(message.clone()).await?;
                 sent += 1;
@@ -58,26 +63,15 @@ impl Send {
     }
 
     /// The messages. A thread reads them, since standard input may have to be waited for.
-    fn messages(&self) -> mpsc::Receiver<io::Result<Bytes>> {
-        let (sender, messages) = mpsc::channel(100);
-        let (text, whole) = (self.text.clone(), self.whole);
-        thread::spawn(move || {
-            let mut all =
-                if text == "-" { read(whole) } else { Box::new(iter::once(Ok(text.into_vec()))) };
-            all.try_for_each(|message| sender.blocking_send(message.map(Bytes::from)))
-        });
-        messages
+    fn messages(&self) -> mpsc::Receiver<Result<Vec<u8>, Failure>> {
+        if self.text != "-" {
+            input::in_background(iter::once(Ok(self.text.clone().into_vec())))
+        } else if self.whole {
+            input::in_background(iter::once_with(|| input::read(Path::new("-"), MAX_MESSAGE)))
+        } else {
+            input::in_background(input::lines(MAX_MESSAGE))
+        }
     }
-}
-
-/// Standard input, whole or by its lines.
-fn read(whole: bool) -> Box<dyn Iterator<Item = io::Result<Vec<u8>>>> {
-    let mut input = io::stdin().lock();
-    if !whole {
-        return Box::new(input.split(b'\n'));
-    }
-    let mut all = Vec::new();
-    Box::new(iter::once(input.read_to_end(&mut all).map(|_| all)))
 }
 
 /// Counts the messages of a member that are delivered to itself, in a task of its own.

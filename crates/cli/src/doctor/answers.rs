@@ -1,24 +1,25 @@
 //! What corosync answers.
 
-use corosync_cfg::NodeStatus;
-use corosync_cmap::{NodeId, Nodes};
+use std::time::Duration;
+
 use qbipc::engine::{Error, ErrorKind};
-use quorate_fixtures::corosync::engine::ServiceName;
-use votequorum::NodeInfo;
 
 use super::map::Map;
 use super::pauses::PAUSES;
 use crate::cluster::Cluster;
+use crate::state::{Config, Links, Quorum, on_new_connection};
+
+/// Longer than an ordinary membership change takes.
+const PATIENCE: Duration = Duration::from_secs(1);
 
 /// An answer of each service, or why there is none.
 pub(crate) struct Answers {
-    pub(crate) cmap: Result<(Map, Nodes), Error>,
-    cfg: Result<NodeId, Error>,
+    pub(crate) cmap: Result<(Map, Config), Error>,
+    cfg: Result<(), Error>,
     cpg: Result<(), Error>,
     quorum: Result<(), Error>,
-    pub(crate) votequorum: Result<NodeInfo, Error>,
-    /// The other nodes, as the transport sees them.
-    pub(crate) peers: Result<Vec<NodeStatus>, Error>,
+    pub(crate) votequorum: Result<Quorum, Error>,
+    pub(crate) links: Result<Links, Error>,
     /// When corosync was not scheduled in time.
     pub(crate) pauses: Result<Map, Error>,
 }
@@ -27,36 +28,35 @@ impl Answers {
     /// Asks all services at the same time: each has the whole of the timeout.
     pub(crate) async fn ask(cluster: &Cluster) -> Self {
         let (cmap, cfg, cpg, quorum, votequorum) = tokio::join!(
-            async {
+            on_new_connection(PATIENCE, || async {
                 let client = cluster.cmap().connect().await?;
-                let map = Map::new(client.entries("").await?);
-                Ok((map, client.configured_nodes().await?))
-            },
-            async { cluster.cfg().connect().await?.local_node().await },
+                Ok((Map::new(client.entries("").await?), Config::read(&client).await?))
+            }),
+            async { cluster.cfg().connect().await?.local_node().await.map(drop) },
             async { cluster.cpg().connect().await?.local_node().await.map(drop) },
             async { cluster.quorum().connect().await?.quorate().await.map(drop) },
-            async { cluster.votequorum().connect().await?.local_info().await },
+            async {
+                let client = cluster.votequorum().connect().await?;
+                Quorum::settled(cluster, &client, PATIENCE).await
+            },
         );
-        let (peers, pauses) = match (&cmap, &cfg) {
-            // It aborts when it is asked for either.
-            (Ok((_, nodes)), _) if nodes.may_be_corosync_2() => {
-                let since = |request| Error::not_supported(request, "it came with corosync 3");
-                (Err(since("NODESTATUSGET")), Err(since("SET_CURRENT_MAP")))
+        let (links, pauses) = match (&cmap, &cfg) {
+            (Ok((_, config)), Ok(())) => {
+                tokio::join!(Links::fetch(cluster, config), pauses(cluster, config))
             }
-            (Ok((_, nodes)), Ok(own)) => tokio::join!(peers(cluster, nodes, *own), pauses(cluster)),
             (Err(error), _) | (_, Err(error)) => (Err(error.clone()), Err(error.clone())),
         };
-        Self { cmap, cfg, cpg, quorum, votequorum, peers, pauses }
+        Self { cmap, cfg, cpg, quorum, votequorum, links, pauses }
     }
 
     /// The services, each with the reason why it has not answered.
-    pub(crate) fn services(&self) -> [(ServiceName, Option<&Error>); 5] {
+    pub(crate) fn services(&self) -> [(&'static str, Option<&Error>); 5] {
         [
-            (ServiceName::Cmap, self.cmap.as_ref().err()),
-            (ServiceName::Cfg, self.cfg.as_ref().err()),
-            (ServiceName::Cpg, self.cpg.as_ref().err()),
-            (ServiceName::Quorum, self.quorum.as_ref().err()),
-            (ServiceName::Votequorum, self.votequorum.as_ref().err()),
+            ("cmap", self.cmap.as_ref().err()),
+            ("cfg", self.cfg.as_ref().err()),
+            ("cpg", self.cpg.as_ref().err()),
+            ("quorum", self.quorum.as_ref().err()),
+            ("votequorum", self.votequorum.as_ref().err()),
         ]
     }
 
@@ -69,15 +69,10 @@ impl Answers {
     }
 }
 
-async fn peers(cluster: &Cluster, nodes: &Nodes, own: NodeId) -> Result<Vec<NodeStatus>, Error> {
-    let client = cluster.cfg().connect().await?;
-    let mut peers = Vec::new();
-    for node in nodes.iter().filter(|node| node.id != own) {
-        peers.push(client.node_status(node.id).await?);
+async fn pauses(cluster: &Cluster, config: &Config) -> Result<Map, Error> {
+    // It would abort.
+    if config.nodes.may_be_corosync_2() {
+        return Err(Error::not_supported("SET_CURRENT_MAP", "it came with corosync 3"));
     }
-    Ok(peers)
-}
-
-async fn pauses(cluster: &Cluster) -> Result<Map, Error> {
     Ok(Map::new(cluster.stats().connect().await?.entries(PAUSES).await?))
 }

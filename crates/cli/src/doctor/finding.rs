@@ -3,12 +3,15 @@ use std::fmt;
 use qbipc::engine::Error;
 use serde_json::{Value, json};
 
+use crate::advice;
+use crate::bytes::printable;
+
 /// What a check has found: a line of the report.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Finding {
-    check: Check,
+    pub(crate) check: Check,
     verdict: Verdict,
-    what: String,
+    pub(crate) what: String,
     remedy: Option<String>,
 }
 
@@ -33,15 +36,17 @@ pub(crate) enum Check {
     QuorumDevice,
     TwoNodes,
     ExpectedVotes,
+    Config,
     Nodes,
     Links,
+    Delivery,
     Pauses,
     Leftovers,
 }
 
 impl Finding {
     pub(crate) fn ok(check: Check, what: impl Into<String>) -> Self {
-        Self { check, verdict: Verdict::Ok, what: what.into(), remedy: None }
+        Self { check, verdict: Verdict::Ok, what: printable(what.into()), remedy: None }
     }
 
     pub(crate) fn note(check: Check, what: impl Into<String>) -> Self {
@@ -58,12 +63,12 @@ impl Finding {
 
     /// A check that corosync would not answer.
     pub(crate) fn not_looked_at(check: Check, error: &Error) -> Self {
-        Self::note(check, format!("not looked at: {error}"))
+        Self::note(check, format!("not checked: {}", advice::text(error)))
     }
 
     /// Adds what can be done about it.
     pub(crate) fn remedy(self, remedy: impl Into<String>) -> Self {
-        Self { remedy: Some(remedy.into()), ..self }
+        Self { remedy: Some(printable(remedy.into())), ..self }
     }
 
     pub(crate) fn is_problem(&self) -> bool {
@@ -111,6 +116,8 @@ impl Check {
             Self::QuorumDevice => "quorum_device",
             Self::TwoNodes => "two_nodes",
             Self::ExpectedVotes => "expected_votes",
+            Self::Config => "config",
+            Self::Delivery => "delivery",
             Self::Nodes => "nodes",
             Self::Links => "links",
             Self::Pauses => "pauses",

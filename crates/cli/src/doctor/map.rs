@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use corosync_cmap::{Entry, Value};
 
+use crate::state::number_of;
+
 /// What cmap holds.
 #[derive(Debug, Default)]
 pub(crate) struct Map(BTreeMap<String, Value>);
@@ -15,8 +17,7 @@ impl Map {
 
     /// A number, or text that is one: what corosync does not know the type of is text.
     pub(crate) fn number(&self, key: &str) -> Option<i128> {
-        let value = self.0.get(key)?;
-        value.as_integer().or_else(|| value.as_str()?.parse().ok())
+        number_of(self.0.get(key)?)
     }
 
     pub(crate) fn text(&self, key: &str) -> Option<&str> {

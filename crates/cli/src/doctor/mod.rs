@@ -1,9 +1,12 @@
 //! `quorate doctor`: why corosync does not work, or is not reached.
 
 mod answers;
+mod config;
+mod delivery;
 mod finding;
 mod leftovers;
 mod map;
+pub(crate) mod nagios;
 mod nodes;
 mod pauses;
 mod place;
@@ -12,7 +15,6 @@ mod services;
 mod version;
 mod votes;
 
-use corosync_cmap::Nodes;
 use serde_json::json;
 
 use self::answers::Answers;
@@ -22,21 +24,29 @@ use self::process::Process;
 use crate::cluster::{Cluster, Target};
 use crate::failure::{Exit, Failure};
 use crate::output::print;
+use crate::state::Config;
 
-/// Finds out why corosync does not work, or is not reached, and says what to do about it.
+/// Diagnoses the local corosync and its cluster, and suggests fixes.
 ///
-/// A line for each finding, in the order in which one would look. Exit status: 0 no problem, 1
-/// problems, 3 corosync is not there or does not answer. Any user may run it.
+/// Exit status: 0 no problem, 1 problems, 3 corosync is unavailable or unresponsive. Any user may run it.
+/// To test delivery, it briefly joins a process group of its own.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
+    /// Acts as a Nagios plugin: 0 OK, 1 WARNING (degraded), 2 CRITICAL (no quorum, delivery or corosync),
+    /// 3 UNKNOWN (no access).
+    #[arg(long, conflicts_with = "json")]
+    nagios: bool,
     #[command(flatten)]
     target: Target,
 }
 
 pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
     let cluster = args.target.open()?;
-    let answers = Answers::ask(&cluster).await;
-    let findings = examine(&cluster, &answers);
+    let answers = Box::pin(Answers::ask(&cluster)).await;
+    let findings = examine(&cluster, &answers).await;
+    if args.nagios {
+        return nagios::report(&findings, &answers);
+    }
     let has_problem = findings.iter().any(Finding::is_problem);
     if json {
         let findings: Vec<_> = findings.iter().map(Finding::to_json).collect();
@@ -52,12 +62,15 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
 }
 
 /// All that there is to say, in the order in which one would look.
-fn examine(cluster: &Cluster, answers: &Answers) -> Vec<Finding> {
+async fn examine(cluster: &Cluster, answers: &Answers) -> Vec<Finding> {
     let mut findings = Vec::new();
     // A fake has neither a process nor a program of that name, and removes its files.
     let is_corosync = cluster.is_corosync();
+    let mut is_here = false;
     if let Some(own) = Process::own(cluster.shm_root()).filter(|_| is_corosync) {
-        findings.extend(place::check(&own, &Process::corosyncs(), answers.is_there()));
+        let corosyncs = Process::corosyncs();
+        is_here = corosyncs.iter().any(|process| process.network == own.network);
+        findings.extend(place::check(&own, &corosyncs, answers.is_there()));
     }
     findings.extend(services::user(answers));
     // What is wrong so far is the reason why they do not answer.
@@ -65,15 +78,21 @@ fn examine(cluster: &Cluster, answers: &Answers) -> Vec<Finding> {
         findings.extend(services::services(answers));
     }
     findings.extend(version::check().filter(|_| is_corosync));
-    if let Ok(info) = &answers.votequorum {
-        findings.push(votes::quorum(info));
-        findings.extend(votes::device(info));
+    if let Ok(quorum) = &answers.votequorum {
+        let unknown = Config::default();
+        findings.push(votes::quorum(quorum));
+        findings.extend(votes::device(
+            quorum,
+            answers.cmap.as_ref().map_or(&unknown, |(_, config)| config),
+        ));
     }
     match &answers.cmap {
-        Ok((map, nodes)) => findings.extend(configured(answers, map, nodes)),
+        Ok((map, config)) => {
+            findings.extend(configured(cluster, answers, map, config, is_here).await);
+        }
         Err(_) => findings.push(Finding::note(
             Check::Services,
-            "not looked at, because cmap does not answer: settings, nodes, links, pauses",
+            "not checked, because cmap does not answer: settings, nodes, links, delivery, pauses",
         )),
     }
     findings.extend(leftovers::check(cluster.shm_root()).filter(|_| is_corosync));
@@ -81,21 +100,34 @@ fn examine(cluster: &Cluster, answers: &Answers) -> Vec<Finding> {
 }
 
 /// Whether the cluster is as it is configured.
-fn configured(answers: &Answers, map: &Map, nodes: &Nodes) -> Vec<Finding> {
+async fn configured(
+    cluster: &Cluster,
+    answers: &Answers,
+    map: &Map,
+    config: &Config,
+    is_here: bool,
+) -> Vec<Finding> {
     let mut findings = Vec::new();
-    findings.extend(votes::two_nodes(map, nodes));
-    if let Ok(info) = &answers.votequorum {
-        findings.extend(votes::expected(map, nodes, info));
+    findings.extend(votes::two_nodes(map, config));
+    if let Ok(quorum) = &answers.votequorum {
+        findings.extend(votes::expected(map, &config.nodes, &quorum.local));
     }
-    if !nodes.may_be_corosync_2() {
-        findings.extend(nodes::missing(nodes, answers.peers.as_deref().unwrap_or_default()));
+    let is_corosync_3 = !config.nodes.may_be_corosync_2();
+    if is_corosync_3 {
+        findings.extend(config::check(config));
+        findings.extend(nodes::missing(config, answers.links.as_ref().ok(), is_here));
     }
-    match &answers.peers {
-        Ok(peers) => findings.extend(nodes::links(peers)),
+    match &answers.links {
+        Ok(links) => findings.extend(nodes::links(config, links)),
         Err(error) => findings.push(Finding::not_looked_at(Check::Links, error)),
     }
+    // corosync accepts no messages while the quorum is undecided.
+    if is_corosync_3 && !answers.votequorum.as_ref().is_ok_and(|quorum| quorum.decided().is_none())
+    {
+        findings.push(delivery::check(cluster).await);
+    }
     findings.push(match &answers.pauses {
-        Ok(pauses) => pauses::check(pauses, map.number("runtime.config.totem.token")),
+        Ok(pauses) => pauses::check(pauses, map.number(Config::TOKEN)),
         Err(error) => Finding::not_looked_at(Check::Pauses, error),
     });
     findings

@@ -1,85 +1,135 @@
 //! The other nodes, and the links to them.
 
-use corosync_cfg::NodeStatus;
-use corosync_cmap::{Node, Nodes};
+use std::io::ErrorKind;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
+
+use corosync_cmap::Node;
 
 use super::finding::{Check, Finding};
+use crate::output::join;
+use crate::state::{Config, Links, LocalFault, is_loopback};
 
-/// Which nodes are configured, and no members.
-pub(crate) fn missing(nodes: &Nodes, peers: &[NodeStatus]) -> Vec<Finding> {
-    let missing: Vec<_> = nodes.iter().filter(|node| !node.is_member()).collect();
+/// Which nodes are configured but not members. `is_here` says that corosync uses this process's routes.
+pub(crate) fn missing(config: &Config, links: Option<&Links>, is_here: bool) -> Vec<Finding> {
+    let finding = |node: &Node| {
+        let names = join(node.name.iter().chain(node.addresses.values()), ", ");
+        let what = format!("node {} ({names}) is configured, but not a member", node.id);
+        if let Some(cause) = links.and_then(|links| local_cause(node, config, links, is_here)) {
+            return Finding::problem(Check::Nodes, what, cause);
+        }
+        let causes =
+            if links.is_some_and(|links| links.reaches(node.id)) { REACHABLE } else { UNREACHABLE };
+        match (node.config_version, config.version) {
+            (Some(theirs @ 1..), Some(ours)) if theirs < ours => Finding::problem(
+                Check::Nodes,
+                format!("{what}; it last had config_version {theirs}, and this node has {ours}"),
+                "corosync exits when it joins with an older version: copy corosync.conf there, then start it",
+            ),
+            _ => Finding::problem(Check::Nodes, what, causes),
+        }
+    };
+    let missing: Vec<_> =
+        config.nodes.iter().filter(|node| !node.is_member()).map(finding).collect();
     if missing.is_empty() {
-        let what = format!("all configured nodes are members ({})", nodes.len());
+        let what = format!("all configured nodes are members ({})", config.nodes.len());
         return vec![Finding::ok(Check::Nodes, what)];
     }
-    missing.into_iter().map(|node| absent(node, peers)).collect()
+    missing
 }
 
-fn absent(node: &Node, peers: &[NodeStatus]) -> Finding {
-    let what = format!("node {} is configured, but not a member", described(node));
-    let is_reachable = peers.iter().any(|peer| peer.node == node.id && peer.reachable);
-    let remedy = if is_reachable {
-        "its corosync is reachable, but does not join: see its log, and compare the configurations"
-    } else {
-        "start corosync there. If it runs, is its UDP port, which defaults to 5405, open both ways?"
+const REACHABLE: &str = "its corosync answers pings. Possible causes: the path MTU is too small \
+    (`ping -M do -s 1472 ADDRESS`); corosync.conf differs (`journalctl -u corosync` there)";
+
+const UNREACHABLE: &str = "possible causes: corosync is not running there (`quorate doctor` there); \
+    the network or a firewall blocks its UDP port (`tcpdump udp port 5405` on both nodes); \
+    the authkeys differ (`sha256sum /etc/corosync/authkey` on both); \
+    the path MTU is too small (`ping -M do -s 1472 ADDRESS`)";
+
+/// A fault on this node that explains why a peer is missing.
+fn local_cause(node: &Node, config: &Config, links: &Links, is_here: bool) -> Option<&'static str> {
+    let faults = links.local_faults(config);
+    let is_every_address = |test: fn(&str) -> bool| {
+        links.to(node.id).next().is_some() && links.to(node.id).all(|link| test(&link.address))
     };
-    Finding::problem(Check::Nodes, what, remedy)
-}
-
-/// `3 (n3, 10.9.8.3)`.
-fn described(node: &Node) -> String {
-    let names = node.name.iter().chain(node.addresses.values());
-    let names: Vec<_> = names.map(String::as_str).collect();
-    format!("{} ({})", node.id, names.join(", "))
-}
-
-/// Which links are down, although the node at their other end is reachable over another.
-pub(crate) fn links(peers: &[NodeStatus]) -> Vec<Finding> {
-    let links = peers.iter().filter(|peer| peer.reachable).flat_map(|peer| {
-        let links = (0u8..).zip(peer.links.iter()).filter(|(_, link)| link.enabled);
-        links.map(|(number, link)| (peer.node, number, link))
-    });
-    let (up, down): (Vec<_>, Vec<_>) = links.partition(|(_, _, link)| link.connected);
-    if down.is_empty() {
-        let what = format!("all links to reachable nodes work ({})", up.len());
-        return if up.is_empty() { Vec::new() } else { vec![Finding::ok(Check::Links, what)] };
+    if !faults.is_empty() && faults.iter().all(|(_, fault)| fault.is_some()) {
+        Some("the fault is on this node, which has no usable link: see `links`")
+    } else if is_every_address(is_loopback) && !links.local_address(0).is_some_and(is_loopback) {
+        Some(
+            "its name resolves to a loopback address on this node: fix /etc/hosts and restart corosync",
+        )
+    } else if is_here && is_every_address(is_unroutable) {
+        Some(
+            "this node has no route to it, as when an interface is down: see `ip link` and `ip route`",
+        )
+    } else {
+        None
     }
+}
+
+/// Looks up the route. Connecting a UDP socket sends nothing.
+fn is_unroutable(address: &str) -> bool {
+    let Ok(address) = address.parse::<IpAddr>() else { return false };
+    let any: IpAddr =
+        if address.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+    let connected = UdpSocket::bind((any, 0)).and_then(|socket| socket.connect((address, 5405)));
+    connected.is_err_and(|error| error.kind() == ErrorKind::NetworkUnreachable)
+}
+
+/// Which links are faulty on this node, or down to a node that another link reaches.
+pub(crate) fn links(config: &Config, links: &Links) -> Vec<Finding> {
+    let local = links.local_faults(config).into_iter().filter_map(|(number, fault)| {
+        Some(match fault? {
+            LocalFault::Disabled => Finding::problem(
+                Check::Links,
+                format!("link {number} is disabled on this node"),
+                "its interface is down or has lost its address: see `ip address`",
+            ),
+            LocalFault::Loopback => Finding::problem(
+                Check::Links,
+                format!("link {number} is bound to the loopback address {}", links.local_address(number)?),
+                format!("fix this node's name in /etc/hosts, or put its IP address in `ring{number}_addr`; then restart corosync"),
+            ),
+        })
+    });
+    let reachable = links.remote().filter(|(node, ..)| links.reaches(*node));
+    let (up, down): (Vec<_>, Vec<_>) = reachable.partition(|(.., link)| link.is_connected);
     let down = down.into_iter().map(|(node, number, link)| {
-        let from = link.local().map(|local| format!("from {local} ")).unwrap_or_default();
+        let from =
+            link.local_address.as_ref().map(|local| format!("from {local} ")).unwrap_or_default();
         Finding::problem(
             Check::Links,
-            format!("link {number} to node {node} is down, {from}to {}", link.peer()),
-            "look at that network, and at its firewalls. Other links carry everything meanwhile",
+            format!("link {number} to node {node} is down, {from}to {}", link.address),
+            "check that network and its firewalls; the other links carry all traffic meanwhile",
         )
     });
-    down.collect()
+    let mut findings: Vec<_> = local.chain(down).collect();
+    if findings.is_empty() && !up.is_empty() {
+        let what = format!("all links to reachable nodes are up ({})", up.len());
+        findings.push(Finding::ok(Check::Links, what));
+    }
+    findings
 }
 
 #[cfg(test)]
 mod tests {
-    use corosync_cfg::LinkStatus;
-    use corosync_cmap::NodeId;
-
     use super::*;
+    use crate::state::Link;
 
-    fn peer(id: u32, reachable: bool, links: [bool; 2]) -> NodeStatus {
-        let links = links.map(|connected| {
-            let mut link = LinkStatus::default();
-            (link.enabled, link.connected) = (true, connected);
-            link
-        });
-        let mut peer = NodeStatus::new(NodeId::new(id));
-        (peer.reachable, peer.links) = (reachable, links.into_iter().collect());
-        peer
+    fn check(peers: &[[bool; 2]]) -> Vec<Finding> {
+        let mut state = Links::default();
+        for (id, peer) in (2u32..).zip(peers) {
+            for (number, is_connected) in (0..).zip(*peer) {
+                state.all.insert((id.into(), number), Link { is_connected, ..Link::default() });
+            }
+        }
+        links(&Config::default(), &state)
     }
 
     #[test]
     fn a_link_that_is_down_is_told_if_its_node_is_reachable() {
-        let works = peer(2, true, [true, true]);
-        let ends = peer(3, false, [false, false]);
-        let found = links(&[works.clone(), ends.clone()]);
+        let found = check(&[[true, true], [false, false]]);
         assert!(matches!(&found[..], [all] if !all.is_problem()), "{found:?}");
-        let found = links(&[works, ends, peer(4, true, [true, false])]);
+        let found = check(&[[true, true], [false, false], [true, false]]);
         assert!(matches!(&found[..], [down] if down.is_problem()), "{found:?}");
         assert!(found[0].to_string().contains("link 1 to node 4 is down"), "{found:?}");
     }

@@ -31,8 +31,7 @@ pub(crate) fn check(pauses: &Map, token: Option<i128>) -> Finding {
         what += &format!("; after {token} ms the other nodes go on without it");
     }
     Finding::note(Check::Pauses, what).remedy(
-        "is the machine overloaded, does it swap, was it suspended or migrated? Else give corosync more \
-         time, with `token` in `totem`",
+        "check for overload, swapping, and suspension or migration of the machine, or raise `totem.token`",
     )
 }
 

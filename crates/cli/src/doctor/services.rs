@@ -4,19 +4,18 @@ use std::error::Error as _;
 
 use qbipc::ConnectError;
 use qbipc::engine::{Error, ErrorKind};
-use quorate_fixtures::corosync::engine::ServiceName;
 
 use super::answers::Answers;
 use super::finding::{Check, Finding};
 use super::map::Map;
-use crate::options;
+use crate::advice;
 
 /// Whether corosync lets this user in.
 pub(crate) fn user(answers: &Answers) -> Option<Finding> {
     let (uid, gid) = (rustix::process::getuid(), rustix::process::getgid());
     let mut errors = answers.services().into_iter().filter_map(|(_, error)| error);
     if let Some(error) = errors.find(|error| error.kind() == ErrorKind::AccessDenied) {
-        let what = format!("corosync does not let user {uid} with group {gid} in");
+        let what = format!("corosync does not authorize user {uid} with group {gid}");
         return Some(Finding::problem(Check::User, what, remedy(error)));
     }
     let (map, _) = answers.cmap.as_ref().ok()?;
@@ -24,7 +23,7 @@ pub(crate) fn user(answers: &Answers) -> Option<Finding> {
         [] => "no others".into(),
         others => others.join(", "),
     };
-    let what = format!("user {uid} may connect; `uidgid` lets in {others}");
+    let what = format!("user {uid} may connect; `uidgid` authorizes {others}");
     Some(Finding::ok(Check::User, what))
 }
 
@@ -46,7 +45,7 @@ pub(crate) fn services(answers: &Answers) -> Vec<Finding> {
     let services = answers.services();
     let names = |failed: bool| {
         let names = services.iter().filter(|(_, error)| error.is_some() == failed);
-        names.map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(", ")
+        names.map(|(name, _)| *name).collect::<Vec<_>>().join(", ")
     };
     let mut failed =
         services.iter().filter_map(|(name, error)| Some((*name, (*error)?))).peekable();
@@ -62,16 +61,14 @@ pub(crate) fn services(answers: &Answers) -> Vec<Finding> {
 }
 
 /// A service that does not answer, while others do.
-fn one(name: ServiceName, error: &Error, answers: &Answers) -> Finding {
+fn one(name: &str, error: &Error, answers: &Answers) -> Finding {
     let provider = answers.cmap.as_ref().ok().map(|(map, _)| map.text("quorum.provider"));
     match provider {
-        Some(provider)
-            if name == ServiceName::Votequorum && provider != Some("corosync_votequorum") =>
-        {
+        Some(provider) if name == "votequorum" && provider != Some("corosync_votequorum") => {
             let provider = provider.unwrap_or("not set");
             Finding::problem(
                 Check::Services,
-                format!("votequorum is not there: `quorum.provider` is {provider}"),
+                format!("votequorum is unavailable: `quorum.provider` is {provider}"),
                 "set `provider: corosync_votequorum` in `quorum` of corosync.conf, and restart \
                  corosync. Until then every partition counts as quorate",
             )
@@ -88,10 +85,9 @@ fn connect_error(error: &Error) -> Option<&ConnectError> {
 }
 
 fn reason(error: &Error) -> String {
-    connect_error(error).map_or_else(|| options::named(error), ToString::to_string)
+    connect_error(error).map_or_else(|| error.message().to_string(), ToString::to_string)
 }
 
 fn remedy(error: &Error) -> String {
-    let remedy = connect_error(error).and_then(ConnectError::remedy);
-    options::named(remedy.unwrap_or("see corosync's log"))
+    error.hint().and_then(advice::of).unwrap_or_else(|| "see corosync's log".into())
 }

@@ -2,8 +2,6 @@
 
 use std::process::Command;
 
-use quorate_fixtures::live::Version;
-
 use super::finding::{Check, Finding};
 
 /// Where it is installed is not in the search path of every user.
@@ -15,7 +13,9 @@ pub(crate) fn check() -> Option<Finding> {
         PROGRAMS.iter().filter_map(|program| Command::new(program).arg("-v").output().ok());
     let text = String::from_utf8(outputs.next()?.stdout).ok()?;
     let version = text.split('\'').nth(1)?;
-    let lacks = if Version::parse(&text)?.has_extra_info() {
+    // Development builds have a fourth number.
+    let numbers = version.split(['.', '-']).map_while(|number| number.parse::<u32>().ok());
+    let lacks = if numbers.gt([3, 1, 10, 0]) {
         ""
     } else {
         "; it lacks the extra information of quorum devices, which came after 3.1.10"

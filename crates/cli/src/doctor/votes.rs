@@ -1,50 +1,84 @@
 //! Whether the partition is quorate, and whether the settings fit the nodes.
 
-use corosync_cmap::Nodes;
-use votequorum::{NodeInfo, NodeInfoFlags};
+use corosync_cmap::{NodeId, Nodes};
+use votequorum::NodeInfo;
 
 use super::finding::{Check, Finding};
 use super::map::Map;
+use crate::output::join;
+use crate::state::{Config, Device, Node, Quorate, Quorum};
 
 /// Whether this partition has enough votes.
-pub(crate) fn quorum(info: &NodeInfo) -> Finding {
-    let NodeInfo { total_votes, expected_votes, quorum, .. } = info;
-    let votes = format!("{total_votes} of {expected_votes} votes are present, {quorum} are needed");
-    if info.flags.contains(NodeInfoFlags::QUORATE) {
-        return Finding::ok(Check::Quorum, format!("this partition is quorate: {votes}"));
-    }
-    let remedy = if total_votes >= quorum {
-        "with `wait_for_all` or `two_node`, all nodes have to be there once after a start: start the \
-         others"
-    } else {
-        "bring back what is missing"
+pub(crate) fn quorum(quorum: &Quorum) -> Finding {
+    let votes = quorum.votes();
+    let remedy = match quorum.quorate {
+        Quorate::Yes => {
+            return Finding::ok(Check::Quorum, format!("this partition is quorate: {votes}"));
+        }
+        Quorate::Undecided => {
+            return Finding::problem(
+                Check::Quorum,
+                format!("the quorum of ring {} is undecided", quorum.ring_id),
+                "corosync is waiting for the quorum device, or for the members to synchronize; \
+                 `quorate watch` shows the decision",
+            );
+        }
+        Quorate::No if quorum.local.total_votes >= quorum.local.quorum => {
+            "start the other nodes: with `wait_for_all` or `two_node`, all must join once after a start"
+        }
+        Quorate::No => "restore the missing nodes or the quorum device",
     };
     Finding::problem(Check::Quorum, format!("this partition is not quorate: {votes}"), remedy)
 }
 
-/// Whether the quorum device votes, if one is configured.
-pub(crate) fn device(info: &NodeInfo) -> Option<Finding> {
-    let name = info.qdevice_name.as_ref().map(ToString::to_string).unwrap_or_default();
-    if info.qdevice_votes == 0 {
-        return None;
+/// Whether the quorum device, if one is configured, votes on every member.
+pub(crate) fn device(quorum: &Quorum, config: &Config) -> Vec<Finding> {
+    const CHECK: Check = Check::QuorumDevice;
+    if quorum.quorate == Quorate::Undecided && quorum.devices().next().is_some() {
+        return vec![Finding::note(
+            CHECK,
+            "the quorum device has not voted on this membership yet",
+        )];
     }
-    Some(if !info.flags.contains(NodeInfoFlags::QDEVICE_REGISTERED) {
-        Finding::problem(
-            Check::QuorumDevice,
-            "a quorum device is configured, but none is registered",
-            "start it, as with `systemctl start corosync-qdevice` or `quorate qdevice run`",
-        )
-    } else if !info.flags.contains(NodeInfoFlags::QDEVICE_CAST_VOTE) {
-        Finding::note(Check::QuorumDevice, format!("the quorum device {name} does not vote here"))
-            .remedy("it votes for other nodes, or does not reach what it asks: see its log")
-    } else {
-        Finding::ok(Check::QuorumDevice, format!("the quorum device {name} votes"))
-    })
+    // In a minority, withholding the vote is the device's job.
+    let should_vote =
+        quorum.quorate == Quorate::Yes || !Node::all(quorum, config).iter().any(Node::is_missing);
+    let finding = |state| {
+        let nodes = quorum.devices().filter(|(_, device)| *device == state);
+        let nodes = join(nodes.map(|(id, _)| config.name(id)), ", ");
+        let what = |verb| format!("the quorum device {verb} on {nodes}");
+        (!nodes.is_empty()).then(|| match state {
+            Device::Voting => Finding::ok(CHECK, what("votes")),
+            Device::Unregistered => Finding::problem(
+                CHECK,
+                what("is configured but not registered"),
+                "start it there: `systemctl start corosync-qdevice`, or `quorate qdevice run`",
+            ),
+            Device::NotAlive => Finding::problem(
+                CHECK,
+                what("is not alive"),
+                "its daemon has died, hangs, or has not reached qnetd since it started; \
+                 `corosync-qdevice-tool -s` there shows which",
+            ),
+            Device::NotVoting if should_vote => Finding::problem(
+                CHECK,
+                what("does not vote"),
+                "qnetd is down or unreachable, or the device's check fails; \
+                 `corosync-qdevice-tool -sv` there shows which",
+            ),
+            Device::NotVoting => Finding::note(CHECK, what("does not vote")).remedy(
+                "it votes for another partition, or qnetd is unreachable; \
+                 `corosync-qdevice-tool -sv` shows which",
+            ),
+        })
+    };
+    // Faults first.
+    Device::ALL.into_iter().rev().filter_map(finding).collect()
 }
 
 /// Two nodes have no majority without each other. What is to be done about it is a setting.
-pub(crate) fn two_nodes(map: &Map, nodes: &Nodes) -> Option<Finding> {
-    let count = nodes.len();
+pub(crate) fn two_nodes(map: &Map, config: &Config) -> Option<Finding> {
+    let count = config.nodes.len();
     let is_set = |key: &str| map.number(key).map(|value| value != 0);
     Some(match (is_set("quorum.two_node") == Some(true), count) {
         (true, 2) if is_set("quorum.wait_for_all") == Some(false) => Finding::note(
@@ -59,16 +93,37 @@ pub(crate) fn two_nodes(map: &Map, nodes: &Nodes) -> Option<Finding> {
         .remedy("what must not run twice needs fencing"),
         (true, _) => Finding::problem(
             Check::TwoNodes,
-            format!("`two_node` is set for {count} nodes, which have other votes"),
+            format!("`two_node` is set, but {count} nodes are configured"),
             "remove it from `quorum` of corosync.conf",
         ),
         (false, 2) if !has_device(map) => Finding::note(
             Check::TwoNodes,
-            "two nodes without `two_node`: when one ends, the other is not quorate",
+            match survivor(map, &config.nodes) {
+                Some(id) => format!(
+                    "two nodes without `two_node`: only {} stays quorate alone",
+                    config.name(id)
+                ),
+                None => "two nodes without `two_node`: neither stays quorate alone".into(),
+            },
         )
         .remedy("add a quorum device, or set `two_node: 1` and use fencing"),
         (false, _) => return None,
     })
+}
+
+/// Which of two nodes keeps quorum without the other, by votes or by `auto_tie_breaker`.
+fn survivor(map: &Map, nodes: &Nodes) -> Option<NodeId> {
+    let mut votes = nodes.iter().map(|node| (node.votes.unwrap_or(1), node.id));
+    let (low, high) = (votes.next()?, votes.next()?);
+    if low.0 != high.0 {
+        return Some(low.max(high).1);
+    }
+    map.number("quorum.auto_tie_breaker").filter(|is_set| *is_set != 0)?;
+    match map.text("quorum.auto_tie_breaker_node").unwrap_or("lowest") {
+        "lowest" => Some(low.1),
+        "highest" => Some(high.1),
+        ids => ids.split_whitespace().find_map(|id| Some(nodes.get(id.parse::<u32>().ok()?)?.id)),
+    }
 }
 
 /// Whether corosync expects the votes that the nodes have.

@@ -9,7 +9,7 @@ use tokio::time::sleep;
 use votequorum::Reconnect;
 
 use crate::cluster::Cluster;
-use crate::options;
+use crate::{advice, log};
 
 /// How long a corosync that has come back may have to wait for us.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -40,9 +40,27 @@ impl Clients {
         );
         // One reason is enough: mostly it is the same for all.
         if let Some(error) = first.or(second).or(third).or(fourth).or(fifth) {
-            eprintln!("{}; trying again until it works", options::named(error));
+            log::warn(format_args!("{}; retrying", advice::text(&error)));
         }
         Self { quorum, votequorum, cmap, stats, cfg }
+    }
+
+    /// New connections for one scrape. While the quorum is undecided, corosync suspends the existing
+    /// ones, except that of votequorum.
+    pub(super) async fn renewed(&self, cluster: &Cluster) -> Self {
+        Self {
+            votequorum: self.votequorum.clone(),
+            quorum: cluster.quorum().connect().await.into(),
+            cmap: cluster.cmap().connect().await.into(),
+            stats: cluster.stats().connect().await.into(),
+            cfg: cluster.cfg().connect().await.into(),
+        }
+    }
+}
+
+impl<T> From<Result<T, Error>> for Kept<T> {
+    fn from(client: Result<T, Error>) -> Self {
+        Self(Arc::new(SetOnce::new_with(client.ok())))
     }
 }
 
@@ -78,7 +96,7 @@ impl<T: Send + Sync + 'static> Kept<T> {
 
     /// The client, if there has been a connection.
     pub(super) fn get(&self) -> Result<&T, &'static str> {
-        self.0.get().ok_or("corosync has not let us in to all of its services yet")
+        self.0.get().ok_or("not all of corosync's services are connected yet")
     }
 
     /// The client, once there has been a connection.

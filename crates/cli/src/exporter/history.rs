@@ -1,7 +1,6 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use corosync_cmap::Nodes;
 use corosync_quorum::Event;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -11,6 +10,7 @@ use votequorum::{NodeId, RingId, TrackFlags};
 
 use super::clients::Clients;
 use super::page::{Labels, node_labels};
+use crate::state::Config;
 
 /// What has happened to the membership since the exporter was started.
 #[derive(Clone, Debug, Default)]
@@ -26,7 +26,7 @@ pub(super) struct History {
 struct Seen {
     ring_id: Option<RingId>,
     members: Arc<[NodeId]>,
-    nodes: Nodes,
+    config: Config,
 }
 
 impl History {
@@ -70,17 +70,17 @@ impl History {
             self.memberships.inc();
             self.missed.inc_by(ring_id.missed_since(last));
         }
-        if let Ok(nodes) = cmap.configured_nodes().await {
-            seen.nodes = nodes;
+        if let Ok(config) = Config::read(cmap).await {
+            seen.config = config;
         }
         // A node that restarts quickly leaves and joins at once.
         let has_left = |node: &NodeId| left.contains(node) || !members.contains(node);
         for node in seen.members.iter().filter(|node| has_left(node)) {
-            self.left.get_or_create(&node_labels(*node, &seen.nodes)).inc();
+            self.left.get_or_create(&node_labels(*node, &seen.config)).inc();
         }
         // Counts begin with 0, so that Prometheus sees the first increase.
         for node in &*members {
-            drop(self.left.get_or_create(&node_labels(*node, &seen.nodes)));
+            drop(self.left.get_or_create(&node_labels(*node, &seen.config)));
         }
         seen.members = members;
     }

@@ -13,9 +13,10 @@ use quorate_codec::qb::CsError;
 use serde_json::json;
 use tokio::net::TcpListener;
 
+use super::connections;
 use super::metrics::Metrics;
 use crate::failure::{Exit, Failure};
-use crate::output::print;
+use crate::log;
 
 const INDEX: &str = "<!doctype html><title>quorate exporter</title><h1>quorate exporter</h1><ul>\
     <li><a href=/metrics>/metrics</a>: what Prometheus reads\
@@ -56,14 +57,19 @@ pub(super) async fn serve(
     as_json: bool,
 ) -> Result<(), Failure> {
     let url = format!("http://{}/metrics", listener.local_addr()?);
-    print(if as_json { json!({ "serving": url }).to_string() } else { format!("serving {url}") })?;
+    log::line(if as_json {
+        json!({ "serving": url }).to_string()
+    } else {
+        format!("serving {url}")
+    });
+    let scrape_timeout = metrics.timeout;
     let router = Router::new()
         .route("/", get(Html(INDEX)))
         .route("/metrics", get(scrape))
         .route("/-/ready", get(is_ready))
         .route("/healthz", get("ok\n"))
         .with_state(metrics);
-    Ok(axum::serve(listener, router).await?)
+    match connections::serve(listener, router, scrape_timeout).await {}
 }
 
 async fn scrape(State(metrics): State<Metrics>, headers: HeaderMap) -> impl IntoResponse {

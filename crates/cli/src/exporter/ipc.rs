@@ -1,10 +1,10 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use corosync_cmap::{Error, Stats};
-use futures::future::try_join_all;
+use corosync_cmap::{Error, Stats, Value};
 
 use super::page::Page;
+use crate::state::{pipelined, text_of};
 
 /// The programs that are connected to corosync, by service and name.
 #[derive(Debug)]
@@ -24,8 +24,12 @@ const SERVICES: [&str; 8] = ["cmap", "cfg", "cpg", "quorum", "pload", "votequoru
 impl Programs {
     pub(super) async fn read(stats: &Stats) -> Result<Self, Error> {
         let keys = stats.keys("stats.ipcs.service").await?.collect().await?;
-        let connections = keys.iter().filter_map(|key| key.as_str().strip_suffix(".queued"));
-        let connections = try_join_all(connections.map(|key| connection(key, stats))).await?;
+        let connections = keys
+            .iter()
+            .filter_map(|key| key.as_str().strip_suffix(".queued"))
+            .map(str::to_owned)
+            .collect();
+        let connections = pipelined(connections, |key| connection(key, stats)).await?;
         let mut programs: BTreeMap<_, Connections> = BTreeMap::new();
         for (program, queued) in connections.into_iter().flatten() {
             let connections = programs.entry(program).or_default();
@@ -53,13 +57,16 @@ impl Programs {
 }
 
 /// A connection's service and program, and how many events wait for it; `None` if it is closed by now.
-async fn connection(key: &str, stats: &Stats) -> Result<Option<((String, String), u64)>, Error> {
+async fn connection(key: String, stats: &Stats) -> Result<Option<((String, String), u64)>, Error> {
     let read = async {
         let (name, queued) = (format!("{key}.procname"), format!("{key}.queued"));
-        tokio::try_join!(stats.get(name), stats.get(queued))
+        tokio::try_join!(stats.get::<Value>(name), stats.get(queued))
     };
     match read.await {
-        Ok((program, queued)) => Ok(Some(((service(key), program), queued))),
+        // The kernel truncates names at 15 bytes, even inside a character.
+        Ok((program, queued)) => {
+            Ok(Some(((service(&key), text_of(&program).unwrap_or_default()), queued)))
+        }
         Err(error) if error.status().is_some() => Ok(None),
         Err(error) => Err(error),
     }

@@ -4,23 +4,32 @@ use std::time::Duration;
 use prometheus_client::encoding::prometheus_text::encode;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
+use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout_at};
+use votequorum::RingId;
 
 use super::clients::Clients;
 use super::history::History;
-use super::reading::Reading;
+use super::reading::{Problem, Reading, by};
 use super::scrape::Scrape;
 use super::silence::Silence;
 use crate::cluster::Cluster;
+use crate::log;
+use crate::state::{Quorate, Quorum};
 
-/// The metrics of corosync, which are read when they are asked for, any number of times at once.
+/// The metrics of corosync, which are read when they are asked for.
 #[derive(Clone, Debug)]
 pub(super) struct Metrics {
+    cluster: Cluster,
     clients: Clients,
+    /// The latest ring known to be decided.
+    decided: Arc<Mutex<Option<RingId>>>,
+    /// Bounds the memory of concurrent scrapes.
+    scrapes: Arc<Semaphore>,
     history: Arc<OnceLock<History>>,
     /// How long corosync took to answer.
     answers: Histogram,
-    timeout: Duration,
+    pub(super) timeout: Duration,
     /// What was wrong the last time.
     problem: Arc<Mutex<Option<String>>>,
 }
@@ -36,7 +45,16 @@ impl Metrics {
         let (clients, history) = (Clients::connect(cluster).await, Arc::default());
         tokio::spawn(History::follow(clients.clone(), Arc::clone(&history)));
         let (answers, timeout) = (Histogram::new(ANSWERS), cluster.timeout.min(LONGEST));
-        Self { clients, history, answers, timeout, problem: Arc::default() }
+        Self {
+            cluster: cluster.clone(),
+            decided: Arc::default(),
+            scrapes: Arc::new(Semaphore::new(4)),
+            clients,
+            history,
+            answers,
+            timeout,
+            problem: Arc::default(),
+        }
     }
 
     /// The metrics as text for Prometheus. Takes no longer than `within`, if that is less than an answer
@@ -44,9 +62,14 @@ impl Metrics {
     pub(super) async fn text(&self, within: Duration) -> String {
         let began = Instant::now();
         let deadline = began + within.min(self.timeout);
-        let quorate = self.is_quorate(deadline).await;
+        let _permit = timeout_at(deadline, self.scrapes.acquire()).await;
+        let (quorum, clients) = Box::pin(self.quorum(deadline)).await;
+        let quorate = self.is_quorate(&clients, deadline).await.map(|reported| {
+            // The quorum service alone counts only where there is no votequorum.
+            quorum.as_ref().map_or(reported, |quorum| quorum.quorate == Quorate::Yes)
+        });
         let reading = match quorate {
-            Ok(_) => Reading::of(&self.clients, deadline).await,
+            Ok(_) => Box::pin(Reading::of(&clients, quorum, deadline)).await,
             Err(_) => Reading::default(),
         };
         let silence = quorate.err().map(|silence| silence.to_string());
@@ -68,11 +91,32 @@ impl Metrics {
 
     /// Whether corosync answers.
     pub(super) async fn check(&self) -> Result<(), Silence> {
-        self.is_quorate(Instant::now() + self.timeout).await.map(drop)
+        let deadline = Instant::now() + self.timeout;
+        let _permit = timeout_at(deadline, self.scrapes.acquire()).await;
+        let (_, clients) = Box::pin(self.quorum(deadline)).await;
+        self.is_quorate(&clients, deadline).await.map(drop)
     }
 
-    async fn is_quorate(&self, deadline: Instant) -> Result<bool, Silence> {
-        let client = self.clients.quorum.get().map_err(|_| Silence::Gone)?;
+    /// Reads the quorum, and returns it with clients that corosync serves in that state.
+    async fn quorum(&self, deadline: Instant) -> (Result<Quorum, Problem>, Clients) {
+        let decided = || self.decided.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut clients = self.clients.clone();
+        let read = async {
+            let client = self.clients.votequorum.get()?;
+            client.transport().ok_or("there is no connection to votequorum")?;
+            let known = *decided();
+            let quorum = Quorum::read(&self.cluster, client, known).await?;
+            *decided() = quorum.decided();
+            if quorum.quorate == Quorate::Undecided {
+                clients = self.clients.renewed(&self.cluster).await;
+            }
+            Ok(quorum)
+        };
+        (by(deadline, read).await, clients)
+    }
+
+    async fn is_quorate(&self, clients: &Clients, deadline: Instant) -> Result<bool, Silence> {
+        let client = clients.quorum.get().map_err(|_| Silence::Gone)?;
         if client.transport().is_none() {
             return Err(Silence::Gone);
         }
@@ -91,7 +135,7 @@ impl Metrics {
     fn report(&self, problem: Option<String>) {
         let mut last = self.problem.lock().unwrap_or_else(PoisonError::into_inner);
         if *last != problem {
-            eprintln!("{}", problem.as_deref().unwrap_or("corosync answers again"));
+            log::warn(problem.as_deref().unwrap_or("corosync answers again"));
             *last = problem;
         }
     }

@@ -1,6 +1,8 @@
 //! `quorate exporter`: metrics of corosync for Prometheus.
 
 mod clients;
+mod config;
+mod connections;
 mod history;
 mod http;
 mod ipc;
@@ -14,36 +16,22 @@ mod textfile;
 mod totem;
 mod votes;
 
-use std::fmt::Display;
 use std::future::pending;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use quorate_codec::qb::CsError;
-use quorate_fixtures::corosync::Script;
-
-use crate::cluster::{Cluster, Target};
+use crate::cluster::Target;
+use crate::embedded::Demo;
 use crate::ending::interrupted;
-use crate::failure::{Exit, Failure};
-use crate::seconds;
+use crate::failure::Failure;
+use crate::{log, seconds};
 
 use self::metrics::Metrics;
 
-/// What happens to a fake cluster, slowly enough for Prometheus to see it.
-const STORY: &str = "wait 60s
-    leave 3
-    wait 60s
-    partition 1 / 2
-    wait 60s
-    merge
-    wait 60s
-    join 3
-    repeat";
-
-/// Serves metrics of corosync to Prometheus, until it is ended.
+/// Serves corosync metrics to Prometheus.
 ///
-/// They include what ha_cluster_exporter has about corosync, under the same names. All values are read
-/// when they are asked for; what cannot be read is left out.
+/// They include the corosync metrics of ha_cluster_exporter. Values are read at scrape time; those that
+/// cannot be read are omitted.
 #[derive(Debug, clap::Args)]
 #[group(id = "output", required = true, multiple = true, args = ["listen", "textfile"])]
 pub(crate) struct Args {
@@ -55,13 +43,14 @@ pub(crate) struct Args {
     #[arg(long, value_name = "FILE", value_parser = textfile::parse)]
     textfile: Option<PathBuf>,
     /// How often the file is written.
-    #[arg(long, value_name = "SECONDS", value_parser = seconds::parse, default_value = "15")]
+    #[arg(long, value_name = "DURATION", value_parser = seconds::parse, default_value = "15")]
     interval: Duration,
     #[command(flatten)]
     target: Target,
 }
 
 pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
+    log::detach();
     let cluster = args.target.open()?;
     let listener = match &args.listen {
         Some(address) => Some(http::listen(address).await?),
@@ -84,14 +73,7 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
     tokio::select! {
         served = serve => served,
         written = write => written,
-        told = tell_a_story(&cluster) => told,
+        played = cluster.demonstrate(Demo::Slow) => played,
         () = interrupted => Ok(()),
     }
-}
-
-async fn tell_a_story(cluster: &Cluster) -> Result<(), Failure> {
-    let Some(embedded) = &cluster.embedded else { return pending().await };
-    let fail = |error: &dyn Display| Failure::new(Exit::Failed, CsError::Library, error);
-    let story: Script = STORY.parse().map_err(|error| fail(&error))?;
-    story.play(&embedded.fake).await.map_err(|error| fail(&error))
 }

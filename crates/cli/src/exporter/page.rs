@@ -1,6 +1,5 @@
 use std::fmt;
 
-use corosync_cmap::Nodes;
 use prometheus_client::encoding::{
     DescriptorEncoder, EncodeCounterValue, EncodeGaugeValue, EncodeMetric,
 };
@@ -8,6 +7,8 @@ use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use votequorum::NodeId;
+
+use crate::state::Config;
 
 /// The names of labels, with their values.
 pub(super) type Labels<const N: usize> = [(&'static str, String); N];
@@ -55,9 +56,6 @@ impl Page<'_> {
 }
 
 /// The labels of a node, which are the same in all metrics.
-pub(super) fn node_labels(id: NodeId, nodes: &Nodes) -> Labels<2> {
-    let node = nodes.get(id);
-    // corosync's tools print an address where no name is configured.
-    let name = node.and_then(|node| node.name.as_ref().or_else(|| node.addresses.values().next()));
-    [("node_id", id.to_string()), ("node", name.map_or_else(|| id.to_string(), Clone::clone))]
+pub(super) fn node_labels(id: NodeId, config: &Config) -> Labels<2> {
+    [("node_id", id.to_string()), ("node", config.name(id))]
 }

@@ -7,6 +7,7 @@ use prometheus_client::encoding::DescriptorEncoder;
 use super::page::Page;
 use super::reading::Reading;
 use super::silence::Silence;
+use super::{config, links};
 
 /// What one scrape has found.
 #[derive(Debug)]
@@ -35,14 +36,17 @@ impl Collector for Scrape {
             "Whether the partition of this node is quorate.",
             quorate.iter().map(|quorate| ([], u32::from(*quorate))),
         )?;
-        if let Some(votes) = &reading.votes {
-            votes.encode(&reading.nodes, &mut page)?;
-        }
-        if let Some(links) = &reading.links {
-            links.encode(&reading.nodes, &mut page)?;
-        }
-        if let (Some(links), Some(votes)) = (&reading.links, &reading.votes) {
-            links.encode_rings(votes, &mut page)?;
+        if let Some(config) = &reading.config {
+            config::encode(config, &mut page)?;
+            if let Some(votes) = &reading.votes {
+                votes.encode(config, &mut page)?;
+            }
+            if let Some(links) = &reading.links {
+                links::encode(links, config, &mut page)?;
+            }
+            if let (Some(links), Some(votes)) = (&reading.links, &reading.votes) {
+                links::encode_rings(links, config, &votes.0, &mut page)?;
+            }
         }
         if let Some(totem) = &reading.totem {
             totem.encode(&mut page)?;

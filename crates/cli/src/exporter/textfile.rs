@@ -1,14 +1,14 @@
 use std::fs::{self, Permissions};
-use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use quorate_codec::qb::CsError;
 use tokio::time::{MissedTickBehavior, interval};
 
 use super::metrics::Metrics;
-use crate::failure::{Exit, Failure};
+use crate::failure::Failure;
+use crate::guard;
+use crate::replace::replace;
 
 /// Reads the name of the file.
 pub(super) fn parse(text: &str) -> Result<PathBuf, &'static str> {
@@ -21,25 +21,16 @@ pub(super) fn parse(text: &str) -> Result<PathBuf, &'static str> {
 /// cannot be written: what is in it would be read for ever.
 pub(super) async fn write(path: &Path, every: Duration, metrics: &Metrics) -> Result<(), Failure> {
     let _file = Removed(path);
-    // Of another name, since node_exporter may read the directory at any time.
-    let new = path.with_extension("prom.new");
+    // For SIGKILL. A container without a shell does without it.
+    let _guard = guard::command(r#"rm -f -- "$1""#).arg(path).kill_on_drop(true).spawn();
     let mut ticks = interval(every.max(Duration::from_millis(100)));
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
         let text = metrics.text(Duration::MAX).await;
-        replace(path, &new, &text).map_err(|error| {
-            let text = format!("cannot write {}: {error}", path.display());
-            Failure::new(Exit::Failed, CsError::Library, text)
-        })?;
+        // node_exporter is another user.
+        replace(path, &text, |file| file.set_permissions(Permissions::from_mode(0o644)))?;
     }
-}
-
-fn replace(path: &Path, new: &Path, text: &str) -> io::Result<()> {
-    fs::write(new, text)?;
-    // node_exporter is another user.
-    fs::set_permissions(new, Permissions::from_mode(0o644))?;
-    fs::rename(new, path)
 }
 
 /// A file that is removed when this is dropped.

@@ -1,20 +1,30 @@
 use std::fmt;
 
-use corosync_cmap::Nodes;
 use votequorum::{NodeInfoFlags, NodeState};
 
 use super::page::{Page, node_labels};
-use crate::state::{Quorum, counted_device_votes};
+use crate::bytes::printable;
+use crate::state::{Config, Device, Node, Presence, Quorate, Quorum, counted_device_votes};
 
 /// The votes of the nodes, and their states.
 #[derive(Debug)]
 pub(super) struct Votes(pub(super) Quorum);
 
-const STATES: [NodeState; 3] = [NodeState::Member, NodeState::Dead, NodeState::Leaving];
+const STATES: [(&str, Presence); 4] = [
+    ("member", Presence::Seen(NodeState::Member)),
+    ("dead", Presence::Seen(NodeState::Dead)),
+    ("leaving", Presence::Seen(NodeState::Leaving)),
+    ("not_seen", Presence::NotSeen),
+];
 
 impl Votes {
-    pub(super) fn encode(&self, nodes: &Nodes, page: &mut Page<'_>) -> fmt::Result {
-        let Quorum { local, nodes: seen, .. } = &self.0;
+    pub(super) fn encode(&self, config: &Config, page: &mut Page<'_>) -> fmt::Result {
+        let Quorum { local, quorate, .. } = &self.0;
+        page.gauge(
+            "quorate_quorum_undecided",
+            "Whether corosync has yet to decide on the quorum of a new membership.",
+            [([], u32::from(*quorate == Quorate::Undecided))],
+        )?;
         page.gauge(
             "ha_cluster_corosync_quorum_votes",
             "Votes that are expected, that are there, and that are needed for quorum.",
@@ -27,7 +37,7 @@ impl Votes {
             .map(|(kind, votes)| ([("type", kind.to_owned())], votes)),
         )?;
         let members = self.0.members().map(|node| {
-            let [id, name] = node_labels(node.node_id, nodes);
+            let [id, name] = node_labels(node.node_id, config);
             ([id, name, ("local", (node.node_id == local.node_id).to_string())], node.votes)
         });
         page.gauge(
@@ -35,15 +45,25 @@ impl Votes {
             "Votes of each member; the quorum device is node 0.",
             members.chain(self.device()),
         )?;
+        let sample = |node, state: &str, is_current| {
+            let [id, name] = node_labels(node, config);
+            ([id, name, ("state", state.to_owned())], u32::from(is_current))
+        };
         page.gauge(
             "quorate_node_state",
-            "What a node is to the cluster: 1 for the state it is in.",
-            seen.iter().flat_map(|node| {
-                let [id, name] = node_labels(node.node_id, nodes);
-                STATES.map(|state| {
-                    let labels = [id.clone(), name.clone(), ("state", state.to_string())];
-                    (labels, u32::from(node.state == state))
-                })
+            "1 for the state that a configured node is in.",
+            Node::all(&self.0, config)
+                .iter()
+                .filter(|node| node.presence != Presence::Removed)
+                .flat_map(|node| {
+                    STATES.map(|(name, state)| sample(node.id, name, node.presence == state))
+                }),
+        )?;
+        page.gauge(
+            "quorate_qdevice_state",
+            "1 for the state that the quorum device of a member is in.",
+            self.0.devices().flat_map(|(id, device)| {
+                Device::ALL.map(|state| sample(id, state.as_str(), device == state))
             }),
         )
     }
@@ -53,7 +73,7 @@ impl Votes {
         let local = &self.0.local;
         let name = local.qdevice_name.as_ref()?;
         let labels =
-            [("node_id", "0".into()), ("node", name.to_string()), ("local", false.to_string())];
+            [("node_id", "0".into()), ("node", printable(name)), ("local", false.to_string())];
         let is_registered = local.flags.contains(NodeInfoFlags::QDEVICE_REGISTERED);
         is_registered.then(|| (labels, counted_device_votes(local)))
     }

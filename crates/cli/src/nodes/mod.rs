@@ -3,11 +3,12 @@
 pub(crate) mod json;
 pub(crate) mod table;
 
+use std::time::Duration;
+
 use serde_json::json;
 
 use crate::cluster::Target;
 use crate::failure::Failure;
-use crate::node::NodeArg;
 use crate::output::{print, print_styled};
 use crate::state::State;
 
@@ -20,11 +21,12 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
     let cluster = args.target.open()?;
-    let State { nodes, missing, .. } = State::ask(&cluster, &NodeArg::LOCAL).await?;
+    let client = cluster.votequorum().connect().await.map_err(Failure::or_embedded)?;
+    let state = State::read(&cluster, &client, Duration::ZERO).await?;
     if json {
-        return print(json!({ "nodes": json::nodes(&nodes), "missing": json::missing(&missing) }));
+        return print(json!({ "nodes": json::nodes(&state), "missing": json::missing(&state) }));
     }
-    print_styled(table::of(&nodes))?;
-    missing.iter().for_each(|missing| eprintln!("quorate: {missing}"));
+    print_styled(table::of(&state))?;
+    state.warn_if_incomplete();
     Ok(())
 }

@@ -2,34 +2,49 @@ use std::mem::take;
 
 use comfy_table::presets::NOTHING;
 use comfy_table::{CellAlignment, Table};
-use votequorum::NodeState;
 
+use crate::bytes::printable;
 use crate::output::BAD;
-use crate::state::{Link, Node};
+use crate::state::{Link, Node, State};
 
-const HEADER: [&str; 8] =
-    ["Nodeid", "Name", "State", "Votes", "Joins", "Link", "Address", "Link state"];
+const HEADER: [&str; 10] = [
+    "Nodeid",
+    "Name",
+    "State",
+    "Votes",
+    "Joins",
+    "Link",
+    "Address",
+    "MTU",
+    "Latency",
+    "Link state",
+];
 
 /// What is in place of what is not known.
 const ABSENT: &str = "-";
 
 /// The nodes for people: a line for each link, the first of a node's with the node itself. Lines of
 /// nodes that are no members, and of links that are disconnected, are red.
-pub(crate) fn of(nodes: &[Node]) -> String {
+pub(crate) fn of(state: &State) -> String {
     let mut table = Table::new();
     table.load_preset(NOTHING);
     table.set_header(HEADER);
     let mut are_bad = vec![false];
-    for node in nodes {
-        let mut own_cells = own_cells(node);
-        let links =
-            if node.links.is_empty() { vec![None] } else { node.links.iter().map(Some).collect() };
-        for link in links {
-            table.add_row(take(&mut own_cells).into_iter().chain(link_cells(node, link)));
-            are_bad.push(!is_member(node) || link.is_some_and(is_disconnected));
+    for node in state.nodes() {
+        let mut own_cells = own_cells(&node);
+        let mut links: Vec<_> = node
+            .addresses()
+            .map(|(number, address)| link_cells(&node, number, address, state))
+            .collect();
+        if links.is_empty() {
+            links.push(([ABSENT; 5].map(String::from), false));
+        }
+        for (cells, is_down) in links {
+            table.add_row(take(&mut own_cells).into_iter().chain(cells));
+            are_bad.push(node.is_missing() || is_down);
         }
     }
-    for number in [0, 3, 4, 5] {
+    for number in [0, 3, 4, 5, 7, 8] {
         if let Some(column) = table.column_mut(number) {
             column.set_cell_alignment(CellAlignment::Right);
         }
@@ -41,37 +56,38 @@ pub(crate) fn of(nodes: &[Node]) -> String {
     table.lines().zip(are_bad).map(line).collect::<Vec<_>>().join("\n")
 }
 
-fn own_cells(node: &Node) -> [String; 5] {
-    let name = node.name.as_deref().unwrap_or(ABSENT);
-    let info = node.info.as_ref();
+fn own_cells(node: &Node<'_>) -> [String; 5] {
     [
         node.id.to_string(),
-        if node.is_local { format!("{name} (local)") } else { name.to_owned() },
-        info.map_or_else(|| "not seen".to_owned(), |info| info.state.to_string()),
-        or_absent(info.map(|info| info.votes)),
-        or_absent(node.joins),
+        if node.is_local { format!("{} (local)", node.name) } else { node.name.clone() },
+        node.presence.to_string(),
+        or_absent(node.info.map(|info| info.votes)),
+        or_absent(node.joins()),
     ]
 }
 
-fn link_cells(node: &Node, link: Option<&Link>) -> [String; 3] {
-    let Some(link) = link else { return [ABSENT; 3].map(String::from) };
-    let state = match link.is_connected {
+/// The cells of a link, and whether it is down.
+fn link_cells(node: &Node<'_>, number: u8, address: &str, state: &State) -> ([String; 5], bool) {
+    let link = state.link(node.id, number);
+    let is_connected = link.map(|link| link.is_connected);
+    let status = match is_connected {
         _ if node.is_local => "localhost",
         Some(true) => "connected",
         Some(false) => "disconnected",
         None => ABSENT,
     };
-    [link.number.to_string(), link.address.clone(), state.to_owned()]
+    let address = match state.resolved(node.id, number) {
+        Some(resolved) if resolved != address => format!("{} ({resolved})", printable(address)),
+        _ => printable(address),
+    };
+    let mtu = or_absent(link.and_then(|link| link.mtu));
+    let latency = link.and_then(Link::latency_us).map(|us| format!("{:.2}ms", f64::from(us) / 1e3));
+    (
+        [number.to_string(), address, mtu, or_absent(latency), status.into()],
+        is_connected == Some(false),
+    )
 }
 
-fn or_absent(value: Option<impl ToString>) -> String {
+pub(crate) fn or_absent(value: Option<impl ToString>) -> String {
     value.map_or_else(|| ABSENT.to_owned(), |value| value.to_string())
-}
-
-fn is_member(node: &Node) -> bool {
-    node.info.as_ref().is_some_and(|info| info.state == NodeState::Member)
-}
-
-fn is_disconnected(link: &Link) -> bool {
-    link.is_connected == Some(false)
 }

@@ -1,59 +1,131 @@
-//! The quorum of the local corosync, from one run of it to the next.
+//! Follows the quorum and the configuration of the local corosync, across its restarts.
 
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
+use corosync_cmap::Prefix;
+use futures::{FutureExt, StreamExt, stream};
 use tokio::sync::watch::Sender;
 use tokio::time::{sleep, timeout};
-use votequorum::{Error, ErrorKind, QuorumState};
+use votequorum::{Client, Error, ErrorKind, QuorumState};
 
+use super::limits::Limits;
 use super::state::{Quorum, State};
 use crate::cluster::Cluster;
+use crate::state::{self, Config, decision};
 
-/// How long to wait before corosync is looked for again.
-const PAUSE: Duration = Duration::from_millis(500);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 
-/// Keeps the latest state up to date, for ever.
-pub(super) async fn follow(
-    cluster: &Cluster,
-    max_silence: Duration,
-    latest: &Sender<State>,
-) -> Infallible {
-    loop {
-        let Err(error) = follow_connection(cluster, max_silence, latest).await;
-        latest.send_modify(|state| {
-            state.quorum = match error.kind() {
-                ErrorKind::Timeout => Quorum::Silent,
-                _ => Quorum::Lost(error),
-            };
-        });
-        sleep(PAUSE).await;
-    }
+/// Keeps `latest` up to date.
+pub(super) struct Follower<'a> {
+    pub(super) cluster: &'a Cluster,
+    pub(super) limits: &'a Limits,
+    pub(super) latest: &'a Sender<State>,
 }
 
-async fn follow_connection(
-    cluster: &Cluster,
-    max_silence: Duration,
-    latest: &Sender<State>,
-) -> Result<Infallible, Error> {
-    // corosync is silent when it is asked for a sign of life after one interval, and gives none in another.
-    let client = cluster.votequorum().keep_alive(max_silence / 2).connect().await?;
-    let local = Some(client.local_info().await?.node_id);
-    // It works without names as well.
-    let nodes = Arc::new(cluster.nodes().await.unwrap_or_default());
-    let mut watch = client.watch().await?;
-    loop {
-        // Until corosync has decided, it reports the quorum of the membership before.
-        let quorum = match timeout(max_silence, watch.wait_for(is_decided)).await {
-            Ok(state) => match state? {
-                QuorumState::Known(view) => Quorum::Known(view),
-                _ => Quorum::Silent,
-            },
-            Err(_) => Quorum::Undecided,
+impl Follower<'_> {
+    pub(super) async fn run(&self) -> Infallible {
+        loop {
+            let Err(error) = Box::pin(self.follow_connection()).await;
+            self.publish(match error.kind() {
+                ErrorKind::Timeout => Quorum::Silent,
+                _ => Quorum::Lost(error),
+            });
+            sleep(RETRY_DELAY).await;
+        }
+    }
+
+    async fn follow_connection(&self) -> Result<Infallible, Error> {
+        let client = self.cluster.votequorum().connect().await?;
+        let local = client.local_info().await?.node_id;
+        self.update(|state| state.local = Some(local));
+        // Quorum is followed without cmap as well, with ids for names and default limits.
+        let _ = self.read_config().await;
+        // From here on, only `--max-silence` decides whether corosync is unresponsive.
+        let client = client.with_timeout(None);
+        let config = async {
+            loop {
+                let _ = self.follow_config().await;
+                sleep(RETRY_DELAY).await;
+            }
         };
-        latest.send_replace(State { local, nodes: Arc::clone(&nodes), quorum });
-        watch.changed().await?;
+        tokio::select! {
+            ended = self.follow_quorum(&client) => ended,
+            ended = self.ping(&client) => ended,
+            ended = config => ended,
+        }
+    }
+
+    async fn follow_quorum(&self, client: &Client) -> Result<Infallible, Error> {
+        // A watch that starts during a membership change may hold the previous quorum.
+        let mut watch = loop {
+            if state::Quorum::settled(self.cluster, client, RETRY_DELAY).await?.decided().is_none()
+            {
+                self.publish(Quorum::Undecided);
+                continue;
+            }
+            let watch = client.watch().await?;
+            if let Some(view) = watch.now().known() {
+                if decision(self.cluster, view.ring_id, view.quorate).await? == Some(view.quorate) {
+                    break watch;
+                }
+            }
+            sleep(RETRY_DELAY / 10).await;
+        };
+        loop {
+            let limit = self.limits.undecided(&self.latest.borrow().config);
+            self.publish(match timeout(limit, watch.wait_for(is_decided)).await {
+                Ok(state) => state?.known().cloned().map_or(Quorum::Silent, Quorum::Known),
+                Err(_) => Quorum::Undecided,
+            });
+            watch.changed().await?;
+        }
+    }
+
+    /// Fails when corosync has not answered for `--max-silence`.
+    async fn ping(&self, client: &Client) -> Result<Infallible, Error> {
+        loop {
+            let limit = self.limits.silence(&self.latest.borrow().config);
+            let interval = RETRY_DELAY.min(limit / 4);
+            sleep(interval).await;
+            client.with_timeout(limit - interval).local_info().await?;
+        }
+    }
+
+    /// Reads the configuration whenever it changes. A quorum change never waits for this.
+    async fn follow_config(&self) -> Result<(), Error> {
+        let cmap = self.cluster.cmap().connect().await?;
+        let mut changes = stream::SelectAll::new();
+        for prefix in ["nodelist.", "quorum.device.", Config::TOKEN] {
+            changes.push(cmap.watch(Prefix::new(prefix).map_err(Error::invalid_input)?).await?);
+        }
+        loop {
+            self.read_config().await?;
+            if changes.next().await.transpose()?.is_none() {
+                return Ok(());
+            }
+            // A reload changes many keys at once.
+            while changes.next().now_or_never().flatten().transpose()?.is_some() {}
+        }
+    }
+
+    async fn read_config(&self) -> Result<(), Error> {
+        let config = Arc::new(Config::fetch(self.cluster).await?);
+        self.update(|state| state.config = config);
+        Ok(())
+    }
+
+    fn publish(&self, quorum: Quorum) {
+        self.latest.send_modify(|state| state.quorum = quorum);
+    }
+
+    /// Changes what the next action sees, without causing one.
+    fn update(&self, change: impl FnOnce(&mut State)) {
+        self.latest.send_if_modified(|state| {
+            change(state);
+            false
+        });
     }
 }
 

@@ -2,173 +2,168 @@
 
 mod exec;
 mod follow;
+mod limits;
 mod state;
 mod systemd;
 mod track_file;
 
-use std::convert::Infallible;
 use std::ffi::OsString;
 use std::future::pending;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::ArgGroup;
-use quorate_fixtures::corosync::Script;
 use sd_notify::NotifyState;
 use serde_json::json;
 use tokio::sync::watch::{self, Receiver};
 
 use self::exec::Exec;
-use self::follow::follow;
-use self::state::State;
+use self::follow::Follower;
+use self::limits::Limits;
+use self::state::{News, Quorum, State};
 use self::systemd::Systemd;
 use self::track_file::TrackFile;
-use crate::cluster::{Cluster, Target};
+use crate::cluster::Target;
+use crate::embedded::Demo;
 use crate::ending::interrupted;
 use crate::failure::Failure;
-use crate::hook::Problem;
-use crate::output::print;
-use crate::seconds;
+use crate::output::Timestamps;
+use crate::{log, seconds};
 
-/// Runs a command, or keeps a file for keepalived, when the quorum or the members change.
+/// Runs a command, or updates a file for keepalived, when the quorum or the membership changes.
 ///
-/// It does so from the start on, until it is interrupted; a corosync that does not run is waited for. To
-/// try a command, use --embedded: a fake cluster loses its quorum and gets it back.
+/// It acts once at startup, even if corosync is not running. To test a command, use --embedded: a fake
+/// cluster loses and regains quorum.
 #[derive(Debug, clap::Args)]
 #[command(group = ArgGroup::new("action").args(["exec", "file"]).required(true), after_help = HELP)]
 pub(crate) struct Args {
-    /// Runs this command. It comes last: all that follows belongs to it.
+    /// Runs this command, without a shell. All following arguments belong to it.
     ///
-    /// It is not run twice at once. When it has ended and something is new by then, it is run again, with
-    /// the latest state.
+    /// Runs never overlap. If the state changes during a run, the next run gets the latest state.
     #[arg(long, value_names = ["CMD", "ARGS"], num_args = 1.., allow_hyphen_values = true)]
     exec: Vec<OsString>,
-    /// How long CMD may take. Then it is ended, with all that it has started.
-    #[arg(long, value_name = "SECONDS", value_parser = seconds::parse, default_value = "60")]
+    /// Kills CMD and its descendants after this duration.
+    #[arg(long, value_name = "DURATION", value_parser = seconds::positive, default_value = "60")]
     exec_timeout: Duration,
-    /// Keeps this file for a `track_file` of keepalived: 0 if quorate, otherwise -254, which is a fault.
+    /// Runs CMD once more before exiting on a signal, with QUORATE=unknown and REASON=exit.
+    #[arg(long, conflicts_with = "file")]
+    exec_on_exit: bool,
+    /// Maintains a keepalived `track_file`: 0 if quorate, otherwise -254 (fault).
     ///
-    /// It holds -254 as well when the quorum is unknown, and when this program has ended.
+    /// It also holds -254 while the quorum is unknown, and after this program has exited or was killed.
     #[arg(long, value_name = "PATH")]
     file: Option<PathBuf>,
     /// Notifies systemd: READY=1 when the first state was acted on, STATUS=, and WATCHDOG=1 unless corosync
-    /// is silent.
+    /// is unresponsive.
     #[arg(long)]
     systemd: bool,
-    /// How long corosync may be silent, or undecided on the quorum of a new membership, before the quorum
-    /// is unknown. Other nodes give up a silent one after totem.token, which defaults to 3 s too.
-    #[arg(long, value_name = "SECONDS", value_parser = silence, default_value = "3")]
-    max_silence: Duration,
+    #[command(flatten)]
+    limits: Limits,
+    #[command(flatten)]
+    timestamps: Timestamps,
     #[command(flatten)]
     target: Target,
 }
 
 const HELP: &str = "\
-\"Quorate\" is no proof of being alone: two partitions can both be quorate for a moment, so what must
-not run twice needs fencing as well.
-
-A corosync that is found while it decides on a new membership, which can wait for a quorum device,
-reports the quorum of the membership before. The right one follows.
+Quorum is not mutual exclusion: two partitions can both be quorate for a moment. Anything that must
+not run twice also needs fencing.
 
 The environment of CMD:
-  QUORATE       yes, no, or unknown, which is to be treated as no
-  REASON        what is new:
-                  start       this is the first run
-                  quorum      whether there is a quorum
-                  membership  the members; or one of them was restarted
-                  missed      as membership, and others had memberships without this node
-                  undecided   unknown: corosync waits for the quorum device
-                  lost        unknown: corosync has ended
-                  silent      unknown: corosync does not answer
+  QUORATE       yes, no, or unknown (treat it as no)
+  REASON        start       the first run
+                quorum      QUORATE has changed
+                membership  the members have changed, or one has restarted
+                missed      like membership, and the others formed memberships without this node
+                undecided   unknown: --max-undecided has expired
+                lost        unknown: corosync has exited
+                silent      unknown: --max-silence has expired
+                exit        unknown: this program is exiting, with --exec-on-exit
   MEMBERS       the ids of the members, as `1 2 3`; empty if unknown
   MEMBER_NAMES  their names, in the same order
   RING_ID       the id of the membership, as `1.14`; empty if unknown
-  NODE_ID       the id of this node; empty if corosync was never there
+  NODE_ID       the id of this node; empty until corosync first answers
   NODE_NAME     its name";
 
 pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
+    log::detach();
     let cluster = args.target.open()?;
     let interrupted = interrupted()?;
     let systemd = Systemd::new(args.systemd);
     let action = match &args.file {
-        Some(path) => Action::File(TrackFile::new(path.clone())?),
+        Some(path) => Action::File(Box::new(TrackFile::new(path.clone())?)),
         None => Action::Exec(Exec { words: args.exec.clone(), timeout: args.exec_timeout }),
     };
     let (latest, states) = watch::channel(State::default());
     let following = async {
+        // Dropping the sender at the end of this block ends the notifier.
         let latest = latest;
+        let follower = Follower { cluster: &cluster, limits: &args.limits, latest: &latest };
         tokio::select! {
-            never = follow(&cluster, args.max_silence, &latest) => match never {},
+            never = follower.run() => match never {},
             never = systemd.keep_watchdog_quiet(latest.subscribe()) => match never {},
-            never = tell_a_story(&cluster) => match never {},
-            () = interrupted => {}
+            played = cluster.demonstrate(Demo::Repeated) => played,
+            () = interrupted => Ok(()),
         }
-        // `latest` is dropped here, and so `acting` ends.
-        Ok(())
     };
-    let acting = act(&action, &systemd, states, json);
-    tokio::try_join!(following, acting)?;
+    let notifier = Notifier { action, systemd: &systemd, args, json };
+    tokio::try_join!(following, notifier.run(states))?;
     Ok(())
 }
 
-/// What is done when something is new.
 enum Action {
     Exec(Exec),
-    File(TrackFile),
+    File(Box<TrackFile>),
 }
 
-/// Acts on the latest state each time something is new about it, until no more states come.
-async fn act(
-    action: &Action,
-    systemd: &Systemd,
-    mut states: Receiver<State>,
+/// Acts on state changes.
+struct Notifier<'a> {
+    action: Action,
+    systemd: &'a Systemd,
+    args: &'a Args,
     json: bool,
-) -> Result<(), Failure> {
-    let mut last: Option<State> = None;
-    while states.changed().await.is_ok() {
-        let state = states.borrow_and_update().clone();
-        let Some(news) = state.since(last.as_ref()) else { continue };
-        let text = state.to_string();
-        systemd.tell(NotifyState::Status(&text));
-        show(if json { news.to_json().to_string() } else { text });
-        match action {
-            Action::File(file) => file.set(state.quorum.is_quorate())?,
-            Action::Exec(exec) => {
-                if let Err(problem) = exec.run(&news, states.clone()).await {
-                    complain(&exec.words[0].to_string_lossy(), &problem, json);
-                }
+}
+
+impl Notifier<'_> {
+    async fn run(mut self, mut states: Receiver<State>) -> Result<(), Failure> {
+        let mut last: Option<State> = None;
+        while states.changed().await.is_ok() && states.has_changed().is_ok() {
+            let state = states.borrow_and_update().clone();
+            let Some(news) = state.since(last.as_ref()) else { continue };
+            let mut later = states.clone();
+            self.act(&news, async move { while later.changed().await.is_ok() {} }).await?;
+            self.systemd.tell(NotifyState::Ready);
+            last = Some(state);
+        }
+        let state = State { quorum: Quorum::Exiting, ..states.borrow().clone() };
+        match state.since(Some(&last.unwrap_or_default())) {
+            Some(news) if self.args.exec_on_exit => self.act(&news, pending()).await,
+            _ => Ok(()),
+        }
+    }
+
+    async fn act(
+        &mut self,
+        news: &News<'_>,
+        cancelled: impl Future<Output = ()>,
+    ) -> Result<(), Failure> {
+        let (text, json) = (news.state.to_string(), self.json);
+        let stamp = |line: String| self.args.timestamps.add(line, json);
+        self.systemd.tell(NotifyState::Status(&text));
+        log::line(stamp(if json { news.to_json().to_string() } else { text }));
+        let exec = match &mut self.action {
+            Action::File(file) => return file.set(news.state.quorum.is_quorate()),
+            Action::Exec(exec) => exec,
+        };
+        if let Err(problem) = exec.run(news, cancelled).await {
+            let (command, problem) = (exec.words[0].to_string_lossy(), problem.to_string());
+            if json {
+                let event = json!({ "event": "failed", "command": command, "problem": problem });
+                log::line(stamp(event.to_string()));
+            } else {
+                log::warn(stamp(format!("{command}: {problem}")));
             }
         }
-        systemd.tell(NotifyState::Ready);
-        last = Some(state);
+        Ok(())
     }
-    Ok(())
-}
-
-fn complain(command: &str, problem: &Problem, json: bool) {
-    if json {
-        let problem = problem.to_string();
-        show(json!({ "event": "failed", "command": command, "problem": problem }).to_string());
-    } else {
-        eprintln!("quorate: {command}: {problem}");
-    }
-}
-
-/// Prints a line. If its reader has gone, everything else goes on.
-fn show(line: String) {
-    let _printed = print(line);
-}
-
-/// Reads the time of `--max-silence`. Every half of it corosync is asked for a sign of life.
-fn silence(text: &str) -> Result<Duration, &'static str> {
-    let time = seconds::parse(text).ok().filter(|time| *time >= Duration::from_millis(100));
-    time.ok_or("expected a number of seconds, 0.1 and up")
-}
-
-/// Makes things happen in a fake cluster, again and again.
-async fn tell_a_story(cluster: &Cluster) -> Infallible {
-    if let Some(embedded) = &cluster.embedded {
-        let _ended = Script::short_story().repeated().play(&embedded.fake).await;
-    }
-    pending().await
 }

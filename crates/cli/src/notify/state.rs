@@ -3,20 +3,20 @@
 use std::fmt;
 use std::sync::Arc;
 
-use corosync_cmap::{NodeId, Nodes};
+use corosync_cmap::NodeId;
 use serde_json::{Value, json};
 use tokio::process::Command;
 use votequorum::{Error, QuorumView};
 
-use crate::options;
+use crate::advice;
+use crate::state::Config;
 
 /// What is known at one time.
 #[derive(Clone, Debug, Default)]
 pub(super) struct State {
     /// This node, from the time on when corosync was there first.
     pub(super) local: Option<NodeId>,
-    /// The configured nodes, as they were when corosync was connected to.
-    pub(super) nodes: Arc<Nodes>,
+    pub(super) config: Arc<Config>,
     pub(super) quorum: Quorum,
 }
 
@@ -28,6 +28,8 @@ pub(super) enum Quorum {
     Undecided,
     /// There is no connection, for this reason.
     Lost(Error),
+    /// This program is exiting.
+    Exiting,
     /// corosync does not answer, or has not yet.
     #[default]
     Silent,
@@ -36,7 +38,7 @@ pub(super) enum Quorum {
 /// A state, and what is new about it.
 #[derive(Debug)]
 pub(super) struct News<'a> {
-    state: &'a State,
+    pub(super) state: &'a State,
     reason: &'static str,
 }
 
@@ -50,13 +52,13 @@ impl State {
         Some(News { state: self, reason })
     }
 
-    fn name(&self, node: NodeId) -> Option<&str> {
-        self.nodes.get(node)?.name.as_deref()
+    fn local_name(&self) -> Option<String> {
+        self.local.map(|id| self.config.name(id))
     }
 
-    /// The members by their names, or by their ids where they have none.
+    /// The names of the members, one word each.
     fn names(&self, view: &QuorumView) -> String {
-        words(view, |id| self.name(*id).map_or_else(|| id.to_string(), str::to_owned))
+        words(view, |id| self.config.name(*id).replace(' ', r"\x20"))
     }
 }
 
@@ -76,6 +78,7 @@ impl Quorum {
                 }
             }
             (_, Self::Known(_)) => Some("quorum"),
+            (_, Self::Exiting) => Some("exit"),
             (None, _) => None,
             (_, Self::Undecided) => Some("undecided"),
             (_, Self::Lost(_)) => Some("lost"),
@@ -86,7 +89,7 @@ impl Quorum {
     fn view(&self) -> Option<&QuorumView> {
         match self {
             Self::Known(view) => Some(view),
-            Self::Undecided | Self::Lost(_) | Self::Silent => None,
+            Self::Undecided | Self::Lost(_) | Self::Exiting | Self::Silent => None,
         }
     }
 
@@ -108,7 +111,7 @@ impl News<'_> {
     pub(super) fn tell(&self, command: &mut Command) {
         let (state, view) = (self.state, self.state.quorum.view());
         let local = state.local.map(|id| id.to_string());
-        let local_name = state.local.and_then(|id| state.name(id));
+        let local_name = state.local_name();
         let members = view.map(|view| words(view, ToString::to_string));
         command
             .env("QUORATE", state.quorum.as_word())
@@ -127,7 +130,7 @@ impl News<'_> {
             "quorate": state.quorum.as_word(),
             "reason": self.reason,
             "node_id": state.local.map(NodeId::get),
-            "node_name": state.local.and_then(|id| state.name(id)),
+            "node_name": state.local_name(),
             "members": view.map(|view| view.members.iter().map(|id| id.get()).collect::<Vec<_>>()),
             "ring_id": view.map(|view| view.ring_id.to_string()),
         })
@@ -142,8 +145,9 @@ impl fmt::Display for State {
                 let not = if view.quorate { "" } else { "NOT " };
                 write!(f, "{not}quorate: ring {}, members {}", view.ring_id, self.names(view))
             }
-            Quorum::Undecided => f.write_str("unknown: corosync waits for the quorum device"),
-            Quorum::Lost(error) => write!(f, "unknown: {}", options::named(error)),
+            Quorum::Undecided => f.write_str("unknown: the quorum is undecided"),
+            Quorum::Exiting => f.write_str("unknown: exiting"),
+            Quorum::Lost(error) => write!(f, "unknown: {}", advice::text(error)),
             Quorum::Silent => f.write_str("unknown: corosync does not answer"),
         }
     }

@@ -10,6 +10,7 @@ use tokio::sync::watch::Receiver;
 use tokio::time::sleep;
 
 use super::state::{Quorum, State};
+use crate::log;
 
 /// The variables that systemd sets for a service, and not for the commands it runs.
 pub(super) const VARIABLES: [&str; 3] = ["NOTIFY_SOCKET", "WATCHDOG_PID", "WATCHDOG_USEC"];
@@ -47,6 +48,6 @@ impl Systemd {
 
 fn notify(message: &str) {
     if let Err(error) = sd_notify::notify(&[NotifyState::Custom(message)]) {
-        eprintln!("quorate: cannot notify systemd: {error}");
+        log::warn(format_args!("cannot notify systemd: {error}"));
     }
 }

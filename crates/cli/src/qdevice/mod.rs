@@ -5,11 +5,12 @@ mod run;
 mod tail;
 
 use clap::ValueEnum;
+use clap::builder::{StringValueParser, TypedValueParser};
 use votequorum::{
     Client, Corosync3, Error, Event, ExtraInfo, MasterWins, RingId, TrackFlags, Vote,
 };
 
-use crate::bytes::unhex;
+use crate::bytes::{from_printable, unhex};
 use crate::cluster::Target;
 use crate::extra_info;
 use crate::failure::Failure;
@@ -34,20 +35,25 @@ enum Command {
     Run(run::Args),
     /// Registers a quorum device.
     Register {
+        #[arg(value_parser = name())]
         name: String,
     },
     /// Unregisters a quorum device.
     Unregister {
+        #[arg(value_parser = name())]
         name: String,
     },
     /// Renames a quorum device.
     Update {
+        #[arg(value_parser = name())]
         old: String,
+        #[arg(value_parser = name())]
         new: String,
     },
     /// Reports that a quorum device is alive, and casts its vote. The vote lapses after the
     /// device's timeout.
     Poll {
+        #[arg(value_parser = name())]
         name: String,
         vote: YesNo,
         /// The ring it votes for, as 1.14. Defaults to the current one.
@@ -56,6 +62,7 @@ enum Command {
     },
     /// Sets whether a quorum device's vote alone makes a partition quorate.
     MasterWins {
+        #[arg(value_parser = name())]
         name: String,
         allow: YesNo,
     },
@@ -71,7 +78,7 @@ enum Command {
     /// Prints the extra information of a node's quorum device (corosync after 3.1.10). Needs
     /// --corosync-3.
     GetExtraInfo {
-        /// Its id, or its name in corosync.conf.
+        /// Its id, name or address.
         node: NodeArg,
     },
 }
@@ -83,7 +90,7 @@ enum YesNo {
 }
 
 pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
-    let cluster = args.target.open()?;
+    let cluster = args.target.open_for_device()?;
     let connect = async || cluster.votequorum().connect().await;
     match &args.command {
         Command::Run(args) => return run::run(args, &cluster, json).await,
@@ -123,6 +130,11 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
         }
     }
     done(json)
+}
+
+/// Parses a device name as `quorate status` prints it.
+fn name() -> impl TypedValueParser<Value = String> {
+    StringValueParser::new().map(|name| from_printable(&name))
 }
 
 /// The ring id comes in notifications only.

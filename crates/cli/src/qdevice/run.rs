@@ -13,32 +13,36 @@ use tokio::time::sleep;
 use votequorum::{Client, CsError, QuorumDevice, Vote};
 
 use super::check::{Check, Verdict};
+use crate::bytes::printable;
 use crate::cluster::Cluster;
 use crate::ending::interrupted;
 use crate::failure::{Exit, Failure};
-use crate::output::print;
-use crate::seconds;
+use crate::output::Timestamps;
+use crate::{log, seconds};
 
-/// Runs a quorum device: registers, votes as a command or a file decides, and unregisters in the end.
+/// Runs a quorum device whose vote is decided by a command or a file.
 ///
-/// It votes when the membership changes, and three times within quorum.device.timeout. It ends when it is
-/// interrupted or terminated; a corosync that does not run is waited for.
+/// It votes on every membership change, and three times per quorum.device.timeout. It waits for corosync
+/// to start, and unregisters on exit.
 #[derive(Debug, clap::Args)]
 #[command(group = ArgGroup::new("check").args(["exec", "file"]).required(true))]
 pub(super) struct Args {
     /// The name of the device: the same on every node.
+    #[arg(value_parser = super::name())]
     name: String,
-    /// Runs this command for each vote, which is yes if it exits with status 0. It comes last: all that
-    /// follows belongs to it.
+    /// Runs this command for each vote, which is yes if it exits with status 0. All following
+    /// arguments belong to it.
     #[arg(long, value_names = ["CMD", "ARGS"], num_args = 1.., allow_hyphen_values = true)]
     exec: Vec<OsString>,
-    /// How long CMD may take. Then it is ended, with all that it has started, and the vote is no.
+    /// Kills CMD and its descendants after this duration, and votes no.
     /// Defaults to a third of quorum.device.timeout.
-    #[arg(long, value_name = "SECONDS", value_parser = seconds::parse)]
+    #[arg(long, value_name = "DURATION", value_parser = seconds::positive)]
     exec_timeout: Option<Duration>,
     /// Votes yes while this file exists.
     #[arg(long, value_name = "PATH")]
     file: Option<PathBuf>,
+    #[command(flatten)]
+    timestamps: Timestamps,
 }
 
 /// How long to wait before corosync is looked for again.
@@ -50,9 +54,10 @@ corosync has no votes for a quorum device. In corosync.conf of every node, the s
     model: net
     votes: 1
   }
-and no `two_node`; `corosync-cfgtool -R` loads it";
+and no `two_node`; `quorate reload` loads it";
 
 pub(super) async fn run(args: &Args, cluster: &Cluster, json: bool) -> Result<(), Failure> {
+    log::detach();
     let (interrupted, is_over) = (interrupted()?, Cell::new(false));
     let mut shutdown = pin!(async {
         interrupted.await;
@@ -64,7 +69,7 @@ pub(super) async fn run(args: &Args, cluster: &Cluster, json: bool) -> Result<()
             Err(failure) if failure.is_not_there() && !is_over.get() => {
                 let problem = failure.to_string();
                 if problem != last {
-                    eprintln!("quorate: {problem}; waiting for it");
+                    log::warn(format_args!("{problem}; waiting for it"));
                     last = problem;
                 }
                 sleep(PAUSE).await;
@@ -93,7 +98,7 @@ impl Args {
                 timeout: self.exec_timeout.unwrap_or(timeout / 3),
             },
         };
-        let voter = Voter { check, last: Cell::new(None), json };
+        let voter = Voter { check, last: Cell::new(None), timestamps: self.timestamps, json };
         let device = QuorumDevice::new(&self.name).timeout(timeout);
         Ok(device.run(&client, shutdown, |_| voter.vote()).await?)
     }
@@ -114,6 +119,7 @@ async fn find(cluster: &Cluster) -> Result<(Client, Duration), Failure> {
 struct Voter {
     check: Check,
     last: Cell<Option<Vote>>,
+    timestamps: Timestamps,
     json: bool,
 }
 
@@ -121,9 +127,8 @@ impl Voter {
     async fn vote(&self) -> Vote {
         let verdict = self.check.verdict().await;
         if self.last.replace(Some(verdict.vote)) != Some(verdict.vote) {
-            // The vote is cast whether or not anything reads this.
-            let _printed =
-                if self.json { print(to_json(&verdict)) } else { print(to_text(&verdict)) };
+            let line = if self.json { to_json(&verdict).to_string() } else { to_text(&verdict) };
+            log::line(self.timestamps.add(line, self.json));
         }
         verdict.vote
     }
@@ -135,5 +140,5 @@ fn to_json(Verdict { vote, reason, output }: &Verdict) -> Value {
 
 fn to_text(Verdict { vote, reason, output }: &Verdict) -> String {
     let output = output.as_ref().map_or_else(String::new, |output| format!(": {output}"));
-    format!("votes {vote} ({reason}){output}")
+    printable(format_args!("votes {vote} ({reason}){output}"))
 }

@@ -4,8 +4,10 @@ use std::convert::Infallible;
 use std::future::pending;
 use std::io;
 
-use tokio::net::unix::pipe::{self, Receiver};
+use tokio::net::unix::pipe::Receiver;
 use tokio::process::Command;
+
+use crate::hook;
 
 /// What a pipe of Linux holds.
 const PIPE: usize = 64 * 1024;
@@ -23,9 +25,7 @@ pub(super) struct Tail {
 impl Tail {
     /// Gets the standard output and standard error of a command that is yet to be run.
     pub(super) fn of(command: &mut Command) -> io::Result<Self> {
-        let (sender, pipe) = pipe::pipe()?;
-        let sender = sender.into_blocking_fd()?;
-        command.stdout(sender.try_clone()?).stderr(sender);
+        let pipe = hook::capture(command)?;
         Ok(Self { pipe, buffer: vec![0; PIPE], kept: Vec::new() })
     }
 

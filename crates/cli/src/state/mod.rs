@@ -1,55 +1,115 @@
-//! What corosync's services know of the cluster and its nodes.
+//! The model of the cluster that all subcommands share: [`Quorum`] from votequorum, [`Config`] from
+//! cmap, [`Links`] from cfg, and the [`Node`]s they describe together.
 
-mod details;
+mod config;
+mod decision;
+mod links;
 mod node;
 mod quorum;
 
-use std::collections::BTreeSet;
+use std::time::Duration;
 
-use tokio::try_join;
-use votequorum::{NodeInfo, NodeInfoFlags, Transport};
+use futures::stream::{self, StreamExt, TryStreamExt};
+use tokio::time::sleep;
+use votequorum::{Client, Error, NodeId};
 
-pub(crate) use self::details::Missing;
-pub(crate) use self::node::{Link, Node};
-pub(crate) use self::quorum::{Quorum, counted_device_votes};
+pub(crate) use self::config::{Config, number_of, text_of};
+pub(crate) use self::decision::decision;
+pub(crate) use self::links::{Link, Links, LocalFault, is_loopback};
+pub(crate) use self::node::{Node, Presence};
+pub(crate) use self::quorum::{Device, Quorate, Quorum, counted_device_votes};
 use crate::cluster::Cluster;
-use crate::failure::Failure;
-use crate::node::NodeArg;
+use crate::{advice, log};
 
+/// A snapshot of the cluster.
 pub(crate) struct State {
     pub(crate) quorum: Quorum,
-    /// The node that was asked about.
-    pub(crate) info: NodeInfo,
-    pub(crate) transport: Option<Transport>,
-    /// Every node that is configured or was seen, by id.
-    pub(crate) nodes: Vec<Node>,
-    /// What could not be asked for.
-    pub(crate) missing: Vec<Missing>,
+    pub(crate) config: Config,
+    pub(crate) links: Links,
+    pub(crate) missing: Option<Missing>,
+}
+
+/// What a service did not answer.
+pub(crate) struct Missing {
+    pub(crate) service: &'static str,
+    what: &'static str,
+    pub(crate) error: Error,
 }
 
 impl State {
-    /// Asks all services at the same time. Only votequorum has to answer. Node 0 is the local one.
-    pub(crate) async fn ask(cluster: &Cluster, node: &NodeArg) -> Result<Self, Failure> {
-        let votequorum = async {
-            let client = cluster.votequorum().connect().await.map_err(Failure::or_embedded)?;
-            let (quorum, node) = (Quorum::read(&client).await?, node.id(cluster).await?);
-            let info = match (node.get(), quorum.node(node)) {
-                (0, _) => quorum.local.clone(),
-                (_, Some(info)) => info.clone(),
-                // The daemon says why.
-                (_, None) => client.get_info(node).await?,
-            };
-            Ok::<_, Failure>((quorum, info, client.transport()))
-        };
-        let details = async { Ok(details::ask(cluster).await) };
-        let ((quorum, info, transport), details) = try_join!(votequorum, details)?;
-        let seen = quorum.nodes.iter().map(|info| info.node_id);
-        let ids: BTreeSet<_> = seen.chain(details.nodes.iter().map(|node| node.id)).collect();
-        let nodes = ids.into_iter().map(|id| Node::new(id, &quorum, &details)).collect();
-        Ok(Self { quorum, info, transport, nodes, missing: details.missing })
+    /// Waits up to `patience` for a quorum decision, then reads the rest. Only the quorum is required.
+    pub(crate) async fn read(
+        cluster: &Cluster,
+        client: &Client,
+        patience: Duration,
+    ) -> Result<Self, Error> {
+        let quorum = Quorum::settled(cluster, client, patience).await?;
+        let mut state =
+            Self { quorum, config: Config::default(), links: Links::default(), missing: None };
+        state.missing = state.read_details(cluster).await.err();
+        Ok(state)
+    }
+
+    async fn read_details(&mut self, cluster: &Cluster) -> Result<(), Missing> {
+        let missing = |service, what| move |error| Missing { service, what, error };
+        self.config =
+            Config::fetch(cluster).await.map_err(missing("cmap", "names, addresses and links"))?;
+        self.links = Links::fetch(cluster, &self.config)
+            .await
+            .map_err(missing("cfg", "the states of links"))?;
+        Ok(())
+    }
+
+    pub(crate) fn nodes(&self) -> Vec<Node<'_>> {
+        Node::all(&self.quorum, &self.config)
+    }
+
+    /// A link to another node, if it is enabled and cfg has answered.
+    pub(crate) fn link(&self, node: NodeId, number: u8) -> Option<&Link> {
+        self.links.all.get(&(node, number)).filter(|_| node != self.links.local)
+    }
+
+    /// The IP address that corosync uses for a node on a link.
+    pub(crate) fn resolved(&self, node: NodeId, number: u8) -> Option<&str> {
+        if node == self.links.local {
+            return self.links.local_address(number);
+        }
+        self.link(node, number).map(|link| &*link.address)
     }
 
     pub(crate) fn is_quorate(&self) -> bool {
-        self.info.flags.contains(NodeInfoFlags::QUORATE)
+        self.quorum.quorate == Quorate::Yes
+    }
+
+    pub(crate) fn warn_if_incomplete(&self) {
+        if let Some(Missing { what, error, .. }) = &self.missing {
+            log::warn(format_args!("{what} are missing: {}", advice::text(error)));
+        }
+    }
+}
+
+/// Runs a request for each item, a bounded number at a time. The results keep their order.
+pub(crate) async fn pipelined<I, T, F: Future<Output = Result<T, Error>>>(
+    items: Vec<I>,
+    request: impl FnMut(I) -> F,
+) -> Result<Vec<T>, Error> {
+    stream::iter(items).map(request).buffered(16).try_collect().await
+}
+
+/// Runs `read`, which connects, and races it with a second attempt after `delay`.
+///
+/// When a membership change starts, corosync suspends the existing connections of all services but
+/// votequorum until the quorum is decided. It does serve connections made after that.
+pub(crate) async fn on_new_connection<F: Future>(
+    delay: Duration,
+    read: impl Fn() -> F,
+) -> F::Output {
+    let second = async {
+        sleep(delay).await;
+        Box::pin(read()).await
+    };
+    tokio::select! {
+        output = Box::pin(read()) => output,
+        output = second => output,
     }
 }

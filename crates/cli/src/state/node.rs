@@ -1,52 +1,84 @@
-use corosync_cfg::NodeStatus;
-use votequorum::{NodeId, NodeInfo};
+use std::collections::BTreeSet;
+use std::fmt;
 
-use super::details::Details;
-use super::quorum::Quorum;
+use votequorum::{NodeId, NodeInfo, NodeState};
 
-/// A node. What is `None` is not configured, or not known to the local corosync.
-pub(crate) struct Node {
+use super::{Config, Quorum};
+
+/// A node that is configured, or that the local corosync has seen.
+pub(crate) struct Node<'a> {
     pub(crate) id: NodeId,
+    /// See [`Config::name`].
+    pub(crate) name: String,
     pub(crate) is_local: bool,
-    pub(crate) name: Option<String>,
-    /// Its votes and state; `None` if it was never a member since the local corosync was started.
-    pub(crate) info: Option<NodeInfo>,
-    /// How often it has joined since then.
-    pub(crate) joins: Option<u64>,
-    pub(crate) links: Vec<Link>,
+    pub(crate) presence: Presence,
+    /// `None` if it has not been a member since the local corosync started.
+    pub(crate) info: Option<&'a NodeInfo>,
+    pub(crate) configured: Option<&'a corosync_cmap::Node>,
 }
 
-/// A link between the local node and another.
-pub(crate) struct Link {
-    pub(crate) number: u8,
-    /// The other node's, as configured: an address or a name.
-    pub(crate) address: String,
-    /// Whether it works; `None` for the local node too.
-    pub(crate) is_connected: Option<bool>,
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Presence {
+    Seen(NodeState),
+    /// Configured, but not a member since the local corosync started.
+    NotSeen,
+    /// A former member that is no longer configured.
+    Removed,
 }
 
-impl Node {
-    pub(super) fn new(id: NodeId, quorum: &Quorum, details: &Details) -> Self {
-        let is_local = id == quorum.local.node_id;
-        let known = details.nodes.get(id);
-        let status = details.links.get(&id).filter(|_| !is_local);
-        let addresses = known.into_iter().flat_map(|node| &node.addresses);
-        let link = |(number, address): (&u8, &String)| Link {
-            number: *number,
-            address: address.clone(),
-            is_connected: status.and_then(|status| is_connected(status, *number)),
+impl<'a> Node<'a> {
+    /// All nodes, by id.
+    pub(crate) fn all(quorum: &'a Quorum, config: &'a Config) -> Vec<Self> {
+        let seen = quorum.nodes.iter().map(|info| info.node_id);
+        let ids: BTreeSet<_> = seen.chain(config.nodes.iter().map(|node| node.id)).collect();
+        let node = |id| {
+            let info = quorum.node(id);
+            Self {
+                id,
+                name: config.name(id),
+                is_local: id == quorum.local.node_id,
+                presence: info
+                    .map_or(Presence::NotSeen, |info| Presence::of(id, info.state, config)),
+                info,
+                configured: config.nodes.get(id),
+            }
         };
-        Self {
-            id,
-            is_local,
-            name: known.and_then(|node| node.name.clone()),
-            info: quorum.node(id).cloned(),
-            joins: known.and_then(|node| node.join_count),
-            links: addresses.map(link).collect(),
+        ids.into_iter().map(node).collect()
+    }
+
+    /// Whether it should be a member and is not.
+    pub(crate) fn is_missing(&self) -> bool {
+        !matches!(self.presence, Presence::Seen(NodeState::Member) | Presence::Removed)
+    }
+
+    pub(crate) fn joins(&self) -> Option<u64> {
+        self.configured?.join_count
+    }
+
+    /// The configured address of each link.
+    pub(crate) fn addresses(&self) -> impl Iterator<Item = (u8, &str)> {
+        let addresses = self.configured.into_iter().flat_map(|node| &node.addresses);
+        addresses.map(|(number, address)| (*number, address.as_str()))
+    }
+}
+
+impl Presence {
+    /// Of a node that votequorum has seen.
+    pub(crate) fn of(id: NodeId, state: NodeState, config: &Config) -> Self {
+        if state != NodeState::Member && config.omits(id) {
+            Self::Removed
+        } else {
+            Self::Seen(state)
         }
     }
 }
 
-fn is_connected(status: &NodeStatus, link: u8) -> Option<bool> {
-    status.links.get(usize::from(link)).filter(|link| link.enabled).map(|link| link.connected)
+impl fmt::Display for Presence {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Seen(state) => state.fmt(f),
+            Self::NotSeen => f.write_str("not seen"),
+            Self::Removed => f.write_str("removed"),
+        }
+    }
 }

@@ -1,11 +1,35 @@
 use std::sync::Arc;
+use std::time::Duration;
 
-use futures::future::try_join_all;
-use votequorum::{Client, Error, NodeId, NodeInfo, NodeInfoFlags, RingId};
+use tokio::time::{Instant, sleep};
+use votequorum::{Client, Error, Event, NodeId, NodeInfo, NodeInfoFlags, RingId, TrackFlags};
 
-/// What votequorum knows, all of it of one membership.
+use super::{decision, pipelined};
+use crate::cluster::Cluster;
+
+/// Whether a partition has quorum.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Quorate {
+    Yes,
+    No,
+    /// The membership has changed and corosync has not decided yet. To be treated as `No`.
+    Undecided,
+}
+
+impl Quorate {
+    pub(crate) fn as_str(self) -> &'static str {
+        match self {
+            Self::Yes => "yes",
+            Self::No => "no",
+            Self::Undecided => "undecided",
+        }
+    }
+}
+
+/// The votes and the quorum of one membership.
 #[derive(Debug)]
 pub(crate) struct Quorum {
+    pub(crate) quorate: Quorate,
     pub(crate) ring_id: RingId,
     /// The node that answers.
     pub(crate) local: NodeInfo,
@@ -15,25 +39,80 @@ pub(crate) struct Quorum {
 }
 
 impl Quorum {
-    pub(crate) async fn read(client: &Client) -> Result<Self, Error> {
-        let mut watch = client.watch().await?;
+    /// Reads the current state. `decided` is a ring already known to be decided, which saves a connection.
+    pub(crate) async fn read(
+        cluster: &Cluster,
+        client: &Client,
+        decided: Option<RingId>,
+    ) -> Result<Self, Error> {
+        let mut track = client.track(TrackFlags::CHANGES, 0).await?;
+        let (mut ring_id, mut members, mut seen) = (RingId::default(), Arc::default(), Vec::new());
+        let mut events = track.try_take_all()?;
         loop {
-            let state = watch.refresh().await?;
-            let Some(view) = state.known() else { continue };
-            let Some(local) = view.info.clone() else { continue };
-            let nodes = view.nodes.iter().map(|node| client.get_info(node.id));
-            let mut nodes = try_join_all(nodes).await?;
-            // Otherwise the answers may be of two memberships.
-            if watch.now().known().is_some_and(|now| now.ring_id == view.ring_id) {
-                nodes.sort_by_key(|node| node.node_id);
-                let (ring_id, members) = (view.ring_id, Arc::clone(&view.members));
-                return Ok(Self { ring_id, local, members, nodes });
+            for event in events {
+                match event {
+                    Event::Nodelist(list) => (ring_id, members) = (list.ring_id, list.nodes),
+                    Event::Quorum(quorum) => seen = quorum.nodes().map(|node| node.id).collect(),
+                    _ => {}
+                }
             }
+            seen.sort_unstable();
+            // Before the votes, so that they are no older than the decision.
+            let is_decided =
+                decided == Some(ring_id) || decision(cluster, ring_id, true).await?.is_some();
+            let mut local = client.local_info().await?;
+            let mut nodes = pipelined(seen.clone(), |id| client.get_info(id)).await?;
+            events = track.try_take_all()?;
+            if events.iter().any(|event| matches!(event, Event::Nodelist(_) | Event::Lost { .. })) {
+                continue;
+            }
+            let quorate = match (is_decided, local.flags.contains(NodeInfoFlags::QUORATE)) {
+                (true, true) => Quorate::Yes,
+                (true, false) => Quorate::No,
+                (false, _) => Quorate::Undecided,
+            };
+            for node in nodes.iter_mut().chain([&mut local]) {
+                node.flags.set(NodeInfoFlags::QUORATE, quorate == Quorate::Yes);
+            }
+            return Ok(Self { quorate, ring_id, local, members, nodes });
         }
     }
 
+    /// Reads the state, waiting up to `patience` for a decision.
+    pub(crate) async fn settled(
+        cluster: &Cluster,
+        client: &Client,
+        patience: Duration,
+    ) -> Result<Self, Error> {
+        let start = Instant::now();
+        loop {
+            let quorum = Self::read(cluster, client, None).await?;
+            if quorum.quorate != Quorate::Undecided || start.elapsed() >= patience {
+                return Ok(quorum);
+            }
+            sleep(Duration::from_millis(100)).await;
+        }
+    }
+
+    /// The ring, unless it is undecided.
+    pub(crate) fn decided(&self) -> Option<RingId> {
+        (self.quorate != Quorate::Undecided).then_some(self.ring_id)
+    }
+
+    /// The state of the quorum device on each member; empty if none is configured.
+    pub(crate) fn devices(&self) -> impl Iterator<Item = (NodeId, Device)> {
+        let members = self.members().filter(|_| self.local.qdevice_votes > 0);
+        members.map(|member| (member.node_id, Device::of(member.flags)))
+    }
+
+    /// The votes, in words.
+    pub(crate) fn votes(&self) -> String {
+        let NodeInfo { total_votes, expected_votes, quorum, .. } = &self.local;
+        format!("{total_votes} of {expected_votes} votes are present, {quorum} are needed")
+    }
+
     pub(crate) fn node(&self, id: NodeId) -> Option<&NodeInfo> {
-        self.nodes.iter().find(|node| node.node_id == id)
+        self.nodes.get(self.nodes.binary_search_by_key(&id, |node| node.node_id).ok()?)
     }
 
     pub(crate) fn members(&self) -> impl Iterator<Item = &NodeInfo> {
@@ -45,4 +124,40 @@ impl Quorum {
 pub(crate) fn counted_device_votes(node: &NodeInfo) -> u32 {
     let votes = node.flags.contains(NodeInfoFlags::QDEVICE_CAST_VOTE);
     if votes { node.qdevice_votes } else { 0 }
+}
+
+/// The state of a node's quorum device.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Device {
+    Voting,
+    NotVoting,
+    /// Registered, but it has stopped polling corosync.
+    NotAlive,
+    Unregistered,
+}
+
+impl Device {
+    pub(crate) const ALL: [Self; 4] =
+        [Self::Voting, Self::NotVoting, Self::NotAlive, Self::Unregistered];
+
+    fn of(flags: NodeInfoFlags) -> Self {
+        if !flags.contains(NodeInfoFlags::QDEVICE_REGISTERED) {
+            Self::Unregistered
+        } else if flags.contains(NodeInfoFlags::QDEVICE_CAST_VOTE) {
+            Self::Voting
+        } else if flags.contains(NodeInfoFlags::QDEVICE_ALIVE) {
+            Self::NotVoting
+        } else {
+            Self::NotAlive
+        }
+    }
+
+    pub(crate) fn as_str(self) -> &'static str {
+        match self {
+            Self::Voting => "voting",
+            Self::NotVoting => "not_voting",
+            Self::NotAlive => "not_alive",
+            Self::Unregistered => "unregistered",
+        }
+    }
 }

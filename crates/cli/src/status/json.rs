@@ -1,18 +1,22 @@
 use serde_json::{Value, json};
-use votequorum::NodeInfoFlags;
+use votequorum::{NodeInfo, NodeInfoFlags, Transport};
 
 use super::extra_info::ExtraInfo;
 use crate::extra_info;
 use crate::nodes::json::{missing, nodes};
-use crate::state::{State, counted_device_votes};
+use crate::state::{Presence, State, counted_device_votes};
 
 /// The state for programs. Keys stay; new ones may come.
-pub(super) fn of(state: &State, extra_info: &ExtraInfo) -> Value {
+pub(super) fn of(
+    state: &State,
+    info: &NodeInfo,
+    transport: Option<Transport>,
+    extra_info: &ExtraInfo,
+) -> Value {
     let quorum = &state.quorum;
-    let info = &state.info;
     json!({
         "node_id": info.node_id.get(),
-        "state": info.state.to_string(),
+        "state": Presence::of(info.node_id, info.state, &state.config).to_string(),
         "votes": info.votes,
         "expected_votes": info.expected_votes,
         "highest_expected": info.highest_expected,
@@ -23,12 +27,16 @@ pub(super) fn of(state: &State, extra_info: &ExtraInfo) -> Value {
         "qdevice_votes": info.qdevice_votes,
         "qdevice_counted_votes": counted_device_votes(info),
         "qdevice_name": info.qdevice_name.as_ref().map(ToString::to_string),
-        "transport": state.transport.map(|transport| transport.to_string()),
+        "transport": transport.map(|transport| transport.to_string()),
         "ring_id": quorum.ring_id.to_string(),
         "members": quorum.members.iter().map(|member| member.get()).collect::<Vec<_>>(),
         "extra_info": extra_info_json(extra_info),
-        "nodes": nodes(&state.nodes),
-        "missing": missing(&state.missing),
+        "nodes": nodes(state),
+        "missing": missing(state),
+        "quorum_state": quorum.quorate.as_str(),
+        "cluster_name": state.config.cluster_name,
+        "config_version": state.config.version,
+        "totem_transport": state.config.transport,
     })
 }
 

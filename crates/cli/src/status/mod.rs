@@ -14,14 +14,19 @@ use crate::state::State;
 use self::extra_info::ExtraInfo;
 
 /// Shows whether this partition is quorate, its votes, its members, and the links to all nodes.
+///
+/// During a membership change it waits up to --timeout for the quorum decision, then reports "undecided".
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// The node to ask about, by its id or its name; 0 is the local one.
+    /// The node to show, by id, name or address; 0 is the local one.
     #[arg(long, value_name = "NODE", default_value = "0")]
     node: NodeArg,
-    /// Ends with exit status 4 if this partition is not quorate.
+    /// Exits with status 4 if this partition is not quorate, or the quorum is undecided.
     #[arg(long)]
     check: bool,
+    /// Prints nothing but errors.
+    #[arg(long, short)]
+    quiet: bool,
     /// Confirms that this corosync is 3.0 or later (see `corosync -v`), and shows the extra information
     /// of quorum devices. corosync 2 aborts when it is asked for that.
     #[arg(long = "corosync-3")]
@@ -32,16 +37,26 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
     let cluster = args.target.open()?;
-    let state = State::ask(&cluster, &args.node).await?;
+    let client = cluster.votequorum().connect().await.map_err(Failure::or_embedded)?;
+    let node = args.node.id(&cluster).await?;
+    let state = State::read(&cluster, &client, cluster.timeout).await?;
+    let info = match (node.get(), state.quorum.node(node)) {
+        (0, _) => state.quorum.local.clone(),
+        (_, Some(info)) => info.clone(),
+        // The daemon says why.
+        (_, None) => client.get_info(node).await?,
+    };
     let extra_info = match args.corosync_3 {
         true => ExtraInfo::ask(&cluster, &state.quorum).await?,
         false => ExtraInfo::NotAsked,
     };
-    if json {
-        print(json::of(&state, &extra_info))?;
-    } else {
-        print_styled(text::of(&state, &extra_info).trim_end())?;
-        state.missing.iter().for_each(|missing| eprintln!("quorate: {missing}"));
+    match (args.quiet, json) {
+        (true, _) => {}
+        (false, true) => print(json::of(&state, &info, client.transport(), &extra_info))?,
+        (false, false) => {
+            print_styled(text::of(&state, &info, &extra_info).trim_end())?;
+            state.warn_if_incomplete();
+        }
     }
     if args.check && !state.is_quorate() {
         return Err(Failure::silent(Exit::NotQuorate));

@@ -4,25 +4,30 @@ use chrono::Local;
 use votequorum::{NodeInfo, NodeInfoFlags};
 
 use super::extra_info::ExtraInfo;
+use crate::bytes::printable;
 use crate::extra_info;
-use crate::nodes::table;
+use crate::nodes::table::{self, or_absent};
 use crate::output::BAD;
-use crate::state::{Node, State, counted_device_votes};
+use crate::state::{Quorate, State, counted_device_votes};
 
 /// The state for people: what `corosync-quorumtool -s` prints, down to the blanks at the ends of lines,
 /// and then what is more.
-pub(super) fn of(state: &State, extra_info: &ExtraInfo) -> String {
+pub(super) fn of(state: &State, info: &NodeInfo, extra_info: &ExtraInfo) -> String {
     let mut text = String::new();
-    write(state, extra_info, &mut text).expect("a string takes any text");
+    write(state, info, extra_info, &mut text).expect("a string takes any text");
     text
 }
 
-fn write(state: &State, extra_info: &ExtraInfo, out: &mut String) -> fmt::Result {
-    write_quorum(state, out)?;
-    write_votes(state, out)?;
-    write_members(state, out)?;
+fn write(state: &State, info: &NodeInfo, extra_info: &ExtraInfo, out: &mut String) -> fmt::Result {
+    write_quorum(state, info, out)?;
+    write_votes(state, info, out)?;
+    write_members(state, info, out)?;
+    heading("\nCluster information", out)?;
+    writeln!(out, "Cluster name:     {}", or_absent(state.config.cluster_name.as_ref()))?;
+    writeln!(out, "Config version:   {}", or_absent(state.config.version))?;
+    writeln!(out, "Transport:        {}", or_absent(state.config.transport.as_ref()))?;
     heading("\nNode information", out)?;
-    writeln!(out, "{}", table::of(&state.nodes))?;
+    writeln!(out, "{}", table::of(state))?;
     write_extra_info(extra_info, out)
 }
 
@@ -30,23 +35,23 @@ fn heading(text: &str, out: &mut String) -> fmt::Result {
     writeln!(out, "{text}\n{}", "-".repeat(text.trim_start().len()))
 }
 
-fn write_quorum(state: &State, out: &mut String) -> fmt::Result {
+fn write_quorum(state: &State, info: &NodeInfo, out: &mut String) -> fmt::Result {
     let quorum = &state.quorum;
     heading("Quorum information", out)?;
     writeln!(out, "Date:             {}", Local::now().format("%a %b %e %H:%M:%S %Y"))?;
     // Without this provider there is no votequorum that could answer.
     writeln!(out, "Quorum provider:  corosync_votequorum")?;
     writeln!(out, "Nodes:            {}", quorum.members.len())?;
-    writeln!(out, "Node ID:          {}", state.info.node_id)?;
+    writeln!(out, "Node ID:          {}", info.node_id)?;
     writeln!(out, "Ring ID:          {}", quorum.ring_id)?;
-    match state.is_quorate() {
-        true => writeln!(out, "Quorate:          Yes"),
-        false => writeln!(out, "Quorate:          {BAD}No{BAD:#}"),
+    match quorum.quorate {
+        Quorate::Yes => writeln!(out, "Quorate:          Yes"),
+        Quorate::Undecided => writeln!(out, "Quorate:          {BAD}Undecided{BAD:#}"),
+        Quorate::No => writeln!(out, "Quorate:          {BAD}No{BAD:#}"),
     }
 }
 
-fn write_votes(state: &State, out: &mut String) -> fmt::Result {
-    let info = &state.info;
+fn write_votes(state: &State, info: &NodeInfo, out: &mut String) -> fmt::Result {
     heading("\nVotequorum information", out)?;
     writeln!(out, "Expected votes:   {}", info.expected_votes)?;
     writeln!(out, "Highest expected: {}", info.highest_expected)?;
@@ -58,7 +63,7 @@ fn write_votes(state: &State, out: &mut String) -> fmt::Result {
 
 /// A row for each member; then, if any of them has registered one, the quorum device as node 0, with the
 /// votes that it has for the node that was asked about.
-fn write_members(state: &State, out: &mut String) -> fmt::Result {
+fn write_members(state: &State, info: &NodeInfo, out: &mut String) -> fmt::Result {
     let quorum = &state.quorum;
     let is_registered = |node: &NodeInfo| node.flags.contains(NodeInfoFlags::QDEVICE_REGISTERED);
     let has_device = quorum.members().any(is_registered);
@@ -67,25 +72,18 @@ fn write_members(state: &State, out: &mut String) -> fmt::Result {
     writeln!(out, "    Nodeid      Votes{} Name", column("Qdevice"))?;
     for NodeInfo { node_id, votes, flags, .. } in quorum.members() {
         let device = column(&device_flags(*flags));
-        let name = state.nodes.iter().find(|node| node.id == *node_id).map_or("-", name);
+        let name = state.config.name(*node_id);
         let local = if *node_id == quorum.local.node_id { " (local)" } else { "" };
         writeln!(out, "{node_id:>10} {votes:>10}{device} {name}{local}")?;
     }
     if !has_device {
         return Ok(());
     }
-    let info = &state.info;
-    let name = info.qdevice_name.as_ref().map(ToString::to_string).unwrap_or_default();
+    let name = info.qdevice_name.as_ref().map(printable).unwrap_or_default();
     let (votes, configured) = (counted_device_votes(info), info.qdevice_votes);
     let counts = info.flags.contains(NodeInfoFlags::QDEVICE_CAST_VOTE);
     let silent = if counts { String::new() } else { format!(" (votes {configured})") };
     writeln!(out, "{:>10} {votes:>10}{} {name}{silent}", 0, column(""))
-}
-
-/// Its name, or else its first address.
-fn name(node: &Node) -> &str {
-    let address = || node.links.first().map(|link| &*link.address);
-    node.name.as_deref().or_else(address).unwrap_or("-")
 }
 
 fn write_extra_info(extra_info: &ExtraInfo, out: &mut String) -> fmt::Result {

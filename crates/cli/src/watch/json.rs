@@ -1,5 +1,5 @@
 use serde_json::{Value, json};
-use votequorum::{Event, Node, NodeState};
+use votequorum::{Event, Node, NodeState, RingId};
 
 use crate::{extra_info, reconnect};
 
@@ -10,6 +10,8 @@ depends on it:
   nodelist            context, ring_id { node, seq }, ring (as 1.14, hexadecimal), nodes [ids]
   quorum              context, quorate, nodes [{ id, state }], device (null if no quorum device is
                       registered on this node)
+  undecided           ring: replaces the first `quorum` during a membership change
+  link                node, link, connected: with --links
   expected_votes      context, expected_votes
   qdevice_extra_info  context, node, info (null if it is not text), info_hex
   unknown             id, bytes (how many)
@@ -57,6 +59,10 @@ pub(crate) fn of(event: &Event) -> Value {
         Event::Restored => json!({ "event": "restored" }),
         _ => json!({ "event": "other" }),
     }
+}
+
+pub(super) fn undecided(ring: RingId) -> Value {
+    json!({ "event": "undecided", "ring": ring.to_string() })
 }
 
 fn node(node: Node) -> Value {

@@ -1,25 +1,26 @@
 //! `quorate watch`: what happens to the cluster's quorum, a line per event.
 
 mod json;
+mod links;
 mod text;
 
 use std::future::pending;
 
-use corosync_cmap::Nodes;
-use quorate_codec::qb::CsError;
-use quorate_fixtures::corosync::Script;
-use votequorum::{Event, Track, TrackFlags};
+use tokio::sync::mpsc::{self, Sender};
+use votequorum::{Event, RingId, Track, TrackFlags};
 
 use crate::cluster::{Cluster, Target};
+use crate::embedded::Demo;
 use crate::ending::{Ending, Until};
-use crate::failure::{Exit, Failure};
-use crate::output::{print, print_styled};
+use crate::failure::Failure;
+use crate::output::{Timestamps, stream, stream_styled};
 use crate::reconnect::{call, connect};
+use crate::state::{Config, decision};
 
-/// Shows every event of the local corosync's quorum, as it comes.
+/// Prints the current membership and quorum, then every change.
 ///
-/// With --embedded it shows a fake cluster: a node leaves, the others lose each other and quorum,
-/// and everything is mended. That happens once, or again and again until --count or --seconds.
+/// With --embedded, a fake cluster loses a node, partitions and recovers: once, or repeatedly until
+/// --count or --seconds.
 #[derive(Debug, clap::Args)]
 #[command(after_help = json::HELP)]
 pub(crate) struct Args {
@@ -28,6 +29,11 @@ pub(crate) struct Args {
     context: u64,
     #[command(flatten)]
     until: Until,
+    /// Also prints links that go down or come up. They are polled once a second.
+    #[arg(long)]
+    links: bool,
+    #[command(flatten)]
+    timestamps: Timestamps,
     /// Waits for a corosync that does not run yet, and connects again when it is restarted.
     #[arg(long)]
     reconnect: bool,
@@ -39,12 +45,33 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
     let cluster = args.target.open()?;
     let mut ending = Ending::after(args.until.seconds)?;
     let mut track = ending.or_fail(track(args, &cluster)).await?;
-    let shown = async {
+    let is_limited = args.until.count.is_some() || args.until.seconds.is_some();
+    let demo = if is_limited { Demo::Repeated } else { Demo::Once };
+    let (sender, mut lines) = mpsc::channel(1);
+    let following = Box::pin(async {
+        let sender = sender;
+        let links = async {
+            if args.links { links::follow(&cluster, &sender, json).await } else { pending().await }
+        };
         tokio::select! {
             biased;
-            shown = show(args, &cluster, &mut track, json) => shown,
-            told = tell_a_story(args, &cluster) => told,
+            ended = follow(&cluster, &mut track, &sender, json) => ended,
+            ended = links => ended,
+            played = cluster.demonstrate(demo) => played,
         }
+    });
+    let shown = async {
+        let mut outcome = Ok(());
+        // Lines that are queued are printed before the error that ends them.
+        let following = async {
+            outcome = following.await;
+            pending().await
+        };
+        let is_complete = tokio::select! {
+            printed = print(args, &mut lines, json) => printed?,
+            never = following => never,
+        };
+        if is_complete { Ok(()) } else { outcome }
     };
     ending.or(shown).await.unwrap_or(Ok(()))
 }
@@ -56,36 +83,53 @@ async fn track(args: &Args, cluster: &Cluster) -> Result<Track, Failure> {
     call(args.reconnect, async || client.track(flags, args.context).await).await
 }
 
-async fn show(
+/// Prints lines until they end. Returns `true` if `--count` is reached first.
+async fn print(
     args: &Args,
-    cluster: &Cluster,
-    track: &mut Track,
+    lines: &mut mpsc::Receiver<String>,
     json: bool,
-) -> Result<(), Failure> {
-    let mut left = args.until.count;
-    let mut nodes = Nodes::default();
-    while left != Some(0) {
-        let Some(event) = track.next().await.transpose()? else { break };
-        if json {
-            print(json::of(&event))?;
-        } else {
-            // The first event is one, after a lost connection too. Nodes without a name are shown by id.
-            if let Event::Nodelist(_) = event {
-                nodes = cluster.nodes().await.unwrap_or_default();
-            }
-            print_styled(text::of(&event, &nodes))?;
-        }
-        left = left.map(|left| left - 1);
+) -> Result<bool, Failure> {
+    for _ in 0..args.until.count.unwrap_or(u64::MAX) {
+        let Some(line) = lines.recv().await else { return Ok(false) };
+        let line = args.timestamps.add(line, json);
+        if json { stream(line).await } else { stream_styled(line).await }?;
     }
-    Ok(())
+    Ok(true)
 }
 
-/// Makes things happen in a fake cluster: once, or again and again if it is known when to end.
-async fn tell_a_story(args: &Args, cluster: &Cluster) -> Result<(), Failure> {
-    let Some(embedded) = &cluster.embedded else { return pending().await };
-    let story = Script::short_story();
-    let ends = args.until.count.is_none() && args.until.seconds.is_none();
-    let story = if ends { story } else { story.repeated() };
-    let told = story.play(&embedded.fake).await;
-    told.map_err(|error| Failure::new(Exit::Failed, CsError::Library, error))
+async fn follow(
+    cluster: &Cluster,
+    track: &mut Track,
+    lines: &Sender<String>,
+    json: bool,
+) -> Result<(), Failure> {
+    let (mut config, mut ring, mut is_snapshot) = (Config::default(), RingId::default(), true);
+    while let Some(event) = track.next().await.transpose()? {
+        let mut is_undecided = false;
+        match &event {
+            Event::Nodelist(nodelist) => ring = nodelist.ring_id,
+            Event::Lost { .. } => is_snapshot = true,
+            // Later notifications are decisions, but the first may repeat the previous quorum.
+            Event::Quorum(quorum) if is_snapshot => {
+                is_snapshot = false;
+                let decided = decision(cluster, ring, quorum.quorate).await;
+                is_undecided = decided.is_ok_and(|decided| decided != Some(quorum.quorate));
+            }
+            _ => {}
+        }
+        // A reload may have added, renamed or removed nodes.
+        if !json && matches!(event, Event::Nodelist(_) | Event::Quorum(_)) {
+            config = Config::fetch(cluster).await.unwrap_or(config);
+        }
+        let line = match (is_undecided, json) {
+            (true, true) => json::undecided(ring).to_string(),
+            (true, false) => text::undecided(ring),
+            (false, true) => json::of(&event).to_string(),
+            (false, false) => text::of(&event, &config),
+        };
+        if lines.send(line).await.is_err() {
+            break;
+        }
+    }
+    Ok(())
 }

@@ -1,22 +1,21 @@
-use corosync_cmap::{NodeId, Nodes};
-use votequorum::{Event, LossReason, Node};
+use votequorum::{Event, LossReason, Node, RingId};
 
 use crate::extra_info;
 use crate::output::BAD;
+use crate::state::{Config, Presence};
 
-/// An event for people, with the names of the nodes that have one.
-pub(super) fn of(event: &Event, nodes: &Nodes) -> String {
-    let name = |id: NodeId| match nodes.get(id).and_then(|node| node.name.clone()) {
-        Some(name) => name,
-        None => id.to_string(),
-    };
+/// An event for people, with the names of the nodes.
+pub(super) fn of(event: &Event, config: &Config) -> String {
+    let name = |id| config.name(id);
     match event {
         Event::Nodelist(nodelist) => {
             let members: Vec<_> = nodelist.nodes.iter().copied().map(name).collect();
             format!("ring {}: members {}", nodelist.ring_id, members.join(" "))
         }
         Event::Quorum(quorum) => {
-            let state = |node: Node| format!("{} {}", name(node.id), node.state);
+            let state = |node: Node| {
+                format!("{} {}", name(node.id), Presence::of(node.id, node.state, config))
+            };
             let mut nodes: Vec<_> = quorum.nodes().collect();
             nodes.sort_by_key(|node| node.id);
             let nodes: Vec<_> = nodes.into_iter().map(state).collect();
@@ -43,6 +42,10 @@ pub(super) fn of(event: &Event, nodes: &Nodes) -> String {
         Event::Restored => "connection restored".into(),
         other => format!("{other:?}"),
     }
+}
+
+pub(super) fn undecided(ring: RingId) -> String {
+    format!("{BAD}undecided{BAD:#}: waiting for the quorum of ring {ring}")
 }
 
 fn loss(reason: LossReason) -> String {

@@ -106,13 +106,8 @@ fn refusals(cmap: &Target<'_>) {
         (&["delete", "nodelist.node.0.name"], 1, "CS_ERR_ACCESS", "nodelist.node.0.name"),
         (&["inc", "test.string"], 1, "CS_ERR_INVALID_PARAM", "test.string is of type str"),
         (&["set", "test.small", "u16", "1"], 1, "CS_ERR_INVALID_PARAM", "is of type u8, not u16"),
-        (
-            &["set", "test.small", "256"],
-            2,
-            "CS_ERR_INVALID_PARAM",
-            "\"256\" is no value of type u8",
-        ),
-        (&["set", "test.small", "u8", "-1"], 2, "CS_ERR_INVALID_PARAM", "type u8"),
+        (&["set", "test.small", "256"], 2, "CS_ERR_INVALID_PARAM", "\"256\" is not a valid u8"),
+        (&["set", "test.small", "u8", "-1"], 2, "CS_ERR_INVALID_PARAM", "valid u8"),
         (&["delete", "--prefix", ""], 2, "CS_ERR_INVALID_PARAM", "all keys"),
         (&["set", "test.bin", "bin", "/none"], 1, "CS_ERR_LIBRARY", "\"/none\": No such file"),
     ] {

@@ -14,9 +14,9 @@ use crate::live::Node;
 use crate::process::{Running, json_lines, quorate, service};
 
 /// The report of `doctor --json`, and the exit status.
-struct Report {
+pub(crate) struct Report {
     findings: Vec<Value>,
-    exit: Option<i32>,
+    pub(crate) exit: Option<i32>,
 }
 
 impl Report {
@@ -28,18 +28,27 @@ impl Report {
     }
 
     /// Of the fake with this name.
-    fn of_fake(service: &str) -> Self {
+    pub(crate) fn of_fake(service: &str) -> Self {
         Self::of(&quorate("doctor --json").args(["--service", service]).output().unwrap())
     }
 
     /// As seen from a node.
-    fn of_node(node: &Corosync) -> Self {
+    pub(crate) fn of_node(node: &Corosync) -> Self {
         Self::of(&node.namespace().run(|| quorate("doctor --json").output().unwrap()))
     }
 
     /// The problems by name, in their order.
     fn problems(&self) -> Vec<&str> {
         self.with_verdict("problem")
+    }
+
+    /// Whether a check has found a problem whose text or remedy has these words.
+    pub(crate) fn has_problem(&self, check: &str, words: &str) -> bool {
+        self.findings.iter().any(|found| {
+            found["check"] == check
+                && found["verdict"] == "problem"
+                && found.to_string().contains(words)
+        })
     }
 
     fn with_verdict(&self, verdict: &str) -> Vec<&str> {
@@ -70,7 +79,7 @@ fn a_fake_that_is_well() {
     let _fake = Running::serving(quorate("fake corosync").args(["--service", &service]));
     let report = Report::of_fake(&service);
     report.assert(0, &[]);
-    let all = ["user", "services", "quorum", "nodes", "links", "pauses"];
+    let all = ["user", "services", "quorum", "nodes", "links", "delivery", "pauses"];
     assert_eq!(report.with_verdict("ok"), all);
     // People see the same, a line for each.
     let output = quorate("doctor").args(["--service", &service]).output().unwrap();
@@ -99,6 +108,7 @@ fn settings_for_two_nodes() {
         (&["--nodes", "2", "--two-node"][..], "note", "needs fencing"),
         (&["--nodes", "2"], "note", "add a quorum device"),
         (&["--nodes", "2", "--device-votes", "1"], "none", ""),
+        (&["--nodes", "2", "--auto-tie-breaker"], "note", "only n1 stays quorate"),
         (&["--nodes", "3"], "none", ""),
     ] {
         let service = service("doctor-two");
@@ -122,7 +132,9 @@ fn a_quorum_device() {
     };
     Report::of_fake(&service).assert(1, &["quorum_device"]);
     device("qdevice register Example");
-    assert!(Report::of_fake(&service).with_verdict("note").contains(&"quorum_device"));
+    assert!(Report::of_fake(&service).has_problem("quorum_device", "is not alive on n1"));
+    device("qdevice poll Example no");
+    assert!(Report::of_fake(&service).has_problem("quorum_device", "does not vote on n1"));
     device("qdevice poll Example yes");
     assert!(Report::of_fake(&service).with_verdict("ok").contains(&"quorum_device"));
 }

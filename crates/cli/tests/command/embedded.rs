@@ -12,8 +12,10 @@ fn status() {
         let is_connected = (id != 1).then_some(true);
         json!({
             "id": id, "name": format!("n{id}"), "local": id == 1, "state": "member", "votes": 1,
-            "qdevice": null, "joins": 1,
-            "links": [{ "link": 0, "address": format!("10.9.8.{id}"), "connected": is_connected }],
+            "qdevice": null, "joins": 1, "display_name": format!("n{id}"),
+            "links": [{ "link": 0, "address": format!("10.9.8.{id}"), "connected": is_connected,
+                "resolved_address": format!("10.9.8.{id}"),
+                "mtu": is_connected.and(Some(1397)), "latency_us": is_connected.and(Some(214)) }],
         })
     };
     let expected = json!({
@@ -21,7 +23,8 @@ fn status() {
         "total_votes": 3, "quorum": 2, "quorate": true, "flags": ["quorate"],
         "qdevice_votes": 0, "qdevice_counted_votes": 0, "qdevice_name": null, "transport": "shm",
         "ring_id": ring_id, "members": [1, 2, 3], "extra_info": null,
-        "nodes": [node(1), node(2), node(3)], "missing": {},
+        "nodes": [node(1), node(2), node(3)], "missing": {}, "quorum_state": "yes",
+        "cluster_name": "test", "config_version": null, "totem_transport": "knet",
     });
     assert_eq!(status, expected);
     ring_id.parse::<votequorum::RingId>().unwrap();

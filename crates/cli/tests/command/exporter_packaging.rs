@@ -9,6 +9,7 @@ use std::process::{Command, Stdio};
 use quorate_fixtures::live::available;
 
 use crate::exporter_process::Exporter;
+use crate::process::{Running, quorate, service};
 
 fn path(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(name)
@@ -20,8 +21,8 @@ fn text(name: &str) -> String {
 
 /// The type and the labels of each metric in the documentation's table.
 fn documented() -> BTreeMap<String, (String, BTreeSet<String>)> {
-    let text = text("docs/command.md");
-    let section = text.split("\n## ").find(|section| section.starts_with("exporter\n")).unwrap();
+    let text = text("docs/monitoring.md");
+    let section = text.split("\n## ").find(|section| section.starts_with("Metrics\n")).unwrap();
     let table = section.lines().skip_while(|line| !line.starts_with("| metric |"));
     let rows = table.filter_map(|line| line.strip_prefix("| `"));
     let rows = rows.map(|row| {
@@ -35,7 +36,9 @@ fn documented() -> BTreeMap<String, (String, BTreeSet<String>)> {
 
 #[test]
 fn the_documentation_has_every_metric() {
-    let metrics = Exporter::start("--embedded").scrape_all();
+    let service = service("every-metric");
+    let _fake = Running::serving(quorate("fake corosync --device-votes 1 --service").arg(&service));
+    let metrics = Exporter::start(&format!("--service {service}")).scrape_all();
     let found = metrics.types.iter().map(|(name, kind)| {
         let labels = metrics.labels(name).into_iter().map(str::to_owned).collect();
         (name.clone(), (kind.clone(), labels))

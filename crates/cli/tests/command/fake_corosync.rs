@@ -102,11 +102,12 @@ fn a_daemon_that_dies() {
 fn scripts_that_make_no_sense() {
     let dir = tempfile::tempdir().unwrap();
     let service = service("nonsense");
+    let no_duration = quorate_support::duration::parse("soon").unwrap_err();
     for (text, expected) in [
         ("wait 1s\nexplode", "line 2 of the script: not a step: \"explode\""),
         ("\n# so far so good\nleave", "line 3 of the script: not the number of a node: \"leave\""),
         ("fault headache", "line 1 of the script: not a fault: \"fault headache\""),
-        ("wait 5", "line 1 of the script: not a time, as 500ms or 2s: \"wait 5\""),
+        ("wait soon", &format!("line 1 of the script: {no_duration}: \"wait soon\"")),
         // Each line is a step, but not one for these nodes.
         ("merge\n\nleave 9", "line 3 of the script: the daemon of node 9 does not run"),
         ("partition 1 / 4", "line 1 of the script: node 4 is not configured"),

@@ -30,7 +30,8 @@ fn without_links() {
     let directory = tempfile::tempdir().unwrap();
     let _fake = start(directory.path(), &["--old"]);
     let nodes = json(directory.path(), "nodes");
-    let link = json!([{ "link": 0, "address": "10.9.8.3", "connected": null }]);
+    let link = json!([{ "link": 0, "address": "10.9.8.3", "connected": null,
+        "resolved_address": null, "mtu": null, "latency_us": null }]);
     assert_eq!((&nodes["nodes"][2]["name"], &nodes["nodes"][2]["links"]), (&json!("n3"), &link));
     let why = nodes["missing"]["cfg"].as_str().unwrap();
     assert!(why.contains("it came with 3.1.1"), "{nodes}");
@@ -66,13 +67,13 @@ fn without_names() {
     assert_eq!((&status["quorate"], &status["total_votes"]), (&json!(true), &json!(3)));
     let third = json!({
         "id": 3, "name": null, "local": false, "state": "member", "votes": 1, "qdevice": null,
-        "joins": null, "links": [],
+        "display_name": "3", "joins": null, "links": [],
     });
     assert_eq!(status["nodes"][2], third);
     assert!(status["missing"]["cmap"].as_str().unwrap().starts_with("cannot connect to cmap: "));
     let status = output(directory.path(), "status");
     let text = std::str::from_utf8(&status.stdout).unwrap();
-    assert!(text.contains("\n         3          1 -\n"), "{text}");
+    assert!(text.contains("\n         3          1 3\n"), "{text}");
     let complaint = complaint(&status);
     assert!(
         complaint.starts_with("quorate: names, addresses and links are missing: "),
@@ -99,12 +100,12 @@ fn a_lost_node_is_red() {
     let plain = with(&[]);
     assert!(
         plain.ends_with(
-            "\n      3  n3          dead        1      1     0  10.9.8.3  disconnected\n"
+            "\n      3  n3          dead        1      1     0  10.9.8.3     -        -  disconnected\n"
         ),
         "{plain}"
     );
     let coloured = with(&["CLICOLOR_FORCE"]);
-    let red = "\n\u{1b}[31m      3  n3          dead        1      1     0  10.9.8.3  disconnected\u{1b}[0m\n";
+    let red = "\n\u{1b}[31m      3  n3          dead        1      1     0  10.9.8.3     -        -  disconnected\u{1b}[0m\n";
     assert!(coloured.ends_with(red), "{coloured:?}");
     assert_eq!(with(&["CLICOLOR_FORCE", "NO_COLOR"]), plain);
 }

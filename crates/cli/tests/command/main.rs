@@ -1,6 +1,10 @@
 //! The command as a process: on a fake cluster of its own, against `quorate fake`, and against a real
 //! corosync if it is installed.
 
+mod admin;
+mod bad_input;
+mod broken_clusters;
+mod changing;
 mod cmap;
 mod confd;
 mod corosync;

@@ -34,9 +34,21 @@ fn agree(node: &Node) {
 fn third(state: &str, joins: u32, is_connected: bool) -> Value {
     json!({
         "id": 3, "name": "n3", "local": false, "state": state, "votes": 1, "qdevice": null,
-        "joins": joins,
-        "links": [{ "link": 0, "address": "10.9.8.3", "connected": is_connected }],
+        "joins": joins, "display_name": "n3",
+        "links": [{ "link": 0, "address": "10.9.8.3", "connected": is_connected,
+            "resolved_address": "10.9.8.3", "mtu": is_connected, "latency_us": is_connected }],
     })
+}
+
+/// The nodes, with each measurement replaced by whether there is one.
+fn nodes(node: &Node, subcommand: &str) -> Value {
+    let mut nodes = json(node, subcommand)["nodes"].take();
+    for node in nodes.as_array_mut().unwrap() {
+        for key in ["mtu", "latency_us"] {
+            node["links"][0][key] = node["links"][0][key].is_u64().into();
+        }
+    }
+    nodes
 }
 
 #[test]
@@ -45,10 +57,8 @@ fn a_node_is_cut_off_and_comes_back() {
         let cluster = Cluster::start(3, qb_ipc_type);
         let [first, last] = [1, 3].map(|id| cluster.node(id));
         let is_shown = |expected: Value| {
-            first
-                .corosync()
-                .wait_until("node 3 is shown", || json(first, "nodes")["nodes"][2] == expected);
-            assert_eq!(json(first, "status")["nodes"], json(first, "nodes")["nodes"]);
+            first.corosync().wait_until("node 3 is shown", || nodes(first, "nodes")[2] == expected);
+            assert_eq!(nodes(first, "status"), nodes(first, "nodes"));
         };
         is_shown(third("member", 1, true));
         (1..=3).for_each(|id| agree(cluster.node(id)));

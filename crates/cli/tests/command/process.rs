@@ -68,6 +68,15 @@ impl Running {
         running
     }
 
+    /// Starts a process whose output the caller has redirected.
+    pub(crate) fn redirected(command: &mut Command) -> Self {
+        Self {
+            child: command.spawn().unwrap(),
+            lines: Lines::of(std::io::empty()),
+            complaints: None,
+        }
+    }
+
     /// Starts a fake, which serves when this returns.
     pub(crate) fn serving(command: &mut Command) -> Self {
         let mut fake = Self::start(command);

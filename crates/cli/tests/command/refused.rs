@@ -84,6 +84,8 @@ fn numbers_that_make_no_sense() {
         "watch --seconds soon",
         "status --node -1",
         "status --timeout soon",
+        "status --timeout 0",
+        "confd status --timeout 0s",
         "votes set 1 -1",
         "qdevice poll Device yes --ring 1:20",
     ] {

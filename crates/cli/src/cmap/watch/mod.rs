@@ -9,13 +9,13 @@ use self::stats::Statistics;
 use crate::cluster::Cluster;
 use crate::ending::{Ending, Until};
 use crate::failure::Failure;
-use crate::output::stream;
+use crate::output::{Timestamps, stream};
 use crate::reconnect;
 
 /// Shows each change of a key, with its old and its new value; without KEY those of all keys.
 ///
-/// corosync looks for changes of statistics now and then, and only for those of single keys; of several it
-/// announces which come and go.
+/// With --stats, corosync polls the value of a single key. For a prefix it reports only keys that are
+/// created or deleted.
 #[derive(Debug, clap::Args)]
 #[command(after_help = show::HELP)]
 pub(crate) struct Watch {
@@ -30,6 +30,8 @@ pub(crate) struct Watch {
     stats: bool,
     #[command(flatten)]
     until: Until,
+    #[command(flatten)]
+    timestamps: Timestamps,
     /// Waits for a corosync that does not run yet, and connects again when it is restarted.
     #[arg(long)]
     reconnect: bool,
@@ -49,7 +51,7 @@ impl Watch {
             let mut left = self.until.count;
             while left != Some(0) {
                 let Some(event) = changes.next().await.transpose()? else { break };
-                stream(show::line(&event, json)).await?;
+                stream(self.timestamps.add(show::line(&event, json), json)).await?;
                 left = left.map(|left| left - 1);
             }
             Ok(())

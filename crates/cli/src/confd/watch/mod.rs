@@ -8,10 +8,10 @@ use std::time::Duration;
 use confd_ha::{Builder, Error, ErrorKind, Event, Events};
 
 use super::daemon::Daemon;
-use super::{embedded, failure};
+use super::failure;
 use crate::ending::{Ending, Until};
 use crate::failure::Failure;
-use crate::output::print;
+use crate::output::{Timestamps, stream};
 
 /// Shows HA events as they come. Needs no token, and does not disturb the controller.
 ///
@@ -21,6 +21,8 @@ use crate::output::print;
 pub(crate) struct Args {
     #[command(flatten)]
     until: Until,
+    #[command(flatten)]
+    timestamps: Timestamps,
     /// Blocks the daemon's HA until each event is printed.
     #[arg(long)]
     sync: bool,
@@ -47,7 +49,7 @@ async fn watch(daemon: Daemon, args: &Args, json: bool) -> Result<(), Failure> {
     let events = events?;
     let shown = async {
         tokio::select! {
-            shown = show(events, args.until.count, json) => shown,
+            shown = show(events, args, json) => shown,
             Err(error) = tell_a_story(&daemon) => Err(error.into()),
         }
     };
@@ -65,9 +67,9 @@ async fn subscribe(builder: Builder, args: &Args) -> Result<Events, Error> {
     plan.subscribe().await
 }
 
-/// Prints events until there were `count`, or the daemon goes away.
-async fn show(mut events: Events, count: Option<u64>, json: bool) -> Result<(), Failure> {
-    let mut left = count;
+/// Prints events until there were `--count`, or the daemon goes away.
+async fn show(mut events: Events, args: &Args, json: bool) -> Result<(), Failure> {
+    let mut left = args.until.count;
     while left != Some(0) {
         let event = match events.next().await {
             None => break,
@@ -76,11 +78,8 @@ async fn show(mut events: Events, count: Option<u64>, json: bool) -> Result<(), 
             Some(Err(error)) if error.is_closed() => return Err(error.into()),
             Some(event) => event,
         };
-        if json {
-            print(json::of(&event))?;
-        } else {
-            print(text::of(&event))?;
-        }
+        let line = if json { json::of(&event).to_string() } else { text::of(&event) };
+        stream(args.timestamps.add(line, json)).await?;
         left = left.map(|left| left - 1);
         // Dropped here, the event acknowledges itself.
     }
@@ -90,7 +89,7 @@ async fn show(mut events: Events, count: Option<u64>, json: bool) -> Result<(), 
 /// Makes events on a fake daemon.
 async fn tell_a_story(daemon: &Daemon) -> Result<(), Error> {
     match &daemon.fake {
-        Some(fake) => embedded::tell_a_story(daemon.builder.clone(), fake).await,
+        Some(fake) => fake.play(daemon.builder.clone()).await,
         None => Ok(()),
     }
 }

@@ -82,7 +82,7 @@ fn a_unix_socket_and_an_access_file() {
     let without = confd("status").args(["--unix", socket]).output().unwrap();
     assert_eq!(without.status.code(), Some(3));
     let text = complaint(&without);
-    assert!(text.contains("may want a secret (--access-file)"), "{text}");
+    assert!(text.contains("may want a secret: supply one with --access-file"), "{text}");
     let with = confd("status").args(["--unix", socket, "--access-file", secret]).output().unwrap();
     assert_eq!(String::from_utf8(with.stdout).unwrap(), "none\n");
 }

@@ -105,7 +105,7 @@ fn a_quorum_that_is_not_decided() {
     };
     call("qdevice register Example");
     call("qdevice poll Example yes");
-    let mut notify = notify(&service);
+    let mut notify = super::notify_with_defaults(&service);
     let notify = notify.args(["--max-silence", "2", "--exec", "true"]);
     let mut notify = Running::start(notify);
     wait_for(&mut notify, "yes", "start");

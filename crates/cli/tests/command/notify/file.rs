@@ -39,4 +39,6 @@ fn a_file_for_keepalived() {
 fn a_file_that_cannot_be_written() {
     let output = notify("notify-nowhere").args(["--file", "/nonexistent/quorum"]).output().unwrap();
     assert_eq!(output.status.code(), Some(1), "{output:?}");
+    assert!(String::from_utf8_lossy(&output.stdout).contains("cannot write /nonexistent/quorum"));
+    assert!(output.stderr.is_empty(), "{output:?}");
 }

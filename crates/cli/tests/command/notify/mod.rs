@@ -2,10 +2,11 @@
 
 mod exec;
 mod file;
+mod safety;
 mod systemd;
 
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, Output};
 
 use quorate_fixtures::corosync::FakeCorosync;
 use quorate_fixtures::corosync::engine::{Config, ServiceName};
@@ -15,18 +16,18 @@ use tokio::runtime::{Builder, Runtime};
 use crate::process::{Running, quorate};
 
 /// A fake cluster of three nodes in this process.
-struct Fake {
+pub(crate) struct Fake {
     // Before what it runs on.
-    cluster: FakeCorosync,
+    pub(crate) cluster: FakeCorosync,
     _runtime: Runtime,
 }
 
 impl Fake {
-    fn start(service: &str) -> Self {
+    pub(crate) fn start(service: &str) -> Self {
         Self::with(service, Config::new([1, 2, 3]))
     }
 
-    fn with(service: &str, config: Config) -> Self {
+    pub(crate) fn with(service: &str, config: Config) -> Self {
         let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
         let entered = runtime.enter();
         let builder = FakeCorosync::builder(config);
@@ -34,17 +35,36 @@ impl Fake {
         drop(entered);
         Self { cluster, _runtime: runtime }
     }
+
+    /// Runs a subcommand on the first node.
+    pub(crate) fn output(&self, words: &str) -> Output {
+        quorate(words).args(["--service", self.cluster.service()]).output().unwrap()
+    }
+
+    /// Runs a subcommand that must succeed, and returns what it prints.
+    pub(crate) fn text(&self, words: &str) -> String {
+        let output = self.output(words);
+        assert!(output.status.success(), "{words}: {output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    }
 }
 
 /// `quorate notify`, yet to be given what it does.
-fn notify(service: &str) -> Command {
+pub(crate) fn notify(service: &str) -> Command {
+    // A loaded machine can stall a fake for longer than its token timeout.
+    let mut notify = notify_with_defaults(service);
+    notify.args(["--max-silence", "1min"]);
+    notify
+}
+
+fn notify_with_defaults(service: &str) -> Command {
     let mut notify = quorate("notify --json");
     notify.args(["--service", service]);
     notify
 }
 
 /// Waits for a state, whose quorum and reason these are.
-fn wait_for(notify: &mut Running, quorate: &str, reason: &str) -> Value {
+pub(crate) fn wait_for(notify: &mut Running, quorate: &str, reason: &str) -> Value {
     notify.wait_for(&format!("{quorate}, {reason}"), |line| {
         line["event"] == "state" && line["quorate"] == quorate && line["reason"] == reason
     })

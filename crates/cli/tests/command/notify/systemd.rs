@@ -8,7 +8,7 @@ use std::time::Duration;
 use quorate_fixtures::live::Signal;
 use tempfile::tempdir;
 
-use super::notify;
+use super::notify_with_defaults;
 use crate::process::{Running, quorate, service};
 
 /// A service manager, and what it has been told.
@@ -40,7 +40,7 @@ impl Manager {
 
 /// `quorate notify --systemd` with a command that finds nothing of systemd in its environment.
 fn service_of(corosync: &str) -> Command {
-    let mut notify = notify(corosync);
+    let mut notify = notify_with_defaults(corosync);
     notify.args(["--systemd", "--max-silence", "2"]);
     notify.args(["--exec", "sh", "-c", "test -z \"$NOTIFY_SOCKET$WATCHDOG_USEC\""]);
     notify

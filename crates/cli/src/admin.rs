@@ -1,0 +1,119 @@
+//! `quorate reload`, `reopen-logs`, `kill` and `shutdown`.
+
+use std::io::{IsTerminal, stdin};
+use std::time::Duration;
+
+use corosync_cfg::{Admin, CsError, Error, ShutdownKind};
+
+use crate::cluster::{Cluster, Target};
+use crate::failure::{Exit, Failure};
+use crate::node::NodeArg;
+use crate::output::done;
+use crate::state::{Config, number_of};
+use crate::{input, log};
+
+#[derive(Debug, clap::Subcommand)]
+pub(crate) enum Command {
+    /// Makes every member reload its own corosync.conf.
+    ///
+    /// The exit status reflects the local node only. Run `quorate doctor` afterwards to compare versions.
+    Reload(Target),
+    /// Makes the local corosync reopen its log files, after log rotation.
+    ReopenLogs(Target),
+    /// Makes corosync on a node exit immediately.
+    Kill {
+        /// Its id, name or address.
+        node: NodeArg,
+        /// The reason for that node's log.
+        #[arg(long, value_name = "TEXT", default_value = "killed by quorate kill")]
+        reason: String,
+        #[command(flatten)]
+        consent: Consent,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Shuts down the local corosync cleanly, unless a client such as Pacemaker vetoes it.
+    Shutdown {
+        /// Overrides vetoes.
+        #[arg(long)]
+        force: bool,
+        #[command(flatten)]
+        consent: Consent,
+        #[command(flatten)]
+        target: Target,
+    },
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Consent {
+    /// Does not ask for confirmation. Required unless standard input is a terminal.
+    #[arg(long, short)]
+    yes: bool,
+}
+
+pub(crate) async fn run(command: &Command, json: bool) -> Result<(), Failure> {
+    let (Command::Reload(target)
+    | Command::ReopenLogs(target)
+    | Command::Kill { target, .. }
+    | Command::Shutdown { target, .. }) = command;
+    let cluster = target.open()?;
+    let admin = Admin::connect(cluster.cfg()).await?;
+    match command {
+        Command::Reload(_) => {
+            admin.reload_config().await.map_err(|error| match error.status() {
+                Some(_) => Failure::from(error)
+                    .advise("`journalctl -u corosync` names the rejected setting"),
+                None => error.into(),
+            })?;
+        }
+        Command::ReopenLogs(_) => {
+            // corosync 2 aborts on this request.
+            if cluster.cmap().connect().await?.nodes().await?.may_be_corosync_2() {
+                return Err(Error::not_supported("REOPEN_LOG_FILES", "it came with 3.0").into());
+            }
+            admin.reopen_log_files().await?;
+        }
+        Command::Kill { node, reason, consent, .. } => {
+            let id = node.id(&cluster).await?;
+            let name = Config::fetch(&cluster).await?.name(id);
+            consent.ask(&format!("kill corosync on node {id} ({name})"))?;
+            admin.kill_node(id, reason).await?;
+        }
+        Command::Shutdown { force, consent, .. } => {
+            consent.ask("shut down corosync on this node")?;
+            shut_down(&cluster, admin, *force).await?;
+        }
+    }
+    done(json)
+}
+
+async fn shut_down(cluster: &Cluster, mut admin: Admin, force: bool) -> Result<(), Failure> {
+    let timeout = cluster.cmap().connect().await?.find("cfg.shutdown_timeout").await?;
+    if let Some(ms) = timeout.and_then(|value| number_of(&value)?.try_into().ok()) {
+        admin.set_shutdown_timeout(Duration::from_millis(ms));
+    }
+    let kind = if force { ShutdownKind::Regardless } else { ShutdownKind::Request };
+    admin.shut_down(kind).await.map_err(|error| match error.status() {
+        Some(CsError::Busy) => {
+            Failure::from(error).advise("stop that client first, or use --force")
+        }
+        _ => error.into(),
+    })
+}
+
+impl Consent {
+    fn ask(&self, action: &str) -> Result<(), Failure> {
+        if self.yes {
+            return Ok(());
+        }
+        if !stdin().is_terminal() {
+            return Err(Failure::usage(format!("use --yes to {action}")));
+        }
+        log::stderr(format!("Really {action}? [y/N] ").into_bytes());
+        let answer = input::lines(1024).next().transpose()?.unwrap_or_default();
+        match answer.to_ascii_lowercase().trim_ascii() {
+            b"y" | b"yes" => Ok(()),
+            _ => Err(Failure::new(Exit::Failed, CsError::Interrupt, "cancelled")),
+        }
+    }
+}

@@ -1,0 +1,37 @@
+//! Whether all members run the same configuration.
+
+use std::collections::BTreeMap;
+
+use super::finding::{Check, Finding};
+use crate::output::join;
+use crate::state::Config;
+
+pub(crate) fn check(config: &Config) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    if config.has_reload_failed {
+        findings.push(Finding::problem(
+            Check::Config,
+            "the last reload was refused, so corosync.conf differs from the running configuration",
+            "`journalctl -u corosync` names the cause; fix the file and run `quorate reload` \
+             before corosync restarts with it",
+        ));
+    }
+    let mut versions: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for node in config.nodes.iter().filter(|node| node.is_member()) {
+        versions.entry(node.config_version.unwrap_or(0)).or_default().push(config.name(node.id));
+    }
+    if versions.len() > 1 {
+        let versions =
+            versions.iter().map(|(version, names)| format!("{version} on {}", names.join(", ")));
+        findings.push(Finding::problem(
+            Check::Config,
+            format!("config_version differs: {}", join(versions, "; ")),
+            "copy the newest corosync.conf to all nodes and run `quorate reload`; \
+             a node that restarts with an older version exits",
+        ));
+    } else if let (Some(version), true) = (config.version, findings.is_empty()) {
+        findings
+            .push(Finding::ok(Check::Config, format!("all members have config_version {version}")));
+    }
+    findings
+}

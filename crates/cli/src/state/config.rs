@@ -1,0 +1,87 @@
+//! The running configuration, and the names it gives to nodes.
+
+use std::time::Duration;
+
+use corosync_cmap::{Client, Error, NodeId, Nodes, Value};
+
+use super::on_new_connection;
+use crate::bytes::printable;
+use crate::cluster::Cluster;
+
+/// What cmap reports. All text is escaped, except in `nodes`. The default stands for an unreadable cmap.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Config {
+    pub(crate) nodes: Nodes,
+    pub(crate) cluster_name: Option<String>,
+    pub(crate) version: Option<u64>,
+    /// `knet`, `udpu` or `udp`.
+    pub(crate) transport: Option<String>,
+    /// The effective token timeout.
+    pub(crate) token: Option<Duration>,
+    /// How long corosync waits for the quorum device after a membership change; `None` without one.
+    pub(crate) device_sync_timeout: Option<Duration>,
+    pub(crate) has_reload_failed: bool,
+}
+
+impl Config {
+    pub(crate) const TOKEN: &str = "runtime.config.totem.token";
+
+    /// Connects and reads.
+    pub(crate) async fn fetch(cluster: &Cluster) -> Result<Self, Error> {
+        let fetch = || async { Self::read(&cluster.cmap().connect().await?).await };
+        on_new_connection(Duration::from_secs(1), fetch).await
+    }
+
+    pub(crate) async fn read(cmap: &Client) -> Result<Self, Error> {
+        let nodes = cmap.configured_nodes().await?;
+        let default_transport = (!nodes.may_be_corosync_2()).then(|| "knet".to_owned());
+        let has_device = text(cmap, "quorum.device.model").await?.is_some();
+        let sync_timeout = number(cmap, "quorum.device.sync_timeout").await?.unwrap_or(30_000);
+        // 1 is CS_OK. After a syntax error corosync keeps the old status, but leaves the second key set.
+        let has_reload_failed =
+            number(cmap, "config.reload_status").await?.is_some_and(|status| status != 1)
+                || number(cmap, "config.totemconfig_reload_in_progress").await? == Some(1);
+        Ok(Self {
+            nodes,
+            cluster_name: text(cmap, "totem.cluster_name").await?,
+            version: number(cmap, "totem.config_version").await?,
+            transport: text(cmap, "totem.transport").await?.or(default_transport),
+            token: number(cmap, Self::TOKEN).await?.map(Duration::from_millis),
+            device_sync_timeout: has_device.then(|| Duration::from_millis(sync_timeout)),
+            has_reload_failed,
+        })
+    }
+
+    /// The name of a node in all output: its configured name, else its first address, else its id.
+    pub(crate) fn name(&self, id: NodeId) -> String {
+        let node = self.nodes.get(id).into_iter();
+        let mut names = node.flat_map(|node| node.name.iter().chain(node.addresses.values()));
+        names.find(|name| !name.is_empty()).map_or_else(|| id.to_string(), printable)
+    }
+
+    /// Whether there is a node list, and this node is not in it.
+    pub(crate) fn omits(&self, id: NodeId) -> bool {
+        !self.nodes.is_empty() && self.nodes.get(id).is_none()
+    }
+}
+
+/// A string value as printable text, whatever its encoding.
+pub(crate) fn text_of(value: &Value) -> Option<String> {
+    match value {
+        Value::String(bytes) => Some(printable(String::from_utf8_lossy(bytes))),
+        _ => None,
+    }
+}
+
+/// A number, or a string that holds one: corosync stores settings it does not know as strings.
+pub(crate) fn number_of(value: &Value) -> Option<i128> {
+    value.as_integer().or_else(|| value.as_str()?.parse().ok())
+}
+
+async fn text(cmap: &Client, key: &str) -> Result<Option<String>, Error> {
+    Ok(cmap.find(key).await?.as_ref().and_then(text_of))
+}
+
+async fn number(cmap: &Client, key: &str) -> Result<Option<u64>, Error> {
+    Ok(cmap.find(key).await?.and_then(|value| number_of(&value)?.try_into().ok()))
+}

@@ -1,0 +1,169 @@
+//! The links of the local node.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::time::Duration;
+
+use corosync_cfg::Client;
+use corosync_cmap::{Error, NodeId, Stats};
+
+use super::{Config, on_new_connection, pipelined};
+use crate::bytes::printable;
+use crate::cluster::Cluster;
+
+/// The enabled links, by peer and link number. They include the local node's link to itself.
+#[derive(Debug, Default)]
+pub(crate) struct Links {
+    pub(crate) local: NodeId,
+    pub(crate) all: BTreeMap<(NodeId, u8), Link>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Link {
+    /// `None` if the transport does not report it.
+    pub(crate) local_address: Option<String>,
+    /// The peer's resolved address.
+    pub(crate) address: String,
+    pub(crate) is_connected: bool,
+    /// The largest payload in bytes; `None` while the link is down.
+    pub(crate) mtu: Option<u32>,
+    /// `None` unless the transport is knet.
+    pub(crate) statistics: Option<Statistics>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Statistics {
+    latency_us: u32,
+    pub(crate) send_errors: u64,
+    pub(crate) downs: u64,
+}
+
+/// Why a link can reach no peer.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum LocalFault {
+    /// Configured but not enabled: with udp and udpu, its interface is down.
+    Disabled,
+    /// Bound to a loopback address, although the peers are on other hosts.
+    Loopback,
+}
+
+impl Links {
+    /// Connects and reads.
+    pub(crate) async fn fetch(cluster: &Cluster, config: &Config) -> Result<Self, Error> {
+        check_version(config)?;
+        let fetch = || async {
+            let (cfg, stats) = (cluster.cfg().connect().await?, cluster.stats().connect().await?);
+            Self::read(&cfg, &stats, config).await
+        };
+        on_new_connection(Duration::from_secs(1), fetch).await
+    }
+
+    pub(crate) async fn read(cfg: &Client, stats: &Stats, config: &Config) -> Result<Self, Error> {
+        check_version(config)?;
+        let local = cfg.local_node().await?;
+        let nodes = config.nodes.iter().map(|node| node.id).collect();
+        let links = pipelined(nodes, |node| links_to(node, local, cfg, stats)).await?;
+        Ok(Self { local, all: links.into_iter().flatten().collect() })
+    }
+
+    /// The links to other nodes.
+    pub(crate) fn remote(&self) -> impl Iterator<Item = (NodeId, u8, &Link)> + Clone {
+        let all = self.all.iter().map(|((node, number), link)| (*node, *number, link));
+        all.filter(|(node, ..)| *node != self.local)
+    }
+
+    pub(crate) fn to(&self, node: NodeId) -> impl Iterator<Item = &Link> {
+        self.all.range((node, 0)..=(node, u8::MAX)).map(|(_, link)| link)
+    }
+
+    pub(crate) fn reaches(&self, node: NodeId) -> bool {
+        self.to(node).any(|link| link.is_connected)
+    }
+
+    /// The address that a link is bound to on this node.
+    pub(crate) fn local_address(&self, number: u8) -> Option<&str> {
+        let mut links = self.all.iter().filter(|((_, other), _)| *other == number);
+        links.find_map(|(_, link)| link.local_address.as_deref())
+    }
+
+    /// Each configured link of the local node, with its fault.
+    pub(crate) fn local_faults(&self, config: &Config) -> Vec<(u8, Option<LocalFault>)> {
+        let fault = |number| {
+            let mut remote = self.remote().filter(|(_, other, _)| *other == number).peekable();
+            match self.local_address(number) {
+                None if config.nodes.len() > 1 && remote.peek().is_none() => {
+                    Some(LocalFault::Disabled)
+                }
+                Some(own)
+                    if is_loopback(own) && remote.any(|(.., link)| !is_loopback(&link.address)) =>
+                {
+                    Some(LocalFault::Loopback)
+                }
+                _ => None,
+            }
+        };
+        let configured =
+            config.nodes.get(self.local).into_iter().flat_map(|node| node.addresses.keys());
+        let numbers: BTreeSet<_> =
+            configured.chain(self.all.keys().map(|(_, number)| number)).collect();
+        numbers.into_iter().map(|number| (*number, fault(*number))).collect()
+    }
+}
+
+impl Link {
+    /// The average ping time. knet's last value for a link that is down is not reported.
+    pub(crate) fn latency_us(&self) -> Option<u32> {
+        self.statistics.filter(|_| self.is_connected).map(|statistics| statistics.latency_us)
+    }
+}
+
+pub(crate) fn is_loopback(address: &str) -> bool {
+    address.parse().is_ok_and(|address: IpAddr| address.is_loopback())
+}
+
+/// corosync 2 aborts on requests for links and statistics.
+fn check_version(config: &Config) -> Result<(), Error> {
+    if config.nodes.may_be_corosync_2() {
+        return Err(Error::not_supported("NODESTATUSGET", "it came with 3.1.1"));
+    }
+    Ok(())
+}
+
+async fn links_to(
+    node: NodeId,
+    local: NodeId,
+    cfg: &Client,
+    stats: &Stats,
+) -> Result<Vec<((NodeId, u8), Link)>, Error> {
+    let mut links = Vec::new();
+    for (number, status) in (0..).zip(cfg.node_status(node).await?.links.iter()) {
+        if status.enabled {
+            let local_address = if node == local { Some(status.peer()) } else { status.local() };
+            let link = Link {
+                local_address: local_address.map(printable),
+                address: printable(status.peer()),
+                is_connected: status.connected,
+                mtu: status.connected.then_some(status.mtu),
+                statistics: statistics(node, number, stats).await?,
+            };
+            links.push(((node, number), link));
+        }
+    }
+    Ok(links)
+}
+
+async fn statistics(node: NodeId, link: u8, stats: &Stats) -> Result<Option<Statistics>, Error> {
+    let key = |name| format!("stats.knet.node{node}.link{link}.{name}");
+    let values = tokio::try_join!(
+        stats.get(key("latency_ave")),
+        stats.get(key("tx_total_errors")),
+        stats.get(key("down_count")),
+    );
+    match values {
+        Ok((latency_us, send_errors, downs)) => {
+            Ok(Some(Statistics { latency_us, send_errors, downs }))
+        }
+        Err(error) if error.status().is_some() => Ok(None),
+        Err(error) => Err(error),
+    }
+}

@@ -1,0 +1,103 @@
+//! `quorate top`: a refreshing table of nodes and links.
+
+use std::io::{IsTerminal, stdout};
+use std::time::Duration;
+
+use anstyle::Style;
+use clap::value_parser;
+use serde_json::json;
+use tokio::time::sleep;
+
+use crate::bytes::printable;
+use crate::cluster::{Cluster, Target};
+use crate::embedded::Demo;
+use crate::ending::Ending;
+use crate::failure::Failure;
+use crate::nodes::json::{missing, nodes};
+use crate::nodes::table::{self, or_absent};
+use crate::output::{BAD, now, stream, stream_styled};
+use crate::seconds;
+use crate::state::State;
+
+/// Shows the quorum, nodes and links in a refreshing table.
+///
+/// It keeps running while corosync restarts. Unless the output is a terminal, tables follow each other.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    /// The delay between refreshes.
+    #[arg(long, value_name = "DURATION", value_parser = seconds::positive, default_value = "1s")]
+    interval: Duration,
+    /// Exits after N tables.
+    #[arg(long, value_name = "N", value_parser = value_parser!(u64).range(1..))]
+    count: Option<u64>,
+    #[command(flatten)]
+    target: Target,
+}
+
+const CLEAR_SCREEN: &str = "\x1b[H\x1b[J";
+
+pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
+    let cluster = args.target.open()?;
+    let mut ending = Ending::after(None)?;
+    tokio::select! {
+        shown = ending.or(Box::pin(refresh(args, &cluster, json))) => shown.unwrap_or(Ok(())),
+        played = cluster.demonstrate(Demo::Repeated) => played,
+    }
+}
+
+async fn refresh(args: &Args, cluster: &Cluster, json: bool) -> Result<(), Failure> {
+    for number in 1.. {
+        let is_last = args.count == Some(number);
+        let frame = match read(cluster).await {
+            Ok(state) if json => as_json(&state),
+            Ok(state) => as_text(&state),
+            Err(failure) if is_last || !failure.is_not_there() => return Err(failure),
+            Err(failure) if json => failure.with("time", now()).to_json().to_string(),
+            Err(failure) => format!("{}\n{BAD}{}{BAD:#}\n", now(), printable(failure)),
+        };
+        if json {
+            stream(frame).await?;
+        } else {
+            if stdout().is_terminal() {
+                stream(CLEAR_SCREEN.into()).await?;
+            }
+            stream_styled(frame).await?;
+        }
+        if is_last {
+            break;
+        }
+        sleep(args.interval).await;
+    }
+    Ok(())
+}
+
+async fn read(cluster: &Cluster) -> Result<State, Failure> {
+    let client = cluster.votequorum().connect().await.map_err(Failure::or_embedded)?;
+    Ok(State::read(cluster, &client, Duration::ZERO).await?)
+}
+
+fn as_json(state: &State) -> String {
+    let frame = json!({
+        "time": now(),
+        "quorum_state": state.quorum.quorate.as_str(),
+        "ring_id": state.quorum.ring_id.to_string(),
+        "nodes": nodes(state),
+        "missing": missing(state),
+    });
+    frame.to_string()
+}
+
+fn as_text(state: &State) -> String {
+    let State { quorum, config, .. } = state;
+    let style = if state.is_quorate() { Style::new() } else { BAD };
+    format!(
+        "{}  cluster {}, config version {}, ring {}\n{style}Quorate: {}{style:#} ({})\n\n{}\n",
+        now(),
+        or_absent(config.cluster_name.as_ref()),
+        or_absent(config.version),
+        quorum.ring_id,
+        quorum.quorate.as_str(),
+        quorum.votes(),
+        table::of(state),
+    )
+}

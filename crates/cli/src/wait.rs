@@ -1,0 +1,61 @@
+//! `quorate wait`: blocks until the partition is quorate.
+
+use std::time::Duration;
+
+use quorate_codec::qb::CsError;
+use tokio::time::sleep;
+
+use crate::cluster::{Cluster, Target};
+use crate::ending::Ending;
+use crate::failure::{Exit, Failure};
+use crate::output::done;
+use crate::state::{Quorate, Quorum};
+
+/// Waits until this partition is quorate, for ExecStartPre= and scripts.
+///
+/// It also waits for corosync to start. On timeout the exit status is 4, or 3 if corosync is unavailable.
+#[derive(Debug, clap::Args)]
+#[command(mut_arg("timeout", |arg| arg.help("How long to wait in total. Defaults to 60s")))]
+pub(crate) struct Args {
+    /// Waits for quorum. This is the default.
+    #[arg(long = "quorate")]
+    _quorate: bool,
+    #[command(flatten)]
+    target: Target,
+}
+
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
+    let cluster = args.target.open()?;
+    let mut ending = Ending::after(Some(args.target.timeout.unwrap_or(Duration::from_secs(60))))?;
+    let mut obstacle = Failure::new(Exit::NotThere, CsError::Timeout, "corosync is unresponsive");
+    let waiting = async {
+        loop {
+            match poll(&cluster, &mut obstacle).await {
+                Err(failure) if failure.is_not_there() => obstacle = failure,
+                outcome => return outcome,
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    };
+    ending.or(Box::pin(waiting)).await.ok_or_else(|| obstacle.about("stopped waiting"))??;
+    done(json)
+}
+
+/// Polls one connection until there is quorum, keeping the latest reason against it in `obstacle`.
+async fn poll(cluster: &Cluster, obstacle: &mut Failure) -> Result<(), Failure> {
+    let client = cluster.votequorum().connect().await?;
+    let mut decided = None;
+    loop {
+        let quorum = Quorum::read(cluster, &client, decided).await?;
+        let text = match quorum.quorate {
+            Quorate::Yes => return Ok(()),
+            Quorate::No => format!("this partition is not quorate: {}", quorum.votes()),
+            Quorate::Undecided => format!("the quorum of ring {} is undecided", quorum.ring_id),
+        };
+        *obstacle = Failure::new(Exit::NotQuorate, CsError::Timeout, text);
+        decided = quorum.decided();
+        sleep(POLL_INTERVAL).await;
+    }
+}
