@@ -49,7 +49,7 @@ tests:
         eval_time: 15m
       - alertname: CorosyncNotReadable
         eval_time: 15m
-  # Everything is wrong at once, and every alert fires.
+  # Many faults at once.
   - interval: 1m
     input_series:
       - series: 'quorate_up{job="c", instance="a"}'
@@ -82,7 +82,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "critical", instance: "a", job: "c"}
             exp_annotations:
-              summary: "corosync on a does not run, or does not answer"
+              summary: "corosync on a is down or unresponsive"
       - alertname: CorosyncNotQuorate
         eval_time: 15m
         exp_alerts:
@@ -94,13 +94,14 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "critical", job: "c"}
             exp_annotations:
-              summary: "c has fallen apart: its nodes are in 2 memberships"
+              summary: "c is split: its nodes are in 2 memberships"
       - alertname: CorosyncNodeMissing
         eval_time: 15m
         exp_alerts:
           - exp_labels: {severity: "warning", job: "c", node: "a"}
             exp_annotations:
-              summary: "a is no member of c"
+              summary: "a is not a member of c"
+              description: "corosync is not running there, its UDP port is blocked, the authkeys differ, or the path MTU is too small. Run `quorate doctor` there and on a member."
       - alertname: CorosyncTokenLost
         eval_time: 15m
         exp_alerts:
@@ -124,10 +125,155 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning", job: "c", instance: "b", service: "cpg", program: "slow"}
             exp_annotations:
-              summary: "slow on b does not read what corosync sends, whose memory grows"
+              summary: "slow on b does not read its events, so corosync's memory grows"
       - alertname: CorosyncNotReadable
         eval_time: 15m
         exp_alerts:
           - exp_labels: {severity: "warning", job: "c", instance: "b", collector: "corosync"}
             exp_annotations:
               summary: "Some metrics of b are missing; the exporter's log has the reason"
+  # One fault each, which starts after 15 minutes.
+  - interval: 1m
+    input_series:
+      - series: 'quorate_node_state{job="c", instance="a", node="b", state="not_seen"}'
+        values: 0x15 1x15
+    alert_rule_test:
+      - alertname: CorosyncNodeMissing
+        eval_time: 14m
+      - alertname: CorosyncNodeMissing
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "c", node: "b"}
+            exp_annotations:
+              summary: "b is not a member of c"
+              description: "corosync is not running there, its UDP port is blocked, the authkeys differ, or the path MTU is too small. Run `quorate doctor` there and on a member."
+  - interval: 1m
+    input_series:
+      - series: 'ha_cluster_corosync_quorum_votes{job="c", instance="a", type="total_votes"}'
+        values: 3x15 2x15
+      - series: 'ha_cluster_corosync_quorum_votes{job="c", instance="a", type="expected_votes"}'
+        values: 3x30
+    alert_rule_test:
+      - alertname: CorosyncVotesMissing
+        eval_time: 14m
+      - alertname: CorosyncVotesMissing
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "c", instance: "a"}
+            exp_annotations:
+              summary: "a has fewer votes than expected"
+              description: "A node or the quorum device is missing. `quorate doctor` shows which."
+  - interval: 1m
+    input_series:
+      - series: 'quorate_qdevice_state{job="c", instance="a", node="b", state="not_voting"}'
+        values: 0x5 1 0x9 1x15
+    alert_rule_test:
+      - alertname: CorosyncQdeviceNotVoting
+        eval_time: 14m
+      - alertname: CorosyncQdeviceNotVoting
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "c", node: "b"}
+            exp_annotations:
+              summary: "The quorum device does not vote on b"
+              description: "qnetd is unreachable or chose another partition, or a heuristic fails. `corosync-qdevice-tool -sv` there shows which."
+  - interval: 1m
+    input_series:
+      - series: 'quorate_qdevice_state{job="c", instance="a", node="b", state="not_alive"}'
+        values: 0x5 1 0x9 1x15
+    alert_rule_test:
+      - alertname: CorosyncQdeviceNotAlive
+        eval_time: 14m
+      - alertname: CorosyncQdeviceNotAlive
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "c", node: "b"}
+            exp_annotations:
+              summary: "The quorum device is not alive on b"
+              description: "Its daemon has died, hangs, or has never reached qnetd. `corosync-qdevice-tool -s` there shows which."
+  - interval: 1m
+    input_series:
+      - series: 'quorate_qdevice_state{job="c", instance="a", node="b", state="unregistered"}'
+        values: 0x5 1 0x9 1x15
+    alert_rule_test:
+      - alertname: CorosyncQdeviceUnregistered
+        eval_time: 14m
+      - alertname: CorosyncQdeviceUnregistered
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "c", node: "b"}
+            exp_annotations:
+              summary: "The quorum device is not registered on b"
+              description: "Start corosync-qdevice there."
+  - interval: 1m
+    input_series:
+      - series: 'quorate_node_config_version{job="c", instance="a", node="a"}'
+        values: 4x15 5x15
+      - series: 'quorate_node_config_version{job="c", instance="a", node="b"}'
+        values: 4x30
+    alert_rule_test:
+      - alertname: CorosyncConfigOutdated
+        eval_time: 14m
+      - alertname: CorosyncConfigOutdated
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "c", node: "b"}
+            exp_annotations:
+              summary: "b last announced the outdated config_version 4"
+              description: "corosync exits when it joins with an older version. Copy corosync.conf there, then reload or start it."
+  - interval: 1m
+    input_series:
+      - series: 'quorate_config_reload_failed{job="c", instance="a"}'
+        values: 0x15 1x15
+    alert_rule_test:
+      - alertname: CorosyncReloadFailed
+        eval_time: 14m
+      - alertname: CorosyncReloadFailed
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "c", instance: "a"}
+            exp_annotations:
+              summary: "a refused to reload corosync.conf"
+              description: "`journalctl -u corosync` names the cause. Fix the file before corosync restarts."
+  - interval: 1m
+    input_series:
+      - series: 'quorate_retransmits_total{job="c", instance="a"}'
+        values: 0x11 40x3 40+2000x15
+    alert_rule_test:
+      - alertname: CorosyncRetransmitting
+        eval_time: 14m
+      - alertname: CorosyncRetransmitting
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "c", instance: "a"}
+            exp_annotations:
+              summary: "a keeps retransmitting, so a member may receive no messages"
+              description: "The path MTU is too small, the network loses packets, or a member is overloaded. `ping -M do -s 1472 PEER` tests the first two."
+  - interval: 1m
+    input_series:
+      - series: 'quorate_local_link_fault{job="c", instance="a", link="0", fault="disabled"}'
+        values: 0x15 1x15
+    alert_rule_test:
+      - alertname: CorosyncLocalLinkDisabled
+        eval_time: 14m
+      - alertname: CorosyncLocalLinkDisabled
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "c", instance: "a", link: "0", fault: "disabled"}
+            exp_annotations:
+              summary: "Link 0 of a is disabled"
+              description: "Its interface is down or has lost its address. See `ip address`."
+  - interval: 1m
+    input_series:
+      - series: 'quorate_local_link_fault{job="c", instance="a", link="0", fault="loopback"}'
+        values: 0x15 1x15
+    alert_rule_test:
+      - alertname: CorosyncLinkOnLoopback
+        eval_time: 14m
+      - alertname: CorosyncLinkOnLoopback
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "c", instance: "a", link: "0", fault: "loopback"}
+            exp_annotations:
+              summary: "Link 0 of a is bound to a loopback address"
+              description: "Fix the node's name in /etc/hosts, then restart corosync."

@@ -8,7 +8,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: corosync on {{ $labels.instance }} does not run, or does not answer
+          summary: corosync on {{ $labels.instance }} is down or unresponsive
 
       - alert: CorosyncNotQuorate
         expr: ha_cluster_corosync_quorate == 0
@@ -24,17 +24,18 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.job }} has fallen apart: its nodes are in {{ $value }} memberships"
+          summary: "{{ $labels.job }} is split: its nodes are in {{ $value }} memberships"
 
       - alert: CorosyncNodeMissing
-        expr: max by (job, node) (quorate_node_state{state="dead"}) == 1
+        expr: max by (job, node) (quorate_node_state{state=~"dead|leaving|not_seen"}) == 1
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.node }} is no member of {{ $labels.job }}"
+          summary: "{{ $labels.node }} is not a member of {{ $labels.job }}"
+          description: "corosync is not running there, its UDP port is blocked, the authkeys differ, or the path MTU is too small. Run `quorate doctor` there and on a member."
 
-      # A node that is shut down in an orderly way takes its leave, and the token is not lost.
+      # A clean shutdown does not lose the token.
       - alert: CorosyncTokenLost
         expr: sum by (job) (increase(quorate_token_losses_total[10m])) > 0
         labels:
@@ -65,7 +66,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.program }} on {{ $labels.instance }} does not read what corosync sends, whose memory grows"
+          summary: "{{ $labels.program }} on {{ $labels.instance }} does not read its events, so corosync's memory grows"
 
       - alert: CorosyncNotReadable
         expr: ha_cluster_scrape_success{collector="corosync"} == 0 and on (job, instance) quorate_up == 1
@@ -74,3 +75,88 @@ groups:
           severity: warning
         annotations:
           summary: Some metrics of {{ $labels.instance }} are missing; the exporter's log has the reason
+
+      - alert: CorosyncVotesMissing
+        expr: |
+          ha_cluster_corosync_quorum_votes{type="total_votes"}
+          < ignoring (type) ha_cluster_corosync_quorum_votes{type="expected_votes"}
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has fewer votes than expected"
+          description: "A node or the quorum device is missing. `quorate doctor` shows which."
+
+      - alert: CorosyncQdeviceNotVoting
+        expr: max by (job, node) (quorate_qdevice_state{state="not_voting"}) == 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The quorum device does not vote on {{ $labels.node }}"
+          description: "qnetd is unreachable or chose another partition, or a heuristic fails. `corosync-qdevice-tool -sv` there shows which."
+
+      - alert: CorosyncQdeviceNotAlive
+        expr: max by (job, node) (quorate_qdevice_state{state="not_alive"}) == 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The quorum device is not alive on {{ $labels.node }}"
+          description: "Its daemon has died, hangs, or has never reached qnetd. `corosync-qdevice-tool -s` there shows which."
+
+      - alert: CorosyncQdeviceUnregistered
+        expr: max by (job, node) (quorate_qdevice_state{state="unregistered"}) == 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The quorum device is not registered on {{ $labels.node }}"
+          description: "Start corosync-qdevice there."
+
+      - alert: CorosyncConfigOutdated
+        expr: |
+          max by (job, node) (quorate_node_config_version)
+          < on (job) group_left max by (job) (quorate_node_config_version)
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.node }} last announced the outdated config_version {{ $value }}"
+          description: "corosync exits when it joins with an older version. Copy corosync.conf there, then reload or start it."
+
+      - alert: CorosyncReloadFailed
+        expr: quorate_config_reload_failed == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} refused to reload corosync.conf"
+          description: "`journalctl -u corosync` names the cause. Fix the file before corosync restarts."
+
+      - alert: CorosyncRetransmitting
+        expr: rate(quorate_retransmits_total[2m]) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} keeps retransmitting, so a member may receive no messages"
+          description: "The path MTU is too small, the network loses packets, or a member is overloaded. `ping -M do -s 1472 PEER` tests the first two."
+
+      - alert: CorosyncLocalLinkDisabled
+        expr: quorate_local_link_fault{fault="disabled"} == 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Link {{ $labels.link }} of {{ $labels.instance }} is disabled"
+          description: "Its interface is down or has lost its address. See `ip address`."
+
+      - alert: CorosyncLinkOnLoopback
+        expr: quorate_local_link_fault{fault="loopback"} == 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Link {{ $labels.link }} of {{ $labels.instance }} is bound to a loopback address"
+          description: "Fix the node's name in /etc/hosts, then restart corosync."
