@@ -46,7 +46,6 @@ pub(crate) struct Cluster {
     /// How long each answer may take.
     pub(crate) timeout: Duration,
     options: ConnectOptions,
-    cpg: corosync_cpg::Builder,
     may_be_fake: bool,
     shm_root: Option<PathBuf>,
     pub(crate) embedded: Option<Arc<Embedded>>,
@@ -80,24 +79,8 @@ impl Target {
         } else if may_be_fake {
             options = options.server_uids([0, rustix::process::geteuid().as_raw()]);
         }
-        let name = if service == "votequorum" { "cpg".into() } else { format!("{service}-cpg") };
-        let mut cpg = corosync_cpg::Client::builder()
-            .service(name)
-            .call_timeout(timeout)
-            .connect_timeout(timeout);
-        if let Some(directory) = &self.socket_dir {
-            cpg = cpg.namespace(SocketNamespace::Directory(directory.clone()));
-        }
-        if let Some(root) = &self.shm_root {
-            cpg = cpg.shm_root(root);
-        }
-        if !self.server_uids.is_empty() {
-            cpg = cpg.server_uids(self.server_uids.iter().copied());
-        } else if may_be_fake {
-            cpg = cpg.server_uids([0, rustix::process::geteuid().as_raw()]);
-        }
         let (shm_root, embedded) = (self.shm_root.clone(), embedded.map(Arc::new));
-        Ok(Cluster { service, timeout, options, cpg, may_be_fake, shm_root, embedded })
+        Ok(Cluster { service, timeout, options, may_be_fake, shm_root, embedded })
     }
 }
 
@@ -142,7 +125,9 @@ impl Cluster {
     }
 
     pub(crate) fn cpg(&self) -> corosync_cpg::Builder {
-        self.cpg.clone()
+        corosync_cpg::Client::builder()
+            .connect_options(self.options("cpg"))
+            .call_timeout(self.timeout)
     }
 
     /// Applies the connection options to a builder.

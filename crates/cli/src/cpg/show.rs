@@ -13,6 +13,7 @@ node and its process id. What other keys there are depends on the event:
   config   members [[node, pid]]; joined and left [[node, pid, reason]]
   message  from [node, pid]; len; text, or base64 if it is not UTF-8
   ring     ring (as 1.14, hexadecimal), ring_id { node, seq }, nodes [ids]: the cluster's membership
+  missed   from, len: a fragmented message that began before this process joined
   evicted  events were missed, so this process is out of the group; an error follows
   unknown  id, bytes (how many)";
 
@@ -42,6 +43,9 @@ fn as_json(event: &Event) -> Value {
             text_or_base64("text", payload),
         ])
         .into(),
+        Event::Missed { from, len, .. } => {
+            json!({ "event": "missed", "from": pair(from), "len": len })
+        }
         Event::Ring(ring) => json!({
             "event": "ring",
             "ring": ring.ring_id.to_string(),
@@ -68,6 +72,9 @@ fn as_text(event: &Event) -> String {
             members + &joined + &list("; left", left.iter().map(process))
         }
         Event::Message(Message { from, payload, .. }) => format!("{from}: {}", quoted(payload)),
+        Event::Missed { from, len, .. } => {
+            format!("{from}: missed {len} bytes, sent while this process was joining")
+        }
         Event::Ring(ring) => {
             let nodes = list("nodes", ring.nodes.iter().map(ToString::to_string));
             format!("ring {}: {nodes}", ring.ring_id)
