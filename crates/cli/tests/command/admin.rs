@@ -62,7 +62,7 @@ fn nodes_are_renamed_removed_and_added() {
 
     // Node 1 loses its name, and node 16 replaces node 2.
     second.end(Signal::TERM);
-    node.wait_for_members(1);
+    first.wait_until("it has left", || json(node, "nodes")["nodes"][1]["state"] == "dead");
     first.edit_config(
         "  node {\n    ring0_addr: 10.9.8.2\n    nodeid: 2\n    name: n2\n  }",
         "#gap",
