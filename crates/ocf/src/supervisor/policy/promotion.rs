@@ -82,8 +82,9 @@ fn rank<'a>(view: &'a View, ledger: &'a Ledger) -> Result<(), Refusal<'a>> {
         let better = ahead.find(|peer| restarted && !view.restarting && kept_running(peer));
         return better.map_or(Ok(()), |peer| Err(Refusal::Restarted(&peer.node)));
     }
-    // A failover does not wait for the primary that has failed.
-    let counts = |peer: &&Report| !ledger.is_led_by(&peer.node) || peer.says(|it| it.ready);
+    // A failover does not wait for a failed primary, provided that this node has followed it.
+    let has_followed = |peer: &Report| ledger.is_led_by(&peer.node) && followed.is_of(Some(ledger));
+    let counts = |peer: &&Report| !has_followed(peer) || peer.says(|it| it.ready);
     // With strict durability, all in-sync nodes have every acknowledged write.
     let better = ahead.find(counts).filter(|_| !view.rules.strict);
     better.map_or(Ok(()), |peer| Err(Refusal::Behind(&peer.node)))

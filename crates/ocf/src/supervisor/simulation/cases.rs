@@ -84,6 +84,19 @@ fn a_node_that_is_behind_is_not_promoted() {
 }
 
 #[test]
+fn nor_is_it_when_the_better_node_crashes_during_its_promotion() {
+    let faults = [(KillSupervisor, 0, 10), (Reset, 1, 3000), (Unplug, 0, 0)];
+    let mut world = after(Setup { launch: 12_000, ..Setup::NORMAL }, &faults);
+    assert!((0..10_000).any(|_| {
+        world.run(2);
+        world.hosts[2].disk.stored.ledger.as_ref().is_some_and(|ledger| ledger.is_led_by("n2"))
+    }));
+    world.inject((Crash, 2));
+    world.run(20_000);
+    assert_eq!(world.primary(), Some(2));
+}
+
+#[test]
 fn a_blank_or_stale_node_needs_an_operator() {
     let faults =
         [(Standby, 1, 2000), (Standby, 2, 2000), (WipeDatabase, 0, 0), (Online, 1, 20_000)];
