@@ -11,9 +11,10 @@ fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// The names of C in the tables of docs/migration.md, and the start of those that end in a star.
+/// The names of C in the manual's tables, and the start of those that end in a star.
 fn c_names() -> BTreeSet<String> {
-    let text = fs::read_to_string(root().join("docs/migration.md")).unwrap();
+    let read = |page| fs::read_to_string(root().join(page)).unwrap();
+    let text = ["docs/migration.md", "docs/confd.md"].map(read).concat();
     let rows = text.lines().filter(|line| line.starts_with('|'));
     let words = rows.flat_map(|row| row.split('`').skip(1).step_by(2)).filter_map(|code| {
         let code = code.strip_prefix("struct ").unwrap_or(code);
