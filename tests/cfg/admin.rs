@@ -52,3 +52,20 @@ fn at_once() {
         node.corosync().wait();
     });
 }
+
+#[test]
+fn a_rejected_reload_points_to_the_log() {
+    on_live_nodes(|node| {
+        let dir = std::env::temp_dir().join(node.corosync().namespace().name());
+        let path = dir.join("corosync.conf");
+        let valid = std::fs::read_to_string(&path).unwrap();
+        for invalid in [format!("{valid}}}\n"), valid.replace("127.0.0.1", "127.0.0.2")] {
+            std::fs::write(&path, invalid).unwrap();
+            node.run(async || {
+                let admin = Admin::connect(Client::builder()).await.unwrap();
+                let error = admin.reload_config().await.unwrap_err();
+                assert!(error.to_string().contains("see corosync's log"), "{error}");
+            });
+        }
+    });
+}

@@ -102,7 +102,7 @@ async fn a_listener_that_cannot_hear_delays_the_shutdown() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reply_that_is_dropped_costs_its_own_call_only() {
+async fn a_dropped_reply_ends_its_connection_only() {
     on_fakes(Config::new([1, 2]), async |fake| {
         let admin = connect(fake).await;
         admin.client().local_node().await.unwrap();

@@ -4,6 +4,8 @@
 //! `QUORATE_LIVE=required` in the environment they fail instead, with `skip` they never run.
 
 mod admin;
+#[path = "../common/event_loop.rs"]
+mod event_loop;
 #[path = "../common/fake.rs"]
 mod fake;
 mod faults;

@@ -154,3 +154,23 @@ fn a_shutdown_whose_caller_is_gone_goes_on() {
         node.corosync().wait();
     });
 }
+
+#[test]
+fn a_foreign_event_loop_gets_the_request_while_the_runtime_is_blocked() {
+    on_live_nodes(|node| {
+        set_shutdown_timeout(node, LONG);
+        node.run(async || {
+            let client = Client::connect().await.unwrap();
+            let mut requests = client.shutdown_requests().await.unwrap();
+            let fd = client.event_fd().unwrap();
+            assert!(requests.try_next().unwrap().is_none());
+            let mut tool = node.corosync().namespace().command("corosync-cfgtool");
+            let mut tool = tool.arg("-H").spawn().unwrap();
+            let event = crate::event_loop::dispatch(&fd, || requests.try_next().unwrap());
+            let Event::Requested(request) = event else { panic!("{event:?}") };
+            request.refuse().await.unwrap();
+            tool.wait().unwrap();
+            client.local_node().await.unwrap();
+        });
+    });
+}

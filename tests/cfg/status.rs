@@ -94,3 +94,32 @@ fn links_of_a_cluster() {
         cluster.network().heal(2);
     });
 }
+
+#[test]
+fn links_of_mixed_families_keep_their_addresses() {
+    use quorate_fixtures::live::{Corosync, Namespace};
+
+    over_both_transports(|qb_ipc_type| {
+        for links in [["127.0.0.1", "fd00::1"], ["fd00::1", "127.0.0.1"]] {
+            let namespace = std::sync::Arc::new(Namespace::new());
+            let add = ["address", "add", "fd00::1/128", "dev", "lo", "nodad"];
+            assert!(namespace.command("ip").args(add).status().unwrap().success());
+            let config = Config::single_at(qb_ipc_type, &links.join("\n    ring1_addr: "));
+            let corosync = Corosync::new(&config, namespace);
+            corosync.start();
+            let addresses = corosync.namespace().run(|| {
+                let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+                runtime.unwrap().block_on(async {
+                    let builder = Client::builder()
+                        .reconnect(quorate::cfg::Reconnect::new().including_first());
+                    let client =
+                        tokio::time::timeout(crate::LONG, builder.connect()).await.unwrap();
+                    client.unwrap().addresses(1).await.unwrap()
+                })
+            });
+            let addresses: Vec<_> =
+                addresses.addresses().map(|address| address.to_string()).collect();
+            assert_eq!(addresses, links);
+        }
+    });
+}

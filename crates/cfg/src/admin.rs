@@ -112,13 +112,16 @@ impl Admin {
         late.inner.send(Request::TryShutdown(TryShutdown { kind })).await
     }
 
-    /// Has all nodes read their configuration again. Returns when the request has reached them.
+    /// Asks every node to reload its configuration, and returns the **local** node's result.
+    ///
+    /// Another node may reject its file although this succeeds. Check each node's log, or its cmap keys
+    /// `config.reload_status` and, from corosync 3.1.9, `config.reload_error_message`.
     ///
     /// RELOAD_CONFIG, request id 7.
     ///
     /// # Errors
     ///
-    /// If the daemon refuses, as when the configuration cannot be read.
+    /// [`Refused`](crate::ErrorKind::Refused) if the local node cannot parse or apply its file.
     ///
     /// # Cancel safety
     ///

@@ -52,8 +52,8 @@ mod shutdown;
 #[cfg(feature = "admin")]
 pub use admin::Admin;
 pub use client::Client;
-pub use qbipc::SocketNamespace;
-pub use qbipc::engine::{Error, ErrorKind, EventFd, LossReason, Transport};
+pub use qbipc::engine::{Error, ErrorKind, EventFd, Hint, LossReason, Setting, Transport};
+pub use qbipc::{ConnectOptions, SocketNamespace};
 pub use quorate_codec::Reconnect;
 pub use quorate_codec::cfg::{
     Cfg, Interface, InvalidReason, LinkStatus, NodeAddrs, NodeStatus, ShutdownKind, Text,

@@ -150,30 +150,51 @@ impl ShutdownRequests {
         self.reader.stop().await
     }
 
-    fn poll_event(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Event, Error>>> {
-        loop {
-            let event = match ready!(Pin::new(&mut self.reader).poll_next(cx)) {
-                Some(Ok(Item::Event(Wire::TestShutdown(TestShutdown {
-                    kind,
-                    status: CsError::Ok,
-                    received: Some(received),
-                    ..
-                })))) => Event::Requested(ShutdownRequest {
-                    client: self.client.clone(),
-                    deadline: Instant::from_std(received.at) + self.timeout,
-                    received,
-                    listens: Arc::downgrade(&self.listens),
-                    kind,
-                }),
-                Some(Ok(Item::Lost { reason })) => Event::Lost { reason },
-                Some(Ok(Item::Restored)) => Event::Restored,
-                // Other events need no answer. Requests that were missed have timed out.
-                Some(Ok(_)) => continue,
-                Some(Err(error)) => return Poll::Ready(Some(Err(error))),
-                None => return Poll::Ready(None),
-            };
-            return Poll::Ready(Some(Ok(event)));
+    /// Returns the next event if one is ready, without waiting.
+    ///
+    /// This polls the connection itself, so it works with [`Client::event_fd`] while the runtime is not
+    /// running.
+    ///
+    /// # Errors
+    ///
+    /// As [`next`](Self::next).
+    pub fn try_next(&mut self) -> Result<Option<Event>, Error> {
+        while let Some(item) = self.reader.try_next()? {
+            if let Some(event) = self.event(item) {
+                return Ok(Some(event));
+            }
         }
+        Ok(None)
+    }
+
+    fn poll_event(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Event, Error>>> {
+        while let Some(item) = ready!(Pin::new(&mut self.reader).poll_next(cx)?) {
+            if let Some(event) = self.event(item) {
+                return Poll::Ready(Some(Ok(event)));
+            }
+        }
+        Poll::Ready(None)
+    }
+
+    fn event(&self, item: Item<Wire>) -> Option<Event> {
+        Some(match item {
+            Item::Event(Wire::TestShutdown(TestShutdown {
+                kind,
+                status: CsError::Ok,
+                received: Some(received),
+                ..
+            })) => Event::Requested(ShutdownRequest {
+                client: self.client.clone(),
+                deadline: Instant::from_std(received.at) + self.timeout,
+                received,
+                listens: Arc::downgrade(&self.listens),
+                kind,
+            }),
+            Item::Lost { reason } => Event::Lost { reason },
+            Item::Restored => Event::Restored,
+            // Other events need no answer. Requests that were missed have timed out.
+            _ => return None,
+        })
     }
 }
 
@@ -240,7 +261,7 @@ impl ShutdownRequest {
     async fn answer(self, allow: bool) -> Result<(), Error> {
         if self.listens.strong_count() == 0 || !self.received.take() {
             return Err(Error::invalid_input(
-                "corosync does not wait for this answer: it has another, or asks about another shutdown",
+                "the shutdown request was already answered or superseded",
             ));
         }
         let reply = Request::ReplyToShutdown(ReplyToShutdown { allow });

@@ -21,7 +21,8 @@ pub struct GetNodeAddrs {
 word!(GetNodeAddrs, RequestId::GetNodeAddrs, "GET_NODE_ADDRS request", "nodeid",
     self => self.node.get(), |id| Self { node: NodeId::new(id) });
 
-/// The addresses of a node, by the number of the ring.
+/// The addresses of a node, in link order. Unconfigured links are skipped, so an index is not a link
+/// number.
 ///
 /// corosync 3.1 leaves out addresses that begin with two zero bytes, such as `::1`.
 ///
@@ -39,7 +40,7 @@ word!(GetNodeAddrs, RequestId::GetNodeAddrs, "GET_NODE_ADDRS request", "nodeid",
 #[non_exhaustive]
 #[doc(alias = "corosync_cfg_node_address_t")]
 pub struct NodeAddrs {
-    /// Their family: 2 for IPv4, 10 for IPv6.
+    /// The family of the first link: 2 for IPv4, 10 for IPv6.
     pub family: u32,
     /// The addresses; of IPv4, the first 4 bytes.
     pub raw: Arc<[[u8; 16]]>,
@@ -55,12 +56,26 @@ impl NodeAddrs {
         Self { family, raw: raw.into() }
     }
 
-    /// Returns the addresses; none if they are of another family.
+    /// Returns the addresses, or none if the family is unknown.
+    ///
+    /// Links may mix IPv4 and IPv6, but the reply has only one family. An address whose last 12 bytes
+    /// are zero is therefore read as IPv4, and any other as IPv6. This misreads only an IPv6 address
+    /// such as `fd00::`, which is reserved for anycast. The nodelist in cmap has
+    /// the addresses as configured.
     pub fn addresses(&self) -> impl Iterator<Item = IpAddr> + '_ {
-        self.raw.iter().filter_map(|raw| match self.family {
-            IPV4 => raw.first_chunk::<4>().map(|raw| Ipv4Addr::from(*raw).into()),
-            IPV6 => Some(Ipv6Addr::from(*raw).into()),
-            _ => None,
+        self.raw.iter().enumerate().filter_map(|(index, &raw)| {
+            let [a, b, c, d, rest @ ..] = raw;
+            let is_ipv4 = match (self.family, index) {
+                (IPV4, 0) => true,
+                // corosync may have left out the first link's address, if that is like `::1`.
+                (IPV4 | IPV6, _) => rest == [0; 12],
+                _ => return None,
+            };
+            Some(if is_ipv4 {
+                Ipv4Addr::new(a, b, c, d).into()
+            } else {
+                Ipv6Addr::from(raw).into()
+            })
         })
     }
 }

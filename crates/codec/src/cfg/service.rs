@@ -70,7 +70,11 @@ impl Service for Cfg {
             (R::TryShutdown, CsError::Busy) => "a listener refused, or did not answer in time",
             (R::TryShutdown, CsError::Exist) => "another shutdown is pending",
             (R::TryShutdown, CsError::Timeout) => {
-                "listeners have longer to answer than `Admin::set_shutdown_timeout` says"
+                "corosync may still be waiting for its listeners; see cfg.shutdown_timeout in cmap"
+            }
+            (R::ReloadConfig, CsError::InvalidParam | CsError::Library) => {
+                "this node rejected its corosync.conf; see corosync's log, or \
+                 config.reload_error_message in cmap (corosync 3.1.9 and later)"
             }
             (R::ReplyToShutdown, CsError::Access) => "no shutdown is pending any more",
             _ => return None,
