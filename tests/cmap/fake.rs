@@ -235,15 +235,65 @@ async fn a_client_that_cannot_hear_is_answered() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reply_that_is_dropped_costs_its_own_call_only() {
+async fn a_dropped_reply_ends_its_connection_only() {
     on_fakes(Config::new([1]), async |fake| {
         let client = connect(fake).await;
         client.set("test.a", 1u8).await.unwrap();
         fake.inject(Fault::DropReplies(1));
         let error = client.set("test.a", 2u8).await.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Timeout, "{error}");
+        assert_eq!(client.get::<u8>("test.a").await.unwrap_err().kind(), ErrorKind::Closed);
         // The daemon did it all the same.
         assert_eq!(connect(fake).await.get::<u8>("test.a").await.unwrap(), 2);
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn owned_and_borrowed_arguments_convert() -> Result<(), quorate::cmap::Error> {
+    let fake = crate::fakes::start(Config::new([1]), quorate_codec::qb::auth::ConnectionType::Shm);
+    let (client, key) = (connect(&fake).await, String::from("app.key"));
+    let watches = [
+        client.watch("app.key").await?,
+        client.watch(&key).await?,
+        client.watch_prefix("app.").await?,
+    ];
+    client.set(&key, vec![1u8]).await?;
+    for mut watch in watches {
+        assert!(
+            matches!(watch.next().await, Some(Ok(Event::Changed(change))) if change.new == Some(b"\x01".into()))
+        );
+    }
+    assert_eq!(client.get::<Vec<u8>>(&key).await?, [1]);
+    client.set(&key, 7u8).await?;
+    assert_eq!(client.get::<usize>(&key).await?, 7);
+    assert_eq!(client.entries(&key).await?.len(), 1);
+    assert_eq!(client.entries(key).await?.len(), 1);
+    assert_eq!(client.watch("not a key").await.unwrap_err().kind(), ErrorKind::InvalidInput);
+    Ok(())
+}
+
+#[tokio::test]
+async fn truncated_text_is_read_lossily_or_fails_with_its_key() {
+    on_fakes(Config::new([1]), async |fake| {
+        let client = connect(fake).await;
+        client.set("app.name", Value::String(b"t\xc3"[..].into())).await.unwrap();
+        let value: Value = client.get("app.name").await.unwrap();
+        assert_eq!(value.to_string_lossy().unwrap(), "t\u{fffd}");
+        let error = client.get::<String>("app.name").await.unwrap_err();
+        assert!(error.to_string().starts_with("app.name: "), "{error}");
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn changes_of_statistics_can_be_taken_without_waiting() {
+    on_fakes(Config::new([1]), async |fake| {
+        let mut changes = stats(fake).await.watch_keys("stats.ipcs.").await.unwrap();
+        assert_eq!(changes.try_next().unwrap(), None);
+        let _another = connect(fake).await;
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        assert!(matches!(changes.try_next(), Ok(Some(StatsEvent::Changed { .. }))));
     })
     .await;
 }

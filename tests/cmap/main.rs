@@ -6,6 +6,8 @@
 mod calls;
 mod cmapctl;
 mod dropped_replies;
+#[path = "../common/event_loop.rs"]
+mod event_loop;
 mod fake;
 #[path = "../common/fake.rs"]
 mod fakes;
@@ -14,6 +16,7 @@ mod iteration;
 #[path = "../common/live.rs"]
 mod live;
 mod nodes;
+mod refusals;
 mod stats;
 mod watching;
 

@@ -160,3 +160,31 @@ fn it_survives_a_restart_and_reads_again() {
         });
     });
 }
+
+#[test]
+fn a_foreign_event_loop_gets_changes_while_the_runtime_is_blocked() {
+    on_live_nodes(|node| {
+        node.run(async || {
+            let client = Client::builder().event_capacity(1).connect().await.unwrap();
+            let mut changes = client.watch(Watched::prefix("app.").unwrap()).await.unwrap();
+            for value in 0..5u8 {
+                client.set("app.a", value).await.unwrap();
+            }
+            // Receiving another stream's event proves that the earlier ones have overflowed.
+            let mut marker = client.watch("marker").await.unwrap();
+            client.set("marker", 1u8).await.unwrap();
+            marker.next().await.unwrap().unwrap();
+            drop(marker);
+            let fd = client.event_fd().unwrap();
+            let event_loop = || {
+                let mut next = || crate::event_loop::dispatch(&fd, || changes.try_next().unwrap());
+                assert!(matches!(next(), Event::Lagged { now, .. } if now[0].value == 4u8.into()));
+                assert!(matches!(next(), Event::Changed(change) if change.key == *"app.a"));
+                node.tool("corosync-cmapctl", &["-s", "app.b", "u8", "1"]);
+                assert!(matches!(next(), Event::Changed(change) if change.key == *"app.b"));
+                assert_eq!(changes.try_next().unwrap(), None);
+            };
+            std::thread::scope(|scope| scope.spawn(event_loop).join().unwrap());
+        });
+    });
+}

@@ -92,7 +92,7 @@ async fn a_client_that_cannot_hear_is_answered() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reply_that_is_dropped_costs_its_own_call_only() {
+async fn a_dropped_reply_ends_its_connection_only() {
     on_fakes(Config::new([1, 2]), async |fake| {
         let client = connect(fake).await;
         client.quorate().await.unwrap();

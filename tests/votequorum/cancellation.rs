@@ -17,10 +17,9 @@ mod cases {
     pub(super) fn random_cancellation(daemon: &Daemon) {
         daemon.run(async |options| {
             let client = connect(options).await;
-            let mut random = 12345u64;
+            let mut random = fastrand::Rng::with_seed(12345);
             for _ in 0..2000 {
-                random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-                let number = u32::try_from(random >> 33).unwrap();
+                let number = random.u32(..1 << 31);
                 let mut calls = JoinSet::new();
                 for call in 0..8 {
                     let client = client.clone();

@@ -26,6 +26,7 @@ mod thorough;
 mod three_nodes;
 mod tracking;
 mod truncation;
+mod undecided;
 mod unhurt;
 #[path = "../common/watched.rs"]
 mod watched;

@@ -1,7 +1,7 @@
 use std::fmt;
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
 use futures_core::Stream;
@@ -11,14 +11,20 @@ use quorate_codec::cmap::{
     Topic, Value,
 };
 use quorate_codec::qb::CsError;
-use tokio::time::sleep;
+use tokio::time::{Sleep, sleep};
+use tracing::debug;
 
+use crate::client::prefix_of;
 use crate::get::{Rooms, get};
 use crate::keys::{Entry, entries};
-use crate::{Client, Error};
+use crate::{Client, Error, ErrorKind};
 
-/// How long to wait before values are read again after the daemon did not answer.
-const READ_AGAIN_AFTER: Duration = Duration::from_millis(100);
+/// The delay before repeating a read that failed [transiently](is_transient).
+pub(crate) const RETRY_DELAY: Duration = Duration::from_millis(100);
+
+pub(crate) fn is_transient(error: &Error) -> bool {
+    error.is_retryable() || matches!(error.kind(), ErrorKind::Timeout | ErrorKind::Lost)
+}
 
 /// What [`Changes`] are about: a key or a prefix, and which kinds of changes.
 ///
@@ -31,8 +37,9 @@ const READ_AGAIN_AFTER: Duration = Duration::from_millis(100);
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct Watched {
-    pub(crate) target: Target,
-    pub(crate) kinds: ChangeKinds,
+    /// `None` if converted from text that is not a key.
+    target: Option<Target>,
+    kinds: ChangeKinds,
 }
 
 /// What [`Changes`] report.
@@ -118,6 +125,7 @@ pub struct Changes {
     /// Whether the last event was that the connection is lost.
     is_lost: bool,
     reading: Option<Reading>,
+    backoff: Option<Pin<Box<Sleep>>>,
     over: bool,
 }
 
@@ -160,13 +168,32 @@ impl Watched {
 
 impl From<Key> for Watched {
     fn from(key: Key) -> Self {
-        Self { target: Target::Key(key), kinds: ChangeKinds::all() }
+        Self { target: Some(Target::Key(key)), kinds: ChangeKinds::all() }
+    }
+}
+
+/// Selects one key. [`Client::watch`] reports malformed text as [`ErrorKind::InvalidInput`].
+impl From<&str> for Watched {
+    fn from(key: &str) -> Self {
+        Self { target: Key::new(key).ok().map(Target::Key), kinds: ChangeKinds::all() }
+    }
+}
+
+impl From<String> for Watched {
+    fn from(key: String) -> Self {
+        key.as_str().into()
+    }
+}
+
+impl From<&String> for Watched {
+    fn from(key: &String) -> Self {
+        key.as_str().into()
     }
 }
 
 impl From<Prefix> for Watched {
     fn from(prefix: Prefix) -> Self {
-        Self { target: Target::Prefix(prefix), kinds: ChangeKinds::all() }
+        Self { target: Some(Target::Prefix(prefix)), kinds: ChangeKinds::all() }
     }
 }
 
@@ -184,11 +211,43 @@ impl Client {
     /// If the future is dropped, nothing is tracked.
     #[doc(alias = "cmap_track_add")]
     pub async fn watch(&self, watched: impl Into<Watched>) -> Result<Changes, Error> {
-        let Watched { target, kinds } = watched.into();
-        let topic = Topic::new(Map::Icmap, target.clone(), kinds).map_err(Error::invalid_input)?;
-        let reader = self.inner.subscribe(topic, Begin::Now).await?;
+        let (target, reader) = self.subscribe(watched.into()).await?;
         let client = self.clone();
-        Ok(Changes { client, reader, target, is_lost: false, reading: None, over: false })
+        Ok(Changes {
+            client,
+            reader,
+            target,
+            is_lost: false,
+            reading: None,
+            backoff: None,
+            over: false,
+        })
+    }
+
+    /// Starts tracking all keys that begin with `prefix`, as [`watch`](Self::watch) does for one.
+    ///
+    /// # Errors
+    ///
+    /// As [`watch`](Self::watch), and [`ErrorKind::InvalidInput`] if the prefix is malformed.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped, nothing is tracked.
+    pub async fn watch_prefix(
+        &self,
+        prefix: impl TryInto<Prefix, Error = impl Into<Box<dyn std::error::Error + Send + Sync>>>,
+    ) -> Result<Changes, Error> {
+        self.watch(prefix_of(prefix)?).await
+    }
+
+    pub(crate) async fn subscribe(
+        &self,
+        watched: Watched,
+    ) -> Result<(Target, Reader<Cmap>), Error> {
+        let target = watched.target.ok_or_else(|| Error::invalid_input(InvalidKey))?;
+        let topic =
+            Topic::new(Map::Icmap, target.clone(), watched.kinds).map_err(Error::invalid_input)?;
+        Ok((target, self.inner.subscribe(topic, Begin::Now).await?))
     }
 }
 
@@ -197,9 +256,9 @@ impl Changes {
     ///
     /// # Errors
     ///
-    /// Once, before the end: [`Closed`](crate::ErrorKind::Closed) if the client is closed,
-    /// [`Refused`](crate::ErrorKind::Refused) if the daemon refuses to track after the connection
-    /// was re-established.
+    /// Once, before the end: [`Closed`](ErrorKind::Closed) if the client is closed,
+    /// [`Refused`](ErrorKind::Refused) if the daemon refuses to track after the connection
+    /// was re-established, or permanently refuses to read the watched values.
     ///
     /// # Cancel safety
     ///
@@ -226,52 +285,90 @@ impl Changes {
         self.reader.stop().await
     }
 
-    /// Whether the daemon tells of changes: there is a connection, and it answers keep-alives.
-    pub(crate) fn is_live(&self) -> bool {
-        self.reader.view().is_some()
+    /// Returns the next event if one is ready, without waiting.
+    ///
+    /// This polls the connection itself, so it works with [`Client::event_fd`] while the runtime is not
+    /// running. [`Event::Lagged`] and [`Event::Restored`] take several calls, since they carry freshly
+    /// read values; the descriptor stays readable until then.
+    ///
+    /// # Errors
+    ///
+    /// As [`next`](Self::next).
+    pub fn try_next(&mut self) -> Result<Option<Event>, Error> {
+        while !self.over {
+            let event = if let Some(reading) = &mut self.reading {
+                self.reader.catch_up();
+                match reading.values.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
+                    Poll::Ready(values) => self.finish_read(values)?,
+                    Poll::Pending => break,
+                }
+            } else {
+                let Some(item) = self.reader.try_next()? else { break };
+                self.handle(item)
+            };
+            if event.is_some() {
+                return Ok(event);
+            }
+        }
+        Ok(None)
     }
 
     fn poll_event(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Event, Error>>> {
-        loop {
-            if self.over {
-                return Poll::Ready(None);
+        while !self.over {
+            if let Some(backoff) = &mut self.backoff {
+                ready!(backoff.as_mut().poll(cx));
+                self.backoff = None;
             }
-            if let Some(reading) = &mut self.reading {
+            let event = if let Some(reading) = &mut self.reading {
                 let values = ready!(reading.values.as_mut().poll(cx));
-                let missed = reading.missed;
-                self.reading = None;
-                match values {
-                    Ok(now) => {
-                        return Poll::Ready(Some(Ok(match missed {
-                            Some(missed) => Event::Lagged { missed, now },
-                            None => {
-                                self.is_lost = false;
-                                Event::Restored { now }
-                            }
-                        })));
-                    }
-                    // The loss, or the end of the client, comes next. After it, all is read.
-                    Err(_) => continue,
-                }
+                let event = self.finish_read(values)?;
+                self.backoff = self.reading.is_some().then(|| Box::pin(sleep(RETRY_DELAY)));
+                event
+            } else {
+                let Some(item) = ready!(Pin::new(&mut self.reader).poll_next(cx)?) else { break };
+                self.handle(item)
+            };
+            if let Some(event) = event {
+                return Poll::Ready(Some(Ok(event)));
             }
-            match ready!(Pin::new(&mut self.reader).poll_next(cx)) {
-                Some(Ok(Item::Event(Wire::Notify(notify)))) => {
-                    return Poll::Ready(Some(Ok(Event::Changed(notify.into()))));
-                }
-                Some(Ok(Item::Event(_))) => {}
-                Some(Ok(Item::Lagged { missed })) => self.read(Some(missed)),
-                Some(Ok(Item::Lost { reason })) => {
-                    // A loss is not reported again if the values were not read since the last one.
-                    if !std::mem::replace(&mut self.is_lost, true) {
-                        return Poll::Ready(Some(Ok(Event::Lost { reason })));
-                    }
-                }
-                Some(Ok(_)) => self.read(None),
-                Some(Err(error)) => {
-                    self.over = true;
-                    return Poll::Ready(Some(Err(error)));
-                }
-                None => self.over = true,
+        }
+        Poll::Ready(None)
+    }
+
+    fn handle(&mut self, item: Item<Wire>) -> Option<Event> {
+        match item {
+            Item::Event(Wire::Notify(notify)) => return Some(Event::Changed(notify.into())),
+            Item::Event(_) => {}
+            Item::Lagged { missed } => self.read(Some(missed)),
+            // An outage lasts until the values have been read, and is reported once.
+            Item::Lost { reason } => {
+                return (!std::mem::replace(&mut self.is_lost, true))
+                    .then_some(Event::Lost { reason });
+            }
+            _ => self.read(None),
+        }
+        None
+    }
+
+    /// Turns the result of a read into an event, or starts another read.
+    fn finish_read(&mut self, values: Result<Vec<Entry>, Error>) -> Result<Option<Event>, Error> {
+        let missed = self.reading.take().and_then(|reading| reading.missed);
+        match (values, missed) {
+            (Ok(now), Some(missed)) => Ok(Some(Event::Lagged { missed, now })),
+            (Ok(now), None) => {
+                self.is_lost = false;
+                Ok(Some(Event::Restored { now }))
+            }
+            // The reader reports this next, and a reconnection reads everything again.
+            (Err(error), _) if error.kind() == ErrorKind::Lost || error.is_closed() => Ok(None),
+            (Err(error), _) if is_transient(&error) => {
+                debug!(%error, "retrying the read of the watched values");
+                self.read(missed);
+                Ok(None)
+            }
+            (Err(error), _) => {
+                self.over = true;
+                Err(error)
             }
         }
     }
@@ -283,26 +380,14 @@ impl Changes {
     }
 }
 
-/// Reads the values of a target, again and again while the daemon does not answer. An error means
-/// that the connection is lost or the client is closed, which its reader reports as well.
 async fn read(client: Client, target: Target) -> Result<Vec<Entry>, Error> {
-    loop {
-        let values = match &target {
-            Target::Prefix(prefix) => {
-                entries(&client.inner, None, prefix.clone(), Rooms::Growing).await
-            }
-            Target::Key(key) => match get(&client.inner, None, key.clone(), Rooms::Growing).await {
-                Ok(value) => Ok(vec![Entry { key: key.clone(), value }]),
-                Err(error) if error.status() == Some(CsError::NotExist) => Ok(Vec::new()),
-                Err(error) => Err(error),
-            },
-        };
-        match values {
-            Err(error) if !matches!(error.kind(), crate::ErrorKind::Lost) && !error.is_closed() => {
-                sleep(READ_AGAIN_AFTER).await;
-            }
-            values => return values,
-        }
+    match target {
+        Target::Prefix(prefix) => entries(&client.inner, None, prefix, Rooms::Growing).await,
+        Target::Key(key) => match get(&client.inner, None, key.clone(), Rooms::Growing).await {
+            Ok(value) => Ok(vec![Entry { key, value }]),
+            Err(error) if error.status() == Some(CsError::NotExist) => Ok(Vec::new()),
+            Err(error) => Err(error),
+        },
     }
 }
 

@@ -2,6 +2,7 @@ use std::future::poll_fn;
 use std::task::{Poll, ready};
 use std::time::Duration;
 
+use futures_util::StreamExt;
 use quorate_codec::cmap::adjust_int::AdjustInt;
 use quorate_codec::cmap::delete::Delete;
 use quorate_codec::cmap::set::Set;
@@ -11,7 +12,7 @@ use quorate_codec::qb::CsError;
 use crate::get::{Rooms, get};
 use crate::iterate::Connection;
 use crate::keys::{Entry, Keys, entries};
-use crate::pipeline::Pipeline;
+use crate::pipeline::{DEPTH, Pipeline, start};
 use crate::{Builder, Error, FromValue};
 
 /// A client of the cmap service of the local corosync: its configuration and state.
@@ -116,8 +117,9 @@ impl Client {
         &self,
         key: impl TryInto<Key, Error = impl Into<InvalidInput>>,
     ) -> Result<T, Error> {
-        let value = get(&self.inner, None, key_of(key)?, Rooms::Growing).await?;
-        T::from_value(value).map_err(Error::invalid_input)
+        let key = key_of(key)?;
+        let value = get(&self.inner, None, key.clone(), Rooms::Growing).await?;
+        T::from_value(value).map_err(|error| Error::invalid_input(error).with_context(key))
     }
 
     /// Reads the value of a key, as [`get`](Self::get) does; `None` if there is no such key.
@@ -145,13 +147,13 @@ impl Client {
         let (mut values, mut present) = (Pipeline::new(), Vec::new());
         poll_fn(|cx| {
             loop {
-                while !values.is_full() {
+                while values.len() < DEPTH {
                     let Some(key) = keys.next() else { break };
                     let (client, key) =
                         (self.clone(), Key::new(&key).map_err(Error::invalid_input)?);
-                    values.push(Box::pin(async move { (client.find(&key).await, key) }), cx);
+                    values.push_back(start(async move { (client.find(&key).await, key) }, cx));
                 }
-                match ready!(values.poll_next(cx)) {
+                match ready!(values.poll_next_unpin(cx)) {
                     Some((value, key)) => present.extend(value?.map(|value| Entry { key, value })),
                     None => return Poll::Ready(Ok(())),
                 }

@@ -69,7 +69,7 @@ macro_rules! integers {
     )+};
 }
 
-integers!(i8, u8, i16, u16, i32, u32, i64, u64, i128);
+integers!(i8, u8, i16, u16, i32, u32, i64, u64, i128, u128, isize, usize);
 
 impl FromValue for f32 {
     fn from_value(value: Value) -> Result<Self, WrongType> {
@@ -91,7 +91,7 @@ impl FromValue for f64 {
     }
 }
 
-/// A string in UTF-8.
+/// A string in UTF-8. For text from other programs, see [`Value::to_string_lossy`].
 impl FromValue for String {
     fn from_value(value: Value) -> Result<Self, WrongType> {
         let text = value.as_str().map(str::to_owned);
@@ -106,6 +106,13 @@ impl FromValue for Bytes {
             Value::String(bytes) | Value::Binary(bytes) => Ok(bytes),
             value => Err(WrongType { value, wanted: "bytes" }),
         }
+    }
+}
+
+/// The bytes of a string or of a binary value.
+impl FromValue for Vec<u8> {
+    fn from_value(value: Value) -> Result<Self, WrongType> {
+        Bytes::from_value(value).map(Self::from)
     }
 }
 

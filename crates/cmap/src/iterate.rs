@@ -2,13 +2,14 @@
 
 use std::task::{Context, Poll, ready};
 
+use futures_util::StreamExt;
 use qbipc::engine::Epoch;
 use quorate_codec::cmap::iter::{IterFinalize, IterHandle, IterInit, IterNext, KeyInfo};
 use quorate_codec::cmap::{Cmap, Prefix, Reply, Request};
 use quorate_codec::qb::CsError;
 
 use crate::Error;
-use crate::pipeline::Pipeline;
+use crate::pipeline::{DEPTH, Pipeline, start};
 
 /// The connection of a client, and of statistics.
 pub(crate) type Connection = qbipc::engine::Client<Cmap>;
@@ -76,12 +77,12 @@ impl Iterate {
         if self.is_over {
             return Poll::Ready(None);
         }
-        while !self.calls.is_full() {
+        while self.calls.len() < DEPTH {
             let (connection, epoch, handle) = (self.connection.clone(), self.epoch, self.handle);
             let next = Request::IterNext(IterNext { handle });
-            self.calls.push(Box::pin(async move { connection.call_in(epoch, next).await }), cx);
+            self.calls.push_back(start(async move { connection.call_in(epoch, next).await }, cx));
         }
-        let result = ready!(self.calls.poll_next(cx)).map(|result| match result {
+        let result = ready!(self.calls.poll_next_unpin(cx)).map(|result| match result {
             Ok(Reply::IterNext(key)) => Ok(key),
             Ok(_) => Err(Error::unexpected_reply("ITER_NEXT")),
             Err(error) => Err(error),
@@ -102,7 +103,7 @@ impl Iterate {
         if std::mem::replace(&mut self.is_over, true) {
             return;
         }
-        self.calls.clear();
+        self.calls = Pipeline::new();
         let finalize = Request::IterFinalize(IterFinalize { handle: self.handle });
         self.connection.send_detached(self.epoch, finalize);
     }

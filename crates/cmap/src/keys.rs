@@ -3,6 +3,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use futures_core::Stream;
+use futures_util::StreamExt;
 use qbipc::engine::Epoch;
 use quorate_codec::cmap::iter::KeyInfo;
 use quorate_codec::cmap::{Key, Prefix, Value};
@@ -11,7 +12,7 @@ use quorate_codec::qb::CsError;
 use crate::Error;
 use crate::get::{Rooms, get};
 use crate::iterate::{Connection, Iterate};
-use crate::pipeline::Pipeline;
+use crate::pipeline::{DEPTH, Pipeline, start};
 
 /// Keys, as a [`Stream`], in the order of their bytes.
 ///
@@ -118,7 +119,7 @@ pub(crate) async fn entries(
     let mut entries = Vec::new();
     poll_fn(|cx| {
         loop {
-            while has_keys && !values.is_full() {
+            while has_keys && values.len() < DEPTH {
                 match keys.poll_next(cx) {
                     Poll::Ready(Some(found)) => {
                         let (connection, key) = (connection.clone(), found?.key);
@@ -126,13 +127,13 @@ pub(crate) async fn entries(
                             let value = get(&connection, epoch, key.clone(), rooms).await;
                             (key, value)
                         };
-                        values.push(Box::pin(value), cx);
+                        values.push_back(start(value, cx));
                     }
                     Poll::Ready(None) => has_keys = false,
                     Poll::Pending => break,
                 }
             }
-            match values.poll_next(cx) {
+            match values.poll_next_unpin(cx) {
                 Poll::Ready(Some((key, Ok(value)))) => entries.push(Entry { key, value }),
                 Poll::Ready(Some((_, Err(error)))) => match error.status() {
                     Some(CsError::NotExist) => {}

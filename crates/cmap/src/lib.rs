@@ -63,14 +63,16 @@ mod pipeline;
 mod stats;
 mod stats_changes;
 
+#[doc(no_inline)]
+pub use bytes::Bytes;
 pub use changes::{Change, Changes, Event, Watched};
 pub use client::Client;
 pub use from_value::{FromValue, WrongType};
 pub use keys::{Entry, Keys};
 pub use nodes::{MemberStatus, Node, Nodes};
 pub use nodes_watch::{NodesState, NodesWatch};
-pub use qbipc::SocketNamespace;
-pub use qbipc::engine::{Error, ErrorKind, EventFd, LossReason, Transport};
+pub use qbipc::engine::{Error, ErrorKind, EventFd, Hint, LossReason, Setting, Transport};
+pub use qbipc::{ConnectOptions, SocketNamespace};
 pub use quorate_codec::Reconnect;
 pub use quorate_codec::cmap::iter::KeyInfo;
 pub use quorate_codec::cmap::{

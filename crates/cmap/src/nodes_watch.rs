@@ -1,13 +1,16 @@
-use std::fmt;
-use std::future::{Future, poll_fn};
 use std::pin::Pin;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll};
 
 use futures_core::Stream;
-use quorate_codec::cmap::Prefix;
+use qbipc::engine::Reader;
+use quorate_codec::cmap::Cmap;
+use quorate_support::watch::{Refetch, Source, Watcher};
+use tracing::debug;
 
+use crate::changes::{RETRY_DELAY, is_transient};
+use crate::client::prefix_of;
 use crate::nodes::{MEMBERS, NODELIST};
-use crate::{Changes, Client, Error, ErrorKind, Nodes};
+use crate::{Client, Error, Nodes};
 
 /// The nodes of the cluster, if they are known.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -46,18 +49,25 @@ pub enum NodesState {
 /// # Ok(())
 /// # }
 /// ```
+#[derive(Debug)]
 #[must_use = "watching stops when this is dropped"]
 pub struct NodesWatch {
-    client: Client,
-    watches: [Changes; 2],
-    state: NodesState,
-    /// Whether anything has changed since the table was asked for.
-    is_old: bool,
-    reading: Option<Reading>,
-    over: bool,
+    inner: Watcher<NodesSource>,
 }
 
-type Reading = Pin<Box<dyn Future<Output = Result<Nodes, Error>> + Send + Sync>>;
+#[derive(Debug)]
+struct NodesSource {
+    client: Client,
+    readers: [Reader<Cmap>; 2],
+    /// The table, unless an event has invalidated it.
+    nodes: Option<Nodes>,
+    /// Counts events.
+    version: u64,
+    fetch: Refetch<u64, Nodes, Error>,
+    /// The last read failed and is being retried.
+    retrying: bool,
+    error: Option<Error>,
+}
 
 impl Client {
     /// Follows the nodes of the cluster. Returns when the first table was read.
@@ -74,18 +84,19 @@ impl Client {
     ///
     /// If the future is dropped, nothing is watched.
     pub async fn watch_nodes(&self) -> Result<NodesWatch, Error> {
-        let prefix = |text| Prefix::new(text).map_err(Error::invalid_input);
-        let configured = self.watch(prefix(NODELIST)?).await?;
-        let seen = self.watch(prefix(MEMBERS)?).await?;
+        let (_, configured) = self.subscribe(prefix_of(NODELIST)?.into()).await?;
+        let (_, seen) = self.subscribe(prefix_of(MEMBERS)?.into()).await?;
         let nodes = self.nodes().await?;
-        Ok(NodesWatch {
+        let source = NodesSource {
             client: self.clone(),
-            watches: [configured, seen],
-            state: NodesState::Known(nodes),
-            is_old: false,
-            reading: None,
-            over: false,
-        })
+            readers: [configured, seen],
+            nodes: Some(nodes.clone()),
+            version: 0,
+            fetch: Refetch::new(RETRY_DELAY),
+            retrying: false,
+            error: None,
+        };
+        Ok(NodesWatch { inner: Watcher::new(source, NodesState::Known(nodes)) })
     }
 }
 
@@ -100,9 +111,10 @@ impl NodesState {
 }
 
 impl NodesWatch {
-    /// Returns the last state. It is as old as the last call of [`changed`](Self::changed).
+    /// Returns the state most recently seen. For the current one, which takes requests, use
+    /// [`wait_for(|_| true)`](Self::wait_for).
     pub fn last(&self) -> &NodesState {
-        &self.state
+        self.inner.last()
     }
 
     /// Waits for a state other than [`last`](Self::last), and returns it.
@@ -111,60 +123,31 @@ impl NodesWatch {
     ///
     /// # Errors
     ///
-    /// If the client is closed.
+    /// If the client is closed, or the daemon permanently refuses to list the nodes.
     ///
     /// # Cancel safety
     ///
     /// Nothing is lost if the future is dropped.
     pub async fn changed(&mut self) -> Result<&NodesState, Error> {
-        poll_fn(|cx| self.poll_changed(cx)).await?;
-        Ok(&self.state)
+        self.inner.changed().await
     }
 
-    fn poll_changed(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Error>> {
-        loop {
-            self.poll_watches(cx)?;
-            if !self.watches.iter().all(Changes::is_live) {
-                (self.is_old, self.reading) = (true, None);
-                return match std::mem::take(&mut self.state) {
-                    NodesState::Unknown => Poll::Pending,
-                    NodesState::Known(_) => Poll::Ready(Ok(())),
-                };
-            }
-            if self.reading.is_none() && self.is_old {
-                let client = self.client.clone();
-                self.is_old = false;
-                self.reading = Some(Box::pin(async move { client.nodes().await }));
-            }
-            let Some(reading) = &mut self.reading else { return Poll::Pending };
-            let nodes = ready!(reading.as_mut().poll(cx));
-            self.reading = None;
-            match nodes {
-                Ok(nodes) if self.state.known() != Some(&nodes) => {
-                    self.state = NodesState::Known(nodes);
-                    return Poll::Ready(Ok(()));
-                }
-                Ok(_) => {}
-                // It has no answer yet, or the loss is reported next.
-                Err(error) if matches!(error.kind(), ErrorKind::Lost | ErrorKind::Timeout) => {
-                    self.is_old = true;
-                }
-                Err(error) => return Poll::Ready(Err(error)),
-            }
-        }
-    }
-
-    fn poll_watches(&mut self, cx: &mut Context<'_>) -> Result<(), Error> {
-        for watch in &mut self.watches {
-            while let Poll::Ready(event) = Pin::new(&mut *watch).poll_next(cx) {
-                match event {
-                    Some(Ok(_)) => self.is_old = true,
-                    Some(Err(error)) => return Err(error),
-                    None => return Err(self.client.inner.close_error()),
-                }
-            }
-        }
-        Ok(())
+    /// Waits for a state for which `wanted` returns true, starting with the current one.
+    ///
+    /// If changes are pending, the table is read again before it is tested.
+    ///
+    /// # Errors
+    ///
+    /// As [`changed`](Self::changed).
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped, the states that `wanted` has tested count as seen; no other is lost.
+    pub async fn wait_for(
+        &mut self,
+        wanted: impl FnMut(&NodesState) -> bool,
+    ) -> Result<&NodesState, Error> {
+        self.inner.wait_for(wanted).await
     }
 }
 
@@ -172,18 +155,68 @@ impl Stream for NodesWatch {
     type Item = Result<NodesState, Error>;
 
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        let this = self.get_mut();
-        if this.over {
-            return Poll::Ready(None);
-        }
-        let changed = ready!(this.poll_changed(cx));
-        this.over = changed.is_err();
-        Poll::Ready(Some(changed.map(|()| this.state.clone())))
+        self.get_mut().inner.poll_next(cx)
     }
 }
 
-impl fmt::Debug for NodesWatch {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("NodesWatch").field("state", &self.state).finish_non_exhaustive()
+impl NodesSource {
+    fn poll_nodes(&mut self, cx: &mut Context<'_>) -> Poll<Result<NodesState, Error>> {
+        loop {
+            for reader in &mut self.readers {
+                while let Poll::Ready(item) = Pin::new(&mut *reader).poll_next(cx) {
+                    item.ok_or_else(|| self.client.inner.close_error())??;
+                    (self.nodes, self.version) = (None, self.version + 1);
+                }
+            }
+            if self.readers.iter().any(|reader| reader.view().is_none()) {
+                self.nodes = None;
+                self.fetch.cancel();
+                return Poll::Ready(Ok(NodesState::Unknown));
+            }
+            if let Some(nodes) = &self.nodes {
+                return Poll::Ready(Ok(NodesState::Known(nodes.clone())));
+            }
+            let request = || {
+                let client = self.client.clone();
+                async move { client.nodes().await }
+            };
+            match self.fetch.poll(cx, self.version, true, request) {
+                Poll::Ready(Ok(nodes)) => (self.nodes, self.retrying) = (Some(nodes), false),
+                Poll::Ready(Err(failure)) if is_transient(&failure.error) => {
+                    debug!(error = %failure.error, "retrying the read of the nodes");
+                    self.retrying = true;
+                }
+                Poll::Ready(Err(failure)) => return Poll::Ready(Err(failure.error)),
+                Poll::Pending if self.retrying => return Poll::Ready(Ok(NodesState::Unknown)),
+                Poll::Pending => return Poll::Pending,
+            }
+        }
+    }
+}
+
+impl Source for NodesSource {
+    type State = NodesState;
+    type Error = Error;
+
+    fn poll_update(
+        &mut self,
+        cx: &mut Context<'_>,
+        _: &NodesState,
+    ) -> Poll<Result<NodesState, Error>> {
+        if let Some(error) = &self.error {
+            return Poll::Ready(Err(error.clone()));
+        }
+        self.poll_nodes(cx).map_err(|error| self.error.insert(error).clone())
+    }
+
+    fn poll_current(&mut self, cx: &mut Context<'_>) -> Poll<NodesState> {
+        for reader in &mut self.readers {
+            match reader.try_take_all() {
+                Ok(items) if items.is_empty() => {}
+                Ok(_) => (self.nodes, self.version) = (None, self.version + 1),
+                Err(error) => self.error = Some(error),
+            }
+        }
+        self.poll_update(cx, &NodesState::Unknown).map(Result::unwrap_or_default)
     }
 }

@@ -106,8 +106,8 @@ impl Stats {
     ) -> Result<T, Error> {
         let key = key_of(key)?;
         let epoch = self.choose().await?;
-        let value = get(&self.inner, Some(epoch), key, Rooms::Large).await?;
-        T::from_value(value).map_err(Error::invalid_input)
+        let value = get(&self.inner, Some(epoch), key.clone(), Rooms::Large).await?;
+        T::from_value(value).map_err(|error| Error::invalid_input(error).with_context(key))
     }
 
     /// Lists the keys that begin with a prefix, as a stream; `""` for all.

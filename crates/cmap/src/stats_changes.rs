@@ -125,22 +125,42 @@ impl StatsChanges {
         poll_fn(|cx| self.poll_event(cx)).await
     }
 
-    fn poll_event(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<StatsEvent, Error>>> {
-        loop {
-            let event = match ready!(Pin::new(&mut self.reader).poll_next(cx)) {
-                Some(Ok(Item::Event(Wire::Notify(notify)))) => {
-                    StatsEvent::Changed { key: notify.key, kind: notify.kind }
-                }
-                // Of no subscription.
-                Some(Ok(Item::Event(Wire::Unknown(_)))) => continue,
-                Some(Ok(Item::Lagged { missed })) => StatsEvent::Lagged { missed },
-                Some(Ok(Item::Lost { reason })) => StatsEvent::Lost { reason },
-                Some(Ok(_)) => StatsEvent::Restored,
-                Some(Err(error)) => return Poll::Ready(Some(Err(error))),
-                None => return Poll::Ready(None),
-            };
-            return Poll::Ready(Some(Ok(event)));
+    /// Returns the next event if one is ready, without waiting.
+    ///
+    /// This polls the connection itself, so it works while the runtime is not
+    /// running.
+    ///
+    /// # Errors
+    ///
+    /// As [`next`](Self::next).
+    pub fn try_next(&mut self) -> Result<Option<StatsEvent>, Error> {
+        while let Some(item) = self.reader.try_next()? {
+            if let Some(event) = Self::event(item) {
+                return Ok(Some(event));
+            }
         }
+        Ok(None)
+    }
+
+    fn poll_event(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<StatsEvent, Error>>> {
+        while let Some(item) = ready!(Pin::new(&mut self.reader).poll_next(cx)?) {
+            if let Some(event) = Self::event(item) {
+                return Poll::Ready(Some(Ok(event)));
+            }
+        }
+        Poll::Ready(None)
+    }
+
+    fn event(item: Item<Wire>) -> Option<StatsEvent> {
+        Some(match item {
+            Item::Event(Wire::Notify(notify)) => {
+                StatsEvent::Changed { key: notify.key, kind: notify.kind }
+            }
+            Item::Event(Wire::Unknown(_)) => return None,
+            Item::Lagged { missed } => StatsEvent::Lagged { missed },
+            Item::Lost { reason } => StatsEvent::Lost { reason },
+            _ => StatsEvent::Restored,
+        })
     }
 }
 

@@ -212,3 +212,31 @@ async fn an_evicted_controller_is_not_asked_in_vain() {
     wait_for(&mut watch, |view| view.role == HaState::None).await;
     other.status().await.unwrap();
 }
+
+fn has_role(role: HaState) -> impl Fn(&WatchState) -> bool {
+    move |state| state.known().is_some_and(|view| view.role == role)
+}
+
+/// The paused clock advances only when the fake has sent all its events.
+#[tokio::test(start_paused = true)]
+async fn a_demotion_is_seen_without_polling_for_changes() {
+    let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+    let client = daemon.client().await;
+    client.be_primary("node1").await.unwrap();
+    let (mut waiting, idle) = (client.watch().await.unwrap(), client.watch().await.unwrap());
+    client.be_none().await.unwrap();
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    assert!(has_role(HaState::None)(&waiting.wait_for(|_| true).await.unwrap()));
+    assert!(has_role(HaState::None)(&idle.now()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn wait_for_sees_a_return_to_the_state_before_a_refresh() {
+    let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+    let client = daemon.client().await;
+    let mut watch = client.watch().await.unwrap();
+    client.be_primary("node1").await.unwrap();
+    assert!(has_role(HaState::Primary)(&watch.refresh().await.unwrap()));
+    client.be_none().await.unwrap();
+    timeout(LONG, watch.wait_for(has_role(HaState::None))).await.unwrap().unwrap();
+}

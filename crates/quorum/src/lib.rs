@@ -60,8 +60,8 @@ mod watch;
 
 pub use client::Client;
 pub use event::Event;
-pub use qbipc::SocketNamespace;
-pub use qbipc::engine::{Error, ErrorKind, EventFd, LossReason, Transport};
+pub use qbipc::engine::{Error, ErrorKind, EventFd, Hint, LossReason, Setting, Transport};
+pub use qbipc::{ConnectOptions, SocketNamespace};
 pub use quorate_codec::Reconnect;
 pub use quorate_codec::corosync::{InvalidText, NodeId, RingId, TrackFlags};
 pub use quorate_codec::qb::CsError;

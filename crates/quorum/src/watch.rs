@@ -1,11 +1,11 @@
-use std::future::poll_fn;
 use std::pin::Pin;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll};
 
 use futures_core::Stream;
 use qbipc::engine::{Begin, Reader};
 use quorate_codec::corosync::TrackFlags;
 use quorate_codec::quorum::Quorum;
+use quorate_support::watch::{Source, Watcher};
 
 use crate::{Client, Error, QuorumState};
 
@@ -40,11 +40,13 @@ const CAPACITY: usize = 64;
 #[derive(Debug)]
 #[must_use = "watching stops when this is dropped"]
 pub struct Watch {
+    inner: Watcher<QuorumSource>,
+}
+
+#[derive(Debug)]
+struct QuorumSource {
     client: Client,
     reader: Reader<Quorum>,
-    /// The state that was returned last.
-    told: QuorumState,
-    over: bool,
 }
 
 impl Client {
@@ -64,10 +66,9 @@ impl Client {
     pub async fn watch(&self) -> Result<Watch, Error> {
         let topic = TrackFlags::CHANGES;
         let reader = self.inner.subscribe_with(topic, Begin::Snapshot, CAPACITY).await?;
-        let (client, told) = (self.clone(), QuorumState::Unknown);
-        let mut watch = Watch { client, reader, told, over: false };
-        watch.told = watch.state();
-        Ok(watch)
+        let source = QuorumSource { client: self.clone(), reader };
+        let initial = source.state();
+        Ok(Watch { inner: Watcher::new(source, initial) })
     }
 }
 
@@ -78,8 +79,7 @@ impl Watch {
     /// current even if the runtime has not run for a while. Meanwhile keep-alives go out only when this is
     /// called, so it takes two calls, an interval apart, to notice a daemon that is stopped.
     pub fn now(&self) -> QuorumState {
-        self.reader.catch_up();
-        self.state()
+        self.inner.source().now()
     }
 
     /// Waits until the state differs from the one that this or [`wait_for`](Self::wait_for) returned
@@ -95,7 +95,7 @@ impl Watch {
     ///
     /// Nothing is lost if the future is dropped.
     pub async fn changed(&mut self) -> Result<QuorumState, Error> {
-        poll_fn(|cx| self.poll_changed(cx)).await
+        self.inner.changed().await.cloned()
     }
 
     /// Waits for a state for which `wanted` returns true, and returns it. The current state counts.
@@ -109,35 +109,9 @@ impl Watch {
     /// If the future is dropped, the states that `wanted` has seen count as returned; no other is lost.
     pub async fn wait_for(
         &mut self,
-        mut wanted: impl FnMut(&QuorumState) -> bool,
+        wanted: impl FnMut(&QuorumState) -> bool,
     ) -> Result<QuorumState, Error> {
-        self.told = self.now();
-        while !wanted(&self.told) {
-            self.changed().await?;
-        }
-        Ok(self.told.clone())
-    }
-
-    /// The state that the events received so far lead to.
-    fn state(&self) -> QuorumState {
-        self.reader.view().map_or(QuorumState::Unknown, |view| QuorumState::of(&view))
-    }
-
-    fn poll_changed(&mut self, cx: &mut Context<'_>) -> Poll<Result<QuorumState, Error>> {
-        // Only the state that events led to matters, which the reader keeps. Reading them registers
-        // the task before the state is looked at.
-        while let Poll::Ready(item) = Pin::new(&mut self.reader).poll_next(cx) {
-            match item {
-                Some(item) => drop(item?),
-                None => return Poll::Ready(Err(self.client.inner.close_error())),
-            }
-        }
-        let state = self.state();
-        if state == self.told {
-            return Poll::Pending;
-        }
-        self.told = state.clone();
-        Poll::Ready(Ok(state))
+        self.inner.wait_for(wanted).await.cloned()
     }
 }
 
@@ -145,12 +119,38 @@ impl Stream for Watch {
     type Item = Result<QuorumState, Error>;
 
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        let this = self.get_mut();
-        if this.over {
-            return Poll::Ready(None);
+        self.get_mut().inner.poll_next(cx)
+    }
+}
+
+impl QuorumSource {
+    fn now(&self) -> QuorumState {
+        self.reader.catch_up();
+        self.state()
+    }
+
+    fn state(&self) -> QuorumState {
+        self.reader.view().map_or(QuorumState::Unknown, |view| QuorumState::of(&view))
+    }
+}
+
+impl Source for QuorumSource {
+    type State = QuorumState;
+    type Error = Error;
+
+    fn poll_update(
+        &mut self,
+        cx: &mut Context<'_>,
+        _: &QuorumState,
+    ) -> Poll<Result<QuorumState, Error>> {
+        // The reader folds events into its view. Draining them registers the task.
+        while let Poll::Ready(item) = Pin::new(&mut self.reader).poll_next(cx) {
+            item.ok_or_else(|| self.client.inner.close_error())??;
         }
-        let changed = ready!(this.poll_changed(cx));
-        this.over = changed.is_err();
-        Poll::Ready(Some(changed))
+        Poll::Ready(Ok(self.state()))
+    }
+
+    fn poll_current(&mut self, _: &mut Context<'_>) -> Poll<QuorumState> {
+        Poll::Ready(self.now())
     }
 }

@@ -162,6 +162,38 @@ impl TryFrom<String> for Key {
     }
 }
 
+impl TryFrom<&String> for Key {
+    type Error = InvalidKey;
+
+    fn try_from(text: &String) -> Result<Self, InvalidKey> {
+        Self::new(text)
+    }
+}
+
+impl TryFrom<String> for Prefix {
+    type Error = InvalidKey;
+
+    fn try_from(text: String) -> Result<Self, InvalidKey> {
+        Self::new(&text)
+    }
+}
+
+impl TryFrom<&String> for Prefix {
+    type Error = InvalidKey;
+
+    fn try_from(text: &String) -> Result<Self, InvalidKey> {
+        Self::new(text)
+    }
+}
+
+impl TryFrom<&Self> for Prefix {
+    type Error = InvalidKey;
+
+    fn try_from(prefix: &Self) -> Result<Self, InvalidKey> {
+        Ok(prefix.clone())
+    }
+}
+
 impl Borrow<str> for Key {
     fn borrow(&self) -> &str {
         &self.0

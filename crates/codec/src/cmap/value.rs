@@ -112,6 +112,17 @@ impl Value {
         }
     }
 
+    /// Returns the text of a string, with invalid UTF-8 replaced by U+FFFD.
+    ///
+    /// Use this for text from other programs. The kernel, for example, truncates process names in the
+    /// middle of a character.
+    pub fn to_string_lossy(&self) -> Option<std::borrow::Cow<'_, str>> {
+        match self {
+            Self::String(text) => Some(String::from_utf8_lossy(text)),
+            _ => None,
+        }
+    }
+
     /// Length of what [`write`](Self::write) writes.
     pub(super) fn len(&self) -> usize {
         match self {
@@ -214,6 +225,34 @@ impl From<String> for Value {
 impl From<Bytes> for Value {
     fn from(bytes: Bytes) -> Self {
         Self::Binary(bytes)
+    }
+}
+
+/// A string.
+impl From<&String> for Value {
+    fn from(value: &String) -> Self {
+        value.as_str().into()
+    }
+}
+
+/// A binary value.
+impl From<Vec<u8>> for Value {
+    fn from(value: Vec<u8>) -> Self {
+        Self::Binary(value.into())
+    }
+}
+
+/// A binary value.
+impl From<&[u8]> for Value {
+    fn from(value: &[u8]) -> Self {
+        value.to_vec().into()
+    }
+}
+
+/// A binary value.
+impl<const N: usize> From<&[u8; N]> for Value {
+    fn from(value: &[u8; N]) -> Self {
+        value.to_vec().into()
     }
 }
 

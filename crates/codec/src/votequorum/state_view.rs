@@ -11,6 +11,7 @@ pub struct StateView {
     quorum: Option<QuorumNotification>,
     expected_votes: Option<ExpectedVotesNotification>,
     announcements: u64,
+    updated: bool,
 }
 
 impl StateView {
@@ -27,6 +28,14 @@ impl StateView {
     /// Returns the membership that is being formed: its quorum is not decided yet.
     pub fn forming(&self) -> Option<RingId> {
         self.memberships.forming().map(|forming| forming.ring_id)
+    }
+
+    /// Returns whether the quorum is still the one sent when tracking began.
+    ///
+    /// If corosync was deciding on a membership then, that snapshot has the new members and the
+    /// quorum of the previous ones.
+    pub fn is_snapshot(&self) -> bool {
+        !self.updated
     }
 
     /// Returns the expected votes, if they have changed since tracking began.
@@ -54,7 +63,7 @@ impl View<Votequorum> for StateView {
                 self.memberships.announce(nodelist.ring_id, nodelist.clone());
             }
             Event::Quorum(quorum) => {
-                self.quorum = Some(quorum.clone());
+                self.updated = self.quorum.replace(quorum.clone()).is_some();
                 self.memberships.decide();
             }
             Event::ExpectedVotes(expected) => self.expected_votes = Some(*expected),

@@ -1,16 +1,16 @@
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
 use futures_core::Stream;
 use quorate_codec::confd_ha::handshake::ClientKind;
-use quorate_codec::confd_ha::session::{Closed, EventItem, EventSession};
+use quorate_codec::confd_ha::session::{Closed, EventItem, EventSession, SessionError};
 use quorate_codec::confd_ha::{Notification, Subscription};
 use quorate_codec::{Backoff, Reconnect};
 use tokio::time::{Instant, Sleep, sleep};
-use tokio_util::codec::{Framed, FramedParts};
+use tokio_util::codec::{Decoder, Framed, FramedParts};
 use tracing::{debug, info};
 
 use super::ack::Link;
@@ -108,6 +108,23 @@ impl Events {
     #[doc(alias = "confd_read_notification")]
     pub async fn next(&mut self) -> Option<Result<Event, Error>> {
         poll_fn(|cx| self.poll_item(cx)).await
+    }
+
+    /// Takes the items that have arrived, even if the runtime has not noticed them, and returns
+    /// whether the socket is now empty. `waker` is that of the task that polls this stream.
+    pub(crate) fn drain(&mut self, waker: &Waker) -> (Vec<Result<Event, Error>>, bool) {
+        let mut items = Vec::new();
+        let State::Open(open) = &mut self.state else { return (items, true) };
+        let lasted = open.since.elapsed();
+        let complete = open.drain(waker, &mut items).unwrap_or_else(|error| {
+            items.push(self.lose(Error::of_session(error, "an acknowledgement"), lasted));
+            true
+        });
+        if !items.is_empty() {
+            // The socket no longer will.
+            waker.wake_by_ref();
+        }
+        (items, complete)
     }
 
     fn poll_item(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Event, Error>>> {
@@ -236,6 +253,33 @@ impl Open {
             let Some(deadline) = session.deadline() else { return Poll::Pending };
             ready!(poll_timer(timer, deadline.into(), cx));
         }
+    }
+
+    /// Reads at most 256 KiB, so that a flood cannot hold the caller.
+    fn drain(
+        &mut self,
+        waker: &Waker,
+        items: &mut Vec<Result<Event, Error>>,
+    ) -> Result<bool, SessionError> {
+        if self.link.poll_flush(&mut Context::from_waker(waker)).is_pending() {
+            return Ok(false);
+        }
+        let mut buffer = std::mem::take(self.reader.read_buffer_mut());
+        let read = socket::read_available(self.reader.get_ref(), &mut buffer, 256 * 1024);
+        while let Some(item) = self.reader.codec_mut().decode(&mut buffer)? {
+            items.extend(self.event(item));
+        }
+        let complete = match read? {
+            socket::Stop::Eof if buffer.is_empty() => return Err(Closed::Eof.into()),
+            socket::Stop::Eof => return Err(Closed::EofInFrame.into()),
+            socket::Stop::Empty => true,
+            socket::Stop::Limit => false,
+        };
+        *self.reader.read_buffer_mut() = buffer;
+        let (session, now) = (self.reader.codec_mut(), Instant::now().into_std());
+        session.arrived(now);
+        items.extend(session.silence(now).map(|silent_for| Ok(Event::Missed { silent_for })));
+        Ok(complete)
     }
 
     fn event(&self, item: EventItem) -> Option<Result<Event, Error>> {

@@ -1,21 +1,18 @@
 //! The role of a daemon and its secondaries, kept up to date.
 
-mod asker;
 mod model;
+mod source;
 mod view;
 
-use std::future::poll_fn;
 use std::pin::Pin;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 use futures_core::Stream;
 use quorate_codec::confd_ha::NodeId;
-use tokio::time::Instant;
-use tracing::debug;
+use quorate_support::watch::Watcher;
 
-use self::asker::Asker;
-use self::model::Model;
+use self::source::RoleSource;
 pub use self::view::{HaView, Secondary, Synchronised, WatchState};
 use crate::events::Events;
 use crate::{Client, Error};
@@ -23,8 +20,8 @@ use crate::{Client, Error};
 /// The current role of a node and the secondaries it is connected to, and a [`Stream`] of their
 /// changes.
 ///
-/// It is kept from one status at the start and the daemon's events. No task runs for it: it learns
-/// what has happened while [`changed`](Self::changed) or the stream is polled.
+/// It is kept from one status at the start and the daemon's events. No task runs for it: events are
+/// read by its methods, so keep [`changed`](Self::changed) or the stream polled.
 ///
 /// # What it can know
 ///
@@ -64,17 +61,7 @@ use crate::{Client, Error};
 #[derive(Debug)]
 #[must_use = "nothing is watched once this is dropped"]
 pub struct Watch {
-    events: Events,
-    /// Asks for the status, where there is a client for that.
-    asker: Option<Asker>,
-    model: Model,
-    /// The events of the secondaries' own daemons, by their place in the model; `None` after their end.
-    peers: Vec<Option<Events>>,
-    /// The state that `changed` returned last.
-    told: WatchState,
-    /// The last error of the events.
-    error: Option<Error>,
-    over: bool,
+    inner: Watcher<RoleSource>,
 }
 
 impl Client {
@@ -99,9 +86,10 @@ impl Client {
     pub async fn watch(&self) -> Result<Watch, Error> {
         // Subscribed first: what happens after the status was made is reported.
         let events = self.events().heartbeat(Duration::from_secs(10)).subscribe().await?;
-        let mut watch = Watch::new(events).ask(self);
-        watch.told = watch.refresh().await?;
-        Ok(watch)
+        let mut source = RoleSource::new(events);
+        source.ask(self);
+        let initial = source.refresh().await?;
+        Ok(Watch { inner: Watcher::new(source, initial) })
     }
 }
 
@@ -109,20 +97,12 @@ impl Watch {
     /// Watches a daemon by these events alone; the state is [`WatchState::Unknown`] until one of
     /// them shows the role.
     pub fn new(events: Events) -> Self {
-        Self {
-            events,
-            asker: None,
-            model: Model::new(),
-            peers: Vec::new(),
-            told: WatchState::Unknown,
-            error: None,
-            over: false,
-        }
+        Self { inner: Watcher::new(RoleSource::new(events), WatchState::Unknown) }
     }
 
     /// Asks over this client's HA socket for what the events leave unknown.
     pub fn ask(mut self, client: &Client) -> Self {
-        self.asker = Some(Asker::new(client));
+        self.inner.source_mut().ask(client);
         self
     }
 
@@ -132,17 +112,16 @@ impl Watch {
     /// not the end of this: the secondary is [`Synchronised::Unknown`] from then on. Let them [connect
     /// again](crate::Builder::reconnect).
     pub fn add_secondary(mut self, id: impl Into<NodeId>, events: Events) -> Self {
-        self.model.add_peer(id.into());
-        self.peers.push(Some(events));
+        self.inner.source_mut().add_secondary(id.into(), events);
         self
     }
 
-    /// Returns the state as of when [`changed`](Self::changed) was polled last.
+    /// Returns the current state, after reading the events that have arrived.
+    ///
+    /// This neither blocks nor sends requests. A state that needs a status or a reconnection stays
+    /// [`WatchState::Unknown`] until one of the asynchronous methods is polled.
     pub fn now(&self) -> WatchState {
-        if self.asker.is_some() && self.model.is_doubted() {
-            return WatchState::Unknown;
-        }
-        self.model.now()
+        self.inner.source().now()
     }
 
     /// Waits for a state other than the last one returned, or than the first, and returns it.
@@ -157,7 +136,7 @@ impl Watch {
     ///
     /// Nothing is lost if the future is dropped.
     pub async fn changed(&mut self) -> Result<WatchState, Error> {
-        poll_fn(|cx| self.poll_changed(cx)).await
+        self.inner.changed().await.cloned()
     }
 
     /// Waits for a state for which `wanted` returns true, and returns it. The current state counts.
@@ -171,13 +150,9 @@ impl Watch {
     /// Nothing is lost if the future is dropped.
     pub async fn wait_for(
         &mut self,
-        mut wanted: impl FnMut(&WatchState) -> bool,
+        wanted: impl FnMut(&WatchState) -> bool,
     ) -> Result<WatchState, Error> {
-        let mut state = self.now();
-        while !wanted(&state) {
-            state = self.changed().await?;
-        }
-        Ok(state)
+        self.inner.wait_for(wanted).await.cloned()
     }
 
     /// Asks the daemon for its status, and returns the state with what no event reports: the primary of a
@@ -196,20 +171,7 @@ impl Watch {
     ///
     /// Outside of a tokio runtime with I/O and time enabled.
     pub async fn refresh(&mut self) -> Result<WatchState, Error> {
-        let Some(client) = self.asker.as_ref().map(|asker| asker.client.clone()) else {
-            return Err(Error::invalid("there is no client to ask: see Watch::ask".into()));
-        };
-        loop {
-            poll_fn(|cx| Poll::Ready(self.read(cx))).await?;
-            let before = self.model.version();
-            let status = client.status().await?;
-            poll_fn(|cx| Poll::Ready(self.read(cx))).await?;
-            // Otherwise something was reported meanwhile, and it is not known which came first.
-            if before == self.model.version() {
-                self.model.status(status);
-                return Ok(self.now());
-            }
-        }
+        self.inner.source_mut().refresh().await
     }
 
     /// Sets the interval at which the state is refreshed while [`changed`](Self::changed) or the stream is
@@ -220,59 +182,7 @@ impl Watch {
     ///
     /// Outside of a tokio runtime with time enabled.
     pub fn set_refresh_interval(&mut self, interval: impl Into<Option<Duration>>) {
-        if let Some(asker) = &mut self.asker {
-            asker.set_refresh_interval(interval.into());
-        }
-    }
-
-    fn poll_changed(&mut self, cx: &mut Context<'_>) -> Poll<Result<WatchState, Error>> {
-        self.read(cx)?;
-        self.read_peers(cx);
-        if let Some(asker) = &mut self.asker {
-            asker.poll(&mut self.model, cx);
-        }
-        let state = self.now();
-        if self.told == state {
-            return Poll::Pending;
-        }
-        self.told = state.clone();
-        Poll::Ready(Ok(state))
-    }
-
-    /// Takes into account what was reported, and what was ordered.
-    fn read(&mut self, cx: &mut Context<'_>) -> Result<(), Error> {
-        while let Poll::Ready(item) = Pin::new(&mut self.events).poll_next(cx) {
-            match item {
-                Some(Ok(event)) => self.model.apply(&event, Instant::now()),
-                Some(Err(error)) => {
-                    debug!(%error, "what this daemon reported is not known");
-                    self.model.forget();
-                    self.error = Some(error);
-                }
-                None => return Err(self.error.clone().unwrap_or_else(Error::events_ended)),
-            }
-        }
-        if let Some(asker) = &mut self.asker {
-            asker.poll_doubt(&mut self.model, cx);
-        }
-        Ok(())
-    }
-
-    fn read_peers(&mut self, cx: &mut Context<'_>) {
-        let now = Instant::now();
-        for (index, peer) in self.peers.iter_mut().enumerate() {
-            while let Some(events) = peer {
-                let Poll::Ready(item) = Pin::new(events).poll_next(cx) else { break };
-                match item {
-                    Some(Ok(event)) => self.model.apply_peer(index, Some(&event), now),
-                    Some(Err(_malformed)) => self.model.apply_peer(index, None, now),
-                    None => {
-                        self.model.apply_peer(index, None, now);
-                        *peer = None;
-                    }
-                }
-            }
-        }
+        self.inner.source_mut().set_refresh_interval(interval.into());
     }
 }
 
@@ -280,12 +190,6 @@ impl Stream for Watch {
     type Item = Result<WatchState, Error>;
 
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        let this = self.get_mut();
-        if this.over {
-            return Poll::Ready(None);
-        }
-        let changed = ready!(this.poll_changed(cx));
-        this.over = changed.is_err();
-        Poll::Ready(Some(changed))
+        self.get_mut().inner.poll_next(cx)
     }
 }

@@ -41,7 +41,7 @@ pub trait Source {
 }
 
 /// Tracks which state of a [`Source`] the caller has seen.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Watcher<S: Source> {
     source: S,
     last: S::State,

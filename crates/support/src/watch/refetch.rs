@@ -12,7 +12,8 @@ use tokio::time::{Instant, Sleep, sleep};
 pub struct Refetch<V, T, E> {
     phase: Phase<V, Result<T, E>>,
     retry_delay: Duration,
-    interval: Option<(Duration, Pin<Box<Sleep>>)>,
+    interval: Option<Duration>,
+    timer: Option<Pin<Box<Sleep>>>,
     /// The interval has elapsed since the last successful fetch.
     due: bool,
 }
@@ -36,7 +37,7 @@ pub struct Failure<E> {
 impl<V: Copy + PartialEq, T, E> Refetch<V, T, E> {
     /// Creates an idle fetcher that waits `retry_delay` after each failure.
     pub fn new(retry_delay: Duration) -> Self {
-        Self { phase: Phase::Idle, retry_delay, interval: None, due: false }
+        Self { phase: Phase::Idle, retry_delay, interval: None, timer: None, due: false }
     }
 
     /// Also fetches periodically, at most once per millisecond.
@@ -45,8 +46,8 @@ impl<V: Copy + PartialEq, T, E> Refetch<V, T, E> {
     ///
     /// Panics outside of a tokio runtime with time enabled.
     pub fn set_interval(&mut self, period: Option<Duration>) {
-        let period = period.map(|period| period.max(Duration::from_millis(1)));
-        self.interval = period.map(|period| (period, Box::pin(sleep(period))));
+        self.interval = period.map(|period| period.max(Duration::from_millis(1)));
+        self.timer = self.interval.map(|period| Box::pin(sleep(period)));
     }
 
     /// Returns whether a request is awaiting its reply.
@@ -76,9 +77,10 @@ impl<V: Copy + PartialEq, T, E> Refetch<V, T, E> {
     where
         F: Future<Output = Result<T, E>> + Send + Sync + 'static,
     {
-        if let Some((period, timer)) = &mut self.interval {
+        if let Some(period) = self.interval {
+            let timer = self.timer.get_or_insert_with(|| Box::pin(sleep(period)));
             while timer.as_mut().poll(cx).is_ready() {
-                timer.set(sleep(*period));
+                timer.set(sleep(period));
                 self.due = true;
             }
         }
@@ -112,6 +114,13 @@ impl<V: Copy + PartialEq, T, E> Refetch<V, T, E> {
                 }
             }
         }
+    }
+}
+
+/// The clone has the same settings and makes its own requests.
+impl<V, T, E> Clone for Refetch<V, T, E> {
+    fn clone(&self) -> Self {
+        Self { phase: Phase::Idle, timer: None, ..*self }
     }
 }
 

@@ -1,0 +1,217 @@
+//! Feeds the model from event sockets and status requests.
+
+use std::fmt;
+use std::pin::Pin;
+use std::sync::{Mutex, PoisonError};
+use std::task::{Context, Poll, Waker};
+use std::time::Duration;
+
+use futures_core::Stream;
+use quorate_codec::confd_ha::{NodeId, Status};
+use quorate_support::watch::{Refetch, Source};
+use tokio::task::unconstrained;
+use tokio::time::Instant;
+use tracing::debug;
+
+use super::WatchState;
+use super::model::Model;
+use crate::{Client, Error, Event, Events};
+
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+
+/// Locked so that [`now`](Self::now) can read events through a shared reference.
+#[derive(Debug)]
+pub(super) struct RoleSource(Box<Mutex<Inner>>);
+
+#[derive(Debug)]
+struct Inner {
+    model: Model,
+    events: Events,
+    /// The secondaries' own events, in the model's order.
+    peers: Vec<Events>,
+    controller: Option<Controller>,
+    /// The most recent error from `events`.
+    error: Option<Error>,
+    /// The task that polled last.
+    waker: Waker,
+}
+
+/// The HA socket over which the status is requested.
+struct Controller {
+    client: Client,
+    /// Ready when the role may have changed without an event.
+    doubt: Pin<Box<dyn Future<Output = ()> + Send + Sync>>,
+    fetch: Refetch<u64, Status, Error>,
+}
+
+impl RoleSource {
+    pub(super) fn new(events: Events) -> Self {
+        Self(Box::new(Mutex::new(Inner {
+            model: Model::new(),
+            events,
+            peers: Vec::new(),
+            controller: None,
+            error: None,
+            waker: Waker::noop().clone(),
+        })))
+    }
+
+    pub(super) fn ask(&mut self, client: &Client) {
+        self.inner().controller = Some(Controller {
+            client: client.clone(),
+            doubt: Box::pin(unconstrained(client.role_doubted())),
+            fetch: Refetch::new(RETRY_DELAY),
+        });
+    }
+
+    pub(super) fn add_secondary(&mut self, id: NodeId, events: Events) {
+        self.inner().model.add_peer(id);
+        self.inner().peers.push(events);
+    }
+
+    pub(super) fn set_refresh_interval(&mut self, interval: Option<Duration>) {
+        if let Some(controller) = &mut self.inner().controller {
+            controller.fetch.set_interval(interval);
+        }
+    }
+
+    pub(super) fn now(&self) -> WatchState {
+        let mut inner = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if inner.catch_up() { inner.state() } else { WatchState::Unknown }
+    }
+
+    pub(super) async fn refresh(&mut self) -> Result<WatchState, Error> {
+        let inner = self.inner();
+        let Some(client) = inner.controller.as_ref().map(|controller| controller.client.clone())
+        else {
+            return Err(Error::invalid("there is no client to ask: see Watch::ask".into()));
+        };
+        loop {
+            let before = inner.current_version().await?;
+            let status = client.status().await?;
+            // Otherwise the status may predate an event.
+            if before == inner.current_version().await? {
+                inner.model.status(status);
+                return Ok(inner.state());
+            }
+        }
+    }
+
+    fn inner(&mut self) -> &mut Inner {
+        self.0.get_mut().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Source for RoleSource {
+    type State = WatchState;
+    type Error = Error;
+
+    fn poll_update(
+        &mut self,
+        cx: &mut Context<'_>,
+        _: &WatchState,
+    ) -> Poll<Result<WatchState, Error>> {
+        let inner = self.inner();
+        inner.poll_events(cx)?;
+        if let Some(controller) = &mut inner.controller {
+            controller.poll_status(&mut inner.model, cx);
+        }
+        Poll::Ready(Ok(inner.state()))
+    }
+
+    fn poll_current(&mut self, _: &mut Context<'_>) -> Poll<WatchState> {
+        Poll::Ready(self.now())
+    }
+}
+
+impl Inner {
+    fn state(&self) -> WatchState {
+        if self.controller.is_some() && self.model.is_doubted() {
+            return WatchState::Unknown;
+        }
+        self.model.now()
+    }
+
+    async fn current_version(&mut self) -> Result<u64, Error> {
+        self.catch_up();
+        std::future::poll_fn(|cx| Poll::Ready(self.poll_events(cx))).await?;
+        Ok(self.model.version())
+    }
+
+    /// Applies the events that the runtime has noticed, and registers for more.
+    fn poll_events(&mut self, cx: &mut Context<'_>) -> Result<(), Error> {
+        self.waker.clone_from(cx.waker());
+        while let Poll::Ready(item) = Pin::new(&mut self.events).poll_next(cx) {
+            self.apply(item.ok_or_else(|| self.error.clone().unwrap_or_else(Error::events_ended))?);
+        }
+        for (index, events) in self.peers.iter_mut().enumerate() {
+            while let Poll::Ready(Some(item)) = Pin::new(&mut *events).poll_next(cx) {
+                self.model.apply_peer(index, item.as_ref().ok(), Instant::now());
+            }
+        }
+        self.poll_doubt();
+        Ok(())
+    }
+
+    /// Applies the events waiting in the sockets, without the runtime. Returns whether that was all.
+    fn catch_up(&mut self) -> bool {
+        let (items, mut complete) = self.events.drain(&self.waker);
+        items.into_iter().for_each(|item| self.apply(item));
+        for (index, events) in self.peers.iter_mut().enumerate() {
+            let (items, drained) = events.drain(&self.waker);
+            complete &= drained;
+            for item in items {
+                self.model.apply_peer(index, item.as_ref().ok(), Instant::now());
+            }
+        }
+        self.poll_doubt();
+        complete
+    }
+
+    fn apply(&mut self, item: Result<Event, Error>) {
+        match item {
+            Ok(event) => self.model.apply(&event, Instant::now()),
+            Err(error) => {
+                debug!(%error, "the role is unknown");
+                self.model.forget();
+                self.error = Some(error);
+            }
+        }
+    }
+
+    fn poll_doubt(&mut self) {
+        let Some(Controller { client, doubt, .. }) = &mut self.controller else { return };
+        while doubt.as_mut().poll(&mut Context::from_waker(&self.waker)).is_ready() {
+            *doubt = Box::pin(unconstrained(client.role_doubted()));
+            self.model.doubt();
+        }
+    }
+}
+
+impl Controller {
+    fn poll_status(&mut self, model: &mut Model, cx: &mut Context<'_>) {
+        let request = || {
+            let client = self.client.clone();
+            async move { client.status().await }
+        };
+        while let Poll::Ready(status) =
+            self.fetch.poll(cx, model.version(), model.needs_status(), request)
+        {
+            match status {
+                Ok(status) => model.status(status),
+                Err(failure) => {
+                    debug!(error = %failure.error, "retrying the status request");
+                    if failure.error.is_closed() {
+                        model.rely_on_events();
+                    }
+                }
+            }
+        }
+    }
+}
+
+impl fmt::Debug for Controller {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Controller").field("fetch", &self.fetch).finish_non_exhaustive()
+    }
+}
