@@ -2,7 +2,9 @@
 
 mod allocations;
 mod auto_traits;
+mod deprecated;
 mod fuzz_replay;
 mod migration;
 mod replay;
 mod serde;
+mod watch_contract;

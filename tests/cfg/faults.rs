@@ -82,7 +82,7 @@ async fn a_shutdown_is_waited_for_as_long_as_listeners_have() {
         let admin = connect(fake).await;
         let late = shut_down(&admin).await.unwrap().unwrap_err();
         assert_eq!(late.kind(), ErrorKind::Timeout, "{late}");
-        assert!(late.to_string().contains("set_shutdown_timeout"), "{late}");
+        assert!(late.to_string().contains("cfg.shutdown_timeout"), "{late}");
     })
     .await;
 }

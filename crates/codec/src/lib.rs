@@ -51,6 +51,7 @@
 pub mod cfg;
 #[cfg(feature = "corosync")]
 pub mod cmap;
+mod compat;
 #[cfg(feature = "confd")]
 pub mod confd_ha;
 #[cfg(feature = "corosync")]
@@ -72,6 +73,8 @@ pub mod votequorum;
 #[cfg(any(feature = "corosync", feature = "confd"))]
 mod wire_enum;
 
+#[expect(deprecated, reason = "kept for compatibility")]
+pub use compat::{Reader, Writer};
 pub use error::{DecodeError, Problem};
 pub use fields::Fields;
 pub use reconnect::{Backoff, Reconnect};

@@ -55,15 +55,15 @@
 //!
 //! Every future can be dropped. An order that was not sent yet has no effect then. If it
 //! was sent, the client reads and logs its answer before it sends the next order, so the socket stays
-//! usable; whether the daemon obeyed shows in its [status](Client::status). [`Client`] shows how
+//! usable; whether it was executed shows in the [status](Client::status). [`Client`] shows how
 //! to give orders in a loop of `select!`. A daemon that synchronises does not stop when its
 //! controller goes away.
 //!
 //! # Errors
 //!
-//! The text of an [`Error`] includes what to do about it. Match on [`Error::kind`];
+//! An [`Error`] prints its cause and a [`Hint`]. Match on [`Error::kind`];
 //! [`Error::status`] is the daemon's own code, and [`Error::is_retryable`] is whether the same call
-//! may succeed later.
+//! may succeed later. [`Error::may_have_executed`] is true if the outcome of an order is unknown.
 //!
 //! # Features
 //!
@@ -94,6 +94,7 @@ mod client;
 
 mod be_secondary;
 mod builder;
+mod compat;
 mod connect;
 mod endpoint;
 mod environment;
@@ -117,6 +118,8 @@ pub use error::{Error, ErrorKind, Hint, Setting};
 pub use events::{Event, Events};
 pub use options::BadVersion;
 pub use quorate_codec::Reconnect;
+#[expect(deprecated, reason = "kept for compatibility")]
+pub use quorate_codec::confd_ha::ShortBytes;
 pub use quorate_codec::confd_ha::access::AccessCheck;
 pub use quorate_codec::confd_ha::handshake::{
     HandshakeReply, HandshakeStatus, LibraryVersion, ProtocolVersion, Sizes,

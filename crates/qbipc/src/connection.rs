@@ -39,6 +39,8 @@ pub struct Connection {
     pub(crate) transport: Transport,
     peer: PeerCredentials,
     max_msg_size: u32,
+    /// Set by the deprecated `mute`.
+    pub(crate) muted: bool,
 }
 
 impl Connection {
@@ -48,7 +50,7 @@ impl Connection {
         peer: PeerCredentials,
         max_msg_size: u32,
     ) -> Self {
-        Self { setup, transport, peer, max_msg_size }
+        Self { setup, transport, peer, max_msg_size, muted: false }
     }
 
     /// Returns how messages travel.

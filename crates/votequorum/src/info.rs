@@ -45,7 +45,7 @@ impl Client {
                 "there is no node 0; use `local_info` for the local node",
             ));
         }
-        self.info(Some(node)).await
+        self.info(Some(crate::compat::wire_id(node))).await
     }
 
     /// Sends a cheap request, and returns how long the answer took.

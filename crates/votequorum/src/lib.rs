@@ -26,12 +26,12 @@
 //! - Calls are pipelined: they go out without waiting for each other, 64 at a time by default
 //!   ([`Builder::window`]), and the daemon answers them in order.
 //! - Every call has a deadline, which defaults to 5 s ([`Builder::call_timeout`],
-//!   [`Client::with_timeout`]). A daemon that is stopped makes calls time out; when it goes on, so
+//!   [`Client::with_timeout`]). A daemon that is stopped makes calls time out; when it resumes, so
 //!   does the client.
 //! - Notifications come as a stream, a [`Track`]. [`Client::watch`] is for programs that want the
 //!   current state and not what led to it. Any number of both share the connection.
-//! - Notifications are taken from the daemon whether or not a task reads them, so a slow reader
-//!   costs the daemon nothing. The reader gets an [`Event::Lagged`] where it missed some, and then
+//! - Notifications are taken from the daemon as long as the runtime runs, even if no task reads
+//!   them. A slow reader gets an [`Event::Lagged`] where it missed some, and then
 //!   the state they led to.
 //! - [`QuorumDevice`] implements a quorum device; you supply only the vote.
 //! - With [`Builder::reconnect`] a client survives restarts of the daemon. Calls in flight fail and
@@ -50,11 +50,11 @@
 //!
 //! # Errors
 //!
-//! The text of an [`Error`] includes a remedy. Match on [`Error::kind`];
+//! An [`Error`] prints its cause and a [`Hint`]. Match on [`Error::kind`];
 //! [`Error::status`] is the daemon's own code, [`Error::as_cs_error`] what the C library would have
 //! returned, and [`Error::is_retryable`] whether to try again.
 //!
-//! States, flags, codes and notifications that this version does not know are handed on as they are.
+//! States, flags, codes and notifications that this version does not know are preserved.
 //!
 //! # Features
 //!
@@ -71,8 +71,7 @@
 //! The client sends nothing until it has checked that the process listening on the socket runs as
 //! root, or as a user named by [`Builder::server_uids`]. Files are checked before they are mapped,
 //! and their content when it is read.
-//! [`SECURITY.md`](https://github.com/quorate/quorate/blob/HEAD/SECURITY.md) describes the
-//! remaining risks.
+//! The repository's `SECURITY.md` describes the remaining risks.
 //!
 //! # Logging
 //!
@@ -87,15 +86,18 @@ mod info;
 mod track;
 mod watch;
 
+mod compat;
 mod event;
 mod qdevice;
 mod quorum_state;
 mod votes;
 
 pub use client::Client;
+#[expect(deprecated, reason = "kept for compatibility")]
+pub use compat::{GapReason, Options, UnknownNotification};
 pub use event::Event;
-pub use qbipc::SocketNamespace;
-pub use qbipc::engine::{Error, ErrorKind, EventFd, LossReason, Transport};
+pub use qbipc::engine::{Error, ErrorKind, EventFd, Hint, LossReason, Setting, Transport};
+pub use qbipc::{ConnectOptions, SocketNamespace};
 pub use qdevice::{Corosync3, ExtraInfo, Membership, QuorumDevice};
 pub use quorate_codec::Reconnect;
 pub use quorate_codec::qb::CsError;

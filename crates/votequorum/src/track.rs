@@ -67,6 +67,9 @@ impl Client {
     /// this returns. `context` is the value of this reader alone: it comes back in its events, and
     /// means nothing to the daemon.
     ///
+    /// While corosync waits for a quorum device, that first state pairs the new members with the
+    /// previous quorum. A [`Watch`](crate::Watch) corrects this; a track reports what was sent.
+    ///
     /// TRACKSTART, request id 3; a client that tracks already sends nothing.
     ///
     /// # Errors

@@ -5,6 +5,8 @@ use std::io;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use tokio_util::codec::{Decoder, Encoder};
 
+#[expect(deprecated, reason = "kept for compatibility")]
+pub use crate::compat::confd::{FrameBuffer, write_frame};
 use crate::limits::MAX_FRAME;
 use crate::{DecodeError, Fields, Problem};
 
@@ -74,14 +76,14 @@ impl Encoder<Bytes> for FrameCodec {
 
     fn encode(&mut self, content: Bytes, dst: &mut BytesMut) -> Result<(), FrameError> {
         let start = dst.len();
-        write_frame(dst, |dst| dst.put(content));
+        put_frame(dst, |dst| dst.put(content));
         limit_frame(dst, start, MAX_FRAME).map_err(FrameError::TooLong)
     }
 }
 
 /// Takes the content of the next frame out of `src`, if all of it has arrived; one that announces more
 /// than `limit` bytes is an error.
-pub(super) fn next_frame(src: &mut BytesMut, limit: usize) -> Result<Option<Bytes>, DecodeError> {
+pub(crate) fn next_frame(src: &mut BytesMut, limit: usize) -> Result<Option<Bytes>, DecodeError> {
     let mut fields = Fields::new(FRAME, src);
     let Ok(announced) = fields.get("length", Buf::try_get_u32) else { return Ok(None) };
     let len = usize::try_from(announced).unwrap_or(usize::MAX);
@@ -101,7 +103,7 @@ pub(super) fn next_frame(src: &mut BytesMut, limit: usize) -> Result<Option<Byte
 }
 
 /// Appends a frame to `out` that holds what `content` appends.
-pub(super) fn write_frame(out: &mut BytesMut, content: impl FnOnce(&mut BytesMut)) {
+pub(super) fn put_frame(out: &mut BytesMut, content: impl FnOnce(&mut BytesMut)) {
     let start = out.len();
     out.put_bytes(0, PREFIX);
     content(out);

@@ -4,7 +4,8 @@ use std::fmt;
 
 use bytes::{Buf, BufMut, BytesMut};
 
-use super::access::AccessCheck;
+#[doc(hidden)]
+pub use super::access::AccessCheck;
 use crate::wire_enum::wire_enum;
 use crate::{DecodeError, Fields, Problem};
 

@@ -38,6 +38,8 @@ pub mod sync;
 pub mod term;
 pub mod token;
 
+#[expect(deprecated, reason = "kept for compatibility")]
+pub use crate::compat::confd::ShortBytes;
 pub use address::Address;
 pub use be_primary::BePrimary;
 pub use be_secondary::{BeSecondary, Wait};

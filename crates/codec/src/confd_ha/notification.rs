@@ -1,6 +1,6 @@
 use bytes::{Bytes, BytesMut};
 
-use super::frame::write_frame;
+use super::frame::put_frame;
 use super::term::{Dialect, RawTerm, TermReader, TermWriter, VersionByte};
 use super::{EventMask, HaEvent};
 use crate::DecodeError;
@@ -99,7 +99,7 @@ impl Notification {
 
     /// Appends the notification as a frame to `out`, as a daemon sends it.
     pub fn encode(&self, out: &mut BytesMut) {
-        write_frame(out, |out| {
+        put_frame(out, |out| {
             let mut writer = TermWriter::new(out, Dialect::Erlang);
             writer.version();
             match self {

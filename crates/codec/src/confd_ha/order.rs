@@ -1,6 +1,6 @@
 use bytes::{Bytes, BytesMut};
 
-use super::frame::write_frame;
+use super::frame::put_frame;
 use super::term::{Dialect, RawTerm, TermReader, TermWriter, VersionByte};
 use super::{BePrimary, BeSecondary, SecondaryDead, Wait};
 use crate::DecodeError;
@@ -86,7 +86,7 @@ impl Order {
 
     /// Appends the order as a frame to `out`.
     pub fn encode(&self, dialect: Dialect, out: &mut BytesMut) {
-        write_frame(out, |out| {
+        put_frame(out, |out| {
             let mut writer = TermWriter::new(out, dialect);
             writer.version();
             if let Self::Unknown { term, .. } = self {

@@ -20,7 +20,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use tokio_util::codec::{Decoder, Encoder};
 
 use super::Refusal;
-use super::frame::{FrameError, next_frame, write_frame};
+use super::frame::{FrameError, next_frame, put_frame};
 use super::term::{Dialect, Head, TermReader, TermWriter, VersionByte};
 use crate::{DecodeError, Fields, Problem};
 
@@ -37,7 +37,7 @@ pub struct SetReadOnly(pub bool);
 impl SetReadOnly {
     /// Appends the request to `out` as a frame.
     pub fn encode(self, out: &mut BytesMut) {
-        write_frame(out, |out| {
+        put_frame(out, |out| {
             out.put_u32(OPERATION);
             let mut writer = TermWriter::new(out, Dialect::Erlang);
             writer.version();
@@ -74,7 +74,7 @@ pub enum ReadOnlyReply {
 impl ReadOnlyReply {
     /// Appends the reply to `out` as a frame.
     pub fn encode(&self, out: &mut BytesMut) {
-        write_frame(out, |out| match self {
+        put_frame(out, |out| match self {
             Self::Ok => out.put_u32(OPERATION),
             Self::Refused(Refusal { code, reason }) => {
                 out.put_u32(OPERATION | ERROR);

@@ -3,7 +3,7 @@
 use bytes::{Bytes, BytesMut};
 
 use super::ErrorCode;
-use super::frame::write_frame;
+use super::frame::put_frame;
 use super::term::{Dialect, Head, RawTerm, Term, TermReader, TermWriter, VersionByte};
 use crate::DecodeError;
 
@@ -44,7 +44,7 @@ impl Reply {
 
     /// Appends the reply as a frame to `out`, as a daemon sends it.
     pub fn encode(&self, out: &mut BytesMut) {
-        write_frame(out, |out| {
+        put_frame(out, |out| {
             let mut writer = TermWriter::new(out, Dialect::Erlang);
             writer.version();
             match self {

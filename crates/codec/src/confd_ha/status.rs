@@ -4,7 +4,7 @@ use std::{fmt, iter};
 
 use bytes::{Bytes, BytesMut};
 
-use super::frame::write_frame;
+use super::frame::put_frame;
 use super::term::{Dialect, Head, RawTerm, TermReader, TermWriter, VersionByte};
 use super::{Address, Node, NodeId, Refusal};
 use crate::DecodeError;
@@ -115,7 +115,7 @@ impl StatusReply {
 
     /// Appends the reply as a frame to `out`, as a daemon sends it.
     pub fn encode(&self, out: &mut BytesMut) {
-        write_frame(out, |out| {
+        put_frame(out, |out| {
             let mut writer = TermWriter::new(out, Dialect::Erlang);
             writer.version();
             match self {

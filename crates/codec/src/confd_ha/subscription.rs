@@ -3,7 +3,7 @@
 use bytes::{Bytes, BytesMut};
 
 use super::EventMask;
-use super::frame::write_frame;
+use super::frame::put_frame;
 use super::term::{Dialect, Head, RawTerm, TermReader, TermWriter, VersionByte};
 use crate::DecodeError;
 
@@ -55,7 +55,7 @@ impl Subscription {
     ///
     /// libconfd keeps the mask in a C `int`: in its dialect, a mask with bit 31 is a negative number.
     pub fn encode(&self, dialect: Dialect, out: &mut BytesMut) {
-        write_frame(out, |out| {
+        put_frame(out, |out| {
             let mut writer = TermWriter::new(out, dialect);
             writer.version();
             writer.tuple(if self.verbosity.is_some() { 5 } else { 4 });

@@ -2,7 +2,7 @@
 
 use bytes::{Bytes, BytesMut};
 
-use super::frame::write_frame;
+use super::frame::put_frame;
 use super::term::{Dialect, Head, RawTerm, TermReader, TermWriter, VersionByte};
 use crate::DecodeError;
 
@@ -19,7 +19,7 @@ pub enum SyncAnswer {
 impl SyncAnswer {
     /// Appends the answer as a frame to `out`.
     pub fn encode(&self, dialect: Dialect, out: &mut BytesMut) {
-        write_frame(out, |out| {
+        put_frame(out, |out| {
             let mut writer = TermWriter::new(out, dialect);
             writer.version();
             match self {

@@ -11,6 +11,8 @@
 use bytes::{BufMut, BytesMut};
 
 use super::CsError;
+#[expect(deprecated, reason = "kept for compatibility")]
+pub use crate::compat::corosync::finish;
 use crate::{DecodeError, Fields, Problem};
 
 /// Bytes before the first field of a request.

@@ -38,8 +38,11 @@ pub mod status;
 pub mod trackstart;
 pub mod trackstop;
 
+#[expect(deprecated, reason = "kept for compatibility")]
+pub use crate::compat::corosync::{Message, Notification, NotificationId, UnknownNotification};
+pub use crate::compat::session;
 pub use crate::corosync::{InvalidRingId, InvalidText, NodeId, RingId, TrackFlags};
-pub use crate::qb::UnknownEvent;
+pub use crate::qb::{UnknownEvent, UnknownRequest};
 pub use event::Event;
 pub use expectedvotes_notification::ExpectedVotesNotification;
 pub use flags::NodeInfoFlags;

@@ -65,6 +65,9 @@ pub enum ErrorKind {
     Refused,
     /// The daemon violated the protocol.
     Protocol,
+    #[doc(hidden)]
+    #[deprecated(note = "never returned: cancelling an order leaves the connection usable")]
+    Abandoned,
 }
 
 impl Error {

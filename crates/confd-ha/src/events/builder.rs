@@ -35,13 +35,17 @@ pub enum SubscriptionForm {
 
 impl EventsBuilder {
     pub(crate) fn new(options: Arc<Options>) -> Self {
-        let reconnect = options.reconnect;
-        let mut subscription = Subscription::new(EventMask::HA_INFO);
-        subscription.verbosity = match options.subscription_form {
+        let (reconnect, form) = (options.reconnect, options.subscription_form);
+        let subscription = Subscription::new(EventMask::HA_INFO);
+        Self { options, subscription, silence: None, reconnect, grace: None }.with_form(form)
+    }
+
+    pub(crate) fn with_form(mut self, form: SubscriptionForm) -> Self {
+        self.subscription.verbosity = match form {
             SubscriptionForm::Five => Some(0),
             SubscriptionForm::Four => None,
         };
-        Self { options, subscription, silence: None, reconnect, grace: None }
+        self
     }
 
     /// Asks for a sign of life at this interval, at least 1 s, at most 24 days; 10 s is

@@ -57,6 +57,9 @@ pub enum ErrorKind {
     NotSupported,
     /// The daemon sent what the protocol does not allow.
     Protocol,
+    #[doc(hidden)]
+    #[deprecated(note = "never returned: any number of readers can track")]
+    AlreadyTracking,
 }
 
 #[derive(Clone, Debug)]

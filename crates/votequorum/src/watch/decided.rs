@@ -94,10 +94,6 @@ impl Service for QuorumV0 {
         }
     }
 
-    fn close((): &(), (): &()) -> Option<TrackCurrent> {
-        None
-    }
-
     fn is_once((): &()) -> bool {
         true
     }

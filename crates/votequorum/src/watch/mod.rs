@@ -2,6 +2,7 @@ mod decided;
 mod shared_reader;
 mod source;
 
+use std::fmt;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -55,7 +56,7 @@ use crate::{Client, Error, QuorumState};
 /// # Panics
 ///
 /// Polling it outside of a tokio runtime with time enabled, if the daemon does not answer in time.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 #[must_use = "watching stops when this is dropped"]
 pub struct Watch {
     inner: Watcher<VoteSource>,
@@ -153,5 +154,11 @@ impl Stream for Watch {
 
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         self.get_mut().inner.poll_next(cx)
+    }
+}
+
+impl fmt::Debug for Watch {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Watch").field("last", self.inner.last()).finish_non_exhaustive()
     }
 }

@@ -7,6 +7,7 @@ use super::super::term::{Dialect, VersionByte};
 use super::super::{Reply, StatusReply};
 use super::{Closed, SessionError};
 use crate::DecodeError;
+use crate::compat::confd::Buffered;
 use crate::limits::MAX_FRAME;
 
 /// One HA socket, after its handshake and its token: encodes orders, decodes their answers.
@@ -21,6 +22,7 @@ use crate::limits::MAX_FRAME;
 pub struct HaSession {
     state: State,
     max_frame: usize,
+    pub(crate) buffered: Buffered,
 }
 
 #[derive(Debug)]
@@ -45,7 +47,7 @@ pub enum Answered {
 impl HaSession {
     /// Returns a session on which no order was sent yet.
     pub fn new() -> Self {
-        Self { state: State::Ready, max_frame: MAX_FRAME }
+        Self { state: State::Ready, max_frame: MAX_FRAME, buffered: Buffered::default() }
     }
 
     /// Sets the longest frame, in bytes after its prefix. Defaults to [`MAX_FRAME`].
@@ -68,7 +70,7 @@ impl HaSession {
     }
 
     /// Ends the session, unless it is over: the first reason stays.
-    fn close(&mut self, closed: Closed) -> SessionError {
+    pub(crate) fn close(&mut self, closed: Closed) -> SessionError {
         if let State::Closed(first) = &self.state {
             return first.clone().into();
         }

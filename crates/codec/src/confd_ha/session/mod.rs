@@ -18,6 +18,8 @@ pub use handshake::{Handshake, HandshakeError, HandshakeFailure, Progress};
 
 use super::Refusal;
 use crate::DecodeError;
+#[expect(deprecated, reason = "kept for compatibility")]
+pub use crate::compat::confd::NotReady;
 
 /// Why a session has ended. A new connection needs a new session.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
@@ -38,6 +40,14 @@ pub enum Closed {
     /// The daemon announced a frame beyond the limit, or sent a malformed reply to the subscription.
     #[error(transparent)]
     Malformed(DecodeError),
+    /// Only from the deprecated `HaSession::abandon`.
+    #[doc(hidden)]
+    #[error("an order was cancelled before its answer arrived")]
+    Abandoned,
+    /// Only from the deprecated `HaSession::poll`.
+    #[doc(hidden)]
+    #[error("an order timed out")]
+    TimedOut,
 }
 
 /// Why a session cannot decode or encode.

@@ -1,0 +1,66 @@
+//! Deprecated names. `docs/upgrading.md` lists their replacements.
+
+use std::panic::{RefUnwindSafe, UnwindSafe};
+
+use crate::{
+    Builder, Client, Corosync3, Error, Event, LossReason, NodeId, QuorumView, Track, UnknownEvent,
+    Watch,
+};
+
+#[doc(hidden)]
+#[deprecated(note = "use `Builder`")]
+pub type Options = Builder;
+
+#[doc(hidden)]
+#[deprecated(note = "use `LossReason`")]
+pub type GapReason = LossReason;
+
+#[doc(hidden)]
+#[deprecated(note = "use `UnknownEvent`")]
+pub type UnknownNotification = UnknownEvent;
+
+/// Maps `NodeId::LOCAL` to the 0 that it stands for on the wire.
+#[expect(deprecated, reason = "this implements it")]
+pub(crate) fn wire_id(node: NodeId) -> NodeId {
+    if node == NodeId::LOCAL { NodeId::new(0) } else { node }
+}
+
+impl Client {
+    #[doc(hidden)]
+    #[deprecated(note = "aborts corosync 2; use `extra_info(Corosync3).set`")]
+    pub async fn set_qdevice_extra_info(&self, info: &[u8]) -> Result<(), Error> {
+        self.extra_info(Corosync3).set(info.to_vec()).await
+    }
+
+    #[doc(hidden)]
+    #[deprecated(note = "aborts corosync 2; use `extra_info(Corosync3).get`")]
+    pub async fn qdevice_extra_info(&self, node: impl Into<NodeId>) -> Result<Vec<u8>, Error> {
+        self.extra_info(Corosync3).get(wire_id(node.into())).await.map(Vec::from)
+    }
+}
+
+impl Track {
+    #[doc(hidden)]
+    #[deprecated(note = "use `try_next`")]
+    pub fn take_one(&mut self) -> Result<Option<Event>, Error> {
+        self.try_next()
+    }
+
+    #[doc(hidden)]
+    #[deprecated(note = "use `try_take_all`")]
+    pub fn take_all(&mut self) -> Result<Vec<Event>, Error> {
+        self.try_take_all()
+    }
+}
+
+impl QuorumView {
+    #[doc(hidden)]
+    #[deprecated(note = "use `quorate`")]
+    pub fn is_quorate(&self) -> bool {
+        self.quorate
+    }
+}
+
+// A watch runs user code, the predicate of `wait_for`, only between updates.
+impl UnwindSafe for Watch {}
+impl RefUnwindSafe for Watch {}
