@@ -69,7 +69,8 @@ async fn tracks_yield_events_and_loss_reasons() {
         let client = options(&fake).reconnect(Reconnect::new()).connect().await.unwrap();
         let mut track = client.track(TrackFlags::CHANGES, 0).await.unwrap();
         assert!(matches!(track.take_one().unwrap(), Some(Event::Nodelist(_))));
-        assert!(matches!(track.take_all().unwrap()[..], [Event::Quorum(_)]));
+        let [Event::Quorum(quorum)] = &track.take_all().unwrap()[..] else { panic!("no quorum") };
+        assert_eq!(Vec::from_iter(&quorum.nodes), [&quorum.node_list[0]]);
         fake.inject(Fault::UnknownNotification);
         assert!(matches!(track.next().await, Some(Ok(Event::Unknown(UnknownNotification { .. })))));
         fake.inject(fault);

@@ -1,8 +1,11 @@
+use std::ops::Deref;
+use std::{fmt, slice};
+
 use super::Writer;
 use crate::corosync::NodeId;
 use crate::qb::header::{RequestHeader, ResponseHeader};
 use crate::qb::session::LossReason;
-use crate::votequorum::{Event, EventId};
+use crate::votequorum::{Event, EventId, Node, NodeStorage, QuorumNotification};
 use crate::{DecodeError, Fields, qb};
 
 #[doc(hidden)]
@@ -79,5 +82,37 @@ impl<M: qb::Message> Message for M {
 
     fn read(reader: &mut Fields<'_>) -> Result<Self, DecodeError> {
         qb::Message::read(reader)
+    }
+}
+
+/// Lets `QuorumNotification::node_list` be read as `nodes`, without a second copy.
+#[doc(hidden)]
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+pub struct NodesField {
+    #[deprecated(note = "use `node_list`, or `nodes()` and `device()`")]
+    pub nodes: NodeStorage,
+}
+
+#[doc(hidden)]
+impl Deref for QuorumNotification {
+    type Target = NodesField;
+
+    fn deref(&self) -> &NodesField {
+        &self.node_list.0
+    }
+}
+
+impl<'a> IntoIterator for &'a NodeStorage {
+    type Item = &'a Node;
+    type IntoIter = slice::Iter<'a, Node>;
+
+    fn into_iter(self) -> Self::IntoIter {
+        self.iter()
+    }
+}
+
+impl fmt::Debug for NodeStorage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(self).finish()
     }
 }

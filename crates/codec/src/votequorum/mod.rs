@@ -39,7 +39,9 @@ pub mod trackstart;
 pub mod trackstop;
 
 #[expect(deprecated, reason = "kept for compatibility")]
-pub use crate::compat::corosync::{Message, Notification, NotificationId, UnknownNotification};
+pub use crate::compat::corosync::{
+    Message, NodesField, Notification, NotificationId, UnknownNotification,
+};
 pub use crate::compat::session;
 pub use crate::corosync::{InvalidRingId, InvalidText, NodeId, RingId, TrackFlags};
 pub use crate::qb::{UnknownEvent, UnknownRequest};
@@ -48,7 +50,7 @@ pub use expectedvotes_notification::ExpectedVotesNotification;
 pub use flags::NodeInfoFlags;
 pub use getinfo::NodeInfo;
 pub use message::{EventId, RequestId, ResponseId};
-pub use node_list::NodeList;
+pub use node_list::{NodeList, NodeStorage};
 pub use nodelist_notification::NodelistNotification;
 pub use qdevice_extra_info_notification::QdeviceExtraInfoNotification;
 pub use qdevice_name::{InvalidName, QdeviceName};

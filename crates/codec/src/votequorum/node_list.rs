@@ -1,8 +1,11 @@
+#![expect(deprecated, reason = "the list is stored in the deprecated field")]
+
 use std::fmt;
 use std::ops::Deref;
 use std::sync::Arc;
 
 use super::Node;
+use crate::compat::corosync::NodesField;
 
 /// How many nodes are stored in the list itself.
 const FEW: usize = 4;
@@ -11,7 +14,11 @@ const FEW: usize = 4;
 ///
 /// The list of a small cluster takes no memory of its own: a daemon can send 100 000 in a second.
 #[derive(Clone, Eq, Hash, PartialEq)]
-pub struct NodeList(Nodes);
+pub struct NodeList(pub(crate) NodesField);
+
+#[doc(hidden)]
+#[derive(Clone, Eq, Hash, PartialEq)]
+pub struct NodeStorage(Nodes);
 
 // A list of up to `FEW` nodes is always `Few`, and what it does not use is the default: so lists that
 // are the same compare equal.
@@ -25,18 +32,27 @@ impl NodeList {
     #[inline]
     pub(super) fn new(list: impl ExactSizeIterator<Item = Node>) -> Self {
         if list.len() > FEW {
-            return Self(Nodes::Many(list.collect()));
+            return Self(NodesField { nodes: NodeStorage(Nodes::Many(list.collect())) });
         }
         let (mut len, mut nodes) = (0, [Node::default(); FEW]);
         for (place, node) in nodes.iter_mut().zip(list) {
             *place = node;
             len += 1;
         }
-        Self(Nodes::Few { len, nodes })
+        Self(NodesField { nodes: NodeStorage(Nodes::Few { len, nodes }) })
     }
 }
 
 impl Deref for NodeList {
+    type Target = [Node];
+
+    #[inline]
+    fn deref(&self) -> &[Node] {
+        &self.0.nodes
+    }
+}
+
+impl Deref for NodeStorage {
     type Target = [Node];
 
     #[inline]

@@ -518,7 +518,7 @@ fn no_interleaving_mixes_up_answers() {
                 2 => at_daemon.extend(pair.transmit()),
                 3 => {
                     if let Some(Request::GetInfo(request)) = at_daemon.pop_front() {
-                        pair.reply(&info(request.node.get()));
+                        pair.reply(&info(request.node.unwrap().get()));
                     }
                 }
                 4 if !open.is_empty() => {
@@ -544,7 +544,7 @@ fn no_interleaving_mixes_up_answers() {
         while pair.session.queued() + pair.session.owed() > 0 {
             at_daemon.extend(pair.transmit());
             let Some(Request::GetInfo(request)) = at_daemon.pop_front() else { panic!("stuck") };
-            pair.reply(&info(request.node.get()));
+            pair.reply(&info(request.node.unwrap().get()));
         }
         assert!(at_daemon.is_empty());
     }
