@@ -50,10 +50,10 @@ pub(crate) struct Args {
     #[arg(long, value_name = "IP")]
     peer_ha_address: IpAddr,
     /// The tick timeout configured in both daemons.
-    #[arg(long, value_name = "DURATION", value_parser = seconds::parse, default_value = "20")]
+    #[arg(long, value_name = "DURATION", value_parser = seconds::positive, default_value = "20")]
     tick: Duration,
     /// How long to wait for an event, a role, a synchronisation or a command.
-    #[arg(long, value_name = "DURATION", value_parser = seconds::parse, default_value = "30")]
+    #[arg(long, value_name = "DURATION", value_parser = seconds::positive, default_value = "30")]
     wait: Duration,
     /// Runs only these checks.
     #[arg(long, value_name = "CHECK", value_delimiter = ',')]

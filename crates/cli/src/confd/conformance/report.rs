@@ -9,6 +9,7 @@ use serde_json::json;
 use super::checks::Check;
 use crate::confd::failure;
 use crate::failure::{Exit, Failure};
+use crate::log;
 use crate::output::print;
 
 /// The result of a check: if it passed, what else was observed.
@@ -38,7 +39,7 @@ impl Finding {
 /// Logs the full message and keeps only its code for the report.
 impl From<Error> for Finding {
     fn from(error: Error) -> Self {
-        eprintln!("quorate: {}", failure::text(&error));
+        log::warn(failure::text(&error));
         Self::Failed(match error.status() {
             Some(code) => format!("a request was refused: {code}"),
             None => format!("a request failed: {:?}", error.kind()),
