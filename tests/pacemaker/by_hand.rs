@@ -301,8 +301,8 @@ fn unsafe_configurations(agent: &Agent<'_>) {
     ] {
         let launcher = "env OCF_RESKEY_CRM_meta_interval=10000 OCF_RESKEY_CRM_meta_notify=true";
         let agent = Agent { launcher, ..agent.configured(&format!("{edit}; s/PT[0-9.]*S/PT0S/")) };
-        let strict = agent.with("durability", "strict").with("northbound_ports", "2022");
-        let (status, reason) = strict.call("start");
+        let agent = agent.with("northbound_ports", "2022");
+        let (status, reason) = agent.with("durability", "strict").call("start");
         assert!(status == 5 && reason.contains(cause), "{edit}: {status} {reason}");
         agent.start_as_primary();
         wait_until("the monitor tells", || {

@@ -30,17 +30,9 @@ fn switch_by_hand(trial: &Trial<'_>, stop_old: bool) -> Vec<Hit> {
     if stop_old {
         trial.prefer(&[old]);
     }
-    old.sh("crm_attribute --name maintenance-mode --update true; crm_resource --wait");
     let follow = |node| command(node, &format!("be-secondary {node} {new} {}", new.address()));
-    // Nothing closes a node without a role while the supervisors are paused.
     trial.without_clients(|| {
-        for node in [old, new, other] {
-            node.sh("quorate-confd-ocf pause app");
-        }
-        for node in [old, new, other] {
-            command(node, "be-none");
-        }
-        command(new, &format!("be-primary {new}"));
+        promote_in_maintenance(trial, new);
         follow(other);
         if stop_old { old.sh(&format!("{CONFD} --stop")) } else { follow(old) }
     });
@@ -48,13 +40,43 @@ fn switch_by_hand(trial: &Trial<'_>, stop_old: bool) -> Vec<Hit> {
     if new.is_readable() {
         trial.wait_for_a_write();
     }
-    new.sh("crm_resource --refresh --resource app; crm_resource --wait");
-    new.sh("crm_attribute --name maintenance-mode --delete");
-    wait_until("the supervisors are back", || {
-        [old, new, other].iter().all(|node| node.run(&["supervisor-pid"]).is_some())
-    });
+    end_maintenance(trial);
     trial.wait_until_in_sync();
     trial.service_hits()
+}
+
+/// The agent does not adopt a primary that is out of sync: the operator decides whose data count.
+pub(super) fn stale_node_promoted(trial: &Trial<'_>) -> Vec<Hit> {
+    let (primary, behind) = (trial.primary(), trial.secondary());
+    replication::leave_behind(trial, behind);
+    trial.without_clients(|| {
+        promote_in_maintenance(trial, behind);
+        trial.cluster.clear_filters();
+        end_maintenance(trial);
+    });
+    assert!(operator::force_primary_if_none(trial, primary, 3), "nobody was asked");
+    vec![Hit::Forced(primary)]
+}
+
+/// Leaves the other nodes without a role, and nothing closes them: clients have to stay away.
+fn promote_in_maintenance(trial: &Trial<'_>, new: Node) {
+    let old = trial.primary();
+    old.sh("crm_attribute --name maintenance-mode --update true; crm_resource --wait");
+    for node in &trial.cluster.nodes {
+        node.sh("quorate-confd-ocf pause app");
+    }
+    for node in [old].iter().chain(&trial.secondaries::<2>()) {
+        command(*node, "be-none");
+    }
+    command(new, &format!("be-primary {new}"));
+}
+
+fn end_maintenance(trial: &Trial<'_>) {
+    trial.primary().sh("crm_resource --refresh --resource app; crm_resource --wait
+        crm_attribute --name maintenance-mode --delete");
+    wait_until("the supervisors are back", || {
+        trial.cluster.nodes.iter().all(|node| node.run(&["supervisor-pid"]).is_some())
+    });
 }
 
 /// Monitors continue for an unmanaged resource, and must not end a pause.

@@ -130,6 +130,7 @@ const SEQUENCES: &[Fault] = &[
         .losing(MayLose::UNTIL_REPAIRED),
     fault("manual switchover in maintenance", maintenance::manual_switchover),
     fault("manual takeover from a stopped ConfD", maintenance::manual_takeover),
+    fault("stale node promoted by hand", maintenance::stale_node_promoted),
     fault("paused while unmanaged", maintenance::paused_while_unmanaged),
     fault("old CIB restored", maintenance::old_cib_restored),
     fault("random faults", random::rounds).losing(MayLose::UNTIL_PRIMARY_REPAIRED),
