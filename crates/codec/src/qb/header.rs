@@ -79,7 +79,8 @@ impl ResponseHeader {
         let len = fields.offset() + fields.rest().len();
         let mut header = fields.fixed::<RESPONSE_LEN>("header")?;
         let id = decode_id_and_size(&mut header, len)?;
-        let error = CsError::from(header.i32_ne("error")?);
+        let code = header.i32_ne("error")?;
+        let error = if code == CsError::Ok.code() { CsError::Ok } else { failure(code) };
         Ok(Self { id, error })
     }
 
@@ -92,6 +93,13 @@ impl ResponseHeader {
         rest.put_i32_ne(self.error.code());
         bytes
     }
+}
+
+/// Keeps the table of errors off the path of a successful reply.
+#[cold]
+#[inline(never)]
+fn failure(code: i32) -> CsError {
+    code.into()
 }
 
 #[inline(always)]

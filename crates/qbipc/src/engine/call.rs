@@ -96,6 +96,7 @@ impl<'a, S: Service, C: Channels> Call<'a, S, C> {
         }
     }
 
+    #[inline(always)]
     fn wait(&mut self, ticket: Ticket, cx: &mut Context<'_>) -> Poll<Result<Outcome<S>, Error>> {
         loop {
             // Usually the outcome is ready, and no waker has to be cloned.
@@ -113,10 +114,16 @@ impl<'a, S: Service, C: Channels> Call<'a, S, C> {
 
     /// Keeps the deadline where another runtime than the driver's polls the call. Returns whether it
     /// has passed; the calls that are late have failed then.
+    #[inline(always)]
     fn poll_own_timer(&mut self, cx: &mut Context<'_>) -> bool {
         let Some(deadline) = self.deadline else { return false };
+        (self.own_timer.is_some() || !self.shared.is_at_home()) && self.poll_deadline(deadline, cx)
+    }
+
+    #[cold]
+    fn poll_deadline(&mut self, deadline: Instant, cx: &mut Context<'_>) -> bool {
         if self.own_timer.is_none() {
-            if self.shared.is_at_home() || Handle::try_current().is_err() {
+            if Handle::try_current().is_err() {
                 return false;
             }
             self.own_timer = Some(Box::pin(sleep_until(deadline.into())));

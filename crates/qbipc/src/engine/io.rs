@@ -135,16 +135,18 @@ impl<C: Channels> Link<C> {
         now: Instant,
     ) -> Result<bool, CloseReason> {
         self.receive_responses(session, true, now)?;
-        self.receive_events(session, events, now)
+        Ok(self.may_have_events(session) && self.receive_events(session, events, now)?)
     }
 
     /// As [`receive`](Self::receive) if a response has arrived. Otherwise makes no system call.
+    #[inline(always)]
     pub(super) fn receive_if_answered<S: Service>(
         &mut self,
         session: &mut Session<S>,
         now: Instant,
     ) -> Result<bool, CloseReason> {
         Ok(self.receive_responses(session, false, now)?
+            && self.may_have_events(session)
             && self.receive_events(session, MAX_EVENTS, now)?)
     }
 
@@ -164,6 +166,10 @@ impl<C: Channels> Link<C> {
         Ok(any)
     }
 
+    fn may_have_events<S: Service>(&self, session: &Session<S>) -> bool {
+        self.events_announced || session.expects_events()
+    }
+
     fn receive_events<S: Service>(
         &mut self,
         session: &mut Session<S>,
@@ -175,9 +181,6 @@ impl<C: Channels> Link<C> {
         else {
             return Ok(false);
         };
-        if !*events_announced && !session.expects_events() {
-            return Ok(false);
-        }
         let limit = *received + MAX_BYTES;
         for _ in 0..events {
             if !connection.pop_event(event)? {
@@ -204,7 +207,7 @@ impl<C: Channels> Link<C> {
         let Self { connection: Some(connection), request, .. } = self else { return Ok(()) };
         session.set_stopped(connection.is_stopped());
         let mut transmit = connection.transmit();
-        loop {
+        while session.queued() > 0 {
             match session.transmit(request, |head, body| transmit.push(head, body)) {
                 Ok(true) => {}
                 Ok(false) | Err(TransmitError::Busy) => break,

@@ -20,7 +20,7 @@ pub(crate) enum CloseReason {
     /// The daemon broke the transport.
     Channel(Arc<ChannelError>),
     /// The daemon broke the protocol.
-    Protocol(ProtocolError),
+    Protocol(Arc<ProtocolError>),
     /// There is no connection, and no further attempt is to be made.
     NoConnection(Arc<ConnectError>),
 }
@@ -153,7 +153,7 @@ impl CloseReason {
     pub(super) fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
         match self {
             Self::Channel(error) => Some(&**error),
-            Self::Protocol(error) => Some(error),
+            Self::Protocol(error) => Some(&**error),
             Self::Failed(error) => Some(error),
             Self::NoConnection(error) => Some(&**error),
             Self::Local | Self::DriverGone | Self::Server => None,
@@ -184,8 +184,9 @@ impl From<ChannelError> for CloseReason {
 }
 
 impl<E: Into<ProtocolError>> From<E> for CloseReason {
+    #[cold]
     fn from(error: E) -> Self {
-        Self::Protocol(error.into())
+        Self::Protocol(Arc::new(error.into()))
     }
 }
 

@@ -29,6 +29,7 @@ impl<K> Default for Wakers<K> {
 impl<K> Wakers<K> {
     /// Stores a waker. `waker` becomes the one that was there before, to be dropped by the caller when
     /// it holds no lock.
+    #[inline(always)]
     pub(super) fn swap(&mut self, key: Key<K>, waker: &mut Option<Waker>) {
         let slot = key.slot();
         if self.0.len() <= slot {

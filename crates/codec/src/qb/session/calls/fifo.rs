@@ -46,7 +46,7 @@ impl<T: PartialEq> Fifo<T> {
     }
 
     /// An entry is over since the last call.
-    #[inline]
+    #[inline(always)]
     pub(super) fn ended(&mut self, entry: &T, is_over: impl Fn(&T) -> bool) {
         // Mostly they end in their order.
         if self.entries.front() == Some(entry) {

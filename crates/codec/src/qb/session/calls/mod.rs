@@ -139,7 +139,7 @@ impl<S: Service> Calls<S> {
         self.insert(Stage::Waits(awaited), deadline, Owner::User)
     }
 
-    #[inline]
+    #[inline(always)]
     fn enqueue(
         &mut self,
         lane: Lane,

@@ -38,8 +38,14 @@ impl Owed {
         let most = self.window.first.map_or(self.window.requests, |n| n.min(self.window.requests));
         let room = self.bytes.saturating_add(cost(answer)) <= self.window.reply_space;
         let inside = self.replies.is_empty() || (room && self.len() < most.max(1));
-        // Another request of a kind that is in flight would keep held replies ambiguous for longer.
-        inside && !self.late && (self.held == 0 || !self.expects_from(0, answer.id))
+        inside && !self.late && (self.held == 0 || !self.prolongs_hold(answer))
+    }
+
+    /// Another request of a kind that is in flight would keep held replies ambiguous for longer.
+    #[cold]
+    #[inline(never)]
+    fn prolongs_hold(&self, answer: Answer) -> bool {
+        self.expects_from(0, answer.id)
     }
 
     /// Whether a reply with this id is owed at `index` or later.
