@@ -58,16 +58,16 @@ impl NodeAddrs {
 
     /// Returns the addresses, or none if the family is unknown.
     ///
-    /// Links may mix IPv4 and IPv6, but the reply has only one family. An address whose last 12 bytes
-    /// are zero is therefore read as IPv4, and any other as IPv6. This misreads only an IPv6 address
-    /// such as `fd00::`, which is reserved for anycast. The nodelist in cmap has
-    /// the addresses as configured.
+    /// Links may mix IPv4 and IPv6, but the reply has only the first link's family. A later address is
+    /// read as IPv4 if its last 12 bytes are zero, and as IPv6 otherwise. This misreads an anycast
+    /// address such as `fd00::`, and an IPv4 address that is first because `::1` was left out. The
+    /// nodelist in cmap has the addresses as configured.
     pub fn addresses(&self) -> impl Iterator<Item = IpAddr> + '_ {
         self.raw.iter().enumerate().filter_map(|(index, &raw)| {
             let [a, b, c, d, rest @ ..] = raw;
             let is_ipv4 = match (self.family, index) {
                 (IPV4, 0) => true,
-                // corosync may have left out the first link's address, if that is like `::1`.
+                (IPV6, 0) => false,
                 (IPV4 | IPV6, _) => rest == [0; 12],
                 _ => return None,
             };
