@@ -39,9 +39,12 @@ impl<T: PartialEq> Fifo<T> {
     }
 
     /// Takes the entry at the front out.
+    #[inline(always)]
     pub(super) fn pop_front(&mut self, is_over: impl Fn(&T) -> bool) -> Option<T> {
         let entry = self.entries.pop_front();
-        self.clear_front(is_over);
+        if self.over > 0 {
+            self.clear_front(is_over);
+        }
         entry
     }
 
@@ -51,8 +54,14 @@ impl<T: PartialEq> Fifo<T> {
         // Mostly they end in their order.
         if self.entries.front() == Some(entry) {
             self.pop_front(is_over);
-            return;
+        } else {
+            self.ended_out_of_order(is_over);
         }
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn ended_out_of_order(&mut self, is_over: impl Fn(&T) -> bool) {
         self.over += 1;
         if self.over > SLACK + self.entries.len() / 2 {
             self.entries.retain(|entry| !is_over(entry));
@@ -60,6 +69,8 @@ impl<T: PartialEq> Fifo<T> {
         }
     }
 
+    #[cold]
+    #[inline(never)]
     fn clear_front(&mut self, is_over: impl Fn(&T) -> bool) {
         while self.over > 0 && self.entries.front().is_some_and(&is_over) {
             self.entries.pop_front();
