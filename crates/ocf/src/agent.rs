@@ -176,7 +176,7 @@ impl Agent {
             }
             match self.daemon.orders.be_none().await {
                 Err(error) if is_starting(&error) && !self.remaining().is_zero() => {
-                    sleep(BACKOFF).await
+                    sleep(BACKOFF).await;
                 }
                 result => return result,
             }

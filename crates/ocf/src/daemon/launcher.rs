@@ -66,7 +66,7 @@ pub(super) async fn as_daemon(
 
 /// Sets what the daemon inherits from this process, in place of Pacemaker's values.
 pub(super) fn set_limits(installation: &Installation) {
-    umask(Mode::WGRP | Mode::WOTH);
+    umask(Mode::from_raw_mode(0o022));
     let Some(wanted) = installation.max_files else { return };
     let hard = getrlimit(Resource::Nofile).maximum;
     let raised = Rlimit { current: Some(wanted), maximum: hard.map(|hard| hard.max(wanted)) };

@@ -293,7 +293,7 @@ impl Daemon {
             let Some(endpoint) = self.orders.endpoint().await else { return Ok(None) };
             match listener(endpoint).await {
                 Err(Error::Untraceable(_)) if Instant::now() < deadline => {
-                    sleep(POLL_INTERVAL).await
+                    sleep(POLL_INTERVAL).await;
                 }
                 found => return found,
             }

@@ -33,7 +33,7 @@ pub(super) fn source(path: &Path, variables: &mut Variables) -> Result<(), Error
             None | Some(("PWD" | "OLDPWD" | "SHLVL" | "_", _)) => {}
             Some(("PATH", value)) if before.as_deref() == Some(value) => {}
             Some((name, value)) => {
-                drop(variables.insert(name.into(), value.trim_end_matches('\r').into()))
+                drop(variables.insert(name.into(), value.trim_end_matches('\r').into()));
             }
         }
     }

@@ -80,7 +80,7 @@ pub(crate) async fn run(
                 }
                 Action::Cancel(lane) => drop(lanes.remove(&lane)),
                 Action::Mark(mark, true) => {
-                    unwritten.extend(daemon.marks.set(mark).err().map(|_| mark))
+                    unwritten.extend(daemon.marks.set(mark).err().map(|_| mark));
                 }
                 Action::Mark(mark, false) => {
                     unwritten.remove(&mark);

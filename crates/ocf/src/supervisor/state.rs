@@ -376,7 +376,7 @@ impl Supervisor {
             },
             // The CIB and the other nodes keep the ledger, and the monitor reports the disk.
             Task::Store(stored) if !self.view.rules.strict => {
-                self.view.acknowledged = stored.ledger
+                self.view.acknowledged = stored.ledger;
             }
             Task::SetScore(_) => self.view.score = None,
             _ => {}
@@ -1018,9 +1018,9 @@ impl Supervisor {
         let forced = Ledger::forced(view.ledger(), node, self.wall);
         self.log(format!("an operator has forced {node}: {forced}"));
         if is_local {
-            self.assume_authority(forced)
+            self.assume_authority(forced);
         } else {
-            self.adopt(forced)
+            self.adopt(forced);
         }
         if self.view.daemon.is_primary() {
             self.claim();

@@ -195,13 +195,13 @@ impl World {
             Kind::Reset => self.reset(node),
             Kind::KillSupervisor => host.process = None,
             Kind::StopSupervisor => {
-                host.process.iter_mut().for_each(|it| _ = it.backlog.get_or_insert_default())
+                host.process.iter_mut().for_each(|it| _ = it.backlog.get_or_insert_default());
             }
             Kind::ContinueSupervisor => self.continue_process(node),
             Kind::KillCorosync => host.corosync = None,
             Kind::CutCorosync(to, from) => self.cut(node, to, from, |it| &mut it.corosync_cut),
             Kind::CutReplication(to, from) => {
-                self.cut(node, to, from, |it| &mut it.replication_cut)
+                self.cut(node, to, from, |it| &mut it.replication_cut);
             }
             Kind::Isolate => {
                 self.cut(node, !0, !0, |it| &mut it.corosync_cut);
