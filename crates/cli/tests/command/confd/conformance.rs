@@ -161,7 +161,7 @@ fn silent_daemons() {
         pair.0.iter().for_each(Scratch::assert_clean);
     };
     let fails = |quirk, check, detail| {
-        Pair::new(Some(quirk), SHORT_TICK).assert_finds(check, "failed", detail)
+        Pair::new(Some(quirk), SHORT_TICK).assert_finds(check, "failed", detail);
     };
     thread::scope(|scope| {
         scope.spawn(|| passes("silent-primary"));
