@@ -61,7 +61,7 @@ pub(super) fn stale_node_promoted(trial: &Trial<'_>) -> Vec<Hit> {
 /// Leaves the other nodes without a role, and nothing closes them: clients have to stay away.
 fn promote_in_maintenance(trial: &Trial<'_>, new: Node) {
     let old = trial.primary();
-    old.sh("crm_attribute --name maintenance-mode --update true; crm_resource --wait");
+    old.sh("crm_attribute --name maintenance-mode --update true");
     for node in &trial.cluster.nodes {
         node.sh("quorate-confd-ocf pause app");
     }

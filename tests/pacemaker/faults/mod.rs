@@ -121,7 +121,6 @@ const SEQUENCES: &[Fault] = &[
     fault("replication cut", replication::silent_cut),
     fault("one-way replication cut, then power loss", replication::one_way_cut_then_power_loss),
     fault("HA port refused", replication::port_refused),
-    fault("firewall flushed", replication::firewall_flushed).losing(MayLose::UNTIL_REPAIRED),
     fault("partition with slow fencing", disasters::partition_with_slow_fencing),
     fault("partition with a dead corosync", disasters::partition_without_corosync),
     fault("lost nodes return to a forced primary", disasters::lost_nodes_return),
@@ -136,6 +135,10 @@ const SEQUENCES: &[Fault] = &[
     fault("random faults", random::rounds).losing(MayLose::UNTIL_PRIMARY_REPAIRED),
     fault("resource renamed", maintenance::renamed).spoiling(),
 ];
+
+/// The guide lists this loss for strict durability too: only the firewall closes the node.
+const FIREWALL_FLUSHED: Fault =
+    fault("firewall flushed", replication::firewall_flushed).losing(MayLose::UNTIL_REPAIRED);
 
 const RESET_IN_PARTITION: Fault =
     fault("replication reset in a corosync partition", replication::reset_in_partition);
@@ -167,7 +170,9 @@ pub(crate) fn of(kind: Kind) -> Vec<Fault> {
         _ if kind.nodes == 2 => TWO_NODES.to_vec(),
         Application::Stateful => COMMON.to_vec(),
         Application::Bare | Application::Service => [&VARIANTS[..], &[RESET_IN_PARTITION]].concat(),
-        Application::Confd => [&COMMON[..], &CONFD, SEQUENCES, SET_UPS].concat(),
+        Application::Confd => {
+            [&COMMON[..], &CONFD, &[FIREWALL_FLUSHED], SEQUENCES, SET_UPS].concat()
+        }
         Application::Strict => [&COMMON[..], &CONFD, SEQUENCES].concat(),
         Application::ShortTicks => SHORT_TICKS.to_vec(),
         Application::Released => UPGRADES.to_vec(),
@@ -175,7 +180,9 @@ pub(crate) fn of(kind: Kind) -> Vec<Fault> {
         Application::NsoReadOnly => nso::READ_ONLY.to_vec(),
     };
     match kind.application {
-        Application::Strict => faults.into_iter().map(Fault::lossless).collect(),
+        Application::Strict => {
+            faults.into_iter().map(Fault::lossless).chain([FIREWALL_FLUSHED]).collect()
+        }
         _ => faults,
     }
 }
