@@ -181,8 +181,8 @@ fn broken_firewall(agent: &Agent<'_>) {
     let agent = agent.with("min_in_sync", "1").with("min_in_sync_action", "close-north");
     assert_eq!(agent.call("reload-agent"), (0, String::new()));
     wait_until("it is closed", || agent.ask("status hand").contains("northbound: closed"));
-    let now = agent.node.run(&["pidof", CONFD]);
-    assert!(now.is_some() && now != before, "{now:?}");
+    assert_ne!(agent.node.run(&["pidof", CONFD]), before);
+    wait_until("it has restarted", || agent.ask("status hand").contains("neither primary nor"));
 }
 
 /// The role is there, and clients are not let in: somebody has to be told.
