@@ -91,8 +91,10 @@ fn selected_by(pattern: &str) -> usize {
 
 /// What `cargo test` runs.
 const SHORT_SET: &[&str] = &[
+    "Stateful 3 nodes: power loss$",
     "ConfD 3 nodes: switchover$",
     "ConfD 3 nodes: power loss$",
+    "ConfD 3 nodes: cut off$",
     "ConfD 3 nodes: ConfD crashes$",
     "ConfD 3 nodes: cold start with an outdated node$",
     "ConfD 3 nodes: a primary that is cut off changes the configuration$",

@@ -136,7 +136,7 @@ const SEQUENCES: &[Fault] = &[
     fault("resource renamed", maintenance::renamed).spoiling(),
 ];
 
-/// The guide lists this loss for strict durability too: only the firewall closes the node.
+/// With normal durability, the node is open until its rules are applied again.
 const FIREWALL_FLUSHED: Fault =
     fault("firewall flushed", replication::firewall_flushed).losing(MayLose::UNTIL_REPAIRED);
 
@@ -173,16 +173,14 @@ pub(crate) fn of(kind: Kind) -> Vec<Fault> {
         Application::Confd => {
             [&COMMON[..], &CONFD, &[FIREWALL_FLUSHED], SEQUENCES, SET_UPS].concat()
         }
-        Application::Strict => [&COMMON[..], &CONFD, SEQUENCES].concat(),
+        Application::Strict => [&COMMON[..], &CONFD, &[FIREWALL_FLUSHED], SEQUENCES].concat(),
         Application::ShortTicks => SHORT_TICKS.to_vec(),
         Application::Released => UPGRADES.to_vec(),
         Application::Nso => nso::STOCK.to_vec(),
         Application::NsoReadOnly => nso::READ_ONLY.to_vec(),
     };
     match kind.application {
-        Application::Strict => {
-            faults.into_iter().map(Fault::lossless).chain([FIREWALL_FLUSHED]).collect()
-        }
+        Application::Strict => faults.into_iter().map(Fault::lossless).collect(),
         _ => faults,
     }
 }

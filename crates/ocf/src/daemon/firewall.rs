@@ -1,8 +1,13 @@
 //! The agent's nftables rules.
 
+use std::cell::Cell;
 use std::ops::RangeInclusive;
+use std::process::Stdio;
 use std::str::FromStr;
 use std::time::Duration;
+
+use tokio::io::AsyncWriteExt;
+use tokio::process::Child;
 
 use crate::command;
 use crate::error::Error;
@@ -51,6 +56,61 @@ pub(crate) async fn apply(
     closed: Option<&Ports>,
     held_port: Option<u16>,
 ) -> Result<(), Error> {
+    let (table, chains) = (table(resource), chains(closed, held_port));
+    let mut script = format!("add {table}; delete {table}");
+    if !chains.is_empty() {
+        script += &format!("; add {table} {{ {chains}}}");
+    }
+    command::run(command::new(&["nft", &script]), LIMIT).await.map(drop)
+}
+
+/// A copy of the rules that `nft flush ruleset` does not remove.
+///
+/// The kernel protects a table for as long as the process that owns it lives. That is an `nft`
+/// whose input the supervisor holds open. The table of [`apply`] covers the supervisor's death,
+/// and kernels that have no owned tables.
+#[derive(Default)]
+pub(crate) struct OwnedTable(Cell<Option<(String, Child)>>);
+
+impl OwnedTable {
+    /// Takes the arguments of [`apply`]. The previous copy is gone when this returns.
+    pub(crate) async fn replace(
+        &self,
+        resource: &str,
+        closed: Option<&Ports>,
+        held_port: Option<u16>,
+    ) {
+        let chains = chains(closed, held_port);
+        let mut previous = self.0.take();
+        let is_current = |(rules, owner): &mut (String, Child)| {
+            *rules == chains && matches!(owner.try_wait(), Ok(None))
+        };
+        if previous.as_mut().is_some_and(is_current) {
+            return self.0.set(previous);
+        }
+        let name = format!("{}_{:08x}", table(resource), fastrand::u32(..));
+        let line = format!("add {name} {{ flags owner; {chains}}}\n");
+        let mut nft = command::new(&["nft", "--interactive"]);
+        nft.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
+        // It would keep a history file in its home directory.
+        if let Ok(mut owner) = nft.env("HOME", "/dev/null").kill_on_drop(true).spawn() {
+            if let Some(input) = &mut owner.stdin {
+                let _ended = input.write_all(line.as_bytes()).await;
+            }
+            self.0.set(Some((chains, owner)));
+        }
+        if let Some((_, mut owner)) = previous {
+            let _ended = owner.kill().await;
+        }
+    }
+}
+
+fn table(resource: &str) -> String {
+    let name = resource.replace(|it: char| !it.is_ascii_alphanumeric() && !"-.".contains(it), "_");
+    format!("table inet quorate_{name}")
+}
+
+fn chains(closed: Option<&Ports>, held_port: Option<u16>) -> String {
     let (mut input, mut output) = (String::new(), String::new());
     for (protocol, range) in closed.iter().flat_map(|ports| &ports.0) {
         let ports = match range.clone().into_inner() {
@@ -61,21 +121,18 @@ pub(crate) async fn apply(
             "tcp" => "tcp flags & rst == 0 reject with tcp reset",
             _ => "drop",
         };
-        input += &format!("{protocol} dport {ports} {verdict}\n");
+        input += &format!("{protocol} dport {ports} {verdict}; ");
         // A commit that was waiting must not be acknowledged later.
-        output += &format!("{protocol} sport {ports} {verdict}\n");
+        output += &format!("{protocol} sport {ports} {verdict}; ");
     }
     if let Some(port) = held_port {
-        input += &format!("tcp dport {port} tcp flags & (fin | rst) != 0 drop\n");
+        input += &format!("tcp dport {port} tcp flags & (fin | rst) != 0 drop; ");
     }
-    let name = resource.replace(|it: char| !it.is_ascii_alphanumeric() && !"-.".contains(it), "_");
-    let table = format!("table inet quorate_{name}");
-    let mut script = format!("add {table}\ndelete {table}\n");
+    let mut chains = String::new();
     for (hook, rules) in [("input", input), ("output", output)] {
         if !rules.is_empty() {
-            let chain = format!("type filter hook {hook} priority -10\n{rules}");
-            script += &format!("{table} {{\nchain {hook} {{\n{chain}}}\n}}\n");
+            chains += &format!("chain {hook} {{ type filter hook {hook} priority -10; {rules}}}; ");
         }
     }
-    command::run(command::new(&["nft", &script]), LIMIT).await.map(drop)
+    chains
 }

@@ -6,6 +6,7 @@ use confd_ha::Node;
 use tokio::task::spawn_blocking;
 
 use super::protocol::{Output, Task};
+use crate::daemon::firewall::OwnedTable;
 use crate::daemon::{Daemon, DaemonState, stalled_peers};
 use crate::database::Moment;
 use crate::environment::Environment;
@@ -16,17 +17,27 @@ use crate::store::Store;
 
 pub(super) struct Executor<'a> {
     me: &'a str,
+    resource: &'a str,
     daemon: &'a Daemon,
     pacemaker: Pacemaker,
     store: Store,
     /// The nodes in the daemon's last status, for their addresses.
     nodes: RefCell<Vec<Node>>,
+    owned_table: OwnedTable,
 }
 
 impl<'a> Executor<'a> {
     pub(super) fn new(environment: &'a Environment, daemon: &'a Daemon, store: Store) -> Self {
         let pacemaker = Pacemaker::new(environment);
-        Self { me: &environment.node, daemon, pacemaker, store, nodes: RefCell::default() }
+        Self {
+            me: &environment.node,
+            resource: &environment.resource,
+            daemon,
+            pacemaker,
+            store,
+            nodes: RefCell::default(),
+            owned_table: OwnedTable::default(),
+        }
     }
 
     /// Dropping the future kills any command that it runs.
@@ -34,8 +45,14 @@ impl<'a> Executor<'a> {
         let Self { me, daemon, pacemaker, .. } = self;
         let store = self.store.clone();
         match task {
-            Task::Open { writable } => daemon.open(writable).await?,
-            Task::Close => daemon.close().await?,
+            Task::Open { writable } => {
+                daemon.open(writable).await?;
+                self.protect_rules(false).await;
+            }
+            Task::Close => {
+                daemon.close().await?;
+                self.protect_rules(true).await;
+            }
             Task::Suspend => daemon.suspend().await?,
             Task::Resume => daemon.resume().await?,
             Task::Launch => daemon.launch().await?,
@@ -70,6 +87,15 @@ impl<'a> Executor<'a> {
             Task::Probe => return self.probe().await.map(Output::Stalled),
         }
         Ok(Output::Done)
+    }
+
+    /// Strict durability cannot wait for the rules to be applied again after a flush.
+    async fn protect_rules(&self, closed: bool) {
+        let parameters = &self.daemon.parameters;
+        if parameters.rules.strict {
+            let closed = parameters.ports.as_ref().filter(|_| closed);
+            self.owned_table.replace(self.resource, closed, Some(parameters.rules.ha_port)).await;
+        }
     }
 
     async fn poll(&self) -> Output {
