@@ -61,6 +61,8 @@ pub(super) struct Supervisor {
     missed_poll: bool,
     /// The daemon has told this supervisor its role at least once.
     resumed: bool,
+    /// The daemon has started or ended since the check of the database in flight began.
+    check_is_stale: bool,
     reported_failure: bool,
 }
 
@@ -149,7 +151,7 @@ impl Supervisor {
         }
         if !subscribed && !self.view.rules.managed {
             // The service manager may restart the daemon before the next poll.
-            self.view.checked = false;
+            self.invalidate_check();
             self.view.timers.start(Timer::Defer);
         }
         self.view.timers.start(Timer::Heartbeat);
@@ -283,7 +285,7 @@ impl Supervisor {
             Output::Suspended => self.on_status(DaemonState::Primary(Names::new())),
             Output::Database { intact } => {
                 let View { rules, daemon, state, checked, .. } = &mut self.view;
-                *checked = true;
+                *checked = !self.check_is_stale;
                 // Without a role, it may have been restarted by its service manager.
                 state.outdated |=
                     rules.volatile && !rules.managed && *daemon == DaemonState::NoRole;
@@ -339,7 +341,7 @@ impl Supervisor {
     fn on_launched(&mut self) {
         self.mark(Mark::Starting, false);
         self.view.daemon = DaemonState::Starting;
-        self.view.checked = false;
+        self.invalidate_check();
         self.invalidate_status();
     }
 
@@ -427,7 +429,7 @@ impl Supervisor {
     fn on_daemon_ended(&mut self, before: DaemonState) {
         self.set_link(Link::Idle);
         self.cancel(Lane::Process);
-        self.view.checked = false;
+        self.invalidate_check();
         // A daemon that dies right after its restart has failed.
         self.view.restarting &= before != DaemonState::Starting;
         if self.view.rules.gate == Gate::Process {
@@ -810,8 +812,11 @@ impl Supervisor {
     fn drive_disk(&mut self) {
         let view = &self.view;
         let before_launch = view.has(Mark::Starting);
-        if !view.checked && (before_launch || (view.daemon.is_running() && !self.must_poll)) {
-            self.try_run(Task::CheckDatabase { before_launch });
+        // Only the end of the subscription shows that a service manager has restarted the daemon.
+        let is_watched =
+            view.daemon.is_running() && !self.must_poll && (view.rules.managed || self.subscribed);
+        if !view.checked && (before_launch || is_watched) {
+            self.check_is_stale &= !self.try_run(Task::CheckDatabase { before_launch });
         }
         let view = &self.view;
         let is_admitted = view.secondary.join.as_ref().is_some_and(|join| join.admitted);
@@ -1108,6 +1113,10 @@ impl Supervisor {
         if self.in_flight.get(&Lane::HaSocket) == Some(&Task::Poll) {
             self.cancel(Lane::HaSocket);
         }
+    }
+
+    fn invalidate_check(&mut self) {
+        (self.view.checked, self.check_is_stale) = (false, true);
     }
 
     fn invalidate_cib(&mut self) {

@@ -97,6 +97,14 @@ fn nor_is_it_when_the_better_node_crashes_during_its_promotion() {
 }
 
 #[test]
+fn a_service_that_restarts_blank_before_the_subscription_is_noticed() {
+    for delay in (0..600).step_by(10) {
+        let faults = [(Crash, 0, delay), (WipeDatabase, 0, 20), (PowerLoss, 1, 22_000)];
+        after(Setup { nodes: 2, managed: false, ..Setup::STRICT }, &faults).expect_no_loss();
+    }
+}
+
+#[test]
 fn a_blank_or_stale_node_needs_an_operator() {
     let faults =
         [(Standby, 1, 2000), (Standby, 2, 2000), (WipeDatabase, 0, 0), (Online, 1, 20_000)];
