@@ -6,6 +6,7 @@ use std::time::Instant;
 
 use super::confd::CONFD;
 use super::{machines, operator};
+use crate::application::Application;
 use crate::cluster::wait_until;
 use crate::history::Hit;
 use crate::node::Node;
@@ -84,8 +85,18 @@ pub(super) fn read_only_disk(trial: &Trial<'_>) -> Vec<Hit> {
         format!("mount --bind {directory} {directory} && mount -o remount,bind,ro {directory}");
     secondary.run(&["sh", "-c", &script]).expect("it is mounted again");
     let hits = machines::power_loss(trial);
-    trial.wait_for_another_primary(primary);
+    let is_strict = trial.cluster.application == Application::Strict;
+    if is_strict {
+        // Only one node can store the ledger until the fenced one is back, which may then lead again.
+        trial.wait_for_a_write();
+        assert_ne!(trial.primary(), secondary, "it cannot store its own promotion");
+    } else {
+        trial.wait_for_another_primary(primary);
+    }
     secondary.run(&["umount", directory]).expect("it was mounted");
+    if is_strict {
+        trial.order(&["crm_resource", "--cleanup", "--resource", "app"]);
+    }
     hits
 }
 
