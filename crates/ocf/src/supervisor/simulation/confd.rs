@@ -172,6 +172,8 @@ impl World {
             it.at_primary = if is_cut { Socket::Lost } else { Socket::Closed };
             self.emit(primary, HaEvent::SecondaryDied(Node::new(name(secondary).as_str(), "")));
         }
+        // A commit that waited for it is acknowledged before the supervisor can react.
+        self.replicate();
     }
 
     /// Something resets a secondary's connection.
