@@ -64,6 +64,11 @@ impl Record {
                 assert_eq!(message.payload.len(), length(number(0)), "it is whole");
                 self.message(message.from, number(0), number(4) != 0);
             }
+            // libcpg drops these silently, so they are not steps that members can be compared by.
+            Event::Missed { from, len, .. } => {
+                assert!(*len > MAX_PAYLOAD, "only a fragmented message can be missed");
+                assert!(!self.has_heard(*from), "{from} was missed after its first message");
+            }
             other => panic!("a member was told {other:?}"),
         }
     }
@@ -105,6 +110,15 @@ impl Record {
         if is_last {
             told.ended.push(from);
         }
+    }
+
+    /// Whether a message of `sender` has arrived since it last entered the view.
+    fn has_heard(&self, sender: Address) -> bool {
+        let is_absent =
+            |step: &Step| matches!(step, Step::View(view) if !view.members.contains(&sender));
+        let told = self.told();
+        let mut since = told.steps.iter().rev().take_while(|step| !is_absent(step));
+        since.any(|step| matches!(step, Step::Message(from, _) if *from == sender))
     }
 
     /// The members of the last view.
