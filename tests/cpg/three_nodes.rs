@@ -1,6 +1,6 @@
 //! Members on three nodes, one of them a program in C: all see the same.
 
-use corosync_cpg::{Address, Event, NodeId, Reason};
+use corosync_cpg::{Address, Event, Events, Member, NodeId, Reason};
 use quorate_fixtures::live::Signal;
 
 use crate::support::{CMember, Cluster, client, on_clusters, run, until_members};
@@ -96,30 +96,45 @@ fn a_node_that_dies_takes_its_members_along() {
     });
 }
 
-/// A node that is cut off, comes back, and is shut down: three reasons.
+/// A node is partitioned and returns, its member disconnects, and the node shuts down.
 #[test]
 fn members_tell_why_they_came_and_went() {
     on_clusters(3, |cluster| {
         run(&cluster.nodes[2], async || {
-            // A member as long as this function runs; nothing has to read its events.
-            let client = client(1003, |b| b).await;
-            let (other, _events) = client.join("g").await.unwrap();
-            run(&cluster.nodes[0], async || watch_go_and_come(cluster, other.address()).await);
+            // Nothing has to read their events.
+            let closing = client(1003, |b| b).await.join("g").await.unwrap();
+            let (staying, _events) = client(1004, |b| b).await.join("g").await.unwrap();
+            let staying = staying.address();
+            run(&cluster.nodes[0], async || watch_go_and_come(cluster, closing, staying).await);
         });
     });
 }
 
-async fn watch_go_and_come(cluster: &Cluster, other: Address) {
+async fn watch_go_and_come(cluster: &Cluster, closing: (Member, Events), staying: Address) {
+    let others = [closing.0.address(), staying];
+    let sorted = |changes: &[(Address, Reason)]| {
+        let mut changes = changes.to_vec();
+        changes.sort_by_key(|(member, _)| *member);
+        changes
+    };
     let client = client(1001, |b| b).await;
     let (_member, mut events) = client.join("g").await.unwrap();
-    until_members(&mut events, 2).await;
+    until_members(&mut events, 3).await;
     cluster.network().cut(3);
     let now = until_members(&mut events, 1).await;
-    assert_eq!(*now.left, [(other, Reason::NodeDown)]);
+    assert_eq!(sorted(&now.left), others.map(|member| (member, Reason::NodeDown)));
     cluster.network().heal(3);
+    let now = until_members(&mut events, 3).await;
+    assert_eq!(sorted(&now.joined), others.map(|member| (member, Reason::NodeUp)));
+    drop(closing);
     let now = until_members(&mut events, 2).await;
-    assert_eq!(*now.joined, [(other, Reason::NodeUp)]);
+    assert_eq!(*now.left, [(others[0], Reason::ProcDown)]);
+    // A daemon that shuts down queues a `ProcDown` for each member, and exits without waiting for the
+    // token. The message goes out only if the token arrives first.
     cluster.nodes[2].end(Signal::TERM);
     let now = until_members(&mut events, 1).await;
-    assert_eq!(*now.left, [(other, Reason::ProcDown)]);
+    assert!(
+        matches!(*now.left, [(member, Reason::ProcDown | Reason::NodeDown)] if member == staying),
+        "{now:?}"
+    );
 }
