@@ -35,6 +35,26 @@ async fn options_set_the_call_timeout() {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_real_node_takes_precedence_over_the_local_alias() {
+    let fake = FakeCorosync::start([1, 4_294_967_294]).unwrap();
+    let client = options(&fake).connect().await.unwrap();
+    client.set_votes(4_294_967_294, 2).await.unwrap();
+    sleep(SECOND).await;
+    let info = client.get_info(4_294_967_294).await.unwrap();
+    assert_eq!((info.node_id.get(), info.votes), (4_294_967_294, 2));
+    let local = client.local_info().await.unwrap();
+    assert_eq!((local.node_id.get(), local.votes), (1, 1));
+}
+
+#[tokio::test]
+async fn the_local_alias_changes_no_votes() {
+    let fake = FakeCorosync::start([1]).unwrap();
+    let client = options(&fake).connect().await.unwrap();
+    let error = client.set_votes(NodeId::LOCAL, 2).await.unwrap_err();
+    assert_eq!(error.status(), Some(CsError::NameNotFound));
+}
+
 #[tokio::test]
 async fn error_kinds_match_their_failures() {
     let fake = FakeCorosync::start([1]).unwrap();
@@ -51,10 +71,7 @@ async fn error_kinds_match_their_failures() {
 
     let client = options(&fake).connect().await.unwrap();
     assert_eq!(client.get_info(9).await.unwrap_err().kind(), ErrorKind::Status);
-    assert_eq!(
-        client.set_votes(NodeId::LOCAL, 1).await.unwrap_err().kind(),
-        ErrorKind::InvalidArgument
-    );
+    assert_eq!(client.set_votes(0, 1).await.unwrap_err().kind(), ErrorKind::InvalidArgument);
     let _first = client.track(TrackFlags::CHANGES, 0).await.unwrap();
     let second = client.track(TrackFlags::CHANGES, 0).await;
     assert_ne!(second.err().map(|error| error.kind()), Some(ErrorKind::AlreadyTracking));
@@ -86,6 +103,8 @@ async fn extra_info_round_trips() {
     client.qdevice_register("Q").await.unwrap();
     client.set_qdevice_extra_info(b"info").await.unwrap();
     assert_eq!(client.qdevice_extra_info(1).await.unwrap(), b"info");
+    let of_device = client.qdevice_extra_info(0).await.unwrap();
+    assert_eq!(client.qdevice_extra_info(NodeId::LOCAL).await.unwrap(), of_device);
 }
 
 #[tokio::test(start_paused = true)]

@@ -3,8 +3,8 @@
 use std::panic::{RefUnwindSafe, UnwindSafe};
 
 use crate::{
-    Builder, Client, Corosync3, Error, Event, LossReason, NodeId, QuorumView, Track, UnknownEvent,
-    Watch,
+    Builder, Client, Corosync3, CsError, Error, Event, LossReason, NodeId, QuorumView, Track,
+    UnknownEvent, Watch,
 };
 
 #[doc(hidden)]
@@ -19,10 +19,11 @@ pub type GapReason = LossReason;
 #[deprecated(note = "use `UnknownEvent`")]
 pub type UnknownNotification = UnknownEvent;
 
-/// Maps `NodeId::LOCAL` to the 0 that it stands for on the wire.
+/// Whether a query for `node` has to be repeated for node 0, the value that `NodeId::LOCAL` used to
+/// have. A real node with that id takes precedence.
 #[expect(deprecated, reason = "this implements it")]
-pub(crate) fn wire_id(node: NodeId) -> NodeId {
-    if node == NodeId::LOCAL { NodeId::new(0) } else { node }
+pub(crate) fn means_local(node: NodeId, error: &Error) -> bool {
+    node == NodeId::LOCAL && error.status() == Some(CsError::NotExist)
 }
 
 impl Client {
@@ -35,7 +36,11 @@ impl Client {
     #[doc(hidden)]
     #[deprecated(note = "aborts corosync 2; use `extra_info(Corosync3).get`")]
     pub async fn qdevice_extra_info(&self, node: impl Into<NodeId>) -> Result<Vec<u8>, Error> {
-        self.extra_info(Corosync3).get(wire_id(node.into())).await.map(Vec::from)
+        let (node, extra) = (node.into(), self.extra_info(Corosync3));
+        match extra.get(node).await {
+            Err(error) if means_local(node, &error) => extra.get(0).await.map(Vec::from),
+            outcome => outcome.map(Vec::from),
+        }
     }
 }
 

@@ -45,7 +45,10 @@ impl Client {
                 "there is no node 0; use `local_info` for the local node",
             ));
         }
-        self.info(Some(crate::compat::wire_id(node))).await
+        match self.info(Some(node)).await {
+            Err(error) if crate::compat::means_local(node, &error) => self.local_info().await,
+            outcome => outcome,
+        }
     }
 
     /// Sends a cheap request, and returns how long the answer took.

@@ -58,7 +58,7 @@ impl Client {
     #[doc(alias = "votequorum_setvotes")]
     #[doc(alias = "setvotes")]
     pub async fn set_votes(&self, node: impl Into<NodeId>, votes: u32) -> Result<(), Error> {
-        let node = crate::compat::wire_id(node.into());
+        let node = node.into();
         if node == NodeId::QDEVICE {
             return Err(Error::invalid_input(
                 "node 0 is the quorum device here, not the local node; pass the node's id, or use \
