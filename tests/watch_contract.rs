@@ -98,6 +98,22 @@ macro_rules! contract {
             }
 
             #[tokio::test(start_paused = true)]
+            async fn now_is_never_stale_and_does_not_consume_a_change() {
+                let (daemon, mut watch) = $start;
+                assert_eq!(watch.now().known().map($nodes), Some(3));
+                daemon.remove(3).await;
+                // Unknown if the new state takes a request.
+                assert!(matches!(watch.now().known().map($nodes), None | Some(2)));
+                let changed = timeout(IDLE, watch.changed()).await.unwrap();
+                assert_eq!(changed.unwrap().known().map($nodes), Some(2));
+                assert_eq!(watch.now().known().map($nodes), Some(2));
+                daemon.stop().await;
+                sleep(IDLE).await;
+                assert!(watch.now().known().is_none());
+                assert!(watch.wait_for(|_| false).await.unwrap_err().is_closed());
+            }
+
+            #[tokio::test(start_paused = true)]
             async fn a_waiting_task_is_woken() {
                 let (daemon, mut watch) = $start;
                 let waiting = tokio::spawn(async move {

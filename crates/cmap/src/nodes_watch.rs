@@ -1,4 +1,5 @@
 use std::pin::Pin;
+use std::sync::{Mutex, PoisonError};
 use std::task::{Context, Poll};
 
 use futures_core::Stream;
@@ -52,8 +53,12 @@ pub enum NodesState {
 #[derive(Debug)]
 #[must_use = "watching stops when this is dropped"]
 pub struct NodesWatch {
-    inner: Watcher<NodesSource>,
+    inner: Watcher<Locked>,
 }
+
+/// Lets [`NodesWatch::now`] take events through a shared reference.
+#[derive(Debug)]
+struct Locked(Mutex<NodesSource>);
 
 #[derive(Debug)]
 struct NodesSource {
@@ -96,7 +101,7 @@ impl Client {
             retrying: false,
             error: None,
         };
-        Ok(NodesWatch { inner: Watcher::new(source, NodesState::Known(nodes)) })
+        Ok(NodesWatch { inner: Watcher::new(Locked(Mutex::new(source)), NodesState::Known(nodes)) })
     }
 }
 
@@ -111,8 +116,16 @@ impl NodesState {
 }
 
 impl NodesWatch {
-    /// Returns the state most recently seen. For the current one, which takes requests, use
-    /// [`wait_for(|_| true)`](Self::wait_for).
+    /// Returns the current state, after receiving what the daemon has sent.
+    ///
+    /// This neither blocks nor reads the table. After a change the state is [`NodesState::Unknown`]
+    /// until one of the asynchronous methods has read it again; [`wait_for(|_| true)`](Self::wait_for)
+    /// does just that.
+    pub fn now(&self) -> NodesState {
+        self.inner.source().0.lock().unwrap_or_else(PoisonError::into_inner).now()
+    }
+
+    /// Returns the state most recently seen, which may be out of date. See [`now`](Self::now).
     pub fn last(&self) -> &NodesState {
         self.inner.last()
     }
@@ -160,6 +173,27 @@ impl Stream for NodesWatch {
 }
 
 impl NodesSource {
+    fn now(&mut self) -> NodesState {
+        self.readers.iter().for_each(Reader::catch_up);
+        self.take_events();
+        let is_live = self.error.is_none() && self.is_connected();
+        self.nodes.clone().filter(|_| is_live).map_or(NodesState::Unknown, NodesState::Known)
+    }
+
+    fn is_connected(&self) -> bool {
+        self.readers.iter().all(|reader| reader.view().is_some())
+    }
+
+    fn take_events(&mut self) {
+        for reader in &mut self.readers {
+            match reader.try_take_all() {
+                Ok(items) if items.is_empty() => {}
+                Ok(_) => (self.nodes, self.version) = (None, self.version + 1),
+                Err(error) => self.error = Some(error),
+            }
+        }
+    }
+
     fn poll_nodes(&mut self, cx: &mut Context<'_>) -> Poll<Result<NodesState, Error>> {
         loop {
             for reader in &mut self.readers {
@@ -168,7 +202,7 @@ impl NodesSource {
                     (self.nodes, self.version) = (None, self.version + 1);
                 }
             }
-            if self.readers.iter().any(|reader| reader.view().is_none()) {
+            if !self.is_connected() {
                 self.nodes = None;
                 self.fetch.cancel();
                 return Poll::Ready(Ok(NodesState::Unknown));
@@ -194,7 +228,13 @@ impl NodesSource {
     }
 }
 
-impl Source for NodesSource {
+impl Locked {
+    fn get_mut(&mut self) -> &mut NodesSource {
+        self.0.get_mut().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Source for Locked {
     type State = NodesState;
     type Error = Error;
 
@@ -203,20 +243,15 @@ impl Source for NodesSource {
         cx: &mut Context<'_>,
         _: &NodesState,
     ) -> Poll<Result<NodesState, Error>> {
-        if let Some(error) = &self.error {
+        let source = self.get_mut();
+        if let Some(error) = &source.error {
             return Poll::Ready(Err(error.clone()));
         }
-        self.poll_nodes(cx).map_err(|error| self.error.insert(error).clone())
+        source.poll_nodes(cx).map_err(|error| source.error.insert(error).clone())
     }
 
     fn poll_current(&mut self, cx: &mut Context<'_>) -> Poll<NodesState> {
-        for reader in &mut self.readers {
-            match reader.try_take_all() {
-                Ok(items) if items.is_empty() => {}
-                Ok(_) => (self.nodes, self.version) = (None, self.version + 1),
-                Err(error) => self.error = Some(error),
-            }
-        }
+        self.get_mut().take_events();
         self.poll_update(cx, &NodesState::Unknown).map(Result::unwrap_or_default)
     }
 }
