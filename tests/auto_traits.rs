@@ -58,3 +58,29 @@ fn futures_are_send(
     is_send(confd.status());
     is_send(confd.be_secondary_joined("node1", node));
 }
+
+/// Never called: it only has to compile.
+#[expect(dead_code, reason = "the compiler checks the futures")]
+fn futures_of_watches_are_send(
+    (votes, quorum): (&mut votequorum::Watch, &mut quorum::Watch),
+    (nodes, confd): (&mut cmap::NodesWatch, &mut confd_ha::Watch),
+) {
+    is_send(votes.changed());
+    is_send(votes.wait_for(|_| true));
+    is_send(quorum.changed());
+    is_send(quorum.wait_for(|_| true));
+    is_send(nodes.changed());
+    is_send(nodes.wait_for(|_| true));
+    is_send(confd.changed());
+    is_send(confd.wait_for(|_| true));
+}
+
+/// Never called: it only has to compile.
+#[expect(dead_code, reason = "the compiler checks the futures")]
+fn futures_of_groups_are_send(member: cpg::Member, mut group: cpg::view::Group) {
+    is_send(member.leave());
+    is_send(cpg::view::Group::join("example"));
+    is_send(cpg::view::Group::builder().join("example"));
+    is_send(group.next());
+    is_send(group);
+}
