@@ -1,6 +1,8 @@
 //! A replicated counter. Run it once on every node: each line of standard input adds one.
-//! Answers never contradict each other while a replica that has the latest sum keeps running.
-//! Each node has one vote. The guide, "Replicated state", explains when a side may answer.
+//! Answers never contradict each other while a replica that has the latest sum keeps running, each
+//! node has one vote, and the expected votes count all nodes. Lowering them, by hand or through
+//! `last_man_standing` or `allow_downscale`, lets a stale replica answer.
+//! The guide, "Replicated state", explains when a side may answer.
 
 use std::{collections::VecDeque, error::Error};
 
