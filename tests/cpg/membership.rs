@@ -14,7 +14,7 @@ use quorate_fixtures::live::Signal;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use tokio::time::{Instant, sleep};
 
-use crate::lab::{Lab, THREE, simulate};
+use crate::lab::{Lab, Setup, THREE, simulate};
 use crate::support::{client, next_configuration, next_message, on_a_node, on_clusters, run};
 
 #[test]
@@ -50,6 +50,22 @@ fn a_join_does_not_inherit_the_events_of_one_that_timed_out() {
     });
 }
 
+/// The fake's daemons differ in their socket names, the real ones in their network namespaces.
+#[test]
+fn abandoned_joins_on_different_daemons_are_independent() {
+    THREE.on_both(async |lab| {
+        lab.signal(3, Signal::KILL);
+        for node in [1, 2] {
+            let hasty = lab.join(node, "twice", |b| b.call_timeout(Duration::from_millis(100)));
+            // On a busy machine, a real ring may have recovered by now.
+            assert!(hasty.await.is_err() || matches!(lab, Lab::Live(..)));
+        }
+        let (member, mut events) = lab.join(2, "twice", |b| b).await.unwrap();
+        member.send("x").await.unwrap();
+        assert_eq!(next_message(&mut events).await.from, member.address());
+    });
+}
+
 #[test]
 fn a_member_that_is_removed_with_another_programs_join_gets_an_error() {
     THREE.on_fake(async |lab| {
@@ -77,19 +93,27 @@ fn a_member_that_is_removed_with_another_programs_join_gets_an_error() {
 
 #[test]
 fn a_join_between_fragments_is_told_of_the_missed_message() {
-    THREE.on_both(async |lab| {
+    // No node fails here, so a long token timeout costs little and keeps the ring together under load.
+    Setup { nodes: 2, device: false, token: Duration::from_secs(5) }.on_both(async |lab| {
         let (sender, mut old) = lab.join(1, "g", |b| b).await.unwrap();
-        let long = Bytes::from(vec![7; MAX_PAYLOAD + 1]);
+        let long = Bytes::from(vec![7; 2 * MAX_PAYLOAD + 1]);
         if let Lab::Fake(fake) = lab {
             fake.inject_newest(Fault::DelayReplies(Duration::from_millis(4)));
         }
-        // Whether a join lands between the fragments is a race, so repeat until one has.
-        for delay in (0..16).cycle().take(160) {
+        // Whether a join lands between the fragments is a race. Each miss shifts the join's start,
+        // in milliseconds after that of the send, towards the other outcome.
+        let mut offset = 0_i64;
+        let delay = |ms: i64| sleep(Duration::from_millis(ms.max(0).unsigned_abs()));
+        for attempt in 1..=500 {
+            let sending = async {
+                delay(-offset).await;
+                sender.send(long.clone()).await
+            };
             let joining = async {
-                sleep(Duration::from_millis(delay)).await;
+                delay(offset).await;
                 lab.join(2, "g", |b| b).await.unwrap()
             };
-            let (sent, (newcomer, mut new)) = tokio::join!(sender.send(long.clone()), joining);
+            let (sent, (newcomer, mut new)) = tokio::join!(sending, joining);
             sent.unwrap();
             sender.send("end").await.unwrap();
             while next_configuration(&mut old).await.members.len() < 2 {}
@@ -106,10 +130,11 @@ fn a_join_between_fragments_is_told_of_the_missed_message() {
             assert_eq!(len, due);
             newcomer.leave().await.unwrap();
             if missed {
-                return println!("a join landed between fragments");
+                return println!("join {attempt} landed between fragments");
             }
+            offset += if len == long.len() { 3 } else { -3 };
         }
-        assert!(matches!(lab, Lab::Live(..)), "the fake's delays leave room for a join");
+        panic!("no join landed between fragments");
     });
 }
 

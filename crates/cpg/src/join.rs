@@ -6,6 +6,7 @@
 //! its successor, which retries.
 
 use std::collections::BTreeSet;
+use std::os::unix::fs::MetadataExt;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, ready};
@@ -26,7 +27,6 @@ const CLOSE_GRACE: Duration = Duration::from_secs(2);
 
 const RETRY_DELAY: Duration = Duration::from_millis(20);
 
-type Key = (GroupName, u32);
 type Subscribe = Pin<Box<dyn Future<Output = Result<Reader<Cpg>, Error>> + Send + Sync>>;
 
 pub(crate) async fn join(builder: &Builder, group: GroupName) -> Result<(Member, Events), Error> {
@@ -41,12 +41,12 @@ pub(crate) async fn join(builder: &Builder, group: GroupName) -> Result<(Member,
 }
 
 async fn subscribe(client: &Client<Cpg>, topic: &Topic) -> Result<Reader<Cpg>, Error> {
-    let key = (topic.group.clone(), topic.pid);
+    let key = Key::new(client, topic);
     // The latest refusal that no abandoned attempt explains, and the time of the first.
     let mut refused: Option<(Error, Instant)> = None;
     let attempts = async {
         loop {
-            match Attempt::new(client, topic).await {
+            match Attempt::new(client, topic, key.clone()).await {
                 Err(error) if error.status() == Some(CsError::Exist) => {
                     let since = refused.take().map_or_else(Instant::now, |(_, since)| since);
                     if !abandoned().contains(&key) {
@@ -68,6 +68,26 @@ async fn subscribe(client: &Client<Cpg>, topic: &Topic) -> Result<Reader<Cpg>, E
     })
 }
 
+/// Identifies a member among those of all daemons that this process reaches.
+#[derive(Clone, Eq, Ord, PartialEq, PartialOrd)]
+struct Key {
+    /// The inode of the network namespace, which scopes abstract sockets. `None` without `/proc`.
+    network: Option<u64>,
+    /// The name and location of the daemon's socket.
+    socket: String,
+    group: GroupName,
+    pid: u32,
+}
+
+impl Key {
+    fn new(client: &Client<Cpg>, topic: &Topic) -> Self {
+        let network = std::fs::metadata("/proc/thread-self/ns/net").ok().map(|file| file.ino());
+        // Options are not comparable, so this takes their text, without those that select no daemon.
+        let socket = client.connect_options().timeout(Duration::ZERO).server_uids([]).shm_root("");
+        Self { network, socket: format!("{socket:?}"), group: topic.group.clone(), pid: topic.pid }
+    }
+}
+
 /// A JOIN that completes in the background if it is dropped.
 struct Attempt {
     key: Key,
@@ -76,8 +96,7 @@ struct Attempt {
 }
 
 impl Attempt {
-    fn new(client: &Client<Cpg>, topic: &Topic) -> Self {
-        let key = (topic.group.clone(), topic.pid);
+    fn new(client: &Client<Cpg>, topic: &Topic, key: Key) -> Self {
         let (client, topic) = (client.with_timeout(None), topic.clone());
         let subscribe = Box::pin(async move { client.subscribe(topic, Begin::Snapshot).await });
         Self { key, runtime: Handle::current(), subscribe: Some(subscribe) }
