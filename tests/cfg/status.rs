@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use quorate::cfg::{Client, CsError, ErrorKind};
+use quorate::cfg::{Client, CsError, ErrorKind, NodeStatus};
 use quorate_fixtures::live::Config;
 
 use crate::live::{Cluster, Node, on_live_nodes, over_both_transports};
@@ -33,11 +33,14 @@ fn what_a_single_node_tells() {
 
 /// Asserts that the interfaces of a node are those that `corosync-cfgtool` prints, with this status.
 fn interfaces_are_as_printed(node: &Node, status: &str) {
-    let interfaces = node.run(async || {
+    let print = || {
+        let text = node.tool("corosync-cfgtool", &["-s", "-b"]);
+        text.contains(&format!("\tstatus\t= {status}\n")).then_some(text)
+    };
+    let (text, interfaces) = node.when_stable(print, async || {
         let client = Client::connect().await.unwrap();
         client.ring_status().await.unwrap()
     });
-    let text = node.tool("corosync-cfgtool", &["-s", "-b"]);
     for interface in &*interfaces {
         assert_eq!(interface.status.to_str_lossy(), status);
         let name = interface.name.to_str_lossy();
@@ -61,36 +64,42 @@ fn an_address_that_is_left_out() {
     });
 }
 
+/// What `corosync-cfgtool` prints and the client returns for nodes 2 and 3, once the tool shows just
+/// these nodes as reachable and connected.
+fn statuses_of_peers(node: &Node, reachable: &[u32]) -> (String, [NodeStatus; 2]) {
+    let print = || {
+        let text = node.tool("corosync-cfgtool", &["-n"]);
+        // `LINK: 0 udp (10.9.8.1->10.9.8.2) enabled connected mtu: 1397`; the MTU may still grow.
+        let text: String = text.lines().filter_map(|line| line.split("mtu").next()).collect();
+        let is_listed = |id| text.contains(&format!("nodeid: {id} reachable"));
+        let is_expected = [2, 3].iter().all(|id| is_listed(id) == reachable.contains(id))
+            && text.matches("enabled connected").count() == reachable.len();
+        is_expected.then_some(text)
+    };
+    node.when_stable(print, async || {
+        let client = Client::connect().await.unwrap();
+        [client.node_status(2).await.unwrap(), client.node_status(3).await.unwrap()]
+    })
+}
+
 #[test]
 fn links_of_a_cluster() {
     over_both_transports(|qb_ipc_type| {
         let cluster = Cluster::start(3, qb_ipc_type);
-        let text = cluster.node(1).tool("corosync-cfgtool", &["-n"]);
-        cluster.node(1).run(async || {
-            let client = Client::connect().await.unwrap();
-            for id in [2u32, 3] {
-                let status = client.node_status(id).await.unwrap();
-                assert!(status.reachable && !status.external, "{status:?}");
-                let enabled: Vec<_> = status.links.iter().filter(|link| link.enabled).collect();
-                let [link] = enabled[..] else { panic!("{enabled:?}") };
-                assert!(link.connected, "{link:?}");
-                // `LINK: 0 udp (10.9.8.1->10.9.8.2) enabled connected mtu: 1397`; the last may grow yet.
-                let line = format!("({}->{}) enabled connected", link.src, link.dst);
-                assert!(text.contains(&line), "{line} in {text}");
-            }
-        });
-        interfaces_are_as_printed(cluster.node(1), "n33");
+        let node = cluster.node(1);
+        let (text, statuses) = statuses_of_peers(node, &[2, 3]);
+        for status in statuses {
+            assert!(status.reachable && !status.external, "{status:?}");
+            let enabled: Vec<_> = status.links.iter().filter(|link| link.enabled).collect();
+            let [link] = enabled[..] else { panic!("{enabled:?}") };
+            assert!(link.connected, "{link:?}");
+            let line = format!("({}->{}) enabled connected", link.src, link.dst);
+            assert!(text.contains(&line), "{line} in {text}");
+        }
+        interfaces_are_as_printed(node, "n33");
         cluster.network().cut(2);
-        cluster.node(1).wait_for_members(2);
-        cluster.node(1).run(async || {
-            let client = Client::connect().await.unwrap();
-            // knet may notice later than totem.
-            while client.node_status(2).await.unwrap().reachable {
-                tokio::task::yield_now().await;
-            }
-            assert!(client.node_status(3).await.unwrap().reachable);
-        });
-        interfaces_are_as_printed(cluster.node(1), "n13");
+        assert_eq!(statuses_of_peers(node, &[3]).1.map(|status| status.reachable), [false, true]);
+        interfaces_are_as_printed(node, "n13");
         cluster.network().heal(2);
     });
 }

@@ -15,24 +15,28 @@ fn members(nodes: &Nodes) -> Vec<u32> {
 fn a_node_leaves_and_comes_back() {
     over_both_transports(|qb_ipc_type| {
         let cluster = Cluster::start(3, qb_ipc_type);
+        let read = || {
+            let nodes = cluster.node(1).run(async || Client::connect().await?.nodes().await);
+            Some(nodes.unwrap()).filter(|nodes| members(nodes) == [1, 2, 3])
+        };
+        let (first, (watched, configured)) = cluster.node(1).when_stable(read, async || {
+            let client = Client::connect().await.unwrap();
+            let watch = client.watch_nodes().await.unwrap();
+            (watch.last().clone(), client.configured_nodes().await.unwrap())
+        });
+        assert_eq!((watched.known(), &configured), (Some(&first), &first));
         cluster.node(1).run(async || {
             let client = Client::connect().await.unwrap();
             let mut watch = client.watch_nodes().await.unwrap();
-            let first = watch.last().known().unwrap();
-            assert_eq!(*first, client.nodes().await.unwrap());
-            assert_eq!(*first, client.configured_nodes().await.unwrap());
-            assert_eq!(members(first), [1, 2, 3]);
             let two = first.by_name("n2").unwrap();
             assert_eq!((two.id.get(), two.position), (2, Some(1)));
             assert_eq!(two.addresses[&0], "10.9.8.2");
             assert!(two.ip.as_ref().unwrap().contains("10.9.8.2"), "{two:?}");
             let joins = two.join_count.unwrap();
-            let mut until = async |wanted: &[u32]| loop {
-                let state = timeout(LONG, watch.changed()).await.expect("in time").unwrap();
-                let nodes = state.known().expect("corosync answers");
-                if members(nodes) == wanted {
-                    return nodes.clone();
-                }
+            let mut until = async |wanted: &[u32]| {
+                let reached = watch
+                    .wait_for(|state| state.known().is_some_and(|nodes| members(nodes) == wanted));
+                timeout(LONG, reached).await.expect("in time").unwrap().known().unwrap().clone()
             };
             cluster.node(2).corosync().end(Signal::TERM);
             let nodes = until(&[1, 3]).await;

@@ -2,8 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use quorate_fixtures::live::{Config, Corosync, Namespace, Network, QbIpcType, available};
+
+/// The token timeout of a cluster: long enough for several clusters on two processors.
+const TOKEN: Duration = Duration::from_secs(1);
 
 /// A real corosync, and clients that run in its namespace; ended when this is dropped.
 #[derive(Debug)]
@@ -32,6 +36,23 @@ impl Node {
             let is_quorate = status.get("Quorate").is_some_and(|quorate| quorate == "Yes");
             nodes == Some(count) && (is_quorate || self.0.config().has_qdevice())
         });
+    }
+
+    /// Returns a reference value and the result of a query, both from the same state of the cluster.
+    ///
+    /// On a busy machine a ring or link may break at any time. So this repeats until `reference`
+    /// returns the same `Some` before and after the query.
+    pub(crate) fn when_stable<R: PartialEq, T: Send>(
+        &self,
+        reference: impl Fn() -> Option<R>,
+        query: impl AsyncFn() -> T + Sync,
+    ) -> (R, T) {
+        let mut pair = None;
+        self.0.wait_until("the cluster is stable in the expected state", || {
+            pair = reference().map(|before| (before, self.run(async || query().await)));
+            pair.as_ref().is_some_and(|(before, _)| reference().as_ref() == Some(before))
+        });
+        pair.expect("the wait has ended")
     }
 
     /// The daemon itself.
@@ -72,7 +93,7 @@ impl Cluster {
     /// Starts `count` nodes, with ids from 1 on, and waits until all are members.
     pub(crate) fn start(count: usize, qb_ipc_type: QbIpcType) -> Self {
         let network = Network::new(count);
-        let config = Config::cluster(qb_ipc_type, count);
+        let config = Config::cluster(qb_ipc_type, count).token(TOKEN);
         let node = |id| Node(Corosync::new(&config, Arc::clone(network.namespace(id))));
         let nodes: Vec<_> = (1..=count).map(node).collect();
         nodes.iter().for_each(|node| node.0.start());

@@ -14,7 +14,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 use votequorum::Vote;
 
-use crate::support::Cluster;
+use crate::support::{Cluster, TOKEN};
 
 /// A scenario that takes longer hangs. Also the timeouts of the quorum device, which never expire.
 const PATIENCE: Duration = Duration::from_secs(200);
@@ -26,7 +26,7 @@ pub(crate) struct Setup {
     pub(crate) token: Duration,
 }
 
-pub(crate) const THREE: Setup = Setup { nodes: 3, device: false, token: Duration::from_secs(1) };
+pub(crate) const THREE: Setup = Setup { nodes: 3, device: false, token: TOKEN };
 
 pub(crate) enum Lab {
     Fake(FakeCorosync),

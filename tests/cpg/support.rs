@@ -10,6 +10,9 @@ use quorate_fixtures::live::{
     Config, Corosync, Namespace, Network, QbIpcType, available, c_program,
 };
 
+/// The token timeout of a cluster: long enough for several clusters on two processors.
+pub(crate) const TOKEN: Duration = Duration::from_secs(1);
+
 /// Nodes that reach each other.
 pub(crate) struct Cluster {
     pub(crate) nodes: Vec<Corosync>,
@@ -19,7 +22,7 @@ pub(crate) struct Cluster {
 impl Cluster {
     fn start(count: usize, qb_ipc_type: QbIpcType) -> Self {
         if count > 1 {
-            return Self::with_config(count, &Config::cluster(qb_ipc_type, count));
+            return Self::with_config(count, &Config::cluster(qb_ipc_type, count).token(TOKEN));
         }
         let node = Corosync::new(&Config::single(qb_ipc_type), Arc::new(Namespace::new()));
         Self::boot(vec![node], None)

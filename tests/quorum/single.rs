@@ -24,7 +24,7 @@ async fn current(track: &mut Track) -> (RingId, bool) {
 }
 
 /// What `corosync-quorumtool` prints.
-pub(crate) fn ring_of_tool(node: &Node) -> RingId {
+fn ring_of_tool(node: &Node) -> RingId {
     node.fields("corosync-quorumtool", &["-s"])["Ring ID"].parse().unwrap()
 }
 

@@ -1,61 +1,95 @@
 //! Which nodes join, leave, or were out.
+//!
+//! A busy machine may split a ring at any time. So these tests expect no fixed sequence of rings:
+//! they check each one against those before it.
 
-use quorate::quorum::{Client, Event, NodelistNotification, Track, TrackFlags};
+use std::collections::BTreeSet;
+
+use quorate::quorum::{Client, Event, NodeId, NodelistNotification, Track, TrackFlags};
 use quorate_fixtures::live::Signal;
 use tokio::time::timeout;
 
 use crate::LONG;
 use crate::live::{Cluster, Node, over_both_transports};
-use crate::single::ring_of_tool;
 
-/// The next membership change, and whether it left the partition quorate.
-async fn change(track: &mut Track) -> (NodelistNotification, bool) {
-    let mut nodelist = None;
+type Ids = BTreeSet<u32>;
+
+fn ids(nodes: &[NodeId]) -> Ids {
+    nodes.iter().map(|node| node.get()).collect()
+}
+
+/// The nodelists of the next membership change. All but the last are of rings that were superseded.
+async fn change(track: &mut Track) -> Vec<NodelistNotification> {
+    let mut nodelists = Vec::new();
     loop {
         match timeout(LONG, track.next()).await.expect("in time").expect("not the end").unwrap() {
-            Event::Nodelist(newer) => nodelist = Some(newer),
+            Event::Nodelist(nodelist) => nodelists.push(nodelist),
             Event::Quorum(quorum) => {
-                let nodelist = nodelist.expect("the nodelist comes first");
+                let nodelist = nodelists.last().expect("the nodelist comes first");
                 assert_eq!(quorum.ring_id, nodelist.ring_id);
                 assert_eq!(quorum.members, nodelist.members);
-                return (nodelist, quorum.quorate);
+                assert_eq!(quorum.quorate, quorum.members.len() >= 2, "{quorum:?}");
+                return nodelists;
             }
             other => panic!("{other:?}"),
         }
     }
 }
 
-fn ids(nodes: &[quorate::quorum::NodeId]) -> Vec<u32> {
-    let mut ids: Vec<_> = nodes.iter().map(|node| node.get()).collect();
-    ids.sort_unstable();
-    ids
+/// Follows the membership of a node, and checks every change.
+struct Follower {
+    track: Track,
+    local: u32,
+    members: Ids,
+    /// All nodes that have left so far.
+    left: Ids,
 }
 
-/// Collects changes until the ring has `count` members; returns all that joined and left on the
-/// way.
-async fn until_members(track: &mut Track, count: usize) -> (Vec<u32>, Vec<u32>, bool) {
-    let (mut joined, mut left) = (Vec::new(), Vec::new());
-    loop {
-        let (nodelist, quorate) = change(track).await;
-        joined.extend(ids(&nodelist.joined));
-        left.extend(ids(&nodelist.left));
-        if nodelist.members.len() == count {
-            return (joined, left, quorate);
+impl Follower {
+    async fn start(local: u32) -> Self {
+        let client = Client::connect().await.unwrap();
+        let mut track = client.track(TrackFlags::CHANGES).await.unwrap();
+        let members = ids(&change(&mut track).await.pop().unwrap().members);
+        Self { track, local, members, left: Ids::new() }
+    }
+
+    async fn next(&mut self) {
+        // The lists are relative to the last ring that the service activated, superseded or not.
+        let mut bases = vec![self.members.clone()];
+        for nodelist in change(&mut self.track).await {
+            let (joined, left) = (ids(&nodelist.joined), ids(&nodelist.left));
+            self.members = ids(&nodelist.members);
+            let stayed = &self.members - &joined;
+            assert!(joined.is_subset(&self.members), "{nodelist:?}");
+            assert!(stayed.contains(&self.local) && stayed.is_disjoint(&left), "{nodelist:?}");
+            assert!(bases.contains(&(&stayed | &left)), "{nodelist:?} after {bases:?}");
+            bases.push(self.members.clone());
+            self.left.extend(left);
+        }
+    }
+
+    async fn until(&mut self, members: &[u32]) {
+        while !self.members.iter().eq(members) {
+            self.next().await;
         }
     }
 }
 
 /// Asserts that a node tells the state that `corosync-quorumtool` prints.
 fn is_as_printed(node: &Node, members: usize, quorate: bool) {
-    let told = node.run(async || {
+    let print = || {
+        let mut printed = node.fields("corosync-quorumtool", &["-s"]);
+        printed.remove("Date");
+        (printed.get("Nodes") == Some(&members.to_string())).then_some(printed)
+    };
+    let (printed, (told, nodelist)) = node.when_stable(print, async || {
         let client = Client::connect().await.unwrap();
-        assert_eq!(client.quorate().await.unwrap(), quorate);
-        change(&mut client.track(TrackFlags::CURRENT).await.unwrap()).await
+        let mut track = client.track(TrackFlags::CURRENT).await.unwrap();
+        (client.quorate().await.unwrap(), change(&mut track).await.pop().unwrap())
     });
-    let printed = node.fields("corosync-quorumtool", &["-s"]);
-    assert_eq!((told.0.ring_id, told.1), (ring_of_tool(node), quorate));
     assert_eq!(printed["Quorate"], if quorate { "Yes" } else { "No" });
-    assert_eq!((told.0.members.len(), &printed["Nodes"]), (members, &members.to_string()));
+    assert_eq!((told, nodelist.members.len()), (quorate, members));
+    assert_eq!(nodelist.ring_id, printed["Ring ID"].parse().unwrap());
 }
 
 #[test]
@@ -66,19 +100,17 @@ fn leave_cut_heal_and_join() {
             is_as_printed(cluster.node(id), 3, true);
         }
         cluster.node(1).run(async || {
-            let client = Client::connect().await.unwrap();
-            let mut track = client.track(TrackFlags::CHANGES).await.unwrap();
-            let (first, quorate) = change(&mut track).await;
-            assert_eq!((ids(&first.members), quorate), (vec![1, 2, 3], true));
+            let mut ring = Follower::start(1).await;
+            ring.until(&[1, 2, 3]).await;
             cluster.node(3).corosync().end(Signal::TERM);
-            assert_eq!(until_members(&mut track, 2).await, (vec![], vec![3], true));
+            ring.until(&[1, 2]).await;
             cluster.network().cut(2);
-            assert_eq!(until_members(&mut track, 1).await, (vec![], vec![2], false));
+            ring.until(&[1]).await;
             is_as_printed(cluster.node(1), 1, false);
             cluster.network().heal(2);
-            assert_eq!(until_members(&mut track, 2).await, (vec![2], vec![], true));
+            ring.until(&[1, 2]).await;
             cluster.node(3).corosync().start();
-            assert_eq!(until_members(&mut track, 3).await, (vec![3], vec![], true));
+            ring.until(&[1, 2, 3]).await;
         });
     });
 }
@@ -89,15 +121,18 @@ fn a_frozen_node_learns_that_it_was_out() {
     over_both_transports(|qb_ipc_type| {
         let cluster = Cluster::start(3, qb_ipc_type);
         cluster.node(3).run(async || {
-            let client = Client::connect().await.unwrap();
-            let mut track = client.track(TrackFlags::CHANGES).await.unwrap();
-            change(&mut track).await;
+            let mut ring = Follower::start(3).await;
+            ring.until(&[1, 2, 3]).await;
+            ring.left.clear();
             cluster.node(3).corosync().signal(Signal::STOP);
             std::thread::scope(|scope| {
                 scope.spawn(|| cluster.node(1).wait_for_members(2)).join().unwrap();
             });
             cluster.node(3).corosync().signal(Signal::CONT);
-            assert_eq!(until_members(&mut track, 3).await, (vec![1, 2], vec![1, 2], true));
+            while ring.left != Ids::from([1, 2]) {
+                ring.next().await;
+            }
+            ring.until(&[1, 2, 3]).await;
         });
     });
 }

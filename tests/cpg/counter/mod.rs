@@ -46,9 +46,9 @@ impl Answers {
         self.all().iter().filter(|answer| matches!(answer.said, Said::Sum(_))).count()
     }
 
-    /// Whether it refuses to answer now.
-    fn refuses(&self) -> bool {
-        self.all().iter().rev().take(5).all(|answer| answer.said == Said::MustNot)
+    /// What it said to the requests made after `start`.
+    fn since(&self, start: Instant) -> Vec<Said> {
+        self.all().iter().filter(|answer| answer.asked > start).map(|answer| answer.said).collect()
     }
 }
 
@@ -73,9 +73,13 @@ fn it_survives_partitions_and_says_when_it_must_not_answer() {
             }
             all_go_on(&[1, 2, 3]);
             cluster.network().cut(3);
-            wait_until("the minority must not answer", || answers[2].refuses());
+            let cut = Instant::now();
+            let refuses = || answers[2].since(cut).ends_with(&[Said::MustNot; 5]);
+            wait_until("the minority must not answer", refuses);
             all_go_on(&[1, 2]);
-            assert!(answers[2].refuses());
+            assert!(refuses());
+            let said = answers[2].since(cut);
+            assert!(!said.iter().any(|said| matches!(said, Said::Sum(_))), "{said:?}");
             cluster.network().heal(3);
             all_go_on(&[1, 2, 3]);
             cluster.nodes[2].signal(Signal::STOP);

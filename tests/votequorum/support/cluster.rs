@@ -1,8 +1,12 @@
 use std::sync::Arc;
+use std::time::Duration;
 
 use quorate_fixtures::live::{Config, Network};
 
 use super::{Node, QbIpcType};
+
+/// The token timeout of a cluster: long enough for several clusters on two processors.
+const TOKEN: Duration = Duration::from_secs(1);
 
 /// Several nodes that reach each other over a bridge of their own.
 #[derive(Debug)]
@@ -20,7 +24,7 @@ impl Cluster {
         adapt: impl Fn(Config) -> Config,
     ) -> Self {
         let network = Network::new(count);
-        let config = adapt(Config::cluster(qb_ipc_type, count));
+        let config = adapt(Config::cluster(qb_ipc_type, count).token(TOKEN));
         let node = |id| Node::new(&config, Arc::clone(network.namespace(id)));
         let nodes: Vec<_> = (1..=count).map(node).collect();
         nodes.iter().for_each(Node::spawn);
