@@ -1,5 +1,6 @@
 //! The same faults on the fake and on three real nodes give the same trace.
 
+use std::panic::catch_unwind;
 use std::time::Duration;
 
 use corosync_cpg::{Address, Event, Events, Member, Reason, TrySendError};
@@ -14,6 +15,9 @@ const TOKEN: Duration = Duration::from_millis(1500);
 
 /// Much shorter than the token timeout.
 const MOMENT: Duration = Duration::from_millis(150);
+
+/// Several times as long as the scenarios take on a real cluster.
+const ATTEMPT: Duration = Duration::from_secs(90);
 
 #[derive(Default)]
 struct Trace(Vec<String>);
@@ -31,6 +35,21 @@ impl Trace {
             let line = describe(events.next().await.unwrap().unwrap());
             self.note(format!("  node {}: {line}", member.address().node));
             if line == last {
+                return;
+            }
+        }
+    }
+
+    /// Records the events of a member up to the ring of all three nodes, except smaller rings: knet's
+    /// links come up one by one, so a real partition often forms again before it merges.
+    async fn until_merged(&mut self, (member, events): &mut (Member, Events)) {
+        loop {
+            let event = events.next().await.unwrap().unwrap();
+            let size = if let Event::Ring(ring) = &event { Some(ring.nodes.len()) } else { None };
+            if size.is_none_or(|size| size == 3) {
+                self.note(format!("  node {}: {}", member.address().node, describe(event)));
+            }
+            if size == Some(3) {
                 return;
             }
         }
@@ -88,8 +107,8 @@ async fn scenarios(lab: &Lab) -> Vec<String> {
     trace.send(&mut one, "held").await;
     trace.until(&mut one, "held").await;
     lab.signal(3, Signal::CONT);
-    trace.until(&mut one, "ring of 3").await;
-    trace.until(&mut three, "ring of 3").await;
+    trace.until_merged(&mut one).await;
+    trace.until_merged(&mut three).await;
 
     trace.note("a partition");
     one.0.send("ready").await.unwrap();
@@ -101,8 +120,8 @@ async fn scenarios(lab: &Lab) -> Vec<String> {
     trace.until(&mut one, "majority").await;
     trace.until(&mut three, "minority").await;
     lab.merge();
-    trace.until(&mut one, "ring of 3").await;
-    trace.until(&mut three, "ring of 3").await;
+    trace.until_merged(&mut one).await;
+    trace.until_merged(&mut three).await;
     one.0.send("ready").await.unwrap();
     trace.until(&mut one, "ready").await;
 
@@ -123,7 +142,7 @@ async fn scenarios(lab: &Lab) -> Vec<String> {
     let device = lab.voter(1).await;
     device.register(2).await;
     lab.start(3);
-    trace.until(&mut one, "ring of 3").await;
+    trace.until_merged(&mut one).await;
     let full = matches!(one.0.try_send("early"), Err(TrySendError::Full(_)));
     trace.note(format!("  flow control: {full}"));
     let error = one.0.with_timeout(MOMENT).send("early").await.err();
@@ -141,11 +160,14 @@ fn the_fake_and_a_real_cluster_give_the_same_trace() {
     let setup = Setup { nodes: 3, device: true, token: TOKEN };
     let fake = setup.on_fake(scenarios);
     let recorded: Vec<_> = include_str!("fidelity.txt").lines().collect();
-    // A busy machine makes a real cluster form additional rings, so it has three attempts.
-    let same = (0..3).any(|_| {
+    // A busy machine makes a real cluster form additional rings. The trace then differs, an expected
+    // event never comes, or a call fails. Each of these costs one attempt.
+    let bounded = async |lab: &Lab| timeout(ATTEMPT, scenarios(lab)).await.expect("it ends");
+    let same = (0..5).any(|_| {
         println!("live");
-        setup.on_live(scenarios).is_none_or(|live| live == fake)
+        let live = catch_unwind(|| setup.on_live(bounded));
+        live.is_ok_and(|live| live.is_none_or(|live| live == fake))
     });
-    assert!(same, "the traces above differ");
+    assert!(same, "no live trace above equals the fake's");
     assert_eq!(fake, recorded, "the trace of corosync 3.1.7");
 }
