@@ -275,7 +275,7 @@ fn repair_nodes(lab: &Lab, replicas: &[Replica]) {
 #[test]
 fn random_fault_schedules_cause_no_contradiction() {
     let count = std::env::var("QUORATE_SCHEDULES").map(|count| count.parse().expect("a number"));
-    for seed in 0..count.unwrap_or_else(|_| repetitions(200)) {
+    for seed in 0..count.unwrap_or_else(|_| repetitions(1000)) {
         println!("seed {seed}");
         let mut random = fastrand::Rng::with_seed(seed.into());
         let nodes = random.choice([3, 3, 3, 4, 5]).unwrap();
