@@ -26,6 +26,10 @@ pub(crate) fn all(node: Node) {
         hook_that_never_opens,
         unusual_configurations,
         unsafe_configurations,
+        start_that_fails_at_once,
+        database_of_a_service,
+        database_in_an_unknown_directory,
+        stop_of_a_service_with_a_damaged_configuration,
     ];
     let failures = situations.into_iter().filter(|situation| {
         // Each begins as a new resource.
@@ -309,5 +313,93 @@ fn unsafe_configurations(agent: &Agent<'_>) {
             let (status, reason) = agent.call("monitor");
             status == 191 && reason.contains(cause)
         });
+    }
+}
+
+/// Pacemaker shows a node's first failure, and only that of `start` has the reason.
+fn start_that_fails_at_once(agent: &Agent<'_>) {
+    agent.install("/opt/broken/attrd_updater", "sleep 1");
+    agent.install("/opt/broken/crm_resource", r#"echo "$@" >>/opt/broken/calls"#);
+    agent.install("/opt/launch", "echo no licence; exit 1");
+    let (status, reason) = agent.with("start_command", "/opt/launch").call("start");
+    assert!(status == 1 && reason.contains("no licence"), "{status} {reason}");
+    assert_eq!(agent.node.run(&["cat", "/opt/broken/calls"]), None);
+}
+
+/// With `mode=roles`, the daemon has recreated its files by the time of `start`.
+fn database_of_a_service(agent: &Agent<'_>) {
+    let agent = agent.with("mode", "roles").with("northbound_ports", "2022").with("join_wait", "0");
+    let launch = format!("{CONFD} -c {CONFIGURATION}");
+    agent.node.sh(&launch);
+    agent.start_as_primary();
+    for (damage, is_intact) in [
+        ("quorate-confd-ocf close hand 2022", true),
+        ("rm confd/database; quorate-confd-ocf close hand 2022", false),
+        ("rm confd/database; quorate-confd-ocf check hand", false),
+        ("rm confd/*", false),
+        ("rm -r confd; mv backup confd", false),
+    ] {
+        agent.node.sh("cd /var/lib; rm -rf backup; cp -a confd backup");
+        assert_eq!(agent.call("stop"), (0, String::new()));
+        end_service(agent.node);
+        agent.node.sh(&format!("cd /var/lib; {damage}; {launch}"));
+        assert_restarts(&agent, is_intact, damage);
+    }
+    assert_eq!(agent.call("stop"), (0, String::new()));
+    end_service(agent.node);
+}
+
+fn end_service(node: Node) {
+    node.kill(CONFD);
+    wait_until("the daemon has ended", || {
+        node.run(&["pidof", CONFD]).is_none() && node.sh("ss -Htl sport 4569").is_empty()
+    });
+}
+
+/// The node is promoted if its database is intact, and otherwise only by force.
+#[track_caller]
+fn assert_restarts(agent: &Agent<'_>, is_intact: bool, damage: &str) {
+    assert_eq!(agent.call("start"), (0, String::new()), "{damage}");
+    if !is_intact {
+        let (status, reason) = agent.call("promote");
+        assert!(status == 1 && reason.contains("blank, replaced"), "{damage}: {status} {reason}");
+        agent.ask("force-primary hand n1");
+    }
+    assert_eq!(agent.call("promote"), (0, String::new()), "{damage}");
+}
+
+/// Only the start command knows what the configured path is relative to.
+fn database_in_an_unknown_directory(agent: &Agent<'_>) {
+    let launch = format!("cd /var/lib; exec {CONFD} --start-phase0 -c /run/edited.conf");
+    agent.install("/opt/launch", &launch);
+    let agent = agent.configured("s|/var/lib/confd|confd|").with("start_command", "/opt/launch");
+    agent.start_as_primary();
+    for (damage, is_intact) in [("true", true), ("rm -r /var/lib/confd", false)] {
+        assert_stops(&agent);
+        agent.node.sh(damage);
+        assert_restarts(&agent, is_intact, damage);
+    }
+}
+
+/// The configuration no longer tells where the primary listens, be it started or adopted.
+fn stop_of_a_service_with_a_damaged_configuration(agent: &Agent<'_>) {
+    const ORDER: &str = "quorate confd --addr 127.0.0.1:4600 --token-file /etc/confd.token";
+    for is_adopted in [false, true] {
+        let agent =
+            agent.configured("s|<cdb>|<confdIpcAddress><port>4600</port></confdIpcAddress>&|");
+        let agent = agent.with("mode", "roles").with("on_no_primary", "ignore");
+        agent.node.sh(&format!("{CONFD} -c /run/edited.conf"));
+        if is_adopted {
+            agent.node.sh(&format!("{ORDER} be-primary n1"));
+            let launcher = "env OCF_RESKEY_CRM_meta_interval=10000";
+            Agent { launcher, ..agent.with("join_wait", "0") }.call("monitor");
+        } else {
+            agent.start_as_primary();
+        }
+        agent.node.sh("echo '<oops' >>/run/edited.conf");
+        assert_eq!(agent.call("stop"), (0, String::new()));
+        let status = agent.node.sh(&format!("{ORDER} --json status"));
+        assert!(status.contains(r#""none""#), "{status}");
+        end_service(agent.node);
     }
 }

@@ -99,6 +99,7 @@ impl Agent {
         }
         self.shut_down(self.remaining() / 3).await?;
         marks.reset();
+        self.daemon.remember_settings()?;
         if parameters.rules.managed {
             marks.set(Mark::Starting)?;
         }
@@ -121,9 +122,13 @@ impl Agent {
             self.shut_down(self.remaining() * 2 / 3).await?;
         }
 
-        if parameters.rules.managed && self.has(Mark::Active) {
-            self.warn(self.daemon.remove_rules().await);
-            self.warn(self.store.check(&parameters.installation.database, Moment::Stopped));
+        if self.has(Mark::Active) {
+            if parameters.rules.managed {
+                self.warn(self.daemon.remove_rules().await);
+            }
+            // A daemon that is not the agent's may go on, or start again, and rewrite its files.
+            let moment = if parameters.rules.managed { Moment::Stopped } else { Moment::Running };
+            self.warn(self.store.check(&parameters.installation.database, moment));
         }
         self.warn(self.publish().await);
         let _missing = fs::remove_dir_all(&self.environment.run_directory);
@@ -195,7 +200,7 @@ impl Agent {
             return Ok(outcome);
         }
         let parameters = &self.daemon.parameters;
-        let mut remark = remark(&self.environment, parameters);
+        let mut remark = remark(&self.environment, parameters, &self.store);
         if outcome.code == Code::Promoted && remark.is_none() {
             let has_started =
                 self.has(Mark::Open) && self.has(Mark::Phase2) == parameters.rules.managed;
@@ -240,6 +245,7 @@ impl Agent {
         let is_primary = self.poll().await.is_primary();
         if is_primary {
             self.store.inherit(&self.daemon.parameters.installation.database)?;
+            self.daemon.remember_settings()?;
             self.daemon.marks.set(Mark::Opening)?;
             self.daemon.marks.set(Mark::Active)?;
         }

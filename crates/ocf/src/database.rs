@@ -9,10 +9,14 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
-use crate::files;
+use crate::files::{self, Inode};
 
-/// The file in the database directory: a random id and a serial number.
-const STAMP: &str = ".quorate-identity";
+/// The file in the database directory: a random id and a serial number. It is not hidden, so that
+/// `rm *` and `cp *` take it along with the data.
+const STAMP: &str = "quorate-identity";
+
+/// Where the stamp is for an identity that names no directory.
+const HIDDEN_STAMP: &str = ".quorate-identity";
 
 /// CDB's configuration data. Operators may delete the other files.
 const CONFIGURATION: &str = "A.cdb";
@@ -30,6 +34,8 @@ pub(crate) enum Moment {
 /// What the agent's state says about the database.
 #[derive(Debug, Default, Deserialize, Serialize)]
 pub(crate) struct Identity {
+    /// Where it was last seen.
+    directory: Option<PathBuf>,
     /// The id and the serial number. The latter grows with each check, so a backup has a lower one.
     stamp: Option<(u64, u64)>,
     /// The sizes of the data files.
@@ -40,47 +46,111 @@ pub(crate) struct Identity {
     unused: bool,
 }
 
-#[derive(Clone, Debug)]
+/// What the installation and the running daemon tell about the database.
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Database {
-    /// `None` if the configuration does not tell.
-    directory: Option<PathBuf>,
+    /// The parameter `db_dir`, which overrides everything else.
+    pub(crate) parameter: Option<PathBuf>,
+    /// None if the configuration does not tell, and several if its files disagree.
+    pub(crate) configured: Vec<PathBuf>,
     /// The daemon does not keep its running datastore across restarts.
-    volatile: bool,
+    pub(crate) volatile: bool,
+    /// Set if the daemon runs, even if its process is not found.
+    pub(crate) usage: Option<Usage>,
+}
+
+/// What the daemon's process shows of its database.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Usage {
+    /// The configured directories, given its working directory and its environment.
+    pub(crate) directories: Vec<PathBuf>,
+    /// The paths are those of its own mount namespace.
+    pub(crate) open_files: Vec<(PathBuf, Inode)>,
+}
+
+/// A database directory, which need not exist.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Directory<'a>(&'a Path);
+
+impl Identity {
+    /// No database has been seen.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.stamp.is_none()
+    }
 }
 
 impl Database {
-    pub(crate) fn new(directory: Option<PathBuf>, volatile: bool) -> Self {
-        Self { directory, volatile }
-    }
-
-    /// The directory, if it is known and exists.
-    pub(crate) fn directory(&self) -> Option<&Path> {
-        self.directory.as_deref().filter(|directory| directory.is_dir())
-    }
-
     /// A data file or, without any, the directory: what tells the daemon's user.
     pub(crate) fn sample(&self) -> Option<PathBuf> {
-        let first = self.files().ok()?.into_keys().next();
-        Some(self.directory()?.join(first.unwrap_or_default()))
+        let directory = self.locate(None).filter(|it| it.0.is_dir())?;
+        let first = directory.files().ok()?.into_keys().next();
+        Some(directory.0.join(first.unwrap_or_default()))
     }
 
     /// Whether this is the database of `identity`, in any state.
     pub(crate) fn has(&self, identity: &Identity) -> bool {
-        let found = self.read_stamp().ok().flatten();
+        self.parameter.iter().chain(&self.configured).any(|path| Directory(path).has(identity))
+    }
+
+    /// The directory to check, by the best evidence that there is.
+    pub(crate) fn locate<'a>(&'a self, known: Option<&'a Identity>) -> Option<Directory<'a>> {
+        if let Some(path) = &self.parameter {
+            return Some(Directory(path));
+        }
+        let configured = self.configured.iter().map(|path| Directory(path));
+        let last = known.and_then(|known| known.directory.as_deref()).map(Directory);
+        let used = self.usage.as_ref().and_then(|usage| usage.locate(&self.configured, last));
+        used.or_else(|| configured.clone().chain(last).find(|it| known.is_some_and(|k| it.has(k))))
+            .or_else(|| only(configured))
+            .or(last)
+    }
+}
+
+impl Usage {
+    /// The directory in which the daemon has data open, or else the only one that has any.
+    fn locate<'a>(
+        &'a self,
+        configured: &'a [PathBuf],
+        last: Option<Directory<'a>>,
+    ) -> Option<Directory<'a>> {
+        let named = configured.iter().chain(&self.directories).map(|path| Directory(path));
+        let journals = self.open_files.iter().filter(|(path, _)| path.ends_with(CONFIGURATION));
+        let parents = journals.filter_map(|(path, _)| path.parent()).map(Directory);
+        let is_open = |directory: &Directory<'_>| {
+            directory.files().into_iter().flatten().any(|(name, _)| {
+                let inode = Inode::of(&directory.0.join(name));
+                self.open_files.iter().any(|(_, open)| Some(*open) == inode)
+            })
+        };
+        let open = named.clone().chain(last).chain(parents).find(is_open);
+        open.or_else(|| only(named.filter(|directory| directory.has_data())))
+    }
+}
+
+/// The first directory, if all are the same.
+fn only<'a>(mut directories: impl Iterator<Item = Directory<'a>>) -> Option<Directory<'a>> {
+    let first = directories.next()?;
+    let is_alias = |other: &Path| Inode::of(other).is_some_and(|it| Inode::of(first.0) == Some(it));
+    directories.all(|other| other.0 == first.0 || is_alias(other.0)).then_some(first)
+}
+
+impl Directory<'_> {
+    pub(crate) fn has_data(self) -> bool {
+        self.files().is_ok_and(|files| !files.is_empty())
+    }
+
+    fn has(self, identity: &Identity) -> bool {
+        let found = self.read_stamp(identity).ok().flatten();
         found.zip(identity.stamp).is_some_and(|(found, known)| found.0 == known.0)
     }
 
-    pub(crate) fn is_intact(&self, known: Option<&Identity>, at: Moment) -> Result<bool, Error> {
-        let is_down = at != Moment::Running;
-        if self.directory.is_none() || (self.volatile && is_down) {
-            return Ok(!(self.volatile && is_down));
-        }
-        let files = self.files()?;
+    pub(crate) fn is_intact(self, known: Option<&Identity>, at: Moment) -> Result<bool, Error> {
+        let (files, is_down) = (self.files()?, at != Moment::Running);
         if is_down && files.is_empty() {
             return Ok(known.is_some_and(|known| known.unused));
         }
         let Some(known) = known else { return Ok(true) };
-        let found = self.read_stamp()?;
+        let found = self.read_stamp(known)?;
         // The stamp is written first, so a crash can leave it ahead.
         let has_stamp = known.stamp.is_none_or(|(id, serial)| {
             found.is_some_and(|found| found.0 == id && found.1 >= serial)
@@ -94,35 +164,45 @@ impl Database {
     }
 
     /// Advances the stamp of `known`, or gives the database a new one.
-    pub(crate) fn stamp(&self, known: Option<&Identity>, at: Moment) -> Result<Identity, Error> {
+    pub(crate) fn stamp(self, known: Option<&Identity>, at: Moment) -> Result<Identity, Error> {
         let files = self.files()?;
         let is_unused = |known: &Identity| known.unused || at == Moment::Running;
-        let unused = self.directory.is_some() && files.is_empty() && known.is_some_and(is_unused);
-        let Some(directory) = self.directory() else {
-            return Ok(Identity { unused, ..Identity::default() });
-        };
+        let unused = files.is_empty() && known.is_some_and(is_unused);
+        let directory = std::path::absolute(self.0).map_err(Error::file(self.0))?;
+        // JSON cannot hold every path.
+        let directory = Some(directory.to_string_lossy().into_owned().into());
+        // A stamp would make a directory that the daemon does not use look like the database.
+        if unused || !self.0.is_dir() {
+            return Ok(Identity { directory, unused, ..Identity::default() });
+        }
         let previous = known.and_then(|known| known.stamp);
         let (id, serial) = previous.map_or_else(|| (fastrand::u64(..), 0), |(id, n)| (id, n + 1));
-        files::replace(&directory.join(STAMP), format!("{id} {serial}\n").as_bytes(), 0o644)?;
+        files::replace(&self.0.join(STAMP), format!("{id} {serial}\n").as_bytes(), 0o644)?;
         let stopped = at == Moment::Stopped;
-        Ok(Identity { stamp: Some((id, serial)), files, stopped, unused })
+        Ok(Identity { directory, stamp: Some((id, serial)), files, stopped, unused })
     }
 
-    fn read_stamp(&self) -> Result<Option<(u64, u64)>, Error> {
-        let Some(directory) = self.directory() else { return Ok(None) };
-        let text = files::read(&directory.join(STAMP))?.unwrap_or_default();
+    fn read_stamp(self, known: &Identity) -> Result<Option<(u64, u64)>, Error> {
+        if !self.0.is_dir() {
+            return Ok(None);
+        }
+        let name = if known.directory.is_some() { STAMP } else { HIDDEN_STAMP };
+        let text = files::read(&self.0.join(name))?.unwrap_or_default();
         let mut numbers = text.split_whitespace().map(|number| number.parse().ok());
         Ok(numbers.next().flatten().zip(numbers.next().flatten()))
     }
 
-    fn files(&self) -> Result<BTreeMap<String, u64>, Error> {
+    fn files(self) -> Result<BTreeMap<String, u64>, Error> {
         let mut files = BTreeMap::new();
-        let Some(directory) = self.directory() else { return Ok(files) };
-        for entry in fs::read_dir(directory).map_err(Error::file(directory))? {
-            let entry = entry.map_err(Error::file(directory))?;
+        if !self.0.is_dir() {
+            return Ok(files);
+        }
+        for entry in fs::read_dir(self.0).map_err(Error::file(self.0))? {
+            let entry = entry.map_err(Error::file(self.0))?;
             let name = entry.file_name().to_string_lossy().into_owned();
             let extension = name.rsplit_once('.').map_or("", |(_, extension)| extension);
-            if name.starts_with('.') || name == "lost+found" || IGNORED.contains(&extension) {
+            let is_other = name.starts_with('.') || [STAMP, "lost+found"].contains(&name.as_str());
+            if is_other || IGNORED.contains(&extension) {
                 continue;
             }
             match fs::metadata(entry.path()) {

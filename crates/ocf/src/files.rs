@@ -2,13 +2,27 @@
 
 use std::fs::{self, File, Permissions};
 use std::io::{self, ErrorKind, Read, Write};
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::Path;
 
 use crate::error::Error;
 
 /// The most that is read of any file.
 const LIMIT: u64 = 4 << 20;
+
+/// Identifies a file under any path, and in any mount namespace.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) struct Inode {
+    device: u64,
+    number: u64,
+}
+
+impl Inode {
+    /// Follows symbolic links.
+    pub(crate) fn of(path: &Path) -> Option<Self> {
+        fs::metadata(path).ok().map(|found| Self { device: found.dev(), number: found.ino() })
+    }
+}
 
 /// Reads a file as text, without a byte order mark. Returns `None` if it does not exist.
 ///

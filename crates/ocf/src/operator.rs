@@ -24,7 +24,8 @@ Usage: quorate-confd-ocf COMMAND
                                by other nodes (alias: bless)
   discard RESOURCE             Mark this node's database as outdated, to be overwritten
   pause RESOURCE               Stop the supervisor while the resource is unmanaged
-  close RESOURCE PORT...       Close the northbound ports, as northbound_ports does
+  check RESOURCE               Check the database before a service manager starts the daemon
+  close RESOURCE PORT...       Close the northbound ports, as northbound_ports does, and check
   meta-data                    Print parameters and actions as XML
   man                          Print the manual page: | man -l -
 
@@ -43,15 +44,16 @@ pub(crate) async fn run(words: &[String]) -> Option<ExitCode> {
         ["discard", resource] if !is_started(resource) => exit(discard(resource)),
         ["discard", resource] => ask(resource, Request::Discard).await,
         ["pause", resource] => exit(pause(resource).await),
+        ["check", resource] => exit(Store::new(resource).inspect()),
         ["close", resource, ports @ ..] => match ports.join(" ").parse::<Ports>() {
-            Ok(ports) => exit(firewall::apply(resource, Some(&ports), None).await),
+            Ok(ports) => exit(close(resource, &ports).await),
             Err(error) => exit(Err(error)),
         },
         [] | ["help" | "--help" | "-h"] => {
             println!("{HELP}");
             ExitCode::SUCCESS
         }
-        ["force-primary" | "bless" | "discard" | "pause" | "close", ..] => {
+        ["force-primary" | "bless" | "discard" | "pause" | "check" | "close", ..] => {
             eprintln!("{HELP}");
             ExitCode::from(Code::Arguments as u8)
         }
@@ -78,6 +80,11 @@ async fn pause(resource: &str) -> Result<(), Error> {
         Marks::new(&directory).set(Mark::Paused)?;
     }
     SupervisorClient::new(&directory).kill().await
+}
+
+async fn close(resource: &str, ports: &Ports) -> Result<(), Error> {
+    firewall::apply(resource, Some(ports), None).await?;
+    Store::new(resource).inspect()
 }
 
 fn discard(resource: &str) -> Result<(), Error> {

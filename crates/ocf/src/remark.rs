@@ -4,15 +4,20 @@ use crate::daemon::token;
 use crate::environment::Environment;
 use crate::pacemaker::fencing_disabled_by;
 use crate::parameters::Parameters;
+use crate::store::Store;
 
 /// The first thing that is wrong with this node's settings.
-pub(crate) fn remark(environment: &Environment, parameters: &Parameters) -> Option<String> {
+pub(crate) fn remark(
+    environment: &Environment,
+    parameters: &Parameters,
+    store: &Store,
+) -> Option<String> {
     if let Err(error) = token(parameters) {
         return Some(error.to_string());
     }
     let problem = if !environment.is_notified {
         "the primary is not told of nodes that are fenced: set notify=true for the clone"
-    } else if parameters.installation.database.directory().is_none() {
+    } else if !parameters.rules.volatile && !store.locates(&parameters.installation.database) {
         "the database directory is not found, so a blank database could be promoted: set db_dir"
     } else if parameters.start.iter().flatten().any(|word| word == "--heart") {
         "start_command has --heart, which restarts a daemon that the agent has killed"
@@ -81,7 +86,7 @@ mod tests {
             found.map(|(_, value)| (*value).to_owned())
         };
         let parameters = Parameters::read(Flavour::Confd, variable, WrongValues::Refused).unwrap();
-        remark(&Environment::read(variable).unwrap(), &parameters)
+        remark(&Environment::read(variable).unwrap(), &parameters, &Store::new("app"))
     }
 
     #[test]

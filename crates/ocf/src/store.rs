@@ -5,7 +5,7 @@ use std::fs::{self, OpenOptions};
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
-use crate::database::{Database, Identity, Moment};
+use crate::database::{Database, Directory, Identity, Moment};
 use crate::error::Error;
 use crate::files;
 use crate::ledger::Ledger;
@@ -13,6 +13,9 @@ use crate::report::{Details, Position, Report, Role};
 
 /// Has a directory for each resource.
 const ROOT: &str = "/var/lib/quorate-ocf";
+
+/// Exists from an inspection that has failed until the next check.
+const MISMATCH: &str = "mismatch";
 
 /// The content of the file `ledger`: the ledger's line, and perhaps the line `outdated`. The other
 /// flags are words after the ledger, which older agents skip.
@@ -122,21 +125,53 @@ impl Store {
         identity.transpose().map_err(|error| files::invalid(&path, error))
     }
 
-    /// Returns whether the database is the one that was last seen. If not, stores that it is
+    /// Whether the directory with the daemon's data is known. Otherwise nothing is checked.
+    pub(crate) fn locates(&self, database: &Database) -> bool {
+        let known = self.identity().ok().flatten();
+        database.locate(known.as_ref()).is_some_and(Directory::has_data)
+    }
+
+    /// Looks at the database before a service manager starts the daemon, which recreates missing
+    /// files. The next [`check`](Self::check) gets the result, since a supervisor may own the rest
+    /// of the state.
+    pub(crate) fn inspect(&self) -> Result<(), Error> {
+        let (known, database) = (self.identity()?, Database::default());
+        match database.locate(known.as_ref()) {
+            Some(directory) if !directory.is_intact(known.as_ref(), Moment::BeforeLaunch)? => {
+                files::replace(&self.0.join(MISMATCH), b"", 0o644)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns `false` if the database is not the one that was last seen, and stores that it is
     /// outdated. Either way, the present database is the one to expect next time.
     pub(crate) fn check(&self, database: &Database, moment: Moment) -> Result<bool, Error> {
         let (known, mut stored) = (self.identity()?, self.load()?);
-        // Without a ledger, any database needs an operator's decision anyway.
-        let is_intact = stored.ledger.is_none() || database.is_intact(known.as_ref(), moment)?;
+        let directory = database.locate(known.as_ref());
+        let mismatch = self.0.join(MISMATCH);
+        let had_mismatch = mismatch.exists();
+        let is_intact = match directory {
+            // Without a ledger, any database needs an operator's decision anyway.
+            _ if stored.ledger.is_none() => true,
+            _ if had_mismatch || (database.volatile && moment != Moment::Running) => false,
+            Some(directory) => directory.is_intact(known.as_ref(), moment)?,
+            // Only a database that was never found gets by without a check. The monitor reports it.
+            None => known.as_ref().is_none_or(Identity::is_empty),
+        };
         stored.outdated |= !is_intact;
         let needs_save = !is_intact || (known.is_none() && stored.ledger.is_some());
         let saved = if needs_save { self.save(&stored) } else { Ok(()) };
         let renewed = saved.and_then(|()| {
-            let known = is_intact.then(|| known.unwrap_or_default());
-            let identity = database.stamp(known.as_ref(), moment)?;
-            let text = serde_json::json!(identity).to_string();
+            let blank = Identity::default();
+            let previous = is_intact.then(|| known.as_ref().unwrap_or(&blank));
+            let identity = directory.map(|it| it.stamp(previous, moment)).transpose()?;
+            let text = serde_json::json!(identity.unwrap_or_default()).to_string();
             files::replace(&self.0.join("database"), text.as_bytes(), 0o644)
         });
+        if had_mismatch && renewed.is_ok() {
+            fs::remove_file(&mismatch).map_err(Error::file(&mismatch))?;
+        }
         // On a full disk, an intact database still matches its previous identity.
         if is_intact { Ok(true) } else { renewed.map(|()| false) }
     }
@@ -147,6 +182,8 @@ mod tests {
     use tempfile::TempDir;
 
     use super::*;
+    use crate::database::Usage;
+    use crate::files::Inode;
 
     /// State files as the agent of commit b95c2f1 writes them.
     const IN_SYNC: &str = include_str!("released/ledger");
@@ -163,7 +200,8 @@ mod tests {
         fn new(state: &str) -> Self {
             let root = tempfile::tempdir().unwrap();
             let store = Store(root.path().join("state/app"));
-            let database = Database::new(Some(root.path().join("cdb")), false);
+            let configured = vec![root.path().join("cdb")];
+            let database = Database { configured, ..Database::default() };
             let node = Self { root, store, database };
             node.shell("mkdir -p state/app cdb; echo a >cdb/A.cdb; touch cdb/O.cdb cdb/aaa.xml");
             fs::write(node.store.0.join("ledger"), state).unwrap();
@@ -195,6 +233,16 @@ mod tests {
     }
 
     #[test]
+    fn an_identity_with_a_hidden_stamp_still_matches() {
+        let node = Node::new(IN_SYNC);
+        let identity = r#"{"stamp":[7,1],"files":{"A.cdb":2},"stopped":true,"unused":false}"#;
+        node.shell(&format!(
+            "echo 7 1 >cdb/.quorate-identity; echo '{identity}' >state/app/database"
+        ));
+        assert!(node.check(Moment::BeforeLaunch) && node.check(Moment::Running));
+    }
+
+    #[test]
     fn what_is_saved_is_loaded() {
         let Node { store, root: _root, .. } = Node::new(OUTDATED);
         let stored = Stored { sole: true, learner: true, diverged: true, ..store.load().unwrap() };
@@ -221,9 +269,11 @@ mod tests {
             ("rm -r cdb", false, false),
             ("rm cdb/*.cdb", false, false),
             (": >cdb/A.cdb", false, false),
-            ("echo 1 1 >cdb/.quorate-identity", false, false),
+            ("echo 1 1 >cdb/quorate-identity", false, false),
             ("rm -r cdb; mv backup cdb", false, false),
             ("cp backup/A.cdb cdb", true, false),
+            ("cp backup/* cdb", false, false),
+            ("rm cdb/*; echo blank >cdb/A.cdb", false, false),
         ] {
             let node = Node::new(IN_SYNC);
             assert!(node.check(Moment::BeforeLaunch));
@@ -242,7 +292,8 @@ mod tests {
         let node = Node::new(IN_SYNC);
         node.shell("rm cdb/*.cdb");
         assert!(!node.check(Moment::BeforeLaunch));
-        let node = Node { database: Database::new(None, true), ..Node::new(IN_SYNC) };
+        let database = Database { volatile: true, ..Database::default() };
+        let node = Node { database, ..Node::new(IN_SYNC) };
         assert!(node.check(Moment::Running) && !node.check(Moment::BeforeLaunch));
     }
 
@@ -259,6 +310,69 @@ mod tests {
         assert!(node.check(Moment::Running));
         node.shell("rm -r cdb");
         assert!(!node.check(Moment::Running) && !node.check(Moment::BeforeLaunch));
+    }
+
+    #[test]
+    fn an_unreadable_configuration_does_not_end_the_checks() {
+        for (script, is_intact) in [("true", true), ("rm -r cdb; mv backup cdb", false)] {
+            let node = Node::new(IN_SYNC);
+            assert!(node.check(Moment::Running));
+            node.shell("cp -a cdb backup");
+            assert!(node.store.check(&Database::default(), Moment::Stopped).unwrap());
+            node.shell(script);
+            assert_eq!(node.check(Moment::BeforeLaunch), is_intact, "{script}");
+        }
+    }
+
+    #[test]
+    fn the_running_daemon_shows_where_the_database_is() {
+        for (configured, named, open) in [
+            (&[][..], &["cdb"][..], None),
+            (&[], &[], Some("cdb/A.cdb")),
+            (&["empty", "cdb"], &[], None),
+            (&["stale", "cdb"], &[], Some("cdb/A.cdb")),
+            (&["stale"], &[], Some("cdb/A.cdb")),
+        ] {
+            let node = Node::new(IN_SYNC);
+            node.shell("mkdir empty; cp -r cdb stale");
+            let at = |name: &&str| node.root.path().join(name);
+            let open = open.iter().map(at).map(|path| (path.clone(), Inode::of(&path).unwrap()));
+            let directories = named.iter().map(at).collect();
+            let usage = Some(Usage { directories, open_files: open.collect() });
+            let configured = configured.iter().map(at).collect();
+            let down = Database { configured, ..Database::default() };
+            let running = Database { usage, ..down.clone() };
+            let check = |database, moment| node.store.check(database, moment).unwrap();
+            assert!(check(&running, Moment::Running) && node.store.locates(&down), "{running:?}");
+            assert!(check(&down, Moment::Stopped) && check(&down, Moment::BeforeLaunch));
+            node.shell("rm -r cdb");
+            assert!(!check(&down, Moment::BeforeLaunch), "{running:?}");
+        }
+    }
+
+    #[test]
+    fn a_database_that_was_never_found_is_usable_and_reported() {
+        let node = Node { database: Database::default(), ..Node::new(IN_SYNC) };
+        for moment in [Moment::BeforeLaunch, Moment::Running, Moment::Stopped] {
+            assert!(node.check(moment) && !node.store.locates(&node.database));
+        }
+    }
+
+    #[test]
+    fn files_that_the_daemon_recreates_are_missed_before_it_starts() {
+        for (script, is_intact) in [("true", true), ("rm cdb/A.cdb", false)] {
+            let node = Node::new(IN_SYNC);
+            assert!(node.check(Moment::Running));
+            node.shell(script);
+            // The service manager may start the daemon again before the agent looks.
+            for _ in 0..2 {
+                node.store.inspect().unwrap();
+                node.shell("echo blank >>cdb/A.cdb");
+            }
+            assert_eq!(node.check(Moment::Running), is_intact, "{script}");
+            assert!(node.check(Moment::Running), "{script}: it is reported once");
+            assert_eq!(node.store.load().unwrap().outdated, !is_intact, "{script}");
+        }
     }
 
     #[test]

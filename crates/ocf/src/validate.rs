@@ -76,6 +76,10 @@ fn configuration(parameters: &Parameters) -> Option<String> {
     if let Some(error) = &installation.error {
         return Some(error.to_string());
     }
+    let unknown = ["cdb/replication", "cdb/persistent", "datastores/startup/enabled"]
+        .into_iter()
+        .find(|setting| rules.strict && settings.is_unknown(setting))
+        .map(|setting| format!("durability=strict needs one known value of {setting}"));
     let problem = if !settings.has("ha/enabled") || settings.flag("ha/enabled") == Some(false) {
         "ha/enabled is not true"
     } else if settings.flag("haraft/enabled") == Some(true) {
@@ -84,6 +88,10 @@ fn configuration(parameters: &Parameters) -> Option<String> {
         "durability=strict needs a tick timeout of PT0S"
     } else if rules.strict && (settings.is_asynchronous() || rules.volatile) {
         "durability=strict needs synchronous replication and a persistent running datastore"
+    } else if rules.strict && settings.is_unknown("ha/port") && !parameters.has_ha_port {
+        "durability=strict needs one known value of ha/port: set ha_port"
+    } else if let Some(problem) = &unknown {
+        problem
     } else if rules.gate == Gate::Process && !rules.stays_open && rules.volatile {
         "a restart loses the running datastore, so nodes cannot be closed by one: set northbound_ports"
     } else {
@@ -170,6 +178,41 @@ mod tests {
     }
 
     #[test]
+    fn strict_durability_does_not_guess() {
+        let directory = tempfile::tempdir().unwrap();
+        let conf = directory.path().join("ncs.conf");
+        let ha = "<enabled>true</enabled><port>4570</port><tick-timeout>P0D</tick-timeout>";
+        fs::write(&conf, format!("<c><ha>{ha}</ha></c>")).unwrap();
+        let problem = |fragment: &str, set: &str| {
+            let path = directory.path().join("ncs.conf.d/a.conf");
+            crate::files::replace(&path, format!("<c>{fragment}</c>").as_bytes(), 0o644).unwrap();
+            let set = format!("{set} northbound_ports=830 conf={}", conf.display());
+            configuration(&nso_with(&set))
+        };
+        let port = "<ha><port>4571</port></ha>";
+        assert_eq!(problem("", "durability=strict"), None);
+        assert_eq!(problem(port, "durability=strict ha_port=4571"), None);
+        for (fragment, name) in [
+            (port, "ha_port"),
+            ("<ha><port>${UNKNOWN}</port></ha>", "ha_port"),
+            ("<cdb><replication>${UNKNOWN}</replication></cdb>", "cdb/replication"),
+            ("<cdb><persistent>${UNKNOWN}</persistent></cdb>", "cdb/persistent"),
+        ] {
+            assert!(problem(fragment, "durability=strict").unwrap().contains(name), "{fragment}");
+            assert_eq!(problem(fragment, ""), None);
+        }
+    }
+
+    /// `set` has words such as `name=value`.
+    fn nso_with(set: &str) -> Parameters {
+        let variable = |name: &str| {
+            let prefix = format!("{}=", name.strip_prefix("OCF_RESKEY_")?);
+            set.split(' ').find_map(|it| it.strip_prefix(&prefix)).map(str::to_owned)
+        };
+        Parameters::read(Flavour::Nso, variable, WrongValues::Refused).unwrap()
+    }
+
+    #[test]
     fn what_is_certainly_wrong_is_refused() {
         let conf = tempfile::NamedTempFile::new().unwrap();
         for (ha, set, problem) in [
@@ -183,13 +226,7 @@ mod tests {
         ] {
             fs::write(&conf, format!("<c><ha><enabled>true</enabled>{ha}</ha></c>")).unwrap();
             let set = format!("{set} start_command=true conf={}", conf.path().display());
-            let variable = |name: &str| {
-                let prefix = format!("{}=", name.strip_prefix("OCF_RESKEY_")?);
-                set.split(' ').find_map(|it| it.strip_prefix(&prefix)).map(str::to_owned)
-            };
-            let parameters =
-                Parameters::read(Flavour::Nso, variable, WrongValues::Refused).unwrap();
-            let outcome = installation(&parameters).unwrap_err();
+            let outcome = installation(&nso_with(&set)).unwrap_err();
             assert!(outcome.reason.contains(problem), "{outcome}");
         }
     }

@@ -47,7 +47,7 @@ fn set_up(trial: &Trial<'_>, script: &str) -> Vec<Hit> {
         for node in &trial.cluster.nodes {
             node.sh("attrd_updater -n quorate-app -D
                 rm -r /var/lib/quorate-ocf/app /usr/lib/ocf/resource.d/quorate
-                rm -f /var/lib/confd/.quorate-identity");
+                rm -f /var/lib/confd/quorate-identity");
             assert_eq!(node.sh("nft list tables"), "", "rules are left on {node}");
             // Stands in for `cargo install`.
             let cargo =

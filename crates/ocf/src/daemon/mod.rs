@@ -65,10 +65,28 @@ impl Daemon {
         if let Some(endpoints) = started.filter(|_| !parameters.has_endpoint) {
             parameters.installation.endpoints = endpoints;
         }
+        if let Some(port) = recall(&run_directory.join("ha-port")) {
+            if !parameters.has_ha_port {
+                parameters.rules.ha_port = port;
+            }
+        }
+        let installation = &mut parameters.installation;
+        if installation.error.is_some() && installation.access_file.is_none() {
+            installation.access_file = recall(&run_directory.join("access-file"));
+        }
         let (orders, marks) =
             (Orders::new(&parameters, &run_directory), Marks::new(&run_directory));
         let tag = format!("{node}:{}", run_directory.display());
         Self { parameters, orders, marks, resource, run_directory, tag }
+    }
+
+    /// Keeps what is needed to reach and to guard the daemon until the resource is stopped, in case
+    /// its configuration is edited or damaged meanwhile.
+    pub(crate) fn remember_settings(&self) -> Result<(), Error> {
+        let Parameters { installation, rules, .. } = &self.parameters;
+        self.remember("endpoints", &installation.endpoints)?;
+        self.remember("ha-port", &rules.ha_port)?;
+        self.remember("access-file", &installation.access_file.as_deref().and_then(Path::to_str))
     }
 
     /// The daemon's status, or the state in which it gives none.
@@ -116,7 +134,7 @@ impl Daemon {
         let Parameters { flavour, installation, start, phase1, .. } = &self.parameters;
         let limit = self.marks.start_limit();
         launcher::set_limits(installation);
-        self.remember("endpoints", &installation.endpoints)?;
+        self.remember_settings()?;
         // The variables would override the daemon's own choice between two endpoints.
         let endpoint = installation.endpoints.first().filter(|_| installation.endpoints.len() == 1);
         let options = installation.start_options(*flavour);
@@ -275,7 +293,7 @@ impl Daemon {
     }
 
     /// The daemon's process. `None` only if there certainly is none.
-    async fn process(&self) -> Result<Option<Process>, Error> {
+    pub(crate) async fn process(&self) -> Result<Option<Process>, Error> {
         if let Some(process) = self.launched()? {
             return Ok(Some(process));
         }

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
 use crate::error::Error;
+use crate::files::Inode;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
@@ -91,6 +92,31 @@ impl Process {
 
     pub(super) fn is_stopped(self) -> bool {
         self.stat().is_ok_and(|stat| stat.is_some_and(|stat| stat.state == 'T'))
+    }
+
+    /// `None` if the directory has another path here, as in a container.
+    pub(crate) fn work_dir(self) -> Option<PathBuf> {
+        let link = PathBuf::from(format!("/proc/{}/cwd", self.pid));
+        let inode = Inode::of(&link)?;
+        link.read_link().ok().filter(|path| Inode::of(path) == Some(inode))
+    }
+
+    /// Its environment, as far as that is UTF-8.
+    pub(crate) fn variables(self) -> impl Iterator<Item = (String, String)> {
+        let all = process::Process::new(self.pid).and_then(|process| process.environ());
+        all.into_iter()
+            .flatten()
+            .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()))
+    }
+
+    pub(crate) fn open_files(self) -> Vec<(PathBuf, Inode)> {
+        let descriptors = process::Process::new(self.pid).and_then(|process| process.fd());
+        let files = descriptors.into_iter().flatten().flatten().filter_map(|descriptor| {
+            let FDTarget::Path(path) = descriptor.target else { return None };
+            let link = format!("/proc/{}/fd/{}", self.pid, descriptor.fd);
+            Some((path, Inode::of(Path::new(&link))?))
+        });
+        files.collect()
     }
 
     /// Does nothing if the process has ended.

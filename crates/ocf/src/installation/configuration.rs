@@ -1,6 +1,6 @@
 //! `confd.conf` and `ncs.conf`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -13,10 +13,10 @@ use crate::files;
 
 /// The leaves of the configuration by their paths, such as `ha/ticktimeout`.
 ///
-/// Paths are in lower case and without hyphens, which makes ConfD's and NSO's names the same. The
-/// value is `None` if it has a variable without a value, or if two files disagree about it.
+/// Paths are in lower case and without hyphens, which makes ConfD's and NSO's names the same. A
+/// leaf has several values if files disagree about it, and `None` if a variable has no value.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Configuration(BTreeMap<String, Option<String>>);
+pub(crate) struct Configuration(BTreeMap<String, BTreeSet<Option<String>>>);
 
 impl Configuration {
     /// Reads a file and the fragments in `FILE.d/*.conf`.
@@ -44,9 +44,7 @@ impl Configuration {
                 leaf.children().filter(Node::is_text).filter_map(|it| it.text()).collect();
             let value = expand(text.trim(), variables);
             let entry = self.0.entry(names.join("/").replace('-', "").to_lowercase());
-            entry
-                .and_modify(|known| drop(known.take_if(|it| Some(&*it) != value.as_ref())))
-                .or_insert(value);
+            entry.or_default().insert(value);
         }
     }
 
@@ -55,8 +53,18 @@ impl Configuration {
         self.0.contains_key(path)
     }
 
+    /// Whether the leaf is set, and its value cannot be told.
+    pub(crate) fn is_unknown(&self, path: &str) -> bool {
+        self.has(path) && self.get(path).is_none()
+    }
+
     pub(crate) fn get(&self, path: &str) -> Option<&str> {
-        self.0.get(path)?.as_deref()
+        self.0.get(path).filter(|values| values.len() == 1)?.first()?.as_deref()
+    }
+
+    /// Every value that a file gives the database directory.
+    pub(super) fn db_dirs(&self) -> impl Iterator<Item = &Path> {
+        self.0.get("cdb/dbdir").into_iter().flatten().flatten().map(Path::new)
     }
 
     pub(crate) fn flag(&self, path: &str) -> Option<bool> {
@@ -65,9 +73,9 @@ impl Configuration {
 
     /// The HA tick timeout, if it is known. Zero disables ticks.
     pub(crate) fn tick(&self) -> Option<Duration> {
-        match self.0.get("ha/ticktimeout") {
-            Some(text) => duration(text.as_deref()?),
-            None => (!self.0.is_empty()).then_some(Duration::from_secs(20)),
+        match self.has("ha/ticktimeout") {
+            true => duration(self.get("ha/ticktimeout")?),
+            false => (!self.0.is_empty()).then_some(Duration::from_secs(20)),
         }
     }
 
@@ -91,18 +99,36 @@ pub(super) fn fragments(path: &Path) -> Vec<PathBuf> {
     paths
 }
 
-/// Reads an `xs:duration` below a day, such as `PT1M30S`. The manual also writes `PT0`.
+/// Reads an `xs:duration` such as `PT1M30S` or `P0D`. The manual also writes `PT0`.
 fn duration(text: &str) -> Option<Duration> {
-    let mut parts =
-        text.strip_prefix("PT").filter(|it| !it.is_empty())?.split_inclusive(['H', 'M', 'S']);
-    parts.try_fold(Duration::ZERO, |sum, part| {
-        sum.checked_add(quorate_support::duration::parse(part).ok()?)
-    })
+    let text = text.strip_prefix('P').filter(|it| !it.is_empty() && !it.ends_with('T'))?;
+    let (date, time) = text.split_once('T').unwrap_or((text, ""));
+    let date = date.split_inclusive(['Y', 'M', 'D']).map(|part| {
+        let (count, days) = [('Y', 365), ('M', 30), ('D', 1)]
+            .into_iter()
+            .find_map(|(unit, days)| Some((part.strip_suffix(unit)?, days)))?;
+        Duration::from_secs(days * 86_400).checked_mul(count.parse().ok()?)
+    });
+    let time = time.split_inclusive(['H', 'M', 'S']);
+    let time = time.map(|part| quorate_support::duration::parse(part).ok());
+    date.chain(time).try_fold(Duration::ZERO, |sum, part| sum.checked_add(part?))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_duration_may_have_a_date_part() {
+        for zero in ["PT0S", "PT0", "PT0.0S", "P0D", "P0DT0S", "P0Y0M0DT0H0M0S"] {
+            assert_eq!(duration(zero), Some(Duration::ZERO), "{zero}");
+        }
+        assert_eq!(duration("P1DT1M"), Some(Duration::from_secs(86_460)));
+        assert_eq!(duration("P1M"), Some(Duration::from_secs(30 * 86_400)));
+        for invalid in ["", "0", "P", "PT", "P0", "P0S", "P0DT", "PD"] {
+            assert_eq!(duration(invalid), None, "{invalid}");
+        }
+    }
 
     #[test]
     fn valid_spellings_are_understood() {

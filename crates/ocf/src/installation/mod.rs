@@ -12,7 +12,8 @@ use serde::{Deserialize, Serialize};
 
 use self::configuration::{Configuration, fragments};
 pub(crate) use self::variables::Variables;
-use crate::database::Database;
+use crate::daemon::Process;
+use crate::database::{Database, Usage};
 use crate::error::Error;
 use crate::files;
 use crate::flavour::Flavour;
@@ -89,8 +90,12 @@ impl Installation {
             (None, _) => conf.parent().filter(|parent| parent.is_absolute()).map(Path::to_owned),
         });
         let resolve = |path: &Path| resolve(work_dir.as_deref(), path);
-        let db_dir = path("db_dir").or_else(|| resolve(db_dir?));
-        let database = Database::new(db_dir, configuration.volatile_by().is_some());
+        let database = Database {
+            parameter: path("db_dir"),
+            configured: configuration.db_dirs().filter_map(resolve).collect(),
+            volatile: configuration.volatile_by().is_some(),
+            usage: None,
+        };
 
         let unit = unit_settings(flavour);
         // The owner of existing data decides: any other user could not write it, or would spoil it.
@@ -126,6 +131,19 @@ impl Installation {
     /// A path in the configuration, if it is set and can be made absolute.
     pub(crate) fn file(&self, setting: &str) -> Option<PathBuf> {
         resolve(self.work_dir.as_deref(), Path::new(self.configuration.get(setting)?))
+    }
+
+    /// The database as the running daemon uses it. Blocks.
+    pub(crate) fn database_of(&self, daemon: Option<Process>) -> Database {
+        let usage = daemon.map(|process| {
+            let mut variables = self.variables.clone();
+            variables.extend(process.variables());
+            let configuration = Configuration::read(&self.conf, &variables).unwrap_or_default();
+            let work_dir = process.work_dir();
+            let directories = configuration.db_dirs().map(|it| resolve(work_dir.as_deref(), it));
+            Usage { directories: directories.flatten().collect(), open_files: process.open_files() }
+        });
+        Database { usage: Some(usage.unwrap_or_default()), ..self.database.clone() }
     }
 
     /// The options with which the daemon is started in phase 0.
@@ -209,7 +227,7 @@ mod tests {
         write("run/cdb/A.cdb", "");
         let read = Installation::read(Flavour::Nso, &at("opt/current"), |_| None);
         assert!(read.error.is_none(), "{:?}", read.error);
-        assert_eq!(read.database.directory(), Some(&*at("run/cdb")));
+        assert_eq!(read.database.configured, [at("run/cdb")]);
         assert_eq!(read.endpoints, [Endpoint::Unix("/tmp/nso/nso-ipc".into())]);
         assert_eq!(read.access_file, Some(at("run/secret")));
         let options = read.start_options(Flavour::Nso);

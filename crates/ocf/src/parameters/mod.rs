@@ -29,6 +29,8 @@ pub(crate) struct Parameters {
     pub(crate) has_user: bool,
     /// `addr` or `unix` is set.
     pub(crate) has_endpoint: bool,
+    /// `ha_port` is set.
+    pub(crate) has_ha_port: bool,
     pub(crate) token_file: Option<PathBuf>,
     pub(crate) ha_address: Option<String>,
     pub(crate) order_timeout: Duration,
@@ -116,6 +118,7 @@ impl Parameters {
         };
         let configured_port =
             installation.configuration.get("ha/port").and_then(|it| it.parse().ok());
+        let ha_port = values.parse("ha_port")?;
         let rules = Rules {
             managed,
             strict: values.choice("durability")? == "strict",
@@ -130,10 +133,7 @@ impl Parameters {
             bootstrap: values.text("bootstrap"),
             fast_fail: values.flag("fast_fail")?,
             tick: installation.configuration.tick(),
-            ha_port: values
-                .parse("ha_port")?
-                .or(configured_port)
-                .unwrap_or_else(|| flavour.ha_port()),
+            ha_port: ha_port.or(configured_port).unwrap_or_else(|| flavour.ha_port()),
         };
         let parameters = Self {
             flavour,
@@ -146,6 +146,7 @@ impl Parameters {
             after_phase1: values.words("after_phase1"),
             has_user: values.text("user").is_some(),
             has_endpoint: values.text("addr").is_some() || values.text("unix").is_some(),
+            has_ha_port: ha_port.is_some(),
             token_file: values.text("token_file").map(PathBuf::from),
             ha_address: values.text("ha_address"),
             order_timeout: values.time("order_timeout")?,

@@ -71,10 +71,7 @@ impl<'a> Executor<'a> {
             Task::SecondaryDead(node) => daemon.orders.secondary_dead(&node).await?,
             Task::Store(stored) => blocking(move || store.save(&stored)).await?,
             Task::CheckDatabase { before_launch } => {
-                let moment = if before_launch { Moment::BeforeLaunch } else { Moment::Running };
-                let database = daemon.parameters.installation.database.clone();
-                let intact = blocking(move || store.check(&database, moment)).await?;
-                return Ok(Output::Database { intact });
+                return Ok(Output::Database { intact: self.check_database(before_launch).await? });
             }
             Task::ReadCib { with_status } => {
                 let status = async { if with_status { pacemaker.status().await } else { None } };
@@ -87,6 +84,17 @@ impl<'a> Executor<'a> {
             Task::Probe => return self.probe().await.map(Output::Stalled),
         }
         Ok(Output::Done)
+    }
+
+    async fn check_database(&self, before_launch: bool) -> Result<bool, Error> {
+        let (store, installation) =
+            (self.store.clone(), self.daemon.parameters.installation.clone());
+        if before_launch {
+            return blocking(move || store.check(&installation.database, Moment::BeforeLaunch))
+                .await;
+        }
+        let process = self.daemon.process().await.ok().flatten();
+        blocking(move || store.check(&installation.database_of(process), Moment::Running)).await
     }
 
     /// Strict durability cannot wait for the rules to be applied again after a flush.

@@ -64,6 +64,8 @@ pub(super) struct Supervisor {
     /// The daemon has started or ended since the check of the database in flight began.
     check_is_stale: bool,
     reported_failure: bool,
+    /// The action that has started this supervisor and its daemon has not sent its request yet.
+    awaits_action: bool,
 }
 
 impl Supervisor {
@@ -86,6 +88,7 @@ impl Supervisor {
             view.daemon = DaemonState::Starting;
         }
         let mut this = Self { view, on_disk: stored, must_poll: true, ..Self::default() };
+        this.awaits_action = this.view.has(Mark::Starting);
         this.handle_event(Event::Timeout, now);
         this
     }
@@ -271,6 +274,7 @@ impl Supervisor {
             _ => {}
         }
         self.must_poll |= !matches!(request, Request::Stopped(_) | Request::Leave);
+        self.awaits_action = false;
         self.requests.insert(id, request);
     }
 
@@ -877,7 +881,8 @@ impl Supervisor {
         let is_failing_over = view.leader().is_none() && view.position.is_of(view.ledger());
         let has_failed = health::failure(view).is_some();
         // A failed action is reported by its own result.
-        let must_report = has_failed && view.rules.fast_fail && !view.is_leaving();
+        let must_report =
+            has_failed && view.rules.fast_fail && !view.is_leaving() && !self.awaits_action;
         self.reported_failure |= self.request(&Request::Start).is_some();
         self.reported_failure &= has_failed;
         self.view.timers.track(Timer::Score, may_recover);

@@ -132,7 +132,7 @@ fn remove(trial: &Trial<'_>) {
         crm_attribute -t crm_config -s quorate_app -n app-ledger -D");
     for node in &trial.cluster.nodes {
         node.sh("attrd_updater -n quorate-app -D
-            rm -r /var/lib/quorate-ocf/app /var/opt/ncs/cdb/.quorate-identity");
+            rm -r /var/lib/quorate-ocf/app /var/opt/ncs/cdb/quorate-identity");
         let left =
             "find /var/lib/quorate-ocf /var/opt/ncs -type f -path '*quorate*'; nft list tables";
         assert_eq!((node.sh(left), node.run(&["supervisor-pid"])), (String::new(), None), "{node}");
