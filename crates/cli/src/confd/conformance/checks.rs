@@ -23,7 +23,7 @@ pub(super) enum Check {
     PrimaryLost,
     /// Primary and secondary can swap roles without a restart.
     Switchover,
-    /// A repeated order succeeds and keeps the nodes linked.
+    /// A repeated command succeeds and keeps the nodes linked.
     RepeatedOrder,
     /// A secondary with another token is refused with HA_BADTOKEN.
     WrongToken,
@@ -37,9 +37,10 @@ pub(super) enum Check {
     SecondaryWrites,
     /// A secondary receives the primary's database and each later commit.
     Replication,
-    /// A secondary gives up a silent primary with HA_NOTICK.
+    /// A secondary drops an unresponsive primary with HA_NOTICK.
     SilentPrimary,
-    /// A commit waits until a silent secondary is dropped, at least two ticks.
+    /// A commit waits until an unresponsive secondary is dropped: at least two ticks or, without ticks,
+    /// until secondary-dead.
     SilentSecondary,
     /// The request for read-only mode is accepted.
     ReadOnlyRequest,
@@ -75,6 +76,9 @@ impl Check {
             Self::ReadOnlyRoles => data::read_only_roles(pair).await,
             Self::ReadOnlyReplication => data::replication(pair, true).await,
             Self::SilentPrimary => silence::primary(pair).await,
+            Self::SilentSecondary if pair.args.tick.is_zero() => {
+                silence::secondary_without_ticks(pair).await
+            }
             Self::SilentSecondary => silence::secondary(pair).await,
         }
     }

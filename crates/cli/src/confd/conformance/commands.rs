@@ -18,7 +18,7 @@ pub(super) struct Commands {
     /// Exits with 0 only if the configuration holds $QUORATE_VALUE.
     #[arg(long, value_name = "COMMAND", requires = "write")]
     verify: Option<String>,
-    /// Silences the daemon without closing its connections, as SIGSTOP does.
+    /// Suspends the daemon without closing its connections, as SIGSTOP does.
     #[arg(long, value_name = "COMMAND", requires = "resume")]
     pause: Option<String>,
     /// Undoes --pause.

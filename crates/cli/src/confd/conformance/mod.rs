@@ -49,8 +49,8 @@ pub(crate) struct Args {
     /// The address at which daemon 1 reaches the HA port of daemon 2.
     #[arg(long, value_name = "IP")]
     peer_ha_address: IpAddr,
-    /// The tick timeout configured in both daemons.
-    #[arg(long, value_name = "DURATION", value_parser = seconds::positive, default_value = "20")]
+    /// The tick timeout configured in both daemons; 0 if ticks are off, as for strict durability.
+    #[arg(long, value_name = "DURATION", value_parser = seconds::parse, default_value = "20")]
     tick: Duration,
     /// How long to wait for an event, a role, a synchronisation or a command.
     #[arg(long, value_name = "DURATION", value_parser = seconds::positive, default_value = "30")]

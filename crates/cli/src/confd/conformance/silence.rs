@@ -1,9 +1,11 @@
 //! Checks with a daemon that stops responding while its connections stay open.
 
+use std::pin::pin;
 use std::time::{Duration, Instant};
 
 use confd_ha::{ErrorCode, HaEvent, HaState};
 use quorate_codec::confd_ha::HaEventType;
+use tokio::time::timeout;
 
 use super::Args;
 use super::commands::{Action, fresh_value};
@@ -20,6 +22,9 @@ fn still_linked() -> Finding {
 }
 
 pub(super) async fn primary(pair: &mut Pair<'_>) -> Outcome {
+    if pair.args.tick.is_zero() {
+        return Err(Finding::Skipped("needs ticks".into()));
+    }
     pair.link().await?;
     let Pair { one, two, args } = pair;
     let mut events = two.observe().await?;
@@ -35,7 +40,7 @@ pub(super) async fn primary(pair: &mut Pair<'_>) -> Outcome {
         ensure(reason == ErrorCode::HaNoTick, format!("the reason is {reason}"))?;
     }
     two.reaches(HaState::None, None).await?;
-    Ok(Some(format!("gave up after {elapsed:.1?}")))
+    Ok(Some(format!("dropped after {elapsed:.1?}")))
 }
 
 pub(super) async fn secondary(pair: &mut Pair<'_>) -> Outcome {
@@ -74,4 +79,32 @@ pub(super) async fn secondary(pair: &mut Pair<'_>) -> Outcome {
         (false, true) => Err(Finding::Failed(times)),
         (false, false) => Err(Finding::Inconclusive(times)),
     }
+}
+
+/// What strict durability relies on: only the controller releases the commit.
+pub(super) async fn secondary_without_ticks(pair: &mut Pair<'_>) -> Outcome {
+    pair.link().await?;
+    let Pair { one, two, args } = pair;
+    let before = Instant::now();
+    one.write().await?;
+    // Otherwise a slow command could pass for a commit that waits.
+    if before.elapsed() > args.wait / 2 {
+        return Err(Finding::Inconclusive("--write takes over half of --wait".into()));
+    }
+    two.pause().await?;
+    let (start, value) = (Instant::now(), fresh_value());
+    let mut write = pin!(args.commands.run(Action::Write(&value), 1, Duration::MAX));
+    if let Ok(committed) = timeout(args.wait, &mut write).await {
+        let early = format!("after {:.1?}, before secondary-dead", start.elapsed());
+        return Err(match committed? {
+            true => Finding::Failed(format!("the commit succeeded {early}")),
+            false => Finding::Inconclusive(format!("the commit failed {early}")),
+        });
+    }
+    one.client.secondary_dead(two.node.id.clone()).await?;
+    let released = timeout(args.wait, write).await;
+    let committed = released
+        .map_err(|_| Finding::Failed("secondary-dead did not release the commit".into()))??;
+    let verb = if committed { "succeeded" } else { "failed" };
+    Ok(Some(format!("the commit waited {:.1?}, and {verb} after secondary-dead", args.wait)))
 }

@@ -109,7 +109,8 @@ impl Pair {
 
     /// Runs one check, which must not pass.
     fn assert_finds(&self, words: &str, result: &str, detail: &str) {
-        let output = self.command(&format!("--wait {WAIT} --only {words}")).output().unwrap();
+        let wait = if words.contains("--wait") { String::new() } else { format!("--wait {WAIT} ") };
+        let output = self.command(&format!("{wait}--only {words}")).output().unwrap();
         let line = &json_lines(&output)[2];
         assert!(line["result"] == result && line["detail"].to_string().contains(detail), "{line}");
         assert_eq!(output.status.code(), Some(1));
@@ -119,8 +120,10 @@ impl Pair {
 
 /// In seconds: a tick that never expires, and one that leaves a loaded machine time for two commands.
 const LONG_TICK: u64 = 600;
-const SHORT_TICK: u64 = 3;
-const WAIT: u64 = 4;
+const SHORT_TICK: u64 = 6;
+
+/// In seconds. A check that fails waits this long, and so may each step of its setup.
+const WAIT: u64 = 12;
 
 /// Runs the cases at once, since they mostly wait.
 fn concurrently<T: Send>(cases: impl IntoIterator<Item = T>, test: impl Fn(T) + Sync) {
@@ -178,6 +181,36 @@ fn silent_daemons() {
 }
 
 #[test]
+fn without_ticks_a_commit_waits_for_secondary_dead() {
+    let check = "silent-secondary";
+    thread::scope(|scope| {
+        scope.spawn(|| {
+            let pair = Pair::new(Some(Quirk::AsyncReplication), 0);
+            pair.assert_finds(check, "failed", "before secondary-dead");
+        });
+        scope.spawn(|| {
+            let ticking = Pair(Pair::new(None, SHORT_TICK).0, Duration::ZERO);
+            ticking.assert_finds(&format!("{check} --wait 120"), "failed", "before secondary-dead");
+        });
+        scope.spawn(|| {
+            let pair = Pair::new(None, 0);
+            pair.0[0].fake.react_always(OrderNumber::SecondaryDead, Some(without_effect()));
+            pair.assert_finds(check, "failed", "did not release");
+        });
+        let pair = Pair::new(None, 0);
+        let totals =
+            totals(&mut pair.command(&format!("--wait {WAIT} --only {check},silent-primary")));
+        assert_eq!([&totals["passed"], &totals["skipped"]], [1, 1]);
+        pair.0.iter().for_each(Scratch::assert_clean);
+    });
+}
+
+/// Confirms an order and does nothing.
+fn without_effect() -> Reaction {
+    Reaction::Send(b"\0\0\0\x06\x83d\0\x02ok".to_vec())
+}
+
+#[test]
 fn every_quirk_fails_its_check() {
     let omits = Quirk::OmitsEvent;
     let cases = [
@@ -217,9 +250,8 @@ fn requests_without_effect_fail_their_checks() {
     ];
     concurrently(cases, |(index, order, check, detail)| {
         let pair = Pair::new(None, LONG_TICK);
-        let ok = Reaction::Send(b"\0\0\0\x06\x83d\0\x02ok".to_vec());
         match order {
-            Some(order) => pair.0[index].fake.react_always(order, Some(ok)),
+            Some(order) => pair.0[index].fake.react_always(order, Some(without_effect())),
             None => pair.0[index].fake.hang(),
         }
         pair.assert_finds(check, "failed", detail);
