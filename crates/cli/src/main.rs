@@ -50,6 +50,9 @@ use crate::cli::Cli;
 use crate::failure::{Failure, in_one_line};
 
 fn main() -> ExitCode {
+    if let Some(status) = hook::supervisor::run_if_requested() {
+        return status;
+    }
     let cli = match Cli::try_parse() {
         Ok(cli) => cli,
         // Help is an "error" too, which goes to standard output.

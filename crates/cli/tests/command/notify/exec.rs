@@ -5,7 +5,7 @@ use quorate_fixtures::live::{Signal, wait_until};
 use serde_json::json;
 use tempfile::tempdir;
 
-use super::{Fake, lines, notify, wait_for};
+use super::{Fake, lines, notify, wait_for, with_enough_time};
 use crate::mark::Mark;
 use crate::process::{Running, quorate, service};
 
@@ -92,7 +92,7 @@ fn memberships_that_were_missed() {
     wait_for(&mut notify, "yes", "missed");
 }
 
-/// While it waits for its quorum device, a corosync that was cut off reports the quorum it had before.
+/// While it waits for its quorum device, a corosync in a new partition reports the quorum it had before.
 #[test]
 fn a_quorum_that_is_not_decided() {
     let service = service("notify-undecided");
@@ -105,11 +105,11 @@ fn a_quorum_that_is_not_decided() {
     };
     call("qdevice register Example");
     call("qdevice poll Example yes");
-    let mut notify = super::notify_with_defaults(&service);
-    let notify = notify.args(["--max-silence", "2", "--exec", "true"]);
+    let mut notify = notify(&service);
+    let notify = notify.args(["--max-undecided", "500ms", "--exec", "true"]);
     let mut notify = Running::start(notify);
     wait_for(&mut notify, "yes", "start");
-    fake.cluster.partition(&[vec![1], vec![2, 3]]).unwrap();
+    fake.cluster.partition(&[vec![1, 2], vec![3]]).unwrap();
     wait_for(&mut notify, "unknown", "undecided");
     call("qdevice poll Example no");
     wait_for(&mut notify, "no", "quorum");
@@ -121,21 +121,24 @@ const HANGS: &str =
 
 #[test]
 fn a_command_that_hangs_is_ended_with_all_it_has_started() {
-    let (service, dir) = (service("notify-hangs"), tempdir().unwrap());
-    let (mark, log) = (Mark::new("hangs"), dir.path().join("log"));
-    let fake = Fake::start(&service);
-    let mut notify = notify(&service);
-    let notify = mark.put_on(&mut notify).env("LOG", &log);
-    let mut notify =
-        Running::start(notify.args(["--exec-timeout", "0.1", "--exec", "sh", "-c", HANGS]));
-    let failed = notify.wait_for("the end of the command", |line| line["event"] == "failed");
-    assert_eq!(failed["problem"], "was ended before it was done");
-    // Only notify itself is left.
-    wait_until("what it has started has ended", || mark.count() == 1);
-    fake.cluster.leave(3).unwrap();
-    wait_until("it is run again", || lines(&log) == ["1 2 3", "1 2"]);
-    drop(notify);
-    mark.wait_until_gone();
+    with_enough_time(|limit| {
+        let (service, dir) = (service(&format!("notify-hangs-{limit}")), tempdir().unwrap());
+        let (mark, log) = (Mark::new("hangs"), dir.path().join("log"));
+        let fake = Fake::start(&service);
+        let mut notify = notify(&service);
+        let notify = mark.put_on(&mut notify).env("LOG", &log);
+        let mut notify =
+            Running::start(notify.args(["--exec-timeout", limit, "--exec", "sh", "-c", HANGS]));
+        let mut times_out = || {
+            let failed = notify.wait_for("the timeout", |line| line["event"] == "failed");
+            assert_eq!(failed["problem"], "timed out");
+            wait_until("only notify is left", || mark.count() == 1);
+        };
+        times_out();
+        fake.cluster.leave(3).unwrap();
+        times_out();
+        lines(&log) == ["1 2 3", "1 2"]
+    });
 }
 
 /// Whichever way notify ends, its command ends too.

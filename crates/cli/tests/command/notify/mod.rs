@@ -53,7 +53,7 @@ impl Fake {
 pub(crate) fn notify(service: &str) -> Command {
     // A loaded machine can stall a fake for longer than its token timeout.
     let mut notify = notify_with_defaults(service);
-    notify.args(["--max-silence", "1min"]);
+    notify.args(["--max-silence", "1min", "--timeout", "1min"]);
     notify
 }
 
@@ -68,6 +68,12 @@ pub(crate) fn wait_for(notify: &mut Running, quorate: &str, reason: &str) -> Val
     notify.wait_for(&format!("{quorate}, {reason}"), |line| {
         line["event"] == "state" && line["quorate"] == quorate && line["reason"] == reason
     })
+}
+
+/// Runs a case with longer and longer time limits for its hook, until it reports that the hook got as far
+/// as the case needs. On a loaded machine, a shell can take seconds to start.
+fn with_enough_time(case: impl FnMut(&str) -> bool) {
+    assert!(["300ms", "2s", "8s", "30s"].into_iter().any(case), "the hook did not start in time");
 }
 
 /// The lines that a command has written to a file.

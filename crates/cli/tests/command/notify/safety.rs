@@ -10,7 +10,7 @@ use std::process::Command;
 use quorate_fixtures::live::{Signal, wait_until};
 use tempfile::tempdir;
 
-use super::{Fake, lines, notify, wait_for};
+use super::{Fake, lines, notify, wait_for, with_enough_time};
 use crate::mark::Mark;
 use crate::process::{Running, quorate, service};
 
@@ -105,29 +105,100 @@ fn a_last_run_on_exit() {
     assert_eq!(lines(&log), ["yes start", "unknown exit"]);
 }
 
+/// Creates the file `$0`, and hangs.
+const INNER: &str = r#"sh -c ': >"$0"; exec sleep 600' "$0""#;
+
+/// Hooks that hang after they have moved [`INNER`] out of their process group or session.
+fn escaping_hooks() -> [String; 6] {
+    [
+        format!("exec timeout 600 {INNER}"),
+        format!("exec setsid {INNER}"),
+        format!("timeout 600 {INNER}; :"),
+        format!("setsid {INNER}; :"),
+        format!("(timeout 600 {INNER} &); sleep 600"),
+        format!("trap '' TERM; setsid {INNER} & trap - TERM; sleep 600"),
+    ]
+}
+
 #[test]
-fn a_hook_that_leaves_its_process_group() {
-    let service = service("hook-group");
-    let (_fake, mark) = (Fake::start(&service), Mark::new("group"));
-    for script in
-        ["exec timeout 600 sleep 600", "exec setsid sleep 600", "timeout 600 sleep 600; :"]
-    {
-        let words = ["--exec-timeout", "500ms", "--exec", "sh", "-c", script];
-        let mut running = Running::start(mark.put_on(&mut notify(&service)).args(words));
-        running.wait_for("the timeout", |line| line["event"] == "failed");
-        wait_until("only notify is left", || mark.count() == 1);
+fn a_timeout_reaches_processes_outside_the_group() {
+    let (service, dir) = (service("hook-timeout"), tempdir().unwrap());
+    let (_fake, mark) = (Fake::start(&service), Mark::new("timeout"));
+    for (index, script) in escaping_hooks().iter().enumerate() {
+        let started = dir.path().join(index.to_string());
+        with_enough_time(|limit| {
+            let words = ["--exec-timeout", limit, "--exec", "sh", "-c", script];
+            let mut running =
+                Running::start(mark.put_on(&mut notify(&service)).args(words).arg(&started));
+            running.wait_for("the timeout", |line| line["problem"] == "timed out");
+            wait_until(script, || mark.count() == 1);
+            started.exists()
+        });
     }
+}
+
+#[test]
+fn sigkill_reaches_processes_outside_the_group() {
+    let (service, dir) = (service("hook-killed"), tempdir().unwrap());
+    let (_fake, mark) = (Fake::start(&service), Mark::new("killed"));
+    for (index, script) in escaping_hooks().iter().enumerate() {
+        let started = dir.path().join(index.to_string());
+        let words = ["--exec", "sh", "-c", script];
+        let running = Running::start(mark.put_on(&mut notify(&service)).args(words).arg(&started));
+        wait_until("the inner process runs", || started.exists());
+        running.signal(Signal::KILL);
+        wait_until(script, || mark.count() == 0);
+    }
+}
+
+#[test]
+fn a_hook_that_ends_leaves_nothing_behind() {
+    let (service, dir) = (service("hook-exits"), tempdir().unwrap());
+    let (_fake, mark) = (Fake::start(&service), Mark::new("exits"));
+    for (end, problem) in [
+        ("exit 7", "exit status: 7"),
+        ("kill -s TERM 0", "signal: 15 (SIGTERM)"),
+        ("kill -s KILL 0", "signal: 9 (SIGKILL)"),
+    ] {
+        let script =
+            format!(r#"timeout 600 {INNER} & until [ -e "$0" ]; do sleep .01; done; {end}"#);
+        let mut notify = notify(&service);
+        let notify = mark.put_on(&mut notify).args(["--exec", "sh", "-c", &script]);
+        let mut running = Running::start(notify.arg(dir.path().join(end)));
+        assert_eq!(
+            running.wait_for("its end", |line| line["event"] == "failed")["problem"],
+            problem
+        );
+        wait_until(end, || mark.count() == 1);
+    }
+}
+
+#[test]
+fn a_daemon_outlives_the_hook_that_started_it() {
+    let (service, dir) = (service("hook-daemon"), tempdir().unwrap());
+    let (_fake, file) = (Fake::start(&service), dir.path().join("file"));
+    let daemon = r#"sh -c ': >"$0"; while [ -e "$0" ]; do sleep .01; done; : >"$0.done"' "$0""#;
+    let script = format!(r#"setsid {daemon} & until [ -e "$0" ]; do sleep .01; done; exit 7"#);
+    let mut running =
+        Running::start(notify(&service).args(["--exec", "sh", "-c", &script]).arg(&file));
+    running.wait_for("its end", |line| line["event"] == "failed");
+    fs::remove_file(&file).unwrap();
+    wait_until("the daemon reacts", || file.with_extension("done").exists());
 }
 
 #[test]
 fn a_hook_that_cannot_run_is_explained() {
     let dir = tempdir().unwrap();
     // Written by another process: one forked by a parallel test would keep it open, and so busy.
-    let make = r"printf '#!/bin/sh\r\n' >hook && chmod +x hook";
+    let make = r"printf '#!/bin/sh\r\n' >hook && echo true >bare && chmod +x hook bare";
     assert!(Command::new("sh").args(["-c", make]).current_dir(&dir).status().unwrap().success());
     let hook = fs::canonicalize(dir.path().join("hook")).unwrap();
-    for (program, cause) in [(hook.to_str().unwrap(), "CRLF"), ("echo hi", "does not use a shell")]
-    {
+    let bare = hook.with_file_name("bare");
+    for (program, cause) in [
+        (hook.to_str().unwrap(), "CRLF"),
+        (bare.to_str().unwrap(), "has no interpreter line"),
+        ("echo hi", "does not use a shell"),
+    ] {
         let mut running = Running::start(notify(&service("no-hook")).args(["--exec", program]));
         wait_for(&mut running, "unknown", "start");
         let failed = running.line().unwrap();

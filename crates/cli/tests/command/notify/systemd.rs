@@ -5,7 +5,7 @@ use std::sync::mpsc::{Receiver, channel};
 use std::thread;
 use std::time::Duration;
 
-use quorate_fixtures::live::Signal;
+use quorate_fixtures::live::{Signal, wait_until};
 use tempfile::tempdir;
 
 use super::notify_with_defaults;
@@ -41,7 +41,7 @@ impl Manager {
 /// `quorate notify --systemd` with a command that finds nothing of systemd in its environment.
 fn service_of(corosync: &str) -> Command {
     let mut notify = notify_with_defaults(corosync);
-    notify.args(["--systemd", "--max-silence", "2"]);
+    notify.args(["--systemd", "--max-silence", "4"]);
     notify.args(["--exec", "sh", "-c", "test -z \"$NOTIFY_SOCKET$WATCHDOG_USEC\""]);
     notify
 }
@@ -57,14 +57,23 @@ fn the_watchdog_is_kept_quiet_unless_corosync_is_silent() {
     manager.wait_for("READY=1");
     manager.wait_for("WATCHDOG=1");
     fake.signal(Signal::STOP);
-    manager.wait_for("STATUS=unknown: corosync does not answer");
+    // A loaded machine may have stalled the fake before, so only the latest status counts.
+    let (silent, mut told) = ("STATUS=unknown: corosync does not answer", Vec::new());
+    wait_until(silent, || {
+        told.extend(manager.0.try_iter());
+        told.iter()
+            .rfind(|message| message.starts_with("STATUS="))
+            .is_some_and(|status| status == silent)
+    });
     // Another service shows that there was time enough. Its corosync does not run, and so is not silent.
     let mut other = service_of(&service("notify-no-corosync"));
     let other_manager = Manager::start(&dir.path().join("other"), &mut other);
     let other = Running::start(&mut other);
     (0..10).for_each(|_| other_manager.wait_for("WATCHDOG=1"));
     drop(other);
-    assert!(!manager.0.try_iter().any(|message| message == "WATCHDOG=1"));
+    told.extend(manager.0.try_iter());
+    let mut since = told.iter().rev().take_while(|message| *message != silent);
+    assert!(!since.any(|message| message == "WATCHDOG=1"), "{told:?}");
     fake.signal(Signal::CONT);
     manager.wait_for("WATCHDOG=1");
     notify.signal(Signal::TERM);
