@@ -20,6 +20,8 @@ pub(crate) struct Answers {
     quorum: Result<(), Error>,
     pub(crate) votequorum: Result<Quorum, Error>,
     pub(crate) links: Result<Links, Error>,
+    /// Whether the quorum was undecided while the services were asked.
+    was_undecided: bool,
     /// When corosync was not scheduled in time.
     pub(crate) pauses: Result<Map, Error>,
 }
@@ -27,6 +29,7 @@ pub(crate) struct Answers {
 impl Answers {
     /// Asks all services at the same time: each has the whole of the timeout.
     pub(crate) async fn ask(cluster: &Cluster) -> Self {
+        let mut was_undecided = false;
         let (cmap, cfg, cpg, quorum, votequorum) = tokio::join!(
             on_new_connection(PATIENCE, || async {
                 let client = cluster.cmap().connect().await?;
@@ -37,7 +40,13 @@ impl Answers {
             async { cluster.quorum().connect().await?.quorate().await.map(drop) },
             async {
                 let client = cluster.votequorum().connect().await?;
-                Quorum::settled(cluster, &client, PATIENCE).await
+                let first = Quorum::read(cluster, &client, None).await?;
+                was_undecided = first.decided().is_none();
+                if was_undecided {
+                    Quorum::settled(cluster, &client, PATIENCE).await
+                } else {
+                    Ok(first)
+                }
             },
         );
         let (links, pauses) = match (&cmap, &cfg) {
@@ -46,7 +55,12 @@ impl Answers {
             }
             (Err(error), _) | (_, Err(error)) => (Err(error.clone()), Err(error.clone())),
         };
-        Self { cmap, cfg, cpg, quorum, votequorum, links, pauses }
+        Self { cmap, cfg, cpg, quorum, votequorum, links, was_undecided, pauses }
+    }
+
+    /// Whether corosync held a request back because the quorum was undecided.
+    pub(crate) fn is_suspended(&self, error: &Error) -> bool {
+        self.was_undecided && self.votequorum.is_ok() && error.is_timeout()
     }
 
     /// The services, each with the reason why it has not answered.

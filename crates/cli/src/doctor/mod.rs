@@ -107,6 +107,10 @@ async fn configured(
     config: &Config,
     is_here: bool,
 ) -> Vec<Finding> {
+    let not_checked = |check, error| match answers.is_suspended(error) {
+        true => Finding::note(check, "not checked while the quorum is undecided"),
+        false => Finding::not_looked_at(check, error),
+    };
     let mut findings = Vec::new();
     findings.extend(votes::two_nodes(map, config));
     if let Ok(quorum) = &answers.votequorum {
@@ -119,7 +123,7 @@ async fn configured(
     }
     match &answers.links {
         Ok(links) => findings.extend(nodes::links(config, links)),
-        Err(error) => findings.push(Finding::not_looked_at(Check::Links, error)),
+        Err(error) => findings.push(not_checked(Check::Links, error)),
     }
     // corosync accepts no messages while the quorum is undecided.
     if is_corosync_3 && !answers.votequorum.as_ref().is_ok_and(|quorum| quorum.decided().is_none())
@@ -128,7 +132,7 @@ async fn configured(
     }
     findings.push(match &answers.pauses {
         Ok(pauses) => pauses::check(pauses, map.number(Config::TOKEN)),
-        Err(error) => Finding::not_looked_at(Check::Pauses, error),
+        Err(error) => not_checked(Check::Pauses, error),
     });
     findings
 }

@@ -73,6 +73,10 @@ fn one(name: &str, error: &Error, answers: &Answers) -> Finding {
                  corosync. Until then every partition counts as quorate",
             )
         }
+        _ if answers.is_suspended(error) => Finding::note(
+            Check::Services,
+            format!("{name} is suspended while the quorum is undecided"),
+        ),
         _ => {
             let what = format!("{name} does not answer: {}", reason(error));
             Finding::problem(Check::Services, what, remedy(error))

@@ -83,7 +83,7 @@ pub(crate) fn two_nodes(map: &Map, config: &Config) -> Option<Finding> {
     Some(match (is_set("quorum.two_node") == Some(true), count) {
         (true, 2) if is_set("quorum.wait_for_all") == Some(false) => Finding::note(
             Check::TwoNodes,
-            "`two_node` without `wait_for_all`: two nodes that start apart are both quorate",
+            "`two_node` without `wait_for_all`: two nodes that start partitioned are both quorate",
         )
         .remedy("remove `wait_for_all: 0`, and use fencing"),
         (true, 2) => Finding::note(

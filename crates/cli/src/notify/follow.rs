@@ -1,13 +1,14 @@
 //! Follows the quorum and the configuration of the local corosync, across its restarts.
 
 use std::convert::Infallible;
+use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
 use corosync_cmap::Prefix;
 use futures::{FutureExt, StreamExt, stream};
 use tokio::sync::watch::Sender;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 use votequorum::{Client, Error, ErrorKind, QuorumState};
 
 use super::limits::Limits;
@@ -75,11 +76,39 @@ impl Follower<'_> {
         };
         loop {
             let limit = self.limits.undecided(&self.latest.borrow().config);
-            self.publish(match timeout(limit, watch.wait_for(is_decided)).await {
-                Ok(state) => state?.known().cloned().map_or(Quorum::Silent, Quorum::Known),
-                Err(_) => Quorum::Undecided,
+            let state = tokio::select! {
+                biased;
+                state = watch.wait_for(is_decided) => state?,
+                () = sleep(limit) => watch.now(),
+                () = Box::pin(self.certain_loss()) => watch.now(),
+            };
+            self.publish(match state.known() {
+                Some(view) if view.forming.is_some() => Quorum::Undecided,
+                Some(view) => Quorum::Known(view.clone()),
+                None => Quorum::Silent,
             });
             watch.changed().await?;
+        }
+    }
+
+    /// Resolves if the last state is quorate and the undecided membership cannot be.
+    async fn certain_loss(&self) {
+        if !self.latest.borrow().quorum.is_quorate() {
+            return pending().await;
+        }
+        // Most decisions take less.
+        sleep(Duration::from_millis(100)).await;
+        loop {
+            // On the watch's connection, the answer to a track request could pass for the decision.
+            let read = async {
+                let client = self.cluster.votequorum().connect().await?;
+                state::Quorum::read(self.cluster, &client, None).await
+            };
+            if read.await.is_ok_and(|quorum| quorum.decided().is_none() && !quorum.is_attainable())
+            {
+                return;
+            }
+            sleep(RETRY_DELAY).await;
         }
     }
 

@@ -15,6 +15,7 @@ pub(super) struct Limits {
     ///
     /// A short limit interrupts the partition that wins; a long one keeps the loser running. Defaults to
     /// --max-silence if that is given, else to quorum.device.sync_timeout plus the token timeout.
+    /// A partition that lacks quorum even with the device's votes does not wait.
     #[arg(long, value_name = "DURATION", value_parser = seconds::parse)]
     max_undecided: Option<Duration>,
 }

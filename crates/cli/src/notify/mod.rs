@@ -40,6 +40,7 @@ pub(crate) struct Args {
     /// Runs this command, without a shell. All following arguments belong to it.
     ///
     /// Runs never overlap. If the state changes during a run, the next run gets the latest state.
+    /// Processes that CMD leaves behind are killed, except daemons with a session of their own.
     #[arg(long, value_names = ["CMD", "ARGS"], num_args = 1.., allow_hyphen_values = true)]
     exec: Vec<OsString>,
     /// Kills CMD and its descendants after this duration.
@@ -75,7 +76,7 @@ The environment of CMD:
                 quorum      QUORATE has changed
                 membership  the members have changed, or one has restarted
                 missed      like membership, and the others formed memberships without this node
-                undecided   unknown: --max-undecided has expired
+                undecided   unknown: --max-undecided has expired, or the partition cannot win
                 lost        unknown: corosync has exited
                 silent      unknown: --max-silence has expired
                 exit        unknown: this program is exiting, with --exec-on-exit

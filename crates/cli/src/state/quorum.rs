@@ -2,7 +2,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
-use votequorum::{Client, Error, Event, NodeId, NodeInfo, NodeInfoFlags, RingId, TrackFlags};
+use votequorum::{
+    Client, Error, Event, NodeId, NodeInfo, NodeInfoFlags, NodeState, RingId, TrackFlags,
+};
 
 use super::{decision, pipelined};
 use crate::cluster::Cluster;
@@ -97,6 +99,27 @@ impl Quorum {
     /// The ring, unless it is undecided.
     pub(crate) fn decided(&self) -> Option<RingId> {
         (self.quorate != Quorate::Undecided).then_some(self.ring_id)
+    }
+
+    /// Whether these members may have quorum if the quorum device votes for them; `true` if in doubt.
+    pub(crate) fn is_attainable(&self) -> bool {
+        // These can lower the quorum, or grant it without a majority.
+        let exceptions = NodeInfoFlags::TWONODE
+            | NodeInfoFlags::LAST_MAN_STANDING
+            | NodeInfoFlags::ALLOW_DOWNSCALE
+            | NodeInfoFlags::QDEVICE_MASTER_WINS;
+        let mut votes = self.local.qdevice_votes;
+        for id in &*self.members {
+            // The votes of a node that joins are unknown until it announces them.
+            match self.node(*id).filter(|node| node.state == NodeState::Member) {
+                Some(node) if !node.flags.intersects(exceptions) => {
+                    votes = votes.saturating_add(node.votes);
+                }
+                _ => return true,
+            }
+        }
+        let has_tie_breaker = self.local.flags.contains(NodeInfoFlags::AUTO_TIE_BREAKER);
+        votes >= self.local.quorum || (has_tie_breaker && votes >= self.local.expected_votes / 2)
     }
 
     /// The state of the quorum device on each member; empty if none is configured.

@@ -16,6 +16,7 @@ use crate::failure::Failure;
 use crate::output::{Timestamps, stream, stream_styled};
 use crate::reconnect::{call, connect};
 use crate::state::{Config, decision};
+use crate::{advice, log};
 
 /// Prints the current membership and quorum, then every change.
 ///
@@ -113,7 +114,10 @@ async fn follow(
             Event::Quorum(quorum) if is_snapshot => {
                 is_snapshot = false;
                 let decided = decision(cluster, ring, quorum.quorate).await;
-                is_undecided = decided.is_ok_and(|decided| decided != Some(quorum.quorate));
+                if let Err(error) = &decided {
+                    log::warn(format_args!("cannot confirm the quorum: {}", advice::text(error)));
+                }
+                is_undecided = decided.ok().flatten() != Some(quorum.quorate);
             }
             _ => {}
         }

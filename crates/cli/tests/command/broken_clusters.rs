@@ -75,10 +75,13 @@ impl WithQnetd {
     fn start(device_timeout_ms: u32) -> Option<Self> {
         available(&["corosync", "corosync-qdevice", "corosync-qnetd"]).then_some(())?;
         let network = Network::new(3);
-        let config = Config::cluster(QbIpcType::Shm, 2).token(Duration::from_secs(1));
+        let config = Config::cluster(QbIpcType::Shm, 2).token(Duration::from_secs(3));
         let net = "model: net\nnet {\nhost: 10.9.8.3\ntls: off\nalgorithm: ffsplit\n}";
-        let nodes =
-            two_nodes(&network, &config.qdevice(device_timeout_ms, 50_000), &[("model: net", net)]);
+        let nodes = two_nodes(
+            &network,
+            &config.qdevice(device_timeout_ms, 140_000),
+            &[("model: net", net)],
+        );
         let qnetd = Daemon::start(network.namespace(3), "corosync-qnetd", "-s off");
         let devices =
             [(1, "not registered on n1, n2"), (2, "not registered on n2")].map(|(id, before)| {
@@ -96,6 +99,7 @@ fn the_losing_side_of_a_split_is_not_quorate() {
     let loser = &cluster.nodes[1];
     let exporter = Exporter::start_in(loser.namespace(), "");
     exporter.scrape_all();
+    is_healthy(loser);
     // This holds the undecided state for sync_timeout, instead of a few seconds.
     cluster.devices[1].signal(Signal::STOP);
     cluster.network.cut(2);
@@ -112,16 +116,19 @@ fn the_losing_side_of_a_split_is_not_quorate() {
         );
         is_alone
     });
-    finds(loser, "quorum", "undecided");
-    assert_eq!(json_lines(&run("watch --json --count 2"))[1]["event"], "undecided");
-    let metrics = exporter.scrape();
+    loser.wait_until("doctor blames the quorum only", || Report::of_node(loser).is_undecided());
+    assert_eq!(json_lines(&run("watch --json --count 2 --timeout 1min"))[1]["event"], "undecided");
     let names = [
         "quorate_up",
         "ha_cluster_scrape_success",
         "quorate_quorum_undecided",
         "ha_cluster_corosync_quorate",
     ];
-    assert_eq!(names.map(|name| metrics.value(name, &[])), [1.0, 1.0, 1.0, 0.0].map(Some));
+    loser.wait_until("a complete scrape", || {
+        let metrics = exporter.scrape();
+        assert_ne!(metrics.value("ha_cluster_corosync_quorate", &[]), Some(1.0));
+        names.map(|name| metrics.value(name, &[])) == [1.0, 1.0, 1.0, 0.0].map(Some)
+    });
     let mut notify =
         loser.namespace().run(|| Running::start(&mut quorate("notify --json --exec true")));
     assert_eq!(notify.wait_for("a state", |_| true)["quorate"], "unknown");
@@ -129,7 +136,7 @@ fn the_losing_side_of_a_split_is_not_quorate() {
 
 #[test]
 fn a_quorum_device_that_fails() {
-    let Some(cluster) = WithQnetd::start(3000) else { return };
+    let Some(cluster) = WithQnetd::start(6000) else { return };
     let node = &cluster.nodes[0];
     cluster.qnetd.signal(Signal::KILL);
     finds(node, "quorum_device", "does not vote on n1, n2");

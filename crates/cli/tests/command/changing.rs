@@ -1,5 +1,7 @@
 //! All subcommands agree on a fake cluster whose quorum is changing.
 
+use std::fs;
+use std::os::unix::net::UnixListener;
 use std::time::Duration;
 
 use quorate_fixtures::corosync::engine::{Config, Device, Version};
@@ -11,12 +13,12 @@ use crate::exporter_process::Exporter;
 use crate::notify::{Fake, notify, wait_for};
 use crate::process::{Running, json_lines, quorate, service};
 
-fn with_voting_device(service: &str, version: Version) -> Fake {
+fn with_voting_device(service: &str, config: Config) -> Fake {
     let long = Duration::from_secs(600);
     let device = Device::new().votes(1).timeout(long).sync_timeout(long);
-    let fake = Fake::with(service, Config::new([1, 2]).version(version).device(device));
-    fake.text("qdevice register D");
-    fake.text("qdevice poll D yes");
+    let fake = Fake::with(service, config.device(device));
+    fake.text("qdevice register D --timeout 1min");
+    fake.text("qdevice poll D yes --timeout 1min");
     fake
 }
 
@@ -24,7 +26,7 @@ fn with_voting_device(service: &str, version: Version) -> Fake {
 fn an_undecided_quorum_is_never_reported_as_quorate() {
     for version in [Version::V3_0_3, Version::Head] {
         let service = service(&format!("undecided-{version:?}"));
-        let fake = with_voting_device(&service, version);
+        let fake = with_voting_device(&service, Config::new([1, 2]).version(version));
         assert_eq!(fake.text("status --check --quiet"), "");
         fake.cluster.partition(&[vec![1], vec![2]]).unwrap();
 
@@ -36,7 +38,7 @@ fn an_undecided_quorum_is_never_reported_as_quorate() {
         });
         assert!(fake.text("top --count 1").contains("Quorate: undecided"));
         assert!(fake.text("watch --count 2").contains("\nundecided: "));
-        assert!(Report::of_fake(&service).has_problem("quorum", "undecided"));
+        wait_until("doctor blames the quorum only", || Report::of_fake(&service).is_undecided());
         let metrics = Exporter::start(&format!("--service {service}")).scrape();
         let values = ["quorate_up", "quorate_quorum_undecided", "ha_cluster_corosync_quorate"];
         assert_eq!(values.map(|name| metrics.value(name, &[])), [1.0, 1.0, 0.0].map(Some));
@@ -53,7 +55,7 @@ fn an_undecided_quorum_is_never_reported_as_quorate() {
 #[test]
 fn a_slow_decision_does_not_interrupt_the_survivor() {
     let service = service("survivor");
-    let fake = with_voting_device(&service, Version::Head);
+    let fake = with_voting_device(&service, Config::new([1, 2]).version(Version::Head));
     let [mut patient, mut hasty] = ["10min", "100ms"].map(|limit| {
         let mut notify =
             Running::start(notify(&service).args(["--max-undecided", limit, "--exec", "true"]));
@@ -62,9 +64,53 @@ fn a_slow_decision_does_not_interrupt_the_survivor() {
     });
     fake.cluster.crash(2).unwrap();
     wait_for(&mut hasty, "unknown", "undecided");
-    fake.text("qdevice poll D yes");
+    fake.text("qdevice poll D yes --timeout 1min");
     wait_for(&mut hasty, "yes", "quorum");
     assert_eq!(patient.wait_for("a state", |_| true)["reason"], "membership");
+}
+
+/// Five nodes and the device have six votes, of which four are needed.
+#[test]
+fn only_a_partition_that_can_win_keeps_its_quorum_while_undecided() {
+    for (index, (members, master_wins, can_win)) in
+        [(1, "no", false), (2, "no", false), (3, "no", true), (1, "yes", true)]
+            .into_iter()
+            .enumerate()
+    {
+        let service = service(&format!("can-win-{index}"));
+        let fake = with_voting_device(&service, Config::new(1..=5));
+        fake.text(&format!("qdevice master-wins D {master_wins}"));
+        let [mut patient, mut clock] = ["10min", "1s"].map(|limit| {
+            let mut notify =
+                Running::start(notify(&service).args(["--max-undecided", limit, "--exec", "true"]));
+            wait_for(&mut notify, "yes", "start");
+            notify
+        });
+        fake.cluster.partition(&[(1..=members).collect(), (members + 1..=5).collect()]).unwrap();
+        wait_for(&mut clock, "unknown", "undecided");
+        if can_win {
+            fake.text("qdevice poll D yes --timeout 1min");
+        }
+        let next = patient.wait_for("a state", |_| true);
+        let expected = if can_win { ["yes", "membership"] } else { ["unknown", "undecided"] };
+        assert_eq!([&next["quorate"], &next["reason"]], expected, "case {index}");
+    }
+}
+
+#[test]
+fn watch_does_not_repeat_a_quorum_that_it_cannot_confirm() {
+    let dir = tempfile::tempdir().unwrap();
+    let _fake = Running::serving(quorate("fake corosync --socket-dir").arg(dir.path()));
+    let socket = dir.path().join("quorum");
+    fs::remove_file(&socket).unwrap();
+    let _unresponsive = UnixListener::bind(&socket).unwrap();
+    let mut events = Vec::new();
+    wait_until("votequorum answers within the timeout", || {
+        let mut watch = quorate("watch --json --count 2 --timeout 1s --socket-dir");
+        events = json_lines(&watch.arg(dir.path()).output().unwrap());
+        events.len() == 2
+    });
+    assert_eq!(events[1]["event"], "undecided");
 }
 
 #[test]

@@ -5,12 +5,14 @@ use std::os::unix::process::CommandExt;
 use std::process::{Command, Output};
 use std::sync::Arc;
 
+use quorate_fixtures::corosync::engine;
 use quorate_fixtures::live::{
     Config, Corosync, Namespace, Network, QbIpcType, Signal, available, wait_until,
 };
 use serde_json::Value;
 
 use crate::live::Node;
+use crate::notify::Fake;
 use crate::process::{Running, json_lines, quorate, service};
 
 /// The report of `doctor --json`, and the exit status.
@@ -49,6 +51,13 @@ impl Report {
                 && found["verdict"] == "problem"
                 && found.to_string().contains(words)
         })
+    }
+
+    /// Whether it reports an undecided quorum, and blames no service for its effects.
+    pub(crate) fn is_undecided(&self) -> bool {
+        self.has_problem("quorum", "undecided")
+            && !self.problems().contains(&"services")
+            && !self.findings.iter().any(|found| found.to_string().contains("overloaded"))
     }
 
     fn with_verdict(&self, verdict: &str) -> Vec<&str> {
@@ -122,6 +131,19 @@ fn settings_for_two_nodes() {
 }
 
 #[test]
+fn two_nodes_with_unequal_votes() {
+    for (heavy, problems) in [(1, &["nodes"][..]), (2, &["quorum", "nodes"])] {
+        let service = service(&format!("doctor-unequal-{heavy}"));
+        let fake = Fake::with(&service, engine::Config::new([1, 2]).node_votes(heavy, 2));
+        fake.cluster.crash(2).unwrap();
+        let report = Report::of_fake(&service);
+        report.assert(1, problems);
+        let text = report.text("two_nodes");
+        assert!(text.contains(&format!("only n{heavy} stays quorate alone")), "{text}");
+    }
+}
+
+#[test]
 fn a_quorum_device() {
     let service = service("doctor-device");
     let mut fake = quorate("fake corosync --device-votes 1 --device-timeout 600000");
@@ -176,6 +198,10 @@ fn a_corosync_that_is_treated_badly() {
     assert!(as_nobody.text("user").contains("uidgid"), "{:?}", as_nobody.findings);
 
     node.signal(Signal::STOP);
+    // The signal takes effect only when the process is scheduled.
+    wait_until("it has stopped", || {
+        std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap().contains(") T ")
+    });
     let output = node.namespace().run(|| quorate("doctor --json --timeout 0.5").output().unwrap());
     let stopped = Report::of(&output);
     node.signal(Signal::CONT);
@@ -198,7 +224,9 @@ fn as_another_user(node: &Corosync) -> Report {
     let dir = tempfile::tempdir().unwrap();
     std::fs::set_permissions(dir.path(), PermissionsExt::from_mode(0o755)).unwrap();
     let program = dir.path().join("quorate");
-    std::fs::copy(env!("CARGO_BIN_EXE_quorate"), &program).unwrap();
+    // Written by another process: one forked by a parallel test would keep it open, and so busy.
+    let copied = Command::new("cp").arg(env!("CARGO_BIN_EXE_quorate")).arg(&program).status();
+    assert!(copied.unwrap().success());
     let mut command = Command::new(program);
     command.args(["doctor", "--json"]).uid(65534).gid(65534);
     Report::of(&node.namespace().run(|| command.output().unwrap()))
