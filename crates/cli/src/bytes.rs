@@ -86,12 +86,6 @@ pub(crate) fn printable(foreign: impl Display) -> String {
     text
 }
 
-/// Returns the text that [`printable`] prints as `text`.
-pub(crate) fn from_printable(text: &str) -> String {
-    let raw = String::from_utf8(unescaped(text.as_bytes())).ok();
-    raw.filter(|raw| printable(raw) == text).unwrap_or_else(|| text.to_owned())
-}
-
 /// Decodes hexadecimal digits.
 pub(crate) fn unhex(text: &str) -> Option<Bytes> {
     hex::decode(text).ok().map(Bytes::from)
@@ -132,8 +126,6 @@ mod tests {
         }
         assert_eq!(unescaped(br"a\b\x4"), br"a\b\x4");
         assert_eq!(printable("ä\x1b[2J\0\u{9b}"), r"ä\x1b[2J\x00\xc2\x9b");
-        assert_eq!(from_printable(r"a\x1b"), "a\x1b");
-        assert_eq!(from_printable(r"a\x41"), r"a\x41");
     }
 
     #[test]

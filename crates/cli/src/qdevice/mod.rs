@@ -1,17 +1,25 @@
 //! `quorate qdevice`: a quorum device, and each call of one by itself.
 
 mod check;
+mod name;
 mod run;
 mod tail;
 
 use clap::ValueEnum;
-use clap::builder::{StringValueParser, TypedValueParser};
+use qbipc::engine::{self, Builder};
+use quorate_codec::votequorum::qdevice_master_wins::QdeviceMasterWins;
+use quorate_codec::votequorum::qdevice_poll::QdevicePoll;
+use quorate_codec::votequorum::qdevice_register::QdeviceRegister;
+use quorate_codec::votequorum::qdevice_unregister::QdeviceUnregister;
+use quorate_codec::votequorum::qdevice_update::QdeviceUpdate;
+use quorate_codec::votequorum::{Request, Votequorum};
 use votequorum::{
     Client, Corosync3, Error, Event, ExtraInfo, MasterWins, RingId, TrackFlags, Vote,
 };
 
-use crate::bytes::{from_printable, unhex};
-use crate::cluster::Target;
+use self::name::Name;
+use crate::bytes::unhex;
+use crate::cluster::{Cluster, Target};
 use crate::extra_info;
 use crate::failure::Failure;
 use crate::node::NodeArg;
@@ -35,26 +43,21 @@ enum Command {
     Run(run::Args),
     /// Registers a quorum device.
     Register {
-        #[arg(value_parser = name())]
-        name: String,
+        name: Name,
     },
     /// Unregisters a quorum device.
     Unregister {
-        #[arg(value_parser = name())]
-        name: String,
+        name: Name,
     },
     /// Renames a quorum device.
     Update {
-        #[arg(value_parser = name())]
-        old: String,
-        #[arg(value_parser = name())]
-        new: String,
+        old: Name,
+        new: Name,
     },
     /// Reports that a quorum device is alive, and casts its vote. The vote lapses after the
     /// device's timeout.
     Poll {
-        #[arg(value_parser = name())]
-        name: String,
+        name: Name,
         vote: YesNo,
         /// The ring it votes for, as 1.14. Defaults to the current one.
         #[arg(long, value_name = "NODE.SEQ")]
@@ -62,8 +65,7 @@ enum Command {
     },
     /// Sets whether a quorum device's vote alone makes a partition quorate.
     MasterWins {
-        #[arg(value_parser = name())]
-        name: String,
+        name: Name,
         allow: YesNo,
     },
     /// Sets the extra information of this node's quorum device (corosync after 3.1.10). Needs
@@ -94,27 +96,37 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
     let connect = async || cluster.votequorum().connect().await;
     match &args.command {
         Command::Run(args) => return run::run(args, &cluster, json).await,
-        Command::Register { name } => connect().await?.qdevice_register(name).await?,
-        Command::Unregister { name } => connect().await?.qdevice_unregister(name).await?,
-        Command::Update { old, new } => connect().await?.qdevice_update(old, new).await?,
+        Command::Register { name } => {
+            send(&cluster, Request::QdeviceRegister(QdeviceRegister { name: name.checked()? }))
+                .await?;
+        }
+        Command::Unregister { name } => {
+            let name = name.checked()?;
+            send(&cluster, Request::QdeviceUnregister(QdeviceUnregister { name })).await?;
+        }
+        Command::Update { old, new } => {
+            let (old_name, new_name) = (old.checked()?, new.checked()?);
+            send(&cluster, Request::QdeviceUpdate(QdeviceUpdate { old_name, new_name })).await?;
+        }
         Command::Poll { name, vote, ring } => {
-            let client = connect().await?;
-            let ring = match ring {
+            let name = name.checked()?;
+            let ring_id = match ring {
                 Some(ring) => *ring,
-                None => current_ring(&client).await?,
+                None => current_ring(&connect().await?).await?,
             };
             let vote = match vote {
                 YesNo::Yes => Vote::Yes,
                 YesNo::No => Vote::No,
             };
-            client.qdevice_poll(name, vote, ring).await?;
+            send(&cluster, Request::QdevicePoll(QdevicePoll { name, vote, ring_id })).await?;
         }
         Command::MasterWins { name, allow } => {
             let allow = match allow {
                 YesNo::Yes => MasterWins::Allow,
                 YesNo::No => MasterWins::Deny,
             };
-            connect().await?.qdevice_master_wins(name, allow).await?;
+            let name = name.checked()?;
+            send(&cluster, Request::QdeviceMasterWins(QdeviceMasterWins { name, allow })).await?;
         }
         Command::SetExtraInfo { info, hex } => {
             let version = version(args)?;
@@ -132,9 +144,11 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
     done(json)
 }
 
-/// Parses a device name as `quorate status` prints it.
-fn name() -> impl TypedValueParser<Value = String> {
-    StringValueParser::new().map(|name| from_printable(&name))
+/// Sends a request directly, because [`Client`] takes only names in UTF-8.
+async fn send(cluster: &Cluster, request: Request) -> Result<(), Error> {
+    let builder: Builder<Votequorum, engine::Client<Votequorum>> =
+        cluster.configure(Builder::new());
+    builder.connect().await?.send(request).await
 }
 
 /// The ring id comes in notifications only.

@@ -13,6 +13,7 @@ use tokio::time::sleep;
 use votequorum::{Client, CsError, QuorumDevice, Vote};
 
 use super::check::{Check, Verdict};
+use super::name::Name;
 use crate::bytes::printable;
 use crate::cluster::Cluster;
 use crate::ending::interrupted;
@@ -28,8 +29,7 @@ use crate::{log, seconds};
 #[command(group = ArgGroup::new("check").args(["exec", "file"]).required(true))]
 pub(super) struct Args {
     /// The name of the device: the same on every node.
-    #[arg(value_parser = super::name())]
-    name: String,
+    name: Name,
     /// Runs this command for each vote, which is yes if it exits with status 0. All following
     /// arguments belong to it.
     #[arg(long, value_names = ["CMD", "ARGS"], num_args = 1.., allow_hyphen_values = true)]
@@ -87,6 +87,7 @@ impl Args {
         json: bool,
         mut shutdown: Pin<&mut impl Future<Output = ()>>,
     ) -> Result<(), Failure> {
+        let name = self.name.as_str().ok_or_else(|| Failure::usage("NAME is not UTF-8"))?;
         let (client, timeout) = tokio::select! {
             found = find(cluster) => found?,
             () = shutdown.as_mut() => return Ok(()),
@@ -99,7 +100,7 @@ impl Args {
             },
         };
         let voter = Voter { check, last: Cell::new(None), timestamps: self.timestamps, json };
-        let device = QuorumDevice::new(&self.name).timeout(timeout);
+        let device = QuorumDevice::new(name).timeout(timeout);
         Ok(device.run(&client, shutdown, |_| voter.vote()).await?)
     }
 }

@@ -147,3 +147,23 @@ fn a_corosync_without_extra_information() {
     let refused = cluster.json("qdevice", &["--corosync-3", "get-extra-info", "1"]);
     assert_eq!(refused["name"], "CS_ERR_NOT_SUPPORTED", "{refused}");
 }
+
+#[test]
+fn a_device_is_named_as_it_is_printed() {
+    let cluster = Cluster::new("device-names", &[]);
+    let mut name = "Example".to_owned();
+    for (given, printed) in [
+        ("a\\c\x1b", r"a\x5cc\x1b"),
+        (r"a\x41", r"a\x5cx41"),
+        (r"caf\xe9", r"caf\xe9"),
+        ("a\\\u{202e}", r"a\x5c\xe2\x80\xae"),
+    ] {
+        cluster.text("qdevice", &["update", &name, given]);
+        let status = cluster.text("status", &[]);
+        assert!(status.contains(&format!(" {printed} (votes 1)\n")), "{status}");
+        let in_json = cluster.json("status", &[])["qdevice_name"].clone();
+        cluster.text("qdevice", &["poll", in_json.as_str().unwrap(), "no"]);
+        name = printed.to_owned();
+    }
+    cluster.text("qdevice", &["unregister", &name]);
+}
