@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io::{self, BufRead, Read};
+use std::os::fd::AsFd;
 use std::path::Path;
 use std::{iter, thread};
 
@@ -25,9 +26,22 @@ fn read_all(source: impl Read, limit: usize) -> Result<Vec<u8>, Failure> {
     within(bytes, limit)
 }
 
+/// Whether standard input is a regular file, which can be read to its end without waiting.
+pub(crate) fn is_regular_file() -> bool {
+    let file = io::stdin().as_fd().try_clone_to_owned().map(File::from);
+    file.and_then(|file| file.metadata()).is_ok_and(|metadata| metadata.is_file())
+}
+
 /// The lines of standard input, without their LF, each of at most `limit` bytes.
 pub(crate) fn lines(limit: usize) -> impl Iterator<Item = Result<Vec<u8>, Failure>> {
-    let mut number = 0;
+    lines_after(0, limit)
+}
+
+/// Like [`lines`], when `number` lines have been read already.
+pub(crate) fn lines_after(
+    mut number: usize,
+    limit: usize,
+) -> impl Iterator<Item = Result<Vec<u8>, Failure>> {
     iter::from_fn(move || {
         number += 1;
         let mut line = Vec::new();

@@ -11,6 +11,7 @@ use super::meter::Meter;
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 use crate::output::print;
+use crate::seconds;
 
 /// N calls, one after the other.
 #[derive(Debug, clap::Args)]
@@ -47,9 +48,9 @@ pub(crate) struct Settings {
     /// The largest message to ask for, in bytes.
     #[arg(long, value_name = "B", value_parser = value_parser!(u32).range(12_328..=8_388_608))]
     max_msg_size: Option<u32>,
-    /// How long a call may spin for its reply, in microseconds.
-    #[arg(long, value_name = "US", value_parser = value_parser!(u64).range(..=1_000_000))]
-    spin_us: Option<u64>,
+    /// How long a call may spin for its reply: microseconds, or a duration with a unit.
+    #[arg(long, value_name = "US", value_parser = seconds::in_unit("us", Duration::from_secs(1)))]
+    spin_us: Option<Duration>,
 }
 
 impl Settings {
@@ -58,8 +59,8 @@ impl Settings {
         if let Some(bytes) = self.max_msg_size {
             builder = builder.max_msg_size(bytes);
         }
-        if let Some(us) = self.spin_us {
-            builder = builder.spin(Duration::from_micros(us));
+        if let Some(time) = self.spin_us {
+            builder = builder.spin(time);
         }
         builder
     }

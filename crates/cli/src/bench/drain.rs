@@ -11,8 +11,8 @@ use super::calls::Settings;
 use super::meter::Meter;
 use crate::cluster::Cluster;
 use crate::failure::{Exit, Failure};
-use crate::log;
 use crate::output::print;
+use crate::{log, seconds};
 
 /// Tracks, waits, then takes N notifications.
 ///
@@ -22,9 +22,9 @@ use crate::output::print;
 pub(crate) struct Args {
     #[arg(value_parser = value_parser!(u32).range(1..))]
     n: u32,
-    /// How long to wait first: an hour at most.
-    #[arg(long, value_name = "MS", default_value_t = 0, value_parser = value_parser!(u64).range(..=3_600_000))]
-    delay_ms: u64,
+    /// How long to wait first: milliseconds, or a duration with a unit; an hour at most.
+    #[arg(long, value_name = "MS", default_value = "0", value_parser = seconds::in_unit("ms", Duration::from_secs(3600)))]
+    delay_ms: Duration,
     #[command(flatten)]
     settings: Settings,
 }
@@ -44,7 +44,7 @@ pub(crate) async fn run(args: &Args, cluster: &Cluster) -> Result<(), Failure> {
         Some(embedded) => embedded.flood(args.n),
         None => log::warn(format_args!("waiting for {} notifications from `fault flood`", args.n)),
     }
-    sleep(Duration::from_millis(args.delay_ms)).await;
+    sleep(args.delay_ms).await;
     let meter = Meter::start();
     let (mut taken, mut missed) = (0, 0);
     while taken + missed < u64::from(args.n) {

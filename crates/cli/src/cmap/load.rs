@@ -31,7 +31,7 @@ pub(crate) struct Load {
 const HELP: &str = "\
 The file has a line for each change:
   KEY TYPE VALUE   sets a key, as `quorate cmap set`; VALUE is the rest of the line, even a #
-  ^KEY             deletes a key, if there is one
+  ^KEY             deletes a key, if it exists
   ^^PREFIX         deletes all keys with this prefix
 Empty lines, and those that begin with #, are skipped.";
 
@@ -70,6 +70,14 @@ impl Load {
                 name.strip_prefix('^').map_or((name, false), |prefix| (prefix, true));
             let name = Prefix::new(name).map_err(Failure::usage)?;
             check_deletion(&name, prefix)?;
+            // corosync-cmapctl documents an ignored type and value here.
+            let (next, _) = if rest.starts_with(b"#") { ("", rest) } else { word(rest)? };
+            if !next.is_empty() && types::named(next).is_err() {
+                return Err(Failure::usage(format!(
+                    "unexpected {next:?} after {:?}",
+                    name.as_str()
+                )));
+            }
             return Ok(Change::Delete { name, prefix });
         }
         let key =

@@ -68,6 +68,11 @@ pub(crate) struct Daemon {
 }
 
 impl Target {
+    /// How many lines of standard input the token takes.
+    pub(crate) fn token_lines(&self) -> usize {
+        self.token_file.as_ref().is_some_and(|path| path.as_os_str() == "-").into()
+    }
+
     /// The daemon. Only `--embedded` starts a fake one.
     pub(crate) async fn open(&self, sends_token: bool) -> Result<Daemon, Failure> {
         let fake = if self.embedded { Some(EmbeddedConfd::start().await?) } else { None };

@@ -35,11 +35,12 @@ enum Command {
 }
 
 pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
+    let token_lines = args.target.token_lines();
     let daemon = args.target.open(!matches!(args.command, Command::Watch(_))).await?;
     match &args.command {
         Command::Order(order) => order::run(daemon, order, json).await,
         Command::ReadOnly(args) => read_only::run(daemon, args, json).await,
-        Command::Run(args) => run::run(daemon, args).await,
+        Command::Run(args) => run::run(daemon, args, token_lines).await,
         Command::Watch(args) => watch::run(daemon, args, json).await,
         Command::Conformance(args) => conformance::run(daemon, args, json).await,
     }

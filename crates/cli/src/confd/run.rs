@@ -1,4 +1,4 @@
-//! `quorate confd run -`: many orders on one connection.
+//! `quorate confd run -`: many commands on one connection.
 
 use std::fmt::Display;
 
@@ -15,10 +15,12 @@ use crate::input;
 use crate::output::print;
 
 const MAX_LINE: usize = 64 * 1024;
+const MAX_FILE: usize = 16 * 1024 * 1024;
 
 /// Executes commands from standard input, one per line, on one connection.
 ///
-/// Each line is executed as it arrives and answered with a line of JSON. Blank lines and # comments are skipped.
+/// Each command is answered with a line of JSON. Blank lines and # comments are skipped. Lines from a pipe or
+/// terminal are executed as they arrive; a regular file is checked whole first.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Only `-`, standard input.
@@ -37,17 +39,22 @@ struct Line {
     order: Order,
 }
 
-pub(crate) async fn run(daemon: Daemon, args: &Args) -> Result<(), Failure> {
+/// `skipped` is the number of lines that were read from standard input before.
+pub(crate) async fn run(daemon: Daemon, args: &Args, skipped: usize) -> Result<(), Failure> {
+    let lines = input::lines_after(skipped, MAX_LINE);
+    // Before connecting, which evicts the daemon's controller.
+    let lines: Box<dyn Iterator<Item = _> + Send> = match input::is_regular_file() {
+        true => Box::new(checked(lines, skipped)?.into_iter().map(Ok)),
+        false => Box::new(lines),
+    };
     let connected = daemon.connect(args.reconnect, Builder::connect).await;
     let client = connected.map_err(|error| Failure::from(error).with("order", "connect"))?;
-    let mut all_obeyed = true;
+    let (mut all_obeyed, mut number) = (true, skipped);
     // No read that blocks: the client looks after its connection while it waits for the next line.
-    let mut lines = input::in_background(input::lines(MAX_LINE));
+    let mut lines = input::in_background(lines);
     while let Some(line) = lines.recv().await.transpose().map_err(invalid)? {
-        let Some(line) = input::statement(&line).map_err(invalid)? else { continue };
-        let line = std::str::from_utf8(line)
-            .map_err(|_| invalid(format!("{} is not UTF-8", quoted(line))))?;
-        let words: Vec<&str> = line.split_whitespace().collect();
+        number += 1;
+        let words = words(&line).map_err(at(number))?;
         let Some(first) = words.first() else { continue };
         match send(&client, &words).await {
             Ok(answer) => print(answer)?,
@@ -61,12 +68,49 @@ pub(crate) async fn run(daemon: Daemon, args: &Args) -> Result<(), Failure> {
     if all_obeyed { Ok(()) } else { Err(Failure::silent(Exit::Failed)) }
 }
 
+/// Reads all lines, and fails unless each is a command, a comment or blank.
+fn checked(
+    lines: impl Iterator<Item = Result<Vec<u8>, Failure>>,
+    skipped: usize,
+) -> Result<Vec<Vec<u8>>, Failure> {
+    let (mut all, mut size) = (Vec::new(), 0);
+    for (number, line) in (skipped + 1..).zip(lines) {
+        let line = line.map_err(invalid)?;
+        size += line.len() + 1;
+        if size > MAX_FILE {
+            return Err(invalid(format!("standard input exceeds the limit of {MAX_FILE} bytes")));
+        }
+        let words = words(&line).map_err(at(number))?;
+        if !words.is_empty() {
+            parse(&words).map_err(at(number))?;
+        }
+        all.push(line);
+    }
+    Ok(all)
+}
+
+/// The words of a line; none for a comment.
+fn words(line: &[u8]) -> Result<Vec<&str>, Failure> {
+    let line = input::statement(line).map_err(invalid)?.unwrap_or_default();
+    let text = std::str::from_utf8(line);
+    let text = text.map_err(|_| invalid(format!("{} is not UTF-8", quoted(line))))?;
+    Ok(text.split_whitespace().collect())
+}
+
+fn parse(words: &[&str]) -> Result<Line, Failure> {
+    Line::try_parse_from(words).map_err(|error| invalid(in_one_line(&error)))
+}
+
+fn at(number: usize) -> impl Fn(Failure) -> Failure {
+    move |failure| failure.about(format!("line {number}"))
+}
+
 fn invalid(text: impl Display) -> Failure {
     failure::of(ErrorKind::InvalidInput, None, text)
 }
 
 async fn send(client: &Client, words: &[&str]) -> Result<Value, Failure> {
-    let line = Line::try_parse_from(words).map_err(|error| invalid(in_one_line(&error)))?;
+    let line = parse(words)?;
     let status = line.order.send(client).await?;
     Ok(line.order.obeyed(status.as_ref()))
 }

@@ -3,6 +3,7 @@
 use std::fs::{self, File};
 use std::io::{Read, Write};
 use std::net::TcpStream;
+use std::process::Stdio;
 use std::time::Duration;
 
 use tempfile::{NamedTempFile, tempdir};
@@ -19,11 +20,13 @@ fn a_file_is_checked_before_it_is_loaded() {
         fs::write(&path, content).unwrap();
         fake.output(&format!("cmap load {}", path.display()))
     };
-    let loaded = load(b"\xef\xbb\xbfapp.s u8 1\r\n\r\n# gr\xfcn\r\n^app.s\r\napp.s str a # b\r\n");
+    let loaded = load(b"\xef\xbb\xbfapp.s u8 1\r\n\r\n# gr\xfcn\r\n^app.s u8 1\r\n^^old. # \xfc\r\napp.s str a # b\r\n");
     assert!(loaded.status.success(), "{loaded:?}");
     for (line, status, cause) in [
         ("app.d str", 2, "is missing"),
         ("^^ app.", 2, "empty prefix"),
+        ("^^app .x", 2, r#"unexpected ".x" after "app""#),
+        ("^app.s app.e", 2, r#"unexpected "app.e""#),
         ("^a", 2, "3 to 255"),
         ("app.f flt 1e50", 2, "not a valid flt"),
         ("app.f dbl 1e-999", 2, "not a valid dbl"),
@@ -83,6 +86,58 @@ fn tokens_and_commands_for_confd() {
         );
     }
     assert!(with_empty("confd watch --embedded --count 1").status.success());
+}
+
+#[test]
+fn a_file_of_commands_is_checked_before_it_is_run() {
+    for (line, cause) in [
+        (&b"be-primary gr\xfcn"[..], "is not UTF-8"),
+        (b"status\rstatus", "carriage return"),
+        (b"be-king", "unrecognized subcommand"),
+        (&vec![b'x'; 65537], "exceeds the limit"),
+    ] {
+        let mut file = NamedTempFile::new().unwrap();
+        file.write_all(&[b"token\nbe-primary n1\n", line].concat()).unwrap();
+        let mut run = quorate("confd run - --embedded --token-file -");
+        let output = run.stdin(file.reopen().unwrap()).output().unwrap();
+        assert_eq!((output.status.code(), &*output.stdout), (Some(2), &b""[..]), "{output:?}");
+        let said = complaint(&output);
+        assert!(said.starts_with("quorate: line 3: ") && said.contains(cause), "{said}");
+    }
+}
+
+#[test]
+fn commands_for_a_fake_confd() {
+    let dir = tempdir().unwrap();
+    let mut fake = quorate("fake confd --phase0 --phase0-ms 1h --sync-delay-ms 1s --unix");
+    let mut fake = Running::start(fake.arg(dir.path().join("socket")).stdin(Stdio::piped()));
+    fake.line().expect("it says where it listens");
+    for (lines, answer) in [
+        ("\u{feff}# first\r\n\r\nsync-delay confd 2s # slow\r", "ok"),
+        ("write confd a 1\rwrite confd b 2", "error a carriage return is inside the line"),
+        ("# a\rcrash confd", "error a carriage return is inside the line"),
+        ("status", "ok confd none phase 0 []"),
+    ] {
+        fake.tell(lines);
+        assert_eq!(fake.line().unwrap().split(';').next(), Some(answer));
+    }
+}
+
+#[test]
+fn options_in_milliseconds_accept_units() {
+    for (index, time) in ["90000", "90s", "1.5min"].into_iter().enumerate() {
+        let service = service(&format!("units-{index}"));
+        let mut fake = quorate("fake corosync --device-votes 1 --device-timeout");
+        let _fake = Running::serving(fake.args([time, "--service", &service]));
+        let mut get = quorate("cmap get --quiet quorum.device.timeout --service");
+        assert_eq!(get.arg(&service).output().unwrap().stdout, b"90000\n");
+    }
+    for (options, status) in
+        [("--delay-ms 0.01s --spin-us 1ms", 0), ("--delay-ms 2h", 2), ("--spin-us 2s", 2)]
+    {
+        let output = quorate(&format!("bench drain 1 --embedded {options}")).output().unwrap();
+        assert_eq!(output.status.code(), Some(status), "{output:?}");
+    }
 }
 
 #[test]

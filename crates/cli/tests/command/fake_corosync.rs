@@ -1,6 +1,7 @@
 use std::path::Path;
 use std::process::Command;
 
+use quorate_fixtures::live::wait_until;
 use serde_json::json;
 
 use crate::process::{Remains, Running, complaint, json_lines, quorate, service};
@@ -69,6 +70,16 @@ fn a_script_of_nodes() {
 }
 
 #[test]
+fn a_script_names_groups_as_they_are_listed() {
+    let (dir, service) = (tempfile::tempdir().unwrap(), service("script-groups"));
+    let script = script(dir.path(), r"cpg-join 2 5 crmd\x00");
+    let _fake = start(&["--service", &service, "--script", &script]);
+    wait_until("the group is listed", || {
+        quorate("cpg groups -n --service").arg(&service).output().unwrap().stdout == b"crmd\\x00\n"
+    });
+}
+
+#[test]
 fn a_script_of_faults() {
     let dir = tempfile::tempdir().unwrap();
     let service = service("faults");
@@ -111,12 +122,15 @@ fn scripts_that_make_no_sense() {
         // Each line is a step, but not one for these nodes.
         ("merge\n\nleave 9", "line 3 of the script: the daemon of node 9 does not run"),
         ("partition 1 / 4", "line 1 of the script: node 4 is not configured"),
+        ("wait 1h\ncrash 9", "line 2 of the script: the daemon of node 9 does not run"),
+        ("wait 1h\ncrash 2\nrepeat", "line 2 of the script: the daemon of node 2 does not run"),
+        ("wait 1h\njoin 4", "line 2 of the script: node 4 is not configured"),
         ("join 2", "line 1 of the script: the daemon of node 2 runs already"),
     ] {
         let script = script(dir.path(), text);
         let arguments = ["--service", &service, "--script", &script];
         let output = quorate("fake corosync").args(arguments).output().unwrap();
-        assert_eq!(output.status.code(), Some(1), "{text}");
+        assert_eq!((output.status.code(), &*output.stdout), (Some(1), &b""[..]), "{text}");
         let said = complaint(&output);
         assert!(said.starts_with("quorate: ") && said.contains(expected), "{text}: {said}");
         assert_eq!(said.lines().count(), 1, "{said}");
