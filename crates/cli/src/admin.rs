@@ -75,8 +75,12 @@ pub(crate) async fn run(command: &Command, json: bool) -> Result<(), Failure> {
         }
         Command::Kill { node, reason, consent, .. } => {
             let id = node.id(&cluster).await?;
+            if id.get() == 0 {
+                return Err(Failure::usage("0 is not a node id; `quorate nodes` lists them"));
+            }
             let name = Config::fetch(&cluster).await?.name(id);
-            consent.ask(&format!("kill corosync on node {id} ({name})"))?;
+            let name = if name == id.to_string() { String::new() } else { format!(" ({name})") };
+            consent.ask(&format!("kill corosync on node {id}{name}"))?;
             admin.kill_node(id, reason).await?;
         }
         Command::Shutdown { force, consent, .. } => {

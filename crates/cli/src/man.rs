@@ -12,7 +12,7 @@ use crate::failure::{Exit, Failure};
 /// To read them: quorate man /usr/local/share/man/man1, then man quorate-status
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// The directory, which is made if it is not there.
+    /// The directory, which is created if it does not exist.
     #[arg(value_name = "DIR")]
     directory: PathBuf,
 }

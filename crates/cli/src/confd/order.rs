@@ -42,7 +42,7 @@ pub(crate) enum Order {
     BeNone,
     /// Tells the primary that a secondary is gone.
     SecondaryDead {
-        /// The secondary's id, of the type it was given in its order to be secondary.
+        /// The secondary's id, of the type it was given in its be-secondary command.
         #[arg(value_parser = parse_id)]
         id: NodeId,
     },

@@ -23,7 +23,7 @@ impl Totem {
     pub(super) fn encode(&self, page: &mut Page<'_>) -> fmt::Result {
         page.counter(
             "quorate_token_losses",
-            "How often this node noticed first that the token was lost: a node is gone or cut off.",
+            "How often this node noticed first that the token was lost: a node has failed or is unreachable.",
             [([], self.token_losses)],
         )?;
         page.counter(

@@ -27,7 +27,7 @@ impl Votes {
         )?;
         page.gauge(
             "ha_cluster_corosync_quorum_votes",
-            "Votes that are expected, that are there, and that are needed for quorum.",
+            "Votes that are expected, that are present, and that are needed for quorum.",
             [
                 ("expected_votes", local.expected_votes),
                 ("highest_expected", local.highest_expected),

@@ -213,8 +213,8 @@ impl fmt::Display for Cause {
             Self::MalformedNotification(error) => write!(f, "skipped a malformed notification from the daemon ({error})"),
             Self::Unexpected { what, answer } => write!(f, "unexpected answer to {what}: {answer}"),
             Self::Unsolicited => f.write_str("the daemon sent an unsolicited answer; the connection is closed"),
-            Self::Busy(other) => write!(f, "this order was not sent: {other} was still unanswered at the deadline"),
-            Self::Disconnected(endpoint) => write!(f, "this order was not sent: no connection to {endpoint} by the deadline"),
+            Self::Busy(other) => write!(f, "this command was not sent: {other} was still unanswered at the deadline"),
+            Self::Disconnected(endpoint) => write!(f, "this command was not sent: no connection to {endpoint} by the deadline"),
             Self::OrderTimeout(what) => write!(f, "no answer to {what} within its timeout"),
             Self::SyncTimeout => f.write_str("the node did not become secondary within the timeout"),
             Self::Lost(None) => f.write_str("the daemon closed the connection and is gone"),
@@ -225,7 +225,7 @@ impl fmt::Display for Cause {
                 "the daemon closed the HA socket but is still running: another controller has taken over",
             ),
             Self::Evicted { answered: false } => f.write_str(
-                "the daemon closed the HA socket before answering any order: HA may not be enabled \
+                "the daemon closed the HA socket before answering any command: HA may not be enabled \
                  in its configuration, or another controller has taken over",
             ),
             Self::RuntimeGone => f.write_str("the client's runtime has shut down"),

@@ -185,7 +185,7 @@ fn for_refusal(code: ErrorCode) -> Option<Hint> {
     Some(Hint::new(match code {
         ErrorCode::BadState => {
             "the daemon is still in start phase 0, or starting phase 2 (wait until it has \
-             started), or its role does not allow this order"
+             started), or its role does not allow this command"
         }
         ErrorCode::HaConnect => {
             "the primary cannot be reached; check that its daemon is primary, its address, and \
@@ -211,7 +211,7 @@ fn for_refusal(code: ErrorCode) -> Option<Hint> {
         }
         ErrorCode::HaWithUpgrade => "finish the upgrade first, also one in service",
         ErrorCode::NotImplemented => {
-            "this daemon does not know the order (be-relay is gone in newer ones)"
+            "this daemon does not know the command (be-relay is gone in newer ones)"
         }
         _ => return None,
     }))

@@ -66,7 +66,7 @@ pub enum ErrorKind {
     /// The daemon violated the protocol.
     Protocol,
     #[doc(hidden)]
-    #[deprecated(note = "never returned: cancelling an order leaves the connection usable")]
+    #[deprecated(note = "never returned: cancelling a command leaves the connection usable")]
     Abandoned,
 }
 
@@ -172,7 +172,7 @@ impl fmt::Display for Message<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", self.0.cause)?;
         if self.0.sent {
-            f.write_str("; whether the order was executed is not known")?;
+            f.write_str("; whether the command was executed is not known")?;
         }
         Ok(())
     }

@@ -14,7 +14,7 @@ what other keys there are depends on it:
   secondary_arrived      node { id, addr }: it begins to synchronise
   secondary_initialized  by_copy: whether the database was replaced
   secondary_died         node { id, addr }
-  be_secondary_result    ok, code, name: of an order with --no-wait
+  be_secondary_result    ok, code, name: of be-secondary --no-wait
   missed                 silent_for_ms: no heartbeat came
   lost                   error: the connection was lost (--reconnect)
   restored               what happened since `lost` was not seen

@@ -27,9 +27,9 @@ fn ha(event: &HaEvent) -> String {
         HaEvent::SecondaryInitialized(_) => "the node is a secondary, and kept its database".into(),
         HaEvent::IsPrimary => "the node is primary".into(),
         HaEvent::IsNone => "the node is none".into(),
-        HaEvent::BeSecondaryResult(Ok(())) => "the order to be secondary succeeded".into(),
+        HaEvent::BeSecondaryResult(Ok(())) => "be-secondary succeeded".into(),
         HaEvent::BeSecondaryResult(Err(error)) => {
-            format!("the order to be secondary failed: {error}")
+            format!("be-secondary failed: {error}")
         }
         other => format!("{other:?}"),
     }
