@@ -3,11 +3,33 @@
 use quorate_fixtures::live::{Config, QbIpcType, available};
 use serde_json::{Value, json};
 
-use crate::live::Node;
+use crate::live::{Cluster, Node};
 use crate::process::{complaint, json_lines, quorate};
 
 /// The tools that ours are compared with.
 const TOOLS: [&str; 2] = ["corosync", "corosync-quorumtool"];
+
+/// Starts a cluster whose token timeout is so long that a loaded machine does not split it.
+pub(crate) fn stable_cluster(count: usize) -> Cluster {
+    let cluster = Cluster::start(count, QbIpcType::Shm);
+    let nodes = || (1..=count).map(|id| cluster.node(id));
+    // Of two lines with one key, the later counts.
+    nodes().for_each(|node| {
+        node.corosync().edit_config("token_coefficient", "token: 4000\ntoken_coefficient")
+    });
+    for node in nodes() {
+        node.corosync().wait_until("the token timeout is reloaded", || {
+            let token = output(node, "cmap get --quiet runtime.config.totem.token").stdout;
+            let is_reloaded = token == b"4000\n";
+            if !is_reloaded {
+                output(node, "reload");
+            }
+            is_reloaded
+        });
+    }
+    nodes().for_each(|node| node.wait_for_members(count));
+    cluster
+}
 
 pub(crate) fn output(node: &Node, words: &str) -> std::process::Output {
     node.corosync().namespace().run(|| quorate(words).output().unwrap())

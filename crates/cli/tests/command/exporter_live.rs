@@ -2,8 +2,9 @@
 
 use quorate_fixtures::live::{Config, QbIpcType, Signal, available, wait_until};
 
+use crate::corosync::stable_cluster;
 use crate::exporter_process::{Exporter, Metrics};
-use crate::live::{Cluster, Node};
+use crate::live::Node;
 
 const TOOLS: [&str; 4] =
     ["corosync", "corosync-quorumtool", "corosync-cfgtool", "corosync-cmapctl"];
@@ -170,17 +171,23 @@ fn three_nodes_of_which_one_dies() {
     if !available(&TOOLS) {
         return;
     }
-    let cluster = Cluster::start(3, QbIpcType::Shm);
+    let cluster = stable_cluster(3);
     let node = cluster.node(1);
     let exporter = Exporter::start_in(node.corosync().namespace(), "");
     compare(node, &exporter);
-    assert!(exporter.scrape().value("quorate_link_latency_seconds", &[("node", "n3")]) > Some(0.0));
+    let latency = || exporter.scrape().value("quorate_link_latency_seconds", &[("node", "n3")]);
+    wait_until("the latency is measured", || latency() > Some(0.0));
     cluster.node(3).corosync().end(Signal::KILL);
     node.wait_for_members(2);
     compare(node, &exporter);
     let left = |node| exporter.scrape().value("quorate_nodes_left_total", &[("node", node)]);
     wait_until("node 3 has left", || left("n3") == Some(1.0));
-    let metrics = exporter.scrape();
+    let mut metrics = exporter.scrape();
+    wait_until("a complete scrape with the link down", || {
+        metrics = exporter.scrape();
+        is_complete(&metrics)
+            && metrics.value("quorate_link_connected", &[("node", "n3")]) == Some(0.0)
+    });
     for (name, labels, value) in [
         ("quorate_node_state", &[("node", "n3"), ("state", "dead")][..], Some(1.0)),
         ("quorate_link_latency_seconds", &[("node", "n3")], None),

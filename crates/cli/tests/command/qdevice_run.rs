@@ -10,10 +10,9 @@ use tempfile::tempdir;
 use crate::mark::Mark;
 use crate::process::{Running, complaint, json_lines, quorate, service};
 
-/// A cluster that lets a quorum device be silent for 0.3 s: so it votes every 0.1 s, and its command has
-/// as long.
+/// A cluster whose device timeout is 3 s: the device votes every second, and its command has as long.
 fn cluster(service: &str) -> Running {
-    let device = ["--device-votes", "1", "--device-timeout", "300"];
+    let device = ["--device-votes", "1", "--device-timeout", "3s"];
     Running::serving(quorate("fake corosync").args(["--service", service]).args(device))
 }
 
@@ -75,13 +74,20 @@ fn a_command_that_hangs() {
     let service = service("device-hangs");
     let _cluster = cluster(&service);
     for signal in [Signal::INT, Signal::KILL] {
-        let mark = Mark::new("device-hangs");
+        let (mark, dir) = (Mark::new("device-hangs"), tempdir().unwrap());
+        let log = dir.path().join("log");
         let mut device = device(&service);
-        let hangs = ["--exec", "sh", "-c", "sleep 600 & sleep 600"];
-        let mut device = Running::start(mark.put_on(&mut device).args(hangs));
-        let reason = wait_for(&mut device, "no")["reason"].clone();
-        assert_eq!(reason, "sh: was ended before it was done");
-        wait_until("it is run again", || mark.count() == 5);
+        let hangs = ["--exec", "sh", "-c", r#"sleep 600 & echo $! >>"$0"; sleep 600"#];
+        let mut device = Running::start(mark.put_on(&mut device).args(hangs).arg(&log));
+        assert_eq!(wait_for(&mut device, "no")["reason"], "sh: timed out");
+        let mut started = String::new();
+        wait_until("it is run again", || {
+            started = fs::read_to_string(&log).unwrap_or_default();
+            started.lines().count() > 1
+        });
+        // The command line of a zombie is empty.
+        let first = format!("/proc/{}/cmdline", started.lines().next().unwrap());
+        wait_until("the first run is gone", || fs::read(&first).unwrap_or_default().is_empty());
         device.signal(signal);
         device.wait();
         mark.wait_until_gone();
