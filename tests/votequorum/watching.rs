@@ -173,8 +173,7 @@ fn what_is_announced(daemon: &Daemon) {
             (Change::Rename, false),
             (Change::Unregister, false),
         ];
-        let mut announced = Vec::new();
-        for (change, _) in changes {
+        for (change, is_announced) in changes {
             let before = actor.local_info().await.unwrap();
             change.make(&actor, ring).await;
             let gone_round = async {
@@ -183,16 +182,19 @@ fn what_is_announced(daemon: &Daemon) {
                 }
             };
             timeout(LONG, gone_round).await.expect("it changes something");
+            if is_announced {
+                // A vote shows in the flags at once, but gives quorum only after it has gone round.
+                timeout(LONG, track.next()).await.expect("it is announced").unwrap().unwrap();
+            }
             // What the daemon has sent by now comes before this answer.
             let info = client.local_info().await.unwrap();
-            let is_announced = !track.try_take_all().unwrap().is_empty();
-            announced.push((change, is_announced));
+            let more = track.try_take_all().unwrap();
+            assert!(is_announced || more.is_empty(), "{change:?}: {more:?}");
             let told = watch.now().known().unwrap().info.clone();
             assert_eq!(told, (!is_announced).then_some(before), "{change:?}");
             let refreshed = watch.refresh().await.unwrap();
             assert_eq!(refreshed.known().unwrap().info, Some(info), "{change:?}");
         }
-        assert_eq!(announced, changes);
     });
 }
 
