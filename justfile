@@ -67,9 +67,9 @@ api:
 fuzzing:
     .ci/run fuzzing
 
-# How much of the code the tests run through: docs/coverage.md
+# How much of the code the tests run through: docs/verification.md
 coverage:
-    .ci/coverage --into docs/coverage.md
+    .ci/coverage --into docs/verification.md
 
 # Our clients beside the C libraries: docs/benchmarks.md
 benchmarks:
