@@ -12,13 +12,12 @@
 //! # }
 //! ```
 //!
-//! # A clean way down
+//! # Graceful shutdown
 //!
-//! `systemctl stop corosync`, and `corosync-cfgtool -H`, ask the programs that listen before they end
-//! corosync. [`Client::shutdown_requests`] listens: each [`ShutdownRequest`] is the time to step down,
-//! and is answered with [`allow`](ShutdownRequest::allow) or [`refuse`](ShutdownRequest::refuse).
-//! `refuse` works only for `corosync-cfgtool -H` without `--force`: `systemctl stop corosync` ends
-//! corosync whatever the answers are. A signal ends corosync without asking.
+//! `systemctl stop corosync` and `corosync-cfgtool -H` notify the subscribers of
+//! [`Client::shutdown_requests`] first. Step down, then answer the [`ShutdownRequest`] with
+//! [`allow`](ShutdownRequest::allow) or [`refuse`](ShutdownRequest::refuse). `refuse` vetoes only
+//! `corosync-cfgtool -H` without `--force`. A signal stops corosync without a request.
 //!
 //! # Behaviour
 //!
@@ -26,20 +25,20 @@
 //!   share one connection, driven by one task.
 //! - Calls are pipelined and have a deadline, which defaults to 5 s ([`Builder::call_timeout`]).
 //! - With [`Builder::reconnect`] a client survives restarts of the daemon.
-//! - What this daemon's version does not have is [`ErrorKind::NotSupported`]. **corosync 2 aborts** at
+//! - Requests that the daemon lacks fail with [`ErrorKind::NotSupported`]. **corosync 2 aborts** on
 //!   [`Client::node_status`] and [`Client::shutdown_requests`], because it does not check the ids of
 //!   requests.
 //!
 //! # Features
 //!
-//! - `admin`: `Admin`, which ends nodes, reloads the configuration and reopens logs.
-//! - `serde`: [`NodeStatus`], [`Interface`] and what they consist of can be serialized and deserialized.
-//!   The names of their fields are stable.
+//! - `admin`: `Admin`, which stops nodes, reloads the configuration and reopens logs.
+//! - `serde`: [`NodeStatus`], [`Interface`] and their fields can be serialized and deserialized.
+//!   Field names are stable.
 //!
 //! # Errors and security
 //!
-//! As in the `votequorum` crate: [`Error::kind`] is what to match on; nothing is sent before the
-//! daemon's user is checked; whatever the daemon writes is checked when it is read.
+//! As in the `votequorum` crate: match on [`Error::kind`]. The client sends nothing until it has
+//! checked the daemon's user, and validates everything it receives.
 
 #![cfg_attr(docsrs, feature(doc_cfg))]
 #![forbid(unsafe_code)]

@@ -14,19 +14,18 @@
 //! # }
 //! ```
 //!
-//! # What it holds
+//! # Contents
 //!
-//! cmap belongs to one node; it is not shared with the others. It holds
+//! cmap is local to one node. It holds
 //!
 //! - the configuration: `nodelist.`, `totem.`, `quorum.`, `logging.`;
-//! - what is in effect of it, and what the daemon reports of itself: `runtime.`;
+//! - the effective configuration and the daemon's state: `runtime.`;
 //! - keys of other programs.
 //!
-//! The statistics are a map of their own: see [`Stats`].
+//! Statistics are a separate map: see [`Stats`].
 //!
-//! Any user that may connect can also write most keys, `runtime.members.` among them. Access to
-//! cmap is as good as root, and what it shows of the members is not proof: quorum is in the
-//! `votequorum` and `corosync-quorum` crates.
+//! Any authorized user can write most keys, including `runtime.members.`. Treat access to cmap as root
+//! access, and base decisions on the `votequorum` or `corosync-quorum` crate.
 //!
 //! # Behaviour
 //!
@@ -34,20 +33,19 @@
 //!   share one connection, driven by one task.
 //! - Calls are pipelined and have a deadline, which defaults to 5 s ([`Builder::call_timeout`]).
 //! - [`Changes`] come as a stream. They are taken from the daemon whether or not a task reads
-//!   them. A reader that is too slow gets an [`Event::Lagged`] with the values there are now.
+//!   them. A reader that is too slow gets an [`Event::Lagged`] with the current values.
 //! - With [`Builder::reconnect`] a client survives restarts of the daemon. Calls in flight fail and are
-//!   never resent; a watch gets [`Event::Lost`], then [`Event::Restored`] with the values there are
-//!   now.
+//!   never resent; a watch gets [`Event::Lost`], then [`Event::Restored`] with the current values.
 //!
 //! # Features
 //!
-//! `serde`: [`Entry`], [`Node`] and what they consist of can be serialized and deserialized. The names of their fields are
+//! `serde`: [`Entry`], [`Node`] and their fields can be serialized and deserialized. Field names are
 //! stable.
 //!
 //! # Errors and security
 //!
-//! As in the `votequorum` crate: [`Error::kind`] is what to match on; nothing is sent before the
-//! daemon's user is checked; whatever the daemon writes is checked when it is read.
+//! As in the `votequorum` crate: match on [`Error::kind`]. The client sends nothing until it has
+//! checked the daemon's user, and validates everything it receives.
 
 #![forbid(unsafe_code)]
 

@@ -8,12 +8,12 @@
 //! - `votequorum` holds the messages of corosync's votequorum service, one file per message.
 //! - `cpg`, `quorum`, `cmap` and `cfg` hold those of the services of these names, and `corosync` what
 //!   all services share.
-//! - `confd_ha` holds ConfD's HA orders, their answers and its notifications, and the sessions of
-//!   the two sockets they go over.
+//! - `confd_ha` holds ConfD's HA commands, replies and notifications, and the sessions of its two
+//!   sockets.
 //! - [`Reconnect`] is the backoff policy of the clients.
 //!
-//! corosync's messages are encoded into [`bytes::BytesMut`] and decoded from slices. What users keep
-//! of them is cheap to clone: payloads are [`bytes::Bytes`], lists of nodes are `Arc<[_]>`.
+//! corosync's messages are encoded into [`bytes::BytesMut`] and decoded from slices. Decoded data is cheap
+//! to clone: payloads are [`bytes::Bytes`], lists of nodes are `Arc<[_]>`.
 //!
 //! # Features
 //!

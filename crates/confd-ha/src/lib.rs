@@ -1,4 +1,4 @@
-//! The HA control of ConfD and NSO: orders to a daemon, and the events of its role.
+//! The HA control of ConfD and NSO: commands that set a daemon's role, and its HA events.
 //!
 //! ```no_run
 //! use std::time::Duration;
@@ -6,10 +6,10 @@
 //! use confd_ha::{Client, Event, HaEvent, Node, Wait};
 //!
 //! # async fn example() -> Result<(), confd_ha::Error> {
-//! // One HA socket: the daemon closes whichever it had before.
+//! // Connecting evicts the daemon's previous controller.
 //! let client = Client::builder().tcp("127.0.0.1:4565").token("secret").connect().await?;
 //!
-//! // Events have a socket of their own. A heartbeat that is late is an item too.
+//! // Events use a separate socket. A missed heartbeat is also an event.
 //! let mut events = client.events().heartbeat(Duration::from_secs(10)).subscribe().await?;
 //!
 //! // Follow the primary; this returns when the database has been copied.
@@ -19,8 +19,8 @@
 //!
 //! while let Some(event) = events.next().await {
 //!     match event {
-//!         // The daemon is in the role none now, and can be written to. Which node is to be primary is
-//!         // not for it to decide, nor for this client: see docs/confd.md.
+//!         // The daemon has no role now, and accepts writes. Neither it nor this client elects
+//!         // a primary: see docs/confd.md.
 //!         Ok(Event::Ha { event: HaEvent::NoPrimary { reason }, .. }) => {
 //!             println!("the primary is lost: {reason}");
 //!         }
@@ -36,52 +36,49 @@
 //!
 //! # Behaviour
 //!
-//! - [`Client`] is cheap to clone and used through `&self`. Orders go over its one socket, one at a
-//!   time, since the protocol has no ids. A task owns that socket, so that its end is noticed when it
-//!   happens: see [`Client::lost`].
-//! - Every order has a timeout: 5 s, but none for becoming secondary, which copies a database. See
+//! - [`Client`] is cheap to clone and used through `&self`. The protocol has no request ids, so only one
+//!   command (an *order*) is in flight. A task owns the socket, and notices its loss at once: see
+//!   [`Client::lost`].
+//! - Commands time out after 5 s, except becoming secondary, which copies a database. See
 //!   [`Builder::call_timeout`], [`Builder::sync_timeout`] and [`Client::with_timeout`].
-//! - A daemon has one HA socket. When another controller connects, this one is closed, and its next
-//!   order fails with [`ErrorKind::Evicted`]. The client never reconnects by itself after that, only
-//!   after a daemon that has stopped.
+//! - A daemon has one HA socket. When another controller connects, this client's next command fails with
+//!   [`ErrorKind::Evicted`], and it never reconnects.
 //! - [`Events`] is a stream, polled by its owner. Unknown events and notifications are delivered.
 //!   With [`sync`](events::EventsBuilder::sync) the daemon's HA is blocked after each HA event, until
 //!   its [guard](events::SyncGuard) is acknowledged or dropped.
-//! - With [`Builder::reconnect`] events subscribe again after the daemon went away: each outage is
-//!   one [`Event::Lost`] and one [`Event::Restored`]. The HA socket is opened again too
-//!   ([`Client::restored`]). No order is ever resent.
+//! - With [`Builder::reconnect`] the client survives restarts of the daemon: each outage is one
+//!   [`Event::Lost`] and one [`Event::Restored`], and the HA socket is reopened ([`Client::restored`]).
+//!   Commands are never resent.
 //!
-//! # Cancellation
+//! # Cancel safety
 //!
-//! Every future can be dropped. An order that was not sent yet has no effect then. If it
-//! was sent, the client reads and logs its answer before it sends the next order, so the socket stays
-//! usable; whether it was executed shows in the [status](Client::status). [`Client`] shows how
-//! to give orders in a loop of `select!`. A daemon that synchronises does not stop when its
-//! controller goes away.
+//! Every future can be dropped. An unsent command then has no effect. If it was sent, the client reads
+//! and logs its reply before sending the next, so the socket stays usable; the [status](Client::status)
+//! shows whether it was executed. [`Client`] has an example with `select!`. A database copy continues
+//! when the controller disconnects.
 //!
 //! # Errors
 //!
 //! An [`Error`] prints its cause and a [`Hint`]. Match on [`Error::kind`];
 //! [`Error::status`] is the daemon's own code, and [`Error::is_retryable`] is whether the same call
-//! may succeed later. [`Error::may_have_executed`] is true if the outcome of an order is unknown.
+//! may succeed later. [`Error::may_have_executed`] is true if the outcome of a command is unknown.
 //!
 //! # Features
 //!
-//! `serde`: [`HaView`], [`Status`] and what they consist of can be serialized. The names of their fields
-//! are stable.
+//! `serde`: [`HaView`], [`Status`] and their fields can be serialized. Field names are stable.
 //!
 //! # Security
 //!
-//! The token goes over the IPC socket in clear: use loopback or a unix socket. Token and secret are
-//! not shown by `Debug`, not logged, and wiped when dropped. The access check shows the daemon that
-//! the client knows the secret, not the other way round; only a long random secret withstands an
-//! attacker that has seen an exchange, by MD5 or by SHA-256 ([`AccessCheck`]). Everything the daemon
-//! sends is bounded: 1 MiB per frame ([`Builder::max_frame`]), 16 levels of nesting, no memory by announced length.
+//! The token is sent in cleartext: use loopback or a Unix socket. Tokens and secrets are kept out of
+//! `Debug` and logs, and wiped on drop. The access check authenticates only the client, and with either
+//! digest ([`AccessCheck`]) only a long random secret withstands an eavesdropper. Input is limited to
+//! 1 MiB per frame ([`Builder::max_frame`]) and 16 levels of nesting, and nothing is allocated from an
+//! announced length.
 //!
-//! # What is not known
+//! # Limitations
 //!
-//! This crate was written against the bytes of the real C and Erlang clients, without a real daemon.
-//! What that leaves open can be configured: [`protocol`](Builder::protocol) and [`library`](Builder::library)
+//! This crate is tested with traffic of the real C and Erlang clients, but not against a real daemon.
+//! Uncertain details are configurable: [`protocol`](Builder::protocol) and [`library`](Builder::library)
 //! version, the two [`sizes`](Builder::sizes), the version of the [access
 //! check](Builder::access_check), [four or five elements](Builder::subscription_form) of a
 //! subscription, and a [newline](TrailingNewline) at the end of a secret file.

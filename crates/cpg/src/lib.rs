@@ -1,7 +1,7 @@
 //! A client of corosync's cpg service (closed process groups): async, in pure Rust, with no C library.
 //!
-//! Processes of a cluster join a group by its name. What one of them sends is delivered to all, itself
-//! included, in the same order; so are the changes of who is in the group.
+//! Processes join a group by name. All members, including the sender, receive its messages and
+//! membership changes in the same order.
 //!
 //! ```no_run
 //! use corosync_cpg::{Client, Event};
@@ -47,25 +47,23 @@
 //!
 //! # Messages over sockets
 //!
-//! Where corosync uses sockets instead of shared memory (`system.qb_ipc_type: socket`), the kernel's
-//! `net.core.wmem_max` bounds a message: its default of 212992 allows 425 752 bytes. Members of this crate
-//! send longer ones in fragments that fit. Those of libcpg do not, and corosync drops what it cannot hand to a
-//! member, which **cannot notice**. So set it to 1048576 on all nodes; connecting traces a warning where
-//! it is less.
+//! With `system.qb_ipc_type: socket`, the kernel's `net.core.wmem_max` limits the size of a message: its
+//! default of 212992 allows 425,752 bytes. This crate fragments longer ones. libcpg does not, and corosync
+//! drops what it cannot deliver to a member, which **cannot detect that**. So set the limit to 1048576 on
+//! all nodes; connecting logs a warning if it is lower.
 //!
-//! # Cancellation
+//! # Cancel safety
 //!
 //! Every future of this crate can be dropped at any time. A message is then delivered whole or not at
 //! all.
 //!
 //! # Features
 //!
-//! `serde`: [`Address`] and [`Delivered`] can be serialized and deserialized. The names of their fields are
-//! stable.
+//! `serde`: [`Address`] and [`Delivered`] can be serialized and deserialized. Field names are stable.
 //!
 //! # Errors
 //!
-//! The text of an [`Error`] includes a remedy. Match on [`Error::kind`];
+//! An [`Error`] prints its cause and a hint. Match on [`Error::kind`];
 //! [`Error::status`] is the daemon's own code.
 
 #![forbid(unsafe_code)]

@@ -1,7 +1,7 @@
-//! What holds for the codecs, the sans-IO sessions and the rings of quorate, for any input: models of
-//! them, and properties. libFuzzer runs them from `fuzz/`, and tests replay what it has found.
+//! Models and properties of quorate's codecs, sans-IO sessions and rings. libFuzzer runs them from
+//! `fuzz/`, and tests replay its findings.
 //!
-//! They see the public API only. What they find wrong, they panic about.
+//! They use only the public API, and panic when a property is violated.
 
 #![forbid(unsafe_code)]
 #![expect(

@@ -28,15 +28,13 @@
 //!   are never resent; a track gets [`Event::Lost`], the state of the new connection, then
 //!   [`Event::Restored`].
 //!
-//! "Quorate" is the opinion of one partition at its own time. Two partitions can both be quorate for
-//! a moment while a cluster splits, and a node that was paused never learns that it was not quorate
-//! meanwhile. It learns which nodes left: see [`QuorumView::rejoins`]. What must not run twice needs
-//! fencing as well.
+//! Quorum status is local to a partition and can be stale. Two partitions can both be quorate for a
+//! moment, and a paused node may never learn that it had lost quorum (but see
+//! [`QuorumView::rejoins`]). Anything that must not run twice also needs fencing.
 //!
 //! # Features
 //!
-//! `serde`: [`QuorumView`] and what it consists of can be serialized and deserialized. The names of their fields are
-//! stable.
+//! `serde`: [`QuorumView`] and its fields can be serialized and deserialized. Field names are stable.
 //!
 //! # Versions
 //!
@@ -46,9 +44,8 @@
 //!
 //! # Errors and security
 //!
-//! As in the `votequorum` crate: [`Error::kind`] is what to match on; nothing is sent before the
-//! daemon's user is checked; whatever the daemon writes is checked when it is read. Values that this
-//! version does not know are handed on as they are.
+//! As in the `votequorum` crate: match on [`Error::kind`]. The client sends nothing until it has
+//! checked the daemon's user, and validates everything it receives. Unknown values are preserved.
 
 #![forbid(unsafe_code)]
 

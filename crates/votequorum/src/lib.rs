@@ -22,8 +22,8 @@
 //!
 //! - [`Client`] is cheap to clone, and used through `&self` from any number of tasks. All its clones
 //!   share one connection. One task drives it; no thread is blocked, and an idle connection takes no
-//!   processor time.
-//! - Calls are pipelined: they go out without waiting for each other, 64 at a time by default
+//!   CPU time.
+//! - Calls are pipelined: by default up to 64 are in flight
 //!   ([`Builder::window`]), and the daemon answers them in order.
 //! - Every call has a deadline, which defaults to 5 s ([`Builder::call_timeout`],
 //!   [`Client::with_timeout`]). A daemon that is stopped makes calls time out; when it resumes, so
@@ -38,11 +38,11 @@
 //!   are never resent; a track gets [`Event::Lost`], the state of the new connection, then
 //!   [`Event::Restored`].
 //!
-//! "Quorate" is the opinion of one partition at its own time. Two partitions can both be quorate for
-//! a moment while a cluster splits, and a node that was paused may never learn that it had lost its
-//! quorum ([`QuorumView::missed_rings`] shows that). What must not run twice needs fencing as well.
+//! Quorum status is local to a partition and can be stale. Two partitions can both be quorate for a
+//! moment, and a paused node may never learn that it had lost quorum (but see
+//! [`QuorumView::missed_rings`]). Anything that must not run twice also needs fencing.
 //!
-//! # Cancellation
+//! # Cancel safety
 //!
 //! Every future of this crate can be dropped at any time, also by a runtime that shuts down. A call
 //! that was not sent yet has no effect then; one that was sent takes effect, and its reply is
@@ -58,12 +58,12 @@
 //!
 //! # Features
 //!
-//! `serde`: [`QuorumView`], [`NodeInfo`] and what they consist of can be serialized and deserialized. The names of their fields are
-//! stable.
+//! `serde`: [`QuorumView`], [`NodeInfo`] and their fields can be serialized and deserialized. Field
+//! names are stable.
 //!
 //! # Versions
 //!
-//! corosync 2.4 and later. [`Client::extra_info`] needs a release after 3.1.10; **corosync 2 aborts** at
+//! corosync 2.4 and later. [`Client::extra_info`] needs a release after 3.1.10; **corosync 2 aborts** on
 //! it, because it does not check the ids of requests.
 //!
 //! # Security
@@ -75,8 +75,8 @@
 //!
 //! # Logging
 //!
-//! With `tracing`: connecting, at `debug`; a connection that is made or lost, at `info`; and what a
-//! [`QuorumDevice`] does. What a daemon sent is never logged as it is.
+//! The client uses `tracing`: `debug` for connection attempts, and `info` when a connection is made or
+//! lost. A [`QuorumDevice`] also logs what it does. Raw data from the daemon is never logged.
 
 #![forbid(unsafe_code)]
 
