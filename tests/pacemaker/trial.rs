@@ -81,7 +81,8 @@ impl<'a> Trial<'a> {
         self.cluster.nodes.iter().copied().map(Hit::Service).collect()
     }
 
-    /// Waits until the agent runs on so many nodes, and returns whether a primary appears soon after.
+    /// Waits until the agent runs on so many nodes, and returns whether a primary appears before all
+    /// have refused for a while.
     pub(crate) fn elects_a_primary(&self, running: usize) -> bool {
         const OBSERVED: Duration = Duration::from_secs(8);
         let now = self.writers.now();
@@ -89,8 +90,13 @@ impl<'a> Trial<'a> {
             let nodes = self.cluster.nodes.iter();
             nodes.filter(|node| node.run(&["supervisor-pid"]).is_some()).count() >= running
         });
-        let started = Instant::now();
-        wait_until("a primary", || self.has_written_since(now) || started.elapsed() > OBSERVED);
+        let mut refusing_since = Instant::now();
+        wait_until("a primary, or none that can be", || {
+            if self.cluster.nodes.iter().copied().any(may_become_primary) {
+                refusing_since = Instant::now();
+            }
+            self.has_written_since(now) || refusing_since.elapsed() > OBSERVED
+        });
         self.has_written_since(now)
     }
 
@@ -165,4 +171,11 @@ impl<'a> Trial<'a> {
             last.is_some_and(|(write, secondaries)| write.sent > now && secondaries == expected)
         });
     }
+}
+
+/// Whether the agent runs there, and is primary or has not refused to be.
+fn may_become_primary(node: Node) -> bool {
+    node.run(&["quorate-confd-ocf", "status", "app"]).is_some_and(|status| {
+        status.contains("daemon: is primary") || !status.contains("score: -INFINITY")
+    })
 }

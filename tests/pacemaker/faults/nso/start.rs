@@ -53,9 +53,12 @@ fn fail_start(trial: &Trial<'_>, node: Node, damage: &str, reason: &str, repair:
     clear_failures(trial);
     node.sh(damage);
     bring_back(trial, node);
-    let failure = || trial.cluster.failures().into_iter().find(|it| it.contains("app_start_0"));
-    wait_until("the start has failed", || failure().is_some());
-    assert!(failure().is_some_and(|it| it.contains(reason)), "{:?}", failure());
+    let mut failure = None;
+    wait_until("the start has failed", || {
+        failure = trial.cluster.failures().into_iter().find(|it| it.contains("app_start_0"));
+        failure.is_some()
+    });
+    assert!(failure.as_ref().is_some_and(|it| it.contains(reason)), "{failure:?}");
     node.sh("crm_resource --wait");
     assert!(!is_running(node), "a daemon is left");
     node.sh(repair);
