@@ -13,6 +13,12 @@ use quorate_fixtures::live::{
 /// The token timeout of a cluster: long enough for several clusters on two processors.
 pub(crate) const TOKEN: Duration = Duration::from_secs(1);
 
+/// Turns off real-time scheduling. Daemons under a flood, or waiting for a quorum device, use whole
+/// processors. With `SCHED_RR` they starve the other tests, and delay other rings' tokens by seconds.
+fn time_shared(config: Config) -> Config {
+    config.section("system {\n  sched_rr: no\n}")
+}
+
 /// Nodes that reach each other.
 pub(crate) struct Cluster {
     pub(crate) nodes: Vec<Corosync>,
@@ -24,13 +30,15 @@ impl Cluster {
         if count > 1 {
             return Self::with_config(count, &Config::cluster(qb_ipc_type, count).token(TOKEN));
         }
-        let node = Corosync::new(&Config::single(qb_ipc_type), Arc::new(Namespace::new()));
+        let config = time_shared(Config::single(qb_ipc_type));
+        let node = Corosync::new(&config, Arc::new(Namespace::new()));
         Self::boot(vec![node], None)
     }
 
     pub(crate) fn with_config(count: usize, config: &Config) -> Self {
         let network = Network::new(count);
-        let node = |id| Corosync::new(config, Arc::clone(network.namespace(id)));
+        let config = time_shared(config.clone());
+        let node = |id| Corosync::new(&config, Arc::clone(network.namespace(id)));
         Self::boot((1..=count).map(node).collect(), Some(network))
     }
 
