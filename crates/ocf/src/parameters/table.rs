@@ -251,7 +251,7 @@ pub(crate) const PARAMETERS: &[Definition] = &[
         Text,
         "",
         "database directory",
-        "Where the agent checks the database's identity. Defaults to that in the configuration.",
+        "Where the agent checks the database's identity. Defaults to the one that the daemon uses.",
     )),
     parameter(
         "max_files",
