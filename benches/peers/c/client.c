@@ -163,8 +163,8 @@ static void tracked(uint64_t n, uint64_t rounds) {
     }
     char more[160];
     snprintf(more, sizeof more,
-             ",\"rss_anon_kib\":%ld,\"rss_shmem_kib\":%ld,\"daemon_kib\":%ld,\"threads\":%ld",
-             anon, shmem, daemon_kib(), status("Threads:"));
+             ",\"rss_anon_kib\":%ld,\"rss_shmem_kib\":%ld,\"daemon_kib\":%ld,\"connections\":%ld",
+             anon, shmem, daemon_kib(), (long)n);
     print(rounds, more);
 }
 

@@ -1,4 +1,4 @@
-//! Where the time goes: instructions and system calls per operation.
+//! Instructions, system calls and heap allocations per operation.
 //!
 //! Each is what a run with many operations takes more than one with few, so that starting and
 //! connecting do not count.
@@ -11,15 +11,14 @@ use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
 
+use crate::contender::{Contender, Programs};
 use crate::host::Host;
-use crate::runs::Programs;
 use crate::{Outcome, TRANSPORTS};
 
 /// What an operation costs a client.
 pub(crate) struct Cost {
     what: String,
-    /// The most instructions it should take.
-    goal: Option<f64>,
+    allocations: Option<f64>,
     ours: Calls,
     theirs: Calls,
 }
@@ -35,8 +34,8 @@ type Lengths = [[&'static str; 2]; 2];
 
 const CALLS: Lengths = [["2560", "1"], ["12800", "1"]];
 const SENDS: Lengths = [["6400", "64"], ["32000", "64"]];
-/// As many as our server can have queued, once or five times.
-const SHM_DRAIN: Lengths = [["5000", "1"], ["5000", "5"]];
+/// As many as our server can have queued, in few or many rounds.
+const SHM_DRAIN: Lengths = [["750", "5"], ["750", "35"]];
 const SHM_MESSAGES: Lengths = [["4000", "1"], ["4000", "5"]];
 const SOCKET_DRAIN: Lengths = [["200", "5"], ["200", "25"]];
 
@@ -49,56 +48,36 @@ pub(crate) fn all(programs: &Programs) -> Outcome<Vec<Cost>> {
     let mut costs = Vec::new();
     for transport in TRANSPORTS {
         let is_shm = transport == "shm";
-        let corosync = Host::corosync(transport)?;
-        corosync.run_on(PROCESSOR)?;
-        for (what, case, most) in [
-            ("get_info, one at a time, spin off", "rtt-parking", 2400.0),
-            ("get_info, 128 in flight", "pipeline", 2200.0),
+        let server = |service| Host::server(&programs.path("server"), &[service, transport]);
+        let (corosync, (votequorum, _), (cpg, _)) =
+            (Host::corosync(transport, 1)?, server("votequorum")?, server("cpg")?);
+        let [drain, messages] = if is_shm { [SHM_DRAIN, SHM_MESSAGES] } else { [SOCKET_DRAIN; 2] };
+        for (what, host, [ours, theirs], lengths, allocations) in [
+            ("one call", &corosync, ["rtt-parking", "client rtt"], CALLS, Some("get_info 10000")),
+            ("128 calls in flight", &corosync, ["pipeline", "client rtt"], CALLS, None),
+            ("a notification", &votequorum, ["drain", "client drain"], drain, Some("drain 200")),
+            ("sending 64 B", &cpg, ["group-send", "group send"], SENDS, Some("send 10000")),
+            ("receiving 64 B", &cpg, ["group-drain", "group drain"], messages, Some("receive 200")),
         ] {
-            let ours = count(programs, &corosync, "ours", case, CALLS)?;
-            let theirs = count(programs, &corosync, "client", "rtt", CALLS)?;
-            let goal = is_shm.then_some(most);
-            costs.push(Cost { what: format!("{what}, {transport}"), goal, ours, theirs });
+            host.run_on(PROCESSOR)?;
+            let allocations = allocations.map(|case| {
+                let sample = Contender::new(format!("allocations {case}")).run(programs, host)?;
+                Outcome::Ok(sample.get("allocations") / sample.get("ops"))
+            });
+            costs.push(Cost {
+                what: format!("{what}, {transport}"),
+                allocations: allocations.transpose()?,
+                ours: count(programs, host, &format!("ours current {ours}"), lengths)?,
+                theirs: count(programs, host, theirs, lengths)?,
+            });
         }
-        drop(corosync);
-        let (server, _) = Host::server(&programs.path("server"), &["votequorum", transport])?;
-        server.run_on(PROCESSOR)?;
-        let lengths = if is_shm { SHM_DRAIN } else { SOCKET_DRAIN };
-        let ours = count(programs, &server, "ours", "drain", lengths)?;
-        let theirs = count(programs, &server, "client", "drain", lengths)?;
-        let what = format!("draining a notification, {transport}");
-        costs.push(Cost { what, goal: is_shm.then_some(650.0), ours, theirs });
-        drop(server);
-        messages(programs, transport, &mut costs)?;
     }
     Ok(costs)
 }
 
-/// Messages to a group, one way at a time.
-fn messages(programs: &Programs, transport: &str, costs: &mut Vec<Cost>) -> Outcome<()> {
-    let is_shm = transport == "shm";
-    let (server, _) = Host::server(&programs.path("server"), &["cpg", transport])?;
-    server.run_on(PROCESSOR)?;
-    let ours = count(programs, &server, "ours", "group-send", SENDS)?;
-    let theirs = count(programs, &server, "group", "send", SENDS)?;
-    let what = format!("sending a message of 64 bytes, {transport}");
-    costs.push(Cost { what, goal: is_shm.then_some(800.0), ours, theirs });
-    let lengths = if is_shm { SHM_MESSAGES } else { SOCKET_DRAIN };
-    let ours = count(programs, &server, "ours", "group-drain", lengths)?;
-    let theirs = count(programs, &server, "group", "drain", lengths)?;
-    let what = format!("receiving a message of 64 bytes, {transport}");
-    costs.push(Cost { what, goal: is_shm.then_some(820.0), ours, theirs });
-    Ok(())
-}
-
-fn count(
-    programs: &Programs,
-    host: &Host,
-    program: &str,
-    case: &str,
-    lengths: Lengths,
-) -> Outcome<Calls> {
-    eprintln!("counting: {program} {case}");
+fn count(programs: &Programs, host: &Host, line: &str, lengths: Lengths) -> Outcome<Calls> {
+    eprintln!("counting: {line}");
+    let (program, case) = line.split_once(' ').ok_or("a command line has no case")?;
     let path = programs.path(program);
     let file = programs.dir().join("strace.out");
     let [few, many] = lengths;
@@ -122,7 +101,7 @@ fn count(
 fn instructions(host: &Host, program: &Path, case: &str, [n, rounds]: [&str; 2]) -> Outcome<f64> {
     let mut command = pinned(host, "valgrind");
     command.args(["--tool=callgrind", "--callgrind-out-file=/dev/null"]);
-    command.arg(program).args([case, n, rounds]).stdout(Stdio::null());
+    command.arg(program).args(case.split(' ')).args([n, rounds]).stdout(Stdio::null());
     let output = command.output()?;
     let report = String::from_utf8_lossy(&output.stderr);
     let collected = report.lines().find_map(|line| line.split("Collected : ").nth(1));
@@ -146,7 +125,7 @@ fn syscalls(
 ) -> Outcome<BTreeMap<String, f64>> {
     let mut command = pinned(host, "strace");
     command.args(["-f", "-c", "-o"]).arg(file);
-    command.arg(program).args([case, n, rounds]).stdout(Stdio::null());
+    command.arg(program).args(case.split(' ')).args([n, rounds]).stdout(Stdio::null());
     if !command.status()?.success() {
         return Err(format!("{command:?} failed").into());
     }
@@ -179,30 +158,31 @@ impl Calls {
 }
 
 impl Cost {
-    fn is_met(&self) -> Option<bool> {
-        self.goal.map(|most| self.ours.instructions <= most)
-    }
-
     pub(crate) fn json(&self) -> Value {
-        json!({ "what": self.what, "goal": self.goal, "met": self.is_met(), "ours": self.ours.json(), "C": self.theirs.json() })
+        let Self { what, allocations, ours, theirs } = self;
+        json!({ "what": what, "allocations": allocations, "ours": ours.json(), "C": theirs.json() })
     }
 }
 
-/// All costs, as Markdown.
+/// Returns a Markdown table, or nothing if there are no costs.
 pub(crate) fn table(costs: &[Cost]) -> String {
+    if costs.is_empty() {
+        return String::new();
+    }
     let mut table = String::from(
-        "| per operation | instructions: ours | C | system calls: ours | C |\n\
-         |---|---|---|---|---|\n",
+        "\n### Counts per operation\n\n\
+         | Operation | Instructions | C | System calls | C | Allocations |\n\
+         |---|---|---|---|---|---|\n",
     );
-    for cost in costs {
+    for Cost { what, allocations, ours, theirs } in costs {
         let _ = writeln!(
             table,
-            "| {} | {:.0} | {:.0} | {} | {} |",
-            cost.what,
-            cost.ours.instructions,
-            cost.theirs.instructions,
-            cost.ours.text(),
-            cost.theirs.text(),
+            "| {what} | {:.0} | {:.0} | {} | {} | {} |",
+            ours.instructions,
+            theirs.instructions,
+            ours.text(),
+            theirs.text(),
+            allocations.map(|count| format!("{count:.2}")).unwrap_or_default(),
         );
     }
     table

@@ -1,33 +1,33 @@
-//! Measures quorate's clients against the C library's on the same daemons, in alternating runs:
+//! Measures quorate's clients against others on the same daemons, in alternating runs:
 //! `peers [--rounds N] [--connections N] [--only TEXT | --update FILE]`.
 //!
-//! Prints tables, and puts them between the markers of a file if asked to; writes everything that
-//! was measured to `results.json` beside the programs it runs. With a text, measures only what has
-//! that in its name, and counts no instructions; with `instructions`, does only that.
+//! Prints tables, and with `--update` puts them between the markers of a file. Every sample goes to
+//! `results.json`, beside the programs. `--only` selects the workloads whose title contains the text;
+//! `--only instructions` selects the instruction counts.
 
+mod bench;
+mod contender;
 mod costs;
 mod host;
-mod measures;
 mod row;
-mod runs;
-mod services;
 mod setting;
+mod workloads;
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde_json::json;
 
-use crate::runs::{Programs, Record};
+use crate::bench::Bench;
+use crate::contender::Programs;
 
-/// Whatever goes wrong ends the program.
+/// Any error ends the program.
 pub(crate) type Outcome<T> = Result<T, Box<dyn std::error::Error>>;
 
-/// The two ways messages travel.
 pub(crate) const TRANSPORTS: [&str; 2] = ["shm", "socket"];
 
 fn main() -> Outcome<()> {
-    let mut rounds = 7;
+    let mut rounds = 5;
     let mut connections = 1000;
     let mut only = None;
     let mut update = None;
@@ -42,33 +42,39 @@ fn main() -> Outcome<()> {
             _ => return Err(USAGE.into()),
         }
     }
-    if only.is_some() && update.is_some() {
+    if rounds == 0 || (only.is_some() && update.is_some()) {
         return Err(USAGE.into());
     }
     let programs = Programs::find()?;
     let setting = setting::describe(rounds);
     eprintln!("{setting}");
+    let mut bench = Bench::new(&programs, rounds, only.clone());
+    if only.as_deref() != Some(INSTRUCTIONS) {
+        workloads::all(&mut bench, connections)?;
+    }
     let counted = only.as_deref().is_none_or(|only| only == INSTRUCTIONS);
-    let (rows, record) = measures::all(&programs, rounds, connections, Record::new(only))?;
     let costs = if counted { costs::all(&programs)? } else { Vec::new() };
-    let tables = format!("{setting}\n{}\n{}", row::table(&rows), costs::table(&costs));
+    let (rows, samples) = bench.finish();
+    if rows.is_empty() && costs.is_empty() {
+        return Err("--only matches no workload".into());
+    }
+    let tables = format!("{setting}{}{}", row::tables(&rows), costs::table(&costs));
     println!("{tables}");
     let results = json!({
         "setting": setting,
-        "rows": rows.iter().map(row::Row::json).collect::<Vec<_>>(),
         "costs": costs.iter().map(costs::Cost::json).collect::<Vec<_>>(),
-        "samples": record.into_lines(),
+        "samples": samples,
     });
     let path = programs.dir().join("results.json");
     fs::write(&path, format!("{results:#}\n"))?;
-    eprintln!("everything that was measured: {}", path.display());
+    eprintln!("all samples: {}", path.display());
     match update {
         Some(file) => put_between_markers(&file, &tables),
         None => Ok(()),
     }
 }
 
-/// What is counted, by its name for `--only`. Unlike times, it is the same on a busy machine.
+/// Selects the counts, which unlike times are the same on a busy machine.
 const INSTRUCTIONS: &str = "instructions";
 
 const USAGE: &str = "usage: peers [--rounds N] [--connections N] [--only TEXT | --update FILE]";

@@ -1,80 +1,100 @@
-//! A line of the table.
+//! The rows of the tables: medians, ratios and their spread.
 
 use std::fmt::Write;
 
-use serde_json::{Value, json};
+use crate::contender::Sample;
 
-/// A measure of ours and of another, and what was aimed at.
-pub(crate) struct Row {
-    pub(crate) what: String,
+/// A figure that is read from a sample.
+pub(crate) struct Metric {
+    /// What follows the workload's title.
+    pub(crate) label: &'static str,
     pub(crate) unit: &'static str,
-    pub(crate) ours: f64,
-    /// The C library's, or that of the program the row names.
-    pub(crate) theirs: Option<f64>,
-    pub(crate) goal: Option<Goal>,
+    pub(crate) of: fn(&Sample) -> f64,
+    /// Whether the daemon's load can bound this figure.
+    pub(crate) shows_load: bool,
 }
 
-/// What was aimed at.
-#[derive(Clone, Copy)]
-pub(crate) enum Goal {
-    /// So many times theirs, or less.
-    AtMostTimes(f64),
-    /// An n-th of theirs, or less.
-    Fraction(f64),
-    /// So much, or less.
-    AtMost(f64),
+/// Elapsed time per operation.
+pub(crate) const TIME: Metric = Metric {
+    label: "",
+    unit: "µs",
+    of: |sample| sample.get("ns") / sample.get("ops") / 1e3,
+    shows_load: true,
+};
+
+/// The clients' processor time per operation.
+pub(crate) const CPU: Metric = Metric {
+    label: ", CPU",
+    unit: "µs",
+    of: |sample| sample.get("cpu_ns") / sample.get("ops") / 1e3,
+    shows_load: false,
+};
+
+pub(crate) struct Row {
+    section: &'static str,
+    cells: Vec<String>,
 }
 
 impl Row {
-    fn ratio(&self) -> Option<f64> {
-        self.theirs.map(|theirs| self.ours / theirs)
+    /// `runtimes` holds `[theirs, ours]` for each runtime. Absolute figures are those of the first.
+    pub(crate) fn new(
+        section: &'static str,
+        title: &str,
+        metric: &Metric,
+        runtimes: &[[Vec<Sample>; 2]],
+    ) -> Self {
+        let both = |of: fn(&Sample) -> f64| {
+            runtimes[0].each_ref().map(|samples| median(samples.iter().map(of)))
+        };
+        let [theirs, ours] =
+            both(metric.of).map(|value| format!("{} {}", short(value), metric.unit));
+        let mut cells = vec![format!("{title}{}", metric.label), ours, theirs];
+        cells.extend(runtimes.iter().map(|[theirs, ours]| {
+            ratio(ours.iter().zip(theirs).map(|(a, b)| (metric.of)(a) / (metric.of)(b)))
+        }));
+        let [theirs, ours] = both(Sample::daemon_load);
+        cells.push(if metric.shows_load { format!("{ours:.2}, {theirs:.2}") } else { "".into() });
+        Self { section, cells }
     }
+}
 
-    fn is_met(&self) -> Option<bool> {
-        Some(match self.goal? {
-            Goal::AtMostTimes(times) => self.ratio()? <= times,
-            Goal::Fraction(n) => self.ratio()? <= 1.0 / n,
-            Goal::AtMost(most) => self.ours <= most,
-        })
-    }
-
-    fn goal(&self) -> String {
-        match self.goal {
-            None => String::new(),
-            Some(Goal::AtMostTimes(times)) => format!("<= {times}"),
-            Some(Goal::Fraction(n)) => format!("<= 1/{n}"),
-            Some(Goal::AtMost(most)) => format!("<= {most} {}", self.unit),
+/// Returns a Markdown table for each section.
+pub(crate) fn tables(rows: &[Row]) -> String {
+    let mut text = String::new();
+    for rows in rows.chunk_by(|a, b| a.section == b.section) {
+        let _ = writeln!(
+            text,
+            "\n### {}\n\n\
+             | Workload | Ours | Theirs | Ratio | Ratio on `current_thread` | Daemon load |\n\
+             |---|---|---|---|---|---|",
+            rows[0].section
+        );
+        for row in rows {
+            let _ = writeln!(text, "| {} |", row.cells.join(" | "));
         }
     }
-
-    pub(crate) fn json(&self) -> Value {
-        json!({
-            "what": self.what, "unit": self.unit, "ours": self.ours, "theirs": self.theirs,
-            "ratio": self.ratio(), "goal": self.goal(), "met": self.is_met(),
-        })
-    }
+    text
 }
 
-/// All rows, as Markdown.
-pub(crate) fn table(rows: &[Row]) -> String {
-    let mut table =
-        String::from("| measure | unit | ours | theirs | ratio |\n|---|---|---|---|---|\n");
-    for row in rows {
-        let theirs = row.theirs.map(short).unwrap_or_default();
-        let ratio = row.ratio().map(|ratio| format!("{ratio:.2}"));
-        let (what, unit) = (&row.what, row.unit);
-        let (ours, ratio) = (short(row.ours), ratio.unwrap_or_default());
-        let _ = writeln!(table, "| {what} | {unit} | {ours} | {theirs} | {ratio} |");
-    }
-    table
+pub(crate) fn median(numbers: impl Iterator<Item = f64>) -> f64 {
+    let mut numbers: Vec<f64> = numbers.collect();
+    numbers.sort_by(f64::total_cmp);
+    numbers.get(numbers.len() / 2).copied().unwrap_or(f64::NAN)
 }
 
-/// A number with as many digits as mean something.
+/// `MEDIAN (MIN–MAX)`.
+fn ratio(ratios: impl Iterator<Item = f64> + Clone) -> String {
+    let min = ratios.clone().fold(f64::NAN, f64::min);
+    let max = ratios.clone().fold(f64::NAN, f64::max);
+    format!("{:.2} ({min:.2}–{max:.2})", median(ratios))
+}
+
+/// Three significant digits, or all digits before the point.
 fn short(number: f64) -> String {
     match number {
-        number if number == number.trunc() && number.abs() < 1e6 => format!("{number:.0}"),
-        number if number < 1.0 => format!("{number:.3}"),
-        number if number < 100.0 => format!("{number:.2}"),
-        number => format!("{number:.0}"),
+        ..1.0 => format!("{number:.3}"),
+        ..10.0 => format!("{number:.2}"),
+        ..100.0 => format!("{number:.1}"),
+        _ => format!("{number:.0}"),
     }
 }

@@ -11,14 +11,13 @@ pub(crate) fn describe(rounds: usize) -> String {
     let cpus = std::thread::available_parallelism().map_or(0, usize::from);
     let load = fs::read_to_string("/proc/loadavg").unwrap_or_default();
     let load = load.split_whitespace().next().unwrap_or("?").to_owned();
-    let packages =
-        ["corosync", "libvotequorum8", "libcpg4", "libcmap4", "libqb100"].map(|package| {
-            let version = first_line("dpkg-query", &["-W", "-f", "${Version}", package]);
-            format!("{package} {version}")
-        });
+    let packages = ["corosync", "libqb100"].map(|package| {
+        let version = first_line("dpkg-query", &["-W", "-f", "${Version}", package]);
+        format!("{package} {version}")
+    });
     format!(
-        "- machine: {cpus} processors, {}, Linux {}; load when it began: {load}\n- versions: {}; {}; \
-         {}\n- medians of {rounds} runs each, in turn\n",
+        "- Machine: {cpus} cores, {}, Linux {}; load average at the start: {load}\n- Versions: {}; \
+         {}; {}\n- Rounds: {rounds}\n",
         model.unwrap_or("unknown"),
         first_line("uname", &["-r"]),
         packages.join(", "),

@@ -1,5 +1,3 @@
-use std::num::NonZeroU8;
-
 use bytes::BytesMut;
 use quorate_codec::votequorum::Request;
 use quorate_codec::votequorum::getinfo::GetInfo;
@@ -10,7 +8,7 @@ use votequorum::{Builder, Error};
 use crate::Outcome;
 use crate::meter::Meter;
 
-/// How many calls are under way at a time in [`pipeline`].
+/// How many calls are in flight at a time in [`pipeline`].
 const IN_FLIGHT: u8 = 128;
 
 /// N calls, one after the other.
@@ -26,8 +24,7 @@ pub(crate) async fn rtt(builder: &Builder, n: u64) -> Outcome<Value> {
     Ok(meter.line(n))
 }
 
-/// N calls of a program that puts a request into the ring and looks for the answer all the time. No
-/// client is faster.
+/// N calls without the engine: puts a request into the ring, and busy-polls for the reply.
 pub(crate) async fn bare(n: u64) -> Outcome<Value> {
     let mut connection = qbipc::ConnectOptions::new("votequorum").connect().await?;
     let (mut request, mut response) = (BytesMut::new(), BytesMut::new());
@@ -48,8 +45,7 @@ pub(crate) async fn bare(n: u64) -> Outcome<Value> {
 
 /// N calls, [`IN_FLIGHT`] at a time on one connection.
 pub(crate) async fn pipeline(builder: &Builder, n: u64) -> Outcome<Value> {
-    let window = NonZeroU8::new(IN_FLIGHT).unwrap_or(NonZeroU8::MIN);
-    let client = builder.clone().window(window).connect().await?;
+    let client = builder.connect().await?;
     client.local_info().await?;
     let each = n / u64::from(IN_FLIGHT);
     let mut meter = Meter::new();

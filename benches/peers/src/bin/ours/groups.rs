@@ -1,49 +1,52 @@
-use std::time::Duration;
-
 use bytes::Bytes;
-use corosync_cpg::{Builder, Client, Error, Event, Events, Member};
+use corosync_cpg::{Client, Error, Event, Events, Member, Message};
 use serde_json::Value;
+use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
 
 use crate::Outcome;
+use crate::latencies::Latencies;
 use crate::meter::Meter;
+use crate::trigger::Trigger;
 
-/// How many tasks send at a time in [`flood`].
-pub(crate) const SENDERS: u64 = 64;
+pub(crate) const GROUP: &str = "bench";
 
-/// How many messages may wait for [`flood`] to read them: corosync sends in bursts.
-const CAPACITY: usize = 65_536;
+/// How many tasks send in [`send_only`].
+const SENDERS: u64 = 64;
 
-/// How a member is measured: no deadline is looked at by a program that floods.
-pub(crate) fn builder() -> Builder {
-    Client::builder()
-        .event_capacity(CAPACITY)
-        .event_bytes(usize::MAX)
-        .call_timeout(Duration::from_secs(60))
+/// One member's part in a flood.
+#[derive(Clone, Copy)]
+pub(crate) struct Load {
+    /// How many messages this member sends.
+    pub(crate) send: u64,
+    pub(crate) size: usize,
+    /// It begins when the group has this many members.
+    pub(crate) members: usize,
+    /// How many messages all members send together.
+    pub(crate) total: u64,
 }
 
-/// N messages of `size` bytes, sent by `senders` tasks as fast as the daemon takes them, until all
-/// have come back.
-pub(crate) async fn flood(n: u64, size: usize, senders: u64) -> Outcome<Value> {
-    let (member, mut events) = builder().connect().await?.join("bench").await?;
-    let payload = Bytes::from(vec![0; size]);
+impl Load {
+    pub(crate) fn new(send: u64, size: u64, members: u64, total: u64) -> Self {
+        Self { send, size: size as usize, members: members as usize, total }
+    }
+}
+
+/// Sends from `tasks` tasks as fast as the daemon accepts, until all messages have arrived.
+pub(crate) async fn flood(load: Load, tasks: u64) -> Outcome<Value> {
+    let (member, mut events) = join(load.members).await?;
     let mut meter = Meter::new();
     meter.start();
-    let mut tasks = JoinSet::new();
-    for _ in 0..senders {
-        tasks.spawn(send(member.clone(), payload.clone(), n / senders));
-    }
-    receive(&mut events, n / senders * senders).await?;
+    let senders = send(&member, load.send, load.size, tasks);
+    receive(&mut events, load.total).await?;
     meter.stop();
-    while let Some(ended) = tasks.join_next().await {
-        ended??;
-    }
-    Ok(meter.line(n / senders * senders))
+    senders.join_all().await.into_iter().collect::<Result<(), _>>()?;
+    Ok(meter.line(load.total))
 }
 
 /// N messages, each when the one before has come back.
-pub(crate) async fn echo(builder: &Builder, n: u64, size: usize) -> Outcome<Value> {
-    let (member, mut events) = builder.connect().await?.join("bench").await?;
+pub(crate) async fn echo(n: u64, size: usize) -> Outcome<Value> {
+    let (member, mut events) = join(1).await?;
     let payload = Bytes::from(vec![0; size]);
     let mut meter = Meter::new();
     meter.start();
@@ -55,75 +58,91 @@ pub(crate) async fn echo(builder: &Builder, n: u64, size: usize) -> Outcome<Valu
     Ok(meter.line(n))
 }
 
-/// As [`echo`], by a program that does nothing but look for its message.
-pub(crate) async fn echo_looking(builder: &Builder, n: u64, size: usize) -> Outcome<Value> {
-    let (member, mut events) = builder.connect().await?.join("bench").await?;
-    let payload = Bytes::from(vec![0; size]);
+/// Receives the N messages of `group pace`.
+pub(crate) async fn latency(n: u64) -> Outcome<Value> {
+    let mut latencies = Latencies::with_capacity(n as usize);
+    let (_member, mut events) = join(2).await?;
     let mut meter = Meter::new();
     meter.start();
     for _ in 0..n {
-        member.send(payload.clone()).await?;
-        while !matches!(events.try_next()?, Some(Event::Message(_))) {
-            std::hint::spin_loop();
-        }
+        latencies.record(&next_message(&mut events).await?.payload)?;
     }
+    meter.stop();
+    Ok(latencies.add_to(meter.line(n)))
+}
+
+/// N messages to the stub server, which drops them.
+pub(crate) async fn send_only(n: u64, size: usize) -> Outcome<Value> {
+    let (member, _events) = join(1).await?;
+    let mut meter = Meter::new();
+    meter.start();
+    send(&member, n, size, SENDERS).join_all().await.into_iter().collect::<Result<(), _>>()?;
     meter.stop();
     Ok(meter.line(n))
 }
 
-/// N messages to our server, which drops them, by [`SENDERS`] tasks.
-pub(crate) async fn send_only(n: u64, size: usize) -> Outcome<Value> {
-    let (member, _events) = builder().connect().await?.join("bench").await?;
-    let payload = Bytes::from(vec![0; size]);
-    let mut meter = Meter::new();
-    meter.start();
-    let mut tasks = JoinSet::new();
-    for _ in 0..SENDERS {
-        tasks.spawn(send(member.clone(), payload.clone(), n / SENDERS));
-    }
-    while let Some(ended) = tasks.join_next().await {
-        ended??;
-    }
-    meter.stop();
-    Ok(meter.line(n / SENDERS * SENDERS))
-}
-
-/// N messages that our server has queued, `rounds` times.
+/// N messages that the stub server has queued, `rounds` times.
 pub(crate) async fn drain(n: u64, rounds: u64) -> Outcome<Value> {
-    let (_member, mut events) = builder().connect().await?.join("bench").await?;
+    let (_member, mut events) = join(1).await?;
     let mut meter = Meter::new();
-    // It asks on a runtime of its own, and this one does not run meanwhile: nothing is taken out before
-    // the clock starts.
-    let runtime =
-        tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
-    let asking = runtime.spawn(async move { builder().connect().await }).await??;
+    let trigger = Trigger::start(move |runtime| {
+        let client = runtime.block_on(Client::connect())?;
+        Ok(move |runtime: &Runtime| {
+            Ok(runtime.block_on(client.membership(n.to_string())).map(drop)?)
+        })
+    });
     for _ in 0..rounds {
-        let asking = asking.clone();
-        let (done, queued) = std::sync::mpsc::channel();
-        runtime.spawn(async move { done.send(asking.membership(n.to_string()).await) });
-        queued.recv()??;
-        meter.start();
+        trigger.queue(&mut meter)?;
         receive(&mut events, n).await?;
         meter.stop();
     }
-    runtime.shutdown_background();
     Ok(meter.line(n * rounds))
 }
 
-async fn send(member: Member, payload: Bytes, n: u64) -> Result<(), Error> {
-    for _ in 0..n {
-        member.send(payload.clone()).await?;
+/// Joins, and waits until the group has that many members.
+async fn join(members: usize) -> Outcome<(Member, Events)> {
+    let (member, mut events) = Client::connect().await?.join(GROUP).await?;
+    loop {
+        if let Event::Configuration(now) = events.next().await.ok_or(ENDED)?? {
+            if now.members.len() >= members {
+                return Ok((member, events));
+            }
+        }
     }
-    Ok(())
 }
 
-/// Waits until `n` messages have come.
+/// Spawns tasks that send `n` messages together.
+fn send(member: &Member, n: u64, size: usize, tasks: u64) -> JoinSet<Result<(), Error>> {
+    let payload = Bytes::from(vec![0; size]);
+    let task = |index: u64| {
+        let (member, payload) = (member.clone(), payload.clone());
+        async move {
+            for _ in 0..(n + index) / tasks {
+                member.send(payload.clone()).await?;
+            }
+            Ok(())
+        }
+    };
+    (0..tasks).map(task).collect()
+}
+
+/// Waits until `n` messages have arrived.
 async fn receive(events: &mut Events, n: u64) -> Outcome<()> {
     let mut came = 0;
     while came < n {
-        if let Event::Message(_) = events.next().await.ok_or("the membership has ended")?? {
+        if let Event::Message(_) = events.next().await.ok_or(ENDED)?? {
             came += 1;
         }
     }
     Ok(())
 }
+
+async fn next_message(events: &mut Events) -> Outcome<Message> {
+    loop {
+        if let Event::Message(message) = events.next().await.ok_or(ENDED)?? {
+            return Ok(message);
+        }
+    }
+}
+
+pub(crate) const ENDED: &str = "the membership has ended";

@@ -1,27 +1,26 @@
-use std::sync::mpsc::{Receiver, Sender, channel};
-
 use serde_json::Value;
+use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
 use votequorum::{Builder, Client, Error, Event, Track, TrackFlags};
 
 use crate::Outcome;
 use crate::meter::Meter;
+use crate::trigger::Trigger;
 
-/// How many changes of the expected votes are under way at a time in [`changes`].
+/// How many changes of the expected votes are in flight at a time in [`changes`].
 const CHANGES: usize = 64;
-
-/// As large as the C library's.
-const MAX_MSG_SIZE: u32 = 1 << 20;
 
 /// N notifications that are there already, `rounds` times.
 pub(crate) async fn drain(n: u64, rounds: u64) -> Outcome<Value> {
-    let builder = Client::builder().max_msg_size(MAX_MSG_SIZE);
-    let mut track = builder.connect().await?.track(TrackFlags::CHANGES, 1).await?;
+    let mut track = Client::connect().await?.track(TrackFlags::CHANGES, 1).await?;
     let mut meter = Meter::new();
-    let trigger = Trigger::start();
+    let count = u32::try_from(n)?;
+    let trigger = Trigger::start(move |runtime| {
+        let client = runtime.block_on(Client::connect())?;
+        Ok(move |runtime: &Runtime| Ok(runtime.block_on(client.set_expected(count))?))
+    });
     for _ in 0..rounds {
-        trigger.queue(u32::try_from(n)?)?;
-        meter.start();
+        trigger.queue(&mut meter)?;
         let missed = take(&mut track, n).await?;
         meter.stop();
         if missed > 0 {
@@ -31,46 +30,8 @@ pub(crate) async fn drain(n: u64, rounds: u64) -> Outcome<Value> {
     Ok(meter.line(n * rounds))
 }
 
-/// Asks our server for notifications, over a connection of its own on a thread of its own, so that
-/// nothing is taken out here meanwhile.
-struct Trigger {
-    counts: Sender<u32>,
-    queued: Receiver<Outcome<()>>,
-}
-
-impl Trigger {
-    fn start() -> Self {
-        let (counts, wanted) = channel();
-        let (done, queued) = channel();
-        std::thread::spawn(move || {
-            if let Err(error) = Self::run(&wanted, &done) {
-                // The thread that asked may have ended.
-                let _ = done.send(Err(error));
-            }
-        });
-        Self { counts, queued }
-    }
-
-    fn run(wanted: &Receiver<u32>, done: &Sender<Outcome<()>>) -> Outcome<()> {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let client = runtime.block_on(Client::builder().connect())?;
-        for count in wanted {
-            runtime.block_on(client.set_expected(count))?;
-            done.send(Ok(()))?;
-        }
-        Ok(())
-    }
-
-    /// Returns when `count` are queued.
-    fn queue(&self, count: u32) -> Outcome<()> {
-        self.counts.send(count)?;
-        self.queued.recv()?
-    }
-}
-
 /// N notifications of a daemon that [`changes`] keeps busy.
 pub(crate) async fn stream(builder: &Builder, n: u64) -> Outcome<Value> {
-    let builder = builder.clone().max_msg_size(MAX_MSG_SIZE);
     let mut track = builder.connect().await?.track(TrackFlags::CHANGES, 1).await?;
     take(&mut track, 1).await?;
     let mut meter = Meter::new();

@@ -35,7 +35,7 @@ pub(crate) async fn tracked(builder: &Builder, n: u64, rounds: u64) -> Outcome<V
     line["rss_anon_kib"] = (after.anon - before.anon).into();
     line["rss_shmem_kib"] = (after.shmem - before.shmem).into();
     line["daemon_kib"] = daemon_kib()?.into();
-    line["threads"] = after.threads.into();
+    line["connections"] = n.into();
     Ok(line)
 }
 
@@ -68,7 +68,6 @@ fn daemon_kib() -> Outcome<u64> {
 struct Memory {
     anon: i64,
     shmem: i64,
-    threads: i64,
 }
 
 impl Memory {
@@ -79,10 +78,6 @@ impl Memory {
             let word = line.and_then(|line| line.split_whitespace().next());
             word.and_then(|word| word.parse().ok()).ok_or("a line of /proc/self/status is missing")
         };
-        Ok(Self {
-            anon: number("RssAnon:")?,
-            shmem: number("RssShmem:")?,
-            threads: number("Threads:")?,
-        })
+        Ok(Self { anon: number("RssAnon:")?, shmem: number("RssShmem:")? })
     }
 }

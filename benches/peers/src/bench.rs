@@ -1,0 +1,107 @@
+//! Runs contenders in turn, and collects the rows.
+
+use serde_json::{Map, Value};
+
+use crate::Outcome;
+use crate::contender::{Contender, Programs, Sample};
+use crate::host::Host;
+use crate::row::{Metric, Row};
+
+/// The first argument of `ours`, in the order of the table's columns.
+const RUNTIMES: [&str; 2] = ["multi", "current"];
+
+pub(crate) struct Bench<'a> {
+    programs: &'a Programs,
+    rounds: usize,
+    only: Option<String>,
+    section: &'static str,
+    rows: Vec<Row>,
+    samples: Map<String, Value>,
+}
+
+/// The samples of one workload: `[theirs, ours]` for each runtime.
+pub(crate) struct Comparison {
+    title: String,
+    pub(crate) runtimes: Vec<[Vec<Sample>; 2]>,
+}
+
+impl<'a> Bench<'a> {
+    pub(crate) fn new(programs: &'a Programs, rounds: usize, only: Option<String>) -> Self {
+        Self { programs, rounds, only, section: "", rows: Vec::new(), samples: Map::new() }
+    }
+
+    pub(crate) fn programs(&self) -> &'a Programs {
+        self.programs
+    }
+
+    /// Begins a new table.
+    pub(crate) fn section(&mut self, heading: &'static str) {
+        self.section = heading;
+    }
+
+    pub(crate) fn finish(self) -> (Vec<Row>, Map<String, Value>) {
+        (self.rows, self.samples)
+    }
+
+    /// Returns whether `--only` selects a workload.
+    pub(crate) fn wants(&self, title: &str) -> bool {
+        self.only.as_ref().is_none_or(|only| format!("{}: {title}", self.section).contains(only))
+    }
+
+    /// Compares `ours RUNTIME CASE` on each runtime with another program.
+    pub(crate) fn versus(
+        &mut self,
+        host: &Host,
+        title: &str,
+        [theirs, case]: [&str; 2],
+        metrics: &[Metric],
+    ) -> Outcome<()> {
+        let pair =
+            |runtime: &str| [theirs.into(), format!("ours {runtime} {case}")].map(Contender::new);
+        self.compare(host, title, pair, metrics).map(drop)
+    }
+
+    /// Runs `[theirs, ours]` for each runtime, and adds a row for each metric. Returns `None` if the
+    /// workload is not selected.
+    pub(crate) fn compare(
+        &mut self,
+        host: &Host,
+        title: &str,
+        pair: impl Fn(&str) -> [Contender; 2],
+        metrics: &[Metric],
+    ) -> Outcome<Option<Comparison>> {
+        if !self.wants(title) {
+            return Ok(None);
+        }
+        eprintln!("{}: {title}", self.section);
+        let mut runtimes = Vec::new();
+        for runtime in RUNTIMES {
+            let pair = pair(runtime);
+            let mut samples = [Vec::new(), Vec::new()];
+            for _ in 0..self.rounds {
+                for (contender, samples) in pair.iter().zip(&mut samples) {
+                    samples.push(contender.run(self.programs, host)?);
+                }
+            }
+            for (contender, samples) in pair.iter().zip(&samples) {
+                let key = format!("{}: {title}: {runtime}: {}", self.section, contender.name());
+                self.samples.insert(key, samples.iter().map(Sample::json).collect());
+            }
+            runtimes.push(samples);
+        }
+        let comparison = Comparison { title: title.into(), runtimes };
+        metrics.iter().for_each(|metric| self.add(&comparison, metric));
+        Ok(Some(comparison))
+    }
+
+    /// Adds a row that compares our samples of `large` with our samples of `small`.
+    pub(crate) fn scaling(&mut self, title: &str, [small, large]: [Comparison; 2], of: &Metric) {
+        let pairs = small.runtimes.into_iter().zip(large.runtimes);
+        let runtimes = pairs.map(|([_, small], [_, large])| [small, large]).collect();
+        self.add(&Comparison { title: title.into(), runtimes }, of);
+    }
+
+    fn add(&mut self, comparison: &Comparison, metric: &Metric) {
+        self.rows.push(Row::new(self.section, &comparison.title, metric, &comparison.runtimes));
+    }
+}

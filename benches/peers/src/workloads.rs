@@ -1,0 +1,222 @@
+//! The workloads. `client`, `group` and `map` are the C programs.
+
+use std::thread::available_parallelism;
+
+use crate::Outcome;
+use crate::bench::Bench;
+use crate::contender::Contender;
+use crate::host::{Background, Host};
+use crate::row::{CPU, Metric, TIME, median};
+
+const NODES: usize = 3;
+
+const LATENCY: [Metric; 2] = [
+    Metric { label: ", median", of: |sample| sample.get("p50_ns") / 1e3, ..TIME },
+    Metric { label: ", 99th percentile", of: |sample| sample.get("p99_ns") / 1e3, ..CPU },
+];
+
+pub(crate) fn all(bench: &mut Bench<'_>, connections: u32) -> Outcome<()> {
+    for (transport, heading) in [("shm", "Shared memory"), ("socket", "Sockets")] {
+        bench.section(heading);
+        let corosync = Host::corosync(transport, 1)?;
+        calls(bench, &corosync)?;
+        notifications(bench, &corosync, transport)?;
+        messages(bench, &corosync)?;
+        delivery(bench, &corosync, 0)?;
+        many_connections(bench, &corosync, connections)?;
+    }
+    bench.section("Three nodes");
+    let cluster = Host::corosync("shm", NODES)?;
+    members(bench, &cluster)?;
+    delivery(bench, &cluster, 1)?;
+    state_exchange(bench, &cluster)?;
+    drop(cluster);
+    bench.section("Other conditions");
+    placement(bench)?;
+    let (confd, address) = Host::server(&bench.programs().path("server"), &["confd"])?;
+    let lines = ["blocking-confd", "confd-rtt"].map(|line| format!("{line} 20000 {address}"));
+    bench.versus(&confd, "ConfD status vs a blocking call", [&lines[0], &lines[1]], &[TIME])
+}
+
+fn calls(bench: &mut Bench<'_>, host: &Host) -> Outcome<()> {
+    const C: &str = "client rtt 20000";
+    bench.versus(host, "one call", [C, "rtt 20000"], &[TIME, CPU])?;
+    let in_main = |runtime: &str| [C.into(), format!("ours {runtime}-main rtt 20000")];
+    let in_main = |runtime: &str| in_main(runtime).map(Contender::new);
+    bench.compare(host, "one call, in `main`", in_main, &[TIME])?;
+    bench.versus(host, "one call, spin off", [C, "rtt-parking 20000"], &[TIME])?;
+    bench.versus(host, "one call, no engine", [C, "rtt-bare 20000"], &[TIME])?;
+    let binding = ["rust-corosync rtt 20000", "rtt 20000"];
+    bench.versus(host, "one call vs rust-corosync", binding, &[TIME])?;
+    bench.versus(host, "128 calls in flight", [C, "pipeline 100000"], &[TIME, CPU])?;
+    bench.versus(host, "cmap get", ["map get 20000", "map-get 20000"], &[TIME])?;
+    bench.versus(
+        host,
+        "cmap get, 64 in flight",
+        ["map get 20000", "map-pipeline 100000"],
+        &[TIME],
+    )?;
+    bench.versus(host, "all of cmap", ["map list 50", "map-list 200"], &[TIME])?;
+    bench.versus(host, "connect and close", ["client connect 100", "connect 200"], &[TIME])?;
+    let large = ["client connect 100", "connect-1m 100"];
+    bench.versus(host, "connect and close, C's buffer size", large, &[TIME])
+}
+
+fn notifications(bench: &mut Bench<'_>, host: &Host, transport: &str) -> Outcome<()> {
+    let (stub, _) = Host::server(&bench.programs().path("server"), &["votequorum", transport])?;
+    // As many as the default ring, or the queue of a socket, has room for.
+    let drain = if transport == "shm" { "drain 750 200" } else { "drain 200 200" };
+    // The stub works only while the clock is stopped.
+    let time = Metric { shows_load: false, ..TIME };
+    bench.versus(&stub, "queued notifications", [&format!("client {drain}"), drain], &[time])?;
+
+    let title = "a stream of notifications";
+    if bench.wants(title) {
+        let mut changes = host.command(bench.programs().path("ours"));
+        changes.args(["current", "changes"]);
+        let _changes = Background::start(changes)?;
+        bench.versus(host, title, ["client stream 20000", "stream 20000"], &[TIME, CPU])?;
+    }
+    Ok(())
+}
+
+fn messages(bench: &mut Bench<'_>, host: &Host) -> Outcome<()> {
+    for (size, bytes, n) in
+        [("64 B", 64, 64_000), ("1 KiB", 1024, 64_000), ("64 KiB", 65_536, 3200)]
+    {
+        let load = format!("{n} {bytes} 1 {n}");
+        let (c, ours) = (format!("group flood {load}"), format!("group-flood {load} 1"));
+        bench.versus(host, &format!("{size} messages"), [&c, &ours], &[TIME, CPU])?;
+        if bytes == 64 {
+            let title = format!("{size} messages, 64 tasks");
+            bench.versus(host, &title, [&c, &format!("group-flood {load} 64")], &[TIME, CPU])?;
+            let title = format!("{size} messages vs rust-corosync");
+            bench.versus(
+                host,
+                &title,
+                [&format!("rust-corosync flood {n}"), &ours],
+                &[TIME, CPU],
+            )?;
+        }
+        if bytes != 1024 {
+            let cases = [ours, format!("view-flood {load}")];
+            let pair = |runtime: &str| {
+                cases.each_ref().map(|c| Contender::new(format!("ours {runtime} {c}")))
+            };
+            bench.compare(host, &format!("{size} messages, views vs plain cpg"), pair, &[TIME])?;
+        }
+    }
+    bench.versus(host, "own message back", ["group echo 3000 64", "group-echo 3000 64"], &[TIME])
+}
+
+/// From a C sender on `node` into a task on the first node, at half the rate that the other
+/// receiver sustains.
+fn delivery(bench: &mut Bench<'_>, host: &Host, node: usize) -> Outcome<()> {
+    const N: u32 = 40_000;
+    let paced = |receiver: &str, interval_ns: f64| {
+        let sender = format!("group pace {N} {interval_ns:.0}");
+        Contender::new(format!("{receiver} latency {N}")).and(node, sender)
+    };
+    for (title, program) in [("delivery", "group"), ("delivery vs rust-corosync", "rust-corosync")]
+    {
+        if !bench.wants(title) {
+            continue;
+        }
+        let peak = (0..3).map(|_| paced(program, 0.0).run(bench.programs(), host));
+        let peak = peak.collect::<Outcome<Vec<_>>>()?;
+        let interval_ns = 2e3 * median(peak.iter().map(TIME.of));
+        let pair = |runtime: &str| {
+            [program, &format!("ours {runtime}")].map(|receiver| paced(receiver, interval_ns))
+        };
+        bench.compare(host, title, pair, &LATENCY)?;
+    }
+    Ok(())
+}
+
+fn many_connections(bench: &mut Bench<'_>, host: &Host, n: u32) -> Outcome<()> {
+    const fn each(label: &'static str, of: fn(&crate::contender::Sample) -> f64) -> Metric {
+        Metric { label, unit: "KiB", of, shows_load: false }
+    }
+    let metrics = [
+        Metric { label: ", one change to all", shows_load: false, ..TIME },
+        each(", heap of each", |s| s.get("rss_anon_kib") / s.get("connections")),
+        each(", shared memory touched", |s| s.get("rss_shmem_kib") / s.get("connections")),
+        each(", shared memory allocated", |s| s.get("daemon_kib") / s.get("connections")),
+    ];
+    let case = format!("tracked {n} 20");
+    bench.versus(host, &format!("{n} connections"), [&format!("client {case}"), &case], &metrics)
+}
+
+/// Every member is a process that sends its share, and receives all messages.
+fn members(bench: &mut Bench<'_>, cluster: &Host) -> Outcome<()> {
+    for (per_node, total) in [(1, 48_000), (8, 9600)] {
+        let members = NODES * per_node;
+        let load = format!("{} 64 {members} {total}", total / members);
+        let everywhere = |line: String| {
+            (0..members).fold(Contender::default(), |all, at| all.and(at % NODES, &line))
+        };
+        let plain = |runtime: &str| everywhere(format!("ours {runtime} group-flood {load} 1"));
+        let title = format!("64 B messages, {per_node} per node");
+        let pair = |runtime: &str| [everywhere(format!("group flood {load}")), plain(runtime)];
+        bench.compare(cluster, &title, pair, &[TIME, CPU])?;
+        let pair = |runtime: &str| {
+            [plain(runtime), everywhere(format!("ours {runtime} view-flood {load}"))]
+        };
+        bench.compare(cluster, &format!("{title}, views vs plain cpg"), pair, &[TIME])?;
+    }
+    Ok(())
+}
+
+/// One of three members has a state. C sends as many bytes in messages of 64 KiB.
+fn state_exchange(bench: &mut Bench<'_>, cluster: &Host) -> Outcome<()> {
+    const CHUNK: usize = 65_536;
+    let per_mb = Metric {
+        label: ", per MB",
+        unit: "ms",
+        of: |sample| sample.get("ns") / sample.get("ops") / CHUNK as f64,
+        ..TIME
+    };
+    let mut exchange = |megabytes: usize| {
+        let chunks = (megabytes * 1_000_000).div_ceil(CHUNK);
+        let first_sends = |program: String| {
+            (0..NODES).fold(Contender::default(), |all, node| {
+                let send = if node == 0 { chunks } else { 0 };
+                all.and(node, format!("{program} {send} {CHUNK} {NODES} {chunks}"))
+            })
+        };
+        let pair = |runtime: &str| {
+            ["group flood".into(), format!("ours {runtime} view-state")].map(first_sends)
+        };
+        let title = format!("state exchange of {megabytes} MB");
+        bench.compare(cluster, &title, pair, std::slice::from_ref(&per_mb))
+    };
+    if let (Some(small), Some(large)) = (exchange(10)?, exchange(100)?) {
+        bench.scaling("state exchange, 100 MB vs 10 MB", [small, large], &per_mb);
+    }
+    Ok(())
+}
+
+/// Calls whose time depends on which processors the client and the daemon get.
+fn placement(bench: &mut Bench<'_>) -> Outcome<()> {
+    const C: &str = "client rtt 20000";
+    if available_parallelism()?.get() < 2 {
+        eprintln!("SKIPPED: pinning needs two processors");
+        return Ok(());
+    }
+    let host = Host::corosync("shm", 1)?;
+    host.run_on("0")?;
+    for (processor, title) in
+        [("0", "one call, pinned to the daemon's core"), ("1", "one call, pinned to another core")]
+    {
+        let pair = |runtime: &str| {
+            [C.into(), format!("ours {runtime} rtt-parking 20000")]
+                .map(|line| Contender::new(line).on(processor))
+        };
+        bench.compare(&host, title, pair, &[TIME])?;
+    }
+    let host = Host::corosync("shm", 1)?;
+    let mut busy = host.command("taskset");
+    busy.args(["--cpu-list", "1", "sh", "-c", "while [ -d /proc/$PPID ]; do :; done"]);
+    let _busy = Background::start(busy)?;
+    bench.versus(&host, "one call, one core busy", [C, "rtt 20000"], &[TIME])
+}
