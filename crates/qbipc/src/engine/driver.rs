@@ -43,8 +43,9 @@ pub(super) async fn drive<S: Service, C: Channels>(
     let mut timer = pin!(sleep(Duration::ZERO));
     loop {
         let connected = {
+            // Boxed, so that a connected client does not keep the memory of the handshake.
+            let mut connecting = Box::pin(connect.connect());
             // Deadlines are kept while there is no connection, too.
-            let mut connecting = pin!(connect.connect());
             poll_fn(|cx| match connecting.as_mut().poll(cx) {
                 Poll::Ready(connected) => Poll::Ready(Some(connected)),
                 Poll::Pending => driver.poll(timer.as_mut(), cx, Until::Closed).map(|()| None),

@@ -27,7 +27,8 @@ pub use self::reader::{Begin, Capacity, End, Item, QueueLimit};
 /// All subscriptions of a client, and their readers.
 #[derive(Debug)]
 pub(super) struct Subscriptions<S: Service> {
-    by_id: BTreeMap<SubscriptionId, Subscription<S>>,
+    /// Boxed, because a node of the map has room for eleven, and most clients have one.
+    by_id: BTreeMap<SubscriptionId, Box<Subscription<S>>>,
     /// Those that wait until the event channel was found empty.
     settling: BTreeSet<SubscriptionId>,
     /// When a request is sent again to which the daemon answered "try again".
@@ -136,7 +137,7 @@ impl<S: Service> Subscriptions<S> {
     pub(super) fn is_asked_for(&self, awaited: Awaited, calls: &Calls<S>) -> bool {
         let wire = match awaited {
             Awaited::FirstState(reader) => self.subscription_of(reader),
-            Awaited::End(id) => self.by_id.get(&id),
+            Awaited::End(id) => self.by_id.get(&id).map(Box::as_ref),
         }
         .map(|subscription| &subscription.wire);
         match (awaited, wire) {
@@ -149,7 +150,7 @@ impl<S: Service> Subscriptions<S> {
 
     fn subscription_of(&self, reader: ReaderId) -> Option<&Subscription<S>> {
         let reader = self.readers.get(reader).filter(|reader| reader.attached)?;
-        self.by_id.get(&reader.subscription)
+        self.by_id.get(&reader.subscription).map(Box::as_ref)
     }
 
     /// Whether the daemon may send events.

@@ -91,7 +91,7 @@ impl<S: Service> Subscriptions<S> {
     /// Goes on with starting a subscription.
     fn open(&mut self, id: SubscriptionId, now: Option<Instant>, calls: &mut Calls<S>) {
         let Some(subscription) = self.by_id.get_mut(&id) else { return };
-        let Subscription { topic, instance, answers, .. } = &*subscription;
+        let Subscription { topic, instance, answers, .. } = &**subscription;
         match S::open(topic, *instance, answers) {
             Open::Send(request) => {
                 let call = calls.call_own(request, Owner::Subscription(id));

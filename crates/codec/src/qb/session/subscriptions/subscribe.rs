@@ -33,7 +33,8 @@ impl<S: Service> Subscriptions<S> {
             self.end_reader(reader, End::Closed, Err(CallError::Closed), calls);
             return (reader, call);
         }
-        let subscription = self.by_id.entry(id).or_insert_with(|| Subscription::new(topic));
+        let subscription =
+            self.by_id.entry(id).or_insert_with(|| Box::new(Subscription::new(topic)));
         let revived = subscription.wire.is_live();
         self.add(id, reader);
         if revived {
