@@ -4,7 +4,7 @@ use std::io::IoSlice;
 use std::os::fd::{AsFd, BorrowedFd};
 
 use rustix::buffer::spare_capacity;
-use rustix::io::Errno;
+use rustix::io::{Errno, retry_on_intr};
 use rustix::net::{
     self, RecvFlags, SendAncillaryBuffer, SendFlags, SocketAddrAny, SocketAddrUnix, sockopt,
 };
@@ -74,6 +74,15 @@ pub(crate) fn receive(
         }
     }
     Ok(Received::Strangers)
+}
+
+/// Returns the length of the next datagram without receiving it; `None` if there is none.
+pub(crate) fn peek_len(socket: BorrowedFd<'_>) -> Result<Option<usize>, ChannelError> {
+    match retry_on_intr(|| net::recv(socket, &mut [0; 0], RecvFlags::PEEK | RecvFlags::TRUNC)) {
+        Ok((_, len)) => Ok(Some(len)),
+        Err(Errno::AGAIN) => Ok(None),
+        Err(errno) => Err(ChannelError::from_errno(errno)),
+    }
 }
 
 /// The largest message that fits into one datagram of a socket, of those up to `max_len` bytes.

@@ -1,6 +1,7 @@
 //! The two ways messages travel.
 
 pub(crate) mod datagram;
+mod inbox;
 mod shm;
 mod socket;
 

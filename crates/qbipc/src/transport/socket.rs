@@ -4,13 +4,13 @@ use std::sync::atomic::Ordering;
 
 use bytes::BytesMut;
 use quorate_codec::qb::auth::Accepted;
-use quorate_codec::qb::header::RESPONSE_LEN;
 use rustix::io::Errno;
 use rustix::net::{self, AddressFamily, SocketFlags, SocketType, sockopt};
 use tokio::net::UnixDatagram;
 use tracing::warn;
 
-use super::datagram::{self, Received};
+use super::datagram;
+use super::inbox::Inbox;
 use crate::address::abstract_addr;
 use crate::connect::ServerDir;
 use crate::shm::{Control, Mapped};
@@ -30,10 +30,8 @@ pub(crate) struct SocketTransport {
     event: UnixDatagram,
     control: Mapped<Control>,
     largest_request: u32,
-    /// Room for one message of any size. It is copied from here: the caller's buffer, which it may
-    /// split off each time, is not to have room for the largest every time.
-    received: Vec<u8>,
-    max_len: usize,
+    responses: Inbox,
+    events: Inbox,
     dir: ServerDir,
     control_name: String,
 }
@@ -70,8 +68,8 @@ impl SocketTransport {
                 "longer messages are lost: raise net.core.wmem_max to the longest, and connect again"
             );
         }
-        let received = Vec::new();
-        Ok(Self { response, event, control, largest_request, received, max_len, dir, control_name })
+        let (responses, events) = (Inbox::new(max_len), Inbox::new(max_len));
+        Ok(Self { response, event, control, largest_request, responses, events, dir, control_name })
     }
 
     pub(crate) fn response_socket(&self) -> &UnixDatagram {
@@ -106,7 +104,7 @@ impl SocketTransport {
     }
 
     pub(crate) fn pop_response(&mut self, out: &mut BytesMut) -> Result<bool, ChannelError> {
-        let came = receive(&self.response, self.max_len, &mut self.received, out)?;
+        let came = self.responses.pop(self.response.as_fd(), out)?;
         if came {
             self.control.response.received();
         }
@@ -114,7 +112,7 @@ impl SocketTransport {
     }
 
     pub(crate) fn pop_event(&mut self, out: &mut BytesMut) -> Result<bool, ChannelError> {
-        let came = receive(&self.event, self.max_len, &mut self.received, out)?;
+        let came = self.events.pop(self.event.as_fd(), out)?;
         if came {
             self.control.event.received();
         }
@@ -141,24 +139,6 @@ impl SocketTransport {
 impl Drop for SocketTransport {
     fn drop(&mut self) {
         self.remove_files();
-    }
-}
-
-// Apart, so that the way of a message through shared memory is short.
-#[inline(never)]
-fn receive(
-    socket: &UnixDatagram,
-    max_len: usize,
-    received: &mut Vec<u8>,
-    out: &mut BytesMut,
-) -> Result<bool, ChannelError> {
-    match datagram::receive(socket.as_fd(), None, max_len, RESPONSE_LEN, received)? {
-        Received::Message => {
-            out.clear();
-            out.extend_from_slice(received);
-            Ok(true)
-        }
-        Received::Nothing | Received::Strangers => Ok(false),
     }
 }
 
