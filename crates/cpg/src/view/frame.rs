@@ -9,7 +9,7 @@ use crate::{Address, NodeId, RingId};
 const MAGIC: u32 = u32::from_be_bytes(*b"QVW1");
 
 const PROPOSE: u8 = 0;
-const CHUNK: u8 = 1;
+const CHUNKS: u8 = 1;
 const ACK: u8 = 2;
 const PROBE: u8 = 3;
 
@@ -23,12 +23,40 @@ pub(super) enum Frame {
 
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) enum Body {
-    /// A piece of a payload. A member's first payload in a view is its state.
-    Chunk { last: bool, bytes: Bytes },
+    /// One chunk or more. Short messages share a frame, because the daemon's cost is per frame.
+    Chunks(Vec<Chunk>),
     /// The sender has received `count` chunks and probes, whose order has this digest.
     Ack { count: u64, digest: u64 },
     /// Makes every member send an `Ack`, whose `seq` reveals lost frames.
     Probe,
+}
+
+/// A piece of a payload. A member's first payload in a view is its state.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(super) struct Chunk {
+    pub(super) last: bool,
+    pub(super) bytes: Bytes,
+}
+
+impl Chunk {
+    /// The bytes that precede a chunk's own: `last`, and the length.
+    pub(super) const HEAD_LEN: usize = 5;
+
+    pub(super) fn encoded_len(&self) -> usize {
+        Self::HEAD_LEN + self.bytes.len()
+    }
+
+    fn encode(&self, out: &mut BytesMut) {
+        out.put_u8(self.last.into());
+        out.put_uint(self.bytes.len() as u64, 4);
+        out.put_slice(&self.bytes);
+    }
+
+    fn decode(bytes: &mut Bytes) -> Option<Self> {
+        let last = bytes.try_get_u8().ok()? != 0;
+        let len = usize::try_from(bytes.try_get_u32().ok()?).ok()?;
+        (len <= bytes.len()).then(|| Self { last, bytes: bytes.split_to(len) })
+    }
 }
 
 impl Frame {
@@ -51,9 +79,10 @@ impl Frame {
             Self::InView { seq, body, .. } => {
                 out.put_u64(*seq);
                 match body {
-                    Body::Chunk { last, bytes } => {
-                        out.put_slice(&[CHUNK, (*last).into()]);
-                        out.put_slice(bytes);
+                    Body::Chunks(chunks) => {
+                        out.put_slice(&[CHUNKS, 0]);
+                        out.reserve(chunks.iter().map(Chunk::encoded_len).sum());
+                        chunks.iter().for_each(|chunk| chunk.encode(&mut out));
                     }
                     Body::Ack { count, digest } => {
                         out.put_slice(&[ACK, 0]);
@@ -85,7 +114,13 @@ impl Frame {
                 }
                 return Some(Self::Propose(View { id, members: members.into(), quorate: flag }));
             }
-            CHUNK => Body::Chunk { last: flag, bytes },
+            CHUNKS => {
+                let mut chunks = vec![Chunk::decode(&mut bytes)?];
+                while bytes.has_remaining() {
+                    chunks.push(Chunk::decode(&mut bytes)?);
+                }
+                Body::Chunks(chunks)
+            }
             ACK => {
                 Body::Ack { count: bytes.try_get_u64().ok()?, digest: bytes.try_get_u64().ok()? }
             }
@@ -112,6 +147,19 @@ mod tests {
         );
         for len in 0..bytes.len() {
             assert_eq!(Frame::decode(bytes.slice(..len)), None);
+        }
+        assert_eq!(Frame::decode(bytes), Some(frame));
+    }
+
+    #[test]
+    fn chunks_are_length_prefixed() {
+        let chunks = [(true, ""), (false, "ab")].map(|(last, b)| Chunk { last, bytes: b.into() });
+        let body = Body::Chunks(chunks.into());
+        let frame = Frame::InView { view: ViewId::default(), seq: 0, body };
+        let bytes = frame.encode();
+        assert_eq!(bytes[32..], *b"\x01\0\x01\0\0\0\0\0\0\0\0\x02ab");
+        for len in (34..bytes.len()).filter(|len| *len != 39) {
+            assert_eq!(Frame::decode(bytes.slice(..len)), None, "{len}");
         }
         assert_eq!(Frame::decode(bytes), Some(frame));
     }

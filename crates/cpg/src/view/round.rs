@@ -5,12 +5,15 @@ use std::mem;
 
 use bytes::{Bytes, BytesMut};
 
-use super::frame::{Body, Frame};
+use super::frame::{Body, Chunk, Frame};
 use super::{Event, Message, SendError, View};
 use crate::Address;
 
 /// Small enough that cpg never fragments a frame, on either transport.
 const CHUNK_LEN: usize = 64 * 1024;
+
+/// The most that chunks sharing a frame take together. A message that is kept holds its whole frame.
+const BATCH_LEN: usize = 4 * 1024;
 
 /// The unacknowledged bytes of all members together. Bounds what queues up for a slow member.
 const WINDOW: usize = 4 * 1024 * 1024;
@@ -143,13 +146,27 @@ impl Round {
         } else if mem::take(&mut self.probe_due) {
             Body::Probe
         } else {
-            self.next_chunk()?
+            Body::Chunks(self.next_chunks()?)
         };
         self.next_seq += 1;
         Some(Frame::InView { view: self.view.id, seq: self.next_seq - 1, body })
     }
 
-    fn next_chunk(&mut self) -> Option<Body> {
+    /// Takes the next chunk, and the queued payloads that fit into its frame.
+    fn next_chunks(&mut self) -> Option<Vec<Chunk>> {
+        let (mut chunks, mut len) = (Vec::new(), 0);
+        while let Some(chunk) = self.next_chunk() {
+            len += chunk.encoded_len();
+            chunks.push(chunk);
+            if self.outbox.front().is_none_or(|next| len + Chunk::HEAD_LEN + next.len() > BATCH_LEN)
+            {
+                break;
+            }
+        }
+        (!chunks.is_empty()).then_some(chunks)
+    }
+
+    fn next_chunk(&mut self) -> Option<Chunk> {
         if self.in_flight_bytes >= WINDOW / self.peers.len() {
             return None;
         }
@@ -161,7 +178,7 @@ impl Round {
         }
         self.outbox_bytes -= bytes.len();
         self.in_flight_bytes += bytes.len() + OVERHEAD;
-        Some(Body::Chunk { last, bytes })
+        Some(Chunk { last, bytes })
     }
 
     pub(super) fn handle_frame(
@@ -188,18 +205,35 @@ impl Round {
                 self.confirm(events);
             }
             Body::Probe => self.record(from, 0, None),
-            Body::Chunk { last, bytes } => {
-                if peer.partial.len() + bytes.len() > self.limits.max_payload {
-                    return Err(Fault::TooLong);
-                }
-                peer.partial.extend_from_slice(&bytes);
-                let position = match last.then(|| mem::take(&mut peer.partial).freeze()) {
-                    Some(payload) => self.deliver(from, payload, events)?,
-                    None => None,
-                };
-                self.record(from, bytes.len() + OVERHEAD, position);
+            Body::Chunks(chunks) => {
+                chunks.into_iter().try_for_each(|chunk| self.handle_chunk(from, chunk, events))?;
             }
         }
+        Ok(())
+    }
+
+    fn handle_chunk(
+        &mut self,
+        from: Address,
+        Chunk { last, bytes }: Chunk,
+        events: &mut VecDeque<Event>,
+    ) -> Result<(), Fault> {
+        let Some(Peer { partial, .. }) = self.peers.get_mut(&from) else { return Ok(()) };
+        if partial.len() + bytes.len() > self.limits.max_payload {
+            return Err(Fault::TooLong);
+        }
+        let cost = bytes.len() + OVERHEAD;
+        let payload = if last && partial.is_empty() {
+            Some(bytes)
+        } else {
+            partial.extend_from_slice(&bytes);
+            last.then(|| mem::take(partial).freeze())
+        };
+        let position = match payload {
+            Some(payload) => self.deliver(from, payload, events)?,
+            None => None,
+        };
+        self.record(from, cost, position);
         Ok(())
     }
 
@@ -258,5 +292,52 @@ impl Round {
                 || (peer.partial.is_empty()
                     && self.states.as_ref().is_some_and(|states| !states.contains_key(&member)))
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::NodeId;
+    use crate::view::ViewId;
+
+    /// Delivers a lone member's frames to itself until it is idle. Returns the chunks in each frame.
+    fn run(round: &mut Round, events: &mut VecDeque<Event>) -> Vec<usize> {
+        let mut counts = Vec::new();
+        while let Some(frame) = round.poll_transmit() {
+            let Some(Frame::InView { seq, body, .. }) = Frame::decode(frame.encode()) else {
+                panic!("{frame:?} does not decode");
+            };
+            if let Body::Chunks(chunks) = &body {
+                counts.push(chunks.len());
+            }
+            round.handle_frame(round.us, seq, body, events).unwrap();
+        }
+        counts
+    }
+
+    #[test]
+    fn short_messages_share_frames_and_are_confirmed_one_by_one() {
+        let us = Address::new(NodeId::new(1), 7);
+        let view = View { id: ViewId::default(), members: [us].into(), quorate: true };
+        let limits = Limits { max_payload: usize::MAX, send_buffer: 1 << 20 };
+        let (mut round, mut events) = (Round::new(view, us, limits), VecDeque::new());
+        round.share(Bytes::new()).unwrap();
+        assert_eq!(run(&mut round, &mut events), [1]);
+        let lens = [0, 10, BATCH_LEN - 10 - 3 * Chunk::HEAD_LEN, 0, CHUNK_LEN + 1, 20];
+        let sent: Vec<_> =
+            (1..).zip(lens).map(|(byte, len)| Bytes::from(vec![byte; len])).collect();
+        sent.iter().for_each(|payload| round.send(payload.clone()).unwrap());
+        assert_eq!(run(&mut round, &mut events), [3, 1, 1, 2]);
+        let (mut received, mut confirmed) = (Vec::new(), Vec::new());
+        for event in events {
+            match event {
+                Event::Message(message) => received.push(message.payload),
+                Event::Confirmed { position } => confirmed.push(position),
+                _ => {}
+            }
+        }
+        assert!(received == sent);
+        assert_eq!(confirmed, [0, 1, 2, 3, 4, 5]);
     }
 }
