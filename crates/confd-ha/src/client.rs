@@ -381,7 +381,7 @@ impl Client {
 }
 
 fn name(order: &Order) -> &'static str {
-    order.number().name().unwrap_or("an order")
+    order.number().name().unwrap_or("a command")
 }
 
 /// The deadline of something that starts now.

@@ -56,7 +56,7 @@ impl Client {
     /// Waits for the end of start phase 0. No status shows it, so this probes with `be_none`.
     #[doc(hidden)]
     #[deprecated(
-        note = "can abort a database copy; retry the intended order on `BadState` instead"
+        note = "can abort a database copy; retry the intended command on `BadState` instead"
     )]
     pub async fn wait_started(&self, interval: Duration) -> Result<(), Error> {
         loop {

@@ -45,7 +45,7 @@ pub(crate) enum Error {
     Untraceable(String),
     #[error("the user {0} does not exist")]
     NoUser(String),
-    #[error("this node has no ledger of a resource {0}")]
+    #[error("this node has no in-sync record of resource {0}")]
     NoState(String),
     #[error("NSO's rule-based HA is enabled too: run `high-availability disable` in ncs_cli")]
     RuleBasedHa,

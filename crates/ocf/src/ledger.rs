@@ -32,7 +32,7 @@ pub(crate) struct Ledger {
 
 /// Why a text is not a ledger.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
-#[error("the ledger {text:?} is malformed: {problem}")]
+#[error("the in-sync record {text:?} is malformed: {problem}")]
 pub(crate) struct Malformed {
     text: String,
     problem: String,

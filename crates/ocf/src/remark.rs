@@ -16,7 +16,7 @@ pub(crate) fn remark(
         return Some(error.to_string());
     }
     let problem = if !environment.is_notified {
-        "the primary is not told of nodes that are fenced: set notify=true for the clone"
+        "the primary is not notified of fenced nodes: set notify=true for the clone"
     } else if !parameters.rules.volatile && !store.locates(&parameters.installation.database) {
         "the database directory is not found, so a blank database could be promoted: set db_dir"
     } else if parameters.start.iter().flatten().any(|word| word == "--heart") {

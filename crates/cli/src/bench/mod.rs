@@ -11,7 +11,7 @@ use crate::failure::Failure;
 /// Measures calls, connections, notifications and messages; prints a line of JSON for each.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Uses the runtime that has a thread per processor.
+    /// Uses the multi-threaded runtime.
     #[arg(long, global = true)]
     pub(crate) multi_thread: bool,
     #[command(flatten)]

@@ -76,7 +76,7 @@ impl Service for Cfg {
                 "this node rejected its corosync.conf; see corosync's log, or \
                  config.reload_error_message in cmap (corosync 3.1.9 and later)"
             }
-            (R::ReplyToShutdown, CsError::Access) => "no shutdown is pending any more",
+            (R::ReplyToShutdown, CsError::Access) => "no shutdown is pending",
             _ => return None,
         })
     }

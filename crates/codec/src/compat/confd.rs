@@ -135,11 +135,11 @@ impl FrameBuffer {
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum NotReady {
-    #[error("the previous order is still in flight")]
+    #[error("the previous command is still in flight")]
     Waiting,
     #[error(transparent)]
     Closed(#[from] Closed),
-    #[error("the order exceeds the frame limit")]
+    #[error("the command exceeds the frame limit")]
     TooLong,
 }
 

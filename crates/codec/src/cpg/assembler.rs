@@ -53,10 +53,10 @@ pub enum Dropped {
         total: u32,
     },
     /// More was under way than [`Bounds::assemblies`] or [`Bounds::memory`] allow.
-    #[error("too many long messages are under way")]
+    #[error("too many fragmented messages are in flight")]
     TooMuch,
     /// Its parts do not make up what they announce.
-    #[error("the parts of a long message do not fit together")]
+    #[error("the fragments of a message are inconsistent")]
     Inconsistent,
 }
 

@@ -14,7 +14,7 @@ pub(super) fn of(request: &'static str, status: CsError) -> Option<&'static str>
              a group twice needs a `pid` for each"
         }
         (Some(R::Leave | R::PartialMcast), CsError::NotExist) => {
-            "the process is no member of the group any more"
+            "the process is no longer a member of the group"
         }
         (Some(R::IterationNext | R::IterationFinalize), CsError::Library) => {
             "the daemon has no such iteration"

@@ -135,7 +135,7 @@ impl Driver {
         }
         if !self.reconnects.is_empty() {
             if self.in_flight.as_ref().is_some_and(InFlight::is_given_up) {
-                debug!("the answer that is owed is not waited for any more");
+                debug!("no longer waiting for the outstanding reply");
                 self.in_flight = None;
                 self.open(None);
                 return Poll::Ready(());
@@ -193,7 +193,7 @@ impl Driver {
             Some(pending) if !pending.reply.is_closed() => {
                 pending.finish(result.map_err(Error::sent));
             }
-            _ => info!(order = in_flight.name, ?result, "how an order ended that was given up"),
+            _ => info!(order = in_flight.name, ?result, "a cancelled command has completed"),
         }
     }
 

@@ -51,7 +51,7 @@ impl End {
         let cause = match self {
             Self::Session(closed) => return Error::session(&closed),
             Self::EofInFrame => return Error::session(&Closed::EofInFrame),
-            Self::TooLong(len) => return Error::too_long("an order", len),
+            Self::TooLong(len) => return Error::too_long("a command", len),
             // No controller's doing.
             Self::Io(cause) if !is_hangup(&cause) => return Cause::Lost(Some(cause)).into(),
             Self::Io(cause) => Some(cause),

@@ -72,7 +72,7 @@ pub(crate) const PARAMETERS: &[Definition] = &[
         Text,
         "",
         "node that becomes the first primary",
-        "The node whose database the others copy when there is no ledger yet. Remove it after the \
+        "The node whose database the others copy when there is no in-sync record yet. Remove it after the \
          first start.",
     )),
     reloadable(parameter(

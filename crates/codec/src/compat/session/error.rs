@@ -31,7 +31,7 @@ pub enum ProtocolError {
     #[error("a response came that answers no request")]
     NothingOwed,
     /// It answers another kind of request.
-    #[error("response {found:?} came where {expected:?} was owed")]
+    #[error("received response {found:?}, expected {expected:?}")]
     Unexpected {
         /// What came.
         found: ResponseId,

@@ -42,11 +42,11 @@ pub enum Closed {
     Malformed(DecodeError),
     /// Only from the deprecated `HaSession::abandon`.
     #[doc(hidden)]
-    #[error("an order was cancelled before its answer arrived")]
+    #[error("a command was cancelled before its reply arrived")]
     Abandoned,
     /// Only from the deprecated `HaSession::poll`.
     #[doc(hidden)]
-    #[error("an order timed out")]
+    #[error("a command timed out")]
     TimedOut,
 }
 

@@ -11,15 +11,17 @@ use crate::supervisor::view::View;
 /// Why this node must not be promoted.
 #[derive(Debug, thiserror::Error)]
 pub(in crate::supervisor) enum Refusal<'a> {
-    #[error("there is no ledger yet: set the parameter bootstrap to the node with the data")]
+    #[error(
+        "there is no in-sync record yet: set the parameter bootstrap to the node with the data"
+    )]
     NoBootstrap,
-    #[error("there is no ledger yet, and {0} is to be the first primary")]
+    #[error("there is no in-sync record yet, and {0} is to be the first primary")]
     NotBootstrap(&'a str),
     #[error("this node is not in the in-sync set: {0}")]
     NotInSync(&'a Ledger),
     #[error("the database is blank, replaced or an incomplete copy: {0}")]
     Outdated(&'a Ledger),
-    #[error("too few nodes confirm the ledger, and an absent one may have newer data: {0}")]
+    #[error("too few nodes confirm the in-sync record, and an absent one may have newer data: {0}")]
     Unconfirmed(&'a Ledger),
     #[error("{0} followed the primary for longer")]
     Behind(&'a str),
