@@ -5,6 +5,8 @@ mod extra_info;
 mod json;
 mod text;
 
+use quorate_codec::qb::CsError;
+
 use crate::cluster::Target;
 use crate::failure::{Exit, Failure};
 use crate::node::NodeArg;
@@ -46,6 +48,11 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
         // The daemon says why.
         (_, None) => client.get_info(node).await?,
     };
+    // The library answers for the local node if no node has the id of its deprecated alias.
+    if node.get() != 0 && info.node_id != node {
+        let text = format!("the cluster has never seen node {node}");
+        return Err(Failure::new(Exit::Failed, CsError::NotExist, text));
+    }
     let extra_info = match args.corosync_3 {
         true => ExtraInfo::ask(&cluster, &state.quorum).await?,
         false => ExtraInfo::NotAsked,

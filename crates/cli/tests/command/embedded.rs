@@ -28,9 +28,12 @@ fn status() {
     });
     assert_eq!(status, expected);
     ring_id.parse::<votequorum::RingId>().unwrap();
-    let output = quorate("status").args(["--embedded", "--json", "--node", "9"]).output().unwrap();
-    let refused = json_lines(&output).remove(0);
-    assert_eq!((output.status.code(), &refused["name"]), (Some(1), &json!("CS_ERR_NOT_EXIST")));
+    for node in ["9", "4294967294"] {
+        let output =
+            quorate("status").args(["--embedded", "--json", "--node", node]).output().unwrap();
+        let refused = json_lines(&output).remove(0);
+        assert_eq!((output.status.code(), &refused["name"]), (Some(1), &json!("CS_ERR_NOT_EXIST")));
+    }
     let output = quorate("status").arg("--embedded").output().unwrap();
     let text = String::from_utf8(output.stdout).unwrap();
     for line in [
