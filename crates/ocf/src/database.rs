@@ -15,9 +15,6 @@ use crate::files::{self, Inode};
 /// `rm *` and `cp *` take it along with the data.
 const STAMP: &str = "quorate-identity";
 
-/// Where the stamp is for an identity that names no directory.
-const HIDDEN_STAMP: &str = ".quorate-identity";
-
 /// CDB's configuration data. Operators may delete the other files.
 const CONFIGURATION: &str = "A.cdb";
 
@@ -140,7 +137,7 @@ impl Directory<'_> {
     }
 
     fn has(self, identity: &Identity) -> bool {
-        let found = self.read_stamp(identity).ok().flatten();
+        let found = self.read_stamp().ok().flatten();
         found.zip(identity.stamp).is_some_and(|(found, known)| found.0 == known.0)
     }
 
@@ -150,7 +147,7 @@ impl Directory<'_> {
             return Ok(known.is_some_and(|known| known.unused));
         }
         let Some(known) = known else { return Ok(true) };
-        let found = self.read_stamp(known)?;
+        let found = self.read_stamp()?;
         // The stamp is written first, so a crash can leave it ahead.
         let has_stamp = known.stamp.is_none_or(|(id, serial)| {
             found.is_some_and(|found| found.0 == id && found.1 >= serial)
@@ -182,12 +179,11 @@ impl Directory<'_> {
         Ok(Identity { directory, stamp: Some((id, serial)), files, stopped, unused })
     }
 
-    fn read_stamp(self, known: &Identity) -> Result<Option<(u64, u64)>, Error> {
+    fn read_stamp(self) -> Result<Option<(u64, u64)>, Error> {
         if !self.0.is_dir() {
             return Ok(None);
         }
-        let name = if known.directory.is_some() { STAMP } else { HIDDEN_STAMP };
-        let text = files::read(&self.0.join(name))?.unwrap_or_default();
+        let text = files::read(&self.0.join(STAMP))?.unwrap_or_default();
         let mut numbers = text.split_whitespace().map(|number| number.parse().ok());
         Ok(numbers.next().flatten().zip(numbers.next().flatten()))
     }

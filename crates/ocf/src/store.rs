@@ -233,16 +233,6 @@ mod tests {
     }
 
     #[test]
-    fn an_identity_with_a_hidden_stamp_still_matches() {
-        let node = Node::new(IN_SYNC);
-        let identity = r#"{"stamp":[7,1],"files":{"A.cdb":2},"stopped":true,"unused":false}"#;
-        node.shell(&format!(
-            "echo 7 1 >cdb/.quorate-identity; echo '{identity}' >state/app/database"
-        ));
-        assert!(node.check(Moment::BeforeLaunch) && node.check(Moment::Running));
-    }
-
-    #[test]
     fn what_is_saved_is_loaded() {
         let Node { store, root: _root, .. } = Node::new(OUTDATED);
         let stored = Stored { sole: true, learner: true, diverged: true, ..store.load().unwrap() };
