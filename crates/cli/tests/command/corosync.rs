@@ -15,7 +15,7 @@ pub(crate) fn stable_cluster(count: usize) -> Cluster {
     let nodes = || (1..=count).map(|id| cluster.node(id));
     // Of two lines with one key, the later counts.
     nodes().for_each(|node| {
-        node.corosync().edit_config("token_coefficient", "token: 4000\ntoken_coefficient")
+        node.corosync().edit_config("token_coefficient", "token: 4000\ntoken_coefficient");
     });
     for node in nodes() {
         node.corosync().wait_until("the token timeout is reloaded", || {
