@@ -1,6 +1,6 @@
 //! Receives datagrams of unknown length into buffers that fit them.
 
-use std::cell::Cell;
+use std::cell::RefCell;
 use std::mem;
 use std::os::fd::BorrowedFd;
 
@@ -15,7 +15,7 @@ const LONG: usize = 16 * 1024;
 
 thread_local! {
     /// Room for a datagram of any length, shared by the connections that this thread polls.
-    static SCRATCH: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
+    static SCRATCH: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
 }
 
 /// The receiving end of a client's channel.
@@ -52,20 +52,24 @@ impl Inbox {
 
     /// One system call, and a copy.
     fn pop_copy(&self, socket: BorrowedFd<'_>, out: &mut BytesMut) -> Result<bool, ChannelError> {
-        // A thread that is exiting has no scratch buffer.
-        let mut scratch = SCRATCH.try_with(Cell::take).unwrap_or_default();
-        let received = datagram::receive(socket, None, self.max_len, RESPONSE_LEN, &mut scratch);
-        // Another connection may have grown the buffer beyond the limit of this one.
-        let received = match received {
-            Ok(Received::Message) => self.check(scratch.len()).map(|()| {
-                out.clear();
-                out.extend_from_slice(&scratch);
-                true
-            }),
-            other => other.map(|_| false),
+        let mut pop = |scratch: &mut Vec<u8>| {
+            if datagram::receive(socket, None, self.max_len, RESPONSE_LEN, scratch)?
+                != Received::Message
+            {
+                return Ok(false);
+            }
+            // Another connection may have grown the buffer beyond the limit of this one.
+            if scratch.len() > self.max_len {
+                return Err(ChannelError::Datagram { len: scratch.len() });
+            }
+            out.clear();
+            out.extend_from_slice(scratch);
+            Ok(true)
         };
-        let _ = SCRATCH.try_with(|cell| cell.set(scratch));
-        received
+        // A thread that is exiting has no scratch buffer.
+        SCRATCH
+            .try_with(|scratch| pop(&mut scratch.borrow_mut()))
+            .unwrap_or_else(|_| pop(&mut Vec::new()))
     }
 
     /// Two system calls, and no copy.
@@ -85,10 +89,6 @@ impl Inbox {
         let received = datagram::receive(socket, None, len, RESPONSE_LEN, &mut buffer);
         *out = Bytes::from(buffer).into();
         Ok(received? == Received::Message)
-    }
-
-    fn check(&self, len: usize) -> Result<(), ChannelError> {
-        if len <= self.max_len { Ok(()) } else { Err(ChannelError::Datagram { len }) }
     }
 }
 
