@@ -257,39 +257,41 @@ impl Connection {
                 return Poll::Ready(Ok(()));
             }
         }
-        if let Poll::Ready(Err(error)) = self.poll_flush(protocol, cx) {
-            return Poll::Ready(Err(Failure::Lost(error)));
-        }
+        // One frame per input: a window of frames sent at once would push its echoes out of the cache.
+        let sent = self.poll_send(protocol, cx).map_err(Failure::Lost)?.is_ready();
         // Neither stream ends without an error.
         if let Poll::Ready(Some(event)) = Pin::new(&mut self.events).poll_next(cx) {
             let event = event.map_err(Failure::Lost)?;
             return Poll::Ready(protocol.handle_event(event).map_err(Failure::Fatal));
+        }
+        if sent {
+            return Poll::Ready(Ok(()));
         }
         ready!(self.poll_stall(protocol.progress(), cx));
         protocol.handle_timeout();
         Poll::Ready(Ok(()))
     }
 
-    fn poll_flush(
+    /// Ready if it has sent a frame, or has to be called again.
+    fn poll_send(
         &mut self,
         protocol: &mut Protocol,
         cx: &mut Context<'_>,
     ) -> Poll<Result<(), Error>> {
-        loop {
-            if let Some(sending) = &mut self.sending {
-                ready!(sending.as_mut().poll(cx))?;
-                self.sending = None;
-            }
-            let Some(frame) = protocol.poll_transmit() else { return Poll::Ready(Ok(())) };
-            match self.member.try_send(frame) {
-                Ok(()) => {}
-                Err(TrySendError::Failed(error)) => return Poll::Ready(Err(error)),
-                Err(TrySendError::Full(frame)) => {
-                    let member = self.member.clone();
-                    self.sending = Some(Box::pin(async move { member.send(frame).await }));
-                }
+        if let Some(sending) = &mut self.sending {
+            ready!(sending.as_mut().poll(cx))?;
+            self.sending = None;
+        }
+        let Some(frame) = protocol.poll_transmit() else { return Poll::Pending };
+        match self.member.try_send(frame) {
+            Ok(()) => {}
+            Err(TrySendError::Failed(error)) => return Poll::Ready(Err(error)),
+            Err(TrySendError::Full(frame)) => {
+                let member = self.member.clone();
+                self.sending = Some(Box::pin(async move { member.send(frame).await }));
             }
         }
+        Poll::Ready(Ok(()))
     }
 
     fn poll_stall(&mut self, progress: Option<(u64, u64)>, cx: &mut Context<'_>) -> Poll<()> {
