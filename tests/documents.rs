@@ -184,23 +184,12 @@ fn errors_are_quoted_as_they_are() {
 #[test]
 fn the_readme_quotes_the_benchmarks() {
     let (readme, benchmarks) = (read("README.md"), read("docs/benchmarks.md"));
-    let quoted = readme.lines().filter(|line| line.contains(" µs |"));
-    let mut found = 0;
+    let quoted: Vec<_> = readme.lines().filter(|line| line.contains(" µs |")).collect();
+    assert!(quoted.len() > 3, "only {} rows were found", quoted.len());
     for row in quoted {
-        let mut cells = row.split('|').map(str::trim).filter(|cell| !cell.is_empty());
-        let measure = cells.next().unwrap();
-        let rows = benchmarks.lines().filter(|row| row.starts_with(&format!("| {measure}")));
-        let rows: String = rows.collect();
-        for time in cells {
-            found += 1;
-            let time = time.strip_suffix(" µs").unwrap();
-            assert!(
-                rows.contains(&format!("| {time} |")),
-                "{measure}: not in docs/benchmarks.md: {time}"
-            );
-        }
+        let is_measured = benchmarks.lines().any(|measured| measured.starts_with(row));
+        assert!(is_measured, "not in docs/benchmarks.md: {row}");
     }
-    assert!(found > 3, "only {found} times were found");
 }
 
 /// The workflow of GitHub has a job for each step of .ci/run.
