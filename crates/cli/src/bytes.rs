@@ -7,6 +7,7 @@ use std::fmt::{Display, Write};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
+pub(crate) use quorate_support::escape::unescaped;
 use serde_json::Value as Json;
 
 /// For people: in quotes, with an escape for each byte that is no text. It has no line break, and
@@ -50,25 +51,6 @@ pub(crate) fn text_or_base64(name: &str, bytes: &[u8]) -> (String, Json) {
 /// For programs: bytes that are no text, even if they look like some.
 pub(crate) fn base64(bytes: &[u8]) -> (String, Json) {
     ("base64".into(), BASE64_STANDARD.encode(bytes).into())
-}
-
-/// Reverses [`escaped`] and [`printable`]. A backslash that starts no escape stands for itself.
-pub(crate) fn unescaped(mut text: &[u8]) -> Vec<u8> {
-    fn hex_after<'a>(text: &'a [u8], prefix: &[u8]) -> Option<(u8, &'a [u8])> {
-        let (digits, rest) = text.strip_prefix(prefix)?.split_at_checked(2)?;
-        Some((hex::decode(digits).ok()?[0], rest))
-    }
-    let mut bytes = Vec::new();
-    while let Some((&first, rest)) = text.split_first() {
-        let (byte, rest) = hex_after(text, br"\xFFFFFF")
-            .filter(|(byte, _)| c_char::MIN != 0 && !byte.is_ascii())
-            .or_else(|| hex_after(text, br"\x"))
-            .or_else(|| Some((b'\\', text.strip_prefix(br"\\")?)))
-            .unwrap_or((first, rest));
-        bytes.push(byte);
-        text = rest;
-    }
-    bytes
 }
 
 /// Makes foreign text safe for a terminal: control characters and bidirectional overrides become `\xNN`.

@@ -6,4 +6,5 @@
 #![warn(clippy::indexing_slicing, clippy::unwrap_used, clippy::panic)]
 
 pub mod duration;
+pub mod escape;
 pub mod watch;
