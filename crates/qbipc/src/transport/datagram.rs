@@ -85,6 +85,13 @@ pub(crate) fn peek_len(socket: BorrowedFd<'_>) -> Result<Option<usize>, ChannelE
     }
 }
 
+/// Receives the datagram that [`peek_len`] has found to be as long as `out`.
+pub(crate) fn receive_exact(socket: BorrowedFd<'_>, out: &mut [u8]) -> Result<(), ChannelError> {
+    let received = retry_on_intr(|| net::recv(socket, &mut *out, RecvFlags::TRUNC));
+    let (_, len) = received.map_err(ChannelError::from_errno)?;
+    if len == out.len() { Ok(()) } else { Err(ChannelError::Datagram { len }) }
+}
+
 /// The largest message that fits into one datagram of a socket, of those up to `max_len` bytes.
 ///
 /// An unprivileged process may not get the send buffer it asks for.

@@ -1,10 +1,9 @@
 //! Receives datagrams of unknown length into buffers that fit them.
 
 use std::cell::RefCell;
-use std::mem;
 use std::os::fd::BorrowedFd;
 
-use bytes::{Bytes, BytesMut};
+use bytes::BytesMut;
 use quorate_codec::qb::header::RESPONSE_LEN;
 
 use super::datagram::{self, Received};
@@ -82,13 +81,10 @@ impl Inbox {
         if len < LONG || len > self.max_len {
             return self.pop_copy(socket, out);
         }
-        // Safe code can receive into the spare capacity of a `Vec` only. The conversions keep the
-        // allocation, unless it is shared.
+        // Safe code cannot receive into the spare capacity of a `BytesMut`.
         out.clear();
-        let mut buffer = Vec::from(mem::take(out));
-        let received = datagram::receive(socket, None, len, RESPONSE_LEN, &mut buffer);
-        *out = Bytes::from(buffer).into();
-        Ok(received? == Received::Message)
+        out.resize(len, 0);
+        datagram::receive_exact(socket, out).map(|()| true)
     }
 }
 
