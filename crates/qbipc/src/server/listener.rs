@@ -1,4 +1,5 @@
 use std::io;
+use std::os::fd::{AsFd, BorrowedFd};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -193,6 +194,13 @@ pub struct Listener {
     address: String,
     /// The socket's file, if it has one, which does not go away by itself.
     _file: Option<SocketFile>,
+}
+
+/// The listening socket.
+impl AsFd for Listener {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.socket.as_fd()
+    }
 }
 
 impl Listener {
