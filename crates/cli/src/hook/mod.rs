@@ -12,6 +12,7 @@ use std::ffi::OsString;
 use std::fmt;
 use std::future::Future;
 use std::io;
+use std::ops::{Deref, DerefMut};
 use std::os::fd::OwnedFd;
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
@@ -38,8 +39,25 @@ pub(crate) enum Problem {
     TimedOut,
 }
 
+/// A command with a supervisor in front of it. Its environment and output are set as usual.
+pub(crate) struct Supervised(Command);
+
+impl Deref for Supervised {
+    type Target = Command;
+
+    fn deref(&self) -> &Command {
+        &self.0
+    }
+}
+
+impl DerefMut for Supervised {
+    fn deref_mut(&mut self) -> &mut Command {
+        &mut self.0
+    }
+}
+
 /// The command of these words, of which there is at least one, for [`run`].
-pub(crate) fn command(words: &[OsString]) -> Command {
+pub(crate) fn command(words: &[OsString]) -> Supervised {
     // Unlike the program's path, this link survives an upgrade of the package.
     let mut program = OsString::from("/proc/self/exe");
     if !Path::new(&program).exists() {
@@ -47,7 +65,7 @@ pub(crate) fn command(words: &[OsString]) -> Command {
     }
     let mut command = Command::new(program);
     command.arg(supervisor::MARKER).args(words);
-    command
+    Supervised(command)
 }
 
 /// Sends the standard output and standard error of a command to a pipe.
@@ -61,7 +79,7 @@ pub(crate) fn capture(command: &mut Command) -> io::Result<pipe::Receiver> {
 /// Runs a command until it exits or its time is up; then it is terminated, and killed a second later.
 /// Its whole [`Family`] is killed in either case, and also if the future is dropped.
 pub(crate) async fn run(
-    command: Command,
+    Supervised(command): Supervised,
     time_is_up: impl Future<Output = ()>,
 ) -> Result<(), Problem> {
     let (mut supervisor, mut socket) = spawn(command).map_err(Problem::NotRun)?;

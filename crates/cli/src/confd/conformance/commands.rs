@@ -3,7 +3,6 @@
 use std::io;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use tokio::process::Command;
 use tokio::time::sleep;
 
 use super::report::Finding;
@@ -50,8 +49,8 @@ impl Commands {
             Action::Resume => ("--resume", &self.resume, ""),
         };
         let script = script.as_ref().ok_or_else(|| Finding::Skipped(format!("needs {flag}")))?;
-        let mut command = Command::new("sh");
-        command.args(["-c", script]).stdout(io::stderr());
+        let mut command = hook::command(&["sh", "-c", script].map(Into::into));
+        command.stdout(io::stderr());
         command.env("QUORATE_DAEMON", daemon.to_string()).env("QUORATE_VALUE", value);
         match hook::run(command, sleep(limit)).await {
             Ok(()) => Ok(true),
