@@ -21,7 +21,7 @@ jobs:
       matrix:
         include:
           - name: every Pacemaker scenario
-            command: tests/pacemaker/run --trials 1
+            command: lab/pacemaker/run --trials 1
           - name: thread sanitizer
             command: rustup toolchain install nightly --profile minimal --component rust-src && .ci/tsan
     steps:

@@ -19,7 +19,7 @@ use rustix::net::{self, AddressFamily, SocketFlags, SocketType, sockopt};
 use tokio::net::UnixStream;
 use tokio::runtime::Handle;
 use tokio::time::{self, Instant};
-use tracing::{debug, instrument};
+use tracing::{Instrument, debug, debug_span};
 
 use self::failures::Failures;
 use crate::address::Address;
@@ -38,10 +38,11 @@ const RETRY_AFTER: Duration = Duration::from_millis(20);
 const FAR_AWAY: Duration = Duration::from_secs(86400 * 365 * 30);
 
 pub(crate) async fn connect(options: &ConnectOptions) -> Result<Connection, ConnectError> {
-    connect_to(options, &ServiceName::new(options.service_name())?).await
+    let service = ServiceName::new(options.service_name())?;
+    let span = debug_span!("connect", service = service.as_str());
+    connect_to(options, &service).instrument(span).await
 }
 
-#[instrument(name = "connect", level = "debug", skip_all, fields(service = service.as_str()))]
 async fn connect_to(
     options: &ConnectOptions,
     service: &ServiceName,

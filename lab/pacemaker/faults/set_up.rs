@@ -1,0 +1,71 @@
+//! The set-up commands of the README and the guide, run as printed.
+
+use std::fs;
+use std::path::Path;
+
+use super::operator;
+use crate::cluster::wait_until;
+use crate::history::Hit;
+use crate::node::Node;
+use crate::trial::Trial;
+
+const GUIDE: &str = "docs/pacemaker.md";
+
+/// The virtual address in the guide.
+const ADDRESS: &str = "192.0.2.10/";
+
+pub(super) fn readme(trial: &Trial<'_>) -> Vec<Hit> {
+    set_up(trial, &commands("README.md", "pcs resource create"))
+}
+
+pub(super) fn pcs(trial: &Trial<'_>) -> Vec<Hit> {
+    set_up(trial, &commands(GUIDE, "pcs resource create"))
+}
+
+pub(super) fn crmsh(trial: &Trial<'_>) -> Vec<Hit> {
+    set_up(trial, &commands(GUIDE, "crm configure"))
+}
+
+/// The shell blocks of a page that contain `text`, except those for fence devices: the lab has its own.
+fn commands(page: &str, text: &str) -> String {
+    let markdown = fs::read_to_string(quorate_tests::root().join(page)).unwrap();
+    let blocks = markdown.split("```sh\n").skip(1).filter_map(|rest| rest.split("```").next());
+    let script: String =
+        blocks.filter(|block| block.contains(text) && !block.contains("fence_ipmilan")).collect();
+    assert!(!script.is_empty(), "{page} has no block with {text}");
+    script
+}
+
+/// Removes the lab's resource as the guide says, and sets the cluster up around its database.
+fn set_up(trial: &Trial<'_>, script: &str) -> Vec<Hit> {
+    let first = Node(1);
+    trial.without_clients(|| {
+        operator::stop_resource(trial);
+        first.sh(r#"cibadmin --delete --xpath '//clone'
+            crm_attribute -t crm_config -s quorate_app -n app-ledger -D
+            crm_resource --refresh; crm_resource --wait"#);
+        for node in &trial.cluster.nodes {
+            node.sh("attrd_updater -n quorate-app -D
+                rm -r /var/lib/quorate-ocf/app /usr/lib/ocf/resource.d/quorate
+                rm -f /var/lib/confd/quorate-identity");
+            assert_eq!(node.sh("nft list tables"), "", "rules are left on {node}");
+            // Stands in for `cargo install`.
+            let cargo =
+                "cargo() { install -D /opt/agent-under-test ~/.cargo/bin/quorate-confd-ocf; }";
+            node.sh(&format!("{cargo}\n{}", commands(GUIDE, "resource.d/quorate/confd")));
+        }
+    });
+    first.sh(script);
+    trial.wait_until_healthy();
+    assert_eq!(trial.primary(), first);
+    first.sh("crm_resource --move --promoted --resource confd-clone --node n2");
+    wait_until("n2 is primary", || trial.primary() == Node(2));
+    trial.wait_until_healthy();
+    if script.contains("IPaddr2") {
+        for node in &trial.cluster.nodes {
+            assert_eq!(node.sh("ip address").contains(ADDRESS), *node == Node(2), "{node}");
+        }
+    }
+    assert_eq!(trial.cluster.failures(), Vec::<String>::new());
+    trial.service_hits()
+}

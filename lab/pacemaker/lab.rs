@@ -1,0 +1,74 @@
+//! The way into the lab, which the scripts in `lab` make.
+
+use std::fs;
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+use std::sync::{Mutex, PoisonError};
+
+/// In the environment: the directory of the lab, for those inside.
+const LAB: &str = "QUORATE_LAB";
+
+/// In the environment: the agent that upgrades start from.
+const RELEASED_AGENT: &str = "QUORATE_RELEASED_AGENT";
+
+/// Runs `body` in a lab: calls this program again for the test, which then finds itself inside.
+pub(crate) fn run_inside(test: &str, needs_released_agent: bool, body: impl FnOnce()) {
+    if std::env::var_os(LAB).is_some() {
+        return body();
+    }
+    static ONE_LAB_AT_A_TIME: Mutex<()> = Mutex::new(());
+    let _alone = ONE_LAB_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
+    let programs = std::env::var_os("QUORATE_PROGRAMS")
+        .map_or_else(|| quorate_tests::programs().into(), PathBuf::from);
+    let must_build = needs_released_agent && std::env::var_os(RELEASED_AGENT).is_none();
+    let program = std::env::current_exe().expect("this program has a path");
+    let status = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/pacemaker/lab/enter"))
+        .arg(program)
+        .args(["--exact", test, "--nocapture"])
+        .env("QUORATE_PROGRAMS", programs)
+        .envs(must_build.then(|| (RELEASED_AGENT, build_released_agent())))
+        .status();
+    assert!(status.expect("there is a bash").success(), "{test} failed in the lab; see above");
+}
+
+fn build_released_agent() -> String {
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/pacemaker/lab/released-agent");
+    let output = Command::new(script).stderr(Stdio::inherit()).output().expect("there is a bash");
+    assert!(output.status.success(), "the released agent is built");
+    String::from_utf8_lossy(&output.stdout).trim_end().to_owned()
+}
+
+/// Reads a number from the environment.
+pub(crate) fn number(variable: &str, default: u64) -> u64 {
+    let parse = |text: String| text.parse().unwrap_or_else(|error| panic!("{variable}: {error}"));
+    std::env::var(variable).map_or(default, parse)
+}
+
+/// The directory of the lab.
+pub(crate) fn dir() -> PathBuf {
+    std::env::var_os(LAB).expect("this runs in the lab").into()
+}
+
+/// Something in the lab that is so while this exists.
+pub(crate) struct Switch(PathBuf);
+
+impl Switch {
+    pub(crate) fn on(name: &str) -> Self {
+        let path = dir().join(name);
+        fs::write(&path, "").expect("the lab is writable");
+        Self(path)
+    }
+}
+
+impl Drop for Switch {
+    fn drop(&mut self) {
+        let _ = fs::remove_file(&self.0);
+    }
+}
+
+/// Runs a program of the lab.
+pub(crate) fn run(program: &str, arguments: &[&str]) {
+    let status = Command::new(program).args(arguments).status();
+    let status = status.expect("the programs of the lab are in PATH");
+    assert!(status.success(), "{program} {}: {status}", arguments.join(" "));
+}

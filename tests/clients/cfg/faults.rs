@@ -1,0 +1,133 @@
+//! What a daemon can do wrong, and answers that come late.
+
+use std::time::Duration;
+
+use quorate::cfg::{Admin, Client, CsError, ErrorKind, Event, ShutdownKind};
+use quorate_fixtures::corosync::engine::{Config, ServiceName};
+use quorate_fixtures::corosync::{FakeCorosync, Fault};
+use tokio::time::{Instant, sleep};
+
+use crate::cfg::versions::connect;
+use quorate_tests::fake::on_fakes;
+
+/// How long a message between the nodes takes here.
+const SLOW: Duration = Duration::from_secs(2);
+
+async fn listener(fake: &FakeCorosync) -> Client {
+    let builder = Client::builder().service(fake.name_of(ServiceName::Cfg));
+    builder.server_uids([fake.uid()]).connect().await.unwrap()
+}
+
+fn shut_down(admin: &Admin) -> tokio::task::JoinHandle<Result<(), quorate::cfg::Error>> {
+    let admin = admin.clone();
+    tokio::spawn(async move { admin.shut_down(ShutdownKind::Request).await })
+}
+
+#[tokio::test(start_paused = true)]
+async fn late_answers_hold_up_nothing_else() {
+    on_fakes(Config::new([1, 2]).bus_delay(SLOW), async |fake| {
+        let admin = connect(fake).await;
+        let requests = listener(fake).await;
+        let mut requests = requests.shutdown_requests().await.unwrap();
+        let reload = admin.clone();
+        let reload = tokio::spawn(async move { reload.reload_config().await });
+        let shutdown = shut_down(&admin);
+        let Some(Ok(Event::Requested(request))) = requests.next().await else { panic!("asked") };
+        for _ in 0..10 {
+            assert_eq!(admin.client().local_node().await.unwrap().get(), 1);
+            admin.reopen_log_files().await.unwrap();
+        }
+        assert!(!reload.is_finished() && !shutdown.is_finished());
+        // A second one is refused at once.
+        let second = shut_down(&admin).await.unwrap().unwrap_err();
+        assert_eq!(second.status(), Some(CsError::Exist));
+        request.refuse().await.unwrap();
+        assert_eq!(shutdown.await.unwrap().unwrap_err().status(), Some(CsError::Busy));
+        reload.await.unwrap().unwrap();
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_time_to_answer_counts_from_when_the_question_came() {
+    on_fakes(Config::new([1, 2]), async |fake| {
+        let requests = listener(fake).await;
+        let mut requests = requests.shutdown_requests().await.unwrap();
+        requests.set_timeout(Duration::from_secs(5));
+        let shutdown = shut_down(&connect(fake).await);
+        let asked = Instant::now();
+        // Its task is busy with something else.
+        sleep(Duration::from_secs(3)).await;
+        let Some(Ok(Event::Requested(request))) = requests.next().await else { panic!("asked") };
+        let left = request.deadline() - Instant::now();
+        assert_eq!(request.deadline() - asked, Duration::from_secs(5), "{left:?} are left");
+        drop(request);
+        assert_eq!(shutdown.await.unwrap().unwrap_err().status(), Some(CsError::Busy));
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_shutdown_is_waited_for_as_long_as_listeners_have() {
+    on_fakes(Config::new([1, 2]), async |fake| {
+        let cmap = quorate::cmap::Client::builder().service(fake.name_of(ServiceName::Cmap));
+        let cmap = cmap.server_uids([fake.uid()]).connect().await.unwrap();
+        cmap.set("cfg.shutdown_timeout", 30_000u32).await.unwrap();
+        let requests = listener(fake).await;
+        let _requests = requests.shutdown_requests().await.unwrap();
+        let mut admin = connect(fake).await;
+        admin.set_shutdown_timeout(Duration::from_secs(30));
+        let refused = shut_down(&admin).await.unwrap().unwrap_err();
+        assert_eq!(refused.status(), Some(CsError::Busy), "{refused}");
+        let admin = connect(fake).await;
+        let late = shut_down(&admin).await.unwrap().unwrap_err();
+        assert_eq!(late.kind(), ErrorKind::Timeout, "{late}");
+        assert!(late.to_string().contains("cfg.shutdown_timeout"), "{late}");
+    })
+    .await;
+}
+
+/// A question that cannot reach its client is not answered.
+#[tokio::test(start_paused = true)]
+async fn a_listener_that_cannot_hear_delays_the_shutdown() {
+    on_fakes(Config::new([1, 2]), async |fake| {
+        let requests = listener(fake).await;
+        let _requests = requests.shutdown_requests().await.unwrap();
+        fake.inject_newest(Fault::OversizeEvent);
+        let shutdown = shut_down(&connect(fake).await).await.unwrap();
+        assert_eq!(shutdown.unwrap_err().status(), Some(CsError::Busy));
+        assert_eq!(requests.local_node().await.unwrap().get(), 1);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_dropped_reply_ends_its_connection_only() {
+    on_fakes(Config::new([1, 2]), async |fake| {
+        let admin = connect(fake).await;
+        admin.client().local_node().await.unwrap();
+        fake.inject(Fault::DropReplies(1));
+        let error = admin.client().ring_status().await.unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::Timeout, "{error}");
+        // A reply that is not the one that is owed ends this connection.
+        let error = admin.client().local_node().await.unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::Closed, "{error}");
+        assert_eq!(connect(fake).await.client().local_node().await.unwrap().get(), 1);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_paused_daemon_answers_when_it_goes_on() {
+    on_fakes(Config::new([1, 2, 3]), async |fake| {
+        let admin = connect(fake).await;
+        let client = admin.client();
+        client.local_node().await.unwrap();
+        fake.pause(1).unwrap();
+        let error = client.ring_status().await.unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::Timeout, "{error}");
+        fake.resume(1).unwrap();
+        assert_eq!(client.local_node().await.unwrap().get(), 1);
+    })
+    .await;
+}

@@ -1,0 +1,131 @@
+//! Every message of recorded clients and daemons can be read, and written as it was but for padding.
+
+use bytes::{Bytes, BytesMut};
+use quorate_codec::DecodeError;
+use quorate_codec::cpg::{Event, Reason, Reply, Request, Response};
+
+/// A message: where it was recorded, its channel, and its bytes.
+struct Recorded {
+    label: String,
+    channel: String,
+    bytes: Bytes,
+}
+
+fn messages() -> Vec<Recorded> {
+    let dir = quorate_tests::root().join("crates/fixtures/captures/cpg");
+    let mut all = Vec::new();
+    for entry in std::fs::read_dir(dir).unwrap() {
+        let path = entry.unwrap().path();
+        let text = std::fs::read_to_string(&path).unwrap();
+        let capture: serde_json::Value = serde_json::from_str(&text).unwrap();
+        for message in capture["messages"].as_array().unwrap() {
+            let channel = message["channel"].as_str().unwrap().to_owned();
+            let hex = message["hex"].as_str().unwrap_or_default();
+            if channel == "setup" || hex.is_empty() {
+                continue;
+            }
+            let label = format!("{} {}: {}", path.display(), message["n"], message["label"]);
+            let bytes = hex::decode(hex).unwrap().into();
+            all.push(Recorded { label, channel, bytes });
+        }
+    }
+    assert!(all.len() > 200, "{} messages", all.len());
+    all
+}
+
+/// What is written of what was read has the same length and reads the same.
+fn survives<T: PartialEq + std::fmt::Debug>(
+    recorded: &Recorded,
+    decode: impl Fn(&Bytes) -> Result<T, DecodeError>,
+    encode: impl Fn(&T, &mut BytesMut),
+) -> T {
+    let label = &recorded.label;
+    let message = decode(&recorded.bytes).unwrap_or_else(|error| panic!("{label}: {error}"));
+    let mut out = BytesMut::new();
+    encode(&message, &mut out);
+    assert_eq!(out.len(), recorded.bytes.len(), "{label}");
+    assert_eq!(decode(&out.freeze()).as_ref(), Ok(&message), "{label}");
+    for len in 0..recorded.bytes.len() {
+        assert!(decode(&recorded.bytes.slice(..len)).is_err(), "{label} cut to {len} bytes");
+    }
+    message
+}
+
+#[test]
+fn requests() {
+    let mut refused = 0;
+    for recorded in messages().iter().filter(|message| message.channel == "request") {
+        match Request::decode(&recorded.bytes) {
+            Err(error) => {
+                // The recorder also sent what a daemon refuses.
+                let field = error.field();
+                assert!(
+                    matches!(field, "group_name.length" | "id" | "iteration_type"),
+                    "{}: {error}",
+                    recorded.label
+                );
+                refused += 1;
+            }
+            Ok(_) => {
+                survives(recorded, Request::decode, Request::encode);
+            }
+        }
+    }
+    assert!(refused > 0, "the recorder tried such requests");
+}
+
+#[test]
+fn responses() {
+    for recorded in messages().iter().filter(|message| message.channel == "response") {
+        let response = Response::decode(&recorded.bytes);
+        let response = response.unwrap_or_else(|error| panic!("{}: {error}", recorded.label));
+        if response.result.is_ok() {
+            let encode = |response: &Response, out: &mut BytesMut| {
+                response.result.as_ref().unwrap().encode(out);
+            };
+            survives(recorded, Response::decode, encode);
+        }
+    }
+}
+
+#[test]
+fn events() {
+    for recorded in messages().iter().filter(|message| message.channel == "event") {
+        let event = survives(recorded, Event::decode, Event::encode);
+        assert!(!matches!(event, Event::Unknown(_)), "{}: {event:?}", recorded.label);
+    }
+}
+
+/// What a client in C saw, in the order of its calls.
+#[test]
+fn a_client_in_c() {
+    let of_c: Vec<_> =
+        messages().into_iter().filter(|message| message.label.contains("c-client")).collect();
+    let responses: Vec<_> = of_c
+        .iter()
+        .filter(|message| message.channel == "response")
+        .map(|message| Response::decode(&message.bytes).unwrap().result)
+        .collect();
+    let events: Vec<_> = of_c
+        .iter()
+        .filter(|message| message.channel == "event")
+        .map(|message| Event::decode(&message.bytes).unwrap())
+        .collect();
+    assert!(matches!(&responses[0], Ok(Reply::LocalGet(node)) if node.get() == 1));
+    let members = responses.iter().find_map(|reply| match reply {
+        Ok(Reply::Membership(reply)) => Some(reply.members.len()),
+        _ => None,
+    });
+    assert_eq!(members, Some(1));
+    let Event::Confchg(joined) = &events[0] else { panic!("{:?}", events[0]) };
+    assert_eq!(joined.group, "spygroup");
+    let us = joined.members[0];
+    assert_eq!((us.node.get(), us.pid), (1, 0x4614));
+    assert_eq!((&*joined.joined, joined.left.len()), (&[(us, Reason::Join)][..], 0));
+    let Event::TotemConfchg(ring) = &events[1] else { panic!("{:?}", events[1]) };
+    assert_eq!((ring.ring_id.to_string(), ring.nodes.len()), ("1.5".into(), 1));
+    let Event::Deliver(message) = &events[2] else { panic!("{:?}", events[2]) };
+    assert_eq!((message.from, &message.payload[..]), (us, &b"hello world"[..]));
+    let Event::Confchg(left) = &events[3] else { panic!("{:?}", events[3]) };
+    assert_eq!((&*left.left, left.members.len()), (&[(us, Reason::Leave)][..], 0));
+}

@@ -1,0 +1,17 @@
+//! The client of cpg: recorded messages, and real corosyncs in network namespaces of their own.
+
+mod captures;
+mod counter;
+mod fake;
+mod fidelity;
+mod groups;
+mod lab;
+mod membership;
+mod order;
+mod parts;
+mod runtimes;
+mod sending;
+mod support;
+mod three_nodes;
+mod unhurt;
+mod views;

@@ -1,0 +1,176 @@
+//! The same order for all, through every kind of trouble. On each of three nodes there is a member with
+//! this library and one with libcpg, and all of them send.
+
+mod judge;
+mod members;
+mod record;
+
+use quorate_fixtures::live::{Signal, wait_until};
+
+use self::judge::{Fate, Told, judge};
+use self::members::Recorder;
+use crate::cpg::support::{Cluster, on_clusters};
+use quorate_tests::thorough::repetitions;
+
+/// How many messages each member gets, in a thorough test, before something happens and between two
+/// things.
+const A_WHILE: u32 = 600;
+
+/// A cluster, and the members on its nodes.
+struct Group<'a> {
+    cluster: &'a Cluster,
+    members: Vec<Recorder>,
+    /// Members that have ended.
+    ended: Vec<Recorder>,
+    size: usize,
+}
+
+impl<'a> Group<'a> {
+    /// Starts the members of a group that has this name, which no other on the cluster has.
+    fn start(cluster: &'a Cluster, name: &'static str) -> Self {
+        let mut members = Vec::new();
+        for (id, node) in (1..).zip(&cluster.nodes) {
+            members.push(Recorder::rust(name, id, node));
+            members.extend(Recorder::c(name, id, node));
+        }
+        let size = members.len();
+        let group = Self { cluster, members, ended: Vec::new(), size };
+        group.wait_for_members(|_| size);
+        group.wait_a_while();
+        group
+    }
+
+    /// Waits until each member sees `count` members; the number may depend on its node.
+    fn wait_for_members(&self, count: impl Fn(u32) -> usize) {
+        wait_until("the members see each other", || {
+            let mut all = self.members.iter();
+            all.all(|member| member.record.members().len() == count(member.address.node.get()))
+        });
+    }
+
+    /// Waits until all have been told some more messages.
+    fn wait_a_while(&self) {
+        let more = repetitions(A_WHILE) as usize;
+        let before: Vec<_> = self.members.iter().map(|member| member.record.messages()).collect();
+        wait_until("messages come", || {
+            let mut all = self.members.iter().zip(&before);
+            all.all(|(member, before)| member.record.messages() >= before + more)
+        });
+    }
+
+    /// Members per node that are in the group.
+    fn per_node(&self) -> usize {
+        self.size / self.cluster.nodes.len()
+    }
+
+    /// The member of a node, which may be in C.
+    fn take(&mut self, node: u32, in_c: bool) -> Option<Recorder> {
+        let is_it = |member: &Recorder| member.address.node.get() == node && member.is_c() == in_c;
+        let at = self.members.iter().position(is_it)?;
+        Some(self.members.remove(at))
+    }
+
+    /// These members end, or have ended; the others see that.
+    fn end(&mut self, members: impl IntoIterator<Item = Recorder>) {
+        for mut member in members {
+            member.kill();
+            self.ended.push(member);
+        }
+        let left = self.members.len();
+        self.wait_for_members(|_| left);
+    }
+
+    /// Has all send their last messages, and judges what they were told.
+    fn judge(mut self) {
+        self.members.iter_mut().for_each(Recorder::finish);
+        wait_until("all are told everything", || {
+            self.members.iter().all(|member| member.record.is_complete())
+        });
+        let told = |member: &Recorder, fate| Told {
+            member: member.address,
+            fate,
+            steps: member.record.since_members(self.size),
+        };
+        let survived = self.members.iter().map(|member| told(member, Fate::Survived));
+        let ended = self.ended.iter().map(|member| told(member, Fate::Ended));
+        let all: Vec<_> = survived.chain(ended).collect();
+        judge(&all).unwrap_or_else(|error| {
+            all.iter().for_each(|told| println!("{told}"));
+            panic!("{error}");
+        });
+    }
+}
+
+/// Something that happens to the cluster or to the members of a group.
+type Trouble = fn(Group<'_>);
+
+/// In one test, since six members that all send keep a processor busy: several tests would only wait for
+/// each other.
+#[test]
+fn through_all_kinds_of_trouble() {
+    let troubles: [(&str, Trouble); 5] = [
+        ("partition", a_partition_and_a_merge),
+        ("pause", a_daemon_that_is_stopped_for_long_and_for_a_moment),
+        ("members", members_that_are_killed),
+        ("crash", |group| a_daemon_that_ends(group, Signal::KILL)),
+        ("shutdown", |group| a_daemon_that_ends(group, Signal::TERM)),
+    ];
+    on_clusters(3, |cluster| {
+        for (name, trouble) in troubles {
+            println!("{name}");
+            trouble(Group::start(cluster, name));
+        }
+    });
+}
+
+fn a_partition_and_a_merge(group: Group<'_>) {
+    let (network, each) = (group.cluster.network(), group.per_node());
+    network.cut(3);
+    group.wait_for_members(|node| if node == 3 { each } else { 2 * each });
+    group.wait_a_while();
+    network.heal(3);
+    group.wait_for_members(|_| 3 * each);
+    group.wait_a_while();
+    group.judge();
+}
+
+fn a_daemon_that_is_stopped_for_long_and_for_a_moment(group: Group<'_>) {
+    let each = group.per_node();
+    let paused = &group.cluster.nodes[2];
+    paused.signal(Signal::STOP);
+    let others = || group.members.iter().filter(|member| member.address.node.get() != 3);
+    wait_until("the others go on without it", || {
+        others().all(|member| member.record.members().len() == 2 * each)
+    });
+    paused.signal(Signal::CONT);
+    wait_until("it is back", || others().all(|member| member.record.members().len() == 3 * each));
+    group.wait_a_while();
+    paused.signal(Signal::STOP);
+    std::thread::yield_now();
+    paused.signal(Signal::CONT);
+    group.wait_a_while();
+    group.judge();
+}
+
+fn members_that_are_killed(mut group: Group<'_>) {
+    let in_c = group.take(2, true);
+    group.end(in_c);
+    group.wait_a_while();
+    let in_rust = group.take(3, false);
+    group.end(in_rust);
+    group.wait_a_while();
+    group.judge();
+}
+
+/// It is started again for those who come next.
+fn a_daemon_that_ends(mut group: Group<'_>, signal: Signal) {
+    let cluster = group.cluster;
+    cluster.nodes[1].end(signal);
+    let of_node: Vec<_> =
+        [false, true].into_iter().filter_map(|in_c| group.take(2, in_c)).collect();
+    group.end(of_node);
+    group.wait_a_while();
+    group.judge();
+    cluster.nodes[1].start();
+    crate::cpg::support::wait_for_ring(cluster);
+}

@@ -1,0 +1,198 @@
+//! The view layer.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use corosync_cpg::view::{Builder, Event, Group, SendError, View};
+use corosync_cpg::{Address, Bytes, ErrorKind, Reconnect};
+use quorate_codec::qb::auth::ConnectionType;
+use quorate_fixtures::corosync::engine::{Config, Version};
+use quorate_fixtures::live::{self, Namespace, QbIpcType, Signal, available};
+use quorate_tests::live::Node;
+use tokio::sync::mpsc;
+use tokio::time::sleep;
+
+use crate::cpg::lab::{Lab, Setup, THREE, simulate};
+
+async fn join(lab: &Lab, node: u32, adapt: impl FnOnce(Builder) -> Builder) -> Group {
+    let builder = adapt(lab.views(node));
+    lab.spawn(node, async move { builder.join("g").await }).await.unwrap().unwrap()
+}
+
+/// Returns the next event, after sharing `state` if it is a view.
+async fn step(group: &mut Group, state: &Bytes) -> Event {
+    let event = group.next().await.unwrap().unwrap();
+    if let Event::View(view) = &event {
+        group.share(view.id, state.clone()).unwrap();
+    }
+    event
+}
+
+/// Polls a group until `size` members have exchanged states.
+async fn settle(group: &mut Group, size: usize) -> View {
+    loop {
+        match step(group, &Bytes::new()).await {
+            Event::States(view, _) if view.members.len() == size => return view,
+            _ => {}
+        }
+    }
+}
+
+/// The events of a member that runs in a task.
+struct Running(mpsc::UnboundedReceiver<Event>);
+
+impl Running {
+    fn new(lab: &Lab, mut group: Group, state: impl Into<Bytes>) -> Self {
+        let (state, (events, receiver)) = (state.into(), mpsc::unbounded_channel());
+        lab.spawn(group.address().node.get(), async move {
+            while events.send(step(&mut group, &state).await).is_ok() {}
+        });
+        Self(receiver)
+    }
+
+    async fn states(&mut self, size: usize) -> (View, BTreeMap<Address, Bytes>) {
+        loop {
+            match self.0.recv().await.unwrap() {
+                Event::States(view, states) if states.len() == size => return (view, states),
+                _ => {}
+            }
+        }
+    }
+}
+
+#[test]
+fn views_are_equal_on_all_members_and_ordered() {
+    for version in [Version::V3_0_3, Version::V3_1_7, Version::Head] {
+        let config = Config::new([1, 2, 3]).version(version).realistic_timing();
+        simulate(config, ConnectionType::Socket, async |lab| {
+            let mut all = Vec::new();
+            for node in 1..=3 {
+                all.push(Running::new(lab, join(lab, node, |b| b).await, node.to_string()));
+            }
+            let whole = all[0].states(3).await;
+            assert!(whole.0.quorate && whole.1.values().eq(&["1", "2", "3"]));
+            assert_eq!([&all[1].states(3).await, &all[2].states(3).await], [&whole; 2]);
+            lab.isolate(3, 3);
+            let (majority, minority) = (all[0].states(2).await.0, all[2].states(1).await.0);
+            assert!(majority.quorate && !minority.quorate && majority.id != minority.id);
+            lab.merge();
+            let merged = all[0].states(3).await.0;
+            assert_eq!(all[2].states(3).await.0, merged);
+            assert!(
+                [majority.id, minority.id].iter().all(|id| whole.0.id < *id && *id < merged.id)
+            );
+        });
+    }
+}
+
+#[test]
+fn a_late_reader_does_not_give_a_ring_the_quorum_of_a_later_one() {
+    THREE.on_both(async |lab| {
+        let _one = Running::new(lab, join(lab, 1, |b| b).await, "");
+        let mut late = join(lab, 3, |b| b).await;
+        settle(&mut late, 2).await;
+        let node = lab.voter(3).await;
+        lab.isolate(3, 3);
+        let alone = node.ring(1).await;
+        lab.merge();
+        node.ring(3).await;
+        loop {
+            if let Event::View(view) = step(&mut late, &Bytes::new()).await {
+                assert!(view.id.ring != alone || !view.quorate, "{view:?}");
+                if view.id.ring.seq > alone.seq && view.quorate {
+                    return;
+                }
+            }
+        }
+    });
+}
+
+#[test]
+fn a_state_larger_than_the_event_queue_reaches_a_slow_member() {
+    let state: Bytes = (0..=250).collect::<Vec<u8>>().repeat(80_000).into();
+    Setup { nodes: 2, device: false, token: Duration::from_secs(3) }.on_both(async |lab| {
+        let mut slow = join(lab, 2, |b| b.cpg(lab.cpg(2).event_bytes(5 << 20))).await;
+        let _one = Running::new(lab, join(lab, 1, |b| b).await, state.clone());
+        loop {
+            match step(&mut slow, &Bytes::new()).await {
+                Event::View(_) => sleep(Duration::from_secs(1)).await,
+                Event::States(_, states) if states.len() == 2 => {
+                    return assert!(states.values().next() == Some(&state));
+                }
+                Event::Disconnected(error) => panic!("{error}"),
+                _ => {}
+            }
+        }
+    });
+}
+
+#[test]
+fn a_member_that_does_not_take_part_is_named() {
+    THREE.on_fake(async |lab| {
+        let (foreign, _events) = lab.join(2, "g", |b| b).await.unwrap();
+        let mut group = join(lab, 1, |b| b).await;
+        foreign.send("another protocol").await.unwrap();
+        let event = step(&mut group, &Bytes::new()).await;
+        assert!(matches!(&event, Event::Stalled(by) if *by == [foreign.address()]), "{event:?}");
+        foreign.leave().await.unwrap();
+        settle(&mut group, 1).await;
+    });
+}
+
+#[test]
+fn a_hung_daemon_ends_the_view_and_a_restarted_one_is_rejoined() {
+    THREE.on_fake(async |lab| {
+        let mut group = join(lab, 1, |b| b.rejoin(Reconnect::new().attempts(3))).await;
+        let first = settle(&mut group, 1).await;
+        lab.signal(1, Signal::STOP);
+        while !matches!(step(&mut group, &Bytes::new()).await, Event::Ended) {}
+        assert_eq!((group.send("x"), group.view()), (Err(SendError::NotReady), None));
+        lab.signal(1, Signal::KILL);
+        lab.start(1);
+        assert!(settle(&mut group, 1).await.id > first.id);
+
+        lab.signal(1, Signal::KILL);
+        let mut failures = 0;
+        while let Ok(event) = group.next().await.unwrap() {
+            failures += usize::from(matches!(event, Event::Disconnected(_)));
+        }
+        assert_eq!(failures, 3);
+        assert!(group.next().await.is_none());
+    });
+}
+
+#[test]
+fn limits_are_enforced() {
+    THREE.on_fake(async |lab| {
+        let mut group = join(lab, 1, |b| b.max_payload(4).send_buffer(1)).await;
+        let view = settle(&mut group, 1).await;
+        assert_eq!(group.share(view.id, ""), Err(SendError::AlreadyShared));
+        assert_eq!(group.send("12345"), Err(SendError::TooLong { len: 5, limit: 4 }));
+        assert_eq!([group.send("1234"), group.send("")], [Ok(()), Err(SendError::Full)]);
+        while !matches!(step(&mut group, &Bytes::new()).await, Event::Confirmed { .. }) {}
+        group.send("").unwrap();
+
+        let _two = Running::new(lab, join(lab, 2, |b| b).await, "12345");
+        let error = loop {
+            if let Err(error) = group.next().await.unwrap() {
+                break error;
+            }
+        };
+        assert_eq!(error.kind(), ErrorKind::Overflowed);
+        assert!(error.to_string().contains("max_payload"), "{error}");
+    });
+}
+
+#[test]
+fn without_a_quorum_provider_every_view_is_quorate() {
+    if available(&["corosync"]) {
+        let config = live::Config::single(QbIpcType::Shm).without_provider();
+        let node = Node::new(&config, Arc::new(Namespace::new()));
+        node.spawn();
+        node.run(async || {
+            let builder = Group::builder().rejoin(Reconnect::new().including_first());
+            assert!(settle(&mut builder.join("g").await.unwrap(), 1).await.quorate);
+        });
+    }
+}

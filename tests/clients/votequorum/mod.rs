@@ -1,0 +1,23 @@
+//! The client against corosync daemons: fakes, and real ones in network namespaces of their own.
+
+mod access;
+mod c_client;
+mod calls;
+mod cancellation;
+mod cmap_example;
+mod concurrency;
+mod extra_info;
+mod fairness;
+mod faults;
+mod idle;
+mod patience;
+mod qdevice;
+mod quorum_device;
+mod reconnect;
+mod support;
+mod three_nodes;
+mod tracking;
+mod truncation;
+mod undecided;
+mod unhurt;
+mod watching;

@@ -1,0 +1,79 @@
+//! Watches that start while corosync waits for its quorum device.
+
+use std::time::Duration;
+
+use quorate_fixtures::corosync::FakeCorosync;
+use quorate_fixtures::corosync::engine::{Config, Device, ServiceName};
+use tokio::time::timeout;
+use votequorum::{Builder, Client, QuorumView, Vote, Watch};
+
+use crate::votequorum::support::Clients;
+use crate::votequorum::support::{Cluster, available, over_both_transports};
+
+async fn until(watch: &mut Watch, wanted: impl Fn(&QuorumView) -> bool) -> QuorumView {
+    let state = watch.wait_for(|state| state.known().is_some_and(&wanted));
+    timeout(Duration::from_secs(60), state).await.unwrap().unwrap().known().unwrap().clone()
+}
+
+async fn late_watches_agree_with_an_early_one(
+    builder: Builder,
+    quorum: corosync_quorum::Builder,
+    split: impl FnOnce(),
+) {
+    let client = builder.connect().await.unwrap();
+    client.qdevice_register("Q").await.unwrap();
+    let mut early = client.watch().await.unwrap();
+    let whole = until(&mut early, |view| view.members.len() == 2 && view.forming.is_none()).await;
+    client.qdevice_poll("Q", Vote::Yes, whole.ring_id).await.unwrap();
+    split();
+    let undecided = until(&mut early, |view| view.forming.is_some() && view.info.is_some()).await;
+    assert_eq!((undecided.members.len(), undecided.quorate), (2, true));
+
+    let mut late = builder.connect().await.unwrap().watch().await.unwrap();
+    let membership = |view: &QuorumView| {
+        (view.ring_id, view.members.clone(), view.nodes.clone(), view.quorate, view.forming)
+    };
+    assert_eq!(late.now().known().map(membership), Some(membership(&undecided)));
+    let state = quorum.connect().await.unwrap().watch().await.unwrap().now();
+    let view = state.known().unwrap();
+    assert_eq!((&view.members, view.quorate), (&undecided.members, true));
+
+    let ring = undecided.forming.unwrap();
+    client.qdevice_poll("Q", Vote::No, ring).await.unwrap();
+    let decided = until(&mut late, |view| view.members.len() == 1).await;
+    assert_eq!((decided.ring_id, decided.quorate, decided.forming), (ring, false, None));
+    let settled = builder.connect().await.unwrap().watch().await.unwrap().now();
+    assert_eq!(settled.known().map(membership), Some(membership(&decided)));
+}
+
+#[tokio::test]
+async fn fake() {
+    let config = Config::new([1, 2]).device(Device::new().votes(1));
+    let fake =
+        FakeCorosync::builder(config).unique_name().services(ServiceName::ALL).start().unwrap();
+    let quorum = corosync_quorum::Client::builder().service(fake.name_of(ServiceName::Quorum));
+    late_watches_agree_with_an_early_one(
+        Client::builder().service(fake.service()).server_uids([fake.uid()]),
+        quorum.server_uids([fake.uid()]),
+        || fake.partition(&[vec![1], vec![2]]).unwrap(),
+    )
+    .await;
+}
+
+#[test]
+fn live() {
+    if !available() {
+        return;
+    }
+    over_both_transports(|qb_ipc_type| {
+        // A long token timeout, so that load causes no membership change of its own.
+        let cluster = Cluster::start_with(2, qb_ipc_type, |config| {
+            config.qdevice(120_000, 120_000).token(Duration::from_secs(2))
+        });
+        cluster.node(1).with_options(async |builder| {
+            let quorum = corosync_quorum::Client::builder();
+            late_watches_agree_with_an_early_one(builder, quorum, || cluster.network().cut(2))
+                .await;
+        });
+    });
+}

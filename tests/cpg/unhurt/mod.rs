@@ -1,8 +1,0 @@
-//! Whatever becomes of a member, the group gets whole messages and the daemon serves others.
-
-mod dropped;
-mod killed;
-mod message;
-
-#[path = "../../common/random.rs"]
-mod random;

@@ -1,0 +1,8 @@
+//! Every message of every service: round trip, length, offsets of fields, every truncation, trailing bytes.
+
+mod cfg;
+mod cmap;
+mod held;
+mod quorum;
+mod sample;
+mod votequorum;

@@ -1,0 +1,51 @@
+//! Messages of real peers hold uninitialised bytes: what was in the memory of the C library or of
+//! the daemon. They may be anything.
+
+use bytes::{Bytes, BytesMut};
+use quorate_codec::cfg::{self, NodeAddrs};
+use quorate_codec::cmap;
+use quorate_codec::cpg::{self, IterationInitialize, IterationType};
+
+/// libcpg writes the name only for an iteration over one group.
+#[test]
+fn the_name_of_an_iteration_over_all_groups() {
+    const NAME: std::ops::Range<usize> = 16..152;
+    for over in [IterationType::NameOnly, IterationType::All] {
+        let request = cpg::Request::IterationInitialize(IterationInitialize { over });
+        let mut bytes = BytesMut::new();
+        request.encode(&mut bytes);
+        bytes[NAME].fill(0xaa);
+        assert_eq!(cpg::Request::decode(&bytes.freeze()), Ok(request));
+    }
+}
+
+/// corosync leaves out addresses that begin with two zero bytes, and counts them in the length.
+#[test]
+fn the_place_of_an_address_that_is_left_out() {
+    const COUNT: std::ops::Range<usize> = 28..32;
+    let [first, second] = [[10; 16], [0xaa; 16]];
+    let mut bytes = BytesMut::new();
+    cfg::Reply::GetNodeAddrs(NodeAddrs::new(10, [first, second])).encode(&mut bytes);
+    for (count, expected) in [(1, &[first][..]), (0, &[])] {
+        bytes[COUNT].copy_from_slice(&u32::to_ne_bytes(count));
+        let response = cfg::Response::decode(&bytes).unwrap();
+        let Ok(cfg::Reply::GetNodeAddrs(addresses)) = response.result else { panic!("it is one") };
+        assert_eq!(*addresses.raw, *expected);
+    }
+    bytes[COUNT].copy_from_slice(&3u32.to_ne_bytes());
+    assert_eq!(cfg::Response::decode(&bytes).unwrap_err().field(), "num_addrs");
+}
+
+/// A client that offers no room for a value gets its length alone.
+#[test]
+fn the_value_that_was_not_asked_for() {
+    let mut bytes = vec![0; 40];
+    for (at, byte) in [(0, 2), (8, 40), (16, 1), (24, 5), (32, 11), (33, 0xaa)] {
+        bytes[at] = byte;
+    }
+    let response = cmap::Response::decode(&Bytes::from(bytes.clone())).unwrap();
+    let mut again = BytesMut::new();
+    response.result.unwrap().encode(&mut again);
+    bytes[33] = 0;
+    assert_eq!(again, bytes);
+}

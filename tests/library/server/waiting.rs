@@ -1,0 +1,87 @@
+//! What wakes a client that waits.
+
+use std::future::poll_fn;
+use std::task::Poll;
+use std::time::Duration;
+
+use bytes::BytesMut;
+use qbipc::{ChannelError, Connection, Rung};
+use quorate_codec::qb::auth::ConnectionType;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::server::support::{BOTH, connected, request, response, send};
+
+/// Whether it has rung already.
+async fn has_rung(client: &Connection) -> bool {
+    poll_fn(|cx| Poll::Ready(client.poll_rung(cx).is_ready())).await
+}
+
+async fn rings(client: &Connection) -> Result<Rung, ChannelError> {
+    poll_fn(|cx| client.poll_rung(cx)).await
+}
+
+/// Waits until nothing rings any more on a connection.
+async fn come_to_rest(client: &Connection) {
+    while has_rung(client).await {}
+}
+
+#[tokio::test]
+async fn a_response_rings_an_event_rings_and_so_does_the_end() {
+    for connection_type in BOTH {
+        let (mut client, mut server) = connected(connection_type, 65536).await;
+        come_to_rest(&client).await;
+        send(&mut client, &request(1, 24));
+        let answering = async {
+            server.recv(&mut Vec::new()).await.unwrap();
+            server.respond(&response(1, 24)).unwrap();
+            server
+        };
+        let (rung, mut server) = tokio::join!(rings(&client), answering);
+        // Over shared memory responses and events ring alike.
+        let for_response = match connection_type {
+            ConnectionType::Socket => Rung::Response,
+            _ => Rung::Any,
+        };
+        assert_eq!(rung.unwrap(), for_response);
+        come_to_rest(&client).await;
+        server.send_event(&response(2, 24)).unwrap();
+        assert_eq!(rings(&client).await.unwrap(), Rung::Any);
+        drop(server);
+        while rings(&client).await.is_ok() {}
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_late_response_wakes_the_receiver() {
+    let (mut client, mut server) = connected(ConnectionType::Shm, 65536).await;
+    let (second, start) = (Duration::from_secs(1), Instant::now());
+    send(&mut client, &request(1, 24));
+    let _server = tokio::spawn(async move {
+        server.recv(&mut Vec::new()).await.unwrap();
+        timeout(second, server.recv(&mut Vec::new())).await.unwrap_err();
+        server.respond(&response(1, 24)).unwrap();
+        sleep(60 * second).await;
+    });
+    let mut message = BytesMut::new();
+    client.recv_response(&mut message).await.unwrap();
+    assert_eq!(message, response(1, 24));
+    assert!(start.elapsed() < 30 * second, "only the close has woken it");
+}
+
+#[tokio::test]
+async fn messages_are_received_before_the_close() {
+    for connection_type in BOTH {
+        let (mut client, mut server) = connected(connection_type, 65536).await;
+        tokio::spawn(async move {
+            server.respond(&response(1, 24)).unwrap();
+            server.send_event(&response(2, 24)).unwrap();
+        });
+        let mut message = BytesMut::new();
+        client.recv_event(&mut message).await.unwrap();
+        assert_eq!(message, response(2, 24));
+        client.recv_response(&mut message).await.unwrap();
+        assert_eq!(message, response(1, 24));
+        assert!(matches!(client.recv_event(&mut message).await, Err(ChannelError::Closed)));
+        assert!(matches!(client.recv_response(&mut message).await, Err(ChannelError::Closed)));
+    }
+}

@@ -1,0 +1,207 @@
+//! Real clusters with a faulty network or quorum device.
+
+use std::os::unix::fs::symlink;
+use std::process::{Child, Stdio};
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_fixtures::live::{
+    Config, Corosync, Namespace, Network, Pid, QbIpcType, Signal, available,
+};
+use rustix::process::kill_process;
+use serde_json::json;
+
+use crate::command::doctor::Report;
+use crate::command::exporter_process::Exporter;
+use crate::command::process::{Running, json_lines, quorate};
+use quorate_tests::live::Node;
+
+/// Waits until `doctor` reports a problem.
+pub(crate) fn finds(node: &Corosync, check: &str, words: &str) {
+    node.wait_until(words, || Report::of_node(node).has_problem(check, words));
+}
+
+/// Waits until the exporter reports a value.
+pub(crate) fn measures(node: &Corosync, name: &str, labels: &[(&str, &str)], value: f64) {
+    let exporter = Exporter::start_in(node.namespace(), "");
+    node.wait_until(name, || exporter.scrape().value(name, labels) == Some(value));
+}
+
+fn is_healthy(node: &Corosync) {
+    node.wait_until("doctor finds no problem", || Report::of_node(node).exit == Some(0));
+}
+
+fn two_nodes(network: &Network, config: &Config, edits: &[(&str, &str)]) -> [Corosync; 2] {
+    [1, 2].map(|id| {
+        let node = Corosync::new(config, Arc::clone(network.namespace(id)));
+        edits.iter().for_each(|(from, to)| node.edit_config(from, to));
+        node.start();
+        node
+    })
+}
+
+/// corosync-qdevice or corosync-qnetd with its own `/run`; killed on drop.
+struct Daemon(Child);
+
+impl Daemon {
+    fn start(namespace: &Namespace, program: &str, arguments: &str) -> Self {
+        let script = format!(
+            "mount -t tmpfs none /run && mkdir /run/{program} && exec {program} -f {arguments}"
+        );
+        Self(namespace.command("sh").args(["-c", &script]).stderr(Stdio::null()).spawn().unwrap())
+    }
+
+    fn signal(&self, signal: Signal) {
+        kill_process(Pid::from_child(&self.0), signal).unwrap();
+    }
+}
+
+impl Drop for Daemon {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+/// Two nodes with corosync-qdevice, and qnetd on a third host.
+struct WithQnetd {
+    devices: [Daemon; 2],
+    qnetd: Daemon,
+    nodes: [Corosync; 2],
+    network: Network,
+}
+
+impl WithQnetd {
+    fn start(device_timeout_ms: u32) -> Option<Self> {
+        available(&["corosync", "corosync-qdevice", "corosync-qnetd"]).then_some(())?;
+        let network = Network::new(3);
+        let config = Config::cluster(QbIpcType::Shm, 2).token(Duration::from_secs(3));
+        let net = "model: net\nnet {\nhost: 10.9.8.3\ntls: off\nalgorithm: ffsplit\n}";
+        let nodes = two_nodes(
+            &network,
+            &config.qdevice(device_timeout_ms, 140_000),
+            &[("model: net", net)],
+        );
+        let qnetd = Daemon::start(network.namespace(3), "corosync-qnetd", "-s off");
+        let devices =
+            [(1, "not registered on n1, n2"), (2, "not registered on n2")].map(|(id, before)| {
+                finds(&nodes[0], "quorum_device", before);
+                Daemon::start(network.namespace(id), "corosync-qdevice", "")
+            });
+        is_healthy(&nodes[0]);
+        Some(Self { devices, qnetd, nodes, network })
+    }
+}
+
+#[test]
+fn the_losing_side_of_a_split_is_not_quorate() {
+    let Some(cluster) = WithQnetd::start(30_000) else { return };
+    let loser = &cluster.nodes[1];
+    let exporter = Exporter::start_in(loser.namespace(), "");
+    exporter.scrape_all();
+    is_healthy(loser);
+    // This holds the undecided state for sync_timeout, instead of a few seconds.
+    cluster.devices[1].signal(Signal::STOP);
+    cluster.network.cut(2);
+    let run = |words| loser.namespace().run(|| quorate(words).output().unwrap());
+    loser.wait_until("the new ring", || {
+        let output = run("status --check --json --timeout 500ms");
+        let status = json_lines(&output).remove(0);
+        let is_alone = status["members"] == json!([2]);
+        assert!(
+            !is_alone
+                || (output.status.code(), &status["quorum_state"])
+                    == (Some(4), &json!("undecided")),
+            "{status}"
+        );
+        is_alone
+    });
+    loser.wait_until("doctor blames the quorum only", || Report::of_node(loser).is_undecided());
+    assert_eq!(json_lines(&run("watch --json --count 2 --timeout 1min"))[1]["event"], "undecided");
+    let names = [
+        "quorate_up",
+        "ha_cluster_scrape_success",
+        "quorate_quorum_undecided",
+        "ha_cluster_corosync_quorate",
+    ];
+    loser.wait_until("a complete scrape", || {
+        let metrics = exporter.scrape();
+        assert_ne!(metrics.value("ha_cluster_corosync_quorate", &[]), Some(1.0));
+        names.map(|name| metrics.value(name, &[])) == [1.0, 1.0, 1.0, 0.0].map(Some)
+    });
+    let mut notify =
+        loser.namespace().run(|| Running::start(&mut quorate("notify --json --exec true")));
+    assert_eq!(notify.wait_for("a state", |_| true)["quorate"], "unknown");
+}
+
+#[test]
+fn a_quorum_device_that_fails() {
+    let Some(cluster) = WithQnetd::start(6000) else { return };
+    let node = &cluster.nodes[0];
+    cluster.qnetd.signal(Signal::KILL);
+    finds(node, "quorum_device", "does not vote on n1, n2");
+    measures(node, "quorate_qdevice_state", &[("node", "n1"), ("state", "not_voting")], 1.0);
+    cluster.devices[0].signal(Signal::KILL);
+    finds(node, "quorum_device", "is not alive on n1");
+}
+
+#[test]
+fn a_small_mtu_and_then_an_interface_that_is_down() {
+    if !available(&["corosync"]) {
+        return;
+    }
+    let network = Network::new(2);
+    // A token loss on a loaded machine would end the jam.
+    let config = Config::cluster(QbIpcType::Shm, 2).token(Duration::from_secs(3));
+    let [sender, receiver] =
+        &two_nodes(&network, &config, &[("knet", "udpu"), ("aes256", "none"), ("sha256", "none")]);
+    is_healthy(sender);
+    network.set_mtu(2, 1200);
+    sender.namespace().run(|| quorate("cpg send g").arg("x".repeat(8000)).output().unwrap());
+    finds(sender, "delivery", "retransmits keep growing");
+    receiver.wait_until("the receiver notices", || {
+        let output = receiver.namespace().run(|| quorate("doctor --timeout 1s").output().unwrap());
+        String::from_utf8_lossy(&output.stdout)
+            .contains("problem  delivery       a test message was not")
+    });
+    assert!(
+        sender
+            .namespace()
+            .command("ip")
+            .args(["link", "set", "eth0", "down"])
+            .status()
+            .unwrap()
+            .success()
+    );
+    measures(sender, "quorate_local_link_fault", &[("fault", "disabled")], 1.0);
+    measures(sender, "ha_cluster_corosync_ring_errors", &[], 1.0);
+    finds(sender, "links", "link 0 is disabled on this node");
+}
+
+#[test]
+fn a_node_whose_name_resolves_to_loopback() {
+    if !available(&["corosync"]) {
+        return;
+    }
+    let node = Corosync::new(&Config::cluster(QbIpcType::Shm, 2), Arc::new(Namespace::new()));
+    node.edit_config("10.9.8.1", "localhost");
+    node.edit_config("totem {", "totem {\nip_version: ipv4");
+    node.start();
+    finds(&node, "links", "loopback address 127.0.0.1");
+    finds(&node, "nodes", "the fault is on this node");
+    measures(&node, "quorate_local_link_fault", &[("fault", "loopback")], 1.0);
+    measures(&node, "quorate_node_state", &[("node", "n2"), ("state", "not_seen")], 1.0);
+}
+
+#[test]
+fn a_client_whose_name_is_truncated_inside_a_character() {
+    if !available(&["corosync", "corosync-quorumtool"]) {
+        return;
+    }
+    let (node, dir) = (Node::start(&Config::single(QbIpcType::Shm)), tempfile::tempdir().unwrap());
+    let program = dir.path().join("clusterwache-täglich");
+    symlink(quorate_tests::program("quorate"), &program).unwrap();
+    let _client = Running::start(node.corosync().namespace().command(program).arg("watch"));
+    let labels = [("program", "clusterwache-t\u{fffd}"), ("service", "votequorum")];
+    measures(node.corosync(), "quorate_ipc_connections", &labels, 1.0);
+}

@@ -1,0 +1,267 @@
+//! `quorate doctor`: what it finds wrong with a fake, and with a real corosync that is treated badly.
+
+use std::os::unix::fs::PermissionsExt;
+use std::os::unix::process::CommandExt;
+use std::process::{Command, Output};
+use std::sync::Arc;
+
+use quorate_fixtures::corosync::engine;
+use quorate_fixtures::live::{
+    Config, Corosync, Namespace, Network, QbIpcType, Signal, available, wait_until,
+};
+use serde_json::Value;
+
+use crate::command::notify::Fake;
+use crate::command::process::{Running, json_lines, quorate, service};
+use quorate_tests::live::Node;
+
+/// The report of `doctor --json`, and the exit status.
+pub(crate) struct Report {
+    findings: Vec<Value>,
+    pub(crate) exit: Option<i32>,
+}
+
+impl Report {
+    fn of(output: &Output) -> Self {
+        let [report] = &json_lines(output)[..] else { panic!("one object: {output:?}") };
+        let findings = report["findings"].as_array().expect("a list").clone();
+        assert_eq!(report["ok"], !findings.iter().any(|found| found["verdict"] == "problem"));
+        Self { findings, exit: output.status.code() }
+    }
+
+    /// Of the fake with this name.
+    pub(crate) fn of_fake(service: &str) -> Self {
+        Self::of(&quorate("doctor --json").args(["--service", service]).output().unwrap())
+    }
+
+    /// As seen from a node.
+    pub(crate) fn of_node(node: &Corosync) -> Self {
+        Self::of(&node.namespace().run(|| quorate("doctor --json").output().unwrap()))
+    }
+
+    /// The problems by name, in their order.
+    fn problems(&self) -> Vec<&str> {
+        self.with_verdict("problem")
+    }
+
+    /// Whether a check has found a problem whose text or remedy has these words.
+    pub(crate) fn has_problem(&self, check: &str, words: &str) -> bool {
+        self.findings.iter().any(|found| {
+            found["check"] == check
+                && found["verdict"] == "problem"
+                && found.to_string().contains(words)
+        })
+    }
+
+    /// Whether it reports an undecided quorum, and blames no service for its effects.
+    pub(crate) fn is_undecided(&self) -> bool {
+        self.has_problem("quorum", "undecided")
+            && !self.problems().contains(&"services")
+            && !self.findings.iter().any(|found| found.to_string().contains("overloaded"))
+    }
+
+    fn with_verdict(&self, verdict: &str) -> Vec<&str> {
+        let found = self.findings.iter().filter(|finding| finding["verdict"] == verdict);
+        found.map(|finding| finding["check"].as_str().unwrap()).collect()
+    }
+
+    /// What it says about a check, with the remedy.
+    fn text(&self, check: &str) -> String {
+        let finding = self.findings.iter().find(|finding| finding["check"] == check);
+        let finding = finding.unwrap_or_else(|| panic!("no {check} in {:?}", self.findings));
+        format!("{} -> {}", finding["what"], finding["remedy"])
+    }
+
+    fn assert(&self, exit: i32, problems: &[&str]) {
+        assert_eq!(
+            (self.exit, self.problems()),
+            (Some(exit), problems.to_vec()),
+            "{:?}",
+            self.findings
+        );
+    }
+}
+
+#[test]
+fn a_fake_that_is_well() {
+    let service = service("doctor-well");
+    let _fake = Running::serving(quorate("fake corosync").args(["--service", &service]));
+    let report = Report::of_fake(&service);
+    report.assert(0, &[]);
+    let all = ["user", "services", "quorum", "nodes", "links", "delivery", "pauses"];
+    assert_eq!(report.with_verdict("ok"), all);
+    // People see the same, a line for each.
+    let output = quorate("doctor").args(["--service", &service]).output().unwrap();
+    let text = String::from_utf8(output.stdout).unwrap();
+    assert_eq!(text.lines().count(), all.len(), "{text}");
+    assert!(text.lines().all(|line| line.starts_with("ok ")), "{text}");
+}
+
+#[test]
+fn a_fake_without_its_other_nodes() {
+    let dir = tempfile::tempdir().unwrap();
+    let script = dir.path().join("script");
+    std::fs::write(&script, "wait 1ms\npartition 1 / 2,3\n").unwrap();
+    let service = service("doctor-alone");
+    let mut fake = quorate("fake corosync");
+    let _fake = Running::serving(fake.args(["--service", &service, "--script"]).arg(script));
+    wait_until("the partition", || !Report::of_fake(&service).problems().is_empty());
+    let report = Report::of_fake(&service);
+    report.assert(1, &["quorum", "nodes", "nodes"]);
+    assert!(report.text("nodes").contains("node 2 (n2, 10.9.8.2)"), "{}", report.text("nodes"));
+}
+
+#[test]
+fn settings_for_two_nodes() {
+    for (arguments, verdict, text) in [
+        (&["--nodes", "2", "--two-node"][..], "note", "needs fencing"),
+        (&["--nodes", "2"], "note", "add a quorum device"),
+        (&["--nodes", "2", "--device-votes", "1"], "none", ""),
+        (&["--nodes", "2", "--auto-tie-breaker"], "note", "only n1 stays quorate"),
+        (&["--nodes", "3"], "none", ""),
+    ] {
+        let service = service("doctor-two");
+        let mut fake = quorate("fake corosync");
+        let _fake = Running::serving(fake.args(["--service", &service]).args(arguments));
+        let report = Report::of_fake(&service);
+        let is_told = report.with_verdict(verdict).contains(&"two_nodes");
+        assert_eq!(is_told, verdict == "note", "{arguments:?}: {:?}", report.findings);
+        assert!(!is_told || report.text("two_nodes").contains(text), "{:?}", report.findings);
+    }
+}
+
+#[test]
+fn two_nodes_with_unequal_votes() {
+    for (heavy, problems) in [(1, &["nodes"][..]), (2, &["quorum", "nodes"])] {
+        let service = service(&format!("doctor-unequal-{heavy}"));
+        let fake = Fake::with(&service, engine::Config::new([1, 2]).node_votes(heavy, 2));
+        fake.cluster.crash(2).unwrap();
+        let report = Report::of_fake(&service);
+        report.assert(1, problems);
+        let text = report.text("two_nodes");
+        assert!(text.contains(&format!("only n{heavy} stays quorate alone")), "{text}");
+    }
+}
+
+#[test]
+fn a_quorum_device() {
+    let service = service("doctor-device");
+    let mut fake = quorate("fake corosync --device-votes 1 --device-timeout 600000");
+    let _fake = Running::serving(fake.args(["--service", &service]));
+    let device = |words| {
+        let output = quorate(words).args(["--service", &service]).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+    };
+    Report::of_fake(&service).assert(1, &["quorum_device"]);
+    device("qdevice register Example");
+    assert!(Report::of_fake(&service).has_problem("quorum_device", "is not alive on n1"));
+    device("qdevice poll Example no");
+    assert!(Report::of_fake(&service).has_problem("quorum_device", "does not vote on n1"));
+    device("qdevice poll Example yes");
+    assert!(Report::of_fake(&service).with_verdict("ok").contains(&"quorum_device"));
+}
+
+#[test]
+fn no_corosync() {
+    let report = Report::of_fake(&service("doctor-none"));
+    report.assert(3, &["services"]);
+    assert!(report.text("services").contains("corosync is not running"), "{:?}", report.findings);
+}
+
+#[test]
+fn a_corosync_that_is_treated_badly() {
+    if !available(&["corosync", "corosync-quorumtool"]) {
+        return;
+    }
+    let node = Node::start(&Config::single(QbIpcType::Shm));
+    let node = node.corosync();
+    let pid = node.pid().as_raw_nonzero().to_string();
+    let report = Report::of_node(node);
+    report.assert(0, &[]);
+    assert!(report.text("process").contains(&format!("process {pid}")), "{:?}", report.findings);
+
+    let elsewhere = Namespace::new().run(|| quorate("doctor --json").output().unwrap());
+    let elsewhere = Report::of(&elsewhere);
+    elsewhere.assert(3, &["network"]);
+    assert!(elsewhere.text("network").contains(&pid), "{:?}", elsewhere.findings);
+
+    let other_memory = "mount -t tmpfs none /dev/shm && exec \"$0\" doctor --json";
+    let other_memory = node.namespace().run(|| {
+        let mut unshare = Command::new("unshare");
+        unshare.args(["--mount", "sh", "-c", other_memory, &quorate_tests::program("quorate")]);
+        unshare.output().unwrap()
+    });
+    Report::of(&other_memory).assert(1, &["shared_memory"]);
+
+    let as_nobody = as_another_user(node);
+    as_nobody.assert(1, &["user"]);
+    assert!(as_nobody.text("user").contains("uidgid"), "{:?}", as_nobody.findings);
+
+    node.signal(Signal::STOP);
+    // The signal takes effect only when the process is scheduled.
+    wait_until("it has stopped", || {
+        std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap().contains(") T ")
+    });
+    let output = node.namespace().run(|| quorate("doctor --json --timeout 0.5").output().unwrap());
+    let stopped = Report::of(&output);
+    node.signal(Signal::CONT);
+    stopped.assert(3, &["process"]);
+    assert!(stopped.text("process").contains("kill -CONT"), "{:?}", stopped.findings);
+
+    node.end(Signal::KILL);
+    let killed = Report::of_node(node);
+    assert_eq!(killed.exit, Some(3), "{:?}", killed.findings);
+    // In a container other processes may use the same shared memory, and not be visible.
+    let namespace = std::fs::read_link("/proc/self/ns/pid").unwrap();
+    if namespace.to_str() == Some("pid:[4026531836]") {
+        assert!(killed.text("leftovers").contains(&pid), "{:?}", killed.findings);
+    }
+}
+
+/// The report that a user without rights gets.
+fn as_another_user(node: &Corosync) -> Report {
+    // The directory of the build may be closed to others.
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::set_permissions(dir.path(), PermissionsExt::from_mode(0o755)).unwrap();
+    let program = dir.path().join("quorate");
+    // Written by another process: one forked by a parallel test would keep it open, and so busy.
+    let copied = Command::new("cp").arg(quorate_tests::program("quorate")).arg(&program).status();
+    assert!(copied.unwrap().success());
+    let mut command = Command::new(program);
+    command.args(["doctor", "--json"]).uid(65534).gid(65534);
+    Report::of(&node.namespace().run(|| command.output().unwrap()))
+}
+
+#[test]
+fn a_corosync_without_a_provider() {
+    if !available(&["corosync"]) {
+        return;
+    }
+    let config = Config::single(QbIpcType::Shm).without_provider();
+    let node = Corosync::new(&config, Arc::new(Namespace::new()));
+    node.start();
+    node.wait_until("nothing else is missing", || {
+        let report = Report::of_node(&node);
+        report.problems() == ["services"] && report.text("services").contains("quorum.provider")
+    });
+}
+
+#[test]
+fn two_corosyncs_that_lose_each_other() {
+    if !available(&["corosync"]) {
+        return;
+    }
+    let network = Network::new(2);
+    let config = Config::cluster(QbIpcType::Shm, 2).quorum("  two_node: 1");
+    let nodes = [1, 2].map(|node| Corosync::new(&config, Arc::clone(network.namespace(node))));
+    nodes.iter().for_each(Corosync::start);
+    nodes[0].wait_until("both are members", || Report::of_node(&nodes[0]).exit == Some(0));
+    let report = Report::of_node(&nodes[0]);
+    assert!(report.with_verdict("note").contains(&"two_nodes"), "{:?}", report.findings);
+    assert!(report.with_verdict("ok").contains(&"links"), "{:?}", report.findings);
+    network.cut(2);
+    nodes[0].wait_until("one is missing", || {
+        let report = Report::of_node(&nodes[0]);
+        report.exit == Some(1) && report.problems() == ["nodes"]
+    });
+}

@@ -1,0 +1,31 @@
+//! The command as a process: on a fake cluster of its own, against `quorate fake`, and against a real
+//! corosync if it is installed.
+
+mod admin;
+mod bad_input;
+mod broken_clusters;
+mod changing;
+mod cmap;
+mod confd;
+mod corosync;
+mod cpg;
+mod device;
+mod doctor;
+mod embedded;
+mod exporter;
+mod exporter_live;
+mod exporter_packaging;
+mod exporter_process;
+mod fake_corosync;
+mod incomplete;
+mod manual;
+mod mark;
+mod nodes;
+mod notify;
+mod outages;
+mod process;
+mod qdevice_run;
+mod reconnect;
+mod refused;
+mod released;
+mod target;

@@ -1,0 +1,112 @@
+//! Scripts written against the last release keep working.
+//!
+//! The files in `released/` come from the binary of commit b95c2f1. Add to them at a release; never
+//! change or remove a line.
+
+use std::collections::BTreeSet;
+
+use quorate_fixtures::live::wait_until;
+use serde_json::Value;
+
+use crate::command::exporter_process::{Exporter, Metrics};
+use crate::command::process::{Running, complaint, json_lines, quorate, service};
+
+#[test]
+fn subcommands_and_options() {
+    // Arguments before `--help` are parsed, but not checked for conflicts.
+    let parse = |words| quorate(words).arg("--help").output().unwrap();
+    assert_eq!(parse("status --no-such-option").status.code(), Some(2));
+    for words in include_str!("released/options.txt").lines() {
+        let output = parse(words);
+        assert!(output.status.success(), "{words}: {}", complaint(&output));
+    }
+}
+
+/// Collects the path and type of every value, and the words that scripts branch on.
+fn shape(path: &str, value: &Value, facts: &mut BTreeSet<String>) {
+    let is_word = [".check", ".event", ".flags[]", ".kind", ".order", ".state", ".type"];
+    let is_word = is_word.iter().any(|key| path.ends_with(key));
+    facts.insert(path.into());
+    match value {
+        Value::Null => {}
+        Value::Bool(_) => facts.extend([format!("{path}: boolean")]),
+        Value::Number(_) => facts.extend([format!("{path}: number")]),
+        Value::String(word) if is_word => facts.extend([format!("{path} = {word}")]),
+        Value::String(_) => facts.extend([format!("{path}: string")]),
+        Value::Array(items) => {
+            items.iter().for_each(|item| shape(&format!("{path}[]"), item, facts));
+        }
+        Value::Object(fields) => {
+            fields.iter().for_each(|(key, field)| shape(&format!("{path}.{key}"), field, facts));
+        }
+    }
+}
+
+fn shapes(lines: impl IntoIterator<Item = Value>) -> BTreeSet<String> {
+    let mut facts = BTreeSet::new();
+    for line in lines {
+        shape(line["event"].as_str().unwrap_or_default(), &line, &mut facts);
+    }
+    facts
+}
+
+fn fake_corosync(service: &str) -> Running {
+    let words = "fake corosync --head --device-votes 1 --device-timeout 600000 --service";
+    Running::serving(quorate(words).arg(service))
+}
+
+#[test]
+fn json_keys_and_exit_statuses() {
+    let (service, directory) = (service("released"), tempfile::tempdir().unwrap());
+    let socket = directory.path().join("confd");
+    let _corosync = fake_corosync(&service);
+    let mut confd = Running::start(quorate("fake confd --peer p=127.0.0.1 --unix").arg(&socket));
+    confd.line().expect("it says where it listens");
+
+    let json = |line: &str| serde_json::from_str(line).unwrap();
+    let mut streams = Vec::new();
+    for step in include_str!("released/session.txt")["$ ".len()..].split("\n$ ") {
+        let mut lines = step.lines();
+        let (words, end) = (lines.next().unwrap(), lines.next().unwrap());
+        let expected = shapes(lines.map(json));
+        let words = words.replace("SERVICE", &service).replace("SOCKET", socket.to_str().unwrap());
+        let mut command = quorate(&words);
+        command.arg("--json").env_clear().env("CONFD_HA_TOKEN", "t");
+        let Some(status) = end.strip_prefix("exit ") else {
+            let mut running = Running::start(&mut command);
+            let missing = &expected - &shapes([json(&running.line().unwrap())]);
+            streams.push((words, running, missing));
+            continue;
+        };
+        // votequorum answers a change before it takes effect.
+        wait_until(&format!("`{words}` behaves as released"), || {
+            let output = command.output().unwrap();
+            let missing = &expected - &shapes(json_lines(&output));
+            println!("{words}: {}, missing {missing:?}", output.status);
+            missing.is_empty() && output.status.code() == Some(status.parse().unwrap())
+        });
+    }
+    for (words, mut running, mut missing) in streams {
+        while !missing.is_empty() {
+            println!("{words}: waiting for {missing:?}");
+            missing = &missing - &shapes([json(&running.line().unwrap())]);
+        }
+    }
+}
+
+#[test]
+fn metric_names_types_and_labels() {
+    let released = Metrics::parse(include_str!("released/metrics.txt"));
+    assert!(released.types.len() >= 23);
+    let service = service("released-metrics");
+    let _corosync = fake_corosync(&service);
+    let exporter = Exporter::start(&format!("--service {service}"));
+    wait_until("every released metric is exported", || {
+        let now = exporter.scrape();
+        let changed = released.types.iter().find(|(name, kind)| {
+            now.types.get(*name) != Some(kind) || now.labels(name) != released.labels(name)
+        });
+        println!("missing or changed: {changed:?}");
+        changed.is_none()
+    });
+}

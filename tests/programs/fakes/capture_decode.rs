@@ -1,0 +1,312 @@
+//! The program `capture`: its reports on recordings that are sound, and on those that are not.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output};
+
+use quorate_fixtures::captures::{confd, corosync};
+use serde_json::{Value, json};
+
+fn decode(files: &[&Path]) -> Output {
+    Command::new(quorate_tests::program("capture")).arg("decode").args(files).output().unwrap()
+}
+
+fn lines(output: &Output) -> Vec<Value> {
+    let text = std::str::from_utf8(&output.stdout).unwrap();
+    text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+}
+
+fn recordings(directory: &Path) -> Vec<PathBuf> {
+    fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()).collect()
+}
+
+/// Everything that is recorded, without the closing of connections.
+fn recorded(file: &Path) -> Vec<Value> {
+    let recording: Value = serde_json::from_str(&fs::read_to_string(file).unwrap()).unwrap();
+    let messages = recording.get("messages").or_else(|| recording.get("transcript")).unwrap();
+    messages.as_array().unwrap().clone()
+}
+
+#[test]
+fn every_recording_is_a_line_per_message() {
+    let directories = recordings(corosync::directory().parent().unwrap());
+    assert_eq!(directories.len(), 6, "ConfD and five services");
+    let files: Vec<_> = directories.iter().flat_map(|directory| recordings(directory)).collect();
+    assert!(files.len() > 200, "{} recordings", files.len());
+    for file in files {
+        let output = decode(&[&file]);
+        assert_eq!(output.status.code(), Some(0), "{}", file.display());
+        assert_eq!(output.stderr, b"", "{}", file.display());
+        let lines = lines(&output);
+        let mut bytes = 0;
+        for line in &lines {
+            assert!(line["n"].is_u64() && line["conn"].is_u64(), "{line}");
+            assert!(line["dir"] == "c2s" || line["dir"] == "s2c", "{line}");
+            assert!(!line["name"].as_str().unwrap().is_empty(), "{line}");
+            assert!(line["fields"].is_object(), "{line}");
+            bytes += line["bytes"].as_u64().unwrap();
+            if line["name"] == "invalid" {
+                assert!(line["taken_for"].is_string() && !line["error"].is_null(), "{line}");
+            }
+        }
+        let recorded = recorded(&file);
+        let digits = recorded.iter().map(|message| message["hex"].as_str().unwrap().len());
+        assert_eq!(2 * bytes, u64::try_from(digits.sum::<usize>()).unwrap(), "{}", file.display());
+    }
+}
+
+#[test]
+fn what_a_client_refused_is_an_invalid_line() {
+    let file = confd::directory().join("status_atom_reply.json");
+    let output = decode(&[&file]);
+    assert_eq!(output.status.code(), Some(0));
+    let lines = lines(&output);
+    let invalid = lines.iter().find(|line| line["name"] == "invalid").unwrap();
+    assert_eq!((&invalid["taken_for"], &invalid["dir"]), (&"status_reply".into(), &"s2c".into()));
+    let file = confd::directory().join("reject_deep_nesting.json");
+    let refused = lines_of(&file).pop().unwrap();
+    assert_eq!(refused["name"], "invalid");
+    assert_eq!(
+        (&refused["error"]["field"], &refused["error"]["offset"]),
+        (&"length".into(), &0.into())
+    );
+}
+
+fn lines_of(file: &Path) -> Vec<Value> {
+    lines(&decode(&[file]))
+}
+
+/// Spoils a recording, and what `capture decode` says of that.
+fn complaint(file: &Path, spoil: impl FnOnce(&mut Value)) -> String {
+    let mut recording = serde_json::from_str(&fs::read_to_string(file).unwrap()).unwrap();
+    spoil(&mut recording);
+    complaint_about(&recording.to_string())
+}
+
+fn complaint_about(text: &str) -> String {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("spoilt.json");
+    fs::write(&file, text).unwrap();
+    let output = decode(&[&file]);
+    assert_eq!(output.status.code(), Some(1), "{text}");
+    let complaint = String::from_utf8(output.stderr).unwrap();
+    assert_eq!(complaint.lines().count(), 1, "{complaint}");
+    let said = complaint.strip_prefix(&format!("capture: {}: ", file.display()));
+    said.unwrap_or_else(|| panic!("{complaint}")).trim_end().to_owned()
+}
+
+fn flip(message: &mut Value, digit: usize, to: &str) {
+    let mut hex = message["hex"].as_str().unwrap().to_owned();
+    hex.replace_range(digit..digit + to.len(), to);
+    message["hex"] = hex.into();
+}
+
+#[test]
+fn spoilt_recordings_of_confd() {
+    let file = confd::directory().join("status_master_3_mixed.json");
+    let status = |recording: &mut Value| recording["transcript"][4].take();
+    // The length of the frame, in both directions.
+    let said = complaint(&file, |recording| {
+        let mut message = status(recording);
+        flip(&mut message, 6, "ff");
+        recording["transcript"][4] = message;
+    });
+    assert!(said.contains("message 5: frame: content at offset 4: 255 bytes needed"), "{said}");
+    let said = complaint(&file, |recording| {
+        let mut message = status(recording);
+        flip(&mut message, 0, "7f");
+        recording["transcript"][4] = message;
+    });
+    assert!(said.contains("message 5: frame: length at offset 0"), "{said}");
+    // The message is cut, and its frame says so.
+    let said = complaint(&file, |recording| {
+        let mut message = status(recording);
+        let hex = message["hex"].as_str().unwrap();
+        let half = &hex[8..hex.len() / 2 / 2 * 2];
+        message["hex"] = format!("{:08x}{half}", half.len() / 2).into();
+        recording["transcript"][4] = message;
+    });
+    assert!(said.contains("message 5: status: address at offset"), "{said}");
+    assert!(said.contains("bytes needed"), "{said}");
+}
+
+#[test]
+fn spoilt_recordings_of_corosync() {
+    let file = corosync::directory().join("single-shm.json");
+    let messages = recorded(&file);
+    let event = messages.iter().position(|message| message["channel"] == "event").unwrap();
+    let number = &messages[event]["n"];
+    // The size in the header; a message that ends early.
+    let said = complaint(&file, |recording| flip(&mut recording["messages"][event], 16, "ff"));
+    assert!(
+        said.contains(&format!("message {number}: ")) && said.contains("size at offset 8"),
+        "{said}"
+    );
+    let said = complaint(&file, |recording| {
+        let message = &mut recording["messages"][event];
+        let hex = message["hex"].as_str().unwrap();
+        message["hex"] = hex[..40].into();
+    });
+    assert!(said.contains(&format!("message {number}: ")) && said.contains("offset"), "{said}");
+}
+
+#[test]
+fn files_that_are_no_recordings() {
+    let said = complaint_about("{\"scenario\": ");
+    assert!(said.contains("not a capture") && said.contains("line 1"), "{said}");
+    let said = complaint_about("[1, 2]");
+    assert!(said.contains("not a capture"), "{said}");
+    let said = complaint_about("{}");
+    assert!(said.contains("missing field"), "{said}");
+    let missing = decode(&[Path::new("/nonexistent/capture.json")]);
+    assert_eq!(missing.status.code(), Some(1));
+    assert!(String::from_utf8_lossy(&missing.stderr).contains("/nonexistent/capture.json"));
+
+    let confd = confd::directory().join("benone_ok.json");
+    let corosync = corosync::directory().join("single-shm.json");
+    for (file, list, number) in [(&confd, "transcript", 3), (&corosync, "messages", 2)] {
+        for (key, wrong, expected) in [
+            ("hex", Value::Null, "missing field `hex`"),
+            ("hex", "00zz".into(), "hex: no hexadecimal digits at offset 1"),
+            ("hex", "000".into(), "hex: half a byte at offset 1"),
+            ("dir", "sideways".into(), "unknown variant `sideways`"),
+        ] {
+            let said = complaint(file, |recording| {
+                let message = recording[list][2].as_object_mut().unwrap();
+                match wrong {
+                    Value::Null => drop(message.remove(key)),
+                    wrong => message[key] = wrong,
+                }
+            });
+            let number = format!("message {number}: ");
+            assert!(said.contains(&number) && said.contains(expected), "{said}");
+        }
+    }
+    let said = complaint(&corosync, |recording| {
+        recording["messages"][2]["channel"] = "telepathy".into();
+    });
+    assert!(said.contains("message 2: unknown variant `telepathy`"), "{said}");
+    for key in ["transcript", "scenario"] {
+        let said = complaint(&confd, |recording| {
+            recording.as_object_mut().unwrap().remove(key);
+        });
+        assert!(said.contains(&format!("missing field `{key}`")), "{said}");
+    }
+}
+
+#[test]
+fn several_files_and_the_first_that_is_spoilt() {
+    let good = confd::directory().join("benone_ok.json");
+    let both = decode(&[&good, &corosync::directory().join("single-socket.json")]);
+    assert_eq!(both.status.code(), Some(0));
+    assert!(lines(&both).len() > 50);
+    let dir = tempfile::tempdir().unwrap();
+    let bad = dir.path().join("bad.json");
+    fs::write(&bad, "{}").unwrap();
+    let output = decode(&[&good, &bad]);
+    assert_eq!(output.status.code(), Some(1));
+    assert_eq!(lines(&output), lines_of(&good));
+}
+
+#[test]
+fn fields_are_those_that_the_c_clients_sent_and_received() {
+    for (file, number, name, field, value) in [
+        ("cfg/c-client", 5, "GET_NODE_ADDRS", "addresses", json!(["127.0.0.1"])),
+        ("cmap/c-client", 2, "SET", "value", json!(-1)),
+        ("cmap/c-client", 8, "SET", "value", json!(1_u64 << 60)),
+        ("cmap/c-client", 25, "GET", "value", json!("text")),
+        ("cmap/c-client", 56, "NOTIFY_CALLBACK", "new", json!({ "type": 9, "value": 1.5 })),
+        ("cpg/c-client-cpg-shm", 2, "JOIN", "group", json!("spygroup")),
+        ("cpg/c-client-cpg-shm", 7, "DELIVER_CALLBACK", "payload", json!("hello world")),
+        ("quorum/c-client", 7, "V1_QUORUM_NOTIFICATION", "members", json!([1])),
+    ] {
+        let file = corosync::directory().with_file_name(file).with_extension("json");
+        let line = &lines_of(&file)[number];
+        assert_eq!((&line["name"], &line["fields"][field]), (&json!(name), &value), "{line}");
+    }
+}
+
+/// A request with id 0 and no body exists in two services.
+#[test]
+fn an_ambiguous_service_has_to_be_named() {
+    let request = recorded(&corosync::directory().with_file_name("cfg/single-shm.json")).remove(0);
+    let unnamed = json!({ "messages": [request] }).to_string();
+    let said = complaint_about(&unnamed);
+    assert!(said.ends_with("cfg or quorum; choose one with --service"), "{said}");
+    let said = complaint_about(&json!({ "service": "cgp", "messages": [request] }).to_string());
+    assert!(said.contains("unknown service \"cgp\""), "{said}");
+
+    let file = tempfile::NamedTempFile::new().unwrap();
+    for (service, name) in [("cfg", "RINGSTATUSGET"), ("quorum", "GETQUORATE")] {
+        fs::write(&file, &unnamed).unwrap();
+        let output = decode(&[file.path(), "--service".as_ref(), service.as_ref()]);
+        assert_eq!(lines(&output)[0]["name"], name);
+        fs::write(&file, json!({ "service": service, "messages": [request] }).to_string()).unwrap();
+        assert_eq!(lines_of(file.path())[0]["name"], name);
+    }
+}
+
+#[test]
+fn each_connection_has_its_own_service() {
+    let handshake = &recorded(&corosync::directory().join("single-shm.json"))[..2];
+    let (mut messages, mut expected) = (Vec::new(), Vec::new());
+    for (connection, service) in [(1, "quorum"), (2, "cfg")] {
+        let file = corosync::directory().with_file_name(service).join("single-shm.json");
+        messages.extend_from_slice(handshake);
+        messages.extend(recorded(&file));
+        let line = |line: &Value| json!([connection, line["name"], line["fields"]]);
+        expected.extend(lines_of(&file).iter().map(line));
+    }
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, json!({ "messages": messages }).to_string()).unwrap();
+    let mut lines = lines_of(file.path());
+    lines.retain(|line| !line["name"].as_str().unwrap().starts_with("authenticate"));
+    let line = |line: &Value| json!([line["conn"], line["name"], line["fields"]]);
+    assert_eq!(lines.iter().map(line).collect::<Vec<_>>(), expected);
+
+    let said = corosync::Capture::load(file.path()).unwrap().service().unwrap_err().to_string();
+    assert!(said.ends_with("different services, cfg or quorum; split it by service"), "{said}");
+}
+
+#[test]
+fn every_shipped_capture_has_the_service_of_its_directory() {
+    for service in ["votequorum", "cpg", "quorum", "cmap", "cfg"] {
+        for capture in corosync::of_service(service).unwrap() {
+            assert_eq!(capture.service().unwrap().as_str(), service, "{}", capture.name);
+        }
+    }
+}
+
+#[test]
+fn endless_input_stops_at_a_limit() {
+    let said = String::from_utf8(decode(&[Path::new("/dev/zero")]).stderr).unwrap();
+    assert!(said.starts_with("capture: /dev/zero: larger than 128 MiB"), "{said}");
+}
+
+#[test]
+fn a_byte_order_mark_is_skipped() {
+    let marked = tempfile::NamedTempFile::new().unwrap();
+    for file in
+        [confd::directory().join("benone_ok.json"), corosync::directory().join("single-shm.json")]
+    {
+        fs::write(&marked, format!("\u{feff}{}", fs::read_to_string(&file).unwrap())).unwrap();
+        assert_eq!(decode(&[marked.path()]), decode(&[&file]));
+    }
+}
+
+/// Commit b95c2f1 wrote these files, with `capture record` and `capture decode`. Never regenerate them.
+#[test]
+fn captures_of_the_last_release_open_whole() {
+    let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("programs/fakes/released");
+    let output = decode(&[&released.join("votequorum.json")]);
+    let expected = fs::read_to_string(released.join("votequorum.decoded")).unwrap();
+    assert_eq!(String::from_utf8_lossy(&output.stdout), expected);
+    for service in ["votequorum", "cmap"] {
+        let file = released.join(service).with_extension("json");
+        let capture = corosync::Capture::load(&file).unwrap();
+        assert_eq!(capture.service().unwrap().as_str(), service);
+        assert_eq!(capture.decode().unwrap().len(), recorded(&file).len());
+        let written: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
+        assert_eq!(serde_json::to_value(&capture).unwrap(), written);
+    }
+}

@@ -1,0 +1,317 @@
+//! The program `capture`, playing the daemon's side of a recording to a client.
+
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::TcpStream;
+use std::os::unix::net::UnixStream;
+use std::path::Path;
+use std::process::{Child, ChildStdout, Command, ExitStatus, Stdio};
+
+use quorate_fixtures::captures::{
+    Direction,
+    confd::{self, Capture},
+    corosync,
+};
+
+/// `capture replay`, which has said that it serves.
+struct Replay {
+    child: Child,
+    stdout: BufReader<ChildStdout>,
+    place: String,
+}
+
+impl Replay {
+    fn start(file: &Path, args: &[&str]) -> Self {
+        let mut command = Command::new(quorate_tests::program("capture"));
+        command.arg("replay").arg(file).args(args);
+        let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        let mut stdout = BufReader::new(child.stdout.take().unwrap());
+        let mut said = String::new();
+        stdout.read_line(&mut said).unwrap();
+        let place = said.trim().rsplit(' ').next().unwrap().to_owned();
+        assert!(said.starts_with("serving "), "{said:?}");
+        Self { child, stdout, place }
+    }
+
+    /// How it ended, and what it complained of.
+    fn end(mut self) -> (ExitStatus, String) {
+        let mut complaint = String::new();
+        self.child.stderr.take().unwrap().read_to_string(&mut complaint).unwrap();
+        let status = self.child.wait().unwrap();
+        assert_eq!(self.stdout.read_line(&mut String::new()).unwrap(), 0, "it says nothing more");
+        (status, complaint)
+    }
+}
+
+fn confd(scenario: &str) -> (std::path::PathBuf, Capture) {
+    let file = confd::directory().join(format!("{scenario}.json"));
+    let capture = Capture::load(&file).unwrap();
+    (file, capture)
+}
+
+trait Stream: Read + Write {}
+
+impl<S: Read + Write> Stream for S {}
+
+/// Does what the recorded client did, but for what `change` makes of each thing it sends. Gives up
+/// when the daemon does.
+fn act(
+    capture: &Capture,
+    mut connect: impl FnMut() -> Box<dyn Stream>,
+    mut change: impl FnMut(usize, Vec<u8>) -> Vec<u8>,
+) -> std::io::Result<()> {
+    let mut connections: Vec<(u32, Box<dyn Stream>)> = Vec::new();
+    for (index, chunk) in capture.transcript.iter().enumerate() {
+        if !connections.iter().any(|(number, _)| *number == chunk.conn) {
+            connections.push((chunk.conn, connect()));
+        }
+        let (_, stream) = connections.iter_mut().find(|(number, _)| *number == chunk.conn).unwrap();
+        match chunk.dir {
+            Direction::ClientToServer => {
+                stream.write_all(&change(index, chunk.bytes.clone()))?;
+            }
+            _ if chunk.bytes.is_empty() => assert_eq!(stream.read(&mut [0])?, 0),
+            _ => {
+                let mut bytes = vec![0; chunk.bytes.len()];
+                stream.read_exact(&mut bytes)?;
+                assert_eq!(bytes, chunk.bytes);
+            }
+        }
+    }
+    Ok(())
+}
+
+fn tcp(place: &str) -> Box<dyn Stream> {
+    Box::new(TcpStream::connect(place).unwrap())
+}
+
+#[test]
+fn clients_of_confd_that_send_what_was_recorded() {
+    for scenario in [
+        "bemaster_buf",
+        "second_connect_replaces_first",
+        "example_ctrl",
+        "access_ok",
+        "access_denied",
+        "notif_sync",
+        "notif_ha_heartbeat",
+        "econfd_beslave",
+        "status_256_nodes_overflows",
+        "connect_single_byte_13",
+        "nodeid_qname_long_atom",
+        "notif_unix_socket",
+    ] {
+        let (file, capture) = confd(scenario);
+        let replay = Replay::start(&file, &["--listen", "127.0.0.1:0"]);
+        let place = replay.place.clone();
+        act(&capture, || tcp(&place), |_, bytes| bytes).unwrap();
+        let (status, complaint) = replay.end();
+        assert!(status.success(), "{scenario}: {complaint}");
+    }
+}
+
+#[test]
+fn over_ipv6_and_a_unix_socket() {
+    let (file, capture) = confd("notif_unix_socket");
+    let replay = Replay::start(&file, &["--listen", "[::1]:0"]);
+    let place = replay.place.clone();
+    act(&capture, || tcp(&place), |_, bytes| bytes).unwrap();
+    assert!(replay.end().0.success());
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("ipc");
+    let replay = Replay::start(&file, &["--unix", path.to_str().unwrap()]);
+    assert_eq!(replay.place, path.to_str().unwrap());
+    act(&capture, || Box::new(UnixStream::connect(&path).unwrap()), |_, bytes| bytes).unwrap();
+    assert!(replay.end().0.success());
+    assert!(!path.exists());
+}
+
+#[test]
+fn versions_of_the_handshake_are_not_compared() {
+    let (file, capture) = confd("bemaster_buf");
+    let replay = Replay::start(&file, &["--listen", "127.0.0.1:0"]);
+    let place = replay.place.clone();
+    let newer = |index, bytes: Vec<u8>| match index {
+        0 => vec![17, 0, 87, 8, 7, 0, 0, 60, 18],
+        _ => bytes,
+    };
+    act(&capture, || tcp(&place), newer).unwrap();
+    let (status, complaint) = replay.end();
+    assert!(status.success(), "{complaint}");
+}
+
+#[test]
+fn what_the_erlang_client_sent_may_be_written_as_libconfd_does() {
+    let (file, capture) = confd("econfd_notif_heartbeat");
+    let replay = Replay::start(&file, &["--listen", "127.0.0.1:0"]);
+    let place = replay.place.clone();
+    let undefined = |bytes: Vec<u8>| {
+        let at = bytes.windows(3).position(|window| window == b"d\0\x09").unwrap();
+        let term = [&bytes[4..at], b"w\x09", &bytes[at + 3..]].concat();
+        [&u32::try_from(term.len()).unwrap().to_be_bytes(), &term[..]].concat()
+    };
+    let libconfds = |index, bytes| if index == 2 { undefined(bytes) } else { bytes };
+    act(&capture, || tcp(&place), libconfds).unwrap();
+    let (status, complaint) = replay.end();
+    assert!(status.success(), "{complaint}");
+}
+
+#[test]
+fn clients_of_confd_that_send_something_else() {
+    let replace = |from: &'static [u8], to: &'static [u8]| {
+        move |bytes: Vec<u8>| {
+            let at = bytes.windows(from.len()).position(|window| window == from).unwrap();
+            [&bytes[..at], to, &bytes[at + from.len()..]].concat()
+        }
+    };
+    type Change = Box<dyn Fn(Vec<u8>) -> Vec<u8>>;
+    let cases: [(&str, usize, Change, &str); 11] = [
+        // Another client, another token, another name, a name of another length.
+        (
+            "bemaster_buf",
+            0,
+            Box::new(replace(&[17], &[5])),
+            "message 1: client differs: recorded \"HA\", received \"CDB\"",
+        ),
+        (
+            "bemaster_buf",
+            2,
+            Box::new(replace(b"tok", b"tak")),
+            "message 3: token differs: recorded \"tok\", received \"tak\"",
+        ),
+        (
+            "bemaster_buf",
+            3,
+            Box::new(replace(b"node0", b"node9")),
+            "message 4: node differs: recorded \"node0\", received \"node9\"",
+        ),
+        (
+            "bemaster_buf",
+            3,
+            Box::new(|_| b"\0\0\0\x0b\x83h\x02a\x01m\0\0\0\x01n".to_vec()),
+            "message 4: node differs: recorded \"node0\", received \"n\"",
+        ),
+        // Another order, no order at all, half of one.
+        (
+            "bemaster_buf",
+            3,
+            Box::new(|_| b"\0\0\0\x05\x83h\x01a\x03".to_vec()),
+            "message 4: message differs: recorded be-primary, received be-none",
+        ),
+        (
+            "bemaster_buf",
+            3,
+            Box::new(|_| b"\0\0\0\x02\x83\x50".to_vec()),
+            "message 4: order differs: recorded be-primary",
+        ),
+        // A part of a node, the mask of a subscription, the proof of a secret.
+        (
+            "beslave_wait_ok_ipv4",
+            3,
+            Box::new(replace(b"a\x0aa\0a\0a\x01", b"a\x0aa\0a\0a\x02")),
+            "message 4: primary.addr differs: recorded \"10.0.0.1\", received \"10.0.0.2\"",
+        ),
+        (
+            "notif_ha_only",
+            2,
+            Box::new(replace(b"a\x40", b"a\x41")),
+            "message 3: mask differs: recorded 64, received 65",
+        ),
+        (
+            "access_ok",
+            2,
+            Box::new(replace(&[0x2b, 0xf0], &[0x2b, 0xf1])),
+            "message 3: digest differs",
+        ),
+        // The same order, in bytes that neither library writes.
+        (
+            "bemaster_int32",
+            3,
+            Box::new(|_| b"\0\0\0\x0a\x83h\x02a\x01b\0\0\0\x07".to_vec()),
+            "byte 3 differs",
+        ),
+        // The same subscription, as the Erlang client would write it.
+        (
+            "notif_ha_only",
+            2,
+            Box::new(|_| b"\0\0\0\x17\x83h\x05a\x40a\0a\0d\0\x09undefineda\0".to_vec()),
+            "byte 3 differs",
+        ),
+    ];
+    for (scenario, which, change, expected) in cases {
+        let (file, capture) = confd(scenario);
+        let replay = Replay::start(&file, &["--listen", "127.0.0.1:0"]);
+        let place = replay.place.clone();
+        // The daemon hangs up, wherever the client is then.
+        let _ended = act(
+            &capture,
+            || tcp(&place),
+            |index, bytes| match index == which {
+                true => change(bytes),
+                false => bytes,
+            },
+        );
+        let (status, complaint) = replay.end();
+        assert_eq!(status.code(), Some(1), "{scenario}: {expected}");
+        assert!(complaint.contains(expected), "{scenario}: {complaint}");
+    }
+}
+
+#[test]
+fn clients_of_confd_that_say_too_little_or_too_much() {
+    let (file, capture) = confd("bemaster_buf");
+    let replay = Replay::start(&file, &["--listen", "127.0.0.1:0"]);
+    let mut stream = TcpStream::connect(&replay.place).unwrap();
+    stream.write_all(&capture.transcript[0].bytes).unwrap();
+    stream.read_exact(&mut [0; 9]).unwrap();
+    drop(stream);
+    let (status, complaint) = replay.end();
+    assert_eq!(status.code(), Some(1));
+    assert!(complaint.contains("message 3: the client has closed the connection"), "{complaint}");
+
+    let replay = Replay::start(&file, &["--listen", "127.0.0.1:0"]);
+    let place = replay.place.clone();
+    let last = capture.transcript.iter().rposition(|chunk| chunk.dir == Direction::ClientToServer);
+    let twice = |index, bytes: Vec<u8>| match Some(index) == last {
+        true => [bytes.clone(), bytes].concat(),
+        false => bytes,
+    };
+    act(&capture, || tcp(&place), twice).unwrap();
+    let (status, complaint) = replay.end();
+    assert_eq!(status.code(), Some(1));
+    assert!(complaint.contains("more than was recorded: status (00000005"), "{complaint}");
+}
+
+/// The start of a recording of corosync: the handshake, one question and its answer.
+fn one_question(name: &str) -> (tempfile::TempDir, std::path::PathBuf) {
+    let text = std::fs::read_to_string(corosync::directory().join(name)).unwrap();
+    let mut recording: serde_json::Value = serde_json::from_str(&text).unwrap();
+    let messages = recording["messages"].as_array_mut().unwrap();
+    let answer = messages.iter().position(|message| message["channel"] == "response").unwrap();
+    messages.truncate(answer + 1);
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join(name);
+    std::fs::write(&file, recording.to_string()).unwrap();
+    (dir, file)
+}
+
+#[tokio::test]
+async fn clients_of_corosync() {
+    let uid = rustix::process::geteuid().as_raw();
+    for name in ["single-shm.json", "single-socket.json"] {
+        let (_dir, file) = one_question(name);
+        for (node, differs) in [(1, None), (2, Some("nodeid differs: recorded 1, received 2"))] {
+            let service = format!("quorate-capture-{}-{node}-{name}", std::process::id());
+            let replay = Replay::start(&file, &["--service", &service]);
+            let options = votequorum::Builder::new().service(&service).server_uids([uid]);
+            let client = options.connect().await.unwrap();
+            let answer = client.get_info(node).await;
+            assert_eq!(answer.is_ok(), differs.is_none(), "{answer:?}");
+            drop(client);
+            // The client leaves when its tasks have ended.
+            let ended = tokio::task::spawn_blocking(|| replay.end());
+            let (status, complaint) = ended.await.unwrap();
+            assert_eq!(status.success(), differs.is_none(), "{complaint}");
+            assert!(complaint.contains(differs.unwrap_or_default()), "{complaint}");
+        }
+    }
+}

@@ -1,0 +1,12 @@
+//! The binaries of the fixtures, and the fakes beside corosync and its tools.
+
+mod capture_decode;
+mod capture_replay;
+mod confd_command;
+mod engine_against_daemons;
+mod fake_confd;
+mod fake_confd_cluster;
+mod fake_corosync;
+mod live;
+mod restarts;
+mod tools;

@@ -1,0 +1,5 @@
+//! Tests that start processes: the command, the binaries of the fixtures, and programs on libqb.
+
+mod command;
+mod fakes;
+mod libqb;

@@ -1,6 +1,0 @@
-//! Checks of the repository's files: documents, manifests and dependencies between crates.
-
-mod arrows;
-mod documents;
-mod packages;
-mod reliability;

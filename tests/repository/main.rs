@@ -1,0 +1,6 @@
+//! Checks of the repository's files: documents, manifests and dependencies between crates.
+
+mod arrows;
+mod documents;
+mod migration;
+mod packages;

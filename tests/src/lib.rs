@@ -1,0 +1,25 @@
+//! The harness that the integration tests share.
+#![expect(
+    missing_docs,
+    clippy::missing_panics_doc,
+    reason = "it fails a test by panicking, and is not published"
+)]
+
+pub mod event_loop;
+pub mod fake;
+pub mod live;
+pub mod loopback;
+mod programs;
+pub mod random;
+pub mod sleeper;
+pub mod thorough;
+pub mod watched;
+
+use std::path::Path;
+
+pub use programs::{program, programs};
+
+/// Returns the root of the repository.
+pub fn root() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("this package is a subdirectory")
+}

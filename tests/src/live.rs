@@ -1,0 +1,227 @@
+//! Real corosync daemons, each in a network namespace of its own.
+
+use std::collections::BTreeMap;
+use std::ops::Deref;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_fixtures::live::{Config, Corosync, Namespace, Network, QbIpcType, available};
+use tokio::runtime;
+use votequorum::{Event, SocketNamespace, TrackFlags};
+
+/// A test that takes longer hangs. The largest take half a minute on an idle machine.
+const FOR_EVER: Duration = Duration::from_secs(900);
+
+/// The token timeout of a cluster: long enough for several clusters on two processors.
+pub const TOKEN: Duration = Duration::from_secs(1);
+
+/// A real corosync, and clients that run in its namespace; ended when this is dropped.
+#[derive(Debug)]
+pub struct Node(Corosync);
+
+impl Deref for Node {
+    type Target = Corosync;
+
+    fn deref(&self) -> &Corosync {
+        &self.0
+    }
+}
+
+impl Node {
+    /// Starts a daemon in a namespace of its own, and waits until it is up.
+    pub fn start(config: &Config) -> Self {
+        let node = Self::new(config, Arc::new(Namespace::new()));
+        node.restart();
+        node
+    }
+
+    /// Creates a node whose daemon is not running yet.
+    pub fn new(config: &Config, namespace: Arc<Namespace>) -> Self {
+        Self(Corosync::new(config, namespace))
+    }
+
+    /// Starts the daemon without waiting for it.
+    pub fn spawn(&self) {
+        self.0.start();
+    }
+
+    /// Starts the daemon again, and waits until it is up.
+    pub fn restart(&self) {
+        self.spawn();
+        self.wait_for(|members| members > 0);
+    }
+
+    /// Waits until the ring has `count` members, and is quorate unless that takes a quorum device.
+    pub fn wait_for_members(&self, count: usize) {
+        self.wait_for(|members| members == count);
+    }
+
+    /// A daemon accepts clients before its first membership has formed.
+    fn wait_for(&self, is_complete: impl Fn(usize) -> bool) {
+        self.wait_until("the node is up", || {
+            let (members, quorate) = self.run(async || self.membership().await.unwrap_or_default());
+            is_complete(members) && (quorate || self.config().has_qdevice())
+        });
+    }
+
+    async fn membership(&self) -> Result<(usize, bool), votequorum::Error> {
+        let client = self.options().connect().await?;
+        let mut now = client.track(TrackFlags::CURRENT, 0).await?;
+        let (mut members, mut quorate) = (0, false);
+        while let Some(event) = now.next().await {
+            match event? {
+                Event::Nodelist(nodelist) => members = nodelist.nodes.len(),
+                Event::Quorum(quorum) => quorate = quorum.quorate,
+                _ => {}
+            }
+        }
+        Ok((members, quorate))
+    }
+
+    /// How to connect to this node's votequorum, from within its namespace.
+    pub fn options(&self) -> votequorum::Builder {
+        let builder = votequorum::Builder::new();
+        if !self.config().uses_filesystem_sockets() {
+            return builder;
+        }
+        let dir = format!("/proc/{}/root/tmp", self.pid().as_raw_nonzero());
+        builder.namespace(SocketNamespace::Directory(dir.into()))
+    }
+
+    /// Returns a reference value and the result of a query, both from the same state of the cluster.
+    ///
+    /// On a busy machine a ring or link may break at any time. So this repeats until `reference`
+    /// returns the same `Some` before and after the query.
+    pub fn when_stable<R: PartialEq, T: Send>(
+        &self,
+        reference: impl Fn() -> Option<R>,
+        query: impl AsyncFn() -> T + Sync,
+    ) -> (R, T) {
+        let mut pair = None;
+        self.0.wait_until("the cluster is stable in the expected state", || {
+            pair = reference().map(|before| (before, self.run(async || query().await)));
+            pair.as_ref().is_some_and(|(before, _)| reference().as_ref() == Some(before))
+        });
+        pair.expect("the wait has ended")
+    }
+
+    /// The daemon itself.
+    pub fn corosync(&self) -> &Corosync {
+        &self.0
+    }
+
+    /// Runs a future on a single-threaded runtime in the node's namespace.
+    pub fn run<T: Send>(&self, future: impl AsyncFnOnce() -> T + Send) -> T {
+        self.run_on(runtime::Builder::new_current_thread(), future)
+    }
+
+    /// Runs a future on a multi-threaded runtime in the node's namespace.
+    pub fn run_multi_thread<T: Send>(&self, future: impl AsyncFnOnce() -> T + Send) -> T {
+        let namespace = Arc::clone(self.namespace());
+        let mut builder = runtime::Builder::new_multi_thread();
+        builder.on_thread_start(move || namespace.enter());
+        self.run_on(builder, future)
+    }
+
+    fn run_on<T: Send>(
+        &self,
+        mut builder: runtime::Builder,
+        future: impl AsyncFnOnce() -> T + Send,
+    ) -> T {
+        self.namespace().run(move || {
+            builder.enable_all().build().expect("a runtime can be built").block_on(async {
+                tokio::time::timeout(FOR_EVER, future()).await.expect("it does not hang")
+            })
+        })
+    }
+
+    /// What a program of corosync prints in the node's namespace.
+    pub fn tool(&self, program: &str, arguments: &[&str]) -> String {
+        let output = self.0.namespace().command(program).args(arguments).output();
+        String::from_utf8_lossy(&output.expect("it is installed").stdout).into_owned()
+    }
+
+    /// The lines `name: value` of what a program of corosync prints.
+    pub fn fields(&self, program: &str, arguments: &[&str]) -> BTreeMap<String, String> {
+        let text = self.tool(program, arguments);
+        let fields = text.lines().filter_map(|line| line.split_once(':'));
+        fields.map(|(name, value)| (name.trim().to_owned(), value.trim().to_owned())).collect()
+    }
+}
+
+/// Nodes that reach each other over a bridge of their own.
+#[derive(Debug)]
+pub struct Cluster {
+    pub nodes: Vec<Node>,
+    network: Option<Network>,
+}
+
+impl Cluster {
+    /// Starts `count` nodes, with ids from 1 on, and waits until all are members.
+    pub fn start(count: usize, qb_ipc_type: QbIpcType) -> Self {
+        Self::start_with(count, qb_ipc_type, |config| config)
+    }
+
+    /// Like [`start`](Self::start), with a configuration changed by `adapt`.
+    pub fn start_with(
+        count: usize,
+        qb_ipc_type: QbIpcType,
+        adapt: impl FnOnce(Config) -> Config,
+    ) -> Self {
+        let network = Network::new(count);
+        let config = adapt(Config::cluster(qb_ipc_type, count).token(TOKEN));
+        let node = |id| Node::new(&config, Arc::clone(network.namespace(id)));
+        let nodes: Vec<_> = (1..=count).map(node).collect();
+        nodes.iter().for_each(Node::spawn);
+        nodes.iter().for_each(|node| node.wait_for_members(count));
+        Self { nodes, network: Some(network) }
+    }
+
+    /// A cluster of one node, without a network.
+    pub fn single(config: &Config) -> Self {
+        Self { nodes: vec![Node::start(config)], network: None }
+    }
+
+    pub fn node(&self, id: usize) -> &Node {
+        &self.nodes[id - 1]
+    }
+
+    /// What is between the nodes.
+    pub fn network(&self) -> &Network {
+        self.network.as_ref().expect("there are several nodes")
+    }
+}
+
+/// Returns whether real daemons can be started. Prints `SKIPPED` if not, or fails if they are required.
+pub fn has_corosync() -> bool {
+    available(&["corosync", "corosync-quorumtool", "corosync-cmapctl", "corosync-cfgtool"])
+}
+
+/// Runs a case over both transports at the same time, if real daemons can be started here.
+pub fn over_both_transports(case: impl Fn(QbIpcType) + Sync) {
+    if has_corosync() {
+        for_both_transports(case);
+    }
+}
+
+/// Runs a case over both transports at the same time.
+pub fn for_both_transports(case: impl Fn(QbIpcType) + Sync) {
+    std::thread::scope(|scope| {
+        let case = &case;
+        let cases = [QbIpcType::Shm, QbIpcType::Socket].map(|qb_ipc_type| {
+            let thread = scope.spawn(move || case(qb_ipc_type));
+            (qb_ipc_type, thread)
+        });
+        for (qb_ipc_type, case) in cases {
+            if let Err(panic) = case.join() {
+                eprintln!("over {qb_ipc_type:?}");
+                std::panic::resume_unwind(panic);
+            }
+        }
+    });
+}
+
+/// Runs a case on a single node, over both transports.
+pub fn on_live_nodes(case: impl Fn(&Node) + Sync) {
+    over_both_transports(|qb_ipc_type| case(&Node::start(&Config::single(qb_ipc_type))));
+}
