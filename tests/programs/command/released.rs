@@ -1,7 +1,7 @@
-//! Scripts written against the last release keep working.
+//! Scripts written against a release keep working.
 //!
-//! The files in `released/` come from the binary of commit b95c2f1. Add to them at a release; never
-//! change or remove a line.
+//! The files in `released/` come from the binaries of b95c2f1 and, where named so, 232b1cbe;
+//! `options.txt` has both. Add to them at a release; never change or remove a line.
 
 use std::collections::BTreeSet;
 
@@ -56,8 +56,17 @@ fn fake_corosync(service: &str) -> Running {
 }
 
 #[test]
-fn json_keys_and_exit_statuses() {
-    let (service, directory) = (service("released"), tempfile::tempdir().unwrap());
+fn json_keys_and_exit_statuses_of_b95c2f1() {
+    replay("b95c2f1", include_str!("released/session.txt"));
+}
+
+#[test]
+fn json_keys_and_exit_statuses_of_232b1cbe() {
+    replay("232b1cbe", include_str!("released/session-232b1cbe.txt"));
+}
+
+fn replay(release: &str, session: &str) {
+    let (service, directory) = (service(release), tempfile::tempdir().unwrap());
     let socket = directory.path().join("confd");
     let _corosync = fake_corosync(&service);
     let mut confd = Running::start(quorate("fake confd --peer p=127.0.0.1 --unix").arg(&socket));
@@ -65,7 +74,7 @@ fn json_keys_and_exit_statuses() {
 
     let json = |line: &str| serde_json::from_str(line).unwrap();
     let mut streams = Vec::new();
-    for step in include_str!("released/session.txt")["$ ".len()..].split("\n$ ") {
+    for step in session["$ ".len()..].split("\n$ ") {
         let mut lines = step.lines();
         let (words, end) = (lines.next().unwrap(), lines.next().unwrap());
         let expected = shapes(lines.map(json));
@@ -96,15 +105,19 @@ fn json_keys_and_exit_statuses() {
 
 #[test]
 fn metric_names_types_and_labels() {
-    let released = Metrics::parse(include_str!("released/metrics.txt"));
-    assert!(released.types.len() >= 23);
+    let released =
+        [include_str!("released/metrics.txt"), include_str!("released/metrics-232b1cbe.txt")];
+    let released = released.map(Metrics::parse);
+    assert_eq!(released.each_ref().map(|metrics| metrics.types.len()), [23, 31]);
     let service = service("released-metrics");
     let _corosync = fake_corosync(&service);
     let exporter = Exporter::start(&format!("--service {service}"));
     wait_until("every released metric is exported", || {
         let now = exporter.scrape();
-        let changed = released.types.iter().find(|(name, kind)| {
-            now.types.get(*name) != Some(kind) || now.labels(name) != released.labels(name)
+        let changed = released.iter().find_map(|released| {
+            released.types.iter().find(|(name, kind)| {
+                now.types.get(*name) != Some(kind) || now.labels(name) != released.labels(name)
+            })
         });
         println!("missing or changed: {changed:?}");
         changed.is_none()

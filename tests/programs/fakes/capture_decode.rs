@@ -294,15 +294,18 @@ fn a_byte_order_mark_is_skipped() {
     }
 }
 
-/// Commit b95c2f1 wrote these files, with `capture record` and `capture decode`. Never regenerate them.
+/// `capture record` and `capture decode` wrote these files: those of 232b1cbe wrote `named.*`, and
+/// those of b95c2f1 the others. Never regenerate them.
 #[test]
-fn captures_of_the_last_release_open_whole() {
+fn captures_of_releases_open_whole() {
     let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("programs/fakes/released");
-    let output = decode(&[&released.join("votequorum.json")]);
-    let expected = fs::read_to_string(released.join("votequorum.decoded")).unwrap();
-    assert_eq!(String::from_utf8_lossy(&output.stdout), expected);
-    for service in ["votequorum", "cmap"] {
-        let file = released.join(service).with_extension("json");
+    for name in ["votequorum", "named"] {
+        let output = decode(&[&released.join(name).with_extension("json")]);
+        let expected = fs::read_to_string(released.join(name).with_extension("decoded")).unwrap();
+        assert_eq!(String::from_utf8_lossy(&output.stdout), expected);
+    }
+    for (name, service) in [("votequorum", "votequorum"), ("cmap", "cmap"), ("named", "cmap")] {
+        let file = released.join(name).with_extension("json");
         let capture = corosync::Capture::load(&file).unwrap();
         assert_eq!(capture.service().unwrap().as_str(), service);
         assert_eq!(capture.decode().unwrap().len(), recorded(&file).len());
