@@ -114,7 +114,8 @@ impl ShutdownRequests {
     /// computed. corosync does not send it; it is the value of `cfg.shutdown_timeout` in cmap, in
     /// milliseconds. Defaults to [`DEFAULT_TIMEOUT`](Self::DEFAULT_TIMEOUT).
     pub fn set_timeout(&mut self, timeout: Duration) {
-        self.timeout = timeout;
+        // A longer one could overflow the clock.
+        self.timeout = timeout.min(Duration::from_secs(30 * 365 * 86_400));
     }
 
     /// Waits for the next event; `None` if there are no more.

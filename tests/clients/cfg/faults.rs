@@ -131,3 +131,15 @@ async fn a_paused_daemon_answers_when_it_goes_on() {
     })
     .await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_longest_timeout_gives_a_distant_deadline() {
+    on_fakes(Config::new([1]), async |fake| {
+        let mut requests = listener(fake).await.shutdown_requests().await.unwrap();
+        requests.set_timeout(Duration::MAX);
+        let _shutdown = shut_down(&connect(fake).await);
+        let Some(Ok(Event::Requested(request))) = requests.next().await else { panic!("asked") };
+        assert!(request.deadline() > Instant::now() + Duration::from_secs(365 * 86_400));
+    })
+    .await;
+}
