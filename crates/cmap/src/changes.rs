@@ -1,11 +1,11 @@
 use std::fmt;
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
-use std::task::{Context, Poll, Waker, ready};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use futures_core::Stream;
-use qbipc::engine::{Begin, Item, LossReason, Reader};
+use qbipc::engine::{Begin, Epoch, Item, LossReason, Reader};
 use quorate_codec::cmap::{
     ChangeKind, ChangeKinds, Cmap, Event as Wire, InvalidKey, Key, Map, Notify, Prefix, Target,
     Topic, Value,
@@ -289,7 +289,7 @@ impl Changes {
     ///
     /// This polls the connection itself, so it works with [`Client::event_fd`] while the runtime is not
     /// running. [`Event::Lagged`] and [`Event::Restored`] take several calls, since they carry freshly
-    /// read values; the descriptor stays readable until then.
+    /// read values; the descriptor becomes readable whenever that read can proceed.
     ///
     /// # Errors
     ///
@@ -298,10 +298,11 @@ impl Changes {
         while !self.over {
             let event = if let Some(reading) = &mut self.reading {
                 self.reader.catch_up();
-                match reading.values.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
-                    Poll::Ready(values) => self.finish_read(values)?,
-                    Poll::Pending => break,
-                }
+                let waker = self.reader.mute_event_fd();
+                let polled = reading.values.as_mut().poll(&mut Context::from_waker(&waker));
+                let Poll::Ready(values) = polled else { break };
+                waker.wake();
+                self.finish_read(values)?
             } else {
                 let Some(item) = self.reader.try_next()? else { break };
                 self.handle(item)
@@ -373,17 +374,21 @@ impl Changes {
         }
     }
 
-    /// Starts to read the watched values.
+    /// Starts to read the watched values on the current connection. Without one, the reader reports
+    /// the loss next, and a reconnection reads everything again.
     fn read(&mut self, missed: Option<u64>) {
-        let (client, target) = (self.client.clone(), self.target.clone());
-        self.reading = Some(Reading { missed, values: Box::pin(read(client, target)) });
+        self.reading = self.client.inner.epoch().map(|epoch| {
+            let values = Box::pin(read(self.client.clone(), epoch, self.target.clone()));
+            Reading { missed, values }
+        });
     }
 }
 
-async fn read(client: Client, target: Target) -> Result<Vec<Entry>, Error> {
+async fn read(client: Client, epoch: Epoch, target: Target) -> Result<Vec<Entry>, Error> {
+    let epoch = Some(epoch);
     match target {
-        Target::Prefix(prefix) => entries(&client.inner, None, prefix, Rooms::Growing).await,
-        Target::Key(key) => match get(&client.inner, None, key.clone(), Rooms::Growing).await {
+        Target::Prefix(prefix) => entries(&client.inner, epoch, prefix, Rooms::Growing).await,
+        Target::Key(key) => match get(&client.inner, epoch, key.clone(), Rooms::Growing).await {
             Ok(value) => Ok(vec![Entry { key, value }]),
             Err(error) if error.status() == Some(CsError::NotExist) => Ok(Vec::new()),
             Err(error) => Err(error),

@@ -6,6 +6,7 @@ mod dropped_replies;
 mod fake;
 mod hostile;
 mod iteration;
+mod lagging;
 mod nodes;
 mod refusals;
 mod stats;

@@ -1,0 +1,72 @@
+//! A reader of changes has lagged, and the daemon cannot tell it the current values.
+
+use std::time::Duration;
+
+use quorate::cmap::{Changes, Client, Event, Reconnect};
+use quorate_fixtures::corosync::FakeCorosync;
+use quorate_fixtures::corosync::engine::{Config, ServiceName};
+use quorate_tests::fake::on_fakes;
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use tokio::time::{sleep, timeout};
+
+/// The clock is paused, so this passes only once clients and fakes are idle.
+const IDLE: Duration = Duration::from_secs(1);
+
+async fn lagging(fake: &FakeCorosync) -> (Client, Changes) {
+    let builder = Client::builder().service(fake.name_of(ServiceName::Cmap));
+    let client = builder.server_uids([fake.uid()]).reconnect(Reconnect::new()).connect().await;
+    let client = client.unwrap();
+    let changes = client.watch("app.count").await.unwrap();
+    for count in 0..1100_u32 {
+        client.set("app.count", count).await.unwrap();
+    }
+    sleep(IDLE).await;
+    (client, changes)
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_outage_is_reported_at_once() {
+    on_fakes(Config::new([1]), async |fake| {
+        let (_client, mut changes) = lagging(fake).await;
+        fake.crash(1).unwrap();
+        sleep(IDLE).await;
+        let event = loop {
+            match timeout(IDLE, changes.next()).await.expect("it does not wait for the daemon") {
+                Some(Ok(Event::Changed(_))) => {}
+                event => break event,
+            }
+        };
+        assert!(matches!(event, Some(Ok(Event::Lost { .. }))), "{event:?}");
+        fake.join(1).unwrap();
+        assert!(matches!(changes.next().await, Some(Ok(Event::Restored { .. }))));
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_event_loop_sleeps_while_the_daemon_hangs() {
+    on_fakes(Config::new([1]), async |fake| {
+        let (client, mut changes) = lagging(fake).await;
+        let fd = client.event_fd().unwrap();
+        let now = Timespec { tv_sec: 0, tv_nsec: 0 };
+        let is_readable = || poll(&mut [PollFd::new(&fd, PollFlags::IN)], Some(&now)) == Ok(1);
+        let mut dispatch = async || {
+            for _ in 0..100 {
+                sleep(IDLE / 100).await;
+                if !is_readable() {
+                    return None;
+                }
+                if let Some(event) = changes.try_next().unwrap() {
+                    return Some(event);
+                }
+            }
+            panic!("the descriptor stays readable without an event");
+        };
+        fake.pause(1).unwrap();
+        assert_eq!(dispatch().await, None);
+        fake.resume(1).unwrap();
+        assert!(matches!(dispatch().await, Some(Event::Lagged { .. })));
+        assert!(matches!(dispatch().await, Some(Event::Changed(_))));
+    })
+    .await;
+}
