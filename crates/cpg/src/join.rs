@@ -12,6 +12,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use qbipc::ConnectOptions;
 use qbipc::engine::{Begin, Client, Reader};
 use quorate_codec::cpg::{Cpg, Topic};
 use tokio::runtime::Handle;
@@ -41,7 +42,7 @@ pub(crate) async fn join(builder: &Builder, group: GroupName) -> Result<(Member,
 }
 
 async fn subscribe(client: &Client<Cpg>, topic: &Topic) -> Result<Reader<Cpg>, Error> {
-    let key = Key::new(client, topic);
+    let key = Key::new(&client.connect_options(), topic);
     // The latest refusal that no abandoned attempt explains, and the time of the first.
     let mut refused: Option<(Error, Instant)> = None;
     let attempts = async {
@@ -73,18 +74,21 @@ async fn subscribe(client: &Client<Cpg>, topic: &Topic) -> Result<Reader<Cpg>, E
 struct Key {
     /// The inode of the network namespace, which scopes abstract sockets. `None` without `/proc`.
     network: Option<u64>,
-    /// The name and location of the daemon's socket.
-    socket: String,
+    /// The address of the daemon's socket.
+    socket: Option<String>,
     group: GroupName,
     pid: u32,
 }
 
 impl Key {
-    fn new(client: &Client<Cpg>, topic: &Topic) -> Self {
+    fn new(options: &ConnectOptions, topic: &Topic) -> Self {
         let network = std::fs::metadata("/proc/thread-self/ns/net").ok().map(|file| file.ino());
-        // Options are not comparable, so this takes their text, without those that select no daemon.
-        let socket = client.connect_options().timeout(Duration::ZERO).server_uids([]).shm_root("");
-        Self { network, socket: format!("{socket:?}"), group: topic.group.clone(), pid: topic.pid }
+        Self {
+            network,
+            socket: options.socket_address(),
+            group: topic.group.clone(),
+            pid: topic.pid,
+        }
     }
 }
 
@@ -141,4 +145,21 @@ impl Drop for Abandoned {
 fn abandoned() -> MutexGuard<'static, BTreeSet<Key>> {
     static ABANDONED: Mutex<BTreeSet<Key>> = Mutex::new(BTreeSet::new());
     ABANDONED.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    use qbipc::SocketNamespace;
+
+    use super::*;
+
+    #[test]
+    fn a_key_depends_on_the_address_and_on_no_other_option() {
+        let topic = Topic { group: "g".try_into().unwrap(), pid: 1, flags: Default::default() };
+        let key = |options: ConnectOptions| Key::new(&options, &topic);
+        let cpg = || ConnectOptions::new("cpg");
+        assert!(key(cpg()) == key(cpg().max_msg_size(1 << 20).server_uids([7])));
+        assert!(key(cpg()) != key(cpg().service("other")));
+        assert!(key(cpg()) != key(cpg().namespace(SocketNamespace::Directory("/a".into()))));
+    }
 }

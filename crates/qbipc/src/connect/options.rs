@@ -3,7 +3,8 @@ use std::time::Duration;
 
 use quorate_codec::limits::{MAX_MSG_SIZE, MIN_MSG_SIZE};
 
-use crate::{ConnectError, Connection, SocketNamespace};
+use crate::address::Address;
+use crate::{ConnectError, Connection, ServiceName, SocketNamespace};
 
 /// Settings for connecting to a libqb service.
 ///
@@ -47,6 +48,13 @@ impl ConnectOptions {
     /// Returns the service's name; empty if none is set.
     pub fn service_name(&self) -> &str {
         self.service.as_deref().unwrap_or_default()
+    }
+
+    /// Returns the socket address that is tried first, or `None` if the service name is invalid.
+    #[doc(hidden)]
+    pub fn socket_address(&self) -> Option<String> {
+        let service = ServiceName::new(self.service_name()).ok()?;
+        Some(Address::candidates(&self.namespace, &service).0.to_string())
     }
 
     pub(super) fn requested_msg_size(&self) -> u32 {
