@@ -3,12 +3,13 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use futures_core::Stream;
+use futures_sink::Sink;
 use quorate_codec::confd_ha::handshake::{ClientKind, HandshakeReply};
 use quorate_codec::confd_ha::session::{Answered, HaSession, SessionError};
 use quorate_codec::confd_ha::{Order, token};
 use tokio::io::AsyncWriteExt;
 use tokio::time::Instant;
-use tokio_util::codec::{Encoder, Framed};
+use tokio_util::codec::Framed;
 use tracing::info;
 use zeroize::Zeroizing;
 
@@ -56,15 +57,12 @@ impl HaSocket {
     ///
     /// The order's length, if it does not fit a frame; nothing is sent then.
     pub(super) fn begin(&mut self, order: &Order) -> Result<(), End> {
-        let mut out = std::mem::take(self.framed.write_buffer_mut());
-        let begun = self.framed.codec_mut().encode(order, &mut out);
-        *self.framed.write_buffer_mut() = out;
-        begun.map_err(End::of)
+        Pin::new(&mut self.framed).start_send(order).map_err(End::of)
     }
 
     /// Sends what was taken; pending while the daemon has no room for it.
     pub(super) fn poll_flush(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), End>> {
-        socket::poll_flush(&mut self.framed, cx).map_err(End::Io)
+        Sink::<&Order>::poll_flush(Pin::new(&mut self.framed), cx).map_err(End::of)
     }
 
     /// Reads the next answer; or how the socket ended.
