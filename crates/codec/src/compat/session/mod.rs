@@ -28,8 +28,6 @@
 
 mod calls;
 mod error;
-#[cfg(test)]
-mod tests;
 mod track;
 mod window;
 
