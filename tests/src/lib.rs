@@ -1,6 +1,7 @@
 //! The harness that the integration tests share.
 #![expect(
     missing_docs,
+    missing_debug_implementations,
     clippy::missing_panics_doc,
     reason = "it fails a test by panicking, and is not published"
 )]

@@ -1,5 +1,5 @@
 //! The engine's locks, clock, tasks and connections. Unit tests replace the connections with a
-//! script, and `tests/engine_loom` replaces the whole module with a loom model.
+//! script, and `lab/loom/engine` replaces the whole module with a loom model.
 
 use std::{io, thread};
 
