@@ -18,6 +18,8 @@
 //! # Features
 //!
 //! `corosync` compiles `qb` and corosync's services, `confd` compiles `confd_ha`. Both are on by default.
+//! In place of `corosync`, `qb` compiles `qb`, `corosync` and `votequorum`; `cfg`, `cmap`, `cpg` and `quorum`
+//! each add that service.
 //!
 //! `serde` implements serde's traits for types that users log or store, for those of the client crates
 //! as well. Fields and variants are written under their names here, in lower case; what has a text form,
@@ -38,6 +40,10 @@
 //! crate that is spelled `ne` (native endian). ConfD's protocol is big-endian throughout: `be`.
 
 #![cfg_attr(docsrs, feature(doc_cfg))]
+#![cfg_attr(
+    not(feature = "corosync"),
+    allow(dead_code, unused_imports, unused_macros, reason = "the other services use the rest")
+)]
 #![forbid(unsafe_code)]
 #![warn(clippy::indexing_slicing, clippy::unwrap_used, clippy::panic)]
 #![allow(
@@ -47,30 +53,30 @@
     reason = "a message has the fields of its wire format; what peers may extend is non-exhaustive"
 )]
 
-#[cfg(feature = "corosync")]
+#[cfg(feature = "cfg")]
 pub mod cfg;
-#[cfg(feature = "corosync")]
+#[cfg(feature = "cmap")]
 pub mod cmap;
 mod compat;
 #[cfg(feature = "confd")]
 pub mod confd_ha;
-#[cfg(feature = "corosync")]
+#[cfg(feature = "qb")]
 pub mod corosync;
-#[cfg(feature = "corosync")]
+#[cfg(feature = "cpg")]
 pub mod cpg;
 mod error;
 mod fields;
 pub mod limits;
-#[cfg(feature = "corosync")]
+#[cfg(feature = "qb")]
 pub mod qb;
-#[cfg(feature = "corosync")]
+#[cfg(feature = "quorum")]
 pub mod quorum;
 mod reconnect;
-#[cfg(all(feature = "serde", any(feature = "corosync", feature = "confd")))]
+#[cfg(all(feature = "serde", any(feature = "qb", feature = "confd")))]
 mod serialize;
-#[cfg(feature = "corosync")]
+#[cfg(feature = "qb")]
 pub mod votequorum;
-#[cfg(any(feature = "corosync", feature = "confd"))]
+#[cfg(any(feature = "qb", feature = "confd"))]
 mod wire_enum;
 
 #[expect(deprecated, reason = "kept for compatibility")]
@@ -80,6 +86,6 @@ pub use fields::Fields;
 pub use reconnect::{Backoff, Reconnect};
 
 /// The example of the README.
-#[cfg(all(doctest, feature = "corosync"))]
+#[cfg(all(doctest, feature = "qb"))]
 #[doc = include_str!("../README.md")]
 struct Readme;

@@ -1,6 +1,6 @@
 //! Serde forms of types that are not plain structures. The names are stable: see the crate's features.
 
-#[cfg(feature = "corosync")]
+#[cfg(feature = "qb")]
 use bytes::Bytes;
 use serde::{Serialize, Serializer};
 
@@ -23,14 +23,13 @@ to_text!(
     crate::confd_ha::NodeId,
 );
 
-#[cfg(feature = "corosync")]
+#[cfg(feature = "qb")]
 mod corosync {
     use std::fmt;
 
     use serde::de::{Deserialize, Deserializer, Error, SeqAccess, Visitor};
 
     use super::{Bytes, Serialize, Serializer};
-    use crate::cmap::Key;
     use crate::corosync::RingId;
     use crate::votequorum::{MasterWins, NodeInfoFlags, NodeState, QdeviceName, Vote};
 
@@ -48,7 +47,9 @@ mod corosync {
         };
     }
 
-    as_text!(Key, MasterWins, NodeInfoFlags, NodeState, RingId, Vote);
+    #[cfg(feature = "cmap")]
+    as_text!(crate::cmap::Key);
+    as_text!(MasterWins, NodeInfoFlags, NodeState, RingId, Vote);
 
     impl Serialize for QdeviceName {
         fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -106,5 +107,5 @@ mod corosync {
     }
 }
 
-#[cfg(feature = "corosync")]
+#[cfg(feature = "qb")]
 pub(crate) use corosync::{deserialize, serialize};

@@ -4,9 +4,9 @@
 
 #[cfg(feature = "confd")]
 pub(crate) mod confd;
-#[cfg(feature = "corosync")]
+#[cfg(feature = "qb")]
 pub(crate) mod corosync;
-#[cfg(feature = "corosync")]
+#[cfg(feature = "qb")]
 #[doc(hidden)]
 pub mod session;
 
