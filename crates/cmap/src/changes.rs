@@ -1,7 +1,7 @@
 use std::fmt;
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
 use futures_core::Stream;
@@ -289,7 +289,7 @@ impl Changes {
     ///
     /// This polls the connection itself, so it works with [`Client::event_fd`] while the runtime is not
     /// running. [`Event::Lagged`] and [`Event::Restored`] take several calls, since they carry freshly
-    /// read values; the descriptor becomes readable whenever that read can proceed.
+    /// read values; the descriptor becomes readable again after a backoff of up to 100 ms.
     ///
     /// # Errors
     ///
@@ -298,10 +298,9 @@ impl Changes {
         while !self.over {
             let event = if let Some(reading) = &mut self.reading {
                 self.reader.catch_up();
-                let waker = self.reader.mute_event_fd();
-                let polled = reading.values.as_mut().poll(&mut Context::from_waker(&waker));
+                let polled = reading.values.as_mut().poll(&mut Context::from_waker(Waker::noop()));
+                self.reader.snooze_event_fd(polled.is_pending());
                 let Poll::Ready(values) = polled else { break };
-                waker.wake();
                 self.finish_read(values)?
             } else {
                 let Some(item) = self.reader.try_next()? else { break };

@@ -48,25 +48,26 @@ async fn an_event_loop_sleeps_while_the_daemon_hangs() {
     on_fakes(Config::new([1]), async |fake| {
         let (client, mut changes) = lagging(fake).await;
         let fd = client.event_fd().unwrap();
-        let now = Timespec { tv_sec: 0, tv_nsec: 0 };
-        let is_readable = || poll(&mut [PollFd::new(&fd, PollFlags::IN)], Some(&now)) == Ok(1);
-        let mut dispatch = async || {
-            for _ in 0..100 {
-                sleep(IDLE / 100).await;
-                if !is_readable() {
-                    return None;
-                }
-                if let Some(event) = changes.try_next().unwrap() {
-                    return Some(event);
-                }
-            }
-            panic!("the descriptor stays readable without an event");
+        let is_readable_within = |tv_sec| {
+            let timeout = Timespec { tv_sec, tv_nsec: 0 };
+            poll(&mut [PollFd::new(&fd, PollFlags::IN)], Some(&timeout)) == Ok(1)
         };
         fake.pause(1).unwrap();
-        assert_eq!(dispatch().await, None);
+        let rests = (0..100).any(|_| {
+            assert_eq!(changes.try_next().unwrap(), None);
+            !is_readable_within(0)
+        });
+        assert!(rests, "the descriptor stays readable without an event");
         fake.resume(1).unwrap();
-        assert!(matches!(dispatch().await, Some(Event::Lagged { .. })));
-        assert!(matches!(dispatch().await, Some(Event::Changed(_))));
+        let mut dispatch = async || loop {
+            sleep(IDLE / 100).await;
+            assert!(is_readable_within(60));
+            if let Some(event) = changes.try_next().unwrap() {
+                break event;
+            }
+        };
+        assert!(matches!(dispatch().await, Event::Lagged { .. }));
+        assert!(matches!(dispatch().await, Event::Changed(_)));
     })
     .await;
 }

@@ -2,8 +2,7 @@ use std::collections::VecDeque;
 use std::fmt;
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
-use std::sync::Weak;
-use std::task::{Context, Poll, Wake, Waker, ready};
+use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
 use futures_core::Stream;
@@ -140,22 +139,11 @@ impl<S: Service> Reader<S> {
         self.handle.shared().lock().catch_up();
     }
 
-    /// Stops this reader's queued events from making the event descriptor readable, until the
-    /// returned waker is woken or another event arrives.
+    /// Sets whether the caller waits for a reply before it reads on. If so, the event descriptor becomes
+    /// readable after a backoff, instead of staying readable for the queued events.
     #[doc(hidden)]
-    pub fn mute_event_fd(&self) -> Waker {
-        struct Unmute<S: Service>(Weak<Handle<S>>, ReaderId);
-
-        impl<S: Service> Wake for Unmute<S> {
-            fn wake(self: Arc<Self>) {
-                if let Some(handle) = self.0.upgrade() {
-                    handle.shared().lock().signal().unmute(self.1);
-                }
-            }
-        }
-
-        self.handle.shared().lock().signal().mute(self.id);
-        Arc::new(Unmute(Arc::downgrade(&self.handle), self.id)).into()
+    pub fn snooze_event_fd(&self, is_waiting: bool) {
+        self.handle.shared().lock().snooze(self.id, is_waiting);
     }
 
     /// Returns the daemon's handle of the subscription, while it is established.
