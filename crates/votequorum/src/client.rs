@@ -3,6 +3,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use quorate_codec::votequorum::Votequorum;
+use tokio::runtime::Handle;
 
 use crate::{Builder, Error};
 
@@ -50,6 +51,8 @@ use crate::{Builder, Error};
 pub struct Client {
     pub(crate) inner: qbipc::engine::Client<Votequorum>,
     context: Arc<AtomicU64>,
+    /// The runtime that drives the connection.
+    pub(crate) runtime: Option<Handle>,
 }
 
 impl Client {
@@ -93,7 +96,8 @@ impl Client {
     /// deadline.
     #[must_use]
     pub fn with_timeout(&self, timeout: impl Into<Option<Duration>>) -> Self {
-        Self { inner: self.inner.with_timeout(timeout), context: Arc::clone(&self.context) }
+        let (context, runtime) = (Arc::clone(&self.context), self.runtime.clone());
+        Self { inner: self.inner.with_timeout(timeout), context, runtime }
     }
 
     /// Returns the value set by [`set_context`](Self::set_context); 0 until then.
@@ -127,6 +131,6 @@ qbipc::client_methods! {
 
 impl From<qbipc::engine::Client<Votequorum>> for Client {
     fn from(inner: qbipc::engine::Client<Votequorum>) -> Self {
-        Self { inner, context: Arc::default() }
+        Self { inner, context: Arc::default(), runtime: Handle::try_current().ok() }
     }
 }

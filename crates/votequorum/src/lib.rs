@@ -1,24 +1,23 @@
-//! A client of corosync's votequorum service: async, in pure Rust, with no C library.
+//! An async client for corosync's votequorum service, in pure Rust.
+//!
+//! | To | Use |
+//! |---|---|
+//! | decide whether this node may serve | [`Monitor`] |
+//! | read or change votes, or receive every notification | [`Client`], [`Track`] |
+//! | implement a quorum device | [`QuorumDevice`] |
 //!
 //! ```no_run
-//! use votequorum::{Client, Event, TrackFlags};
-//!
 //! # async fn example() -> Result<(), votequorum::Error> {
-//! let client = Client::connect().await?;
-//! let info = client.local_info().await?;
-//! println!("node {} of a cluster with {} votes", info.node_id, info.total_votes);
-//!
-//! let mut track = client.track(TrackFlags::CHANGES, 0).await?;
-//! while let Some(event) = track.next().await {
-//!     if let Event::Quorum(quorum) = event? {
-//!         println!("quorate: {}", quorum.quorate);
-//!     }
+//! let mut quorum = votequorum::Monitor::connect().await?;
+//! println!("{}", quorum.now());
+//! loop {
+//!     // "quorate", "not quorate", or "unknown" with the reason
+//!     println!("{}", quorum.changed().await?);
 //! }
-//! # Ok(())
 //! # }
 //! ```
 //!
-//! # Behaviour
+//! # Clients
 //!
 //! - [`Client`] is cheap to clone, and used through `&self` from any number of tasks. All its clones
 //!   share one connection. One task drives it; no thread is blocked, and an idle connection takes no
@@ -33,7 +32,6 @@
 //! - Notifications are taken from the daemon as long as the runtime runs, even if no task reads
 //!   them. A slow reader gets an [`Event::Lagged`] where it missed some, and then
 //!   the state they led to.
-//! - [`QuorumDevice`] implements a quorum device; you supply only the vote.
 //! - With [`Builder::reconnect`] a client survives restarts of the daemon. Calls in flight fail and
 //!   are never resent; a track gets [`Event::Lost`], the state of the new connection, then
 //!   [`Event::Restored`].
@@ -63,7 +61,8 @@
 //!
 //! # Versions
 //!
-//! corosync 2.4 and later. [`Client::extra_info`] needs a release after 3.1.10; **corosync 2 aborts** on
+//! corosync 2.4 and later; a [`Monitor`] needs 3.0 to check the token.
+//! [`Client::extra_info`] needs a release after 3.1.10; **corosync 2 aborts** on
 //! it, because it does not check the ids of requests.
 //!
 //! # Security
@@ -87,15 +86,19 @@ mod track;
 mod watch;
 
 mod compat;
+mod decided;
 mod event;
+mod monitor;
 mod qdevice;
 mod quorum_state;
+mod sibling;
 mod votes;
 
 pub use client::Client;
 #[expect(deprecated, reason = "kept for compatibility")]
 pub use compat::{GapReason, Options, UnknownNotification};
 pub use event::Event;
+pub use monitor::{Monitor, MonitorBuilder, Reason, Verdict};
 pub use qbipc::engine::{Error, ErrorKind, EventFd, Hint, LossReason, Setting, Transport};
 pub use qbipc::{ConnectOptions, SocketNamespace};
 pub use qdevice::{Corosync3, ExtraInfo, Membership, QuorumDevice};

@@ -1,4 +1,4 @@
-mod decided;
+mod checker;
 mod shared_reader;
 mod source;
 
@@ -15,8 +15,11 @@ use crate::{Client, Error, QuorumState};
 
 /// The current state of the cluster's quorum, and a [`Stream`] of its changes.
 ///
-/// Made by [`Client::watch`]. No task runs for it: [`now`](Self::now) is current however rarely it is
-/// called, and [`changed`](Self::changed) does its work in the caller's task.
+/// Made by [`Client::watch`]. [`now`](Self::now) is current however rarely it is called, and
+/// [`changed`](Self::changed) does its work in the caller's task.
+///
+/// A watch reports what corosync announces, even if the daemon has lost the token and cannot know. To
+/// decide whether to serve, use a [`Monitor`](crate::Monitor).
 ///
 /// As a stream it yields every state that [`changed`](Self::changed) would, and ends after an error
 /// with the reason why the client is closed.
@@ -31,8 +34,8 @@ use crate::{Client, Error, QuorumState};
 /// votequorum gives a client that connects during this time the new members with the old quorum. In a
 /// cluster with a quorum device the watch therefore asks the quorum service, over a short second
 /// connection, which membership was decided last. With a custom service name `NAME` that is
-/// `NAME-quorum`, and the check is skipped if no such service exists. After a reconnection the check is
-/// made by the asynchronous methods; [`now`](Self::now) alone cannot make it.
+/// `NAME-quorum`, and the check is skipped if no such service exists. After a reconnection the state is
+/// unknown until a background task has repeated the check.
 ///
 /// ```
 /// use votequorum::{Client, QuorumState};

@@ -8,8 +8,9 @@ use quorate_codec::votequorum::{NodeInfo, StateView, TrackFlags};
 use quorate_support::watch::{Failure, Refetch, Source};
 use tracing::debug;
 
-use super::decided::Decided;
+use super::checker::{self, Checker};
 use super::shared_reader::SharedReader;
+use crate::decided::Decided;
 use crate::{Client, Error, QuorumState};
 
 const RETRY_DELAY: Duration = Duration::from_millis(100);
@@ -26,9 +27,12 @@ pub(super) struct VoteSource {
     reader: SharedReader,
     info: Option<(Version, NodeInfo)>,
     /// The result of checking a connection's initial snapshot.
-    checked: Option<(Epoch, Option<Decided>)>,
+    checked: Option<Checked>,
+    checker: Checker,
     fetch: Refetch<Version, Fetched, Error>,
 }
+
+pub(super) type Checked = (Epoch, Option<Decided>);
 
 type Fetched = (NodeInfo, Option<Decided>);
 
@@ -38,7 +42,7 @@ async fn fetch(client: Client, check: bool) -> Result<Fetched, Error> {
     if !check || info.qdevice_name.is_none() {
         return Ok((info, None));
     }
-    Ok((info, Box::pin(Decided::fetch(&client)).await?))
+    Ok((info, checker::check(client).await?))
 }
 
 impl VoteSource {
@@ -50,13 +54,27 @@ impl VoteSource {
             reader: SharedReader::new(reader),
             info: None,
             checked: None,
+            checker: Checker::default(),
             fetch: Refetch::new(RETRY_DELAY),
         })
     }
 
     pub(super) fn now(&self) -> QuorumState {
+        // Before the view, which must not be older than the check.
+        let background = self.checker.latest();
         self.reader.lock().catch_up();
-        self.view().map_or(QuorumState::Unknown, |(version, view)| self.state(version, &view))
+        let Some((version, view)) = self.view() else { return QuorumState::Unknown };
+        if !self.is_unchecked(version, &view) {
+            return self.state(version, &view);
+        }
+        if view.quorum().is_some_and(|quorum| quorum.device().is_some()) {
+            self.checker.start(&self.client, None);
+        }
+        let background = background.filter(|(epoch, _)| *epoch == version.0);
+        if background.is_none() && self.checker.is_started() {
+            return QuorumState::Unknown;
+        }
+        self.corrected(version, &view, background.as_ref())
     }
 
     pub(super) async fn refresh(&mut self) -> Result<QuorumState, Error> {
@@ -98,10 +116,17 @@ impl VoteSource {
     }
 
     fn state(&self, version: Version, view: &StateView) -> QuorumState {
+        self.corrected(version, view, self.checked.as_ref())
+    }
+
+    fn corrected(
+        &self,
+        version: Version,
+        view: &StateView,
+        checked: Option<&Checked>,
+    ) -> QuorumState {
         let mut state = QuorumState::of(view, self.info(version).cloned());
-        if let (QuorumState::Known(known), Some((epoch, Some(decided)))) =
-            (&mut state, &self.checked)
-        {
+        if let (QuorumState::Known(known), Some((epoch, Some(decided)))) = (&mut state, checked) {
             if *epoch == version.0 && view.is_snapshot() {
                 decided.correct(known);
             }
@@ -110,11 +135,15 @@ impl VoteSource {
     }
 
     fn store(&mut self, version: Version, checked: bool, (info, decided): Fetched) {
+        let has_device = info.qdevice_name.is_some();
         self.info = Some((version, info));
         if checked {
             self.checked = Some((version.0, decided));
             // A decision made just before the check has been announced by now.
             self.reader.lock().catch_up();
+        }
+        if has_device {
+            self.checker.start(&self.client, self.checked.as_ref());
         }
     }
 

@@ -1,4 +1,4 @@
-//! Asking the quorum service which membership corosync decided last.
+//! What can be known while corosync has not decided on the quorum of a new membership.
 
 use std::sync::Arc;
 
@@ -10,37 +10,38 @@ use quorate_codec::quorum::trackstart::TrackStart;
 use quorate_codec::quorum::{Event, Quorum, Reply, Request, V0Notification};
 use tracing::debug;
 
-use crate::{Client, Error, ErrorKind, NodeState, QuorumView, RingId, TrackFlags, Votequorum};
+use crate::{
+    Client, Error, NodeId, NodeInfoFlags, NodeState, QuorumView, RingId, TrackFlags, Votequorum,
+    sibling,
+};
 
 /// The last membership whose quorum corosync has decided.
 #[derive(Clone, Debug)]
-pub(super) struct Decided(V0Notification);
+pub(crate) struct Decided(V0Notification);
 
 impl Decided {
-    /// Returns `None` if the daemon has no quorum service.
-    pub(super) async fn fetch(client: &Client) -> Result<Option<Self>, Error> {
-        let options = client.inner.connect_options();
-        let name = match options.service_name() {
-            Votequorum::NAME => Quorum::NAME.to_owned(),
-            custom => format!("{custom}-{}", Quorum::NAME),
+    /// Returns `None` if there is no quorum service, which only a fake may lack: one with a custom
+    /// service name, or without a quorum device.
+    pub(crate) async fn fetch(client: &Client, has_device: bool) -> Result<Option<Self>, Error> {
+        let is_custom = client.inner.connect_options().service_name() != Votequorum::NAME;
+        let ask = || async {
+            let quorum = sibling::connect::<QuorumV0>(client).await?;
+            match quorum.subscribe((), Begin::Snapshot).await?.next().await.transpose()? {
+                Some(Item::Event(Event::V0(decided))) => Ok(Self(decided)),
+                _ => Err(Error::unexpected_reply("TRACKSTART")),
+            }
         };
-        let builder = qbipc::engine::Client::<QuorumV0>::builder().connect_options(options);
-        let quorum =
-            match builder.service(name).call_timeout(client.inner.timeout()).connect().await {
-                Err(error) if error.kind() == ErrorKind::Unavailable => {
-                    debug!(%error, "cannot check whether the membership is decided");
-                    return Ok(None);
-                }
-                connected => connected?,
-            };
-        match quorum.subscribe((), Begin::Snapshot).await?.next().await.transpose()? {
-            Some(Item::Event(Event::V0(decided))) => Ok(Some(Self(decided))),
-            _ => Err(Error::unexpected_reply("TRACKSTART")),
+        match sibling::race(ask(), sibling::SUSPENDED, ask).await {
+            Err(error) if sibling::is_absent(&error) && (is_custom || !has_device) => {
+                debug!(%error, "cannot check whether the membership is decided");
+                Ok(None)
+            }
+            decided => decided.map(Some),
         }
     }
 
     /// If `view` is of a later membership, marks that as forming and restores this one.
-    pub(super) fn correct(&self, view: &mut QuorumView) {
+    pub(crate) fn correct(&self, view: &mut QuorumView) {
         let V0Notification { ring_seq, members, quorate, .. } = &self.0;
         if view.ring_id.seq <= *ring_seq {
             return;
@@ -56,6 +57,29 @@ impl Decided {
                 if members.contains(&node.id) { NodeState::Member } else { NodeState::Dead };
         }
     }
+}
+
+/// Whether `members` may have quorum if the quorum device votes for them; `true` if in doubt.
+pub(crate) async fn is_attainable(client: &Client, members: &[NodeId]) -> Result<bool, Error> {
+    // These can lower the quorum, or grant it without a majority.
+    let exceptions = NodeInfoFlags::TWONODE
+        | NodeInfoFlags::LAST_MAN_STANDING
+        | NodeInfoFlags::ALLOW_DOWNSCALE
+        | NodeInfoFlags::QDEVICE_MASTER_WINS;
+    let local = client.local_info().await?;
+    let mut votes = local.qdevice_votes;
+    for id in members {
+        let node = client.get_info(*id).await?;
+        // The votes of a node that joins are unknown until it announces them.
+        if node.state != NodeState::Member || node.flags.intersects(exceptions) {
+            return Ok(true);
+        }
+        votes = votes.saturating_add(node.votes);
+        if votes >= local.quorum {
+            return Ok(true);
+        }
+    }
+    Ok(local.flags.contains(NodeInfoFlags::AUTO_TIE_BREAKER) && votes >= local.expected_votes / 2)
 }
 
 /// One snapshot of the quorum service. Unlike [`Quorum`] it does not negotiate a model, since that

@@ -1,0 +1,139 @@
+use std::time::Duration;
+
+use super::Monitor;
+use super::evidence::{Evidence, Limits};
+use crate::{Builder, Client, ConnectOptions, Error, ErrorKind};
+
+/// Configures a [`Monitor`]. Created by [`Monitor::builder`].
+///
+/// The default limits follow the cluster's running configuration, also across reloads.
+#[derive(Clone, Debug)]
+#[must_use = "nothing runs until it is connected or started"]
+pub struct MonitorBuilder {
+    client: Builder,
+    limits: Limits,
+}
+
+impl MonitorBuilder {
+    pub(super) fn new() -> Self {
+        // A reply in the background is not worth a busy wait.
+        Self { client: Client::builder().spin(Duration::ZERO), limits: Limits::default() }
+    }
+
+    /// Sets where corosync is, and which users it may run as.
+    ///
+    /// With a custom service name `NAME`, the monitor also uses `NAME-cmap` and `NAME-quorum`.
+    pub fn connect_options(mut self, options: ConnectOptions) -> Self {
+        self.client = self.client.connect_options(options);
+        self
+    }
+
+    /// Sets the name of votequorum's socket; see [`connect_options`](Self::connect_options).
+    pub fn service(mut self, name: impl Into<String>) -> Self {
+        self.client = self.client.service(name);
+        self
+    }
+
+    /// Sets the users that corosync may run as. Defaults to root.
+    pub fn server_uids(mut self, uids: impl IntoIterator<Item = u32>) -> Self {
+        self.client = self.client.server_uids(uids);
+        self
+    }
+
+    /// Sets the timeout of the requests that set up a connection or read statistics. Defaults to 5 s.
+    pub fn call_timeout(mut self, timeout: Duration) -> Self {
+        self.client = self.client.call_timeout(timeout);
+        self
+    }
+
+    /// Sets how old the evidence for a verdict may be.
+    ///
+    /// It limits the token's age, which by default may reach the token timeout plus the consensus
+    /// timeout plus 1.5 s. It also caps the defaults of [`max_silence`](Self::max_silence) and
+    /// [`max_undecided`](Self::max_undecided).
+    ///
+    /// When any node fails, the token stops on all nodes for the token plus the consensus timeout, so a
+    /// limit below the default interrupts healthy nodes too. One below about a third of the token
+    /// timeout interrupts an idle cluster, whose token pauses. No limit rules out that two partitions
+    /// are quorate at once.
+    pub fn max_age(mut self, limit: impl Into<Option<Duration>>) -> Self {
+        self.limits.age = limit.into();
+        self
+    }
+
+    /// Sets how long a verdict holds while corosync does not answer. Defaults to the token timeout, and
+    /// to at least 1 s.
+    ///
+    /// A longer value overrides the default of [`max_age`](Self::max_age) during the silence.
+    pub fn max_silence(mut self, limit: impl Into<Option<Duration>>) -> Self {
+        self.limits.silence = limit.into();
+        self
+    }
+
+    /// Sets how long the previous verdict holds while the quorum of a new membership is undecided.
+    /// Defaults to the token timeout, at least 1 s, plus `quorum.device.sync_timeout` if there is a
+    /// quorum device.
+    ///
+    /// The default never interrupts the partition that wins, but the loser may hold its yes beyond the
+    /// winner's decision. A partition that lacks quorum even with the device's votes waits only 0.1 s.
+    pub fn max_undecided(mut self, limit: impl Into<Option<Duration>>) -> Self {
+        self.limits.undecided = limit.into();
+        self
+    }
+
+    /// Accepts the word of a daemon that has no statistics: corosync 2, or a fake without cmap.
+    ///
+    /// By default its verdict is [`TokenUnreadable`](crate::Reason::TokenUnreadable). With this
+    /// option, such a node can report yes for as long as it has no token. [`Monitor::token_age`] is
+    /// then `None`, and [`Monitor::last_error`] says why. Statistics that exist but cannot be read
+    /// still make the verdict unknown.
+    pub fn allow_unknown_age(mut self, allow: bool) -> Self {
+        self.limits.allow_unknown_age = allow;
+        self
+    }
+
+    /// Starts a monitor, and waits until corosync runs and answers.
+    ///
+    /// The first verdict can be unknown, for example during a membership change or on corosync 2.
+    ///
+    /// # Errors
+    ///
+    /// Fails if waiting would not help: corosync refuses this user, is not trusted, or its shared
+    /// memory is unusable.
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future stops the monitor.
+    ///
+    /// # Panics
+    ///
+    /// Panics outside of a tokio runtime.
+    pub async fn connect(&self) -> Result<Monitor, Error> {
+        use ErrorKind::{Closed, Lost, Timeout, Unavailable};
+        let failure = |evidence: &Evidence| {
+            let error = evidence.error()?;
+            let is_transient = matches!(error.kind(), Unavailable | Timeout | Lost | Closed);
+            (!is_transient && !evidence.is_connected()).then(|| error.clone())
+        };
+        let is_over = |evidence: &Evidence| evidence.is_connected() || failure(evidence).is_some();
+        let monitor = Monitor::spawn(self.client.clone(), self.limits, is_over).await;
+        let failure = failure(&monitor.shared().evidence());
+        failure.map_or(Ok(monitor), Err)
+    }
+
+    /// Starts a monitor, and returns after its first attempt to connect, even if that fails.
+    ///
+    /// The monitor keeps trying, whatever the error. Use this in a program that has to act while
+    /// corosync is down.
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future stops the monitor.
+    ///
+    /// # Panics
+    ///
+    /// Panics outside of a tokio runtime.
+    pub async fn start(&self) -> Monitor {
+        Monitor::spawn(self.client.clone(), self.limits, Evidence::is_attempted).await
+    }
+}

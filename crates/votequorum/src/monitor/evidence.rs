@@ -1,0 +1,271 @@
+//! The rules that turn dated observations into a verdict. No I/O, and no clock.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::clock::Time;
+use super::token::{Sample, Token};
+use super::{Reason, Verdict};
+use crate::{Error, QuorumView, RingId};
+
+/// What the default limit allows beyond corosync's own timeouts: a poll interval, and a second for the
+/// new ring to form.
+const MARGIN: Duration = Duration::from_millis(1500);
+
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The user's settings. `None` follows the cluster's configuration.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Limits {
+    pub(super) age: Option<Duration>,
+    pub(super) silence: Option<Duration>,
+    pub(super) undecided: Option<Duration>,
+    pub(super) allow_unknown_age: bool,
+}
+
+/// The cluster's running configuration.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Timeouts {
+    pub(super) token: Duration,
+    pub(super) consensus: Duration,
+    /// How long corosync waits for the quorum device; zero without one.
+    pub(super) device: Duration,
+}
+
+/// corosync's defaults.
+impl Default for Timeouts {
+    fn default() -> Self {
+        let [token, consensus, device] = [3000, 3600, 0].map(Duration::from_millis);
+        Self { token, consensus, device }
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct Evidence {
+    limits: Limits,
+    pub(super) timeouts: Timeouts,
+    connection: Option<Connection>,
+    /// Why there is no connection, or why the token cannot be read.
+    error: Option<Error>,
+    /// The last attempt to reach the daemon timed out.
+    timed_out: bool,
+}
+
+/// What was observed on one connection.
+#[derive(Debug)]
+struct Connection {
+    view: Arc<QuorumView>,
+    /// The daemon answered, and `view` was current, at this time or later.
+    heard: Time,
+    decision: Decision,
+    token: Token,
+    statistics: Statistics,
+}
+
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Decision {
+    Decided,
+    /// The previous verdict has been standing in for the decision since this time.
+    Pending(Time),
+    /// There is no previous verdict to keep.
+    Missing,
+}
+
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Statistics {
+    NotAsked,
+    Read,
+    Failed,
+    /// The daemon has none.
+    Absent,
+}
+
+impl Evidence {
+    pub(super) fn new(limits: Limits) -> Self {
+        let timeouts = Timeouts::default();
+        Self { limits, timeouts, connection: None, error: None, timed_out: false }
+    }
+
+    /// Returns the verdict, and when it expires unless there is new evidence.
+    pub(super) fn verdict(&self, now: Time) -> (Verdict, Option<Time>) {
+        let unknown = |reason| (Verdict::Unknown(reason), None);
+        let Some(connection) = self.ready() else {
+            return unknown(if self.timed_out { Reason::Silent } else { Reason::Disconnected });
+        };
+        let token = match connection.statistics {
+            Statistics::Read => Reason::NoToken,
+            _ => Reason::TokenUnreadable,
+        };
+        let deadlines = [
+            (connection.heard.saturating_add(self.max_silence()), Reason::Silent),
+            (self.token_deadline(connection), token),
+            (self.decision_deadline(connection), Reason::Undecided),
+        ];
+        if let Some((_, reason)) = deadlines.iter().find(|(deadline, _)| *deadline <= now) {
+            return unknown(*reason);
+        }
+        let view = Arc::clone(&connection.view);
+        let verdict = if view.quorate { Verdict::Yes(view) } else { Verdict::No(view) };
+        (verdict, deadlines.iter().map(|(deadline, _)| *deadline).min())
+    }
+
+    fn ready(&self) -> Option<&Connection> {
+        self.connection.as_ref().filter(|it| it.statistics != Statistics::NotAsked)
+    }
+
+    fn token_deadline(&self, connection: &Connection) -> Time {
+        let Token { seen, gathering, .. } = connection.token;
+        if connection.statistics == Statistics::Absent && self.limits.allow_unknown_age {
+            return Time::MAX;
+        }
+        let deadline = seen.map_or(Time::ZERO, |seen| seen.saturating_add(self.max_age()));
+        if self.limits.age.is_some() {
+            return deadline;
+        }
+        // Retransmitted tokens reach a node that cannot send for up to another token timeout.
+        let gathered =
+            gathering.map(|since| since.saturating_add(self.timeouts.consensus + MARGIN));
+        let deadline = deadline.min(gathered.unwrap_or(Time::MAX));
+        // An explicit limit on silence is the only limit while the daemon does not answer.
+        let needs_answer =
+            self.limits.silence.is_some() && deadline > connection.heard + 2 * POLL_INTERVAL;
+        if needs_answer { Time::MAX } else { deadline }
+    }
+
+    fn decision_deadline(&self, connection: &Connection) -> Time {
+        match connection.decision {
+            Decision::Decided => Time::MAX,
+            Decision::Pending(since) => since.saturating_add(self.max_undecided()),
+            Decision::Missing => Time::ZERO,
+        }
+    }
+
+    pub(super) fn max_age(&self) -> Duration {
+        self.limits.age.unwrap_or(self.timeouts.token + self.timeouts.consensus + MARGIN)
+    }
+
+    pub(super) fn max_silence(&self) -> Duration {
+        self.limits.silence.unwrap_or_else(|| self.capped(self.token_timeout()))
+    }
+
+    fn max_undecided(&self) -> Duration {
+        let default = self.token_timeout() + self.timeouts.device;
+        self.limits.undecided.unwrap_or_else(|| self.capped(default))
+    }
+
+    fn token_timeout(&self) -> Duration {
+        self.timeouts.token.max(Duration::from_secs(1))
+    }
+
+    fn capped(&self, default: Duration) -> Duration {
+        self.limits.age.map_or(default, |age| age.min(default))
+    }
+
+    /// Polls are more frequent near a deadline, where the precision of the evidence matters.
+    pub(super) fn poll_interval(&self, now: Time) -> Duration {
+        let sampled = self.ready().filter(|it| it.token.is_sampled());
+        let left = sampled.map_or(Time::MAX, |it| self.token_deadline(it).saturating_sub(now));
+        let interval = (left / 4).clamp(POLL_INTERVAL / 5, POLL_INTERVAL);
+        interval.min(self.max_silence() / 4).max(Duration::from_millis(10))
+    }
+
+    pub(super) fn token_age(&self, now: Time) -> Option<Duration> {
+        Some(now.saturating_sub(self.connection.as_ref()?.token.seen?))
+    }
+
+    pub(super) fn error(&self) -> Option<&Error> {
+        self.error.as_ref()
+    }
+
+    /// Whether the first attempt to get a verdict is over.
+    pub(super) fn is_attempted(&self) -> bool {
+        self.ready().is_some() || self.error.is_some()
+    }
+
+    pub(super) fn is_connected(&self) -> bool {
+        self.ready().is_some()
+    }
+
+    /// The latest ring, decided or not.
+    pub(super) fn ring(&self) -> RingId {
+        self.connection.as_ref().map(|it| latest_ring(&it.view)).unwrap_or_default()
+    }
+
+    /// Whether a yes stands in for a decision.
+    pub(super) fn is_provisional(&self) -> bool {
+        let connection = self.connection.as_ref();
+        connection.is_some_and(|it| it.view.quorate && matches!(it.decision, Decision::Pending(_)))
+    }
+
+    /// The daemon answered a request made at `asked`, and `view` is current.
+    pub(super) fn connected(&mut self, view: QuorumView, asked: Time, now: Time) {
+        let decision = if view.forming.is_some() { Decision::Missing } else { Decision::Decided };
+        let mut token = Token::default();
+        if self.timed_out || now.saturating_sub(asked) > self.token_timeout() {
+            token.daemon_resumed(now);
+        }
+        let (view, statistics) = (Arc::new(view), Statistics::NotAsked);
+        self.connection = Some(Connection { view, heard: asked, decision, token, statistics });
+    }
+
+    pub(super) fn disconnected(&mut self, error: Error) {
+        (self.connection, self.timed_out) = (None, error.is_timeout());
+        self.error = Some(error);
+    }
+
+    /// The daemon answered a request made at `asked`, and all it had announced is recorded.
+    pub(super) fn answered(&mut self, asked: Time, now: Time) {
+        let was_stopped = now.saturating_sub(asked) > self.token_timeout();
+        let Some(connection) = &mut self.connection else { return };
+        connection.heard = asked;
+        if was_stopped {
+            connection.token.daemon_resumed(now);
+        }
+    }
+
+    pub(super) fn announced(&mut self, view: QuorumView, now: Time) {
+        let was_known = self.verdict(now).0.known().is_some();
+        let Some(connection) = &mut self.connection else { return };
+        if latest_ring(&view) != latest_ring(&connection.view) {
+            connection.token.ring_formed(connection.heard);
+        }
+        connection.decision = match (view.forming, connection.decision) {
+            (None, _) => Decision::Decided,
+            // An expired verdict does not come back with the token of a ring that may lack quorum.
+            _ if !was_known => Decision::Missing,
+            // The announcement may have waited while this process was stopped.
+            (_, Decision::Decided) => {
+                Decision::Pending(now.min(connection.heard + 2 * POLL_INTERVAL))
+            }
+            (_, decision) => decision,
+        };
+        connection.view = Arc::new(view);
+    }
+
+    /// The undecided `ring` cannot be quorate.
+    pub(super) fn hopeless(&mut self, ring: RingId) {
+        if let Some(connection) =
+            self.connection.as_mut().filter(|it| it.view.forming == Some(ring))
+        {
+            connection.decision = Decision::Missing;
+        }
+    }
+
+    pub(super) fn sampled(&mut self, sample: Sample) {
+        let Some(connection) = &mut self.connection else { return };
+        connection.token.record(sample);
+        (connection.statistics, self.error, self.timed_out) = (Statistics::Read, None, false);
+    }
+
+    /// Reading the statistics failed. `is_absent` says that the daemon seems to have none.
+    pub(super) fn unreadable(&mut self, error: Error, is_absent: bool) {
+        let Some(connection) = &mut self.connection else { return };
+        let is_absent = is_absent && !connection.token.is_sampled();
+        connection.statistics = if is_absent { Statistics::Absent } else { Statistics::Failed };
+        (self.error, self.timed_out) = (Some(error), false);
+    }
+}
+
+fn latest_ring(view: &QuorumView) -> RingId {
+    view.forming.unwrap_or(view.ring_id)
+}

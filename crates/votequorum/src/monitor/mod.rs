@@ -1,0 +1,184 @@
+mod builder;
+mod clock;
+mod evidence;
+mod source;
+mod task;
+mod token;
+mod totem;
+mod verdict;
+
+use std::fmt;
+use std::pin::Pin;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use futures_core::Stream;
+use quorate_support::watch::Watcher;
+
+pub use self::builder::MonitorBuilder;
+use self::evidence::{Evidence, Limits};
+use self::source::{Shared, VerdictSource};
+pub use self::verdict::{Reason, Verdict};
+use crate::{Builder, Error};
+
+/// Answers whether this partition is quorate: yes, no, or unknown with a reason.
+///
+/// corosync keeps reporting its last quorum when it is cut off and cannot form a new membership. A
+/// monitor therefore also checks that the daemon answers and still receives the token. It waits for
+/// corosync to start, and reconnects when it restarts.
+///
+/// ```
+/// use votequorum::{Monitor, Verdict};
+/// # use quorate_fixtures::corosync::FakeCorosync;
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// # let fake = FakeCorosync::start([1, 2, 3])?;
+/// # let builder = Monitor::builder().service(fake.service()).server_uids([fake.uid()]);
+/// # /*
+/// let mut quorum = Monitor::connect().await?;
+/// # */
+/// # let mut quorum = builder.connect().await?;
+/// quorum.wait_for(Verdict::is_quorate).await?;
+/// // Cheap enough to check before every write.
+/// assert!(quorum.now().is_quorate());
+/// # fake.partition(&[vec![1], vec![2, 3]])?;
+/// let lost = quorum.wait_for(|now| !now.is_quorate()).await?;
+/// println!("{lost}");
+/// # Ok(())
+/// # }
+/// ```
+///
+/// **A yes is neither a lock nor a lease.** Two partitions can both be quorate for a while, whatever the
+/// limits. Anything that must not run twice also needs fencing.
+///
+/// # Limits
+///
+/// A verdict expires with its evidence. The age is computed on each read, from a clock that also runs
+/// during suspend, so a process that was stopped gets unknown on its first read. By default one
+/// ordinary failure of another node interrupts nothing, and a node without a token turns unknown
+/// within the token timeout plus the consensus timeout plus 2 s. See [`MonitorBuilder`].
+///
+/// While a membership is undecided the previous verdict holds for a limited time, with
+/// [`forming`](crate::QuorumView::forming) set.
+///
+/// # Clones and cost
+///
+/// Clones share one task and two connections, which poll corosync twice a second until the last clone
+/// is dropped. Each clone sees every change after the last verdict seen before cloning.
+///
+/// As a [`Stream`] it yields the verdicts of [`changed`](Self::changed), and ends after its error.
+///
+/// # Panics
+///
+/// Waiting panics in a tokio runtime that does not have time enabled.
+#[derive(Clone)]
+#[must_use = "monitoring stops when this is dropped"]
+pub struct Monitor {
+    inner: Watcher<VerdictSource>,
+}
+
+impl Monitor {
+    /// Monitors the local corosync with the default limits. Waits until it runs and answers.
+    ///
+    /// # Errors
+    ///
+    /// See [`MonitorBuilder::connect`].
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future stops the monitor.
+    ///
+    /// # Panics
+    ///
+    /// Panics outside of a tokio runtime.
+    pub async fn connect() -> Result<Self, Error> {
+        Self::builder().connect().await
+    }
+
+    /// Returns a builder, to set the limits and where to connect.
+    pub fn builder() -> MonitorBuilder {
+        MonitorBuilder::new()
+    }
+
+    async fn spawn(client: Builder, limits: Limits, is_ready: impl Fn(&Evidence) -> bool) -> Self {
+        let source = VerdictSource::spawn(client, limits);
+        source.shared().wait_until(is_ready).await;
+        let initial = source.shared().verdict().0;
+        Self { inner: Watcher::new(source, initial) }
+    }
+
+    fn shared(&self) -> &Shared {
+        self.inner.source().shared()
+    }
+
+    /// Returns the current verdict. It neither calls the daemon nor allocates.
+    ///
+    /// A change shows once the monitor's task has run. If it does not run, the verdict expires.
+    pub fn now(&self) -> Verdict {
+        self.shared().verdict().0
+    }
+
+    /// Waits until the verdict differs from the one last seen by this method or
+    /// [`wait_for`](Self::wait_for), and returns it. The first call compares with the initial verdict.
+    ///
+    /// Intermediate verdicts may be skipped, but never the latest.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the runtime that started the monitor has shut down.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe.
+    pub async fn changed(&mut self) -> Result<Verdict, Error> {
+        self.inner.changed().await.cloned()
+    }
+
+    /// Waits for a verdict that satisfies `wanted`, and returns it. It starts with the current one,
+    /// which reflects everything the daemon has announced.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the runtime that started the monitor has shut down.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe. Verdicts passed to `wanted` count as seen.
+    pub async fn wait_for(
+        &mut self,
+        wanted: impl FnMut(&Verdict) -> bool,
+    ) -> Result<Verdict, Error> {
+        self.inner.wait_for(wanted).await.cloned()
+    }
+
+    /// Returns an upper bound on the time since this node received the token, or `None` if there is no
+    /// evidence of one. It is up to 1.5 s too high.
+    pub fn token_age(&self) -> Option<Duration> {
+        let shared = self.shared();
+        shared.evidence().token_age(shared.clock.now())
+    }
+
+    /// Returns the current limit on [`token_age`](Self::token_age).
+    pub fn max_age(&self) -> Duration {
+        self.shared().evidence().max_age()
+    }
+
+    /// Returns why there is no connection, or why the token's age cannot be read; `None` if all is well.
+    pub fn last_error(&self) -> Option<Error> {
+        self.shared().evidence().error().cloned()
+    }
+}
+
+impl Stream for Monitor {
+    type Item = Result<Verdict, Error>;
+
+    fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        self.get_mut().inner.poll_next(cx)
+    }
+}
+
+impl fmt::Debug for Monitor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Monitor").field("now", &self.now()).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,133 @@
+//! Reads totem's timeouts and counters from cmap.
+
+use std::time::Duration;
+
+use quorate_codec::cmap::get::{Get, Got};
+use quorate_codec::cmap::set_current_map::SetCurrentMap;
+use quorate_codec::cmap::{Cmap, Key, Map, Reply, Request, Room, Value};
+use tokio::time::Instant;
+
+use super::evidence::Timeouts;
+use super::token::Counters;
+use crate::sibling::{self, SUSPENDED};
+use crate::{Client, CsError, Error, NodeId};
+
+/// How often the timeouts are read again, to follow reloads.
+const RELOAD_INTERVAL: Duration = Duration::from_millis(900);
+
+/// Samples totem, and reconnects to cmap when necessary.
+pub(super) struct Totem {
+    client: Client,
+    local: NodeId,
+    connection: Option<Connection>,
+}
+
+pub(super) struct Reading {
+    pub(super) timeouts: Timeouts,
+    /// `None` if the daemon may be corosync 2.
+    pub(super) counters: Option<Counters>,
+}
+
+struct Connection {
+    cmap: qbipc::engine::Client<Cmap>,
+    /// The daemon is known to be corosync 3, and its statistics are selected between reads.
+    has_statistics: bool,
+    timeouts: Option<(Instant, Timeouts)>,
+}
+
+impl Totem {
+    pub(super) fn new(client: Client, local: NodeId) -> Self {
+        Self { client, local, connection: None }
+    }
+
+    pub(super) async fn read(&mut self) -> Result<Reading, Error> {
+        let (client, local) = (&self.client, self.local);
+        let connect = || async {
+            let cmap = sibling::connect(client).await?;
+            Connection { cmap, has_statistics: false, timeouts: None }.read(local).await
+        };
+        let (connection, reading) = match self.connection.take() {
+            Some(connection) => sibling::race(connection.read(local), SUSPENDED, connect).await?,
+            None => sibling::race(connect(), SUSPENDED, connect).await?,
+        };
+        self.connection = Some(connection);
+        Ok(reading)
+    }
+}
+
+impl Connection {
+    /// Takes `self`, because a read that fails or is cancelled may leave either map selected.
+    async fn read(mut self, local: NodeId) -> Result<(Self, Reading), Error> {
+        let timeouts = match self.timeouts {
+            Some((read, timeouts)) if read.elapsed() < RELOAD_INTERVAL => timeouts,
+            _ => self.reload(local).await?,
+        };
+        let counters = if self.has_statistics { Some(self.counters().await?) } else { None };
+        Ok((self, Reading { timeouts, counters }))
+    }
+
+    async fn reload(&mut self, local: NodeId) -> Result<Timeouts, Error> {
+        self.select(Map::Icmap).await?;
+        let (token, consensus, device, sync_timeout) = tokio::try_join!(
+            self.number("runtime.config.totem.token"),
+            self.number("runtime.config.totem.consensus"),
+            self.get("quorum.device.model"),
+            self.get("quorum.device.sync_timeout"),
+        )?;
+        let sync_timeout = sync_timeout.as_ref().and_then(number).unwrap_or(30_000);
+        let millis = Duration::from_millis;
+        let timeouts = Timeouts {
+            token: millis(token),
+            consensus: millis(consensus),
+            device: millis(device.map_or(0, |_| sync_timeout)),
+        };
+        if !self.has_statistics {
+            // corosync 2 lists its members under other keys.
+            let status = self.get(&format!("runtime.members.{local}.status")).await?;
+            self.has_statistics = status.is_some();
+        }
+        self.select(Map::Stats).await?;
+        self.timeouts = Some((Instant::now(), timeouts));
+        Ok(timeouts)
+    }
+
+    async fn counters(&self) -> Result<Counters, Error> {
+        let (received, age_ms, gathers) = tokio::try_join!(
+            self.number("stats.srp.orf_token_rx"),
+            self.number("stats.srp.time_since_token_last_received"),
+            self.number("stats.srp.gather_entered"),
+        )?;
+        Ok(Counters { received, gathers, age_ms })
+    }
+
+    /// corosync 2 has one map, and aborts on this request.
+    async fn select(&self, map: Map) -> Result<(), Error> {
+        if self.has_statistics {
+            self.cmap.send(Request::SetCurrentMap(SetCurrentMap { map })).await?;
+        }
+        Ok(())
+    }
+
+    async fn number(&self, key: &str) -> Result<u64, Error> {
+        let value = self.get(key).await?;
+        value
+            .as_ref()
+            .and_then(number)
+            .ok_or_else(|| Error::unexpected_reply("GET").with_context(key))
+    }
+
+    async fn get(&self, key: &str) -> Result<Option<Value>, Error> {
+        let key = Key::new(key).map_err(Error::invalid_input)?;
+        match self.cmap.call(Request::Get(Get { key, room: Room::SMALL })).await {
+            Ok(Reply::Get(Got::Value(value))) => Ok(Some(value)),
+            Ok(_) => Err(Error::unexpected_reply("GET")),
+            Err(error) if error.status() == Some(CsError::NotExist) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+}
+
+/// corosync stores settings that it does not know as strings.
+fn number(value: &Value) -> Option<u64> {
+    value.as_integer().or_else(|| value.as_str()?.parse().ok())?.try_into().ok()
+}
