@@ -9,11 +9,11 @@ use crate::{Builder, Error};
 
 /// A client of the votequorum service of the local corosync.
 ///
-/// Clones share the connection. Calls take `&self` and may run at the same time: their requests go
-/// out one after the other without waiting for replies, as soon as their futures are polled.
+/// Clones share the connection. Calls take `&self` and are pipelined: each request is sent when its future
+/// is first polled, without waiting for earlier replies.
 ///
-/// When the last clone, [`Track`](crate::Track), [`Watch`](crate::Watch) and so on are dropped, the
-/// connection is closed, without blocking.
+/// Dropping the last clone, [`Track`](crate::Track) or [`Watch`](crate::Watch) closes the connection
+/// without blocking.
 ///
 /// ```
 /// use votequorum::Client;
@@ -23,7 +23,7 @@ use crate::{Builder, Error};
 /// # let fake = FakeCorosync::start([1, 2, 3])?;
 /// # let builder = Client::builder().service(fake.service()).server_uids([fake.uid()]);
 /// # let client = builder.connect().await?;
-/// // Both requests go out before the first reply comes.
+/// // Both requests are sent before the first reply arrives.
 /// let (local, other) = tokio::try_join!(client.local_info(), client.get_info(2))?;
 /// println!("{} of {} votes are present", local.total_votes, local.expected_votes);
 /// println!("node 2 is {} with {} votes", other.state, other.votes);
@@ -33,19 +33,17 @@ use crate::{Builder, Error};
 ///
 /// # Deadlines
 ///
-/// Every call has one: [`Builder::call_timeout`], or that of [`with_timeout`](Self::with_timeout). A
-/// daemon that was stopped and goes on later finds the connection as it was.
+/// Every call has a deadline, set by [`Builder::call_timeout`] or [`with_timeout`](Self::with_timeout).
+/// A timeout leaves the connection usable.
 ///
 /// # Cancel safety
 ///
-/// The future of any call may be dropped at any time. If its request has not gone out by then, it
-/// never will. If it has, the daemon acts on it, and its reply is discarded when it arrives; other
-/// calls are not affected.
+/// Any call can be cancelled. A request that has not been sent is dropped. One that has been sent takes
+/// effect, and its reply is discarded. Other calls are not affected.
 ///
 /// # Panics
 ///
-/// If a call with a deadline is polled in a runtime without timers, other than the one the client was
-/// made in. `enable_all` of tokio's builder enables them.
+/// A call with a deadline panics if it is polled in another runtime that does not have time enabled.
 #[derive(Clone)]
 #[doc(alias = "votequorum_handle_t")]
 pub struct Client {
@@ -64,7 +62,7 @@ impl Client {
     ///
     /// # Cancel safety
     ///
-    /// Dropping the future closes what was opened.
+    /// Dropping the future closes the connection.
     ///
     /// # Panics
     ///
@@ -74,7 +72,7 @@ impl Client {
         Self::builder().connect().await
     }
 
-    /// Returns a builder, to set where to connect and how the client behaves.
+    /// Returns a builder for a client with custom settings.
     ///
     /// ```no_run
     /// # async fn example() -> Result<(), votequorum::Error> {
@@ -100,17 +98,16 @@ impl Client {
         Self { inner: self.inner.with_timeout(timeout), context, runtime }
     }
 
-    /// Returns the value set by [`set_context`](Self::set_context); 0 until then.
+    /// Returns the value set by [`set_context`](Self::set_context), initially 0.
     ///
-    /// It never leaves the process, and has nothing to do with the context of a
-    /// [`Track`](crate::Track).
+    /// It is not sent to the daemon, and is unrelated to the context of a [`Track`](crate::Track).
     #[doc(alias = "votequorum_context_get")]
     #[doc(alias = "context_get")]
     pub fn context(&self) -> u64 {
         self.context.load(Ordering::Relaxed)
     }
 
-    /// Stores a value of the caller's in the client and all its clones.
+    /// Sets a user-defined value, shared by all clones.
     #[doc(alias = "votequorum_context_set")]
     #[doc(alias = "context_set")]
     pub fn set_context(&self, context: u64) {

@@ -4,7 +4,7 @@ use quorate_codec::votequorum::{
     QuorumNotification, UnknownEvent, Votequorum,
 };
 
-/// What a [`Track`](crate::Track) reports.
+/// An event of a [`Track`](crate::Track).
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 #[doc(alias = "votequorum_callbacks_t")]
@@ -12,41 +12,40 @@ use quorate_codec::votequorum::{
 pub enum Event {
     /// The membership has changed (NODELIST_NOTIFICATION, id 5).
     ///
-    /// Comes first in every membership change.
+    /// The first event of every membership change.
     #[doc(alias = "votequorum_nodelist_notification_fn_t")]
     Nodelist(NodelistNotification),
     /// Whether the partition is quorate, and all nodes ever seen (QUORUM_NOTIFICATION, id 3).
     ///
-    /// Comes at the end of every membership change, and whenever the cluster gains or loses quorum
+    /// Sent at the end of every membership change, and whenever the cluster gains or loses quorum
     /// for another reason.
     #[doc(alias = "votequorum_quorum_notification_fn_t")]
     Quorum(QuorumNotification),
-    /// How many votes a complete cluster has from now on (EXPECTEDVOTES_NOTIFICATION, id 4).
+    /// The expected votes have changed (EXPECTEDVOTES_NOTIFICATION, id 4).
     #[doc(alias = "votequorum_expectedvotes_notification_fn_t")]
     ExpectedVotes(ExpectedVotesNotification),
     /// The extra information of a quorum device has changed (QDEVICE_EXTRA_INFO_NOTIFICATION, id 7,
     /// corosync after 3.1.10).
     #[doc(alias = "votequorum_qdevice_extra_info_notification_fn_t")]
     QdeviceExtraInfo(QdeviceExtraInfoNotification),
-    /// A notification this library does not know.
+    /// An unrecognized notification.
     Unknown(UnknownEvent),
     /// `missed` notifications were dropped because the reader fell behind.
     ///
-    /// The state they led to follows, then the newest notifications in order.
+    /// The resulting state follows, then the newest notifications in order.
     Lagged {
-        /// How many were dropped.
+        /// The number of dropped notifications.
         missed: u64,
     },
-    /// The connection was lost. What was known is out of date.
+    /// The connection was lost, so the previous state is stale.
     ///
-    /// Comes only with [`Builder::reconnect`](crate::Builder::reconnect). The state of the new
+    /// Occurs only with [`Builder::reconnect`](crate::Builder::reconnect). The state of the new
     /// connection follows, then [`Restored`](Self::Restored).
     Lost {
-        /// Why.
+        /// The cause.
         reason: LossReason,
     },
-    /// There is a connection again, and all of the current state has come since
-    /// [`Lost`](Self::Lost).
+    /// The client has reconnected. The events since [`Lost`](Self::Lost) hold the complete current state.
     Restored,
 }
 

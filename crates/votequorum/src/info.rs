@@ -7,13 +7,13 @@ use tokio::time::Instant;
 use crate::{Client, Error};
 
 impl Client {
-    /// Returns votes, quorum and flags, as the daemon knows them for its own node.
+    /// Returns the votes, quorum and flags of the local node.
     ///
     /// GETINFO, request id 0, for node 0.
     ///
     /// # Errors
     ///
-    /// If there is no answer before the deadline, or the client is closed.
+    /// Fails on timeout, or if the client is closed.
     ///
     /// # Cancel safety
     ///
@@ -23,15 +23,15 @@ impl Client {
         self.info(None)
     }
 
-    /// Returns votes, quorum and flags, as the daemon knows them for a node.
+    /// Returns the votes, quorum and flags of a node.
     ///
     /// GETINFO, request id 0.
     ///
     /// # Errors
     ///
     /// - [`CsError::NotExist`](crate::CsError::NotExist): the cluster has never seen the node.
-    /// - [`ErrorKind::InvalidInput`](crate::ErrorKind::InvalidInput): node 0. The daemon takes that
-    ///   for its own node; see [`local_info`](Self::local_info).
+    /// - [`ErrorKind::InvalidInput`](crate::ErrorKind::InvalidInput): `node` is 0, the daemon's alias for the
+    ///   local node; see [`local_info`](Self::local_info).
     ///
     /// # Cancel safety
     ///
@@ -51,14 +51,14 @@ impl Client {
         }
     }
 
-    /// Sends a cheap request, and returns how long the answer took.
+    /// Sends a cheap request, and returns its round-trip time.
     ///
     /// A daemon that is merely busy answers within milliseconds, during a membership change too; one
     /// that does not answer is stopped or gone.
     ///
     /// # Errors
     ///
-    /// If there is no answer before the deadline, or the client is closed.
+    /// Fails on timeout, or if the client is closed.
     ///
     /// # Cancel safety
     ///

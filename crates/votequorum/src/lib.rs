@@ -27,11 +27,10 @@
 //! - Every call has a deadline, which defaults to 5 s ([`Builder::call_timeout`],
 //!   [`Client::with_timeout`]). A daemon that is stopped makes calls time out; when it resumes, so
 //!   does the client.
-//! - Notifications come as a stream, a [`Track`]. [`Client::watch`] is for programs that want the
-//!   current state and not what led to it. Any number of both share the connection.
-//! - Notifications are taken from the daemon as long as the runtime runs, even if no task reads
-//!   them. A slow reader gets an [`Event::Lagged`] where it missed some, and then
-//!   the state they led to.
+//! - A [`Track`] is a stream of notifications, and a [`Watch`] holds the current state. Any number of
+//!   both share the connection.
+//! - Notifications are received even if no task reads them. A slow reader gets [`Event::Lagged`] in
+//!   place of those it missed, then the resulting state.
 //! - With [`Builder::reconnect`] a client survives restarts of the daemon. Calls in flight fail and
 //!   are never resent; a track gets [`Event::Lost`], the state of the new connection, then
 //!   [`Event::Restored`].
@@ -114,5 +113,5 @@ pub use quorum_state::{QuorumState, QuorumView};
 pub use track::Track;
 pub use watch::Watch;
 
-/// Settings of a client: where it connects, and how it behaves. Made by [`Client::builder`].
+/// Configures a [`Client`]. Created by [`Client::builder`].
 pub type Builder = qbipc::engine::Builder<Votequorum, Client>;

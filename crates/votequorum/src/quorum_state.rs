@@ -6,8 +6,7 @@ use quorate_codec::votequorum::{Node, NodeId, NodeInfo, NodeState, RingId, State
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub enum QuorumState {
-    /// Not known: there is no connection, or the daemon does not answer. Any earlier state is out
-    /// of date.
+    /// The client is disconnected, or the daemon is unresponsive. Any earlier state is stale.
     #[default]
     Unknown,
     /// The state of one membership.
@@ -19,22 +18,21 @@ pub enum QuorumState {
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 #[non_exhaustive]
 pub struct QuorumView {
-    /// The membership. Announced by the daemon.
+    /// The id of the membership.
     pub ring_id: RingId,
-    /// Its members, by id. Announced by the daemon.
+    /// The members, sorted by id.
     pub members: Arc<[NodeId]>,
-    /// Every node the daemon has ever seen, with its state. Announced by the daemon.
+    /// Every node the daemon has ever seen, with its state.
     pub nodes: Vec<Node>,
     /// The state of the local node's quorum device, if one is registered. Only reported together with
     /// the nodes: registering a device is not announced by itself.
     pub device: Option<NodeState>,
-    /// Whether the partition is quorate. Announced by the daemon.
+    /// Whether the partition is quorate.
     ///
-    /// That is no proof of being alone: two partitions can both be quorate for a moment while the
+    /// This is not mutual exclusion: two partitions can both be quorate for a moment while the
     /// cluster splits.
     pub quorate: bool,
-    /// The membership that is being formed, while the daemon has not decided on its quorum. The other
-    /// fields are of the one before.
+    /// The new membership, while its quorum is undecided. The other fields describe the previous one.
     pub forming: Option<RingId>,
     /// How many memberships were formed without this node since the connection was made, as far as
     /// sequence numbers show. It never decreases while the connection lasts, so a change of it is
@@ -44,11 +42,11 @@ pub struct QuorumView {
     /// A node that was paused or cut off can come back without ever learning from the daemon that
     /// it had lost its quorum; this shows it.
     pub missed_rings: u64,
-    /// What the daemon knows of its own node: votes, expected votes, flags. The daemon does not
+    /// The local node's votes, expected votes and flags. The daemon does not
     /// announce a change of votes by `set_votes`, the registration of a device, or the end of a
     /// last-man-standing window; see [`Watch::refresh`](crate::Watch::refresh).
     ///
-    /// `None` if an announcement came since it was asked for. [`Watch::changed`](crate::Watch::changed)
+    /// `None` if a notification has made it stale. [`Watch::changed`](crate::Watch::changed)
     /// waits for the new one, unless quorum was lost or the request for it has failed.
     pub info: Option<NodeInfo>,
 }

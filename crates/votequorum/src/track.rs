@@ -8,9 +8,9 @@ use quorate_codec::votequorum::{TrackFlags, Votequorum};
 
 use crate::{Client, Error, Event};
 
-/// What happens in the cluster, as a [`Stream`] of [`Event`]s.
+/// A [`Stream`] of membership and quorum [`Event`]s.
 ///
-/// Made by [`Client::track`]. It ends, with `None`:
+/// Created by [`Client::track`]. It ends, with `None`:
 ///
 /// - after the current state, if [`TrackFlags::CURRENT`] was all that was asked for;
 /// - after an error with the reason why the client is closed.
@@ -42,10 +42,9 @@ use crate::{Client, Error, Event};
 ///
 /// # Slow readers
 ///
-/// Notifications are taken from the daemon whether or not a task reads them, since a daemon that
-/// cannot deliver keeps them in its memory without bound. At most
-/// [`event_capacity`](crate::Builder::event_capacity) of them wait here. When there are more, the
-/// oldest are dropped, and an [`Event::Lagged`] and the state they led to take their place.
+/// Notifications are received even if no task reads them, because the daemon would otherwise buffer them
+/// without bound. Beyond [`event_capacity`](crate::Builder::event_capacity), the oldest are replaced by
+/// an [`Event::Lagged`] and the resulting state.
 #[derive(Debug)]
 #[must_use = "tracking stops when this is dropped"]
 pub struct Track {
@@ -64,21 +63,20 @@ impl Client {
     /// | [`CHANGES_ONLY`](TrackFlags::CHANGES_ONLY) | no | yes |
     ///
     /// The current state is an [`Event::Nodelist`], then an [`Event::Quorum`]. It can be read when
-    /// this returns. `context` is the value of this reader alone: it comes back in its events, and
-    /// means nothing to the daemon.
+    /// this returns. `context` is a user-defined value that is copied into this track's events.
     ///
     /// While corosync waits for a quorum device, that first state pairs the new members with the
     /// previous quorum. A [`Watch`](crate::Watch) corrects this; a track reports what was sent.
     ///
-    /// TRACKSTART, request id 3; a client that tracks already sends nothing.
+    /// TRACKSTART, request id 3; nothing is sent if the client is already tracking.
     ///
     /// # Errors
     ///
-    /// If the daemon does not send the current state before the deadline, or the client is closed.
+    /// Fails on timeout, or if the client is closed.
     ///
     /// # Cancel safety
     ///
-    /// If the future is dropped, nothing is tracked.
+    /// This method is cancel safe.
     #[doc(alias = "votequorum_trackstart")]
     #[doc(alias = "trackstart")]
     pub async fn track(&self, flags: TrackFlags, context: u64) -> Result<Track, Error> {
@@ -90,7 +88,7 @@ impl Client {
 }
 
 impl Track {
-    /// Returns the context that comes back in every event.
+    /// Returns the context that is copied into every event.
     pub fn context(&self) -> u64 {
         self.context
     }
@@ -100,9 +98,9 @@ impl Track {
         self.flags
     }
 
-    /// Waits for the next event; `None` if there are no more.
+    /// Receives the next event, or `None` at the end of the stream.
     ///
-    /// Like `next` of a [`Stream`], without the need for another crate.
+    /// Equivalent to `StreamExt::next`.
     ///
     /// # Errors
     ///
@@ -112,15 +110,15 @@ impl Track {
     ///
     /// # Cancel safety
     ///
-    /// Nothing is lost if the future is dropped.
+    /// This method is cancel safe.
     #[doc(alias = "votequorum_dispatch")]
     pub async fn next(&mut self) -> Option<Result<Event, Error>> {
         poll_fn(|cx| Pin::new(&mut *self).poll_next(cx)).await
     }
 
-    /// Returns the next event if there is one already; `None` if not.
+    /// Returns the next event without waiting, or `None` if there is none.
     ///
-    /// As `votequorum_dispatch` with `CS_DISPATCH_ONE_NONBLOCKING`. It polls the connection
+    /// Like `votequorum_dispatch` with `CS_DISPATCH_ONE_NONBLOCKING`. It polls the connection
     /// itself, so it works whether or not the runtime runs.
     ///
     /// # Errors
@@ -132,9 +130,9 @@ impl Track {
         Ok(self.reader.try_next()?.map(|item| Event::of(item, context)))
     }
 
-    /// Returns all events there are already.
+    /// Returns all pending events without waiting.
     ///
-    /// As `votequorum_dispatch` with `CS_DISPATCH_ALL`. It polls the connection itself, so it
+    /// Like `votequorum_dispatch` with `CS_DISPATCH_ALL`. It polls the connection itself, so it
     /// works whether or not the runtime runs.
     ///
     /// # Errors
@@ -146,15 +144,13 @@ impl Track {
         Ok(items.into_iter().map(|item| Event::of(item, self.context)).collect())
     }
 
-    /// Stops tracking, and waits until the daemon has. If others read the same subscription, only
-    /// this one ends.
+    /// Stops tracking, and waits for the daemon's confirmation. Other tracks and watches continue.
     ///
     /// TRACKSTOP, request id 4.
     ///
     /// # Errors
     ///
-    /// If the daemon does not answer before the deadline or the client is closed; the tracking ends
-    /// all the same.
+    /// Fails on timeout, or if the client is closed. Tracking stops even on error.
     ///
     /// # Cancel safety
     ///

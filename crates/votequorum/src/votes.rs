@@ -5,9 +5,9 @@ use quorate_codec::votequorum::{NodeId, Request};
 use crate::{Client, Error};
 
 impl Client {
-    /// Sets how many votes a complete cluster has, 1 and up, on every node.
+    /// Sets the expected votes, at least 1, on every node.
     ///
-    /// Returns before the change has gone round the cluster; an
+    /// Returns before the change has propagated to all nodes; an
     /// [`Event::ExpectedVotes`](crate::Event::ExpectedVotes) reports when it has. If more votes are
     /// present, the daemon raises the value to match.
     ///
@@ -18,8 +18,8 @@ impl Client {
     /// - [`CsError::InvalidParam`](crate::CsError::InvalidParam): fewer than are present, or so
     ///   many that a quorate cluster would lose its quorum.
     /// - [`CsError::NoResources`](crate::CsError::NoResources): it could not be sent to the cluster.
-    /// - [`ErrorKind::InvalidInput`](crate::ErrorKind::InvalidInput): `u32::MAX`, which the
-    ///   daemon would take for 0 in its arithmetic.
+    /// - [`ErrorKind::InvalidInput`](crate::ErrorKind::InvalidInput): `u32::MAX - 1` or more, which
+    ///   overflows in the daemon.
     ///
     /// # Cancel safety
     ///
@@ -35,10 +35,10 @@ impl Client {
         self.inner.send(Request::SetExpected(SetExpected { expected_votes })).await
     }
 
-    /// Sets how many votes a node has.
+    /// Sets the votes of a node.
     ///
-    /// Returns before the change has gone round the cluster. Expected votes grow with it if need
-    /// be, and never shrink by it.
+    /// Returns before the change has propagated to all nodes. It may raise the expected
+    /// votes, but never lowers them.
     ///
     /// SETVOTES, request id 2.
     ///
@@ -68,13 +68,13 @@ impl Client {
         self.inner.send(Request::SetVotes(SetVotes { node, votes })).await
     }
 
-    /// Sets how many votes the quorum device has.
+    /// Sets the votes of the quorum device.
     ///
     /// SETVOTES, request id 2, for node 0. The daemon accepts it even if no device is configured.
     ///
     /// # Errors
     ///
-    /// As [`set_votes`](Self::set_votes), except that the device is always there.
+    /// As [`set_votes`](Self::set_votes), except that the device always exists.
     ///
     /// # Cancel safety
     ///

@@ -16,10 +16,10 @@ use crate::{Client, Error};
 #[expect(clippy::exhaustive_structs, reason = "callers construct it")]
 pub struct Corosync3;
 
-/// Reads and sets the extra information of quorum devices: up to 4096 bytes that a device wants
-/// other nodes to know.
+/// Reads and sets the extra information of quorum devices: up to 4096 bytes that a device publishes
+/// to other nodes.
 ///
-/// Made by [`Client::extra_info`]. It is supported by corosync after 3.1.10.
+/// Created by [`Client::extra_info`]. It is supported by corosync after 3.1.10.
 ///
 /// ```
 /// use votequorum::{Client, Corosync3, ErrorKind};
@@ -44,7 +44,7 @@ pub struct ExtraInfo<'a> {
 }
 
 impl Client {
-    /// Returns the calls for the extra information of quorum devices. **The daemon has to be
+    /// Returns a handle to the extra information of quorum devices. **The daemon has to be
     /// corosync 3.0 or later**: see [`Corosync3`].
     pub fn extra_info(&self, _version: Corosync3) -> ExtraInfo<'_> {
         ExtraInfo { client: self }
@@ -52,7 +52,7 @@ impl Client {
 }
 
 impl ExtraInfo<'_> {
-    /// Sets the extra information of this node's quorum device: up to 4096 bytes, none to remove it.
+    /// Sets the extra information of this node's quorum device: up to 4096 bytes. Empty removes it.
     ///
     /// **corosync 3.0 or later**: 2.x aborts. See [`Corosync3`].
     ///

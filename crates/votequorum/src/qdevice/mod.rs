@@ -17,7 +17,7 @@ use quorate_codec::votequorum::{MasterWins, QdeviceName, Request, RingId, Vote};
 use crate::CsError;
 use crate::{Client, Error};
 
-/// Calls of a quorum device.
+/// Low-level quorum device calls. [`QuorumDevice`] wraps them.
 ///
 /// A device is registered with the daemon, not with the connection: it stays registered when the
 /// connection closes, and any connection may poll in its name. Names have 1 to 254 bytes, none of
@@ -25,7 +25,7 @@ use crate::{Client, Error};
 impl Client {
     /// Registers a quorum device.
     ///
-    /// Returns when the registration has gone round the cluster. Other calls of this connection
+    /// Returns when the registration has propagated to all nodes. Other calls of this connection
     /// wait until then: their replies would overtake this one's, and nothing tells them apart.
     ///
     /// QDEVICE_REGISTER, request id 5.
@@ -38,7 +38,7 @@ impl Client {
     ///
     /// # Cancel safety
     ///
-    /// If the future is dropped, the device may be registered all the same.
+    /// The device may be registered even if the future is dropped.
     #[doc(alias = "votequorum_qdevice_register")]
     pub async fn qdevice_register(&self, name: &str) -> Result<(), Error> {
         let name = Self::device_name(name)?;
@@ -52,7 +52,7 @@ impl Client {
     /// # Errors
     ///
     /// - [`CsError::NotExist`]: no device is registered.
-    /// - [`CsError::InvalidParam`]: the one that is has another name.
+    /// - [`CsError::InvalidParam`]: the registered device has another name.
     ///
     /// # Cancel safety
     ///
@@ -65,14 +65,14 @@ impl Client {
 
     /// Renames a quorum device.
     ///
-    /// Returns before the new name has gone round the cluster.
+    /// Returns before the new name has propagated to all nodes.
     ///
     /// QDEVICE_UPDATE, request id 7.
     ///
     /// # Errors
     ///
     /// - [`CsError::NotExist`]: no device is registered.
-    /// - [`CsError::InvalidParam`]: the one that is has another name than `old_name`.
+    /// - [`CsError::InvalidParam`]: the registered device is not named `old_name`.
     ///
     /// # Cancel safety
     ///
@@ -86,7 +86,7 @@ impl Client {
     /// Reports that the quorum device is alive, and casts its vote.
     ///
     /// Has to be repeated within `quorum.device.timeout`, which defaults to 10 s. After a membership
-    /// change the daemon waits for a poll with the new ring id, which comes in an
+    /// change the daemon waits for a poll with the new ring id, which arrives in an
     /// [`Event::Nodelist`](crate::Event::Nodelist), before it decides on quorum: at most for
     /// `quorum.device.sync_timeout`, which defaults to 30 s.
     ///
@@ -96,7 +96,7 @@ impl Client {
     ///
     /// - [`CsError::NotExist`]: no device is registered.
     /// - [`CsError::MessageError`]: `ring_id` is not the current one.
-    /// - [`CsError::InvalidParam`]: the device that is registered has another name.
+    /// - [`CsError::InvalidParam`]: the registered device has another name.
     /// - [`CsError::Access`]: the daemon's device configuration is not valid.
     ///
     /// # Cancel safety
@@ -115,7 +115,7 @@ impl Client {
     /// # Errors
     ///
     /// - [`CsError::NotExist`]: no device is registered.
-    /// - [`CsError::InvalidParam`]: the one that is has another name.
+    /// - [`CsError::InvalidParam`]: the registered device has another name.
     /// - [`CsError::Access`]: the daemon's device configuration is not valid.
     ///
     /// # Cancel safety

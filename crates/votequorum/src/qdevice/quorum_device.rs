@@ -19,7 +19,7 @@ const MIN_INTERVAL: Duration = Duration::from_millis(50);
 /// How many events wait for a device. It needs only the membership they lead to.
 const CAPACITY: usize = 64;
 
-/// A quorum device: registers, votes in every membership, and goes on voting.
+/// A quorum device that registers, votes in every membership, and renews its vote.
 ///
 /// ```no_run
 /// use votequorum::{Client, QuorumDevice, Reconnect, Vote};
@@ -51,9 +51,9 @@ pub struct QuorumDevice {
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct Membership {
-    /// Its id.
+    /// The ring id.
     pub ring_id: RingId,
-    /// Its members, by id.
+    /// The members, sorted by id.
     pub members: Vec<NodeId>,
     /// Every node the daemon has ever seen, with its state as of the last quorum notification.
     pub nodes: Vec<Node>,
@@ -64,7 +64,7 @@ impl QuorumDevice {
     #[doc(alias = "VOTEQUORUM_QDEVICE_DEFAULT_TIMEOUT")]
     pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
 
-    /// Makes a device with this name. [`run`](Self::run) reports names that are not valid.
+    /// Creates a device. [`run`](Self::run) validates its name.
     pub fn new(name: impl Into<String>) -> Self {
         Self { name: name.into(), timeout: Self::DEFAULT_TIMEOUT }
     }
@@ -92,16 +92,14 @@ impl QuorumDevice {
     ///
     /// - [`CsError::Exist`]: a device of another name is registered.
     /// - [`CsError::Access`]: the daemon has no valid device configuration.
-    /// - [`ErrorKind::InvalidInput`](crate::ErrorKind::InvalidInput): no device can have this name.
+    /// - [`ErrorKind::InvalidInput`](crate::ErrorKind::InvalidInput): the name is invalid.
     /// - [`ErrorKind::Closed`](crate::ErrorKind::Closed): the client is closed.
     ///
     /// # Cancel safety
-    ///
-    /// See above.
+    /// Dropping the future leaves the device registered, and its vote expires.
     ///
     /// # Panics
-    ///
-    /// Outside of a tokio runtime with time enabled.
+    /// Panics outside of a tokio runtime with time enabled.
     pub async fn run<F>(
         &self,
         client: &Client,

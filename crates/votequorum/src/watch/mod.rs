@@ -15,7 +15,7 @@ use crate::{Client, Error, QuorumState};
 
 /// The current state of the cluster's quorum, and a [`Stream`] of its changes.
 ///
-/// Made by [`Client::watch`]. [`now`](Self::now) is current however rarely it is called, and
+/// Created by [`Client::watch`]. [`now`](Self::now) is current however rarely it is called, and
 /// [`changed`](Self::changed) does its work in the caller's task.
 ///
 /// A watch reports what corosync announces, even if the daemon has lost the token and cannot know. To
@@ -58,7 +58,7 @@ use crate::{Client, Error, QuorumState};
 ///
 /// # Panics
 ///
-/// Polling it outside of a tokio runtime with time enabled, if the daemon does not answer in time.
+/// Panics if a request times out while it is polled outside of a tokio runtime with time enabled.
 #[derive(Clone)]
 #[must_use = "watching stops when this is dropped"]
 pub struct Watch {
@@ -66,19 +66,19 @@ pub struct Watch {
 }
 
 impl Client {
-    /// Follows the cluster's quorum. Returns when the first state is known.
+    /// Watches the cluster's quorum. Returns once the initial state is known.
     ///
-    /// With [`Builder::reconnect`](crate::Builder::reconnect) it goes on through restarts of the
-    /// daemon; the state is [`QuorumState::Unknown`] meanwhile. A daemon that is stopped, and so
-    /// announces nothing, is noticed with [`Builder::keep_alive`](crate::Builder::keep_alive).
+    /// With [`Builder::reconnect`](crate::Builder::reconnect) it survives restarts of the
+    /// daemon; the state is [`QuorumState::Unknown`] meanwhile. To detect a stopped daemon, set
+    /// [`Builder::keep_alive`](crate::Builder::keep_alive).
     ///
     /// # Errors
     ///
-    /// If the daemon does not send its state before the deadline, or the client is closed.
+    /// Fails on timeout, or if the client is closed.
     ///
     /// # Cancel safety
     ///
-    /// If the future is dropped, nothing is watched.
+    /// This method is cancel safe.
     pub async fn watch(&self) -> Result<Watch, Error> {
         let mut source = VoteSource::subscribe(self).await?;
         let initial = source.refresh().await?;
@@ -90,37 +90,35 @@ impl Watch {
     /// Returns the current state.
     ///
     /// It first receives what the daemon has sent, which takes a system call or a few, so the state is
-    /// current even if the runtime has not run for a while. Meanwhile keep-alives go out only when this is
-    /// called, so it takes two calls, an interval apart, to notice a daemon that is stopped.
+    /// current even if the runtime has not run for a while. In that case only this method sends
+    /// keep-alives, so detecting a stopped daemon takes two calls, one interval apart.
     pub fn now(&self) -> QuorumState {
         self.inner.source().now()
     }
 
-    /// Waits until the state differs from the one that this or [`wait_for`](Self::wait_for) returned
-    /// last, and returns it. The first call compares with the state the watch was made with.
+    /// Waits until the state differs from the one last seen by this method or
+    /// [`wait_for`](Self::wait_for), and returns it. The first call compares with the initial state.
     ///
-    /// States in between may be skipped, never the last.
+    /// Intermediate states may be skipped, but never the latest.
     ///
     /// # Errors
-    ///
-    /// If the client is closed.
+    /// Fails if the client is closed.
     ///
     /// # Cancel safety
     ///
-    /// Nothing is lost if the future is dropped.
+    /// This method is cancel safe.
     pub async fn changed(&mut self) -> Result<QuorumState, Error> {
         self.inner.changed().await.cloned()
     }
 
-    /// Waits for a state for which `wanted` returns true, and returns it. The current state counts.
+    /// Waits for a state that satisfies `wanted`, starting with the current one, and returns it.
     ///
     /// # Errors
-    ///
-    /// If the client is closed.
+    /// Fails if the client is closed.
     ///
     /// # Cancel safety
     ///
-    /// If the future is dropped, the states that `wanted` has seen count as returned; no other is lost.
+    /// This method is cancel safe. States passed to `wanted` count as seen.
     pub async fn wait_for(
         &mut self,
         wanted: impl FnMut(&QuorumState) -> bool,
@@ -128,15 +126,16 @@ impl Watch {
         self.inner.wait_for(wanted).await.cloned()
     }
 
-    /// Asks the daemon for what it does not announce, and returns the state with it.
+    /// Fetches [`QuorumView::info`](crate::QuorumView::info), whose changes are not all announced, and
+    /// returns the updated state.
     ///
     /// # Errors
     ///
-    /// If the daemon does not answer before the deadline, or the client is closed.
+    /// Fails on timeout, or if the client is closed.
     ///
     /// # Cancel safety
     ///
-    /// Nothing changes if the future is dropped.
+    /// This method is cancel safe.
     pub async fn refresh(&mut self) -> Result<QuorumState, Error> {
         self.inner.source_mut().refresh().await
     }
@@ -145,8 +144,7 @@ impl Watch {
     /// stream is polled: at least 1 ms. Defaults to `None`, no refreshing.
     ///
     /// # Panics
-    ///
-    /// Outside of a tokio runtime with time enabled.
+    /// Panics outside of a tokio runtime with time enabled.
     pub fn set_refresh_interval(&mut self, interval: impl Into<Option<Duration>>) {
         self.inner.source_mut().set_refresh_interval(interval.into());
     }
