@@ -3,6 +3,27 @@ rule_files: [rules.yml]
 evaluation_interval: 1m
 
 tests:
+  # Only a token that stays away fires.
+  - interval: 1m
+    input_series:
+      - series: 'quorate_token_age_seconds{job="c", instance="a"}'
+        values: 0.5 0.5 60+60x5
+      - series: 'quorate_token_age_seconds{job="c", instance="b"}'
+        values: 0.5 0.5 8 0.5x5
+      - series: 'quorate_token_age_limit_seconds{job="c", instance="a"}'
+        values: 9.53x8
+      - series: 'quorate_token_age_limit_seconds{job="c", instance="b"}'
+        values: 9.53x8
+    alert_rule_test:
+      - alertname: CorosyncNoToken
+        eval_time: 2m
+      - alertname: CorosyncNoToken
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: c, instance: a}
+            exp_annotations:
+              summary: "a has no token and cannot form a membership: check its firewall"
+
   # In a healthy cluster no alert fires.
   - interval: 1m
     input_series:

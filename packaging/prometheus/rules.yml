@@ -18,6 +18,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has no quorum: its cluster resources are stopped"
 
+      - alert: CorosyncNoToken
+        expr: quorate_token_age_seconds > quorate_token_age_limit_seconds
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} has no token and cannot form a membership: check its firewall"
+
       - alert: CorosyncPartitioned
         expr: count by (job) (count by (job, ring_id) (ha_cluster_corosync_rings)) > 1
         for: 1m

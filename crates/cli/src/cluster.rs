@@ -8,6 +8,7 @@ use std::time::Duration;
 use qbipc::engine::{Builder, Client};
 use qbipc::{ConnectOptions, SocketNamespace};
 use quorate_codec::qb::service::Service;
+use votequorum::{Monitor, MonitorBuilder};
 
 use crate::embedded::{Demo, Embedded};
 use crate::failure::Failure;
@@ -105,6 +106,12 @@ impl Cluster {
 
     pub(crate) fn votequorum(&self) -> votequorum::Builder {
         self.configure(votequorum::Client::builder())
+    }
+
+    /// Every subcommand takes its verdict from here. corosync 2 gets one too, with a warning.
+    pub(crate) fn monitor(&self) -> MonitorBuilder {
+        let builder = Monitor::builder().connect_options(self.options("votequorum"));
+        builder.call_timeout(self.timeout).allow_unknown_age(true)
     }
 
     pub(crate) fn quorum(&self) -> corosync_quorum::Builder {

@@ -97,7 +97,7 @@ fn as_text(state: &State) -> String {
         or_absent(config.version),
         quorum.ring_id,
         quorum.quorate.as_str(),
-        quorum.votes(),
+        quorum.why_undecided().unwrap_or_else(|| quorum.votes()),
         table::of(state),
     )
 }

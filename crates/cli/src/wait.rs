@@ -9,7 +9,7 @@ use crate::cluster::{Cluster, Target};
 use crate::ending::Ending;
 use crate::failure::{Exit, Failure};
 use crate::output::done;
-use crate::state::{Quorate, Quorum};
+use crate::state::{Quorate, Quorum, warn_of_unknown_age};
 
 /// Waits until this partition is quorate, for ExecStartPre= and scripts.
 ///
@@ -46,16 +46,16 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
 /// Polls one connection until there is quorum, keeping the latest reason against it in `obstacle`.
 async fn poll(cluster: &Cluster, obstacle: &mut Failure) -> Result<(), Failure> {
     let client = cluster.votequorum().connect().await?;
-    let mut decided = None;
+    let mut monitor = cluster.monitor().start().await;
     loop {
-        let quorum = Quorum::read(cluster, &client, decided).await?;
-        let text = match quorum.quorate {
-            Quorate::Yes => return Ok(()),
-            Quorate::No => format!("this partition is not quorate: {}", quorum.votes()),
-            Quorate::Undecided => format!("the quorum of ring {} is undecided", quorum.ring_id),
-        };
+        let quorum = Quorum::read(&client, &mut monitor).await?;
+        if quorum.quorate == Quorate::Yes {
+            warn_of_unknown_age(quorum.token_error.as_ref());
+            return Ok(());
+        }
+        let not_quorate = || format!("this partition is not quorate: {}", quorum.votes());
+        let text = quorum.why_undecided().unwrap_or_else(not_quorate);
         *obstacle = Failure::new(Exit::NotQuorate, CsError::Timeout, text);
-        decided = quorum.decided();
         sleep(POLL_INTERVAL).await;
     }
 }

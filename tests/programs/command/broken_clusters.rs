@@ -135,6 +135,21 @@ fn the_losing_side_of_a_split_is_not_quorate() {
 }
 
 #[test]
+fn qnetd_decides_without_interrupting_the_winner() {
+    let Some(cluster) = WithQnetd::start(6000) else { return };
+    let [mut winner, mut loser] = cluster.nodes.each_ref().map(|node| {
+        let mut notify =
+            node.namespace().run(|| Running::start(&mut quorate("notify --json --exec true")));
+        notify.wait_for("quorum", |line| line["quorate"] == "yes");
+        notify
+    });
+    cluster.network.cut(2);
+    let next = winner.wait_for("a change", |line| line["members"] != json!([1, 2]));
+    assert_eq!((&next["quorate"], &next["members"]), (&json!("yes"), &json!([1])), "{next}");
+    loser.wait_for("the loss", |line| line["quorate"] != "yes");
+}
+
+#[test]
 fn a_quorum_device_that_fails() {
     let Some(cluster) = WithQnetd::start(6000) else { return };
     let node = &cluster.nodes[0];

@@ -22,7 +22,7 @@ pub(crate) struct Report {
 }
 
 impl Report {
-    fn of(output: &Output) -> Self {
+    pub(crate) fn of(output: &Output) -> Self {
         let [report] = &json_lines(output)[..] else { panic!("one object: {output:?}") };
         let findings = report["findings"].as_array().expect("a list").clone();
         assert_eq!(report["ok"], !findings.iter().any(|found| found["verdict"] == "problem"));
@@ -40,7 +40,7 @@ impl Report {
     }
 
     /// The problems by name, in their order.
-    fn problems(&self) -> Vec<&str> {
+    pub(crate) fn problems(&self) -> Vec<&str> {
         self.with_verdict("problem")
     }
 

@@ -25,6 +25,7 @@ fn status() {
         "ring_id": ring_id, "members": [1, 2, 3], "extra_info": null,
         "nodes": [node(1), node(2), node(3)], "missing": {}, "quorum_state": "yes",
         "cluster_name": "test", "config_version": null, "totem_transport": "knet",
+        "undecided_reason": null, "token_age_ms": status["token_age_ms"].as_u64().unwrap(),
     });
     assert_eq!(status, expected);
     ring_id.parse::<votequorum::RingId>().unwrap();

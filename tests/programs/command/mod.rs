@@ -20,6 +20,7 @@ mod fake_corosync;
 mod incomplete;
 mod manual;
 mod mark;
+mod no_token;
 mod nodes;
 mod notify;
 mod outages;

@@ -40,10 +40,11 @@ impl Answers {
             async { cluster.quorum().connect().await?.quorate().await.map(drop) },
             async {
                 let client = cluster.votequorum().connect().await?;
-                let first = Quorum::read(cluster, &client, None).await?;
-                was_undecided = first.decided().is_none();
-                if was_undecided {
-                    Quorum::settled(cluster, &client, PATIENCE).await
+                let mut monitor = cluster.monitor().start().await;
+                let first = Quorum::read(&client, &mut monitor).await?;
+                was_undecided = first.is_synchronizing();
+                if first.undecided().is_some() {
+                    Quorum::settled(&client, &mut monitor, PATIENCE).await
                 } else {
                     Ok(first)
                 }

@@ -16,6 +16,7 @@ mod version;
 mod votes;
 
 use serde_json::json;
+use votequorum::Reason;
 
 use self::answers::Answers;
 use self::finding::{Check, Finding};
@@ -24,7 +25,7 @@ use self::process::Process;
 use crate::cluster::{Cluster, Target};
 use crate::failure::{Exit, Failure};
 use crate::output::print;
-use crate::state::Config;
+use crate::state::{Config, Quorum};
 
 /// Diagnoses the local corosync and its cluster, and suggests fixes.
 ///
@@ -117,17 +118,27 @@ async fn configured(
         findings.extend(votes::expected(map, &config.nodes, &quorum.local));
     }
     let is_corosync_3 = !config.nodes.may_be_corosync_2();
+    let undecided = answers.votequorum.as_ref().ok().and_then(Quorum::undecided);
     if is_corosync_3 {
         findings.extend(config::check(config));
-        findings.extend(nodes::missing(config, answers.links.as_ref().ok(), is_here));
     }
-    match &answers.links {
-        Ok(links) => findings.extend(nodes::links(config, links)),
-        Err(error) => findings.push(not_checked(Check::Links, error)),
+    if undecided == Some(Reason::NoToken) {
+        // Faults are current, but what looks healthy dates from the last membership.
+        let links = answers.links.iter().flat_map(|links| nodes::links(config, links));
+        findings.extend(links.filter(Finding::is_problem));
+        let stale = |check| Finding::note(check, "not confirmed while this node has no token");
+        findings.extend([Check::Nodes, Check::Links, Check::Delivery].map(stale));
+    } else {
+        if is_corosync_3 {
+            findings.extend(nodes::missing(config, answers.links.as_ref().ok(), is_here));
+        }
+        match &answers.links {
+            Ok(links) => findings.extend(nodes::links(config, links)),
+            Err(error) => findings.push(not_checked(Check::Links, error)),
+        }
     }
     // corosync accepts no messages while the quorum is undecided.
-    if is_corosync_3 && !answers.votequorum.as_ref().is_ok_and(|quorum| quorum.decided().is_none())
-    {
+    if is_corosync_3 && undecided.is_none() {
         findings.push(delivery::check(cluster).await);
     }
     findings.push(match &answers.pauses {

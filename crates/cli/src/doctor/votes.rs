@@ -1,26 +1,42 @@
 //! Whether the partition is quorate, and whether the settings fit the nodes.
 
 use corosync_cmap::{NodeId, Nodes};
-use votequorum::NodeInfo;
+use votequorum::{NodeInfo, Reason};
 
 use super::finding::{Check, Finding};
 use super::map::Map;
 use crate::output::join;
 use crate::state::{Config, Device, Node, Quorate, Quorum};
 
+const NO_TOKEN: &str = "corosync cannot form a membership, even alone, and the others may be quorate \
+    without it. The usual cause is the local firewall: allow corosync's UDP port (5405) in both \
+    directions, also on `lo` (`nft list ruleset`)";
+
 /// Whether this partition has enough votes.
 pub(crate) fn quorum(quorum: &Quorum) -> Finding {
     let votes = quorum.votes();
     let remedy = match quorum.quorate {
         Quorate::Yes => {
-            return Finding::ok(Check::Quorum, format!("this partition is quorate: {votes}"));
+            let what = format!("this partition is quorate: {votes}");
+            return match quorum.token_age {
+                Some(_) => Finding::ok(Check::Quorum, what),
+                None => Finding::note(Check::Quorum, what)
+                    .remedy("the token's age is unknown, so this may be out of date"),
+            };
         }
-        Quorate::Undecided => {
+        Quorate::Undecided(reason) => {
+            let remedy = match reason {
+                Reason::NoToken => NO_TOKEN,
+                Reason::TokenUnreadable => "see `services`, and corosync's log",
+                _ => {
+                    "corosync is waiting for the quorum device, or for the members to synchronize; \
+                     `quorate watch` shows the decision"
+                }
+            };
             return Finding::problem(
                 Check::Quorum,
-                format!("the quorum of ring {} is undecided", quorum.ring_id),
-                "corosync is waiting for the quorum device, or for the members to synchronize; \
-                 `quorate watch` shows the decision",
+                quorum.why_undecided().unwrap_or_default(),
+                remedy,
             );
         }
         Quorate::No if quorum.local.total_votes >= quorum.local.quorum => {
@@ -34,11 +50,12 @@ pub(crate) fn quorum(quorum: &Quorum) -> Finding {
 /// Whether the quorum device, if one is configured, votes on every member.
 pub(crate) fn device(quorum: &Quorum, config: &Config) -> Vec<Finding> {
     const CHECK: Check = Check::QuorumDevice;
-    if quorum.quorate == Quorate::Undecided && quorum.devices().next().is_some() {
-        return vec![Finding::note(
-            CHECK,
-            "the quorum device has not voted on this membership yet",
-        )];
+    if quorum.undecided().is_some() && quorum.devices().next().is_some() {
+        let what = match quorum.is_synchronizing() {
+            true => "the quorum device has not voted on this membership yet",
+            false => "not checked while the quorum is undecided",
+        };
+        return vec![Finding::note(CHECK, what)];
     }
     // In a minority, withholding the vote is the device's job.
     let should_vote =

@@ -6,7 +6,7 @@ use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout_at};
-use votequorum::RingId;
+use votequorum::Monitor;
 
 use super::clients::Clients;
 use super::history::History;
@@ -22,8 +22,7 @@ use crate::state::{Quorate, Quorum};
 pub(super) struct Metrics {
     cluster: Cluster,
     clients: Clients,
-    /// The latest ring known to be decided.
-    decided: Arc<Mutex<Option<RingId>>>,
+    monitor: Monitor,
     /// Bounds the memory of concurrent scrapes.
     scrapes: Arc<Semaphore>,
     history: Arc<OnceLock<History>>,
@@ -42,12 +41,13 @@ const LONGEST: Duration = Duration::from_secs(3600);
 
 impl Metrics {
     pub(super) async fn start(cluster: &Cluster) -> Self {
-        let (clients, history) = (Clients::connect(cluster).await, Arc::default());
+        let (monitor, history) = (cluster.monitor(), Arc::default());
+        let (clients, monitor) = tokio::join!(Clients::connect(cluster), monitor.start());
         tokio::spawn(History::follow(clients.clone(), Arc::clone(&history)));
         let (answers, timeout) = (Histogram::new(ANSWERS), cluster.timeout.min(LONGEST));
         Self {
             cluster: cluster.clone(),
-            decided: Arc::default(),
+            monitor,
             scrapes: Arc::new(Semaphore::new(4)),
             clients,
             history,
@@ -66,7 +66,8 @@ impl Metrics {
         let (quorum, clients) = Box::pin(self.quorum(deadline)).await;
         let quorate = self.is_quorate(&clients, deadline).await.map(|reported| {
             // The quorum service alone counts only where there is no votequorum.
-            quorum.as_ref().map_or(reported, |quorum| quorum.quorate == Quorate::Yes)
+            let fallback = reported && self.clients.votequorum.get().is_err();
+            quorum.as_ref().map_or(fallback, |quorum| quorum.quorate == Quorate::Yes)
         });
         let reading = match quorate {
             Ok(_) => Box::pin(Reading::of(&clients, quorum, deadline)).await,
@@ -99,15 +100,12 @@ impl Metrics {
 
     /// Reads the quorum, and returns it with clients that corosync serves in that state.
     async fn quorum(&self, deadline: Instant) -> (Result<Quorum, Problem>, Clients) {
-        let decided = || self.decided.lock().unwrap_or_else(PoisonError::into_inner);
         let mut clients = self.clients.clone();
         let read = async {
             let client = self.clients.votequorum.get()?;
             client.transport().ok_or("there is no connection to votequorum")?;
-            let known = *decided();
-            let quorum = Quorum::read(&self.cluster, client, known).await?;
-            *decided() = quorum.decided();
-            if quorum.quorate == Quorate::Undecided {
+            let quorum = Quorum::read(client, &mut self.monitor.clone()).await?;
+            if quorum.undecided().is_some() {
                 clients = self.clients.renewed(&self.cluster).await;
             }
             Ok(quorum)

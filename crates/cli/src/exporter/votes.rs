@@ -4,7 +4,7 @@ use votequorum::{NodeInfoFlags, NodeState};
 
 use super::page::{Page, node_labels};
 use crate::bytes::printable;
-use crate::state::{Config, Device, Node, Presence, Quorate, Quorum, counted_device_votes};
+use crate::state::{Config, Device, Node, Presence, Quorum, counted_device_votes};
 
 /// The votes of the nodes, and their states.
 #[derive(Debug)]
@@ -19,11 +19,21 @@ const STATES: [(&str, Presence); 4] = [
 
 impl Votes {
     pub(super) fn encode(&self, config: &Config, page: &mut Page<'_>) -> fmt::Result {
-        let Quorum { local, quorate, .. } = &self.0;
+        let Quorum { local, token_age, max_token_age, .. } = &self.0;
         page.gauge(
             "quorate_quorum_undecided",
-            "Whether corosync has yet to decide on the quorum of a new membership.",
-            [([], u32::from(*quorate == Quorate::Undecided))],
+            "Whether corosync has yet to decide on the quorum of a new membership, or has no token.",
+            [([], u32::from(self.0.undecided().is_some()))],
+        )?;
+        page.gauge(
+            "quorate_token_age_seconds",
+            "An upper bound on the time since this node received the token.",
+            token_age.map(|age| ([], age.as_secs_f64())),
+        )?;
+        page.gauge(
+            "quorate_token_age_limit_seconds",
+            "The age of the token beyond which the quorum is undecided.",
+            token_age.map(|_| ([], max_token_age.as_secs_f64())),
         )?;
         page.gauge(
             "ha_cluster_corosync_quorum_votes",

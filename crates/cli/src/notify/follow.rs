@@ -1,20 +1,19 @@
 //! Follows the quorum and the configuration of the local corosync, across its restarts.
 
 use std::convert::Infallible;
-use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
 use corosync_cmap::Prefix;
-use futures::{FutureExt, StreamExt, stream};
+use futures::FutureExt;
 use tokio::sync::watch::Sender;
 use tokio::time::sleep;
-use votequorum::{Client, Error, ErrorKind, QuorumState};
+use votequorum::{Error, Reason, Verdict};
 
 use super::limits::Limits;
 use super::state::{Quorum, State};
 use crate::cluster::Cluster;
-use crate::state::{self, Config, decision};
+use crate::state::{Config, warn_of_unknown_age};
 
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 
@@ -26,25 +25,7 @@ pub(super) struct Follower<'a> {
 }
 
 impl Follower<'_> {
-    pub(super) async fn run(&self) -> Infallible {
-        loop {
-            let Err(error) = Box::pin(self.follow_connection()).await;
-            self.publish(match error.kind() {
-                ErrorKind::Timeout => Quorum::Silent,
-                _ => Quorum::Lost(error),
-            });
-            sleep(RETRY_DELAY).await;
-        }
-    }
-
-    async fn follow_connection(&self) -> Result<Infallible, Error> {
-        let client = self.cluster.votequorum().connect().await?;
-        let local = client.local_info().await?.node_id;
-        self.update(|state| state.local = Some(local));
-        // Quorum is followed without cmap as well, with ids for names and default limits.
-        let _ = self.read_config().await;
-        // From here on, only `--max-silence` decides whether corosync is unresponsive.
-        let client = client.with_timeout(None);
+    pub(super) async fn run(&self) -> Result<Infallible, Error> {
         let config = async {
             loop {
                 let _ = self.follow_config().await;
@@ -52,83 +33,45 @@ impl Follower<'_> {
             }
         };
         tokio::select! {
-            ended = self.follow_quorum(&client) => ended,
-            ended = self.ping(&client) => ended,
-            ended = config => ended,
+            ended = Box::pin(self.follow_quorum()) => ended,
+            ended = Box::pin(config) => ended,
         }
     }
 
-    async fn follow_quorum(&self, client: &Client) -> Result<Infallible, Error> {
-        // A watch that starts during a membership change may hold the previous quorum.
-        let mut watch = loop {
-            if state::Quorum::settled(self.cluster, client, RETRY_DELAY).await?.decided().is_none()
-            {
-                self.publish(Quorum::Undecided);
+    async fn follow_quorum(&self) -> Result<Infallible, Error> {
+        let mut monitor = self.limits.apply(self.cluster.monitor()).start().await;
+        let mut was_reachable = false;
+        loop {
+            let verdict = monitor.wait_for(|_| true).await?;
+            let is_reachable =
+                !matches!(verdict, Verdict::Unknown(Reason::Disconnected | Reason::Silent));
+            if !std::mem::replace(&mut was_reachable, is_reachable) && is_reachable {
+                // The published state is unknown meanwhile. Without cmap, ids stand in for names.
+                let _ = tokio::join!(self.read_local_id(), self.read_config());
+                warn_of_unknown_age(monitor.last_error().as_ref());
                 continue;
             }
-            let watch = client.watch().await?;
-            if let Some(view) = watch.now().known() {
-                if decision(self.cluster, view.ring_id, view.quorate).await? == Some(view.quorate) {
-                    break watch;
-                }
-            }
-            sleep(RETRY_DELAY / 10).await;
-        };
-        loop {
-            let limit = self.limits.undecided(&self.latest.borrow().config);
-            let state = tokio::select! {
-                biased;
-                state = watch.wait_for(is_decided) => state?,
-                () = sleep(limit) => watch.now(),
-                () = Box::pin(self.certain_loss()) => watch.now(),
-            };
-            self.publish(match state.known() {
-                Some(view) if view.forming.is_some() => Quorum::Undecided,
-                Some(view) => Quorum::Known(view.clone()),
-                None => Quorum::Silent,
+            self.publish(match (verdict, monitor.last_error()) {
+                (Verdict::Yes(view) | Verdict::No(view), _) => Quorum::Known(view),
+                (Verdict::Unknown(Reason::Disconnected), Some(error)) => Quorum::Lost(error),
+                (Verdict::Unknown(Reason::Disconnected | Reason::Silent), _) => Quorum::Silent,
+                (Verdict::Unknown(reason), _) => Quorum::Undecided(reason),
             });
-            watch.changed().await?;
+            monitor.changed().await?;
         }
     }
 
-    /// Resolves if the last state is quorate and the undecided membership cannot be.
-    async fn certain_loss(&self) {
-        if !self.latest.borrow().quorum.is_quorate() {
-            return pending().await;
-        }
-        // Most decisions take less.
-        sleep(Duration::from_millis(100)).await;
-        loop {
-            // On the watch's connection, the answer to a track request could pass for the decision.
-            let read = async {
-                let client = self.cluster.votequorum().connect().await?;
-                state::Quorum::read(self.cluster, &client, None).await
-            };
-            if read.await.is_ok_and(|quorum| quorum.decided().is_none() && !quorum.is_attainable())
-            {
-                return;
-            }
-            sleep(RETRY_DELAY).await;
-        }
+    async fn read_local_id(&self) -> Result<(), Error> {
+        let local = self.cluster.votequorum().connect().await?.local_info().await?.node_id;
+        self.update(|state| state.local = Some(local));
+        Ok(())
     }
 
-    /// Fails when corosync has not answered for `--max-silence`.
-    async fn ping(&self, client: &Client) -> Result<Infallible, Error> {
-        loop {
-            let limit = self.limits.silence(&self.latest.borrow().config);
-            let interval = RETRY_DELAY.min(limit / 4);
-            sleep(interval).await;
-            client.with_timeout(limit - interval).local_info().await?;
-        }
-    }
-
-    /// Reads the configuration whenever it changes. A quorum change never waits for this.
+    /// Reads the names whenever they change. A quorum change never waits for this.
     async fn follow_config(&self) -> Result<(), Error> {
         let cmap = self.cluster.cmap().connect().await?;
-        let mut changes = stream::SelectAll::new();
-        for prefix in ["nodelist.", "quorum.device.", Config::TOKEN] {
-            changes.push(cmap.watch(Prefix::new(prefix).map_err(Error::invalid_input)?).await?);
-        }
+        let mut changes =
+            cmap.watch(Prefix::new("nodelist.").map_err(Error::invalid_input)?).await?;
         loop {
             self.read_config().await?;
             if changes.next().await.transpose()?.is_none() {
@@ -156,8 +99,4 @@ impl Follower<'_> {
             false
         });
     }
-}
-
-fn is_decided(state: &QuorumState) -> bool {
-    state.known().is_none_or(|view| view.forming.is_none())
 }

@@ -76,7 +76,7 @@ The environment of CMD:
                 quorum      QUORATE has changed
                 membership  the members have changed, or one has restarted
                 missed      like membership, and the others formed memberships without this node
-                undecided   unknown: --max-undecided has expired, or the partition cannot win
+                undecided   unknown: --max-undecided or --max-age has expired, or the partition cannot win
                 lost        unknown: corosync has exited
                 silent      unknown: --max-silence has expired
                 exit        unknown: this program is exiting, with --exec-on-exit
@@ -101,7 +101,7 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
         let latest = latest;
         let follower = Follower { cluster: &cluster, limits: &args.limits, latest: &latest };
         tokio::select! {
-            never = follower.run() => match never {},
+            Err(error) = follower.run() => Err(error.into()),
             never = systemd.keep_watchdog_quiet(latest.subscribe()) => match never {},
             played = cluster.demonstrate(Demo::Repeated) => played,
             () = interrupted => Ok(()),

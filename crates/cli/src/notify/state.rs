@@ -6,7 +6,7 @@ use std::sync::Arc;
 use corosync_cmap::NodeId;
 use serde_json::{Value, json};
 use tokio::process::Command;
-use votequorum::{Error, QuorumView};
+use votequorum::{Error, QuorumView, Reason};
 
 use crate::advice;
 use crate::state::Config;
@@ -23,9 +23,9 @@ pub(super) struct State {
 /// The quorum, or why it is unknown.
 #[derive(Clone, Debug, Default)]
 pub(super) enum Quorum {
-    Known(QuorumView),
-    /// There is a new membership, and corosync takes long to decide on its quorum.
-    Undecided,
+    Known(Arc<QuorumView>),
+    /// corosync answers, but has no current decision.
+    Undecided(Reason),
     /// There is no connection, for this reason.
     Lost(Error),
     /// This program is exiting.
@@ -80,7 +80,7 @@ impl Quorum {
             (_, Self::Known(_)) => Some("quorum"),
             (_, Self::Exiting) => Some("exit"),
             (None, _) => None,
-            (_, Self::Undecided) => Some("undecided"),
+            (_, Self::Undecided(_)) => Some("undecided"),
             (_, Self::Lost(_)) => Some("lost"),
             (_, Self::Silent) => Some("silent"),
         }
@@ -89,7 +89,7 @@ impl Quorum {
     fn view(&self) -> Option<&QuorumView> {
         match self {
             Self::Known(view) => Some(view),
-            Self::Undecided | Self::Lost(_) | Self::Exiting | Self::Silent => None,
+            Self::Undecided(_) | Self::Lost(_) | Self::Exiting | Self::Silent => None,
         }
     }
 
@@ -145,7 +145,7 @@ impl fmt::Display for State {
                 let not = if view.quorate { "" } else { "NOT " };
                 write!(f, "{not}quorate: ring {}, members {}", view.ring_id, self.names(view))
             }
-            Quorum::Undecided => f.write_str("unknown: the quorum is undecided"),
+            Quorum::Undecided(reason) => write!(f, "unknown: {reason}"),
             Quorum::Exiting => f.write_str("unknown: exiting"),
             Quorum::Lost(error) => write!(f, "unknown: {}", advice::text(error)),
             Quorum::Silent => f.write_str("unknown: corosync does not answer"),

@@ -16,10 +16,6 @@ pub(crate) struct Config {
     pub(crate) version: Option<u64>,
     /// `knet`, `udpu` or `udp`.
     pub(crate) transport: Option<String>,
-    /// The effective token timeout.
-    pub(crate) token: Option<Duration>,
-    /// How long corosync waits for the quorum device after a membership change; `None` without one.
-    pub(crate) device_sync_timeout: Option<Duration>,
     pub(crate) has_reload_failed: bool,
 }
 
@@ -35,8 +31,6 @@ impl Config {
     pub(crate) async fn read(cmap: &Client) -> Result<Self, Error> {
         let nodes = cmap.configured_nodes().await?;
         let default_transport = (!nodes.may_be_corosync_2()).then(|| "knet".to_owned());
-        let has_device = text(cmap, "quorum.device.model").await?.is_some();
-        let sync_timeout = number(cmap, "quorum.device.sync_timeout").await?.unwrap_or(30_000);
         // 1 is CS_OK. After a syntax error corosync keeps the old status, but leaves the second key set.
         let has_reload_failed =
             number(cmap, "config.reload_status").await?.is_some_and(|status| status != 1)
@@ -46,8 +40,6 @@ impl Config {
             cluster_name: text(cmap, "totem.cluster_name").await?,
             version: number(cmap, "totem.config_version").await?,
             transport: text(cmap, "totem.transport").await?.or(default_transport),
-            token: number(cmap, Self::TOKEN).await?.map(Duration::from_millis),
-            device_sync_timeout: has_device.then(|| Duration::from_millis(sync_timeout)),
             has_reload_failed,
         })
     }

@@ -2,7 +2,6 @@
 //! cmap, [`Links`] from cfg, and the [`Node`]s they describe together.
 
 mod config;
-mod decision;
 mod links;
 mod node;
 mod quorum;
@@ -14,10 +13,9 @@ use tokio::time::sleep;
 use votequorum::{Client, Error, NodeId};
 
 pub(crate) use self::config::{Config, number_of, text_of};
-pub(crate) use self::decision::decision;
 pub(crate) use self::links::{Link, Links, LocalFault, is_loopback};
 pub(crate) use self::node::{Node, Presence};
-pub(crate) use self::quorum::{Device, Quorate, Quorum, counted_device_votes};
+pub(crate) use self::quorum::{Device, Quorate, Quorum, counted_device_votes, warn_of_unknown_age};
 use crate::cluster::Cluster;
 use crate::{advice, log};
 
@@ -43,7 +41,8 @@ impl State {
         client: &Client,
         patience: Duration,
     ) -> Result<Self, Error> {
-        let quorum = Quorum::settled(cluster, client, patience).await?;
+        let mut monitor = cluster.monitor().start().await;
+        let quorum = Quorum::settled(client, &mut monitor, patience).await?;
         let mut state =
             Self { quorum, config: Config::default(), links: Links::default(), missing: None };
         state.missing = state.read_details(cluster).await.err();
@@ -85,6 +84,7 @@ impl State {
         if let Some(Missing { what, error, .. }) = &self.missing {
             log::warn(format_args!("{what} are missing: {}", advice::text(error)));
         }
+        warn_of_unknown_age(self.quorum.token_error.as_ref());
     }
 }
 

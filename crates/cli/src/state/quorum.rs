@@ -1,21 +1,25 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 use votequorum::{
-    Client, Error, Event, NodeId, NodeInfo, NodeInfoFlags, NodeState, RingId, TrackFlags,
+    Client, Error, Event, Monitor, NodeId, NodeInfo, NodeInfoFlags, Reason, RingId, TrackFlags,
+    Verdict,
 };
 
-use super::{decision, pipelined};
-use crate::cluster::Cluster;
+use super::pipelined;
+use crate::{advice, log};
+
+/// Longer than a monitor takes to reconnect, or to correct its first estimate of the token's age.
+const MONITOR_LAG: Duration = Duration::from_secs(2);
 
 /// Whether a partition has quorum.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Quorate {
     Yes,
     No,
-    /// The membership has changed and corosync has not decided yet. To be treated as `No`.
-    Undecided,
+    /// corosync answers, but has no current decision. To be treated as `No`.
+    Undecided(Reason),
 }
 
 impl Quorate {
@@ -23,7 +27,7 @@ impl Quorate {
         match self {
             Self::Yes => "yes",
             Self::No => "no",
-            Self::Undecided => "undecided",
+            Self::Undecided(_) => "undecided",
         }
     }
 }
@@ -38,15 +42,16 @@ pub(crate) struct Quorum {
     pub(crate) members: Arc<[NodeId]>,
     /// Every node that was a member since the daemon was started, by id.
     pub(crate) nodes: Vec<NodeInfo>,
+    /// An upper bound on the time since this node received the token.
+    pub(crate) token_age: Option<Duration>,
+    pub(crate) max_token_age: Duration,
+    /// Why the token's age cannot be read.
+    pub(crate) token_error: Option<Error>,
 }
 
 impl Quorum {
-    /// Reads the current state. `decided` is a ring already known to be decided, which saves a connection.
-    pub(crate) async fn read(
-        cluster: &Cluster,
-        client: &Client,
-        decided: Option<RingId>,
-    ) -> Result<Self, Error> {
+    /// Reads the current votes, and takes the verdict on them from `monitor`.
+    pub(crate) async fn read(client: &Client, monitor: &mut Monitor) -> Result<Self, Error> {
         let mut track = client.track(TrackFlags::CHANGES, 0).await?;
         let (mut ring_id, mut members, mut seen) = (RingId::default(), Arc::default(), Vec::new());
         let mut events = track.try_take_all()?;
@@ -60,66 +65,80 @@ impl Quorum {
             }
             seen.sort_unstable();
             // Before the votes, so that they are no older than the decision.
-            let is_decided =
-                decided == Some(ring_id) || decision(cluster, ring_id, true).await?.is_some();
+            let verdict = reachable(monitor).await?;
             let mut local = client.local_info().await?;
             let mut nodes = pipelined(seen.clone(), |id| client.get_info(id)).await?;
             events = track.try_take_all()?;
             if events.iter().any(|event| matches!(event, Event::Nodelist(_) | Event::Lost { .. })) {
                 continue;
             }
-            let quorate = match (is_decided, local.flags.contains(NodeInfoFlags::QUORATE)) {
-                (true, true) => Quorate::Yes,
-                (true, false) => Quorate::No,
-                (false, _) => Quorate::Undecided,
+            let quorate = match verdict {
+                Verdict::Unknown(reason) => Quorate::Undecided(reason),
+                Verdict::Yes(view) | Verdict::No(view)
+                    if view.forming.is_some() || view.ring_id != ring_id =>
+                {
+                    Quorate::Undecided(Reason::Undecided)
+                }
+                _ if local.flags.contains(NodeInfoFlags::QUORATE) => Quorate::Yes,
+                _ => Quorate::No,
             };
             for node in nodes.iter_mut().chain([&mut local]) {
                 node.flags.set(NodeInfoFlags::QUORATE, quorate == Quorate::Yes);
             }
-            return Ok(Self { quorate, ring_id, local, members, nodes });
+            let (token_age, max_token_age) = (monitor.token_age(), monitor.max_age());
+            let token_error = monitor.last_error();
+            return Ok(Self {
+                quorate,
+                ring_id,
+                local,
+                members,
+                nodes,
+                token_age,
+                max_token_age,
+                token_error,
+            });
         }
     }
 
     /// Reads the state, waiting up to `patience` for a decision.
     pub(crate) async fn settled(
-        cluster: &Cluster,
         client: &Client,
+        monitor: &mut Monitor,
         patience: Duration,
     ) -> Result<Self, Error> {
         let start = Instant::now();
         loop {
-            let quorum = Self::read(cluster, client, None).await?;
-            if quorum.quorate != Quorate::Undecided || start.elapsed() >= patience {
+            let quorum = Self::read(client, monitor).await?;
+            let is_stuck = quorum.token_age > Some(quorum.max_token_age + MONITOR_LAG);
+            if quorum.undecided().is_none() || is_stuck || start.elapsed() >= patience {
                 return Ok(quorum);
             }
             sleep(Duration::from_millis(100)).await;
         }
     }
 
-    /// The ring, unless it is undecided.
-    pub(crate) fn decided(&self) -> Option<RingId> {
-        (self.quorate != Quorate::Undecided).then_some(self.ring_id)
+    pub(crate) fn undecided(&self) -> Option<Reason> {
+        match self.quorate {
+            Quorate::Undecided(reason) => Some(reason),
+            Quorate::Yes | Quorate::No => None,
+        }
     }
 
-    /// Whether these members may have quorum if the quorum device votes for them; `true` if in doubt.
-    pub(crate) fn is_attainable(&self) -> bool {
-        // These can lower the quorum, or grant it without a majority.
-        let exceptions = NodeInfoFlags::TWONODE
-            | NodeInfoFlags::LAST_MAN_STANDING
-            | NodeInfoFlags::ALLOW_DOWNSCALE
-            | NodeInfoFlags::QDEVICE_MASTER_WINS;
-        let mut votes = self.local.qdevice_votes;
-        for id in &*self.members {
-            // The votes of a node that joins are unknown until it announces them.
-            match self.node(*id).filter(|node| node.state == NodeState::Member) {
-                Some(node) if !node.flags.intersects(exceptions) => {
-                    votes = votes.saturating_add(node.votes);
-                }
-                _ => return true,
+    /// Whether corosync is synchronizing a new membership, and so suspends most connections.
+    pub(crate) fn is_synchronizing(&self) -> bool {
+        self.undecided() == Some(Reason::Undecided)
+    }
+
+    /// Why the quorum is undecided, in words.
+    pub(crate) fn why_undecided(&self) -> Option<String> {
+        let cause = match (self.undecided()?, self.token_age) {
+            (Reason::Undecided, _) => String::new(),
+            (Reason::NoToken, Some(age)) => {
+                format!(": this node has had no token for about {}s", age.as_secs())
             }
-        }
-        let has_tie_breaker = self.local.flags.contains(NodeInfoFlags::AUTO_TIE_BREAKER);
-        votes >= self.local.quorum || (has_tie_breaker && votes >= self.local.expected_votes / 2)
+            (reason, _) => format!(": {reason}"),
+        };
+        Some(format!("the quorum of ring {} is undecided{cause}", self.ring_id))
     }
 
     /// The state of the quorum device on each member; empty if none is configured.
@@ -140,6 +159,27 @@ impl Quorum {
 
     pub(crate) fn members(&self) -> impl Iterator<Item = &NodeInfo> {
         self.members.iter().filter_map(|id| self.node(*id))
+    }
+}
+
+/// The verdict on a daemon that has just answered another connection.
+async fn reachable(monitor: &mut Monitor) -> Result<Verdict, Error> {
+    let verdict = monitor
+        .wait_for(|now| !matches!(now, Verdict::Unknown(Reason::Disconnected | Reason::Silent)));
+    let verdict = timeout(MONITOR_LAG, verdict).await;
+    verdict.unwrap_or_else(|_| {
+        Err(monitor
+            .last_error()
+            .unwrap_or_else(|| Error::not_answered("GETINFO", Some(MONITOR_LAG))))
+    })
+}
+
+pub(crate) fn warn_of_unknown_age(error: Option<&Error>) {
+    if let Some(error) = error {
+        log::warn(format_args!(
+            "the token's age is unknown, so the quorum may be out of date: {}",
+            advice::text(error)
+        ));
     }
 }
 

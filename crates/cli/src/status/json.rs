@@ -1,5 +1,5 @@
 use serde_json::{Value, json};
-use votequorum::{NodeInfo, NodeInfoFlags, Transport};
+use votequorum::{NodeInfo, NodeInfoFlags, Reason, Transport};
 
 use super::extra_info::ExtraInfo;
 use crate::extra_info;
@@ -37,6 +37,12 @@ pub(super) fn of(
         "cluster_name": state.config.cluster_name,
         "config_version": state.config.version,
         "totem_transport": state.config.transport,
+        "undecided_reason": quorum.undecided().map(|reason| match reason {
+            Reason::NoToken => "no_token",
+            Reason::TokenUnreadable => "token_unreadable",
+            _ => "membership",
+        }),
+        "token_age_ms": quorum.token_age.and_then(|age| u64::try_from(age.as_millis()).ok()),
     })
 }
 

@@ -18,6 +18,7 @@ use self::extra_info::ExtraInfo;
 /// Shows whether this partition is quorate, its votes, its members, and the links to all nodes.
 ///
 /// During a membership change it waits up to --timeout for the quorum decision, then reports "undecided".
+/// So does a node that has long been without the token.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// The node to show, by id, name or address; 0 is the local one.

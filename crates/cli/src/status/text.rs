@@ -26,6 +26,9 @@ fn write(state: &State, info: &NodeInfo, extra_info: &ExtraInfo, out: &mut Strin
     writeln!(out, "Cluster name:     {}", or_absent(state.config.cluster_name.as_ref()))?;
     writeln!(out, "Config version:   {}", or_absent(state.config.version))?;
     writeln!(out, "Transport:        {}", or_absent(state.config.transport.as_ref()))?;
+    if let Some(why) = state.quorum.why_undecided() {
+        writeln!(out, "Warning:          {BAD}{why}{BAD:#}")?;
+    }
     heading("\nNode information", out)?;
     writeln!(out, "{}", table::of(state))?;
     write_extra_info(extra_info, out)
@@ -46,7 +49,7 @@ fn write_quorum(state: &State, info: &NodeInfo, out: &mut String) -> fmt::Result
     writeln!(out, "Ring ID:          {}", quorum.ring_id)?;
     match quorum.quorate {
         Quorate::Yes => writeln!(out, "Quorate:          Yes"),
-        Quorate::Undecided => writeln!(out, "Quorate:          {BAD}Undecided{BAD:#}"),
+        Quorate::Undecided(_) => writeln!(out, "Quorate:          {BAD}Undecided{BAD:#}"),
         Quorate::No => writeln!(out, "Quorate:          {BAD}No{BAD:#}"),
     }
 }

@@ -15,7 +15,7 @@ use crate::ending::{Ending, Until};
 use crate::failure::Failure;
 use crate::output::{Timestamps, stream, stream_styled};
 use crate::reconnect::{call, connect};
-use crate::state::{Config, decision};
+use crate::state::Config;
 use crate::{advice, log};
 
 /// Prints the current membership and quorum, then every change.
@@ -113,11 +113,14 @@ async fn follow(
             // Later notifications are decisions, but the first may repeat the previous quorum.
             Event::Quorum(quorum) if is_snapshot => {
                 is_snapshot = false;
-                let decided = decision(cluster, ring, quorum.quorate).await;
-                if let Err(error) = &decided {
-                    log::warn(format_args!("cannot confirm the quorum: {}", advice::text(error)));
+                let monitor = cluster.monitor().start().await;
+                let verdict = monitor.now();
+                if let (None, Some(error)) = (verdict.known(), monitor.last_error()) {
+                    log::warn(format_args!("cannot confirm the quorum: {}", advice::text(&error)));
                 }
-                is_undecided = decided.ok().flatten() != Some(quorum.quorate);
+                is_undecided = !verdict.known().is_some_and(|view| {
+                    (view.ring_id, view.forming, view.quorate) == (ring, None, quorum.quorate)
+                });
             }
             _ => {}
         }

@@ -53,7 +53,7 @@ impl Fake {
 pub(crate) fn notify(service: &str) -> Command {
     // A loaded machine can stall a fake for longer than its token timeout.
     let mut notify = notify_with_defaults(service);
-    notify.args(["--max-silence", "1min", "--timeout", "1min"]);
+    notify.args(["--max-silence", "1min", "--max-age", "1min", "--timeout", "1min"]);
     notify
 }
 
