@@ -1,5 +1,6 @@
 //! tokio's clock, extended by the time that the machine was suspended.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use rustix::time::{ClockId, clock_gettime};
@@ -11,18 +12,38 @@ pub(super) type Time = Duration;
 /// The first reading. It leaves room for the age of a token, a 32-bit number of milliseconds.
 const START: Time = Duration::from_millis(1 << 33);
 
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Clock(Instant);
+#[derive(Debug)]
+pub(super) struct Clock {
+    origin: Instant,
+    /// Rounded and never lowered, so that noise cannot turn the clock back and revive a verdict.
+    suspended_ms: AtomicU64,
+}
 
 impl Clock {
     pub(super) fn new() -> Self {
-        Self(Instant::now())
+        Self { origin: Instant::now(), suspended_ms: AtomicU64::new(0) }
     }
 
-    pub(super) fn now(self) -> Time {
-        let read = |id| Duration::try_from(clock_gettime(id)).unwrap_or_default();
+    pub(super) fn now(&self) -> Time {
         // In this order, a stop between two reads cannot put the result in the future.
-        let (elapsed, awake) = (self.0.elapsed(), read(ClockId::Monotonic));
-        START + elapsed + read(ClockId::Boottime).saturating_sub(awake)
+        let elapsed = self.origin.elapsed();
+        let ms = u64::try_from(suspended().as_millis()).unwrap_or(u64::MAX);
+        let ms = self.suspended_ms.fetch_max(ms, Ordering::Relaxed).max(ms);
+        START + elapsed + Duration::from_millis(ms)
     }
+}
+
+/// Preemption between two reads looks like a suspend, which would move a paused clock. So it retries.
+fn suspended() -> Duration {
+    let read = |id| Duration::try_from(clock_gettime(id)).unwrap_or_default();
+    let mut least = Duration::MAX;
+    for _ in 0..3 {
+        let [awake, total, after] =
+            [ClockId::Monotonic, ClockId::Boottime, ClockId::Monotonic].map(read);
+        least = least.min(total.saturating_sub(awake));
+        if after.saturating_sub(awake) < Duration::from_micros(100) {
+            break;
+        }
+    }
+    least
 }

@@ -215,12 +215,13 @@ impl Evidence {
 
     /// The daemon answered a request made at `asked`, and all it had announced is recorded.
     pub(super) fn answered(&mut self, asked: Time, now: Time) {
-        let was_stopped = now.saturating_sub(asked) > self.token_timeout();
+        let timeout = self.token_timeout();
         let Some(connection) = &mut self.connection else { return };
-        connection.heard = asked;
-        if was_stopped {
+        // If this process was stopped, the daemon may have been too, as in a suspend.
+        if now.saturating_sub(connection.heard) > timeout {
             connection.token.daemon_resumed(now);
         }
+        connection.heard = asked;
     }
 
     pub(super) fn announced(&mut self, view: QuorumView, now: Time) {

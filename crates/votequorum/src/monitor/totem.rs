@@ -13,7 +13,7 @@ use crate::sibling::{self, SUSPENDED};
 use crate::{Client, CsError, Error, NodeId};
 
 /// How often the timeouts are read again, to follow reloads.
-const RELOAD_INTERVAL: Duration = Duration::from_millis(900);
+const RELOAD_INTERVAL: Duration = Duration::from_millis(1900);
 
 /// Samples totem, and reconnects to cmap when necessary.
 pub(super) struct Totem {
