@@ -10,6 +10,8 @@ mod extra_info;
 mod fairness;
 mod faults;
 mod idle;
+mod monitor;
+mod monitor_live;
 mod patience;
 mod qdevice;
 mod quorum_device;

@@ -1,11 +1,13 @@
 //! Watches that start while corosync waits for its quorum device.
 
+use std::pin::pin;
+use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use quorate_fixtures::corosync::FakeCorosync;
 use quorate_fixtures::corosync::engine::{Config, Device, ServiceName};
-use tokio::time::timeout;
-use votequorum::{Builder, Client, QuorumView, Vote, Watch};
+use quorate_fixtures::corosync::{FakeCorosync, Fault};
+use tokio::time::{sleep, timeout};
+use votequorum::{Builder, Client, QuorumState, QuorumView, Reconnect, Vote, Watch};
 
 use crate::votequorum::support::Clients;
 use crate::votequorum::support::{Cluster, available, over_both_transports};
@@ -76,4 +78,54 @@ fn live() {
                 .await;
         });
     });
+}
+
+/// Node 1 has lost node 2, and waits for its quorum device.
+async fn undecided_fake() -> (FakeCorosync, Client) {
+    let long = Duration::from_secs(600);
+    let config =
+        Config::new([1, 2]).device(Device::new().votes(1).timeout(long).sync_timeout(long));
+    let fake =
+        FakeCorosync::builder(config).unique_name().services(ServiceName::ALL).start().unwrap();
+    let builder = Client::builder().service(fake.service()).server_uids([fake.uid()]);
+    let client = builder.reconnect(Reconnect::new()).connect().await.unwrap();
+    client.qdevice_register("Q").await.unwrap();
+    client.qdevice_poll("Q", Vote::Yes, fake.membership().unwrap().0).await.unwrap();
+    fake.partition(&[vec![1], vec![2]]).unwrap();
+    (fake, client)
+}
+
+fn is_previous_membership(view: &QuorumView) -> bool {
+    view.members.len() == 2 && view.forming.is_some()
+}
+
+#[tokio::test(start_paused = true)]
+async fn now_never_returns_an_unchecked_snapshot() {
+    let (fake, client) = undecided_fake().await;
+    let watch = client.watch().await.unwrap();
+    fake.inject(Fault::Die);
+    let mut states = Vec::new();
+    for _ in 0..500 {
+        sleep(Duration::from_millis(10)).await;
+        states.push(watch.now());
+    }
+    assert!(states.iter().any(|state| state.known().is_none()));
+    assert!(states.iter().filter_map(QuorumState::known).all(is_previous_membership));
+    assert!(watch.now().known().is_some());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_watch_made_on_another_executor_is_checked() {
+    let (_fake, client) = undecided_fake().await;
+    let thread = std::thread::spawn(move || {
+        let mut watch = pin!(client.watch());
+        loop {
+            if let Poll::Ready(watch) = watch.as_mut().poll(&mut Context::from_waker(Waker::noop()))
+            {
+                return watch.unwrap().now();
+            }
+            std::thread::yield_now();
+        }
+    });
+    assert!(thread.join().unwrap().known().is_some_and(is_previous_membership));
 }
