@@ -1,25 +1,20 @@
 //! Runs a service only while this partition is quorate.
 //!
 //! That is no proof of being alone: while a cluster splits, two partitions can both be quorate for a
-//! moment, and a node that was paused goes on until corosync tells it otherwise. What must not run
-//! twice needs fencing as well.
+//! while, and a process can be paused right after a check. What must not run twice needs fencing as
+//! well.
 
 use std::time::Duration;
 
 use tokio::time::sleep;
-use votequorum::{Client, Error, QuorumState, Reconnect};
+use votequorum::{Error, Monitor, Verdict};
 
 #[tokio::main]
 async fn main() -> Result<(), Error> {
-    let client = Client::builder()
-        .reconnect(Reconnect::new())
-        // A corosync that hangs is noticed too: the state is unknown then, which is not quorate.
-        .keep_alive(Duration::from_secs(1))
-        .connect()
-        .await?;
-    let mut quorum = client.watch().await?;
+    // Unknown, and so not quorate, while corosync is down, hangs or has no token.
+    let mut quorum = Monitor::connect().await?;
     loop {
-        quorum.wait_for(QuorumState::is_quorate).await?;
+        quorum.wait_for(Verdict::is_quorate).await?;
         println!("quorate: the service starts");
         // The future that is not ready first is dropped, so the service ends with the quorum.
         tokio::select! {
