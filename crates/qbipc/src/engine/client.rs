@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use quorate_codec::qb::auth::ConnectionType;
 use quorate_codec::qb::service::{Class, Epoch, Request, Service};
-use quorate_codec::qb::session::{Begin, Capacity};
+use quorate_codec::qb::session::{Begin, CallError, Capacity};
 use tokio::task::yield_now;
 
 use super::call::{Asking, Call};
@@ -121,6 +121,7 @@ impl<S: Service> Client<S> {
                 yield_now().await;
                 Ok(())
             }
+            Direct::Lost => Err(self.lost(&request)),
         }
     }
 
@@ -139,6 +140,7 @@ impl<S: Service> Client<S> {
         match self.send_direct(&request, false) {
             Direct::Blocked => self.handle.shared().lock().try_send(request),
             Direct::Sent | Direct::Yield => Ok(true),
+            Direct::Lost => Err(self.lost(&request)),
         }
     }
 
@@ -325,6 +327,12 @@ impl<S: Service> Client<S> {
 
     fn send_direct(&self, request: &S::Request, batch: bool) -> Direct {
         self.handle.shared().lock().send_direct(request, batch)
+    }
+
+    /// The daemon may have found the request in the ring without its announcement.
+    #[cold]
+    fn lost(&self, request: &S::Request) -> Error {
+        self.handle.shared().lock().call_error(request.name(), None, CallError::Lost { sent: true })
     }
 
     fn run(&self, operation: Operation<S>) -> Call<'_, S, Connection> {

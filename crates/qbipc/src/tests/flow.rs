@@ -58,6 +58,22 @@ async fn a_request_goes_at_once_or_never() {
     assert_eq!(numbers, [1, 3]);
 }
 
+/// The driver has not noticed yet.
+#[tokio::test(start_paused = true)]
+async fn a_request_that_cannot_be_announced_fails() {
+    for waits in [true, false] {
+        let wire = Wire::idle();
+        let client = connect::<Tracked>(&wire).await;
+        wire.with(|state| state.ended = true);
+        let sent = match waits {
+            true => client.send(say(1, false)).await,
+            false => client.try_send(say(1, false)).map(drop),
+        };
+        let error = sent.unwrap_err();
+        assert!(error.is_closed() && error.may_have_executed(), "{error}");
+    }
+}
+
 /// Runs a test as a task of a runtime with one thread, which runs the driver when the test waits.
 fn on_a_worker(test: impl Future<Output = ()> + Send + 'static) {
     let runtime =
