@@ -278,6 +278,10 @@ impl Channels for Connection {
         Self::may_have_response(self)
     }
 
+    fn has_event(&self) -> bool {
+        self.transport.has_event()
+    }
+
     fn transmit(&mut self) -> Transmit<'_> {
         Self::transmit(self)
     }

@@ -147,6 +147,8 @@ impl<S: Service, T: From<Client<S>>> Builder<S, T> {
     }
 
     /// Sets how many events may wait for a reader: 1 and up. Defaults to 1024.
+    ///
+    /// From 256 on, a full queue holds further events back for up to 200 ms before any is dropped.
     #[must_use]
     pub fn event_capacity(mut self, events: usize) -> Self {
         self.event_capacity.events = events.max(1);

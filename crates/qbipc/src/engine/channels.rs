@@ -58,6 +58,9 @@ pub(crate) trait Channels: Debug + Send + 'static {
     /// Only a hint, which takes no system call.
     fn may_have_response(&self) -> bool;
 
+    /// Whether an event seems to be waiting. Only a hint, which takes no system call.
+    fn has_event(&self) -> bool;
+
     /// Requests pushed into it become visible, and are announced by one write, when it ends, however
     /// it ends.
     fn transmit(&mut self) -> Self::Transmit<'_>;

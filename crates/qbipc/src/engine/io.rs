@@ -46,6 +46,19 @@ pub(super) struct Link<C> {
     batched: usize,
 }
 
+/// How many events to receive at most.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Limit {
+    /// Fewer if a reader's full queue pauses receiving.
+    UntilPaused(usize),
+    /// For callers that must see everything that the daemon has sent.
+    EvenIfPaused(usize),
+}
+
+impl Limit {
+    pub(super) const BATCH: Self = Self::UntilPaused(MAX_EVENTS);
+}
+
 /// The result of [`Link::stage`].
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Staged {
@@ -124,14 +137,14 @@ impl<C: Channels> Link<C> {
         self.connection.as_mut().map_or(Ok(()), C::drain_wakeups)
     }
 
-    /// Receives all responses, then up to `events` events. Returns whether there may be more.
+    /// Receives all responses, then events. Returns whether more may be received at once.
     ///
     /// The daemon queues the events that a request causes before its reply, so this order separates
     /// the events of one subscription from those of the next.
     pub(super) fn receive<S: Service>(
         &mut self,
         session: &mut Session<S>,
-        events: usize,
+        events: Limit,
         now: Instant,
     ) -> Result<bool, CloseReason> {
         self.receive_responses(session, true, now)?;
@@ -147,7 +160,12 @@ impl<C: Channels> Link<C> {
     ) -> Result<bool, CloseReason> {
         Ok(self.receive_responses(session, false, now)?
             && self.may_have_events(session)
-            && self.receive_events(session, MAX_EVENTS, now)?)
+            && self.receive_events(session, Limit::BATCH, now)?)
+    }
+
+    /// Returns whether an event seems to be waiting. Makes no system call.
+    pub(super) fn has_event(&self) -> bool {
+        self.connection.as_ref().is_some_and(C::has_event)
     }
 
     /// Returns whether there were any. Without `force` it trusts [`Channels::may_have_response`].
@@ -173,7 +191,7 @@ impl<C: Channels> Link<C> {
     fn receive_events<S: Service>(
         &mut self,
         session: &mut Session<S>,
-        events: usize,
+        events: Limit,
         now: Instant,
     ) -> Result<bool, CloseReason> {
         let Self { connection: Some(connection), event, pool, events_announced, received, .. } =
@@ -182,7 +200,14 @@ impl<C: Channels> Link<C> {
             return Ok(false);
         };
         let limit = *received + MAX_BYTES;
+        let (events, pauses) = match events {
+            Limit::UntilPaused(events) => (events, true),
+            Limit::EvenIfPaused(events) => (events, false),
+        };
         for _ in 0..events {
+            if pauses && session.is_paused() {
+                return Ok(false);
+            }
             if !connection.pop_event(event)? {
                 *events_announced = false;
                 session.events_drained();

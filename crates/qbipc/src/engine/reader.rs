@@ -1,18 +1,18 @@
 use std::collections::VecDeque;
 use std::fmt;
 use std::future::poll_fn;
-use std::pin::{Pin, pin};
-use std::task::{Context, Poll, Waker, ready};
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use futures_core::Stream;
 use quorate_codec::qb::service::{Epoch, Service};
 use quorate_codec::qb::session::{Begin, Capacity, End, Item, ReaderId};
-use tokio::task::consume_budget;
+use tokio::task::coop;
 
 use super::Error;
 use super::call::Call;
-use super::io::DRAIN_LIMIT;
+use super::io::{DRAIN_LIMIT, MAX_EVENTS};
 use super::shared::Handle;
 use super::state::Operation;
 use crate::runtime::Arc;
@@ -29,14 +29,26 @@ use crate::runtime::Arc;
 ///
 /// # Slow readers
 ///
-/// The driver takes events from the daemon whether or not a task reads them, since a daemon that
-/// cannot deliver keeps them in its own memory without bound. At most
-/// [`event_capacity`](super::Builder::event_capacity) events wait for a reader.
+/// Up to [`event_capacity`](super::Builder::event_capacity) events are queued for a reader. When the
+/// queue is full, the client stops receiving events until the reader takes it, so a reader that keeps
+/// up misses nothing. Calls go on meanwhile; other readers of the client wait.
+///
+/// The daemon buffers undelivered events without limit, so these pauses may add up to only 200 ms.
+/// Then the client receives regardless, until the reader has caught up. The oldest events are
+/// replaced by [`Item::Lagged`], or the stream ends with
+/// [`Overflowed`](super::ErrorKind::Overflowed), depending on the service.
+///
+/// A capacity below 256 events never pauses the client. The methods that do not wait receive even
+/// during a pause, and so does the end of the connection; a queue can then grow to twice its capacity.
+///
+/// Each item consumes the task's [cooperative budget](tokio::task::coop), as with tokio's channels.
 #[must_use = "the subscription ends when this is dropped"]
 pub struct Reader<S: Service> {
     handle: Arc<Handle<S>>,
     id: ReaderId,
     timeout: Option<Duration>,
+    /// How many events to receive at a time, so that they fit into the queue.
+    refill: usize,
     /// Taken from the session, and not returned yet.
     batch: VecDeque<Item<S::Event>>,
     /// What follows the batch.
@@ -57,7 +69,8 @@ impl<S: Service> Reader<S> {
         (&mut call).await?;
         let Some(id) = call.reader else { return Err(Error::unexpected_reply("subscribe")) };
         let (handle, batch) = (Arc::clone(handle), VecDeque::new());
-        Ok(Self { handle, id, timeout, batch, end: None, over: false })
+        let refill = capacity.events.clamp(1, MAX_EVENTS);
+        Ok(Self { handle, id, timeout, refill, batch, end: None, over: false })
     }
 
     /// Waits for the next item; `None` if there are no more.
@@ -87,7 +100,7 @@ impl<S: Service> Reader<S> {
             return item.map(Some);
         }
         self.receive();
-        self.fill(None);
+        self.fill();
         self.next_in_batch().transpose()
     }
 
@@ -103,7 +116,7 @@ impl<S: Service> Reader<S> {
         let enough = self.received() + DRAIN_LIMIT;
         while self.receive() && self.received() < enough {}
         let mut items = std::mem::take(&mut self.batch);
-        self.fill(None);
+        self.fill();
         items.append(&mut self.batch);
         if items.is_empty() || self.is_over() {
             items.extend(self.next_in_batch().transpose()?);
@@ -172,17 +185,19 @@ impl<S: Service> Reader<S> {
     }
 
     fn poll_item(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Item<S::Event>, Error>>> {
-        if let Some(item) = self.next_in_batch() {
-            return Poll::Ready(Some(item));
+        let budget = ready!(coop::poll_proceed(cx));
+        if self.is_exhausted() {
+            let shared = self.handle.shared();
+            // Only the driver reads the notification bytes, and they must not pile up in the daemon.
+            let events = if shared.is_at_home() { self.refill } else { 0 };
+            // A waker is cloned and dropped where no lock is held: that runs the user's code.
+            let mut waker = Some(cx.waker().clone());
+            self.end = shared.lock().poll_items(self.id, events, &mut self.batch, &mut waker);
+            if self.is_exhausted() {
+                return Poll::Pending;
+            }
         }
-        // A waker is cloned and dropped where no lock is held: that runs the user's code.
-        let mut waker = Some(cx.waker().clone());
-        if self.fill(Some(&mut waker)) {
-            return Poll::Pending;
-        }
-        // Events can come faster than they are handled. Other tasks and timeouts get their turn, but not
-        // between two items of a batch: the driver would fill the queue meanwhile.
-        ready!(pin!(consume_budget()).poll(cx));
+        budget.made_progress();
         Poll::Ready(self.next_in_batch())
     }
 
@@ -207,14 +222,16 @@ impl<S: Service> Reader<S> {
         self.handle.shared().lock().end_reader(self.id, end).map(Err)
     }
 
-    /// Takes what the session has for this reader, if everything before was returned. Returns whether
-    /// there is nothing, and may be later; then `waker` is stored.
-    fn fill(&mut self, waker: Option<&mut Option<Waker>>) -> bool {
-        if !self.batch.is_empty() || self.end.is_some() {
-            return false;
-        }
-        self.end = self.handle.shared().lock().take_items(self.id, &mut self.batch, waker);
+    /// Whether everything that was taken from the session has been returned, and more may follow.
+    fn is_exhausted(&self) -> bool {
         self.batch.is_empty() && self.end.is_none()
+    }
+
+    /// Takes what the session has for this reader, if everything before was returned.
+    fn fill(&mut self) {
+        if self.is_exhausted() {
+            self.end = self.handle.shared().lock().take_items(self.id, &mut self.batch, None);
+        }
     }
 }
 

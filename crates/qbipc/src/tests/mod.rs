@@ -1,6 +1,7 @@
 //! The parts of the engine together, over connections that follow a script. Time is paused: it passes
 //! when nothing else is to be done.
 
+mod backpressure;
 mod calls;
 mod deadlines;
 mod descriptor;

@@ -116,6 +116,27 @@ async fn a_flood_of_events_lets_others_run() {
     assert!(matches!(reader.next().await, Some(Ok(Item::Lagged { .. }))));
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_reader_with_a_backlog_yields_as_a_channel_does() {
+    let wire = Wire::served();
+    let client = connect::<Tracked>(&wire).await;
+    let mut reader = client.subscribe(Topic::Follow, Begin::Now).await.unwrap();
+    (0..1000).for_each(|value| wire.tell(1, value));
+    settle().await;
+    let turns = counter();
+    let reading = spawn(async move {
+        let mut seen = Vec::new();
+        for _ in 0..1000 {
+            reader.next().await.unwrap().unwrap();
+            seen.push(turns.load(Ordering::Relaxed));
+        }
+        seen.chunk_by(|a, b| a == b).map(<[_]>::len).max()
+    });
+    // tokio's budget is 128, and it may poll a task twice before one that has yielded.
+    let longest = reading.await.unwrap().unwrap();
+    assert!(longest <= 2 * 128, "{longest} events in one turn");
+}
+
 /// There is something whenever it looks.
 #[tokio::test(start_paused = true)]
 async fn a_reader_that_never_waits_lets_others_run() {

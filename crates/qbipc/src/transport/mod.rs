@@ -44,6 +44,13 @@ impl Transport {
         }
     }
 
+    pub(crate) fn has_event(&self) -> bool {
+        match self {
+            Self::Shm(shm) => shm.has_event(),
+            Self::Socket(sockets) => sockets.has_counted_event(),
+        }
+    }
+
     pub(crate) fn flow_control(&self) -> u32 {
         match self {
             Self::Shm(shm) => shm.flow_control(),

@@ -103,6 +103,11 @@ impl SocketTransport {
         self.control.response.has_messages()
     }
 
+    /// Whether the server has counted an event that was not received yet.
+    pub(crate) fn has_counted_event(&self) -> bool {
+        self.control.event.has_messages()
+    }
+
     pub(crate) fn pop_response(&mut self, out: &mut BytesMut) -> Result<bool, ChannelError> {
         let came = self.responses.pop(self.response.as_fd(), out)?;
         if came {

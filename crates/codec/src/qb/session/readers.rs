@@ -1,7 +1,7 @@
 //! Readers come and go, events in.
 
 use std::collections::VecDeque;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
 
@@ -54,6 +54,34 @@ impl<S: Service> Session<S> {
         batch: &mut VecDeque<Item<S::Event>>,
     ) -> Option<End> {
         self.subscriptions.take_items(reader, batch)
+    }
+
+    /// Returns whether anything has happened to a reader since it last took its items.
+    #[doc(hidden)]
+    pub fn is_readable(&self, reader: ReaderId) -> bool {
+        self.subscriptions.is_readable(reader)
+    }
+
+    /// Lets a new reader [pause](Self::is_paused) receiving when its queue is full, for `period` in
+    /// all until it next finds the queue empty. Until then the queue holds up to twice its capacity.
+    #[doc(hidden)]
+    pub fn set_grace(&mut self, reader: ReaderId, period: Duration) {
+        self.subscriptions.set_grace(reader, period);
+    }
+
+    /// Returns whether events should stay in the connection, because a reader's queue is full. This
+    /// lasts until [`end_pause`](Self::end_pause), the reader's end, or a
+    /// [timeout](Self::poll_timeout).
+    #[inline]
+    #[doc(hidden)]
+    pub fn is_paused(&self) -> bool {
+        self.subscriptions.is_paused()
+    }
+
+    /// Ends the pause that a reader has caused, if any. Call it before taking the reader's items.
+    #[doc(hidden)]
+    pub fn end_pause(&mut self, reader: ReaderId, now: Instant) {
+        self.subscriptions.end_pause(reader, now);
     }
 
     /// Returns the limit that a reader exceeded, if it ended with [`End::Overflowed`].

@@ -77,6 +77,10 @@ impl Channels for Connection {
         self.connection_type() == ConnectionType::Shm
     }
 
+    fn has_event(&self) -> bool {
+        self.wire.with(|state| !state.events.is_empty())
+    }
+
     fn drain_wakeups(&mut self) -> Result<(), ChannelError> {
         self.wire.with(|state| if state.ended { Err(ChannelError::Closed) } else { Ok(()) })
     }

@@ -41,6 +41,8 @@ pub(crate) struct State {
     pub(crate) writes: Vec<usize>,
     /// How often files were removed.
     pub(crate) removals: usize,
+    /// How often the client has polled for readiness.
+    pub(crate) polls: usize,
     rung: bool,
     client: Option<Waker>,
     daemon: Option<Waker>,
@@ -59,6 +61,7 @@ impl Wire {
             repeated: None,
             writes: Vec::new(),
             removals: 0,
+            polls: 0,
             rung: false,
             client: None,
             daemon: None,
@@ -177,6 +180,7 @@ impl Wire {
     pub(super) fn poll_rung(&self, cx: &Context<'_>) -> Poll<Result<Rung, ChannelError>> {
         let mut waker = Some(cx.waker().clone());
         self.with(|state| {
+            state.polls += 1;
             if state.ended {
                 return Poll::Ready(Err(ChannelError::Closed));
             }

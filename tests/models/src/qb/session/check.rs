@@ -8,7 +8,7 @@ use quorate_codec::qb::session::{Begin, CallError, End, Outcome, Output, Ticket}
 use super::daemon::{Daemon, LIMITS, Mood};
 use super::service::{Made, Request, Topic};
 use super::variant::Variant;
-use super::world::{Call, World, number_of};
+use super::world::{Call, GRACE, World, number_of};
 
 /// A timer that is due within this is waited for.
 const PAUSE: Duration = Duration::from_millis(20);
@@ -52,10 +52,17 @@ impl<V: Variant> World<V> {
                 assert!(self.daemon.is_some(), "nothing is known without a connection");
             }
         }
+        if self.session.is_paused() {
+            let ends = self.session.poll_timeout().is_some_and(|at| at <= self.now + GRACE);
+            assert!(ends, "a pause ends by itself");
+            let is_woken = self.readers.iter().any(|reader| reader.has_grace && reader.readable);
+            assert!(is_woken, "a reader that can end the pause was woken");
+        }
         let [calls, deadlines, subscriptions, readers] = self.session.stored();
         let expected = self.calls.len() + self.readers.len() + subscriptions + 1;
         assert!(calls <= expected, "{calls} calls are kept, {expected} at most are known");
-        assert!(deadlines <= calls + subscriptions + 1, "{deadlines} deadlines are kept");
+        let pauses = if self.session.is_paused() { readers } else { 0 };
+        assert!(deadlines <= calls + subscriptions + pauses + 1, "{deadlines} deadlines are kept");
         assert_eq!(readers, self.readers.len());
     }
 

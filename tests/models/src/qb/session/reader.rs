@@ -20,6 +20,10 @@ pub(super) struct Reader {
     pub(super) end: Option<End>,
     /// Whether its owner was told that there is something to take.
     pub(super) readable: bool,
+    /// Whether its full queue may pause receiving.
+    pub(super) has_grace: bool,
+    /// Whether it has caught up, and no pause has cost time or been ignored since.
+    pub(super) keeps_up: bool,
     /// Whether it was told `Lost` and not yet `Restored`.
     pub(super) is_lost: bool,
     /// The state, as it was told.
@@ -48,6 +52,8 @@ impl Reader {
             begin,
             end: None,
             readable: false,
+            has_grace: false,
+            keeps_up: false,
             is_lost: false,
             value: None,
             parts: [None; 2],

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
 use quorate_codec::qb::service::Snapshot;
-use quorate_codec::qb::session::{Begin, End, LossReason, Session, Ticket};
+use quorate_codec::qb::session::{Begin, End, Item, LossReason, Session, Ticket};
 
 use super::daemon::{Daemon, LIMITS, Mood};
 use super::operation;
@@ -13,6 +13,9 @@ use super::reader::Reader;
 use super::service::{Made, Request, Topic, id};
 use super::variant::Variant;
 use crate::Input;
+
+/// How long readers with an odd capacity may pause receiving.
+pub(super) const GRACE: Duration = Duration::from_millis(10);
 
 /// A session, and all that is around it.
 #[derive(Debug)]
@@ -164,7 +167,12 @@ impl<V: Variant> World<V> {
         let capacity = [1, 1, 2, 3, 8][input.below(5)];
         let deadline = self.deadline(input);
         let (id, call) = self.session.subscribe(topic, begin, capacity, deadline);
-        self.readers.push(Reader::new(id, call, deadline, topic, begin));
+        let mut reader = Reader::new(id, call, deadline, topic, begin);
+        reader.has_grace = capacity % 2 == 1;
+        if reader.has_grace {
+            self.session.set_grace(id, GRACE);
+        }
+        self.readers.push(reader);
     }
 
     fn unsubscribe(&mut self, input: &mut Input<'_>) {
@@ -208,10 +216,17 @@ impl<V: Variant> World<V> {
             return;
         }
         let mut batch = VecDeque::new();
+        let is_readable = self.session.is_readable(reader.id);
+        self.session.end_pause(reader.id, self.now);
         let end = self.session.take_items(reader.id, &mut batch);
         let is_news = !batch.is_empty() || end.is_some();
         assert!(reader.readable || !is_news, "who waits for it is woken");
+        assert!(is_readable || !is_news, "an empty queue is known to be empty");
         reader.readable = false;
+        let lagged = batch.iter().any(|item| matches!(item, Item::Lagged { .. }));
+        let missed = lagged || end == Some(End::Overflowed);
+        assert!(!(missed && reader.keeps_up), "a reader that keeps up misses nothing");
+        reader.keeps_up |= reader.has_grace && !is_news;
         batch.into_iter().for_each(|item| reader.told::<V>(item));
         if let Some(end) = end {
             assert!(self.refused || !matches!(end, End::Refused(_)));
@@ -258,13 +273,19 @@ impl<V: Variant> World<V> {
         (0..=input.below(4)).for_each(|_| daemon.serve(mood, self.state));
     }
 
-    /// Takes in all responses there are, and up to `most` events.
+    /// Takes in all responses there are, and up to `most` events. Only `usize::MAX` ignores a pause.
     pub(super) fn take_in(&mut self, most: usize) {
         let Some(daemon) = &mut self.daemon else { return };
         while let Some(mut response) = daemon.response() {
             self.session.handle_response(&mut response, self.now).expect("it is as it should be");
         }
         for _ in 0..most {
+            if self.session.is_paused() {
+                if most < usize::MAX {
+                    return;
+                }
+                self.readers.iter_mut().for_each(|reader| reader.keeps_up = false);
+            }
             let Some(mut event) = daemon.event() else { return self.session.events_drained() };
             self.session.handle_event(&mut event, self.now).expect("it is as it should be");
         }
@@ -278,6 +299,8 @@ impl<V: Variant> World<V> {
     pub(super) fn lose(&mut self) {
         if self.daemon.take().is_some() {
             self.stopped = false;
+            // Losses take room in a queue too.
+            self.readers.iter_mut().for_each(|reader| reader.keeps_up = false);
             self.session.connection_lost(LossReason::Disconnected);
             // The next daemon knows nothing of this one's state.
             self.state += 100;
@@ -286,6 +309,9 @@ impl<V: Variant> World<V> {
 
     /// Deadlines pass.
     pub(super) fn pass(&mut self) {
+        if self.session.is_paused() {
+            self.readers.iter_mut().for_each(|reader| reader.keeps_up &= !reader.readable);
+        }
         self.session.handle_timeout(self.now);
         self.check();
         let is_over = |deadline: Option<Instant>| deadline.is_some_and(|at| at <= self.now);

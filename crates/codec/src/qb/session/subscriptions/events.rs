@@ -48,6 +48,12 @@ impl<S: Service> Subscriptions<S> {
             if reader.attached && wanted {
                 reader.push(Item::Event(event));
                 overflowed |= reader.end.is_some();
+                // Before its first state a reader cannot take anything.
+                if reader.is_full() && reader.call.is_none() {
+                    if let Some(until) = reader.grace.pause(now) {
+                        self.pauses.insert((until, key.slot()), key);
+                    }
+                }
                 if !std::mem::replace(&mut reader.notified, true) {
                     self.output.push_back(Output::Readable(key));
                 }

@@ -4,6 +4,8 @@
 //! two, and then [`reconcile`](Subscriptions::reconcile) makes the [calls](super::calls) that follow.
 
 mod events;
+mod grace;
+mod pauses;
 mod reader;
 mod reconcile;
 mod subscribe;
@@ -34,6 +36,8 @@ pub(super) struct Subscriptions<S: Service> {
     /// When a request is sent again to which the daemon answered "try again".
     again: BTreeSet<(Instant, SubscriptionId)>,
     readers: Slots<Reader<S>, ReaderKey>,
+    /// The readers that pause receiving, by when that expires and their slot.
+    pauses: BTreeMap<(Instant, usize), ReaderId>,
     last_instance: u64,
     output: VecDeque<Output>,
 }
@@ -45,6 +49,7 @@ impl<S: Service> Default for Subscriptions<S> {
             settling: BTreeSet::new(),
             again: BTreeSet::new(),
             readers: Slots::default(),
+            pauses: BTreeMap::new(),
             last_instance: 0,
             output: VecDeque::new(),
         }
@@ -111,6 +116,10 @@ impl<S: Service> Subscriptions<S> {
         }
     }
 
+    pub(super) fn is_readable(&self, reader: ReaderId) -> bool {
+        self.readers.get(reader).is_none_or(|reader| reader.notified)
+    }
+
     pub(super) fn exceeded(&self, reader: ReaderId) -> Option<QueueLimit> {
         self.readers.get(reader)?.exceeded
     }
@@ -165,7 +174,7 @@ impl<S: Service> Subscriptions<S> {
 
     /// How many subscriptions and readers are stored, and how many of them pause.
     pub(super) fn stored(&self) -> [usize; 3] {
-        [self.by_id.len(), self.readers.len(), self.again.len()]
+        [self.by_id.len(), self.readers.len(), self.again.len() + self.pauses.len()]
     }
 
     pub(super) fn has_output(&self) -> bool {
@@ -178,6 +187,7 @@ impl<S: Service> Subscriptions<S> {
 
     /// When a pause is over.
     pub(super) fn poll_timeout(&self) -> Option<Instant> {
-        self.again.first().map(|&(at, _)| at)
+        let again = self.again.first().map(|&(at, _)| at);
+        again.into_iter().chain(self.pauses.keys().next().map(|&(at, _)| at)).min()
     }
 }

@@ -1,5 +1,6 @@
 use std::collections::VecDeque;
 
+use super::grace::Grace;
 use crate::qb::CsError;
 use crate::qb::service::{Overflow, Service, View};
 use crate::qb::session::error::LossReason;
@@ -70,6 +71,7 @@ pub(super) struct Reader<S: Service> {
     /// Whether its owner was notified that there is something to take.
     pub(super) notified: bool,
     capacity: Capacity,
+    pub(super) grace: Grace,
     /// The limit that ended it.
     pub(super) exceeded: Option<QueueLimit>,
     /// How many items of the queue are events.
@@ -135,6 +137,7 @@ impl<S: Service> Reader<S> {
             end: None,
             notified: false,
             capacity,
+            grace: Grace::default(),
             exceeded: None,
             events: 0,
             bytes: 0,
@@ -150,7 +153,8 @@ impl<S: Service> Reader<S> {
         }
         if let Item::Event(event) = &item {
             let held = S::held_by(event);
-            while self.is_full_for(held) {
+            while self.is_full_for(held) && !self.may_exceed(held) {
+                self.grace.spend();
                 if !self.make_room() {
                     return;
                 }
@@ -173,6 +177,20 @@ impl<S: Service> Reader<S> {
         let Capacity { events, bytes } = self.capacity;
         (self.events > 0 && self.events >= events)
             || (self.bytes > 0 && self.bytes.saturating_add(held) > bytes)
+    }
+
+    /// Whether the next event may not fit.
+    #[inline]
+    pub(super) fn is_full(&self) -> bool {
+        self.events >= self.capacity.events || self.bytes >= self.capacity.bytes.max(1)
+    }
+
+    /// Not every receive can wait for a pause. So while the reader has grace, its queue may grow to
+    /// twice its capacity.
+    fn may_exceed(&self, held: usize) -> bool {
+        !self.grace.is_spent()
+            && self.events / 2 < self.capacity.events
+            && self.bytes.saturating_add(held) / 2 <= self.capacity.bytes
     }
 
     /// Returns `false` if the reader has ended instead.
@@ -242,6 +260,7 @@ impl<S: Service> Reader<S> {
     /// Moves everything there is to `batch`. Returns the end that follows it, if there is one.
     pub(super) fn take(&mut self, batch: &mut VecDeque<Item<S::Event>>) -> Option<End> {
         self.notified = false;
+        self.grace.took(self.events);
         (self.events, self.bytes) = (0, 0);
         if let Some(dropped) = self.dropped.take() {
             dropped.tell(batch);

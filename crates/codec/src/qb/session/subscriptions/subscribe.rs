@@ -132,6 +132,9 @@ impl<S: Service> Subscriptions<S> {
     /// Takes a reader out of the list of its subscription, in O(1).
     pub(super) fn leave(&mut self, key: ReaderId) {
         let Some(reader) = self.readers.get_mut(key) else { return };
+        if let Some(until) = reader.grace.paused_until() {
+            self.pauses.remove(&(until, key.slot()));
+        }
         let (id, Some(position)) = (reader.subscription, reader.position.take()) else { return };
         let Some(subscription) = self.by_id.get_mut(&id) else { return };
         subscription.readers.swap_remove(position);
