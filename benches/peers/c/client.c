@@ -106,6 +106,22 @@ static void stream(uint64_t n) {
     }
 }
 
+/* N notifications of flood. */
+static void sustained(uint64_t n) {
+    votequorum_handle_t handle = connect_to_daemon();
+    TRY(votequorum_trackstart(handle, 1, CS_TRACK_CHANGES_ONLY));
+    TRY(votequorum_dispatch(handle, CS_DISPATCH_ALL));
+    struct pollfd fd = {.fd = descriptor(handle), .events = POLLIN};
+    struct votequorum_info info;
+    came = 0, wanted = n;
+    meter_start();
+    TRY(votequorum_getinfo(handle, 0, &info));
+    for (;;) {
+        poll(&fd, 1, -1);
+        TRY(votequorum_dispatch(handle, CS_DISPATCH_ALL));
+    }
+}
+
 /* A number of /proc/self/status. */
 static long status(const char *key) {
     FILE *file = fopen("/proc/self/status", "r");
@@ -180,10 +196,12 @@ int main(int argc, char **argv) {
         drain(n, rounds);
     } else if (strcmp(what, "stream") == 0) {
         stream(n);
+    } else if (strcmp(what, "sustained") == 0) {
+        sustained(n);
     } else if (strcmp(what, "tracked") == 0) {
         tracked(n, rounds);
     } else {
-        fprintf(stderr, "usage: client rtt|connect|drain|stream|tracked N [ROUNDS]\n");
+        fprintf(stderr, "usage: client rtt|connect|drain|stream|sustained|tracked N [ROUNDS]\n");
         return 2;
     }
     return 0;

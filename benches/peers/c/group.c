@@ -211,6 +211,8 @@ int main(int argc, char **argv) {
     struct iovec message = {.iov_base = calloc(1, size), .iov_len = size};
     if (strcmp(what, "flood") == 0) {
         flood(n, &message, numbers[2], numbers[3]);
+    } else if (strcmp(what, "sustained") == 0) {
+        flood(1, &message, 1, n);
     } else if (strcmp(what, "echo") == 0) {
         echo(n, &message);
     } else if (strcmp(what, "send") == 0) {
@@ -223,7 +225,7 @@ int main(int argc, char **argv) {
         latency(n);
     } else {
         fprintf(stderr, "usage: group flood N SIZE MEMBERS TOTAL | echo N SIZE | send N SIZE\n"
-                        "       group drain N ROUNDS | pace N INTERVAL | latency N\n");
+                        "       group drain N ROUNDS | pace N INTERVAL | latency N | sustained N\n");
         return 2;
     }
     return 0;

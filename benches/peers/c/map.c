@@ -1,7 +1,8 @@
 /*
- * What a program does that links libcmap: map get|list N.
+ * What a program does that links libcmap: map get|list|sustained N.
  * Prints one line of JSON, with the same keys as our client prints.
  */
+#include <poll.h>
 #include <string.h>
 
 #include <corosync/cmap.h>
@@ -45,6 +46,29 @@ static void list(cmap_handle_t handle, uint64_t n) {
     print(n, more);
 }
 
+static void changed(cmap_handle_t handle, cmap_track_handle_t track, int32_t kind, const char *key,
+                    struct cmap_notify_value new, struct cmap_notify_value old, void *came) {
+    (void)handle, (void)track, (void)kind, (void)key, (void)new, (void)old;
+    ++*(uint64_t *)came;
+}
+
+/* N changes of flood. */
+static void sustained(cmap_handle_t handle, uint64_t n) {
+    uint64_t came = 0;
+    cmap_track_handle_t track;
+    struct pollfd fd = {.events = POLLIN};
+    TRY(cmap_fd_get(handle, &fd.fd));
+    TRY(cmap_track_add(handle, "bench.key", CMAP_TRACK_MODIFY, changed, &came, &track));
+    meter_start();
+    TRY(cmap_delete(handle, "bench.key"));
+    while (came < n) {
+        poll(&fd, 1, -1);
+        TRY(cmap_dispatch(handle, CS_DISPATCH_ALL));
+    }
+    meter_stop();
+    print(n, "");
+}
+
 int main(int argc, char **argv) {
     const char *what = argc > 2 ? argv[1] : "";
     uint64_t n = argc > 2 ? strtoull(argv[2], NULL, 10) : 1;
@@ -54,8 +78,10 @@ int main(int argc, char **argv) {
         get(handle, n);
     } else if (strcmp(what, "list") == 0) {
         list(handle, n);
+    } else if (strcmp(what, "sustained") == 0) {
+        sustained(handle, n);
     } else {
-        fprintf(stderr, "usage: map get|list N\n");
+        fprintf(stderr, "usage: map get|list|sustained N\n");
         return 2;
     }
     return 0;

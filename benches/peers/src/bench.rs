@@ -6,6 +6,7 @@ use crate::Outcome;
 use crate::contender::{Contender, Programs, Sample};
 use crate::host::Host;
 use crate::row::{Metric, Row};
+use crate::workloads::DOCUMENTED;
 
 /// The first argument of `ours`, in the order of the table's columns.
 const RUNTIMES: [&str; 2] = ["multi", "current"];
@@ -13,10 +14,18 @@ const RUNTIMES: [&str; 2] = ["multi", "current"];
 pub(crate) struct Bench<'a> {
     programs: &'a Programs,
     rounds: usize,
-    only: Option<String>,
+    selection: Selection,
     section: &'static str,
     rows: Vec<Row>,
     samples: Map<String, Value>,
+}
+
+/// Which workloads run.
+pub(crate) enum Selection {
+    All,
+    Documented,
+    /// Those whose heading or title contains the text.
+    Only(String),
 }
 
 /// The samples of one workload: `[theirs, ours]` for each runtime.
@@ -26,8 +35,8 @@ pub(crate) struct Comparison {
 }
 
 impl<'a> Bench<'a> {
-    pub(crate) fn new(programs: &'a Programs, rounds: usize, only: Option<String>) -> Self {
-        Self { programs, rounds, only, section: "", rows: Vec::new(), samples: Map::new() }
+    pub(crate) fn new(programs: &'a Programs, rounds: usize, selection: Selection) -> Self {
+        Self { programs, rounds, selection, section: "", rows: Vec::new(), samples: Map::new() }
     }
 
     pub(crate) fn programs(&self) -> &'a Programs {
@@ -43,9 +52,13 @@ impl<'a> Bench<'a> {
         (self.rows, self.samples)
     }
 
-    /// Returns whether `--only` selects a workload.
+    /// Returns whether a workload is selected.
     pub(crate) fn wants(&self, title: &str) -> bool {
-        self.only.as_ref().is_none_or(|only| format!("{}: {title}", self.section).contains(only))
+        match &self.selection {
+            Selection::All => true,
+            Selection::Documented => DOCUMENTED.contains(&title),
+            Selection::Only(text) => format!("{}: {title}", self.section).contains(text),
+        }
     }
 
     /// Compares `ours RUNTIME CASE` on each runtime with another program.

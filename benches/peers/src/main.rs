@@ -1,9 +1,9 @@
 //! Measures quorate's clients against others on the same daemons, in alternating runs:
 //! `peers [--rounds N] [--connections N] [--only TEXT | --update FILE]`.
 //!
-//! Prints tables, and with `--update` puts them between the markers of a file. Every sample goes to
-//! `results.json`, beside the programs. `--only` selects the workloads whose title contains the text;
-//! `--only instructions` selects the instruction counts.
+//! Prints tables. `--update` runs the documented workloads, and puts their tables between the markers
+//! of a file. `--only` selects the workloads whose title contains the text; `--only instructions`
+//! selects the instruction counts. Every sample goes to `results.json`, beside the programs.
 
 mod bench;
 mod contender;
@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::json;
 
-use crate::bench::Bench;
+use crate::bench::{Bench, Selection};
 use crate::contender::Programs;
 
 /// Any error ends the program.
@@ -48,11 +48,16 @@ fn main() -> Outcome<()> {
     let programs = Programs::find()?;
     let setting = setting::describe(rounds);
     eprintln!("{setting}");
-    let mut bench = Bench::new(&programs, rounds, only.clone());
+    let selection = match (&only, &update) {
+        (Some(text), _) => Selection::Only(text.clone()),
+        (None, Some(_)) => Selection::Documented,
+        (None, None) => Selection::All,
+    };
+    let mut bench = Bench::new(&programs, rounds, selection);
     if only.as_deref() != Some(INSTRUCTIONS) {
         workloads::all(&mut bench, connections)?;
     }
-    let counted = only.as_deref().is_none_or(|only| only == INSTRUCTIONS);
+    let counted = update.is_none() && only.as_deref().is_none_or(|only| only == INSTRUCTIONS);
     let costs = if counted { costs::all(&programs)? } else { Vec::new() };
     let (rows, samples) = bench.finish();
     if rows.is_empty() && costs.is_empty() {

@@ -50,6 +50,11 @@ impl Row {
             both(metric.of).map(|value| format!("{} {}", short(value), metric.unit));
         let mut cells = vec![format!("{title}{}", metric.label), ours, theirs];
         cells.extend(runtimes.iter().map(|[theirs, ours]| {
+            // Skipping events is no way to be fast.
+            let missed: f64 = ours.iter().map(|sample| sample.get("missed").max(0.0)).sum();
+            if missed > 0.0 {
+                return format!("missed {missed}");
+            }
             ratio(ours.iter().zip(theirs).map(|(a, b)| (metric.of)(a) / (metric.of)(b)))
         }));
         let [theirs, ours] = both(Sample::daemon_load);

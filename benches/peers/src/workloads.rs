@@ -10,6 +10,21 @@ use crate::row::{CPU, Metric, TIME, median};
 
 const NODES: usize = 3;
 
+/// The workloads that `--update` runs and documents.
+pub(crate) const DOCUMENTED: [&str; 11] = [
+    "one call",
+    "128 calls in flight",
+    "all of cmap",
+    "connect and close",
+    "sustained votequorum events",
+    "sustained cpg events",
+    "sustained cmap events",
+    "64 B messages",
+    "64 KiB messages",
+    "own message back",
+    "1000 connections",
+];
+
 const LATENCY: [Metric; 2] = [
     Metric { label: ", median", of: |sample| sample.get("p50_ns") / 1e3, ..TIME },
     Metric { label: ", 99th percentile", of: |sample| sample.get("p99_ns") / 1e3, ..CPU },
@@ -20,7 +35,8 @@ pub(crate) fn all(bench: &mut Bench<'_>, connections: u32) -> Outcome<()> {
         bench.section(heading);
         let corosync = Host::corosync(transport, 1)?;
         calls(bench, &corosync)?;
-        notifications(bench, &corosync, transport)?;
+        sustained(bench, transport)?;
+        notifications(bench, &corosync)?;
         messages(bench, &corosync)?;
         delivery(bench, &corosync, 0)?;
         many_connections(bench, &corosync, connections)?;
@@ -62,14 +78,26 @@ fn calls(bench: &mut Bench<'_>, host: &Host) -> Outcome<()> {
     bench.versus(host, "connect and close, C's buffer size", large, &[TIME])
 }
 
-fn notifications(bench: &mut Bench<'_>, host: &Host, transport: &str) -> Outcome<()> {
-    let (stub, _) = Host::server(&bench.programs().path("server"), &["votequorum", transport])?;
-    // As many as the default ring, or the queue of a socket, has room for.
-    let drain = if transport == "shm" { "drain 750 200" } else { "drain 200 200" };
-    // The stub works only while the clock is stopped.
-    let time = Metric { shows_load: false, ..TIME };
-    bench.versus(&stub, "queued notifications", [&format!("client {drain}"), drain], &[time])?;
+/// Events from a libqb server that sends as fast as it can.
+fn sustained(bench: &mut Bench<'_>, transport: &str) -> Outcome<()> {
+    const N: &str = "300000";
+    for (service, c, ours) in [
+        ("votequorum", "client", "sustained"),
+        ("cpg", "group", "group-sustained"),
+        ("cmap", "map", "map-sustained"),
+    ] {
+        let title = format!("sustained {service} events");
+        if bench.wants(&title) {
+            let flood = bench.programs().path("flood");
+            let (server, _) = Host::server(&flood, &[service, transport, N])?;
+            let lines = [format!("{c} sustained {N}"), format!("{ours} {N}")];
+            bench.versus(&server, &title, [&lines[0], &lines[1]], &[TIME, CPU])?;
+        }
+    }
+    Ok(())
+}
 
+fn notifications(bench: &mut Bench<'_>, host: &Host) -> Outcome<()> {
     let title = "a stream of notifications";
     if bench.wants(title) {
         let mut changes = host.command(bench.programs().path("ours"));

@@ -11,6 +11,7 @@ mod maps;
 #[path = "../shared/meter.rs"]
 mod meter;
 mod notifications;
+mod sustained;
 mod tracked;
 mod trigger;
 mod views;
@@ -27,6 +28,7 @@ pub(crate) type Outcome<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>
 
 const USAGE: &str = "usage: ours multi|multi-main|current|current-main CASE
 cases: rtt|rtt-parking|rtt-bare|pipeline|connect|connect-1m|stream|latency N
+       sustained|group-sustained|map-sustained N
        map-get|map-pipeline|map-list N
        drain|tracked|group-drain N ROUNDS
        group-echo|group-send N SIZE
@@ -69,6 +71,9 @@ async fn run(case: String, arguments: Vec<String>) -> Outcome<Value> {
         ("connect-1m", &[n]) => calls::connect(&votes.max_msg_size(1 << 20), n).await,
         ("drain", &[n, rounds]) => notifications::drain(n, rounds).await,
         ("stream", &[n]) => notifications::stream(&votes, n).await,
+        ("sustained", &[n]) => sustained::votequorum(n).await,
+        ("group-sustained", &[n]) => sustained::cpg(n).await,
+        ("map-sustained", &[n]) => sustained::cmap(n).await,
         ("changes", []) => notifications::changes(&votes).await,
         ("tracked", &[n, rounds]) => tracked::tracked(&votes, n, rounds).await,
         ("map-get", &[n]) => maps::get(&map, n).await,

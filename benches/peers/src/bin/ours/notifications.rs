@@ -37,8 +37,7 @@ pub(crate) async fn stream(builder: &Builder, n: u64) -> Outcome<Value> {
     let mut meter = Meter::new();
     meter.start();
     let missed = take(&mut track, n).await?;
-    meter.stop();
-    Ok(meter.line(n - missed))
+    Ok(crate::sustained::finish(meter, n, missed))
 }
 
 /// Changes the expected votes of the cluster, as often as the daemon takes it, until the process is
@@ -65,7 +64,7 @@ pub(crate) async fn changes(builder: &Builder) -> Outcome<Value> {
 }
 
 /// Waits until `n` notifications have come. Returns how many of them were dropped.
-async fn take(track: &mut Track, n: u64) -> Outcome<u64> {
+pub(crate) async fn take(track: &mut Track, n: u64) -> Outcome<u64> {
     let (mut came, mut missed) = (0, 0);
     while came < n {
         match track.next().await.ok_or("the track has ended")?? {
