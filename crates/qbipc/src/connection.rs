@@ -53,7 +53,7 @@ impl Connection {
         Self { setup, transport, peer, max_msg_size, muted: false }
     }
 
-    /// Returns how messages travel.
+    /// Returns the transport.
     pub fn connection_type(&self) -> ConnectionType {
         self.transport.connection_type()
     }
@@ -176,7 +176,7 @@ impl Connection {
         self.transport.pop_event(out)
     }
 
-    /// Returns the sockets that are readable when something may have come, for a foreign event
+    /// Returns the sockets that are readable when a message may have arrived, for a foreign event
     /// loop.
     ///
     /// They stay readable until [`drain_wakeups`](Self::drain_wakeups) has read all bytes and the events were

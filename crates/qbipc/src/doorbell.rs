@@ -11,7 +11,7 @@ use crate::setup::{poll_bytes, would_block};
 use crate::transport::Transport;
 use crate::{ChannelError, Connection};
 
-/// What may have come.
+/// The channels that may be ready.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[expect(clippy::exhaustive_enums, reason = "there is one thing to tell apart")]
 pub enum Rung {
@@ -22,11 +22,10 @@ pub enum Rung {
 }
 
 impl Connection {
-    /// Waits until something may have come.
+    /// Polls the connection for readiness.
     ///
-    /// Once it has rung, look into every channel until it is empty before waiting again: what came
-    /// before that does not ring a second time. It may ring for nothing. One task at a time can
-    /// wait.
+    /// Readiness is edge-triggered: drain every channel before waiting again. Wake-ups may be
+    /// spurious. Only one task can wait at a time.
     ///
     /// Over shared memory a server announces events but not responses. This wakes when the server's
     /// request handler has returned, and **not for a response that is sent after that**. Use

@@ -1,9 +1,9 @@
 use crate::{ChannelError, Connection, TransmitError};
 
-/// Requests on their way out.
+/// A batch of outgoing requests.
 ///
 /// Over shared memory, a server that has received a request waits for the byte that announces it,
-/// and serves no client until that came. So requests become visible to the server, and their bytes
+/// and serves no client until it arrives. So requests become visible to the server, and their bytes
 /// are sent, in one step, which happens however this guard ends: by [`finish`](Self::finish), by
 /// being dropped, in a panic too.
 #[derive(Debug)]

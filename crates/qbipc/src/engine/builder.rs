@@ -16,10 +16,10 @@ use super::shared::{Handle, Shared};
 use super::state::Settings;
 use crate::{ConnectOptions, SocketNamespace};
 
-/// Settings of a client: where it connects, and how it behaves.
+/// Configures and connects a [`Client`].
 ///
-/// `T` is what [`connect`](Self::connect) returns: a [`Client`], or what a crate for one service makes
-/// of it.
+/// `T` is what [`connect`](Self::connect) returns: a [`Client`], or a service crate's wrapper
+/// around one.
 pub struct Builder<S: Service, T = Client<S>> {
     connect: ConnectOptions,
     settings: Settings,
@@ -30,7 +30,7 @@ pub struct Builder<S: Service, T = Client<S>> {
 }
 
 impl<S: Service> Client<S> {
-    /// Returns a builder, to set where to connect and how the client behaves.
+    /// Returns a builder with the default settings.
     pub fn builder() -> Builder<S> {
         Builder::new()
     }
@@ -146,7 +146,7 @@ impl<S: Service, T: From<Client<S>>> Builder<S, T> {
         self
     }
 
-    /// Sets how many events may wait for a reader: 1 and up. Defaults to 1024.
+    /// Sets the capacity of each reader's queue, in events: at least 1. Defaults to 1024.
     ///
     /// From 256 on, a full queue holds further events back for up to 200 ms before any is dropped.
     #[must_use]
@@ -155,10 +155,10 @@ impl<S: Service, T: From<Client<S>>> Builder<S, T> {
         self
     }
 
-    /// Sets how much memory the events that wait for a reader may hold beside themselves, in bytes.
-    /// A single event has room, however large it is. Not bounded by default.
+    /// Limits the total payload size of a reader's queued events, in bytes. A single event always
+    /// fits. Unlimited by default.
     ///
-    /// Events hold the messages of cpg, the values of cmap, and what this library does not know.
+    /// Payloads are cpg messages, cmap values and the bodies of unknown events.
     #[must_use]
     pub fn event_bytes(mut self, bytes: usize) -> Self {
         self.event_capacity.bytes = bytes;
@@ -177,7 +177,7 @@ impl<S: Service, T: From<Client<S>>> Builder<S, T> {
         self
     }
 
-    /// Connects again when the connection is lost. By default the client is closed then.
+    /// Enables automatic reconnection. By default, losing the connection closes the client.
     ///
     /// - Calls in flight fail with [`Lost`](super::ErrorKind::Lost); none is sent a second
     ///   time.
@@ -193,7 +193,7 @@ impl<S: Service, T: From<Client<S>>> Builder<S, T> {
         self
     }
 
-    /// Sends the daemon a keep-alive request when nothing came from it for `interval`: at least 1
+    /// Sends the daemon a keep-alive request when it has been silent for `interval`: at least 1
     /// ms. Disabled by default.
     ///
     /// If it does not answer within another interval, the current state is not known any more: see
@@ -205,7 +205,7 @@ impl<S: Service, T: From<Client<S>>> Builder<S, T> {
         self
     }
 
-    /// Connects.
+    /// Connects to the daemon.
     ///
     /// A task of the runtime this is called in drives the client.
     ///

@@ -17,13 +17,13 @@ use super::{Error, EventFd};
 use crate::ConnectOptions;
 use crate::runtime::{Arc, Connection};
 
-/// A client of one service of a daemon.
+/// An async client for one libqb service.
 ///
-/// Clones share the connection. Calls take `&self` and may run at the same time: their requests go
-/// out one after the other without waiting for replies, as soon as their futures are polled.
+/// Clones share the connection. Calls take `&self` and may run concurrently: their requests are
+/// pipelined in the order in which their futures are first polled.
 ///
 /// When the last clone and the last [`Reader`] are dropped, the connection is closed, without
-/// blocking. If requests that have no reply went out, that happens in the background once the daemon
+/// blocking. If one-way requests were sent, that happens in the background once the daemon
 /// has read them, within a second; if the process ends before, they may be lost.
 ///
 /// # Deadlines
@@ -34,8 +34,8 @@ use crate::runtime::{Arc, Connection};
 ///
 /// # Cancel safety
 ///
-/// The future of any call may be dropped at any time. If its request has not gone out by then, it
-/// never will. If it has, the daemon acts on it, and its reply is discarded when it arrives; other
+/// The future of any call may be dropped at any time. A request that has not been sent yet is
+/// cancelled. Otherwise the daemon executes it, and its reply is discarded when it arrives; other
 /// calls are not affected.
 ///
 /// # Panics
@@ -93,14 +93,12 @@ impl<S: Service> Client<S> {
         Asking(self.run(Operation::Request(request)))
     }
 
-    /// Sends a request that has no reply, and returns when it is on its way to the daemon; also one
-    /// that has a reply, which is dropped.
+    /// Sends a one-way request, and returns once it is written to the connection. If the request
+    /// does have a reply, this waits for it and discards it.
     ///
-    /// The daemon reads it after that, in any case. If it has not read those before yet, and the
-    /// client was made in a runtime with threads of its own, it may be woken for this one only when
-    /// one of those threads gets to run this client's task: one system call announces many
-    /// requests. In a runtime without threads it is woken at once, since that runtime may not run
-    /// again.
+    /// On a multi-threaded runtime, notifying a daemon that still has unread requests is left to
+    /// the client's driver task, which batches the system calls. On `current_thread` the daemon is
+    /// notified at once, because the runtime may not run again.
     ///
     /// # Errors
     ///
@@ -125,8 +123,8 @@ impl<S: Service> Client<S> {
         }
     }
 
-    /// Sends a request that has no reply, if the daemon takes it at once. Returns whether it does; if
-    /// not, it is never sent.
+    /// Tries to send a one-way request without waiting. If this returns `false`, the request is
+    /// never sent.
     ///
     /// It works whether or not the runtime runs.
     ///
@@ -144,8 +142,8 @@ impl<S: Service> Client<S> {
         }
     }
 
-    /// As [`send`](Self::send), for what means something on one connection only. It fails if that is
-    /// lost, and never goes out on another.
+    /// Like [`send`](Self::send), but bound to the connection of `epoch`. Fails if that connection
+    /// is lost, and never uses another.
     ///
     /// # Errors
     ///
@@ -162,8 +160,8 @@ impl<S: Service> Client<S> {
         self.run(Operation::RequestIn(epoch, request)).await.map(drop)
     }
 
-    /// As [`call`](Self::call), for what means something on one connection only: an iteration. It
-    /// fails if that is lost, and never goes out on another.
+    /// Like [`call`](Self::call), but bound to the connection of `epoch`, as an iteration is. Fails
+    /// if that connection is lost, and never uses another.
     ///
     /// # Errors
     ///
@@ -184,7 +182,7 @@ impl<S: Service> Client<S> {
         Asking(self.run(Operation::RequestIn(epoch, request)))
     }
 
-    /// Returns which connection there is now; `None` while there is none.
+    /// Returns the epoch of the current connection, or `None` while disconnected.
     pub fn epoch(&self) -> Option<Epoch> {
         self.handle.shared().lock().session().epoch()
     }
@@ -199,7 +197,7 @@ impl<S: Service> Client<S> {
     ///
     /// # Cancel safety
     ///
-    /// If the future is dropped, the reader is gone.
+    /// Dropping the future cancels the subscription.
     ///
     /// # Panics
     ///
@@ -208,7 +206,7 @@ impl<S: Service> Client<S> {
         self.subscribe_with(topic, begin, self.handle.event_capacity).await
     }
 
-    /// As [`subscribe`](Self::subscribe), with another bound for what waits for the reader.
+    /// Like [`subscribe`](Self::subscribe), with a queue of the given capacity.
     ///
     /// # Errors
     ///
@@ -216,7 +214,7 @@ impl<S: Service> Client<S> {
     ///
     /// # Cancel safety
     ///
-    /// If the future is dropped, the reader is gone.
+    /// Dropping the future cancels the subscription.
     ///
     /// # Panics
     ///
@@ -230,23 +228,22 @@ impl<S: Service> Client<S> {
         Reader::subscribe(&self.handle, topic, begin, capacity.into(), self.timeout).await
     }
 
-    /// Sends a request on a certain connection, when there is room for it, and discards its reply. No
-    /// caller waits for either: it is for what ends something at the daemon, also in a `drop`. If the
-    /// connection is lost, so is the request.
+    /// Queues a request on the connection of `epoch`, and discards its reply. This does not wait,
+    /// so a destructor can use it to release a resource in the daemon. The request is dropped if
+    /// the connection is lost.
     pub fn send_detached(&self, epoch: Epoch, request: S::Request) {
         self.handle.shared().lock().send_detached(epoch, request);
     }
 
-    /// Takes the daemon to be silent until something comes from it, as if it had not answered a
-    /// [keep-alive](super::Builder::keep_alive): for when a call has missed its `deadline`.
-    /// The current state is not known meanwhile, for any reader. This does nothing if anything has come
-    /// since that time.
+    /// Marks the daemon as unresponsive after a call has missed its `deadline`, as a missed
+    /// [keep-alive](super::Builder::keep_alive) does. Every reader's state is unknown until the
+    /// next message arrives. Does nothing if one has arrived since `deadline`.
     pub fn assume_silent(&self, deadline: Instant) {
         self.handle.shared().lock().assume_silent(deadline);
     }
 
-    /// Returns how messages travel, which the daemon decides (`system.qb_ipc_type`); `None` while
-    /// there is no connection.
+    /// Returns the transport, which the daemon chooses (`system.qb_ipc_type`), or `None` while
+    /// disconnected.
     pub fn transport(&self) -> Option<Transport> {
         let state = self.handle.shared().lock();
         state.link().connection().map(|connection| match connection.connection_type() {
@@ -255,22 +252,23 @@ impl<S: Service> Client<S> {
         })
     }
 
-    /// Returns the largest request the connection carries, in bytes; `None` while there is none.
+    /// Returns the maximum request size in bytes, or `None` while disconnected.
     pub fn largest_request(&self) -> Option<usize> {
         let state = self.handle.shared().lock();
         state.link().connection().map(Channels::largest_request)
     }
 
-    /// Returns a descriptor that is readable while events wait, for event loops other than tokio's.
+    /// Returns a descriptor that is readable while events are pending, for event loops other than
+    /// tokio's.
     ///
     /// # Errors
     ///
-    /// If the process can have no more descriptors.
+    /// Fails if the descriptor limit is reached.
     pub fn event_fd(&self) -> io::Result<EventFd> {
         self.handle.shared().lock().event_fd()
     }
 
-    /// Closes the client when all calls in flight are answered, and waits for that.
+    /// Waits for the calls in flight to complete, then closes the client.
     ///
     /// No more calls are accepted, whichever clone makes them; those that wait for a connection fail.
     /// Readers end with an error.
@@ -278,7 +276,7 @@ impl<S: Service> Client<S> {
     /// # Errors
     ///
     /// [`Timeout`](super::ErrorKind::Timeout) if calls are still not answered at the deadline. The
-    /// client is closed all the same.
+    /// client is closed even then.
     ///
     /// # Cancel safety
     ///
@@ -311,7 +309,7 @@ impl<S: Service> Client<S> {
         self.handle.shared().close_reason().is_some()
     }
 
-    /// Returns why calls fail now: the reason why the client is closed, if it is.
+    /// Returns the error that calls fail with once the client is closed.
     pub fn close_error(&self) -> Error {
         Error::closed::<S>(self.handle.shared().lock().lifecycle().last_reason())
     }
@@ -354,7 +352,7 @@ impl<S: Service> fmt::Debug for Client<S> {
     }
 }
 
-/// How messages travel between a client and its daemon.
+/// The transport between a client and its daemon.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub enum Transport {

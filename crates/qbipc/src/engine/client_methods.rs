@@ -22,24 +22,25 @@
 macro_rules! client_methods {
     (impl $Client:ident { $(#[$event_fd:meta])* event_fd; $(#[$close:meta])* close; }) => {
         impl $Client {
-            /// Returns how messages travel, which the daemon decides (`system.qb_ipc_type`); `None` while
-            /// there is no connection.
+            /// Returns the transport, which the daemon chooses (`system.qb_ipc_type`), or `None`
+            /// while disconnected.
             pub fn transport(&self) -> Option<$crate::engine::Transport> {
                 self.inner.transport()
             }
 
-            /// Returns a descriptor that is readable while events wait, for event loops other than
+            /// Returns a descriptor that is readable while events are pending, for event loops
+            /// other than
             /// tokio's.
             ///
             /// # Errors
             ///
-            /// If the process can have no more descriptors.
+            /// Fails if the descriptor limit is reached.
             $(#[$event_fd])*
             pub fn event_fd(&self) -> std::io::Result<$crate::engine::EventFd> {
                 self.inner.event_fd()
             }
 
-            /// Closes the client when all calls in flight are answered, and waits for that.
+            /// Waits for the calls in flight to complete, then closes the client.
             ///
             /// No more calls are accepted, whichever clone makes them, and streams of events end with an
             /// error.
@@ -47,7 +48,7 @@ macro_rules! client_methods {
             /// # Errors
             ///
             /// [`Timeout`]($crate::engine::ErrorKind::Timeout) if calls are still not answered at the
-            /// deadline. The client is closed all the same.
+            /// deadline. The client is closed even then.
             ///
             /// # Cancel safety
             ///

@@ -11,7 +11,7 @@ use super::hint::{Hint, Setting};
 use super::lifecycle::CloseReason;
 use crate::ConnectError;
 
-/// Why there is no connection, or a call failed.
+/// An error from connecting, a call or a subscription.
 ///
 /// `Display` prints the [`message`](Self::message), then the [`hint`](Self::hint). Match on
 /// [`kind`](Self::kind), not on the text.
@@ -26,7 +26,7 @@ use crate::ConnectError;
 #[derive(Clone)]
 pub struct Error(Arc<Inner>);
 
-/// What kind of failure an [`Error`] is.
+/// The category of an [`Error`].
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub enum ErrorKind {
@@ -55,7 +55,7 @@ pub enum ErrorKind {
     InvalidInput,
     /// The daemon's version does not have this.
     NotSupported,
-    /// The daemon sent what the protocol does not allow.
+    /// The daemon violated the protocol.
     Protocol,
     #[doc(hidden)]
     #[deprecated(note = "never returned: any number of readers can track")]
@@ -177,7 +177,7 @@ impl Error {
         Self::new(Cause::TooLarge, Some(hint)).with_request(request)
     }
 
-    /// Returns what went wrong, without the [`hint`](Self::hint).
+    /// Returns the error message, without the [`hint`](Self::hint).
     pub fn message(&self) -> impl fmt::Display + '_ {
         &*self.0
     }
@@ -187,7 +187,7 @@ impl Error {
         self.0.hint
     }
 
-    /// Returns what kind of failure it is.
+    /// Returns the error's category.
     pub fn kind(&self) -> ErrorKind {
         match &self.0.cause {
             Cause::Connect { error, .. } => connect_kind(error),
@@ -280,7 +280,7 @@ impl Error {
         Self::new(Cause::NotSupported { since }, None).with_request(request)
     }
 
-    /// Returns an error for a request that was sent, and whose effect has not come within this time.
+    /// Returns an error for a request that was sent, and whose effect was not observed in time.
     pub fn not_answered(request: &'static str, within: Option<Duration>) -> Self {
         Self::timeout(request, within, true, None, false)
     }

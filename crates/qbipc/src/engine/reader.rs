@@ -17,11 +17,11 @@ use super::shared::Handle;
 use super::state::Operation;
 use crate::runtime::Arc;
 
-/// What a subscription reports, as a [`Stream`] of [`Item`]s.
+/// A [`Stream`] of a subscription's [`Item`]s.
 ///
-/// Made by [`Client::subscribe`](super::Client::subscribe). It ends, with `None`:
+/// Created by [`Client::subscribe`](super::Client::subscribe). It ends, with `None`:
 ///
-/// - when everything that was asked for has come, if the topic follows no changes;
+/// - after the snapshot, if the topic does not track changes;
 /// - after an error with the reason: the client is closed, the daemon refuses to start the
 ///   subscription again, or the reader was too slow for a service where nothing may be missed.
 ///
@@ -73,13 +73,13 @@ impl<S: Service> Reader<S> {
         Ok(Self { handle, id, timeout, refill, batch, end: None, over: false })
     }
 
-    /// Waits for the next item; `None` if there are no more.
+    /// Receives the next item, or `None` if the stream has ended.
     ///
     /// Like `next` of a [`Stream`], without the need for another crate.
     ///
     /// # Errors
     ///
-    /// Once, before the end: see [`Reader`].
+    /// Yields at most one error, then ends. See [`Reader`].
     ///
     /// # Cancel safety
     ///
@@ -88,13 +88,13 @@ impl<S: Service> Reader<S> {
         poll_fn(|cx| self.poll_item(cx)).await
     }
 
-    /// Returns the next item if there is one already; `None` if not.
+    /// Receives the next item without waiting, or `None` if there is none.
     ///
     /// It polls the connection itself, so it works whether or not the runtime runs.
     ///
     /// # Errors
     ///
-    /// Once, before the end: see [`Reader`].
+    /// Yields at most one error, then ends. See [`Reader`].
     pub fn try_next(&mut self) -> Result<Option<Item<S::Event>>, Error> {
         if let Some(item) = self.next_in_batch() {
             return item.map(Some);
@@ -104,14 +104,14 @@ impl<S: Service> Reader<S> {
         self.next_in_batch().transpose()
     }
 
-    /// Returns all items there are already.
+    /// Receives all pending items without waiting.
     ///
-    /// It polls the connection itself, so it works whether or not the runtime runs. A daemon that
-    /// sends without a pause does not keep it: it receives no more than the largest ring holds.
+    /// It polls the connection itself, so it works whether or not the runtime runs. It receives no
+    /// more than the largest ring holds, so it returns even if the daemon keeps sending.
     ///
     /// # Errors
     ///
-    /// Once, before the end, when no items are left: see [`Reader`].
+    /// Returns at most one error, after the last item. See [`Reader`].
     pub fn try_take_all(&mut self) -> Result<VecDeque<Item<S::Event>>, Error> {
         let enough = self.received() + DRAIN_LIMIT;
         while self.receive() && self.received() < enough {}
@@ -124,29 +124,28 @@ impl<S: Service> Reader<S> {
         Ok(items)
     }
 
-    /// Returns whether there are no more items.
+    /// Returns `true` if the stream has ended.
     pub fn is_over(&self) -> bool {
         self.over || (self.batch.is_empty() && self.end == Some(End::Complete))
     }
 
-    /// Returns the current state, as far as events have shown it, however many of them were read;
-    /// `None` if it is not known: there is no connection, the daemon has not sent all of it yet, or
-    /// it does not answer keep-alives.
+    /// Returns the state after all received events, including those not read yet. Returns `None`
+    /// while disconnected, before the snapshot is complete, or while the daemon misses keep-alives.
     ///
     /// Events are received while the runtime runs, and by [`catch_up`](Self::catch_up).
     pub fn view(&self) -> Option<S::View> {
         self.view_with_epoch().map(|(_, view)| view)
     }
 
-    /// As [`view`](Self::view), with the connection the state is of.
+    /// Like [`view`](Self::view), but also returns the connection's epoch.
     pub fn view_with_epoch(&self) -> Option<(Epoch, S::View)> {
         let state = self.handle.shared().lock();
         let session = state.session();
         Some((session.epoch()?, session.view(self.id)?.clone()))
     }
 
-    /// Receives what the daemon has sent so far, notices if it has closed the connection, and sends or
-    /// judges a keep-alive that is due, whether or not the runtime runs. This does not wait, and receives
+    /// Receives pending messages, detects a closed connection and handles a due keep-alive, even if
+    /// the runtime is not running. This does not wait, and receives
     /// no more than the largest ring holds.
     pub fn catch_up(&self) {
         self.handle.shared().lock().catch_up();
@@ -170,7 +169,7 @@ impl<S: Service> Reader<S> {
     /// # Errors
     ///
     /// If the daemon does not answer before the deadline, or the client is closed; the subscription
-    /// ends all the same.
+    /// ends even then.
     ///
     /// # Cancel safety
     ///
