@@ -39,7 +39,7 @@ use quorate_models::qb::session::variant::{Keyed, Plain, Variant};
 use tokio::runtime::{Builder, Runtime};
 
 use crate::daemon::Daemon;
-use crate::engine::{Begin, Client, Error, Item};
+use crate::engine::{Begin, Client, Error, Item, Reader};
 use crate::error::{ChannelError, ConnectError, TransmitError};
 use crate::options::ConnectOptions;
 use crate::runtime::block_on;
@@ -329,5 +329,65 @@ fn what_is_the_users_may_take_the_lock() {
         other.join().unwrap();
         drop(client);
         daemon.join();
+    });
+}
+
+/// One more event than the smallest queue that pauses receiving holds, and then one for a second
+/// reader. No time passes, so only `release` can let that one through.
+fn behind_a_full_queue(release: fn(Reader<Made<Keyed>>) -> Option<Reader<Made<Keyed>>>) {
+    const CAPACITY: usize = 256;
+    explore(1, move || {
+        let wire = Wire::served();
+        let port = Port::accepting(&wire);
+        let client = connect::<Keyed>(&port);
+        loom::stop_exploring();
+        let subscribe = || block_on(client.subscribe_with(Topic::Follow, Begin::Now, CAPACITY));
+        let (mut full, mut other) = (subscribe().unwrap(), subscribe().unwrap());
+        full.try_take_all().unwrap();
+        other.try_take_all().unwrap();
+        (1..CAPACITY).for_each(|_| wire.tell(1, 1));
+        full.catch_up();
+        loom::explore();
+        [1, 1, 2].into_iter().for_each(|instance| wire.tell(instance, 1));
+        let releasing = thread::spawn(move || release(full));
+        assert!(matches!(block_on(other.next()), Some(Ok(Item::Event(_)))));
+        drop((releasing.join().unwrap(), other, client));
+    });
+}
+
+#[test]
+fn receiving_resumes_when_a_full_queue_is_taken() {
+    behind_a_full_queue(|mut reader| {
+        assert!(matches!(block_on(reader.next()), Some(Ok(Item::Event(_)))));
+        Some(reader)
+    });
+}
+
+#[test]
+fn receiving_resumes_when_a_full_reader_is_dropped() {
+    behind_a_full_queue(|_| None);
+}
+
+/// The cancelled reader may receive the other's event, or the reply, in the driver's place.
+#[test]
+fn a_reader_that_receives_and_is_cancelled_strands_nobody() {
+    explore(2, || {
+        let wire = Wire::served();
+        let port = Port::accepting(&wire);
+        let client = connect::<Keyed>(&port);
+        loom::stop_exploring();
+        let subscribe = || block_on(client.subscribe(Topic::Follow, Begin::Now)).unwrap();
+        let (mut cancelled, mut other) = (subscribe(), subscribe());
+        cancelled.try_take_all().unwrap();
+        other.try_take_all().unwrap();
+        loom::explore();
+        let polling = thread::spawn(move || {
+            wire.tell(2, 1);
+            assert!(poll_once(cancelled.next()).is_pending());
+            cancelled
+        });
+        assert!(matches!(block_on(other.next()), Some(Ok(Item::Event(_)))));
+        assert_eq!(call(&client, 1).unwrap().number, 1);
+        drop((polling.join().unwrap(), other, client));
     });
 }

@@ -1,6 +1,7 @@
 //! The events of a fake, which is a process of its own.
 
 use std::io::{BufRead, BufReader, Lines, Write};
+use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
 use std::time::{Duration, Instant};
 
@@ -17,6 +18,10 @@ use quorate_tests::thorough::{is_thorough, repetitions};
 
 /// How many events thorough tests send.
 const EVENTS: u32 = 1_000_000;
+
+/// How many they send to a reader that keeps up, and how many of them at once: more than it queues.
+const FLOOD: u32 = 3_000_000;
+const FLOOD_BATCH: u32 = 3000;
 
 /// How many are sent at once; the next follow when there was room for all of them.
 const BATCH: u32 = 500;
@@ -50,13 +55,8 @@ fn events_unread(transport: &str) {
     let _alone = alone();
     let events = repetitions(EVENTS);
     let root = tempfile::Builder::new().prefix("qs-").tempdir().unwrap();
-    let service = root.path().file_name().unwrap().to_str().unwrap();
-    let mut daemon = Daemon::start(service, root.path().to_str().unwrap(), transport);
-    let options = Builder::new()
-        .service(service)
-        .shm_root(root.path())
-        .server_uids([rustix::process::geteuid().as_raw()])
-        .event_capacity(CAPACITY);
+    let (mut daemon, options) = Daemon::with_options(root.path(), transport);
+    let options = options.event_capacity(CAPACITY);
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
     let (client, mut track) = runtime.block_on(async {
         let client = options.connect().await.unwrap();
@@ -87,6 +87,31 @@ fn events_unread(transport: &str) {
     assert!(newest.into_iter().eq(first..events), "they are the newest, and in order");
 }
 
+#[test]
+fn a_reader_that_keeps_up_misses_nothing() {
+    let _alone = alone();
+    for transport in ["shm", "socket"] {
+        use tokio::runtime::Builder as Runtime;
+        for mut runtime in [Runtime::new_current_thread(), Runtime::new_multi_thread()] {
+            let root = tempfile::Builder::new().prefix("qs-").tempdir().unwrap();
+            let (mut daemon, options) = Daemon::with_options(root.path(), transport);
+            let runtime = runtime.enable_all().build().unwrap();
+            let reading = runtime.spawn(async move {
+                let client = options.connect().await.unwrap();
+                let mut track = client.track(TrackFlags::CHANGES_ONLY, 7).await.unwrap();
+                daemon.flood();
+                for number in 0..repetitions(FLOOD) {
+                    let event = track.next().await.unwrap().unwrap();
+                    let is_next = matches!(&event,
+                        votequorum::Event::ExpectedVotes(event) if event.expected_votes == number);
+                    assert!(is_next, "{event:?} in place of {number} over {transport}");
+                }
+            });
+            runtime.block_on(reading).unwrap();
+        }
+    }
+}
+
 /// A fake in a process of its own; ended when this is dropped.
 struct Daemon {
     process: Child,
@@ -94,6 +119,14 @@ struct Daemon {
 }
 
 impl Daemon {
+    /// Starts one, and returns how to connect to it.
+    fn with_options(root: &Path, transport: &str) -> (Self, Builder) {
+        let service = root.file_name().unwrap().to_str().unwrap();
+        let uid = rustix::process::geteuid().as_raw();
+        let options = Builder::new().service(service).shm_root(root).server_uids([uid]);
+        (Self::start(service, root.to_str().unwrap(), transport), options)
+    }
+
     fn start(service: &str, root: &str, transport: &str) -> Self {
         let mut process = Command::new(std::env::current_exe().unwrap())
             .args(["--exact", "fake::the_daemon", "--nocapture", "--quiet"])
@@ -114,6 +147,10 @@ impl Daemon {
 
     fn send_events(&mut self) {
         writeln!(self.process.stdin.as_ref().unwrap(), "send").unwrap();
+    }
+
+    fn flood(&mut self) {
+        writeln!(self.process.stdin.as_ref().unwrap(), "flood").unwrap();
     }
 
     fn wait_for_step(&mut self) {
@@ -157,26 +194,30 @@ fn the_daemon() {
             .start()
             .unwrap();
         println!("ready");
-        next_line().await;
-        send_events(&fake, if is_thorough() { SPREAD } else { Duration::ZERO }).await;
+        if next_line().await.trim() == "flood" {
+            send_events(&fake, FLOOD, FLOOD_BATCH, Duration::ZERO).await;
+        } else {
+            let time = if is_thorough() { SPREAD } else { Duration::ZERO };
+            send_events(&fake, EVENTS, BATCH, time).await;
+        }
         // Until it is killed, or its parent is gone.
         next_line().await;
     });
 }
 
-async fn next_line() {
-    let line = tokio::task::spawn_blocking(|| std::io::stdin().read_line(&mut String::new()));
-    line.await.unwrap().unwrap();
+async fn next_line() -> String {
+    let line = tokio::task::spawn_blocking(|| std::io::stdin().lines().next());
+    line.await.unwrap().transpose().unwrap().unwrap_or_default()
 }
 
-async fn send_events(fake: &FakeCorosync, time: Duration) {
-    let events = repetitions(EVENTS);
+async fn send_events(fake: &FakeCorosync, events: u32, batch: u32, time: Duration) {
+    let events = repetitions(events);
     let (start, before) = (Instant::now(), fake.delivered());
     for number in 0..events {
         let event = ExpectedVotesNotification::new(0, number);
         fake.notify(&Event::ExpectedVotes(event));
         let sent = number + 1;
-        if sent % BATCH == 0 {
+        if sent % batch == 0 {
             let deadline = Instant::now() + time + STUCK;
             while fake.delivered() - before < sent.into() || start.elapsed() < time * sent / events
             {
