@@ -391,3 +391,24 @@ fn a_reader_that_receives_and_is_cancelled_strands_nobody() {
         drop((polling.join().unwrap(), other, client));
     });
 }
+
+/// The driver may stand by after each event, and no timer ends that here.
+#[test]
+fn a_reader_that_has_received_by_itself_is_woken_and_answered() {
+    explore(2, || {
+        let wire = Wire::served();
+        let port = Port::accepting(&wire);
+        let client = connect::<Plain>(&port);
+        loom::stop_exploring();
+        let mut reader = block_on(client.subscribe(Topic::Follow, Begin::Now)).unwrap();
+        reader.try_take_all().unwrap();
+        loom::explore();
+        wire.tell(1, 1);
+        assert!(matches!(block_on(reader.next()), Some(Ok(Item::Event(_)))));
+        let telling = thread::spawn(move || wire.tell(1, 2));
+        assert!(matches!(block_on(reader.next()), Some(Ok(Item::Event(_)))));
+        assert_eq!(call(&client, 1).unwrap().number, 1);
+        telling.join().unwrap();
+        drop((reader, client));
+    });
+}

@@ -171,6 +171,8 @@ impl<S: Service, T: From<Client<S>>> Builder<S, T> {
     /// A reply typically comes within 5 us; parking and waking a task takes several times that. The
     /// time is spent only by a call that is alone on its connection, less often when that does
     /// not pay off, and never on a machine with a single processor.
+    ///
+    /// A reader spins for up to 4 us of this time, while its events arrive that fast.
     #[must_use]
     pub fn spin(mut self, at_most: Duration) -> Self {
         self.settings.spin = at_most;

@@ -24,6 +24,10 @@ pub(super) const MAX_BYTES: u64 = 1024 * 1024;
 /// More bytes than any ring or socket holds. Bounds draining against a daemon that keeps sending.
 pub(super) const DRAIN_LIMIT: u64 = 2 * MAX_MSG_SIZE as u64;
 
+/// The most events that readers receive before the driver has to read their notification bytes. libqb
+/// sends the bytes it owes from a buffer of at least 12328 bytes, without checking their number.
+const MAX_UNPOLLED: usize = 4096;
+
 /// After this many bytes of one-way requests, the sender receives events and yields: a daemon that
 /// finds no room for an event delays it by tens of milliseconds.
 const BATCH_BYTES: usize = 64 * 1024;
@@ -43,6 +47,8 @@ pub(super) struct Link<C> {
     event: BytesMut,
     pool: BufferPool,
     received: u64,
+    /// Events received since the sockets were last polled.
+    unpolled: usize,
     batched: usize,
 }
 
@@ -81,6 +87,7 @@ impl<C> Default for Link<C> {
             event: BytesMut::new(),
             pool: BufferPool::default(),
             received: 0,
+            unpolled: 0,
             batched: 0,
         }
     }
@@ -128,6 +135,7 @@ impl<C: Channels> Link<C> {
     /// Waits until a message may have arrived.
     pub(super) fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), ChannelError>> {
         let Some(connection) = &self.connection else { return Poll::Pending };
+        self.unpolled = 0;
         connection.poll_rung(cx).map_ok(|rung| self.events_announced |= rung == Rung::Any)
     }
 
@@ -163,9 +171,9 @@ impl<C: Channels> Link<C> {
             && self.receive_events(session, Limit::BATCH, now)?)
     }
 
-    /// Returns whether an event seems to be waiting. Makes no system call.
+    /// Returns whether an event seems to be waiting that a reader may receive. Makes no system call.
     pub(super) fn has_event(&self) -> bool {
-        self.connection.as_ref().is_some_and(C::has_event)
+        self.unpolled < MAX_UNPOLLED && self.connection.as_ref().is_some_and(C::has_event)
     }
 
     /// Returns whether there were any. Without `force` it trusts [`Channels::may_have_response`].
@@ -194,8 +202,15 @@ impl<C: Channels> Link<C> {
         events: Limit,
         now: Instant,
     ) -> Result<bool, CloseReason> {
-        let Self { connection: Some(connection), event, pool, events_announced, received, .. } =
-            self
+        let Self {
+            connection: Some(connection),
+            event,
+            pool,
+            events_announced,
+            received,
+            unpolled,
+            ..
+        } = self
         else {
             return Ok(false);
         };
@@ -220,6 +235,7 @@ impl<C: Channels> Link<C> {
                 pool.exchange(event, len);
             }
             *received += len as u64;
+            *unpolled = unpolled.saturating_add(1);
             if *received >= limit {
                 break;
             }

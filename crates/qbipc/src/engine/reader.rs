@@ -14,6 +14,7 @@ use super::Error;
 use super::call::Call;
 use super::io::{DRAIN_LIMIT, MAX_EVENTS};
 use super::shared::Handle;
+use super::spin::Spin;
 use super::state::Operation;
 use crate::runtime::Arc;
 
@@ -186,9 +187,8 @@ impl<S: Service> Reader<S> {
     fn poll_item(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Item<S::Event>, Error>>> {
         let budget = ready!(coop::poll_proceed(cx));
         if self.is_exhausted() {
-            let shared = self.handle.shared();
-            // Only the driver reads the notification bytes, and they must not pile up in the daemon.
-            let events = if shared.is_at_home() { self.refill } else { 0 };
+            self.spin();
+            let (shared, events) = (self.handle.shared(), self.refill);
             // A waker is cloned and dropped where no lock is held: that runs the user's code.
             let mut waker = Some(cx.waker().clone());
             self.end = shared.lock().poll_items(self.id, events, &mut self.batch, &mut waker);
@@ -198,6 +198,17 @@ impl<S: Service> Reader<S> {
         }
         budget.made_progress();
         Poll::Ready(self.next_in_batch())
+    }
+
+    /// In a fast stream, waits for the next events without parking. The daemon pays for each wake-up,
+    /// and for each look at the cache lines that it is writing.
+    fn spin(&self) {
+        let shared = self.handle.shared();
+        let Some(until) = shared.lock().start_event_spin(self.id) else { return };
+        while !Spin::has_expired(until) {
+            std::hint::spin_loop();
+        }
+        shared.lock().end_event_spin(self.id);
     }
 
     /// Takes in what has come. Returns whether there is more.

@@ -14,6 +14,9 @@ const TRY_EVERY: u32 = 64;
 /// After this many looks without yielding, one call parks, so that other tasks get their turn.
 const LOOKS_IN_A_ROW: u32 = 32;
 
+/// How long a reader spins: about what parking and waking cost. Slower streams gain nothing.
+const EVENT_SPIN: Duration = Duration::from_micros(4);
+
 /// Whether and how long a call looks for its reply before it parks.
 #[derive(Debug)]
 pub(super) struct Spin {
@@ -30,6 +33,11 @@ impl Spin {
         // With one processor the daemon cannot answer while a call looks.
         let single = std::thread::available_parallelism().is_ok_and(|cpus| cpus.get() == 1);
         Self::for_at_most(if single { Duration::ZERO } else { at_most })
+    }
+
+    /// The same for readers, whose next event is usually far off.
+    pub(super) fn for_events(&self) -> Self {
+        Self { trust: 0, ..Self::for_at_most(self.at_most.min(EVENT_SPIN)) }
     }
 
     fn for_at_most(at_most: Duration) -> Self {
