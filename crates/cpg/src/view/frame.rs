@@ -151,6 +151,33 @@ mod tests {
         assert_eq!(Frame::decode(bytes), Some(frame));
     }
 
+    /// Members of every version have to read and write these bytes.
+    #[test]
+    fn released_frames_are_unchanged() {
+        let id = ViewId { number: 0x0708, ring: RingId::new(NodeId::new(0x0102), 0x0304_0506) };
+        let members = [(1, 0x0a0b), (2, 7)].map(|(node, pid)| Address::new(NodeId::new(node), pid));
+        let propose = |quorate| Frame::Propose(View { id, members: members.into(), quorate });
+        let in_view = |seq, body| Frame::InView { view: id, seq, body };
+        let chunks = [(true, ""), (false, "ab")].map(|(last, b)| Chunk { last, bytes: b.into() });
+        let frames = [
+            propose(true),
+            propose(false),
+            in_view(0, Body::Chunks(chunks.into())),
+            in_view(1, Body::Ack { count: 0x0c0d, digest: 0xf1f2_f3f4_f5f6_f7f8 }),
+            in_view(0x0e0f, Body::Probe),
+        ];
+        let lines = include_str!("released_frames.hex").lines();
+        let lines: Vec<_> = lines.filter(|line| !line.starts_with('#')).collect();
+        assert_eq!(lines.len(), frames.len());
+        for (line, frame) in lines.into_iter().zip(frames) {
+            let digits = line.replace(' ', "");
+            let byte = |at| u8::from_str_radix(&digits[at..at + 2], 16).unwrap();
+            let bytes: Bytes = (0..digits.len()).step_by(2).map(byte).collect();
+            assert_eq!(frame.encode(), bytes);
+            assert_eq!(Frame::decode(bytes), Some(frame));
+        }
+    }
+
     #[test]
     fn chunks_are_length_prefixed() {
         let chunks = [(true, ""), (false, "ab")].map(|(last, b)| Chunk { last, bytes: b.into() });
