@@ -1,6 +1,8 @@
 use std::time::Duration;
 
+use qbipc::engine::{Builder as Engine, Client};
 use quorate_codec::cpg::Bounds;
+use quorate_codec::qb::service::Service;
 
 use super::Group;
 use super::round::Limits;
@@ -18,6 +20,8 @@ pub struct Builder {
     pub(super) quorum: corosync_quorum::Builder,
     pub(super) rejoin: Reconnect,
     pub(super) limits: Limits,
+    /// Kept for builders that are passed later.
+    options: Option<ConnectOptions>,
 }
 
 impl Builder {
@@ -28,6 +32,7 @@ impl Builder {
             quorum: corosync_quorum::Builder::new(),
             rejoin: Reconnect::new(),
             limits: Limits { max_payload: 256 << 20, send_buffer: 64 << 20 },
+            options: None,
         }
     }
 
@@ -36,21 +41,39 @@ impl Builder {
     /// [`keep_alive`](crate::Builder::keep_alive) is 2 s unless `cpg` sets another interval.
     /// `initial_ring`, `max_message` and `reconnect` do not apply.
     pub fn cpg(mut self, cpg: crate::Builder) -> Self {
-        self.cpg = cpg;
+        self.cpg = match &self.options {
+            Some(options) if inherits(&cpg.engine, options) => {
+                cpg.connect_options(sibling(options, "cpg"))
+            }
+            _ => cpg,
+        };
         self
     }
 
     /// Replaces the settings of the connection to the quorum service of the same daemon. Its calls use
     /// the deadline of the cpg connection.
     pub fn quorum(mut self, quorum: corosync_quorum::Builder) -> Self {
-        self.quorum = quorum;
+        self.quorum = match &self.options {
+            Some(options) if inherits(&quorum, options) => {
+                quorum.connect_options(sibling(options, "quorum"))
+            }
+            _ => quorum,
+        };
         self
     }
 
-    /// Sets where and how both connections are made.
+    /// Sets where and how all connections are made.
+    ///
+    /// A service name in `options` selects the daemon: it can be that of any of its services, and the
+    /// others are named to match. So this call alone points a group at a fake corosync.
+    ///
+    /// The options also apply to builders passed to [`cpg`](Self::cpg) and [`quorum`](Self::quorum)
+    /// later, except to one that selects a daemon itself: by namespace, shared-memory root or server
+    /// uids, or by service name if `options` has one too.
     pub fn connect_options(mut self, options: ConnectOptions) -> Self {
-        self.cpg = self.cpg.connect_options(options.clone());
-        self.quorum = self.quorum.connect_options(options);
+        self.cpg = self.cpg.connect_options(sibling(&options, "cpg"));
+        self.quorum = self.quorum.connect_options(sibling(&options, "quorum"));
+        self.options = Some(options);
         self
     }
 
@@ -92,12 +115,75 @@ impl Builder {
         let cpg = self.cpg.clone().initial_ring(true).max_message(Bounds::default().message);
         let cpg = cpg.keep_alive(self.cpg.keep_alive.unwrap_or(KEEP_ALIVE));
         let quorum = self.quorum.clone().call_timeout(cpg.member_timeout);
-        Group::start(Self { cpg, quorum, ..*self }, group_name(group.as_ref())?).await
+        Group::start(Self { cpg, quorum, ..self.clone() }, group_name(group.as_ref())?).await
     }
 }
 
 impl Default for Builder {
     fn default() -> Self {
         Self::new()
+    }
+}
+
+/// Returns the options for another service of the daemon that `options` names, if it names one.
+///
+/// corosync uses the plain names. A fake serves votequorum as `NAME`, and the rest as `NAME-SERVICE`.
+pub(super) fn sibling(options: &ConnectOptions, service: &str) -> ConnectOptions {
+    let name = options.service_name();
+    let daemon = name.strip_suffix("-cpg").or_else(|| name.strip_suffix("-quorum")).unwrap_or(name);
+    match (daemon, service) {
+        ("", _) => options.clone(),
+        ("cpg" | "quorum" | "votequorum", _) => options.clone().service(service),
+        (_, "votequorum") => options.clone().service(daemon),
+        _ => options.clone().service(format!("{daemon}-{service}")),
+    }
+}
+
+/// Whether `builder` has the default for everything in `options` that selects a daemon.
+fn inherits<S: Service, T: From<Client<S>>>(
+    builder: &Engine<S, T>,
+    options: &ConnectOptions,
+) -> bool {
+    let named = !options.service_name().is_empty();
+    let defaults = if named { ConnectOptions::new(S::NAME) } else { ConnectOptions::default() };
+    // A builder has no getters and is not comparable.
+    let text = |builder: Engine<S, T>| format!("{:?}", builder.connect_timeout(Duration::ZERO));
+    text(builder.clone()) == text(builder.clone().connect_options(defaults))
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_fixtures::corosync::FakeCorosync;
+    use quorate_fixtures::corosync::engine::{Config, ServiceName};
+
+    use super::*;
+
+    fn fake() -> FakeCorosync {
+        let builder = FakeCorosync::builder(Config::new([1, 2]));
+        builder.unique_name().services(ServiceName::ALL).start().unwrap()
+    }
+
+    #[tokio::test]
+    async fn any_service_name_selects_the_daemon_for_both_connections() {
+        let fake = fake();
+        for service in [ServiceName::Cpg, ServiceName::Quorum, ServiceName::Votequorum] {
+            let name = fake.node(2).name_of(service);
+            let options = ConnectOptions::new(name).server_uids([fake.uid()]);
+            let group = Builder::new().connect_options(options).join(service.as_str()).await;
+            assert_eq!(group.unwrap().address().node.get(), 2);
+        }
+    }
+
+    #[tokio::test]
+    async fn a_later_builder_inherits_the_options_unless_it_selects_a_daemon() {
+        let fake = fake();
+        let cpg = crate::Builder::new().service(fake.name_of(ServiceName::Cpg));
+        let quorum = corosync_quorum::Builder::new().service(fake.name_of(ServiceName::Quorum));
+        let (trusted, stranger) = ([fake.uid(), u32::MAX - 1], [fake.uid() + 1]);
+        let own = (cpg.clone().server_uids(trusted), quorum.clone().server_uids(trusted));
+        let base = Builder::new().connect_options(ConnectOptions::default().server_uids(stranger));
+        base.clone().cpg(cpg).quorum(own.1.clone()).join("g").await.unwrap_err();
+        base.clone().cpg(own.0.clone()).quorum(quorum).join("g").await.unwrap_err();
+        drop(base.cpg(own.0).quorum(own.1).join("g").await.unwrap());
     }
 }
