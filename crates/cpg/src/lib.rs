@@ -43,7 +43,7 @@
 //!   node delivers them to itself: corosync packs messages together, and cannot use a packet that
 //!   continues one it has missed.
 //!
-//! The [`view`] module handles all of these. `examples/counter` is a replicated counter built on it.
+//! [`view::Replica`] handles all of these. `examples/counter` is a replicated counter built on it.
 //!
 //! # Messages over sockets
 //!

@@ -13,7 +13,7 @@ use tokio::runtime::Handle;
 use crate::Error;
 use crate::confirmations::{Confirmations, Delivered};
 
-/// A member of a group, which sends messages to it. Made by [`Client::join`](crate::Client::join),
+/// The sending half of a group membership. Created by [`Client::join`](crate::Client::join),
 /// together with its [`Events`](crate::Events).
 ///
 /// Clones are the same member. It is in the group until the [`Events`](crate::Events) end or are
@@ -63,9 +63,9 @@ const EVENT_HEAD: usize = 200;
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum TrySendError {
-    /// The daemon asks for flow control, or has no room. This is the message.
+    /// The daemon is under flow control, or its queue is full. Contains the unsent message.
     Full(Bytes),
-    /// It cannot be sent: it is too long for one request, or the membership has ended.
+    /// The message is too long for one request, or the membership has ended.
     Failed(Error),
 }
 
@@ -81,7 +81,7 @@ impl Member {
         Self { client, group, us, confirmations, max_message, max_part, runtime: Handle::current() }
     }
 
-    /// Returns its node and process id.
+    /// Returns this member's node and process id.
     pub fn address(&self) -> Address {
         self.us
     }
@@ -91,7 +91,7 @@ impl Member {
         &self.group
     }
 
-    /// Returns how messages travel, which the daemon decides; `None` once the membership has ended.
+    /// Returns the transport that the daemon chose, or `None` once the membership has ended.
     pub fn transport(&self) -> Option<Transport> {
         self.client.transport()
     }
@@ -105,15 +105,13 @@ impl Member {
     /// Sends a message to the group. Returns when the message is in the daemon's queue, and waits
     /// while the daemon asks for flow control or has no room.
     ///
-    /// In a runtime with threads of its own, while the daemon is behind with reading, messages are
-    /// written to the ring it reads, and it is woken once for several: for every 64 KiB, or when a
-    /// thread gets to run the task of this member. In a `current_thread` runtime it is woken for
-    /// each at once, with a system call, since such a runtime may not run again.
+    /// On a multi-threaded runtime, wake-ups of a busy daemon are batched: one per 64 KiB, or when
+    /// the member's task runs. A `current_thread` runtime makes one system call per message, because
+    /// it may not run again.
     ///
-    /// That the daemon has it does not mean that it is delivered: see
-    /// [`send_confirmed`](Self::send_confirmed). If the [`Events`](crate::Events) are dropped right
-    /// after, the connection stays open in the background until the daemon has read the message,
-    /// for a second at most. A process that ends before that may lose it; [`leave`](Self::leave)
+    /// Queued does not mean delivered: see [`send_confirmed`](Self::send_confirmed). If the
+    /// [`Events`](crate::Events) are dropped right after, the connection lingers for up to a second
+    /// until the daemon has read the message. Exiting earlier may lose it; [`leave`](Self::leave)
     /// waits.
     ///
     /// A message of more than [`MAX_PAYLOAD`] bytes is sent in fragments, between which this member sends
@@ -158,13 +156,13 @@ impl Member {
         self.send(Bytes::copy_from_slice(payload)).await
     }
 
-    /// Sends a message of up to [`MAX_PAYLOAD`] bytes if the daemon takes it at once, behind all
-    /// messages of this member that wait. Over sockets it may have to be
-    /// [shorter](crate#messages-over-sockets).
+    /// Tries to send a message without waiting. It never overtakes pending sends of this member.
+    ///
+    /// The limit is [`MAX_PAYLOAD`] bytes, and can be [lower](crate#messages-over-sockets) over sockets.
     ///
     /// # Errors
     ///
-    /// If it was not sent, and never will be.
+    /// See [`TrySendError`]. On error the message is never delivered.
     #[doc(alias = "cpg_flow_control_state_get")]
     #[doc(alias = "cpg_flow_control_state_t")]
     #[doc(alias = "CPG_FLOW_CONTROL_ENABLED")]
@@ -182,7 +180,7 @@ impl Member {
         }
     }
 
-    /// Sends a message, and returns where in the group's order it is.
+    /// Sends a message, and returns its position in the group's order.
     ///
     /// It returns when [`Events`](crate::Events) yields that message, so another task has to read
     /// them. The daemon delivers as soon as the message is ordered: this does not prove that other
@@ -238,7 +236,7 @@ impl Member {
         }
     }
 
-    /// Leaves the group, and waits until that has taken effect. Clones can send no more.
+    /// Leaves the group, and waits until that has taken effect. Sends on clones then fail.
     ///
     /// The [`Events`](crate::Events) yield everything that was ordered before, and end with the
     /// configuration in which this member has left. They need not be read meanwhile. If the daemon
@@ -250,12 +248,12 @@ impl Member {
     ///
     /// # Errors
     ///
-    /// If the daemon does not answer before the deadline, or the membership has ended. It leaves
-    /// all the same: its connection is closed.
+    /// Fails if the membership has ended, or on timeout. The member leaves even on error, because its
+    /// connection is closed.
     ///
     /// # Cancel safety
     ///
-    /// If the future is dropped after it was polled, the member leaves all the same: its connection
+    /// If the future is dropped after it was polled, the member still leaves: its connection
     /// is closed when the calls in flight are answered. Others may get
     /// [`ProcDown`](crate::Reason::ProcDown) then.
     #[doc(alias = "cpg_leave")]
@@ -304,6 +302,14 @@ impl Member {
     /// May be dropped and called again at any time.
     pub async fn closed(&self) -> Error {
         self.client.closed().await
+    }
+
+    pub(crate) fn connect_options(&self) -> crate::ConnectOptions {
+        self.client.connect_options()
+    }
+
+    pub(crate) fn runtime(&self) -> &Handle {
+        &self.runtime
     }
 
     /// Checks that a message of `len` bytes can be sent.

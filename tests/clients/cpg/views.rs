@@ -5,13 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use corosync_cpg::view::{Builder, Event, Group, SendError, View};
-use corosync_cpg::{Address, Bytes, ErrorKind, Reconnect};
+use corosync_cpg::{Address, Bytes, ErrorKind, GroupName, NodeId, Reconnect};
 use quorate_codec::qb::auth::ConnectionType;
+use quorate_fixtures::corosync::Fault;
 use quorate_fixtures::corosync::engine::{Config, Version};
 use quorate_fixtures::live::{self, Namespace, QbIpcType, Signal, available};
 use quorate_tests::live::Node;
 use tokio::sync::mpsc;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use crate::cpg::lab::{Lab, Setup, THREE, simulate};
 
@@ -21,7 +22,7 @@ async fn join(lab: &Lab, node: u32, adapt: impl FnOnce(Builder) -> Builder) -> G
 }
 
 /// Returns the next event, after sharing `state` if it is a view.
-async fn step(group: &mut Group, state: &Bytes) -> Event {
+pub(super) async fn step(group: &mut Group, state: &Bytes) -> Event {
     let event = group.next().await.unwrap().unwrap();
     if let Event::View(view) = &event {
         group.share(view.id, state.clone()).unwrap();
@@ -30,7 +31,7 @@ async fn step(group: &mut Group, state: &Bytes) -> Event {
 }
 
 /// Polls a group until `size` members have exchanged states.
-async fn settle(group: &mut Group, size: usize) -> View {
+pub(super) async fn settle(group: &mut Group, size: usize) -> View {
     loop {
         match step(group, &Bytes::new()).await {
             Event::States(view, _) if view.members.len() == size => return view,
@@ -173,14 +174,26 @@ fn limits_are_enforced() {
         while !matches!(step(&mut group, &Bytes::new()).await, Event::Confirmed { .. }) {}
         group.send("").unwrap();
 
-        let _two = Running::new(lab, join(lab, 2, |b| b).await, "12345");
+        // The lowest limit applies, and refuses the sender.
+        let mut one = Running::new(lab, group, "1234");
+        let mut two = join(lab, 2, |b| b).await;
+        let Some(Ok(Event::View(view))) = two.next().await else { panic!("no view") };
+        assert_eq!(two.share(view.id, "12345"), Err(SendError::TooLong { len: 5, limit: 4 }));
+        two.share(view.id, "").unwrap();
+        settle(&mut two, 2).await;
+        one.states(2).await;
+        drop(two);
+
+        // A newcomer that cannot take the group's state fails, and the group goes on.
+        let mut three = join(lab, 3, |b| b.max_payload(3)).await;
         let error = loop {
-            if let Err(error) = group.next().await.unwrap() {
+            if let Err(error) = three.next().await.unwrap() {
                 break error;
             }
         };
         assert_eq!(error.kind(), ErrorKind::Overflowed);
         assert!(error.to_string().contains("max_payload"), "{error}");
+        one.states(1).await;
     });
 }
 
@@ -195,4 +208,112 @@ fn without_a_quorum_provider_every_view_is_quorate() {
             assert!(settle(&mut builder.join("g").await.unwrap(), 1).await.quorate);
         });
     }
+}
+
+#[test]
+fn a_member_that_exits_while_a_ring_synchronizes_is_excluded() {
+    // With and without a member on the ghost's node.
+    for nodes in [&[1, 2, 3][..], &[2, 3]] {
+        Setup { nodes: 4, ..THREE }.on_fake(async |lab| {
+            let (name, ghost) = (GroupName::new("g").unwrap(), Address::new(NodeId::new(1), 99));
+            lab.fake().join_cpg(&name, ghost).unwrap();
+            let mut all = Vec::new();
+            for node in nodes {
+                all.push(Running::new(lab, join(lab, *node, |b| b).await, ""));
+            }
+            lab.fake().exit_cpg_during_sync(&name, ghost).unwrap();
+            lab.signal(4, Signal::TERM);
+            for member in &mut all {
+                assert!(!member.states(nodes.len()).await.1.contains_key(&ghost));
+            }
+            let two = lab.cpg(2).connect().await.unwrap();
+            assert!(two.membership("g").await.unwrap().contains(&ghost));
+
+            // A newcomer has not seen it exit.
+            let mut late = join(lab, 3, |b| b.cpg(lab.cpg(3).pid(1))).await;
+            assert!(!settle(&mut late, nodes.len() + 1).await.members.contains(&ghost));
+            lab.start(4);
+            sleep(Duration::from_secs(10)).await;
+            assert!(!two.membership("g").await.unwrap().contains(&ghost));
+        });
+    }
+}
+
+#[test]
+fn a_process_that_only_some_daemons_list_is_excluded() {
+    for on in [1, 2] {
+        THREE.on_fake(async |lab| {
+            let ghost = Address::new(NodeId::new(on), 99);
+            lab.fake().add_cpg_member(&GroupName::new("g").unwrap(), ghost).unwrap();
+            let mut one = Running::new(lab, join(lab, 1, |b| b).await, "");
+            let _three = Running::new(lab, join(lab, 3, |b| b).await, "");
+            assert!(!one.states(2).await.1.contains_key(&ghost));
+        });
+    }
+}
+
+#[test]
+fn a_lost_message_makes_members_differ_only_beyond_the_stable_ones() {
+    THREE.on_fake(async |lab| {
+        let (mut a, mut b) = (join(lab, 1, |b| b).await, join(lab, 2, |b| b).await);
+        let mut c = join(lab, 3, |b| b).await;
+        tokio::join!(settle(&mut a, 3), settle(&mut b, 3), settle(&mut c, 3));
+        let idle =
+            async |group: &mut Group| _ = timeout(Duration::from_secs(1), settle(group, 0)).await;
+        a.send("first").unwrap();
+        tokio::join!(idle(&mut a), idle(&mut b), idle(&mut c));
+        lab.fake().lose_cpg(1, 3, u32::MAX).unwrap();
+        a.send("a").and(b.send("b")).unwrap();
+        let second = async |group: &mut Group| loop {
+            if let Event::Message(message) = step(group, &Bytes::new()).await {
+                return (message.payload, message.position, group.stable());
+            }
+        };
+        assert_eq!(second(&mut a).await, ("a".into(), 1, 1));
+        assert_eq!(second(&mut b).await, ("a".into(), 1, 1));
+        assert_eq!(second(&mut c).await, ("b".into(), 1, 1));
+    });
+}
+
+#[test]
+fn leaving_sends_the_queue_or_says_that_it_could_not() {
+    THREE.on_both(async |lab| {
+        let mut two = Running::new(lab, join(lab, 2, |b| b).await, "");
+        let mut one = join(lab, 1, |b| b).await;
+        settle(&mut one, 2).await;
+        (0..10).for_each(|_| one.send("goodbye").unwrap());
+        one.leave().await.unwrap();
+        let mut received = 0;
+        while received < 10 {
+            received += usize::from(matches!(two.0.recv().await.unwrap(), Event::Message(_)));
+        }
+
+        let mut one = join(lab, 1, |b| b).await;
+        settle(&mut one, 2).await;
+        let _silent = lab.join(3, "g", |b| b).await.unwrap();
+        one.send("goodbye").unwrap();
+        assert!(one.leave().await.unwrap_err().may_have_executed());
+    });
+}
+
+#[test]
+fn flow_control_does_not_end_a_view() {
+    THREE.on_fake(async |lab| {
+        let mut group = join(lab, 1, |b| b).await;
+        settle(&mut group, 1).await;
+        timeout(Duration::from_secs(1), group.next()).await.unwrap_err();
+        lab.fake().inject(Fault::Congest);
+        let event = timeout(Duration::from_secs(40), group.next()).await;
+        assert!(event.is_err(), "{event:?}");
+
+        lab.signal(1, Signal::STOP);
+        let event = timeout(Duration::from_secs(4), step(&mut group, &Bytes::new())).await;
+        assert!(matches!(event, Ok(Event::Ended)), "{event:?}");
+    });
+}
+
+#[test]
+fn a_group_is_sync() {
+    fn is_sync<T: Send + Sync + Unpin>() {}
+    is_sync::<Group>();
 }

@@ -1,18 +1,19 @@
+use std::num::NonZeroU32;
 use std::time::Duration;
 
 use qbipc::engine::{Builder as Engine, Client};
 use quorate_codec::cpg::Bounds;
 use quorate_codec::qb::service::Service;
 
-use super::Group;
 use super::round::Limits;
+use super::{Group, Replica, StateMachine};
 use crate::client::group_name;
 use crate::{ConnectOptions, Error, Reconnect};
 
 /// A hung daemon is noticed within twice this, before other nodes drop it with corosync's defaults.
 const KEEP_ALIVE: Duration = Duration::from_secs(2);
 
-/// Settings of a [`Group`].
+/// Configures a [`Group`] or a [`Replica`].
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct Builder {
@@ -20,6 +21,7 @@ pub struct Builder {
     pub(super) quorum: corosync_quorum::Builder,
     pub(super) rejoin: Reconnect,
     pub(super) limits: Limits,
+    pub(super) nodes: Option<NonZeroU32>,
     /// Kept for builders that are passed later.
     options: Option<ConnectOptions>,
 }
@@ -32,6 +34,7 @@ impl Builder {
             quorum: corosync_quorum::Builder::new(),
             rejoin: Reconnect::new(),
             limits: Limits { max_payload: 256 << 20, send_buffer: 64 << 20 },
+            nodes: None,
             options: None,
         }
     }
@@ -85,7 +88,9 @@ impl Builder {
 
     /// Sets the longest state or message that is sent or accepted, in bytes. Defaults to 256 MiB.
     ///
-    /// One payload per member is held in memory while it arrives. Use the same limit on all members.
+    /// One payload per member is held in memory while it arrives. A view uses the lowest limit of its
+    /// members, but a newcomer whose limit is below their states fails instead of them. A [`Replica`]
+    /// uses at least 64 KiB, and only for commands: its snapshots have no limit.
     pub fn max_payload(mut self, bytes: usize) -> Self {
         self.limits.max_payload = bytes;
         self
@@ -95,6 +100,38 @@ impl Builder {
     pub fn send_buffer(mut self, bytes: usize) -> Self {
         self.limits.send_buffer = bytes;
         self
+    }
+
+    /// Sets on how many nodes a [`Replica`] runs. By default it has to run on every node that has votes.
+    ///
+    /// Set it if only some nodes run one, or if corosync has no quorum provider. Any `nodes` nodes can
+    /// start a new history, so running on more than that voids the guarantee.
+    pub fn nodes(mut self, nodes: NonZeroU32) -> Self {
+        self.nodes = Some(nodes);
+        self
+    }
+
+    /// Joins a group as a replica of `machine`, and spawns the task that drives it.
+    ///
+    /// # Errors
+    ///
+    /// As [`join`](Self::join).
+    ///
+    /// # Cancel safety
+    ///
+    /// As [`join`](Self::join).
+    ///
+    /// # Panics
+    ///
+    /// As [`join`](Self::join).
+    pub async fn replica<M: StateMachine>(
+        &self,
+        group: impl AsRef<[u8]>,
+        machine: M,
+    ) -> Result<Replica<M>, Error> {
+        // The replicas' own messages have to fit.
+        let builder = self.clone().max_payload(self.limits.max_payload.max(64 << 10));
+        Ok(Replica::spawn(builder.join(group).await?, machine, self))
     }
 
     /// Joins a group.

@@ -13,7 +13,8 @@ pub enum Event {
     View(View),
     /// The state of every member, including this one. Messages can be sent from now on.
     States(View, BTreeMap<Address, Bytes>),
-    /// A message of a member, possibly this one.
+    /// A message of a member, possibly this one. It is tentative until it is
+    /// [stable](super::Group::stable).
     Message(Message),
     /// Every member has received the oldest unconfirmed message of this member, and the same messages
     /// before it.
@@ -27,7 +28,8 @@ pub enum Event {
     /// members.
     Ended,
     /// There has been no progress for two seconds or more, for lack of a message from these members.
-    /// While the ring is broken, that includes this one.
+    /// While the ring is broken, that includes this one. [`Group::stalled`](super::Group::stalled) tells
+    /// when the stall is over.
     Stalled(Vec<Address>),
     /// The membership was lost, or an attempt to rejoin failed. Another attempt follows.
     Disconnected(Error),
@@ -42,13 +44,22 @@ pub struct View {
     /// The members in ascending order, including this one and without
     /// [ghosts](crate::Configuration::ghosts).
     pub members: Arc<[Address]>,
-    /// Whether the daemon of every member reported quorum for the ring of this view.
+    /// Whether the daemon of every member reported quorum for the ring of this view. Without a quorum
+    /// provider that is always so, on both sides of a partition.
     pub quorate: bool,
+}
+
+impl View {
+    /// Creates a view, for testing code that handles events.
+    pub fn new(id: ViewId, members: impl Into<Arc<[Address]>>, quorate: bool) -> Self {
+        Self { id, members: members.into(), quorate }
+    }
 }
 
 /// Identifies a view. Of two views that share a [`Group`](super::Group), the later has the greater id.
 ///
-/// Ids are not persistent: they start over when no member of an earlier view is left.
+/// Views without a common `Group` are not ordered, even if both are quorate, and can have the same id.
+/// So an id is not a fencing token, and must not be stored.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 #[non_exhaustive]
@@ -57,6 +68,13 @@ pub struct ViewId {
     pub number: u64,
     /// The ring, which tells the views of different partitions apart.
     pub ring: RingId,
+}
+
+impl ViewId {
+    /// Creates an id from its parts.
+    pub const fn new(number: u64, ring: RingId) -> Self {
+        Self { number, ring }
+    }
 }
 
 impl Ord for ViewId {
@@ -91,6 +109,13 @@ pub struct Message {
     pub position: u64,
 }
 
+impl Message {
+    /// Creates a message, for testing code that handles events.
+    pub fn new(from: Address, payload: impl Into<Bytes>, position: u64) -> Self {
+        Self { from, payload: payload.into(), position }
+    }
+}
+
 /// Why a state or message was not queued.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
@@ -104,7 +129,7 @@ pub enum SendError {
     /// The [send buffer](super::Builder::send_buffer) is full. Retry after [`Event::Confirmed`].
     #[error("the send buffer is full")]
     Full,
-    /// The payload is longer than [`max_payload`](super::Builder::max_payload).
+    /// The payload is longer than the lowest [`max_payload`](super::Builder::max_payload) in the view.
     #[error("a payload of {len} bytes exceeds `max_payload`, {limit} bytes")]
     TooLong {
         /// Its length in bytes.

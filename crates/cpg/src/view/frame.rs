@@ -12,11 +12,16 @@ const PROPOSE: u8 = 0;
 const CHUNKS: u8 = 1;
 const ACK: u8 = 2;
 const PROBE: u8 = 3;
+const GHOSTS: u8 = 4;
 
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) enum Frame {
-    /// The view that the sender wants next, with its own daemon's quorum status.
-    Propose(View),
+    /// The view that the sender wants next, with its own daemon's quorum status, and the longest
+    /// payload that it accepts. Members of 232b1cbe state no limit.
+    Propose(View, Option<u64>),
+    /// Processes that another member has proposed, and that the sender knows to be dead. The id is that
+    /// of the sender's own proposal.
+    Ghosts(ViewId, Vec<Address>),
     /// `seq` counts the sender's frames in the view.
     InView { view: ViewId, seq: u64, body: Body },
 }
@@ -62,19 +67,23 @@ impl Chunk {
 impl Frame {
     pub(super) fn encode(&self) -> Bytes {
         let mut out = BytesMut::with_capacity(64);
-        let (Self::Propose(View { id, .. }) | Self::InView { view: id, .. }) = self;
+        let (Self::Propose(View { id, .. }, _)
+        | Self::Ghosts(id, _)
+        | Self::InView { view: id, .. }) = self;
         out.put_u32(MAGIC);
         out.put_u32(id.ring.node.get());
         out.put_u64(id.ring.seq);
         out.put_u64(id.number);
         match self {
-            Self::Propose(view) => {
-                out.put_u64(0);
+            Self::Propose(view, limit) => {
+                out.put_u64(limit.map_or(0, |limit| limit.saturating_add(1)));
                 out.put_slice(&[PROPOSE, view.quorate.into()]);
-                for member in view.members.iter() {
-                    out.put_u32(member.node.get());
-                    out.put_u32(member.pid);
-                }
+                put_addresses(&view.members, &mut out);
+            }
+            Self::Ghosts(_, ghosts) => {
+                out.put_u64(0);
+                out.put_slice(&[GHOSTS, 0]);
+                put_addresses(ghosts, &mut out);
             }
             Self::InView { seq, body, .. } => {
                 out.put_u64(*seq);
@@ -107,13 +116,10 @@ impl Frame {
         let (kind, flag) = (bytes.try_get_u8().ok()?, bytes.try_get_u8().ok()? != 0);
         let body = match kind {
             PROPOSE => {
-                let mut members = Vec::new();
-                while bytes.has_remaining() {
-                    let node = NodeId::new(bytes.try_get_u32().ok()?);
-                    members.push(Address::new(node, bytes.try_get_u32().ok()?));
-                }
-                return Some(Self::Propose(View { id, members: members.into(), quorate: flag }));
+                let view = View { id, members: get_addresses(bytes)?.into(), quorate: flag };
+                return Some(Self::Propose(view, seq.checked_sub(1)));
             }
+            GHOSTS => return Some(Self::Ghosts(id, get_addresses(bytes)?)),
             CHUNKS => {
                 let mut chunks = vec![Chunk::decode(&mut bytes)?];
                 while bytes.has_remaining() {
@@ -129,6 +135,22 @@ impl Frame {
         };
         Some(Self::InView { view: id, seq, body })
     }
+}
+
+fn put_addresses(addresses: &[Address], out: &mut BytesMut) {
+    for address in addresses {
+        out.put_u32(address.node.get());
+        out.put_u32(address.pid);
+    }
+}
+
+fn get_addresses(mut bytes: Bytes) -> Option<Vec<Address>> {
+    let mut addresses = Vec::new();
+    while bytes.has_remaining() {
+        let node = NodeId::new(bytes.try_get_u32().ok()?);
+        addresses.push(Address::new(node, bytes.try_get_u32().ok()?));
+    }
+    Some(addresses)
 }
 
 #[cfg(test)]
@@ -156,7 +178,7 @@ mod tests {
     fn released_frames_are_unchanged() {
         let id = ViewId { number: 0x0708, ring: RingId::new(NodeId::new(0x0102), 0x0304_0506) };
         let members = [(1, 0x0a0b), (2, 7)].map(|(node, pid)| Address::new(NodeId::new(node), pid));
-        let propose = |quorate| Frame::Propose(View { id, members: members.into(), quorate });
+        let propose = |quorate| Frame::Propose(View { id, members: members.into(), quorate }, None);
         let in_view = |seq, body| Frame::InView { view: id, seq, body };
         let chunks = [(true, ""), (false, "ab")].map(|(last, b)| Chunk { last, bytes: b.into() });
         let frames = [

@@ -1,4 +1,4 @@
-//! Drives the protocol over connections to the daemon.
+//! A member that outlives its connections.
 
 use std::fmt;
 use std::future::poll_fn;
@@ -6,36 +6,34 @@ use std::pin::Pin;
 use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
-use corosync_quorum::{Event as QuorumEvent, QuorumType, Track, TrackFlags};
 use futures_core::Stream;
 use quorate_codec::Backoff;
-use tokio::time::{Instant, Sleep, sleep};
+use tokio::time::{sleep, timeout};
 
-use super::protocol::{Protocol, Quorum};
+use super::connection::{Connection, Pending};
+use super::protocol::Protocol;
 use super::{Builder, Event, SendError, View, ViewId};
-use crate::{Address, Bytes, Error, Events, GroupName, Member, TrySendError};
+use crate::{Address, Bytes, ConnectOptions, Error, ErrorKind, GroupName, Hint};
 
-/// How long to wait for progress before suspecting a lost frame. Doubles up to [`MAX_STALL`].
-const MIN_STALL: Duration = Duration::from_secs(2);
-const MAX_STALL: Duration = Duration::from_secs(64);
-
-type Pending<T> = Pin<Box<dyn Future<Output = Result<T, Error>> + Send>>;
+const STALLED: Hint = Hint::new("a member is not responding, or a new ring is forming");
 
 /// A membership in a group, as a [`Stream`] of [`Event`]s. See the [module documentation](super).
 ///
-/// It rejoins by itself after corosync has restarted. It makes progress only while it is polled, and
-/// leaves the group when it is dropped.
+/// It rejoins by itself after corosync has restarted. It makes progress only while it is polled.
+/// Dropping it leaves the group and discards queued messages; [`leave`](Self::leave) sends them first.
 #[must_use = "the process leaves the group when this is dropped"]
 pub struct Group {
     builder: Builder,
     name: GroupName,
-    protocol: Protocol,
+    pub(super) protocol: Protocol,
     state: State,
     backoff: Backoff,
     /// Why the connection ended. Yielded after the end of the view.
     error: Option<Error>,
     /// The task that waits for an event.
     waker: Option<Waker>,
+    /// Messages for which the caller has got neither `Confirmed` nor `Ended`.
+    unconfirmed: usize,
 }
 
 enum State {
@@ -76,8 +74,10 @@ impl Group {
                 outcome => break outcome?,
             }
         };
-        let (protocol, state) = (Protocol::new(builder.limits), State::Failed);
-        let mut group = Self { builder, name, protocol, state, backoff, error: None, waker: None };
+        let protocol = Protocol::new(builder.limits.max_payload, builder.limits.send_buffer);
+        let (state, error, waker) = (State::Failed, None, None);
+        let mut group =
+            Self { builder, name, protocol, state, backoff, error, waker, unconfirmed: 0 };
         group.joined(connection);
         Ok(group)
     }
@@ -92,10 +92,22 @@ impl Group {
         self.protocol.view()
     }
 
+    /// Returns how many messages of the current view every member has received in the same order.
+    ///
+    /// Messages at this [`position`](super::Message::position) and later are tentative: other members
+    /// may lack them, or have received others in their place.
+    pub fn stable(&self) -> u64 {
+        self.protocol.stable()
+    }
+
+    /// Returns the members of the last [`Event::Stalled`]; none once the stall is over.
+    pub fn stalled(&self) -> &[Address] {
+        self.protocol.stalled()
+    }
+
     /// Contributes this member's state to a view, without waiting. Does nothing if that view has ended.
     ///
-    /// Every member receives every state. If they are large, share a version number, and let one member
-    /// [`send`](Self::send) what others lack.
+    /// Every member receives every state. [`Replica`](super::Replica) sends one only when it is needed.
     ///
     /// # Errors
     ///
@@ -111,15 +123,57 @@ impl Group {
     ///
     /// [`SendError::NotReady`], [`SendError::Full`] or [`SendError::TooLong`].
     pub fn send(&mut self, payload: impl Into<Bytes>) -> Result<(), SendError> {
-        self.protocol.send(payload.into()).map(|()| self.wake())
+        self.protocol.send(payload.into())?;
+        self.unconfirmed += 1;
+        self.wake();
+        Ok(())
+    }
+
+    /// Waits until every queued message is confirmed, and then leaves the group.
+    ///
+    /// Messages that arrive meanwhile are acknowledged and discarded.
+    ///
+    /// # Errors
+    ///
+    /// If the view ends or the [deadline](crate::Builder::call_timeout) passes first, which leaves the
+    /// outcome of the unconfirmed messages unknown; or as [`Member::leave`](crate::Member::leave). The member leaves even on
+    /// error.
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future drops the group.
+    pub async fn leave(mut self) -> Result<(), Error> {
+        let deadline = self.builder.cpg.member_timeout;
+        let flush = async {
+            while self.unconfirmed > 0 {
+                if let None | Some(Event::Ended) = self.next().await.transpose()? {
+                    let error = Error::missed("the view ended before all messages were confirmed");
+                    return Err(error.with_may_have_executed(true));
+                }
+            }
+            Ok(())
+        };
+        let flushed = timeout(deadline.unwrap_or(Duration::MAX), flush).await;
+        let flushed =
+            flushed.map_err(|_| Error::not_answered("MCAST", deadline).with_hint(STALLED))?;
+        match &self.state {
+            State::Joined(connection) => flushed.and(connection.member.clone().leave().await),
+            State::Rejoining(_) | State::Failed => flushed,
+        }
+    }
+
+    /// Returns the options of the cpg connection, if its daemon has a quorum provider.
+    pub(super) fn voting_daemon(&self) -> Option<ConnectOptions> {
+        let State::Joined(connection) = &self.state else { return None };
+        connection.quorum.as_ref().map(|_| connection.member.connect_options())
     }
 
     /// Waits for the next event, and acknowledges the messages returned so far.
     ///
     /// # Errors
     ///
-    /// If the attempts to [rejoin](Builder::rejoin) are used up, or a member exceeds
-    /// [`max_payload`](Builder::max_payload). After that it returns `None`.
+    /// If the attempts to [rejoin](Builder::rejoin) are used up, or a state of the group that this
+    /// member is joining exceeds its [`max_payload`](Builder::max_payload). After that it returns `None`.
     ///
     /// # Cancel safety
     ///
@@ -135,8 +189,7 @@ impl Group {
     }
 
     fn joined(&mut self, connection: Box<Connection>) {
-        let quorum = if connection.quorum.is_some() { Quorum::Unknown } else { Quorum::Always };
-        self.protocol.joined(connection.member.address(), quorum);
+        self.protocol.joined(connection.member.address(), connection.quorum.is_some());
         self.state = State::Joined(connection);
     }
 
@@ -149,7 +202,7 @@ impl Group {
         self.fail(error);
         if let Some(delay) = self.backoff.pause() {
             let open = Connection::open(self.builder.clone(), self.name.clone());
-            self.state = State::Rejoining(Box::pin(async move {
+            self.state = State::Rejoining(Pending::new(async move {
                 sleep(delay).await;
                 open.await
             }));
@@ -166,20 +219,38 @@ impl Stream for Group {
         // than the caller.
         loop {
             if let Some(event) = this.protocol.poll_event() {
+                match event {
+                    Event::Confirmed { .. } => {
+                        this.unconfirmed = this.unconfirmed.saturating_sub(1)
+                    }
+                    Event::Ended => this.unconfirmed = 0,
+                    _ => {}
+                }
                 return Poll::Ready(Some(Ok(event)));
             }
             match (&mut this.state, this.error.take()) {
                 (State::Failed, error) => return Poll::Ready(error.map(Err)),
-                (_, Some(error)) => return Poll::Ready(Some(Ok(Event::Disconnected(error)))),
-                (State::Rejoining(open), None) => match ready!(open.as_mut().poll(cx)) {
+                (_, Some(mut error)) => {
+                    if error.is_closed() || error.kind() == ErrorKind::Overflowed {
+                        error = error.with_hint(Hint::new("the group rejoins by itself"));
+                    }
+                    return Poll::Ready(Some(Ok(Event::Disconnected(error))));
+                }
+                (State::Rejoining(open), None) => match ready!(open.poll(cx)) {
                     Ok(connection) => this.joined(connection),
                     Err(error) => this.rejoin(error),
                 },
                 (State::Joined(connection), None) => {
                     match connection.poll(&mut this.protocol, cx) {
-                        Poll::Ready(Ok(())) => {}
-                        Poll::Ready(Err(Failure::Fatal(error))) => this.fail(error),
-                        Poll::Ready(Err(Failure::Lost(error))) => {
+                        Poll::Ready(Ok(())) => {
+                            if let Some(from) = this.protocol.outgrown_by() {
+                                let limit = this.builder.limits.max_payload;
+                                this.fail(Error::missed(format!(
+                                    "a payload from {from} exceeds `max_payload`, {limit} bytes"
+                                )));
+                            }
+                        }
+                        Poll::Ready(Err(error)) => {
                             this.backoff.lost_after(connection.opened.elapsed());
                             this.rejoin(error);
                         }
@@ -201,114 +272,5 @@ impl fmt::Debug for Group {
             .field("address", &self.address())
             .field("view", &self.view())
             .finish_non_exhaustive()
-    }
-}
-
-/// One membership, from joining until it is lost.
-struct Connection {
-    member: Member,
-    events: Events,
-    /// `None` without a quorum provider.
-    quorum: Option<Track>,
-    /// A frame that waits for flow control.
-    sending: Option<Pending<()>>,
-    opened: Instant,
-    progress: Option<(u64, u64)>,
-    stall_after: Duration,
-    stall: Pin<Box<Sleep>>,
-}
-
-enum Failure {
-    Lost(Error),
-    Fatal(Error),
-}
-
-impl Connection {
-    async fn open(builder: Builder, name: GroupName) -> Result<Box<Self>, Error> {
-        let client = builder.quorum.connect().await?;
-        let quorum = match client.quorum_type().await? {
-            QuorumType::Free => None,
-            _ => Some(client.track(TrackFlags::CHANGES).await?),
-        };
-        let (member, events) = crate::join::join(&builder.cpg, name).await?;
-        Ok(Box::new(Self {
-            member,
-            events,
-            quorum,
-            sending: None,
-            opened: Instant::now(),
-            progress: None,
-            stall_after: MIN_STALL,
-            stall: Box::pin(sleep(MIN_STALL)),
-        }))
-    }
-
-    /// Sends what it can, and hands the protocol one input.
-    fn poll(&mut self, protocol: &mut Protocol, cx: &mut Context<'_>) -> Poll<Result<(), Failure>> {
-        if let Some(track) = &mut self.quorum {
-            if let Poll::Ready(Some(event)) = Pin::new(track).poll_next(cx) {
-                match event.map_err(Failure::Lost)? {
-                    QuorumEvent::Quorum(now) => {
-                        protocol.handle_quorum(now.ring_id.seq, now.quorate);
-                    }
-                    QuorumEvent::V0(now) => protocol.handle_quorum(now.ring_seq, now.quorate),
-                    _ => {}
-                }
-                return Poll::Ready(Ok(()));
-            }
-        }
-        // One frame per input: a window of frames sent at once would push its echoes out of the cache.
-        let sent = self.poll_send(protocol, cx).map_err(Failure::Lost)?.is_ready();
-        // Neither stream ends without an error.
-        if let Poll::Ready(Some(event)) = Pin::new(&mut self.events).poll_next(cx) {
-            let event = event.map_err(Failure::Lost)?;
-            return Poll::Ready(protocol.handle_event(event).map_err(Failure::Fatal));
-        }
-        if sent {
-            return Poll::Ready(Ok(()));
-        }
-        ready!(self.poll_stall(protocol.progress(), cx));
-        protocol.handle_timeout();
-        Poll::Ready(Ok(()))
-    }
-
-    /// Ready if it has sent a frame, or has to be called again.
-    fn poll_send(
-        &mut self,
-        protocol: &mut Protocol,
-        cx: &mut Context<'_>,
-    ) -> Poll<Result<(), Error>> {
-        if let Some(sending) = &mut self.sending {
-            ready!(sending.as_mut().poll(cx))?;
-            self.sending = None;
-        }
-        let Some(frame) = protocol.poll_transmit() else { return Poll::Pending };
-        match self.member.try_send(frame) {
-            Ok(()) => {}
-            Err(TrySendError::Failed(error)) => return Poll::Ready(Err(error)),
-            Err(TrySendError::Full(frame)) => {
-                let member = self.member.clone();
-                self.sending = Some(Box::pin(async move { member.send(frame).await }));
-            }
-        }
-        Poll::Ready(Ok(()))
-    }
-
-    fn poll_stall(&mut self, progress: Option<(u64, u64)>, cx: &mut Context<'_>) -> Poll<()> {
-        if progress != self.progress {
-            self.progress = progress;
-            self.arm(MIN_STALL);
-        }
-        if progress.is_none() {
-            return Poll::Pending;
-        }
-        ready!(self.stall.as_mut().poll(cx));
-        self.arm(MAX_STALL.min(2 * self.stall_after));
-        Poll::Ready(())
-    }
-
-    fn arm(&mut self, after: Duration) {
-        self.stall_after = after;
-        self.stall.as_mut().reset(Instant::now() + after);
     }
 }

@@ -1,4 +1,9 @@
-//! Views, state exchange and confirmed messages on top of a process group.
+//! Replicated state on top of a process group.
+//!
+//! Start with [`Replica`]: it keeps a [`StateMachine`] equal on all nodes, with linearizable commands
+//! and reads. [`Group`] is the layer below, for programs that merge states by their own rules.
+//!
+//! # Views
 //!
 //! A [`Group`] divides the life of a process group into *views*. Within a view the members, the ring
 //! and the quorum status are fixed. Each view goes through these events:
@@ -6,8 +11,9 @@
 //! 1. [`Event::View`]: all members have agreed on the view. Each now [shares](Group::share) its state.
 //! 2. [`Event::States`]: the states of all members. Each derives the same starting state from them,
 //!    and may now [send](Group::send).
-//! 3. [`Event::Message`], in the same order everywhere, and [`Event::Confirmed`] once every member has
-//!    received a message of this one.
+//! 3. [`Event::Message`], and [`Event::Confirmed`] once every member has received a message of this one.
+//!    All members have the same messages up to the last confirmed or [stable](Group::stable) one. Beyond
+//!    it they can differ, so the next view has to exchange states even if the members are the same.
 //! 4. [`Event::Ended`], at any point. No message is delivered outside the view it was sent in.
 //!
 //! ```no_run
@@ -28,7 +34,7 @@
 //! # }
 //! ```
 //!
-//! This is neither a store nor an election: which state wins, and whether a view may accept writes, is
+//! A `Group` is neither a store nor an election: which state wins, and whether a view may accept writes, is
 //! up to the program. A view with quorum need not contain a member that has the latest state.
 //!
 //! # Limits
@@ -38,12 +44,23 @@
 //! [`Event::Stalled`] names it. Members trust each other.
 
 mod builder;
+mod connection;
 mod event;
 mod frame;
 mod group;
+mod membership;
 mod protocol;
+mod replica;
 mod round;
 
 pub use builder::Builder;
 pub use event::{Event, Message, SendError, View, ViewId};
 pub use group::Group;
+pub use replica::{Cause, Replica, StateMachine, Status, SubmitError};
+
+/// The logic without I/O, for the project's simulations. Not a stable interface.
+#[doc(hidden)]
+pub mod sans_io {
+    pub use super::protocol::Protocol;
+    pub use super::replica::{Answer, Core, Request, Rule, Votes};
+}

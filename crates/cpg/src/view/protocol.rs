@@ -6,16 +6,23 @@
 //! alike, so that is the same point for all.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::mem;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use super::frame::Frame;
-use super::round::{Fault, Limits, Round};
+use super::membership::Membership;
+use super::round::{Agreed, Limits, Round};
 use super::{Event, SendError, View, ViewId};
-use crate::{Address, Bytes, Error, NodeId};
+use crate::{Address, Bytes};
+
+/// How long to wait for progress before suspecting a lost frame. Doubles up to [`MAX_STALL`].
+const MIN_STALL: Duration = Duration::from_secs(2);
+const MAX_STALL: Duration = Duration::from_secs(64);
 
 /// What the local daemon has last said about quorum.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Quorum {
+enum Quorum {
     Unknown,
     /// There is no quorum provider, so every ring is quorate.
     Always,
@@ -25,101 +32,163 @@ pub(super) enum Quorum {
     },
 }
 
+/// One member. Its driver hands it input, or asks for frames, only while it has no event queued.
+#[doc(hidden)]
 #[derive(Debug)]
-pub(super) struct Protocol {
+pub struct Protocol {
     limits: Limits,
     us: Address,
     quorum: Quorum,
-    configuration: Arc<[Address]>,
-    nodes: Arc<[NodeId]>,
-    /// The configuration without ghosts.
-    members: Arc<[Address]>,
+    membership: Membership,
     /// The current view, or the one being proposed.
     id: ViewId,
     phase: Phase,
+    /// The members of the last view whose states were exchanged.
+    companions: Option<Arc<[Address]>>,
+    /// The ghosts in the last proposal of each member.
+    disputed: BTreeMap<Address, Vec<Address>>,
+    /// Ghosts to tell the others about.
+    announce: Vec<Address>,
+    /// Ghosts of this node that a member keeps proposing.
+    evict: Vec<Address>,
     /// How many configurations, rings and views there have been.
     changes: u64,
+    stall: Option<Stall>,
+    /// The members that have kept this one waiting since the stall timer was set.
+    silent: Vec<Address>,
+    /// Those of the last [`Event::Stalled`], until there is progress.
+    stalled: Vec<Address>,
     events: VecDeque<Event>,
 }
 
 #[derive(Debug)]
 enum Phase {
-    /// `received` has the quorum status of each member that has proposed the view.
+    /// `received` has the quorum status and the payload limit of each member that has proposed the view.
     Proposing {
         sent: bool,
-        received: BTreeMap<Address, bool>,
+        received: BTreeMap<Address, (bool, usize)>,
     },
     InView(Box<Round>),
 }
 
+/// The timer that runs while something is outstanding.
+#[derive(Clone, Copy, Debug)]
+struct Stall {
+    progress: (u64, u64),
+    period: Duration,
+    due: Instant,
+}
+
+#[doc(hidden)]
 impl Protocol {
-    pub(super) fn new(limits: Limits) -> Self {
+    pub fn new(max_payload: usize, send_buffer: usize) -> Self {
         Self {
-            limits,
+            limits: Limits { max_payload, send_buffer },
             us: Address::default(),
             quorum: Quorum::Unknown,
-            configuration: Arc::default(),
-            nodes: Arc::default(),
-            members: Arc::default(),
+            membership: Membership::default(),
             id: ViewId::default(),
             phase: Phase::Proposing { sent: false, received: BTreeMap::new() },
+            companions: None,
+            disputed: BTreeMap::new(),
+            announce: Vec::new(),
+            evict: Vec::new(),
             changes: 0,
+            stall: None,
+            silent: Vec::new(),
+            stalled: Vec::new(),
             events: VecDeque::new(),
         }
     }
 
-    pub(super) fn joined(&mut self, us: Address, quorum: Quorum) {
-        (self.us, self.quorum) = (us, quorum);
+    pub fn joined(&mut self, us: Address, has_quorum_provider: bool) {
+        self.us = us;
+        self.quorum = if has_quorum_provider { Quorum::Unknown } else { Quorum::Always };
     }
 
-    pub(super) fn disconnected(&mut self) {
-        (self.configuration, self.nodes) = Default::default();
-        self.membership_changed();
+    pub fn disconnected(&mut self) {
+        self.membership = Membership::default();
+        self.daemon_changed();
     }
 
-    pub(super) fn address(&self) -> Address {
+    pub fn address(&self) -> Address {
         self.us
     }
 
-    pub(super) fn view(&self) -> Option<&View> {
+    pub fn view(&self) -> Option<&View> {
+        self.round().map(Round::view)
+    }
+
+    pub(super) fn round(&self) -> Option<&Round> {
         match &self.phase {
-            Phase::InView(round) => Some(round.view()),
+            Phase::InView(round) => Some(round),
             Phase::Proposing { .. } => None,
         }
     }
 
-    pub(super) fn share(&mut self, view: ViewId, state: Bytes) -> Result<(), SendError> {
+    /// Returns the member whose state is too long for this one, if this one is a newcomer and has to go.
+    pub(super) fn outgrown_by(&self) -> Option<Address> {
+        self.round()?.refused().filter(|_| self.companions.is_none())
+    }
+
+    pub fn stable(&self) -> u64 {
+        self.round().map_or(0, Round::stable_messages)
+    }
+
+    pub fn stalled(&self) -> &[Address] {
+        &self.stalled
+    }
+
+    pub fn share(&mut self, view: ViewId, state: Bytes) -> Result<(), SendError> {
         match &mut self.phase {
             Phase::InView(round) if view == self.id => round.share(state),
             _ => Ok(()),
         }
     }
 
-    pub(super) fn send(&mut self, payload: Bytes) -> Result<(), SendError> {
+    pub fn send(&mut self, payload: Bytes) -> Result<(), SendError> {
         match &mut self.phase {
             Phase::InView(round) => round.send(payload),
             Phase::Proposing { .. } => Err(SendError::NotReady),
         }
     }
 
-    pub(super) fn poll_event(&mut self) -> Option<Event> {
+    /// Sets the members whose next message the view depends on, so that a stall names them.
+    pub(super) fn expect(&mut self, members: Vec<Address>) {
+        if let Phase::InView(round) = &mut self.phase {
+            round.expect(members);
+        }
+    }
+
+    pub fn poll_event(&mut self) -> Option<Event> {
         self.events.pop_front()
     }
 
-    pub(super) fn poll_transmit(&mut self) -> Option<Bytes> {
+    pub fn poll_transmit(&mut self) -> Option<Bytes> {
+        if !self.announce.is_empty() {
+            return Some(Frame::Ghosts(self.id, mem::take(&mut self.announce)).encode());
+        }
         let quorate = self.quorate();
         let frame = match &mut self.phase {
             Phase::InView(round) => round.poll_transmit()?,
             Phase::Proposing { sent, .. } => {
-                let quorate = quorate.filter(|_| !*sent && self.members.contains(&self.us))?;
+                let members = self.membership.live();
+                let quorate = quorate.filter(|_| !*sent && members.contains(&self.us))?;
                 *sent = true;
-                Frame::Propose(View { id: self.id, members: Arc::clone(&self.members), quorate })
+                let view = View { id: self.id, members: Arc::clone(members), quorate };
+                Frame::Propose(view, Some(self.limits.max_payload as u64))
             }
         };
         Some(frame.encode())
     }
 
-    pub(super) fn handle_quorum(&mut self, ring_seq: u64, quorate: bool) {
+    /// Returns a ghost of this node to remove from the other daemons, by joining under its pid and
+    /// leaving. Members of 232b1cbe need that, since they ignore [`Frame::Ghosts`].
+    pub fn poll_eviction(&mut self) -> Option<Address> {
+        self.evict.pop()
+    }
+
+    pub fn handle_quorum(&mut self, ring_seq: u64, quorate: bool) {
         let before = self.quorate();
         self.quorum = Quorum::Decided { ring_seq, quorate };
         if before.zip(self.quorate()).is_some_and(|(before, now)| before != now) {
@@ -127,85 +196,159 @@ impl Protocol {
         }
     }
 
-    /// Fails if rejoining would not help.
-    pub(super) fn handle_event(&mut self, event: crate::Event) -> Result<(), Error> {
+    pub fn handle_event(&mut self, event: crate::Event) {
         match event {
             crate::Event::Configuration(now) => {
-                self.configuration = now.members;
-                self.membership_changed();
+                self.membership.handle_configuration(now);
+                self.daemon_changed();
             }
             crate::Event::Ring(ring) => {
-                (self.id.ring, self.nodes) = (ring.ring_id, ring.nodes);
-                self.membership_changed();
+                self.id.ring = ring.ring_id;
+                self.membership.handle_ring(ring.nodes);
+                self.daemon_changed();
             }
             // The proposal comes back when the daemon works again.
             crate::Event::Unresponsive => self.propose_next(),
-            crate::Event::Message(message) => return self.handle_message(message),
+            crate::Event::Message(message) => self.handle_message(message),
             // Frames are never fragmented, so a missed message is not one.
             crate::Event::Missed { .. } | crate::Event::Responsive | crate::Event::Unknown(_) => {}
         }
-        Ok(())
     }
 
-    fn handle_message(&mut self, message: crate::Message) -> Result<(), Error> {
+    fn handle_message(&mut self, message: crate::Message) {
         let from = message.from;
         match (Frame::decode(message.payload), &mut self.phase) {
-            (Some(Frame::Propose(view)), _) => self.handle_proposal(from, view),
+            (Some(Frame::Propose(view, limit)), _) if view.id.ring == self.id.ring => {
+                let limit = limit.and_then(|limit| usize::try_from(limit).ok());
+                self.handle_proposal(from, view, limit.unwrap_or(usize::MAX));
+            }
+            (Some(Frame::Ghosts(id, ghosts)), _) if id.ring == self.id.ring => {
+                self.handle_ghosts(from, id.number, &ghosts);
+            }
             (Some(Frame::InView { view, seq, body }), Phase::InView(round)) if view == self.id => {
-                match round.handle_frame(from, seq, body, &mut self.events) {
-                    Ok(()) => {}
-                    Err(Fault::Diverged) => self.propose_next(),
-                    Err(Fault::TooLong) => {
-                        let limit = self.limits.max_payload;
-                        return Err(Error::missed(format!(
-                            "a payload from {from} exceeds `max_payload`, {limit} bytes"
-                        )));
-                    }
+                if from == self.us && !round.awaits_payload_of(from) {
+                    self.silent.retain(|member| *member != from);
+                }
+                if round.handle_frame(from, seq, body, &mut self.events).is_err() {
+                    self.propose_next();
                 }
             }
             _ => {}
         }
-        Ok(())
     }
 
-    fn handle_proposal(&mut self, from: Address, mut view: View) {
-        let current = view.id.ring == self.id.ring && view.members == self.members;
-        if !current || view.id < self.id || !self.members.contains(&from) {
+    fn handle_proposal(&mut self, from: Address, mut view: View, limit: usize) {
+        if self.membership.heard_from(from) {
+            self.membership_changed();
+        }
+        let members = Arc::clone(self.membership.live());
+        if !members.contains(&from) {
             return;
         }
+        self.silent.retain(|member| *member != from);
+        if view.members != members {
+            let ghosts = self.membership.ghosts_among(&view.members);
+            if !ghosts.is_empty() {
+                self.announce.clone_from(&ghosts);
+            }
+            self.disputed.insert(from, ghosts);
+            return;
+        }
+        self.disputed.remove(&from);
         if view.id > self.id {
             self.propose(view.id.number);
         }
         let Phase::Proposing { received, .. } = &mut self.phase else { return };
-        received.insert(from, view.quorate);
-        if received.len() == self.members.len() {
-            view.quorate = received.values().all(|quorate| *quorate);
-            self.phase = Phase::InView(Box::new(Round::new(view.clone(), self.us, self.limits)));
+        if view.id == self.id {
+            received.insert(from, (view.quorate, limit));
+        }
+        if received.len() == members.len() {
+            view.quorate = received.values().all(|(quorate, _)| *quorate);
+            let mut agreed =
+                Agreed { state: self.limits.max_payload, message: self.limits.max_payload };
+            for (member, &(_, limit)) in &*received {
+                agreed.message = agreed.message.min(limit);
+                // A newcomer's limit must not make the others fail to share what they have.
+                if self.companions.as_ref().is_none_or(|companions| companions.contains(member)) {
+                    agreed.state = agreed.state.min(limit);
+                }
+            }
+            let round = Round::new(view.clone(), self.us, self.limits, agreed);
+            self.phase = Phase::InView(Box::new(round));
             self.changes += 1;
+            self.stalled.clear();
             self.events.push_back(Event::View(view));
         }
     }
 
-    /// Returns a value that changes with any progress; `None` if nothing is outstanding.
-    pub(super) fn progress(&self) -> Option<(u64, u64)> {
-        self.waiting_for().next()?;
-        match &self.phase {
-            Phase::InView(round) => Some((self.changes, round.stable())),
-            Phase::Proposing { .. } => Some((self.changes, 0)),
+    fn handle_ghosts(&mut self, from: Address, number: u64, ghosts: &[Address]) {
+        if from == self.us || !self.membership.live().contains(&from) {
+            return;
+        }
+        let changed = self.membership.exclude(ghosts, self.us);
+        // The sender's proposal was ignored here while the members differed, so outbid it.
+        if changed || (self.view().is_none() && number >= self.id.number) {
+            self.changes += u64::from(changed);
+            self.propose(number.max(self.id.number).saturating_add(1));
         }
     }
 
+    /// Returns when to call [`handle_timeout`](Self::handle_timeout). Call it whenever there is no input.
+    pub fn poll_timeout(&mut self, now: Instant) -> Option<Instant> {
+        let progress = self.progress();
+        if progress != self.stall.map(|stall| stall.progress) {
+            let due = now + MIN_STALL;
+            self.stall = progress.map(|progress| Stall { progress, period: MIN_STALL, due });
+            self.note_silent();
+            // Acknowledging probes is no progress for one that owes a payload.
+            let round = if let Phase::InView(round) = &self.phase { Some(round) } else { None };
+            self.stalled.retain(|member| round.is_some_and(|it| it.awaits_payload_of(*member)));
+        }
+        self.stall.map(|stall| stall.due)
+    }
+
     /// There has been no progress for a while, perhaps because a frame was lost.
-    pub(super) fn handle_timeout(&mut self) {
-        self.events.push_back(Event::Stalled(self.waiting_for().collect()));
+    pub fn handle_timeout(&mut self, now: Instant) {
+        // Another member's timeout may just have asked everyone for an answer. Those who have not
+        // had the time to give it are not to blame.
+        let silent = self.waiting_for().filter(|member| self.silent.contains(member));
+        let ghosts = self.disputed.values().flatten().copied();
+        let mut stalled: Vec<_> = silent.chain(ghosts.clone()).collect();
+        stalled.sort_unstable();
+        stalled.dedup();
+        let is_local_ghost =
+            |it: &Address| it.node == self.us.node && ghosts.clone().any(|g| g == *it);
+        self.evict = stalled.iter().copied().filter(is_local_ghost).collect();
+        if !stalled.is_empty() {
+            self.events.push_back(Event::Stalled(stalled.clone()));
+        }
+        self.stalled = stalled;
         match &mut self.phase {
             Phase::InView(round) => round.probe(),
             Phase::Proposing { .. } => self.propose_next(),
         }
+        self.note_silent();
+        if let Some(stall) = &mut self.stall {
+            stall.period = MAX_STALL.min(2 * stall.period);
+            stall.due = now + stall.period;
+        }
+    }
+
+    /// Returns a value that changes with any progress; `None` if nothing is outstanding.
+    fn progress(&self) -> Option<(u64, u64)> {
+        self.waiting_for().next()?;
+        Some((self.changes, self.round().map_or(0, Round::stable)))
+    }
+
+    fn note_silent(&mut self) {
+        let mut silent = mem::take(&mut self.silent);
+        silent.clear();
+        silent.extend(self.waiting_for());
+        self.silent = silent;
     }
 
     fn waiting_for(&self) -> impl Iterator<Item = Address> {
-        self.members.iter().copied().filter(|member| match &self.phase {
+        self.membership.live().iter().copied().filter(|member| match &self.phase {
             Phase::InView(round) => round.waits_for(*member),
             Phase::Proposing { received, .. } => !received.contains_key(member),
         })
@@ -221,19 +364,29 @@ impl Protocol {
         }
     }
 
+    fn daemon_changed(&mut self) {
+        self.disputed.clear();
+        self.announce.clear();
+        self.evict.clear();
+        self.stalled.clear();
+        self.membership_changed();
+    }
+
     fn membership_changed(&mut self) {
-        let members = self.configuration.iter().filter(|member| self.nodes.contains(&member.node));
-        self.members = members.copied().collect();
         self.changes += 1;
         self.propose_next();
     }
 
-    fn propose_next(&mut self) {
+    /// Ends the view, if there is one.
+    pub(super) fn propose_next(&mut self) {
         self.propose(self.id.number.saturating_add(1));
     }
 
     fn propose(&mut self, number: u64) {
-        if self.view().is_some() {
+        if let Phase::InView(round) = &self.phase {
+            if round.has_states() {
+                self.companions = Some(Arc::clone(&round.view().members));
+            }
             self.events.push_back(Event::Ended);
         }
         self.id.number = number;
@@ -244,7 +397,7 @@ impl Protocol {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Configuration, Delivered, Message, RingId, TotemConfchg};
+    use crate::{Configuration, Delivered, Message, NodeId, RingId, TotemConfchg};
 
     /// Runs three members that each send one message in every view, and drops the deliveries with
     /// these numbers. Returns the number of deliveries.
@@ -252,13 +405,11 @@ mod tests {
         let nodes = [1, 2, 3].map(NodeId::new);
         let addresses = nodes.map(|node| Address::new(node, 7));
         let mut members = addresses.map(|us| {
-            let mut member = Protocol::new(Limits { max_payload: 10, send_buffer: 10 });
-            member.joined(us, Quorum::Always);
+            let mut member = Protocol::new(10, 10);
+            member.joined(us, false);
             let ring = TotemConfchg::new(RingId::new(nodes[0], 4), nodes);
-            member
-                .handle_event(crate::Event::Configuration(Configuration::new(addresses)))
-                .unwrap();
-            member.handle_event(crate::Event::Ring(ring)).unwrap();
+            member.handle_event(crate::Event::Configuration(Configuration::new(addresses)));
+            member.handle_event(crate::Event::Ring(ring));
             member
         });
         let mut logs = BTreeMap::<ViewId, [Vec<Address>; 3]>::new();
@@ -291,7 +442,7 @@ mod tests {
             if let Some(message) = bus.pop_front() {
                 for member in &mut members {
                     if !lost.contains(&deliveries) {
-                        member.handle_event(crate::Event::Message(message.clone())).unwrap();
+                        member.handle_event(crate::Event::Message(message.clone()));
                     }
                     deliveries += 1;
                 }
@@ -300,7 +451,7 @@ mod tests {
                 return deliveries;
             } else {
                 let waiting = members.iter_mut().filter(|member| member.progress().is_some());
-                waiting.for_each(Protocol::handle_timeout);
+                waiting.for_each(|member| member.handle_timeout(Instant::now()));
             }
         }
         panic!("no agreement after losing {lost:?}");

@@ -27,20 +27,23 @@ pub(super) struct Limits {
     pub(super) send_buffer: usize,
 }
 
-/// Why a view cannot go on.
-#[derive(Debug)]
-pub(super) enum Fault {
-    /// Members have received different frames.
-    Diverged,
-    /// A payload exceeds [`Limits::max_payload`].
-    TooLong,
+/// The longest state and message that this member sends in a view, given the limits of the others.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Agreed {
+    pub(super) state: usize,
+    pub(super) message: usize,
 }
+
+/// The view cannot go on: members have received different frames, or this one refuses a message.
+#[derive(Debug)]
+pub(super) struct Diverged;
 
 #[derive(Debug)]
 pub(super) struct Round {
     view: View,
     us: Address,
     limits: Limits,
+    agreed: Agreed,
     peers: BTreeMap<Address, Peer>,
     /// `None` once the exchange is complete.
     states: Option<BTreeMap<Address, Bytes>>,
@@ -59,6 +62,12 @@ pub(super) struct Round {
     /// The count in this member's last `Ack`.
     acked: u64,
     probe_due: bool,
+    /// How many messages every member has acknowledged.
+    stable_messages: u64,
+    /// A member whose state exceeds the limit. It would send the same in a new view, so this one stalls.
+    refused: Option<Address>,
+    /// Members from which the layer above awaits a message.
+    expected: Vec<Address>,
 }
 
 #[derive(Debug, Default)]
@@ -73,17 +82,19 @@ struct Received {
     digest: u64,
     /// Its share of `in_flight_bytes`.
     cost: usize,
-    /// The position of the message of this member that it completes.
-    confirms: Option<u64>,
+    /// The position of the message that it completes.
+    position: Option<u64>,
+    is_ours: bool,
 }
 
 impl Round {
-    pub(super) fn new(view: View, us: Address, limits: Limits) -> Self {
+    pub(super) fn new(view: View, us: Address, limits: Limits, agreed: Agreed) -> Self {
         Self {
             peers: view.members.iter().map(|member| (*member, Peer::default())).collect(),
             view,
             us,
             limits,
+            agreed,
             states: Some(BTreeMap::new()),
             shared: false,
             outbox: VecDeque::new(),
@@ -96,6 +107,9 @@ impl Round {
             digest: 0,
             acked: 0,
             probe_due: false,
+            stable_messages: 0,
+            refused: None,
+            expected: Vec::new(),
         }
     }
 
@@ -107,11 +121,36 @@ impl Round {
         self.stable
     }
 
+    pub(super) fn stable_messages(&self) -> u64 {
+        self.stable_messages
+    }
+
+    pub(super) fn max_payload(&self) -> usize {
+        self.agreed.message
+    }
+
+    pub(super) fn has_states(&self) -> bool {
+        self.states.is_none()
+    }
+
+    pub(super) fn refused(&self) -> Option<Address> {
+        self.refused
+    }
+
+    pub(super) fn has_room(&self, len: usize) -> bool {
+        let queued = self.outbox_bytes + self.outbox.len() * OVERHEAD;
+        queued == 0 || queued + len <= self.limits.send_buffer
+    }
+
+    pub(super) fn expect(&mut self, members: Vec<Address>) {
+        self.expected = members;
+    }
+
     pub(super) fn share(&mut self, state: Bytes) -> Result<(), SendError> {
         if self.shared {
             return Err(SendError::AlreadyShared);
         }
-        self.enqueue(state)?;
+        self.enqueue(state, self.agreed.state)?;
         self.shared = true;
         Ok(())
     }
@@ -120,16 +159,15 @@ impl Round {
         if self.states.is_some() {
             return Err(SendError::NotReady);
         }
-        self.enqueue(payload)
+        self.enqueue(payload, self.agreed.message)
     }
 
-    fn enqueue(&mut self, payload: Bytes) -> Result<(), SendError> {
-        let (len, limit) = (payload.len(), self.limits.max_payload);
+    fn enqueue(&mut self, payload: Bytes, limit: usize) -> Result<(), SendError> {
+        let len = payload.len();
         if len > limit {
             return Err(SendError::TooLong { len, limit });
         }
-        let queued = self.outbox_bytes + self.outbox.len() * OVERHEAD;
-        if queued > 0 && queued + len > self.limits.send_buffer {
+        if !self.has_room(len) {
             return Err(SendError::Full);
         }
         self.outbox_bytes += len;
@@ -187,10 +225,11 @@ impl Round {
         seq: u64,
         body: Body,
         events: &mut VecDeque<Event>,
-    ) -> Result<(), Fault> {
-        let Some(peer) = self.peers.get_mut(&from) else { return Ok(()) };
+    ) -> Result<(), Diverged> {
+        let peer = self.peers.get_mut(&from).filter(|_| self.refused.is_none());
+        let Some(peer) = peer else { return Ok(()) };
         if seq != peer.next_seq {
-            return Err(Fault::Diverged);
+            return Err(Diverged);
         }
         peer.next_seq += 1;
         match body {
@@ -199,7 +238,7 @@ impl Round {
                     count.checked_sub(self.stable + 1).and_then(|n| usize::try_from(n).ok());
                 let ours = index.and_then(|index| self.unstable.get(index));
                 if ours.is_none_or(|ours| ours.digest != digest) {
-                    return Err(Fault::Diverged);
+                    return Err(Diverged);
                 }
                 peer.acked = count;
                 self.confirm(events);
@@ -217,10 +256,12 @@ impl Round {
         from: Address,
         Chunk { last, bytes }: Chunk,
         events: &mut VecDeque<Event>,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), Diverged> {
         let Some(Peer { partial, .. }) = self.peers.get_mut(&from) else { return Ok(()) };
-        if partial.len() + bytes.len() > self.limits.max_payload {
-            return Err(Fault::TooLong);
+        if self.refused.is_some() || partial.len() + bytes.len() > self.limits.max_payload {
+            *partial = BytesMut::new();
+            self.refused = Some(from);
+            return if self.states.is_some() { Ok(()) } else { Err(Diverged) };
         }
         let cost = bytes.len() + OVERHEAD;
         let payload = if last && partial.is_empty() {
@@ -243,7 +284,7 @@ impl Round {
         from: Address,
         payload: Bytes,
         events: &mut VecDeque<Event>,
-    ) -> Result<Option<u64>, Fault> {
+    ) -> Result<Option<u64>, Diverged> {
         let Some(states) = &mut self.states else {
             let position = self.next_position;
             self.next_position += 1;
@@ -252,7 +293,7 @@ impl Round {
         };
         if states.insert(from, payload).is_some() {
             // A message: its sender has received a state that this member has not.
-            return Err(Fault::Diverged);
+            return Err(Diverged);
         }
         if let Some(states) = self.states.take_if(|states| states.len() == self.peers.len()) {
             events.push_back(Event::States(self.view.clone(), states));
@@ -266,17 +307,23 @@ impl Round {
         for word in [from.node.get(), from.pid] {
             self.digest = (self.digest ^ u64::from(word)).wrapping_mul(FNV_PRIME);
         }
-        let (cost, confirms) = if from == self.us { (cost, position) } else { (0, None) };
-        self.unstable.push_back(Received { digest: self.digest, cost, confirms });
+        let is_ours = from == self.us;
+        let cost = if is_ours { cost } else { 0 };
+        self.unstable.push_back(Received { digest: self.digest, cost, position, is_ours });
     }
 
     fn confirm(&mut self, events: &mut VecDeque<Event>) {
         let stable = self.peers.values().map(|peer| peer.acked).min().unwrap_or(0);
         while self.stable < stable {
-            let Some(Received { cost, confirms, .. }) = self.unstable.pop_front() else { break };
+            let Some(Received { cost, position, is_ours, .. }) = self.unstable.pop_front() else {
+                break;
+            };
             self.stable += 1;
             self.in_flight_bytes = self.in_flight_bytes.saturating_sub(cost);
-            events.extend(confirms.map(|position| Event::Confirmed { position }));
+            if let Some(position) = position {
+                self.stable_messages = position + 1;
+                events.extend(is_ours.then_some(Event::Confirmed { position }));
+            }
         }
     }
 
@@ -284,14 +331,27 @@ impl Round {
         self.probe_due = true;
     }
 
-    /// Whether a state, an acknowledgement or the echo of a frame is outstanding from `member`.
+    /// Whether a payload, an acknowledgement or the echo of a frame is outstanding from `member`.
     pub(super) fn waits_for(&self, member: Address) -> bool {
+        if let Some(refused) = self.refused {
+            return member == refused;
+        }
         self.peers.get(&member).is_some_and(|peer| {
-            (peer.acked == self.stable && !self.unstable.is_empty())
+            let all_acked = self.unstable.is_empty();
+            (peer.acked == self.stable && !all_acked)
                 || (member == self.us && peer.next_seq < self.next_seq)
-                || (peer.partial.is_empty()
-                    && self.states.as_ref().is_some_and(|states| !states.contains_key(&member)))
+                // One that has begun may be waiting for its window, and so for another member.
+                || (self.lacks_state_of(member) && peer.partial.is_empty())
+                || (self.awaits_payload_of(member) && all_acked)
         })
+    }
+
+    pub(super) fn awaits_payload_of(&self, member: Address) -> bool {
+        self.lacks_state_of(member) || self.expected.contains(&member)
+    }
+
+    fn lacks_state_of(&self, member: Address) -> bool {
+        self.states.as_ref().is_some_and(|states| !states.contains_key(&member))
     }
 }
 
@@ -321,7 +381,8 @@ mod tests {
         let us = Address::new(NodeId::new(1), 7);
         let view = View { id: ViewId::default(), members: [us].into(), quorate: true };
         let limits = Limits { max_payload: usize::MAX, send_buffer: 1 << 20 };
-        let (mut round, mut events) = (Round::new(view, us, limits), VecDeque::new());
+        let agreed = Agreed { state: usize::MAX, message: usize::MAX };
+        let (mut round, mut events) = (Round::new(view, us, limits, agreed), VecDeque::new());
         round.share(Bytes::new()).unwrap();
         assert_eq!(run(&mut round, &mut events), [1]);
         let lens = [0, 10, BATCH_LEN - 10 - 3 * Chunk::HEAD_LEN, 0, CHUNK_LEN + 1, 20];

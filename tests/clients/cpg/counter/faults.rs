@@ -12,14 +12,13 @@ use tokio::task::JoinHandle;
 use tokio::time::sleep;
 use votequorum::Vote;
 
-use super::{Answer, Answers, Said, consistent, example};
+use super::{Add, Answer, Answers, Said, consistent, serve};
 use crate::cpg::lab::{Lab, Setup, THREE, simulate};
 use quorate_tests::thorough::repetitions;
 
 /// A running counter. Dropping it kills it.
 struct Replica {
-    adds: mpsc::Sender<example::Add>,
-    frozen: watch::Sender<bool>,
+    adds: mpsc::Sender<Add>,
     task: JoinHandle<()>,
     answers: Arc<Answers>,
 }
@@ -27,23 +26,8 @@ struct Replica {
 impl Replica {
     fn start(lab: &Lab, node: u32, answers: &Arc<Answers>) -> Self {
         let (adds, requests) = mpsc::channel(1);
-        let (frozen, mut is_frozen) = watch::channel(false);
         let views = lab.views(node).rejoin(Reconnect::new().including_first());
-        let votes = lab.votes(node);
-        let mut running = Box::pin(async move {
-            let group = views.join("counter").await.unwrap();
-            example::run(group, votes, requests).await.unwrap();
-        });
-        let task = lab.spawn(node, async move {
-            loop {
-                let frozen = *is_frozen.borrow_and_update();
-                tokio::select! {
-                    () = &mut running, if !frozen => return,
-                    changed = is_frozen.changed() => if changed.is_err() { return },
-                }
-            }
-        });
-        Self { adds, frozen, task, answers: Arc::clone(answers) }
+        Self { adds, task: lab.spawn(node, serve(views, requests)), answers: Arc::clone(answers) }
     }
 
     fn ask(&self) -> impl Future<Output = Said> + use<> {
@@ -185,15 +169,15 @@ fn a_last_node_answers_once_the_expected_votes_are_lowered() {
 }
 
 #[test]
-fn a_replica_that_slept_through_a_partition_catches_up() {
+fn a_node_that_slept_through_a_partition_catches_up() {
     THREE.on_fake(async |lab| {
         let (replicas, answers) = start(lab, 3).await;
-        replicas[2].frozen.send_replace(true);
+        lab.signal(3, Signal::STOP);
         let queued = tokio::spawn(replicas[2].ask());
         lab.isolate(3, 3);
         all_answer(&replicas[..2]).await;
         lab.merge();
-        replicas[2].frozen.send_replace(false);
+        lab.signal(3, Signal::CONT);
         queued.await.unwrap();
         all_answer(&replicas).await;
         check(&answers);
@@ -246,29 +230,27 @@ async fn schedule(lab: &Lab, nodes: u32, mut random: fastrand::Rng) {
             3 => fake.merge(),
             4 => fake.crash(node).unwrap(),
             5 => fake.leave(node).unwrap(),
-            6 => fake.pause(node).unwrap(),
-            7 => _ = replica.frozen.send_replace(true),
+            6 | 7 => fake.pause(node).unwrap(),
             8 | 9 if latest.borrow().1 != node => {
                 fake.crash(node).and_then(|()| fake.join(node)).unwrap();
                 *replica = Replica::start(lab, node, &answers);
             }
-            _ => repair_nodes(lab, &replicas),
+            _ => repair_nodes(lab, nodes),
         }
         // Within a round trip, or before, between and after the token and consensus timeouts.
         let delay = random.choice([0, 3, 8, 500, 6000, 12_000, 12_000]).unwrap();
         sleep(Duration::from_millis(delay)).await;
     }
     fake.merge();
-    repair_nodes(lab, &replicas);
+    repair_nodes(lab, nodes);
     all_answer(&replicas).await;
     requests.join_all().await;
     check(&answers);
 }
 
-fn repair_nodes(lab: &Lab, replicas: &[Replica]) {
-    for (node, replica) in (1..).zip(replicas) {
+fn repair_nodes(lab: &Lab, nodes: u32) {
+    for node in 1..=nodes {
         lab.fake().resume(node).or_else(|_| lab.fake().join(node)).unwrap();
-        replica.frozen.send_replace(false);
     }
 }
 

@@ -3,7 +3,7 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use corosync_cpg::view::Group;
+use corosync_cpg::view::{Builder, SubmitError};
 use quorate_fixtures::live::{Signal, wait_until};
 use quorate_tests::live::Node;
 use tokio::sync::{mpsc, oneshot, watch};
@@ -17,6 +17,21 @@ mod faults;
 
 /// How many answers are waited for before something else happens.
 const A_WHILE: usize = 30;
+
+/// Gets the sum, or `None` if nothing was added. Dropped if the outcome is unknown.
+type Add = oneshot::Sender<Option<u64>>;
+
+/// The example's `main`, with a channel for its input and output.
+async fn serve(builder: Builder, mut requests: mpsc::Receiver<Add>) {
+    let counter = builder.replica("counter", example::Counter(0)).await.unwrap();
+    while let Some(add) = requests.recv().await {
+        match counter.submit("add").await {
+            Ok(sum) => _ = add.send(Some(sum)),
+            Err(SubmitError::NotApplied(_)) => _ = add.send(None),
+            Err(SubmitError::OutcomeUnknown(_)) => {}
+        }
+    }
+}
 
 /// What became of a request.
 #[derive(Clone, Copy, Debug)]
@@ -98,7 +113,6 @@ fn it_survives_partitions_and_says_when_it_must_not_answer() {
 fn ask(node: &Node, answers: &Answers, mut is_over: watch::Receiver<bool>) {
     node.run(async || {
         let (adds, requests) = mpsc::channel(1);
-        let group = Group::join("counter").await.unwrap();
         let asking = async {
             loop {
                 let asked = Instant::now();
@@ -116,7 +130,7 @@ fn ask(node: &Node, answers: &Answers, mut is_over: watch::Receiver<bool>) {
             }
         };
         tokio::select! {
-            ended = example::run(group, votequorum::Client::builder(), requests) => panic!("{ended:?}"),
+            () = serve(Builder::new(), requests) => panic!("the counter has ended"),
             () = asking => {}
             _ = is_over.changed() => {}
         }

@@ -1,0 +1,160 @@
+//! Drives the protocol over connections to the daemon.
+
+use std::pin::Pin;
+use std::sync::{Mutex, PoisonError};
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use corosync_quorum::{Event as QuorumEvent, QuorumType, Track, TrackFlags};
+use futures_core::Stream;
+use tokio::time::{Instant, Sleep, sleep};
+
+use super::Builder;
+use super::protocol::Protocol;
+use crate::join::join;
+use crate::{Error, Event, Events, GroupName, Member, TrySendError};
+
+/// One membership, from joining until it is lost.
+pub(super) struct Connection {
+    pub(super) member: Member,
+    events: Events,
+    /// `None` without a quorum provider.
+    pub(super) quorum: Option<Track>,
+    pub(super) opened: Instant,
+    cpg: crate::Builder,
+    /// A frame that waits for flow control.
+    sending: Option<Pending<()>>,
+    /// Runs while a keep-alive is unanswered, and ends if the daemon hangs.
+    hang: Option<Pending<()>>,
+    stall: Pin<Box<Sleep>>,
+}
+
+impl Connection {
+    pub(super) async fn open(builder: Builder, name: GroupName) -> Result<Box<Self>, Error> {
+        let client = builder.quorum.connect().await?;
+        let quorum = match client.quorum_type().await? {
+            QuorumType::Free => None,
+            _ => Some(client.track(TrackFlags::CHANGES).await?),
+        };
+        // Of two intervals, the last quarter is left for `until_hung`.
+        let interval = builder.cpg.keep_alive.map(|interval| interval / 4 * 3);
+        let (member, events) = join(&builder.cpg.clone().keep_alive(interval), name).await?;
+        Ok(Box::new(Self {
+            member,
+            events,
+            quorum,
+            opened: Instant::now(),
+            cpg: builder.cpg,
+            sending: None,
+            hang: None,
+            stall: Box::pin(sleep(Duration::ZERO)),
+        }))
+    }
+
+    /// Sends what it can, and hands the protocol one input. Fails if the membership is lost.
+    pub(super) fn poll(
+        &mut self,
+        protocol: &mut Protocol,
+        cx: &mut Context<'_>,
+    ) -> Poll<Result<(), Error>> {
+        if let Some(track) = &mut self.quorum {
+            if let Poll::Ready(Some(event)) = Pin::new(track).poll_next(cx) {
+                match event? {
+                    QuorumEvent::Quorum(now) => {
+                        protocol.handle_quorum(now.ring_id.seq, now.quorate);
+                    }
+                    QuorumEvent::V0(now) => protocol.handle_quorum(now.ring_seq, now.quorate),
+                    _ => {}
+                }
+                return Poll::Ready(Ok(()));
+            }
+        }
+        // One frame per input: a window of frames sent at once would push its echoes out of the cache.
+        let sent = self.poll_send(protocol, cx)?.is_ready();
+        // Neither stream ends without an error.
+        if let Poll::Ready(Some(event)) = Pin::new(&mut self.events).poll_next(cx) {
+            match event? {
+                Event::Unresponsive => self.hang = Some(Pending::new(until_hung(self.cpg.clone()))),
+                Event::Responsive => self.hang = None,
+                event => protocol.handle_event(event),
+            }
+            return Poll::Ready(Ok(()));
+        }
+        if sent {
+            return Poll::Ready(Ok(()));
+        }
+        if self.hang.as_mut().is_some_and(|hang| hang.poll(cx).is_ready()) {
+            self.hang = None;
+            protocol.handle_event(Event::Unresponsive);
+            return Poll::Ready(Ok(()));
+        }
+        ready!(self.poll_stall(protocol, cx));
+        Poll::Ready(Ok(()))
+    }
+
+    /// Ready if it has sent a frame, or has to be called again.
+    fn poll_send(
+        &mut self,
+        protocol: &mut Protocol,
+        cx: &mut Context<'_>,
+    ) -> Poll<Result<(), Error>> {
+        if let Some(sending) = &mut self.sending {
+            ready!(sending.poll(cx))?;
+            self.sending = None;
+        }
+        let Some(frame) = protocol.poll_transmit() else { return Poll::Pending };
+        match self.member.try_send(frame) {
+            Ok(()) => {}
+            Err(TrySendError::Failed(error)) => return Poll::Ready(Err(error)),
+            Err(TrySendError::Full(frame)) => {
+                let member = self.member.clone();
+                self.sending = Some(Pending::new(async move { member.send(frame).await }));
+            }
+        }
+        Poll::Ready(Ok(()))
+    }
+
+    fn poll_stall(&mut self, protocol: &mut Protocol, cx: &mut Context<'_>) -> Poll<()> {
+        let Some(due) = protocol.poll_timeout(Instant::now().into_std()) else {
+            return Poll::Pending;
+        };
+        if self.stall.deadline() != due.into() {
+            self.stall.as_mut().reset(due.into());
+        }
+        ready!(self.stall.as_mut().poll(cx));
+        protocol.handle_timeout(Instant::now().into_std());
+        while let Some(ghost) = protocol.poll_eviction() {
+            let (cpg, name) = (self.cpg.clone().pid(ghost.pid), self.member.group().clone());
+            // If this fails, the next timeout tries again.
+            self.member.runtime().spawn(async move {
+                let (member, _events) = join(&cpg, name).await?;
+                member.leave().await
+            });
+        }
+        Poll::Ready(())
+    }
+}
+
+/// Fails when the daemon stops accepting connections. Under flow control it reads no requests, so it
+/// leaves keep-alives unanswered, but it still does that.
+async fn until_hung(cpg: crate::Builder) -> Result<(), Error> {
+    let interval = cpg.keep_alive.unwrap_or_default();
+    let cpg = cpg.engine.max_msg_size(0).connect_timeout(interval / 2);
+    loop {
+        drop(cpg.connect().await?);
+        sleep(interval).await;
+    }
+}
+
+/// A boxed future that is `Sync`. The lock is never taken, since polling needs `&mut`.
+pub(super) struct Pending<T>(Mutex<Pin<Box<dyn Future<Output = Result<T, Error>> + Send>>>);
+
+impl<T> Pending<T> {
+    pub(super) fn new(future: impl Future<Output = Result<T, Error>> + Send + 'static) -> Self {
+        Self(Mutex::new(Box::pin(future)))
+    }
+
+    pub(super) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Result<T, Error>> {
+        self.0.get_mut().unwrap_or_else(PoisonError::into_inner).as_mut().poll(cx)
+    }
+}

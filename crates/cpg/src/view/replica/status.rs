@@ -1,0 +1,105 @@
+use std::fmt::Display;
+
+use crate::{Address, NodeId};
+
+/// Whether a [`Replica`](super::Replica) is serving, and if not, why.
+///
+/// Calls wait while it is `Joining`, `Syncing` or `Stalled`. For the other reasons they fail at once.
+#[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
+#[non_exhaustive]
+pub enum Status {
+    /// Commands and reads are accepted.
+    #[error("serving")]
+    Serving,
+    /// The members are agreeing on a view.
+    #[error("the members are agreeing on a view")]
+    Joining,
+    /// The replicas are being brought to the same state.
+    #[error("the replicas are synchronizing")]
+    Syncing,
+    /// These members have not responded for two seconds or more.
+    #[error("no response from {}", list(.0))]
+    Stalled(Vec<Address>),
+    /// This side of a partition has no quorum.
+    #[error("this node has no quorum")]
+    NoQuorum,
+    /// No replica here has served yet, and not all nodes have one.
+    #[error("waiting for a replica on every node: {present} of {expected} are present")]
+    #[non_exhaustive]
+    WaitingForNodes {
+        /// The votes of the nodes that have a replica; with [`nodes`](crate::view::Builder::nodes), their
+        /// number.
+        present: u32,
+        /// The same for all nodes.
+        expected: u32,
+    },
+    /// No replica here has served yet, and votequorum cannot be asked how many nodes there are.
+    #[error("the number of nodes is unknown; without votequorum, set `Builder::nodes`")]
+    UnknownNodes,
+    /// Too few nodes have a replica that is in sync, so the latest commands may be missing. It ends when
+    /// enough of these nodes return, or when every node has a replica.
+    #[error("too few replicas are in sync; missing or restarted nodes: {}", list(.0))]
+    NoMajority(Vec<NodeId>),
+    /// These members of the group are not replicas.
+    #[error("the group has members that are not replicas: {}", list(.0))]
+    Incompatible(Vec<Address>),
+    /// The connection to corosync was lost, for this reason. The replica keeps its state and rejoins.
+    #[error("disconnected from corosync: {0}")]
+    Disconnected(String),
+    /// The replica has left the group for good, for this reason.
+    #[error("the replica has stopped: {0}")]
+    Stopped(String),
+}
+
+impl Status {
+    /// Returns whether this is [`Serving`](Self::Serving).
+    pub fn is_serving(&self) -> bool {
+        *self == Self::Serving
+    }
+}
+
+/// The error of a call to a [`Replica`](super::Replica).
+#[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
+#[expect(clippy::exhaustive_enums, reason = "callers have to handle exactly these two")]
+pub enum SubmitError {
+    /// No replica has applied the command, and none will.
+    #[error("not applied: {0}")]
+    NotApplied(Cause),
+    /// The command was sent but not confirmed. It takes effect on all replicas, or on none.
+    #[error("outcome unknown: {0}")]
+    OutcomeUnknown(Cause),
+}
+
+impl SubmitError {
+    pub(super) fn cause(&self) -> &Cause {
+        let (Self::NotApplied(cause) | Self::OutcomeUnknown(cause)) = self;
+        cause
+    }
+}
+
+/// Why a call to a [`Replica`](super::Replica) failed.
+#[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
+#[non_exhaustive]
+pub enum Cause {
+    /// The replica is not serving.
+    #[error("{0}")]
+    NotServing(Status),
+    /// The deadline passed while the replica had this status.
+    #[error("timed out ({0})")]
+    Timeout(Status),
+    /// The members, the ring or the quorum status changed.
+    #[error("the view ended")]
+    ViewEnded,
+    /// The command exceeds the lowest [`max_payload`](crate::view::Builder::max_payload) in the view.
+    #[error("a command of {len} bytes exceeds the limit of {limit} bytes; raise `max_payload`")]
+    TooLong {
+        /// Its length in bytes.
+        len: usize,
+        /// The longest command in bytes.
+        limit: usize,
+    },
+}
+
+fn list(items: &[impl Display]) -> String {
+    items.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+}
