@@ -17,7 +17,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("quorate-benches", &[]),
     ("quorate-lab", &[]),
     ("quorate-tests", &["quorate-codec", "quorate-fixtures", "votequorum"]),
-    ("quorate-models", &["qbipc", "quorate-codec"]),
+    ("quorate-models", &["corosync-cpg", "qbipc", "quorate-codec"]),
     ("quorate-fixtures", &["qbipc", "quorate-codec", "quorate-support"]),
     (
         "quorate-ocf",

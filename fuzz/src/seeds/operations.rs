@@ -7,6 +7,7 @@ mod cpg;
 mod cpg_session;
 mod ring;
 mod session;
+mod views;
 mod votequorum;
 
 use super::Seeds;
@@ -29,6 +30,9 @@ pub(crate) fn add(seeds: &mut Seeds) {
         for (name, list) in lists {
             seeds.add(target, name, list);
         }
+    }
+    for (name, list) in views::lists() {
+        seeds.add("view_frames", name, &list);
     }
     for (name, list) in cpg_session::lists() {
         seeds.add("cpg_session", name, &list);

@@ -1,7 +1,7 @@
 //! Models and properties of quorate's codecs, sans-IO sessions and rings. libFuzzer runs them from
 //! `fuzz/`, and tests replay its findings.
 //!
-//! They use only the public API, and panic when a property is violated.
+//! They use only exported items, and panic when a property is violated.
 
 #![forbid(unsafe_code)]
 #![expect(
@@ -17,6 +17,7 @@ mod input;
 pub mod qb;
 pub mod services;
 mod target;
+pub mod views;
 pub mod votequorum;
 
 pub use input::Input;
@@ -37,6 +38,7 @@ pub const TARGETS: &[Target] = &[
     cpg::MESSAGES,
     cpg::ASSEMBLER,
     cpg::SESSION,
+    views::FRAMES,
     confd::TERMS,
     confd::NODE_IDS,
     confd::READ_ONLY,

@@ -1,0 +1,81 @@
+//! Members of the released commit in one group with today's.
+
+use std::process::{Child, Command};
+use std::time::Duration;
+
+use corosync_cpg::view::{Event, Group};
+use corosync_cpg::{Address, Bytes, GroupName, NodeId};
+use quorate_codec::qb::auth::ConnectionType;
+use quorate_fixtures::corosync::FakeCorosync;
+use quorate_fixtures::corosync::engine::{Config, ServiceName};
+use quorate_tests::thorough::is_thorough;
+use tokio::time::timeout;
+
+use crate::cpg::views::{settle, step};
+
+const DIR: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/released-member");
+
+struct Old(Child);
+
+impl Old {
+    fn start(fake: &FakeCorosync, node: u32, state_len: usize) -> Self {
+        let mut command = Command::new(format!("{DIR}/target/debug/member"));
+        command.args([ServiceName::Cpg, ServiceName::Quorum].map(|it| fake.node(node).name_of(it)));
+        Self(command.args([fake.uid().to_string(), state_len.to_string()]).spawn().unwrap())
+    }
+}
+
+impl Drop for Old {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+/// Forms a view with the old member, and exchanges messages both ways.
+async fn talk(group: &mut Group) {
+    settle(group, 2).await;
+    group.send(vec![2; 100_000]).unwrap();
+    let (mut confirmed, mut answered) = (false, false);
+    while !(confirmed && answered) {
+        match step(group, &Bytes::new()).await {
+            Event::Confirmed { .. } => confirmed = true,
+            Event::Message(message) => answered |= message.payload == "got it",
+            // Removing a ghost takes two changes of the group.
+            Event::States(view, _) if view.members.len() == 2 => {
+                group.send(vec![2; 100_000]).unwrap()
+            }
+            _ => {}
+        }
+    }
+}
+
+#[tokio::test]
+async fn old_and_new_members_work_in_one_group() {
+    if !is_thorough() {
+        return println!("SKIPPED: building the released commit needs QUORATE_THOROUGH=1");
+    }
+    let build = concat!(env!("CARGO_MANIFEST_DIR"), "/clients/cpg/released/build");
+    assert!(Command::new(build).arg(DIR).status().unwrap().success());
+    let fake = quorate_tests::fake::start(Config::new([1, 2, 3]), ConnectionType::Shm);
+    let scenario = async {
+        let builder = Group::builder().connect_options(fake.node(2).connect_options());
+        let mut group = builder.max_payload(200_000).join("g").await.unwrap();
+        let mut old = Old::start(&fake, 1, 150_000);
+        talk(&mut group).await;
+
+        // Only the old member's daemon lists it.
+        let ghost = Address::new(NodeId::new(2), 99);
+        fake.add_cpg_member(&GroupName::new("g").unwrap(), ghost).unwrap();
+        talk(&mut group).await;
+
+        // It ignores the limit, and must not end the others.
+        let greedy = Old::start(&fake, 3, 300_000);
+        let named = [Address::new(NodeId::new(3), greedy.0.id())];
+        while !matches!(step(&mut group, &Bytes::new()).await, Event::Stalled(by) if by == named) {}
+        drop(greedy);
+        talk(&mut group).await;
+        assert!(old.0.try_wait().unwrap().is_none());
+    };
+    timeout(Duration::from_secs(120), Box::pin(scenario)).await.unwrap();
+}

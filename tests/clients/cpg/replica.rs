@@ -1,0 +1,331 @@
+//! `Replica` with its task and connections, on the fake and on real clusters.
+
+use std::num::NonZeroU32;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use corosync_cpg::view::{Builder, Cause, Replica, StateMachine, Status, SubmitError};
+use corosync_cpg::{NodeId, Reconnect};
+use quorate_fixtures::live::Signal;
+use quorate_models::views::{History, Store};
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+
+use crate::cpg::lab::{Lab, Setup, THREE};
+
+/// Appends each command, and records its snapshots and restores.
+#[derive(Default)]
+struct Text {
+    text: Vec<u8>,
+    transfers: Arc<Mutex<Vec<&'static str>>>,
+    rejects: bool,
+}
+
+impl StateMachine for Text {
+    type Output = usize;
+
+    fn apply(&mut self, command: &[u8]) -> usize {
+        assert!(command != b"panic");
+        self.text.extend(command);
+        self.text.len()
+    }
+
+    fn snapshot(&self) -> Vec<u8> {
+        self.transfers.lock().unwrap().push("snapshot");
+        self.text.clone()
+    }
+
+    fn restore(&mut self, snapshot: &[u8]) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
+        self.transfers.lock().unwrap().push("restore");
+        self.text = snapshot.to_vec();
+        if self.rejects { Err("unknown version".into()) } else { Ok(()) }
+    }
+}
+
+async fn start<M: StateMachine>(
+    lab: &Lab,
+    node: u32,
+    machine: M,
+    adapt: impl FnOnce(Builder) -> Builder,
+) -> Replica<M> {
+    let builder = adapt(lab.views(node).rejoin(Reconnect::new().including_first()));
+    lab.spawn(node, async move { builder.replica("g", machine).await }).await.unwrap().unwrap()
+}
+
+async fn until<M: StateMachine>(
+    replica: &Replica<M>,
+    holds: impl FnMut(&Status) -> bool,
+) -> Status {
+    replica.watch().wait_for(holds).await.unwrap().clone()
+}
+
+/// Starts a replica on each of three nodes, and waits until all serve.
+async fn three(lab: &Lab, adapt: impl Fn(Builder) -> Builder) -> Vec<Replica<Text>> {
+    let (mut all, transfers) = (Vec::new(), Arc::default());
+    for node in 1..=3 {
+        let text = Text { transfers: Arc::clone(&transfers), ..Text::default() };
+        all.push(start(lab, node, text, &adapt).await);
+    }
+    for replica in &all {
+        until(replica, Status::is_serving).await;
+    }
+    all
+}
+
+async fn text(replica: &Replica<Text>) -> Vec<u8> {
+    loop {
+        match replica.read(|it| it.text.clone()).await {
+            Ok(text) => return text,
+            Err(_) => sleep(Duration::from_millis(50)).await,
+        }
+    }
+}
+
+#[test]
+fn the_handle_can_be_shared_even_if_the_state_cannot() {
+    fn is_shared<T: Clone + Send + Sync>() {}
+    fn is_send(_: impl Send) {}
+    fn for_any<M: StateMachine>(replica: Option<Replica<M>>) {
+        is_shared::<Replica<M>>();
+        is_send(replica.as_ref().map(|it| (it.submit("x"), it.read(|_| ()), it.clone().leave())));
+    }
+    for_any::<Text>(None);
+}
+
+#[test]
+fn it_says_why_it_does_not_serve() {
+    THREE.on_fake(async |lab| {
+        let one = start(lab, 1, Text::default(), |b| b).await;
+        let waiting = until(&one, |it| matches!(it, Status::WaitingForNodes { .. })).await;
+        assert_eq!(waiting.to_string(), "waiting for a replica on every node: 1 of 3 are present");
+        assert_eq!(one.submit("x").await, Err(SubmitError::NotApplied(Cause::NotServing(waiting))));
+
+        let mut other = lab.views(2).join("g").await.unwrap();
+        let foreign = Status::Incompatible(vec![other.address()]);
+        tokio::select! {
+            _ = until(&one, |it| *it == foreign) => {}
+            _ = async { loop { crate::cpg::views::settle(&mut other, 0).await; } } => {}
+        }
+        drop(other);
+        lab.isolate(1, 3);
+        until(&one, |it| *it == Status::NoQuorum).await;
+        lab.signal(1, Signal::KILL);
+        until(&one, |it| matches!(it, Status::Disconnected(_))).await;
+        assert_eq!(one.read_local(|it| it.text.len()).await, Ok(0));
+    });
+}
+
+#[test]
+fn replicas_on_some_nodes_need_their_number() {
+    THREE.on_fake(async |lab| {
+        let one = start(lab, 1, Text::default(), |b| b.nodes(NonZeroU32::MIN)).await;
+        assert_eq!(one.submit(b"x").await, Ok(1));
+    });
+}
+
+#[test]
+fn two_restarted_replicas_on_one_node_do_not_make_three() {
+    THREE.on_fake(async |lab| {
+        let mut all = three(lab, |b| b).await;
+        lab.isolate(3, 3);
+        until(&all[2], |it| *it == Status::NoQuorum).await;
+        text(&all[0]).await;
+        all[0].submit("x").await.unwrap();
+        all.remove(1).leave().await;
+        lab.isolate(1, 3);
+        for pid in [1, 2] {
+            all.push(start(lab, 2, Text::default(), |b| b.cpg(lab.cpg(2).pid(pid))).await);
+        }
+        sleep(Duration::from_secs(30)).await;
+        assert_eq!(*all[1].watch().borrow(), Status::NoMajority([1, 2].map(NodeId::new).into()));
+        lab.merge();
+        assert_eq!(text(&all[1]).await, b"x");
+    });
+}
+
+#[test]
+fn histories_of_equal_length_are_told_apart() {
+    Setup { nodes: 2, ..THREE }.on_fake(async |lab| {
+        let one = start(lab, 1, Text::default(), |b| b).await;
+        let two = start(lab, 2, Text::default(), |b| b).await;
+        text(&two).await;
+        lab.fake().lose_cpg(1, 2, u32::MAX).and(lab.fake().lose_cpg(2, 1, u32::MAX)).unwrap();
+        let cut = async {
+            sleep(Duration::from_millis(300)).await;
+            lab.isolate(2, 2);
+        };
+        let (a, b, ()) = tokio::join!(one.submit("a"), two.submit("b"), cut);
+        assert!([a, b].iter().all(|it| matches!(it, Err(SubmitError::OutcomeUnknown(_)))));
+        assert_eq!(two.read_local(|it| it.text.clone()).await.unwrap(), b"b");
+        lab.fake().lose_cpg(1, 2, 0).and(lab.fake().lose_cpg(2, 1, 0)).unwrap();
+        lab.merge();
+        assert_eq!([text(&one).await, text(&two).await], [b"a"; 2]);
+    });
+}
+
+#[test]
+fn one_snapshot_is_sent_when_needed_whatever_its_size() {
+    THREE.on_fake(async |lab| {
+        let small = |builder: Builder| builder.max_payload(100_000).send_buffer(1);
+        let mut all = three(lab, small).await;
+        let transfers = all[0].read_local(|it| Arc::clone(&it.transfers)).await.unwrap();
+        let too_long = Cause::TooLong { len: 100_000, limit: 99_999 };
+        assert_eq!(all[0].submit(vec![0; 100_000]).await, Err(SubmitError::NotApplied(too_long)));
+        let mut submits = JoinSet::new();
+        for replica in vec![all[0].clone(); 20] {
+            submits.spawn(async move { replica.submit(vec![1; 99_999]).await.unwrap() });
+        }
+        assert_eq!(submits.join_all().await.into_iter().max(), Some(20 * 99_999));
+
+        transfers.lock().unwrap().clear();
+        all.remove(2).leave().await;
+        text(&all[0]).await;
+        assert!(transfers.lock().unwrap().is_empty());
+        let three =
+            start(lab, 3, Text { transfers: Arc::clone(&transfers), ..Text::default() }, small)
+                .await;
+        assert!(text(&three).await == vec![1; 20 * 99_999]);
+        assert_eq!(*transfers.lock().unwrap(), ["snapshot", "restore"]);
+    });
+}
+
+#[test]
+fn a_deadline_tells_whether_the_command_was_sent() {
+    THREE.on_fake(async |lab| {
+        let all = three(lab, |b| b).await;
+        let hasty = all[0].with_timeout(Duration::from_secs(1));
+        sleep(Duration::from_secs(1)).await;
+        lab.fake().lose_cpg(2, 1, 1).unwrap();
+        let unknown = SubmitError::OutcomeUnknown(Cause::Timeout(Status::Serving));
+        assert_eq!(hasty.submit("a").await, Err(unknown));
+        assert_eq!(text(&all[0]).await, b"a");
+
+        let (silent, events) = lab.join(2, "g", |b| b.pid(1)).await.unwrap();
+        let stalled = Status::Stalled(vec![silent.address()]);
+        until(&hasty, |it| *it == stalled).await;
+        assert_eq!(hasty.submit("b").await, Err(SubmitError::NotApplied(Cause::Timeout(stalled))));
+        let (waited, ()) = tokio::join!(all[0].submit("c"), async { drop(events) });
+        assert_eq!((waited, text(&all[1]).await), (Ok(2), b"ac".into()));
+    });
+}
+
+#[test]
+fn a_failing_state_machine_stops_its_replica_but_a_failing_read_does_not() {
+    THREE.on_fake(async |lab| {
+        let all = three(lab, |b| b).await;
+        let reader = all[0].clone();
+        let read = tokio::spawn(async move { reader.read(|it| it.text[0]).await });
+        assert!(read.await.unwrap_err().is_panic());
+
+        let rejects = Text { rejects: true, ..Text::default() };
+        let picky = start(lab, 3, rejects, |b| b.cpg(lab.cpg(3).pid(1))).await;
+        let stopped = until(&picky, |it| matches!(it, Status::Stopped(_))).await;
+        assert!(stopped.to_string().ends_with("unknown version"), "{stopped}");
+        assert_eq!(
+            picky.submit("x").await,
+            Err(SubmitError::NotApplied(Cause::NotServing(stopped)))
+        );
+
+        sleep(Duration::from_secs(1)).await;
+        assert_eq!(all[0].submit("x").await, Ok(1));
+        let error = all[0].submit("panic").await.unwrap_err().to_string();
+        assert!(error.starts_with("outcome unknown") && error.contains("panicked"), "{error}");
+    });
+}
+
+/// A replica of the store, with clients that call it all the time.
+struct Busy {
+    replica: Replica<Store>,
+    clients: JoinSet<()>,
+}
+
+impl Busy {
+    async fn start(lab: &Lab, node: u32, history: &Arc<Mutex<History>>) -> Self {
+        let (replica, mut clients) =
+            (start(lab, node, Store::default(), |b| b).await, JoinSet::new());
+        for client in 0..2 {
+            let (replica, history) = (replica.clone(), Arc::clone(history));
+            let mut random = fastrand::Rng::with_seed(u64::from(2 * node + client));
+            clients.spawn(async move {
+                loop {
+                    let (call, operation) = history.lock().unwrap().invoke(&mut random);
+                    let outcome = match operation.command() {
+                        Some(command) => replica.submit(command).await,
+                        None => replica.read(move |store| store.get(operation.key())).await,
+                    };
+                    history.lock().unwrap().complete(call, outcome);
+                    sleep(Duration::from_millis(random.u64(..40))).await;
+                }
+            });
+        }
+        Self { replica, clients }
+    }
+}
+
+/// Waits until each of these replicas has confirmed ten more commands.
+async fn go_on(all: &[Busy]) {
+    for Busy { replica, .. } in all {
+        let mut first = None;
+        loop {
+            match replica.read(|store| store.log.len()).await {
+                Ok(len) if len >= *first.get_or_insert(len) + 10 => break,
+                _ => sleep(Duration::from_millis(50)).await,
+            }
+        }
+    }
+}
+
+#[test]
+fn the_store_is_linearizable_under_partitions_pauses_and_restarts() {
+    for nodes in [3, 5] {
+        Setup { nodes, ..THREE }.on_both(async |lab| {
+            let (history, mut all) = (Arc::default(), Vec::new());
+            for node in 1..=nodes {
+                all.push(Busy::start(lab, node, &history).await);
+            }
+            let last = all.len() - 1;
+            go_on(&all).await;
+            lab.isolate(nodes, nodes);
+            go_on(&all[..last]).await;
+            lab.merge();
+            go_on(&all).await;
+            lab.signal(1, Signal::STOP);
+            go_on(&all[1..]).await;
+            lab.signal(1, Signal::CONT);
+            go_on(&all).await;
+            // A reboot of one node, and then a restart of another's daemon alone.
+            lab.signal(1, Signal::KILL);
+            all[0].clients.shutdown().await;
+            all[0].replica.clone().leave().await;
+            go_on(&all[1..]).await;
+            lab.start(1);
+            all[0] = Busy::start(lab, 1, &history).await;
+            go_on(&all).await;
+            lab.signal(2, Signal::KILL);
+            lab.start(2);
+            go_on(&all).await;
+
+            for busy in &mut all {
+                busy.clients.shutdown().await;
+            }
+            let mut stores = Vec::new();
+            // The first round flushes each replica's last commands.
+            for Busy { replica, .. } in all.iter().chain(&all) {
+                stores.push(loop {
+                    match replica.read(Store::clone).await {
+                        Ok(store) => break store,
+                        Err(_) => sleep(Duration::from_millis(50)).await,
+                    }
+                });
+            }
+            let (stores, history) = (&stores[all.len()..], history.lock().unwrap());
+            assert!(stores.iter().all(|store| *store == stores[0]));
+            history.check(&stores[0]).unwrap();
+            println!(
+                "{nodes} nodes: {} calls, {} commands",
+                history.calls.len(),
+                stores[0].log.len()
+            );
+        });
+    }
+}

@@ -1,0 +1,10 @@
+//! The view protocol and `Replica`'s logic, as they ship, under seeded schedules of faults.
+
+mod bus;
+mod frames;
+mod history;
+pub mod log;
+pub mod store;
+
+pub use frames::{FRAMES, operation};
+pub use history::{Call, History, Operation, Outcome, Store};

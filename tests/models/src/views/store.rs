@@ -1,0 +1,230 @@
+//! A key-value store on `Replica`'s logic: its calls are linearizable, and once the faults end, all
+//! replicas serve and are equal.
+//!
+//! State is in memory, so a schedule never removes the last replica that has a confirmed command. Half
+//! of the schedules restart any node. The others overlap the replicas of one node in every way.
+
+use std::sync::mpsc;
+use std::time::{Duration, Instant};
+
+use corosync_cpg::view::Event;
+use corosync_cpg::view::SubmitError;
+pub use corosync_cpg::view::sans_io::Rule;
+use corosync_cpg::view::sans_io::{Answer, Core, Protocol, Request, Votes};
+use fastrand::Rng;
+use tokio::sync::oneshot;
+
+use super::bus::{App, Bus, Link, index};
+use super::{History, Store};
+
+struct World {
+    nodes: u32,
+    without: Option<Rule>,
+    history: History,
+    /// The longest log that a client has seen.
+    confirmed: Vec<u64>,
+}
+
+struct Member {
+    core: Core<Store>,
+    calls: Vec<Pending>,
+}
+
+struct Pending {
+    call: usize,
+    reply: oneshot::Receiver<Result<Answer<(u64, usize)>, SubmitError>>,
+    read: Option<mpsc::Receiver<(u64, usize)>>,
+}
+
+impl Member {
+    fn collect(&mut self, world: &mut World) {
+        self.calls.retain_mut(|Pending { call, reply, read }| {
+            let Ok(outcome) = reply.try_recv() else { return true };
+            let outcome = outcome.map(|answer| match answer {
+                Answer::Output(output) => output,
+                Answer::Read => read.as_ref().unwrap().try_recv().unwrap(),
+            });
+            let len = outcome.as_ref().map_or(0, |(_, at)| at + usize::from(read.is_none()));
+            if len > world.confirmed.len() {
+                world.confirmed = self.core.machine.log[..len].to_vec();
+            }
+            world.history.complete(*call, outcome);
+            false
+        });
+    }
+}
+
+impl App for Member {
+    type World = World;
+
+    fn handle(&mut self, event: Event, protocol: &mut Protocol, world: &mut World) {
+        let (begins, confirms) =
+            (matches!(event, Event::View(_)), matches!(event, Event::Confirmed { .. }));
+        self.core.handle_event(event, protocol);
+        if begins {
+            self.core.handle_votes(Votes { own: 1, expected: world.nodes }, protocol);
+        }
+        if confirms && self.core.status(protocol).is_serving() {
+            assert!(protocol.view().is_none_or(|view| view.quorate), "it serves without quorum");
+        }
+        self.collect(world);
+    }
+
+    fn idle(&mut self, protocol: &mut Protocol, world: &mut World, now: Instant) {
+        if self.core.poll_timeout().is_some_and(|due| due <= now) {
+            self.core.handle_timeout(now, protocol);
+        }
+        self.core.flush(protocol);
+        self.collect(world);
+    }
+}
+
+fn start(bus: &mut Bus<Member>, node: usize) {
+    let mut core = Core::new(Store::default(), bus.random.u64(..));
+    core.without = bus.world.without;
+    // Snapshots take several pieces with the lower limit, and calls wait for room with the lower buffer.
+    let (limit, buffer) = (bus.random.choice([1024, 1 << 20]), bus.random.choice([1, 1 << 20]));
+    bus.start(
+        node,
+        Protocol::new(limit.unwrap(), buffer.unwrap()),
+        Member { core, calls: Vec::new() },
+    );
+}
+
+fn call(bus: &mut Bus<Member>, process: usize, timeout: Option<Duration>) -> usize {
+    let (call, operation) = bus.world.history.invoke(&mut bus.random);
+    let deadline = timeout.map(|timeout| bus.now + timeout);
+    let ((request, reply), read) = if let Some(command) = operation.command() {
+        (Request::command(&command, deadline), None)
+    } else {
+        let (sender, read) = mpsc::channel();
+        let query = move |store: &Store| _ = sender.send(store.get(operation.key()));
+        (Request::read(Box::new(query), deadline), Some(read))
+    };
+    let member = &mut bus.wake(process).app;
+    member.core.submit(request);
+    member.calls.push(Pending { call, reply, read });
+    call
+}
+
+fn on_node(bus: &Bus<Member>, node: usize) -> Vec<usize> {
+    (0..bus.processes.len()).filter(|it| index(bus.processes[*it].address.node) == node).collect()
+}
+
+/// Restarts a node's replicas, one of which may become a ghost, or disconnects a single replica.
+fn restart(bus: &mut Bus<Member>) {
+    let node = bus.random.usize(..bus.daemons.len());
+    let mut others = bus.processes.iter().filter(|it| index(it.address.node) != node);
+    let survives = others.any(|it| it.app.core.machine.log.starts_with(&bus.world.confirmed));
+    match (&on_node(bus, node)[..], bus.random.u8(..4)) {
+        (&[only], 0) => bus.disconnect(only),
+        (all, kind) if survives => {
+            if kind == 1 {
+                bus.partition(all.first().copied());
+            }
+            on_node(bus, node).into_iter().rev().for_each(|process| bus.kill(process));
+            (0..bus.random.choice([0, 1, 1, 1, 2]).unwrap()).for_each(|_| start(bus, node));
+        }
+        _ => {}
+    }
+}
+
+/// Starts, kills, disconnects and reconnects the replicas of the last node independently.
+fn overlap(bus: &mut Bus<Member>) {
+    let node = bus.daemons.len() - 1;
+    let all = on_node(bus, node);
+    match (bus.random.choice(&all), bus.random.u8(..8)) {
+        (Some(&process), 0) => bus.kill(process),
+        (Some(&process), 1 | 2) => bus.disconnect(process),
+        _ if all.len() < 2 => start(bus, node),
+        _ => {
+            for process in all {
+                match bus.processes[process].link {
+                    Link::Down => bus.rejoin(process),
+                    _ => bus.disconnect(process),
+                }
+            }
+        }
+    }
+}
+
+/// Replaces the last node's replica and splits the cluster at a random point of that. Then the node
+/// changes sides, and its old replica comes back.
+fn hand_over(bus: &mut Bus<Member>) {
+    const MOMENT: Duration = Duration::from_millis(100);
+    let node = bus.daemons.len() - 1;
+    on_node(bus, node).into_iter().rev().for_each(|process| bus.kill(process));
+    let (old, new) = (bus.processes.len(), bus.processes.len() + 1);
+    start(bus, node);
+    bus.heal();
+    bus.run_for(MOMENT, |_| {});
+    if bus.random.bool() {
+        bus.disconnect(old);
+    }
+    start(bus, node);
+    (0..bus.random.usize(..200)).for_each(|_| _ = bus.step());
+    bus.disconnect(old);
+    let (first, second): (Vec<_>, Vec<_>) = (0..node).partition(|_| bus.random.bool());
+    bus.split(&first, None);
+    call(bus, new, None);
+    bus.run_for(MOMENT, |_| {});
+    bus.disconnect(new);
+    bus.split(&second, None);
+    bus.rejoin(old);
+    call(bus, old, None);
+    bus.run_for(MOMENT, |_| {});
+}
+
+/// Runs one schedule, `without` a safety rule if one is given. Returns how many calls succeeded.
+///
+/// # Panics
+///
+/// If a property is violated.
+pub fn run(seed: u64, without: Option<Rule>) -> usize {
+    const LONG: Duration = Duration::from_secs(200);
+    let mut random = Rng::with_seed(seed);
+    let overlaps = random.bool();
+    let nodes = random.choice([3, 3, 3, 3, if overlaps { 3 } else { 2 }, 4, 5]).unwrap();
+    let world = World { nodes, without, history: History::default(), confirmed: Vec::new() };
+    let mut bus = Bus::new(random, nodes as usize, world);
+    (0..bus.daemons.len()).for_each(|node| start(&mut bus, node));
+    for _ in 0..40 {
+        for process in 0..bus.processes.len() {
+            let timeout = bus.random.choice([None, Some(Duration::from_secs(1))]).unwrap();
+            call(&mut bus, process, timeout);
+        }
+        (0..bus.random.usize(..30)).for_each(|_| _ = bus.step());
+        let (process, now) = (bus.random.usize(..bus.processes.len()), bus.now);
+        match bus.random.u8(..16) {
+            0..=4 => bus.partition(None),
+            5 => bus.loss = bus.random.choice([0, 10, 50]).unwrap(),
+            6 => bus.processes[process].stopped = Some(now),
+            7 => (0..bus.processes.len()).for_each(|process| bus.wake(process).stopped = None),
+            8 | 9 => bus.heal(),
+            10 if overlaps => hand_over(&mut bus),
+            _ if overlaps => overlap(&mut bus),
+            10..=13 => restart(&mut bus),
+            _ => {}
+        }
+        bus.run_briefly(|_| {});
+    }
+
+    bus.heal();
+    for node in 0..bus.daemons.len() {
+        if on_node(&bus, node).is_empty() {
+            start(&mut bus, node);
+        }
+    }
+    bus.run_for(LONG, |_| {});
+    let last: Vec<_> = (0..bus.processes.len()).map(|it| call(&mut bus, it, None)).collect();
+    bus.run_for(LONG, |_| {});
+    let (history, store) = (&bus.world.history, &bus.processes[0].app.core.machine);
+    for (process, call) in bus.processes.iter().zip(last) {
+        let Member { core, calls } = &process.app;
+        let has_served = matches!(history.calls[call].returned, Some((_, Ok(_))));
+        assert!(has_served && calls.is_empty(), "{} does not serve: {core:?}", process.address);
+        assert!(core.machine == *store, "the replicas differ");
+    }
+    history.check(store).unwrap();
+    history.calls.iter().filter(|call| matches!(call.returned, Some((_, Ok(_))))).count()
+}
