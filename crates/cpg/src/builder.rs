@@ -18,7 +18,7 @@ const EVENT_BYTES: usize = 64 * 1024 * 1024;
 /// to detect a failure, and then wait up to 30 s for a quorum device.
 pub(crate) const MEMBER_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Settings of a client and its members. Made by [`Client::builder`].
+/// Configures a client and its members. Created by [`Client::builder`].
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct Builder {
@@ -54,8 +54,8 @@ impl Builder {
         self
     }
 
-    /// Sets whether a member gets the current ring right after its first configuration. Defaults to
-    /// true. Later rings come in any case.
+    /// Sets whether a member receives the current ring after its first configuration. Defaults to
+    /// true. Later rings are always delivered.
     #[doc(alias = "CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF")]
     pub fn initial_ring(mut self, told: bool) -> Self {
         self.flags.set(JoinFlags::INITIAL_TOTEM_CONFCHG, told);
@@ -70,32 +70,30 @@ impl Builder {
         self
     }
 
-    /// Sets how many messages of more than [`MAX_PAYLOAD`](crate::MAX_PAYLOAD) bytes may be in
-    /// flight to this member at a time. Defaults to 384, one for each process a group can have.
+    /// Sets how many fragmented messages can be reassembled concurrently. Defaults to 384, the
+    /// maximum number of members in a group.
     pub fn max_assemblies(mut self, messages: usize) -> Self {
         self.bounds.assemblies = messages;
         self
     }
 
-    /// Sets how many bytes may have come of those messages together. Defaults to 256 MiB.
+    /// Sets the total size of the reassembly buffers, in bytes. Defaults to 256 MiB.
     pub fn max_assembly_bytes(mut self, bytes: usize) -> Self {
         self.bounds.memory = bytes;
         self
     }
 
-    /// Sets how many events may wait for a member's [`Events`](crate::Events): 1 and up. One event
-    /// more ends the membership. Defaults to no limit but [`event_bytes`](Self::event_bytes).
+    /// Sets the capacity of a member's event queue, at least 1. Overflowing it ends the membership.
+    /// By default only [`event_bytes`](Self::event_bytes) limits the queue.
     pub fn event_capacity(mut self, events: usize) -> Self {
         self.engine = self.engine.event_capacity(events);
         self
     }
 
-    /// Sets how much memory the events may take that wait for a member's
-    /// [`Events`](crate::Events), in bytes. Defaults to 64 MiB: over 100 000 short messages, its own
-    /// included. One byte more ends the membership, but a single event always has room.
+    /// Sets the memory limit of a member's event queue, in bytes. Defaults to 64 MiB: over 100 000
+    /// short messages, including its own. Exceeding it ends the membership, but one event always fits.
     ///
-    /// The [`Events`](crate::Events) can hold the same amount again, of events taken from the queue
-    /// and not returned yet.
+    /// [`Events`](crate::Events) can buffer the same amount again, since it drains the queue in batches.
     pub fn event_bytes(mut self, bytes: usize) -> Self {
         self.engine = self.engine.event_bytes(bytes);
         self
@@ -134,7 +132,7 @@ impl Builder {
         self
     }
 
-    /// Sets how many requests that have a reply may be in flight at a time. Defaults to 64.
+    /// Sets the maximum number of requests awaiting a reply. Defaults to 64.
     pub fn window(mut self, requests: NonZeroU8) -> Self {
         self.engine = self.engine.window(requests);
         self
@@ -152,36 +150,36 @@ impl Builder {
         self
     }
 
-    /// Sets the directory through which this process sees the daemon's shared memory. Defaults to
+    /// Sets the directory where the daemon's shared memory is mounted. Defaults to
     /// `/dev/shm`.
     pub fn shm_root(mut self, root: impl AsRef<Path>) -> Self {
         self.engine = self.engine.shm_root(root);
         self
     }
 
-    /// Sets the users as which the daemon may run. Defaults to root alone.
+    /// Sets the user ids that the daemon is allowed to run as. Defaults to root only.
     pub fn server_uids(mut self, uids: impl IntoIterator<Item = u32>) -> Self {
         self.engine = self.engine.server_uids(uids);
         self
     }
 
-    /// Has the [`Client`] connect again when its connection is lost. A member never does: it has
-    /// missed what the group did meanwhile, so its process has to join anew.
+    /// Enables automatic reconnection of the [`Client`]. Members never reconnect, because they would
+    /// miss messages; join again instead.
     pub fn reconnect(mut self, reconnect: Reconnect) -> Self {
         self.reconnect = Some(reconnect);
         self
     }
 
-    /// Connects.
+    /// Connects to the daemon.
     ///
     /// # Errors
     ///
-    /// If no daemon listens, it refuses this user, it is not trusted, or the deadline passes.
+    /// Fails if the daemon is not running, denies access or is not trusted, or on timeout.
     /// [`Unavailable`](crate::ErrorKind::Unavailable) outside of a tokio runtime.
     ///
     /// # Cancel safety
     ///
-    /// Dropping the future closes what was opened.
+    /// Dropping the future closes the connection.
     ///
     /// # Panics
     ///

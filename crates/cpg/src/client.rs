@@ -14,8 +14,8 @@ const MOST_ENTRIES: usize = 1 << 20;
 
 /// A client of the cpg service of the local corosync.
 ///
-/// It asks about groups, and [joins](Self::join) them. Clones share a connection; each member has one
-/// of its own, since the daemon lets a connection be in one group only, once.
+/// It queries and [joins](Self::join) groups. Clones share one connection. Each member has its own,
+/// because a connection can join only one group, once.
 ///
 /// # Cancel safety
 ///
@@ -59,7 +59,7 @@ impl Client {
     ///
     /// # Cancel safety
     ///
-    /// Dropping the future closes what was opened.
+    /// Dropping the future closes the connection.
     ///
     /// # Panics
     ///
@@ -70,19 +70,19 @@ impl Client {
         Self::builder().connect().await
     }
 
-    /// Returns a builder, to set where to connect and how members behave.
+    /// Returns a builder for configuring the connection and its members.
     pub fn builder() -> Builder {
         Builder::new()
     }
 
     /// Joins a group, and returns when this process is a member. See [`GroupName`] for valid names.
     ///
-    /// The first of the events is the configuration that this process is part of. What other members
-    /// sent before is not delivered.
+    /// The first event is the configuration that adds this process. Earlier messages are not
+    /// delivered. Dropping the [`Events`] leaves the group.
     ///
     /// # Errors
     ///
-    /// [`InvalidInput`](crate::ErrorKind::InvalidInput) for a name that no group may have;
+    /// [`InvalidInput`](crate::ErrorKind::InvalidInput) for an invalid name;
     /// [`Refused`](crate::ErrorKind::Refused) with [`CsError::Exist`](crate::CsError::Exist) if a process of this node is in
     /// the group under the same [`pid`](Builder::pid), and still is two seconds later;
     /// [`Timeout`](crate::ErrorKind::Timeout), which is safe to retry; or as [`Builder::connect`].
@@ -102,7 +102,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// If the daemon does not answer before the deadline, or the client is closed.
+    /// Fails if the client is closed, or on timeout.
     ///
     /// # Cancel safety
     ///
@@ -121,8 +121,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// If no group can have the name, the daemon does not answer before the deadline, or the client
-    /// is closed.
+    /// Fails if the name is invalid or the client is closed, or on timeout.
     ///
     /// # Cancel safety
     ///
@@ -142,7 +141,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// If the daemon does not answer before the deadline, or the connection is lost.
+    /// Fails if the connection is lost, or on timeout.
     ///
     /// # Cancel safety
     ///
@@ -163,12 +162,12 @@ impl Client {
         Ok(entries)
     }
 
-    /// Closes the client when all calls in flight are answered, and waits for that. Its members stay.
+    /// Waits for calls in flight, then closes the client. Its members stay in their groups.
     ///
     /// # Errors
     ///
     /// [`Timeout`](crate::ErrorKind::Timeout) if calls are still not answered at the deadline. The
-    /// client is closed all the same.
+    /// client is closed even on error.
     ///
     /// # Cancel safety
     ///
@@ -199,7 +198,7 @@ impl Client {
         Self { engine: self.engine.with_timeout(timeout), builder: self.builder.clone() }
     }
 
-    /// Returns how messages travel, which the daemon decides; `None` while there is no connection.
+    /// Returns the transport that the daemon chose, or `None` while disconnected.
     pub fn transport(&self) -> Option<Transport> {
         self.engine.transport()
     }

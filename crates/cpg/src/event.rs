@@ -7,7 +7,7 @@ use quorate_codec::cpg::{Address, Dropped, Reason, TotemConfchg, UnknownEvent};
 
 use crate::Delivered;
 
-/// What [`Events`](crate::Events) report.
+/// An item of [`Events`](crate::Events).
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 #[doc(alias = "cpg_callbacks_t")]
@@ -60,7 +60,7 @@ pub(crate) struct Discarded {
 impl fmt::Display for Discarded {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { from, reason } = self;
-        write!(f, "a message of {from} was missed: {reason}")
+        write!(f, "missed a message from {from}: {reason}")
     }
 }
 
@@ -74,15 +74,15 @@ impl Error for Discarded {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub struct Message {
-    /// The process that sent it.
+    /// The sender.
     pub from: Address,
-    /// What it sent.
+    /// The message body.
     pub payload: Bytes,
-    /// Where it is in the order of the group. Other members count from when they joined.
+    /// Its position in the group's order. Other members count from when they joined.
     pub at: Delivered,
 }
 
-/// The members of the group from now on.
+/// A change of the group's membership.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub struct Configuration {
@@ -98,14 +98,14 @@ pub struct Configuration {
 }
 
 impl Message {
-    /// Returns a message, for tests of what handles events.
+    /// Creates a message, for testing code that handles events.
     pub fn new(from: Address, payload: impl Into<Bytes>, at: Delivered) -> Self {
         Self { from, payload: payload.into(), at }
     }
 }
 
 impl Configuration {
-    /// Returns the first configuration that a member sees, for tests of what handles events.
+    /// Creates a member's first configuration, for testing code that handles events.
     pub fn new(members: impl Into<Arc<[Address]>>) -> Self {
         let (joined, left) = Default::default();
         Self { view: 1, members: members.into(), joined, left }
@@ -113,9 +113,10 @@ impl Configuration {
 
     /// Iterates over members whose node is not in the ring.
     ///
-    /// corosync up to 3.1.10 can keep the member of a node that came and died in an instant. Such a
-    /// member never answers. In the moment between a configuration and the ring it led to, members
-    /// that just came are not in the old ring either.
+    /// corosync up to 3.1.10 can keep the member of a node that joined and died within one
+    /// synchronization. Such a member never responds. Between a configuration and its ring event, members
+    /// of newly joined nodes are returned too. Ghosts on nodes of the ring are not; [`view`](crate::view)
+    /// excludes both kinds.
     pub fn ghosts<'a>(&'a self, ring: &'a TotemConfchg) -> impl Iterator<Item = Address> + 'a {
         self.members.iter().copied().filter(|member| !ring.nodes.contains(&member.node))
     }

@@ -15,7 +15,7 @@ use crate::confirmations::{Confirmations, Delivered};
 use crate::event::Discarded;
 use crate::{Builder, Configuration, Error, Event, Message};
 
-/// What happens in a group, in the order in which it happens for all members, as a [`Stream`]. Made by
+/// A [`Stream`] of a group's events, in the order that all members see. Created by
 /// [`Client::join`](crate::Client::join).
 ///
 /// It ends after an error with the reason why the membership has ended, or without one if this
@@ -23,18 +23,15 @@ use crate::{Builder, Configuration, Error, Event, Message};
 ///
 /// # Gaps are reported
 ///
-/// A member that has missed a message is no replica any more, so its membership ends. It gets
-/// everything up to the first thing it missed, then the error
-/// [`Overflowed`](crate::ErrorKind::Overflowed), and nothing else. To go on, join again, and take
-/// the state from another member.
+/// Missing a message ends the membership: the stream yields everything before the gap, then
+/// [`Overflowed`](crate::ErrorKind::Overflowed), and ends. Join again, and copy the state from another
+/// member. The causes are:
 ///
-/// - Events are taken from the daemon whether or not a task reads them. More may come than
-///   [`event_capacity`](crate::Builder::event_capacity) or [`event_bytes`](crate::Builder::event_bytes)
-///   allow to wait.
-/// - A message in parts may be longer than [`max_message`](crate::Builder::max_message), or more of
-///   them may go on at a time than [`max_assemblies`](crate::Builder::max_assemblies) and
-///   [`max_assembly_bytes`](crate::Builder::max_assembly_bytes) allow, or its parts do not fit
-///   together. Messages that their senders have given up do not count.
+/// - The event queue, which fills whether or not it is read, exceeds
+///   [`event_capacity`](crate::Builder::event_capacity) or [`event_bytes`](crate::Builder::event_bytes).
+/// - A fragmented message is inconsistent, or exceeds [`max_message`](crate::Builder::max_message),
+///   [`max_assemblies`](crate::Builder::max_assemblies) or
+///   [`max_assembly_bytes`](crate::Builder::max_assembly_bytes). Cancelled messages do not count.
 ///
 /// A fragmented message that began before this member joined does not end the membership. It is
 /// reported as [`Event::Missed`].
@@ -92,13 +89,13 @@ impl Events {
         }
     }
 
-    /// Waits for the next event; `None` if there are no more.
+    /// Receives the next event, or `None` once the stream has ended.
     ///
     /// Like `next` of a [`Stream`], without the need for another crate.
     ///
     /// # Errors
     ///
-    /// Once, before the end: see [`Events`].
+    /// Yields at most one error, then `None`. See [`Events`].
     ///
     /// # Cancel safety
     ///
@@ -108,13 +105,13 @@ impl Events {
         poll_fn(|cx| self.poll_event(cx)).await
     }
 
-    /// Returns the next event if there is one already; `None` if not.
+    /// Receives the next event without waiting, or `None` if there is none.
     ///
     /// It polls the connection itself, so it works whether or not the runtime runs.
     ///
     /// # Errors
     ///
-    /// Once, before the end: see [`Events`].
+    /// Yields at most one error, then `None`. See [`Events`].
     #[doc(alias = "CS_DISPATCH_ONE_NONBLOCKING")]
     pub fn try_next(&mut self) -> Result<Option<Event>, Error> {
         if let Some(reader) = self.reader.as_ref().filter(|_| self.keep_alive) {
@@ -144,7 +141,7 @@ impl Events {
     ///
     /// # Errors
     ///
-    /// If the process has run out of descriptors.
+    /// Fails if the descriptor limit is reached.
     #[doc(alias = "cpg_fd_get")]
     pub fn event_fd(&self) -> io::Result<EventFd> {
         self.client.event_fd()
