@@ -30,6 +30,11 @@ fn views_agree_make_progress_and_name_only_the_guilty() {
 }
 
 #[test]
+fn a_member_that_stops_within_its_state_is_named() {
+    assert!((0..30).filter(|seed| with_seed(*seed, log::stop_within_state)).count() > 5);
+}
+
+#[test]
 fn the_store_is_linearizable_and_its_replicas_end_equal() {
     let served: usize = seeds().map(|seed| with_seed(seed, |seed| store::run(seed, None))).sum();
     println!("{served} calls succeeded in {} schedules", seeds().end);

@@ -58,6 +58,8 @@ pub struct Protocol {
     silent: Vec<Address>,
     /// Those of the last [`Event::Stalled`], until there is progress.
     stalled: Vec<Address>,
+    /// Whether the stall timer has expired with no silent member to blame.
+    fruitless: bool,
     events: VecDeque<Event>,
 }
 
@@ -97,6 +99,7 @@ impl Protocol {
             stall: None,
             silent: Vec::new(),
             stalled: Vec::new(),
+            fruitless: false,
             events: VecDeque::new(),
         }
     }
@@ -286,8 +289,10 @@ impl Protocol {
             return;
         }
         let changed = self.membership.exclude(ghosts, self.us);
-        // The sender's proposal was ignored here while the members differed, so outbid it.
-        if changed || (self.view().is_none() && number >= self.id.number) {
+        // The sender's proposal was ignored here while the members differed, so outbid it. If they still
+        // differ, that would only make it object again.
+        let agrees = !ghosts.iter().any(|ghost| self.membership.live().contains(ghost));
+        if changed || (agrees && self.view().is_none() && number >= self.id.number) {
             self.changes += u64::from(changed);
             self.propose(number.max(self.id.number).saturating_add(1));
         }
@@ -299,6 +304,7 @@ impl Protocol {
         if progress != self.stall.map(|stall| stall.progress) {
             let due = now + MIN_STALL;
             self.stall = progress.map(|progress| Stall { progress, period: MIN_STALL, due });
+            self.fruitless = false;
             self.note_silent();
             // Acknowledging probes is no progress for one that owes a payload.
             let round = if let Phase::InView(round) = &self.phase { Some(round) } else { None };
@@ -314,6 +320,11 @@ impl Protocol {
         let silent = self.waiting_for().filter(|member| self.silent.contains(member));
         let ghosts = self.disputed.values().flatten().copied();
         let mut stalled: Vec<_> = silent.chain(ghosts.clone()).collect();
+        if stalled.is_empty() && self.fruitless {
+            // All answer, but these keep proposing other members.
+            stalled.extend(self.disputed.keys());
+        }
+        self.fruitless |= stalled.is_empty();
         stalled.sort_unstable();
         stalled.dedup();
         let is_local_ghost =
@@ -455,6 +466,45 @@ mod tests {
             }
         }
         panic!("no agreement after losing {lost:?}");
+    }
+
+    #[test]
+    fn daemons_that_disagree_about_a_live_member_cause_a_stall_and_no_flood() {
+        let nodes = [1, 2].map(NodeId::new);
+        let [a, b, c] = [(0, 1), (0, 2), (1, 3)].map(|(node, pid)| Address::new(nodes[node], pid));
+        let mut members =
+            [(a, &[a, b, c][..]), (b, &[a, b, c]), (c, &[a, c])].map(|(us, listed)| {
+                let mut member = Protocol::new(10, 10);
+                member.joined(us, false);
+                member.handle_event(crate::Event::Configuration(Configuration::new(listed)));
+                member
+                    .handle_event(crate::Event::Ring(TotemConfchg::new(RingId::default(), nodes)));
+                member
+            });
+        let (mut now, mut frames) = (Instant::now(), 0);
+        for _ in 0..3 {
+            loop {
+                let sent: Vec<_> = members
+                    .iter_mut()
+                    .filter_map(|it| Some((it.us, it.poll_transmit()?)))
+                    .collect();
+                if sent.is_empty() {
+                    break;
+                }
+                for (from, frame) in sent {
+                    frames += 1;
+                    assert!(frames < 100);
+                    let message = Message::new(from, frame, Delivered { view: 1, position: 0 });
+                    members
+                        .iter_mut()
+                        .for_each(|it| it.handle_event(crate::Event::Message(message.clone())));
+                }
+            }
+            let due = members.iter_mut().filter_map(|member| member.poll_timeout(now)).max();
+            now = due.unwrap();
+            members.iter_mut().for_each(|member| member.handle_timeout(now));
+        }
+        assert_eq!(members.each_ref().map(Protocol::stalled), [[c], [c], [b]]);
     }
 
     #[test]

@@ -36,6 +36,8 @@ struct World {
     views: BTreeMap<(ViewId, Vec<Address>), Record>,
     /// The members named in stalls since time last passed.
     named: Vec<Address>,
+    /// The last time at which each member had been stopped for a whole timeout.
+    guilty: BTreeMap<Address, Instant>,
     messages: u64,
     coverage: Coverage,
 }
@@ -151,13 +153,39 @@ fn start(bus: &mut Bus<Member>) {
 
 /// Without loss, whoever is named has been stopped for the whole timeout, or is dead.
 fn check_names(bus: &mut Bus<Member>, lossy: bool) {
-    for named in std::mem::take(&mut bus.world.named).into_iter().filter(|_| !lossy) {
-        let Some(process) = bus.processes.iter().find(|it| it.address == named) else { continue };
-        let is_guilty =
-            process.stopped.is_some_and(|since| bus.now - since >= Duration::from_secs(2));
-        assert!(is_guilty, "a stall names {named}, which is healthy");
-        bus.world.coverage.stalled = true;
+    for process in &bus.processes {
+        if process.stopped.is_some_and(|since| bus.now - since >= Duration::from_secs(2)) {
+            bus.world.guilty.insert(process.address, bus.now);
+        }
     }
+    for named in std::mem::take(&mut bus.world.named).into_iter().filter(|_| !lossy) {
+        let is_dead = bus.processes.iter().all(|process| process.address != named);
+        let is_guilty = bus.world.guilty.get(&named) == Some(&bus.now);
+        assert!(is_dead || is_guilty, "a stall names {named}, which is healthy");
+        bus.world.coverage.stalled |= is_guilty;
+    }
+}
+
+/// A member fills its window with a long state while its peer is slow, and is stopped. Returns whether
+/// that was in the middle of the state.
+///
+/// # Panics
+///
+/// If the peer neither gets the state nor names the member.
+pub fn stop_within_state(seed: u64) -> bool {
+    let mut bus = Bus::new(Rng::with_seed(seed), 2, World::default());
+    for (node, padding) in [(0, 0), (1, 3 << 20)] {
+        bus.start(node, Protocol::new(4 << 20, 1), Member { padding, ..Member::default() });
+    }
+    (0..bus.random.usize(..60)).for_each(|_| _ = bus.step());
+    bus.processes[0].stopped = Some(bus.now);
+    while bus.step() {}
+    bus.processes[1].stopped = Some(bus.now);
+    bus.wake(0).stopped = None;
+    bus.run_for(Duration::from_secs(10), |bus| check_names(bus, false));
+    let (peer, sender) = (&bus.processes[0], bus.processes[1].address);
+    assert!(peer.app.view.is_some() || peer.protocol.stalled() == [sender], "no stall is reported");
+    peer.app.view.is_none() && peer.protocol.view().is_some()
 }
 
 /// Runs one schedule.
@@ -179,8 +207,7 @@ pub fn run(seed: u64) -> Coverage {
         (0..bus.random.usize(..30)).for_each(|_| _ = bus.step());
         let (process, now) = (bus.random.usize(..bus.processes.len()), bus.now);
         let is_spare = bus.processes.len() > 2;
-        // A member that resumes late may act on a timeout before the others have reacted to the fault.
-        bus.world.named.clear();
+        check_names(&mut bus, lossy);
         match bus.random.u8(..10) {
             0 => bus.partition(None),
             1 if is_spare => bus.partition(Some(process)),
