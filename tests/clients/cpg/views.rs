@@ -15,6 +15,7 @@ use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
 use crate::cpg::lab::{Lab, Setup, THREE, simulate};
+use crate::cpg::support::CMember;
 
 async fn join(lab: &Lab, node: u32, adapt: impl FnOnce(Builder) -> Builder) -> Group {
     let builder = adapt(lab.views(node));
@@ -237,6 +238,50 @@ fn a_member_that_exits_while_a_ring_synchronizes_is_excluded() {
             assert!(!two.membership("g").await.unwrap().contains(&ghost));
         });
     }
+}
+
+/// The race cannot be forced, so this changes the ring until corosync has lost it.
+#[test]
+fn a_real_ghost_is_excluded_with_no_member_on_its_node() {
+    Setup { nodes: 4, ..THREE }.on_live(async |lab| {
+        let Lab::Live(_, cluster) = lab else { unreachable!() };
+        let mut all = Vec::new();
+        for node in [2, 3] {
+            all.push(Running::new(lab, join(lab, node, |b| b).await, ""));
+        }
+        let cpg = lab.cpg(2);
+        let two = lab.spawn(2, async move { cpg.connect().await }).await.unwrap().unwrap();
+        let rings = || cluster.node(1).stderr().matches("A new membership").count();
+        for attempt in 0..20 {
+            let start = |_| CMember::start(cluster.node(1).namespace(), "g", "hash");
+            let Some(mut extras) = (0..10).map(start).collect::<Option<Vec<_>>>() else { return };
+            // They take no part, so every view from now on is one without them.
+            for member in &mut all {
+                while !matches!(member.0.recv().await.unwrap(), Event::Stalled(by) if by.len() == 10) {}
+            }
+            let before = rings();
+            match attempt % 2 {
+                0 => cluster.node(4).signal(Signal::TERM),
+                _ => lab.start(4),
+            }
+            let since = std::time::Instant::now();
+            while rings() == before {
+                assert!(since.elapsed() < Duration::from_secs(60), "the ring does not change");
+            }
+            extras.iter_mut().for_each(|extra| extra.process.kill().unwrap());
+            for member in &mut all {
+                member.states(2).await;
+            }
+            let ghosts = two.membership("g").await.unwrap().len() - 2;
+            if ghosts > 0 {
+                return println!("{ghosts} ghosts at attempt {attempt}");
+            }
+            if attempt % 2 == 0 {
+                cluster.node(4).wait();
+            }
+        }
+        println!("SKIPPED: no process exited within a synchronization");
+    });
 }
 
 #[test]

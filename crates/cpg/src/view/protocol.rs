@@ -255,6 +255,10 @@ impl Protocol {
                 self.announce.clone_from(&ghosts);
             }
             self.disputed.insert(from, ghosts);
+            // Its sender has left the view, for a change that this member's daemon has not reported.
+            if self.view().is_some() && view.id > self.id {
+                self.propose(view.id.number);
+            }
             return;
         }
         self.disputed.remove(&from);

@@ -77,5 +77,5 @@ async fn old_and_new_members_work_in_one_group() {
         talk(&mut group).await;
         assert!(old.0.try_wait().unwrap().is_none());
     };
-    timeout(Duration::from_secs(120), Box::pin(scenario)).await.unwrap();
+    timeout(Duration::from_secs(60), Box::pin(scenario)).await.unwrap();
 }
