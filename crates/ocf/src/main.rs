@@ -24,6 +24,8 @@ mod operator;
 mod outcome;
 mod pacemaker;
 mod parameters;
+#[cfg(test)]
+mod released;
 mod remark;
 mod report;
 mod store;

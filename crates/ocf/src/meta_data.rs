@@ -158,4 +158,17 @@ mod tests {
         // `auto` still restarts wherever nothing else closes the node.
         assert_eq!(lost, ["demote default=restart"]);
     }
+
+    #[test]
+    fn so_do_those_of_the_next_release() {
+        for (flavour, released) in [
+            (Flavour::Confd, include_str!("released/232b1cbe/confd.xml")),
+            (Flavour::Nso, include_str!("released/232b1cbe/nso.xml")),
+        ] {
+            let (now, mut lost) = (facts(&meta_data(flavour)), facts(released));
+            assert!(lost.contains(&"durability default=normal".to_owned()));
+            lost.retain(|fact| !now.contains(fact));
+            assert_eq!(lost, [""; 0]);
+        }
+    }
 }

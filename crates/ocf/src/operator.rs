@@ -12,7 +12,7 @@ use crate::outcome::Code;
 use crate::store::{Store, Stored};
 use crate::supervisor::{NoAnswer, Request, SupervisorClient};
 
-const HELP: &str = "\
+pub(crate) const HELP: &str = "\
 ocf:quorate:confd, ConfD and NSO as a promotable resource of Pacemaker.
 
 Pacemaker calls it for its actions. By hand, as root on a cluster node:

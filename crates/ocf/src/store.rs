@@ -68,6 +68,11 @@ impl Store {
         Self(Path::new(ROOT).join(resource))
     }
 
+    #[cfg(test)]
+    pub(crate) fn at(directory: PathBuf) -> Self {
+        Self(directory)
+    }
+
     /// Takes over the state that belongs to this database, if the resource was renamed.
     pub(crate) fn inherit(&self, database: &Database) -> Result<(), Error> {
         let Some(root) = self.0.parent().filter(|_| !self.0.exists()) else { return Ok(()) };
