@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep};
 use crate::daemon::{Daemon, DaemonState, Mark, is_starting};
 use crate::database::Moment;
 use crate::environment::Environment;
-use crate::error::Error;
+use crate::error::{Error, NoAnswer};
 use crate::ledger::Names;
 use crate::log::Log;
 use crate::notification::Duty;
@@ -16,7 +16,7 @@ use crate::outcome::{Code, Outcome};
 use crate::pacemaker::Pacemaker;
 use crate::remark::{cluster_remark, remark};
 use crate::store::Store;
-use crate::supervisor::{NoAnswer, Request, SupervisorClient, topology};
+use crate::supervisor::{Request, SupervisorClient, topology};
 
 /// A supervisor that takes longer over what it answers at once is hung.
 const PING_LIMIT: Duration = Duration::from_secs(3);
@@ -175,7 +175,7 @@ impl Agent {
                 // A daemon that is copying has no role yet, but would get one.
                 DaemonState::NoRole if !self.has(Mark::Ordered) => return Ok(()),
                 state @ (DaemonState::Refusing(_) | DaemonState::Silent) => {
-                    return Err(Error::State(state));
+                    return Err(Error::State(state.to_string()));
                 }
                 _ => {}
             }
@@ -233,9 +233,9 @@ impl Agent {
             DaemonState::Primary(_) => Code::Promoted.into(),
             state if state.is_running() && is_active => Code::Success.into(),
             state @ DaemonState::Refusing(_) if self.daemon.parameters.rules.managed => {
-                Code::Failed.because(Error::State(state))
+                Code::Failed.because(Error::State(state.to_string()))
             }
-            state if is_active => Code::Failed.because(Error::State(state)),
+            state if is_active => Code::Failed.because(Error::State(state.to_string())),
             _ => Code::NotRunning.into(),
         }
     }

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use crate::notification::Notification;
 use crate::outcome::{Code, Outcome};
-use crate::parameters::boolean;
 
 /// The environment of an action.
 #[derive(Clone, Debug)]
@@ -50,7 +49,6 @@ impl Environment {
         let resource = instance.split(':').next().unwrap_or_default().to_owned();
         let meta = |name: &str| variable(&format!("OCF_RESKEY_CRM_meta_{name}"));
         let milliseconds = |name: &str| meta(name)?.trim().parse().ok().map(Duration::from_millis);
-        let run = variable("HA_RSCTMP").unwrap_or_else(|| "/run/resource-agents".to_owned());
         Ok(Self {
             node: meta("on_node").unwrap_or_else(host_name),
             timeout: milliseconds("timeout").unwrap_or(TIMEOUT),
@@ -58,10 +56,24 @@ impl Environment {
             is_notified: meta("notify")
                 .map_or_else(|| meta("clone_max").is_none(), |value| boolean(&value) == Some(true)),
             notification: Notification::read(&variable),
-            run_directory: PathBuf::from(run).join(format!("quorate-{resource}")),
+            run_directory: run_directory(&resource, &variable),
             log_file: variable("HA_LOGFILE").map(PathBuf::from),
             resource,
         })
+    }
+}
+
+pub(crate) fn run_directory(resource: &str, variable: impl Fn(&str) -> Option<String>) -> PathBuf {
+    let run = variable("HA_RSCTMP").unwrap_or_else(|| "/run/resource-agents".to_owned());
+    PathBuf::from(run).join(format!("quorate-{resource}"))
+}
+
+/// Reads a boolean as Pacemaker does.
+pub(crate) fn boolean(text: &str) -> Option<bool> {
+    match text.to_ascii_lowercase().as_str() {
+        "true" | "on" | "yes" | "y" | "1" => Some(true),
+        "false" | "off" | "no" | "n" | "0" => Some(false),
+        _ => None,
     }
 }
 

@@ -7,10 +7,6 @@ use std::time::Duration;
 
 use confd_ha::ErrorCode;
 
-use crate::daemon::DaemonState;
-use crate::ledger::Malformed;
-use crate::supervisor::NoAnswer;
-
 /// Each message includes its cause, since Pacemaker shows a single line.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
@@ -31,8 +27,8 @@ pub(crate) enum Error {
     Token(confd_ha::Error),
     #[error("the parameter token_file is not set: name the file with the HA token")]
     NoToken,
-    #[error(transparent)]
-    Ledger(#[from] Malformed),
+    #[error("the in-sync record {text:?} is malformed: {problem}")]
+    Ledger { text: String, problem: String },
     #[error("corosync: {0}")]
     Corosync(#[from] corosync_cmap::Error),
     #[error("corosync.conf gives no usable address for {0}: set the parameter ha_address")]
@@ -50,9 +46,19 @@ pub(crate) enum Error {
     #[error("NSO's rule-based HA is enabled too: run `high-availability disable` in ncs_cli")]
     RuleBasedHa,
     #[error("the daemon {0}")]
-    State(DaemonState),
+    State(String),
     #[error(transparent)]
     Supervisor(#[from] NoAnswer),
+}
+
+/// Why the supervisor has not answered a request.
+#[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
+pub(crate) enum NoAnswer {
+    /// There is no supervisor, or one of another version.
+    #[error("the supervisor is not running: see the log")]
+    Missing,
+    #[error("the supervisor did not finish in time: see the log")]
+    Late,
 }
 
 impl Error {

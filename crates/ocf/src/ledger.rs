@@ -6,6 +6,8 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
+use crate::error::Error;
+
 /// A set of node names.
 pub(crate) type Names = BTreeSet<String>;
 
@@ -28,14 +30,6 @@ pub(crate) struct Ledger {
     pub(crate) in_sync: Names,
     /// Identifies the bootstrap from which it descends. Older agents drop it, so it is not compared.
     origin: Option<u64>,
-}
-
-/// Why a text is not a ledger.
-#[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
-#[error("the in-sync record {text:?} is malformed: {problem}")]
-pub(crate) struct Malformed {
-    text: String,
-    problem: String,
 }
 
 impl Ledger {
@@ -147,11 +141,11 @@ impl fmt::Display for Ledger {
 }
 
 impl FromStr for Ledger {
-    type Err = Malformed;
+    type Err = Error;
 
-    fn from_str(text: &str) -> Result<Self, Malformed> {
+    fn from_str(text: &str) -> Result<Self, Error> {
         let malformed =
-            |problem: &str| Malformed { text: text.to_owned(), problem: problem.to_owned() };
+            |problem: &str| Error::Ledger { text: text.to_owned(), problem: problem.to_owned() };
         let mut words = text.split_whitespace();
         if words.next() != Some("v1") {
             return Err(malformed(
@@ -187,7 +181,7 @@ mod tests {
         assert_eq!(ledger.to_string(), text);
         let blessed = Ledger::forced(Some(&ledger), "n3", Duration::from_secs(9));
         assert_eq!(blessed.to_string(), "v1 epoch=9000000 seq=0 primary=- isr=n3");
-        assert_eq!(blessed.to_string().parse(), Ok(blessed));
+        assert_eq!(blessed.to_string().parse().ok(), Some(blessed));
     }
 
     #[test]

@@ -13,6 +13,7 @@ mod database;
 mod environment;
 mod error;
 mod files;
+mod firewall;
 mod flavour;
 mod installation;
 mod ledger;
@@ -24,6 +25,7 @@ mod operator;
 mod outcome;
 mod pacemaker;
 mod parameters;
+mod process;
 #[cfg(test)]
 mod released;
 mod remark;

@@ -6,11 +6,13 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use crate::daemon::{Mark, Marks, Ports, firewall};
-use crate::error::Error;
+use crate::daemon::{Mark, Marks};
+use crate::environment;
+use crate::error::{Error, NoAnswer};
+use crate::firewall::{self, Ports};
 use crate::outcome::Code;
 use crate::store::{Store, Stored};
-use crate::supervisor::{NoAnswer, Request, SupervisorClient};
+use crate::supervisor::{Request, SupervisorClient};
 
 pub(crate) const HELP: &str = "\
 ocf:quorate:confd, ConfD and NSO as a promotable resource of Pacemaker.
@@ -100,8 +102,7 @@ fn is_started(resource: &str) -> bool {
 }
 
 fn run_directory(resource: &str) -> PathBuf {
-    let run = env::var("HA_RSCTMP").unwrap_or_else(|_| "/run/resource-agents".to_owned());
-    PathBuf::from(run).join(format!("quorate-{resource}"))
+    environment::run_directory(resource, |name| env::var(name).ok())
 }
 
 fn exit(result: Result<(), impl Display>) -> ExitCode {

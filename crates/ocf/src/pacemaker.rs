@@ -6,10 +6,9 @@ use std::time::Duration;
 use roxmltree::{Document, Node};
 
 use crate::command;
-use crate::environment::Environment;
+use crate::environment::{Environment, boolean};
 use crate::error::Error;
 use crate::ledger::{Ledger, Names};
-use crate::parameters::boolean;
 use crate::report::Report;
 
 /// A tool that takes longer is waiting for a cluster that does not answer.

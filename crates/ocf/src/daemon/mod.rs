@@ -1,11 +1,9 @@
 //! The ConfD or NSO daemon: its process, its start phases and its northbound access.
 
-pub(crate) mod firewall;
 mod launcher;
 mod marks;
 mod orders;
 mod probe;
-mod process;
 mod state;
 
 use std::io::ErrorKind::{AddrNotAvailable, ConnectionRefused, InvalidInput, NotFound};
@@ -20,18 +18,17 @@ use tokio::net::{TcpStream, UnixStream};
 use tokio::process::Command;
 use tokio::time::{Instant, sleep, timeout};
 
-pub(crate) use self::firewall::Ports;
 pub(crate) use self::marks::{Mark, Marks};
 pub(crate) use self::orders::{Orders, token};
 pub(crate) use self::probe::stalled_peers;
-pub(crate) use self::process::Process;
 pub(crate) use self::state::DaemonState;
 use crate::environment::Environment;
 use crate::error::Error;
 use crate::flavour::Flavour;
 use crate::installation::Endpoint;
 use crate::parameters::{Parameters, Words, WrongValues};
-use crate::{command, files};
+use crate::process::Process;
+use crate::{command, files, firewall};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 

@@ -68,7 +68,7 @@ impl Configuration {
     }
 
     pub(crate) fn flag(&self, path: &str) -> Option<bool> {
-        crate::parameters::boolean(self.get(path)?)
+        crate::environment::boolean(self.get(path)?)
     }
 
     /// The HA tick timeout, if it is known. Zero disables ticks.

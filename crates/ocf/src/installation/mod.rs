@@ -12,11 +12,11 @@ use serde::{Deserialize, Serialize};
 
 use self::configuration::{Configuration, fragments};
 pub(crate) use self::variables::Variables;
-use crate::daemon::Process;
 use crate::database::{Database, Usage};
 use crate::error::Error;
 use crate::files;
 use crate::flavour::Flavour;
+use crate::process::Process;
 
 /// Where the daemon takes IPC connections.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]

@@ -8,7 +8,8 @@ use std::str::FromStr;
 use std::time::Duration;
 
 pub(crate) use self::table::{Content, Definition, PARAMETERS};
-use crate::daemon::Ports;
+use crate::environment::boolean;
+use crate::firewall::Ports;
 use crate::flavour::Flavour;
 use crate::installation::Installation;
 use crate::outcome::{Code, Outcome};
@@ -249,15 +250,6 @@ fn definition(name: &str) -> &'static Definition {
 
 fn wrong(name: &str, problem: impl Display) -> Outcome {
     Code::Configured.because(format_args!("the parameter {name} {problem}"))
-}
-
-/// Reads a boolean as Pacemaker does.
-pub(crate) fn boolean(text: &str) -> Option<bool> {
-    match text.to_ascii_lowercase().as_str() {
-        "true" | "on" | "yes" | "y" | "1" => Some(true),
-        "false" | "off" | "no" | "n" | "0" => Some(false),
-        _ => None,
-    }
 }
 
 #[cfg(test)]

@@ -10,11 +10,12 @@ use quorate_fixtures::confd::FakeConfd;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::daemon::{Daemon, Mark, Process};
+use crate::daemon::{Daemon, Mark};
 use crate::database::{Database, Moment};
 use crate::environment::Environment;
 use crate::flavour::Flavour;
 use crate::parameters::{Parameters, WrongValues};
+use crate::process::Process;
 use crate::report::{Report, Role};
 use crate::store::Store;
 

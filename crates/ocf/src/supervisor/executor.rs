@@ -6,11 +6,11 @@ use confd_ha::Node;
 use tokio::task::spawn_blocking;
 
 use super::protocol::{Output, Task};
-use crate::daemon::firewall::OwnedTable;
 use crate::daemon::{Daemon, DaemonState, stalled_peers};
 use crate::database::Moment;
 use crate::environment::Environment;
 use crate::error::Error;
+use crate::firewall::OwnedTable;
 use crate::ledger::Names;
 use crate::pacemaker::Pacemaker;
 use crate::store::Store;

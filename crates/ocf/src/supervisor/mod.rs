@@ -19,5 +19,5 @@ mod view;
 
 pub(crate) use self::driver::run;
 pub(crate) use self::protocol::Request;
-pub(crate) use self::rpc::{NoAnswer, SupervisorClient};
+pub(crate) use self::rpc::SupervisorClient;
 pub(crate) use self::sources::topology;

@@ -19,8 +19,7 @@ use crate::store::Stored;
 pub(super) enum Event {
     /// The deadline of `poll_timeout` has passed.
     Timeout,
-    /// The subscription to the daemon's events has begun or ended.
-    Subscribed(bool),
+    Subscription(Subscription),
     Heartbeat,
     Ha(HaEvent),
     /// `None` while corosync does not answer.
@@ -34,6 +33,14 @@ pub(super) enum Event {
     Cancelled(RequestId),
     /// The task on this lane has ended.
     Finished(Lane, Result<Output, Error>),
+}
+
+/// The subscription to the daemon's events.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub(super) enum Subscription {
+    #[default]
+    Absent,
+    Active,
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -165,6 +172,11 @@ impl Task {
 
     pub(super) fn name(&self) -> &'static str {
         self.describe().1
+    }
+
+    /// What operators are told if it fails.
+    pub(super) fn failure(&self, error: &Error) -> String {
+        format!("cannot {}: {error}", self.name())
     }
 
     fn describe(&self) -> (Lane, &'static str) {

@@ -14,10 +14,10 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 
 use super::protocol::{Request, RequestId};
-use crate::daemon::Process;
-use crate::error::Error;
+use crate::error::{Error, NoAnswer};
 use crate::flavour::Flavour;
 use crate::outcome::{Code, Outcome};
+use crate::process::Process;
 
 /// The first word of a request. An action replaces a supervisor of another version.
 const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), "+2");
@@ -33,15 +33,6 @@ const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 #[derive(Clone, Debug)]
 pub(crate) struct SupervisorClient {
     socket: PathBuf,
-}
-
-#[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
-pub(crate) enum NoAnswer {
-    /// There is no supervisor, or one of another version.
-    #[error("the supervisor is not running: see the log")]
-    Missing,
-    #[error("the supervisor did not finish in time: see the log")]
-    Late,
 }
 
 impl SupervisorClient {

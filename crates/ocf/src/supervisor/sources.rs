@@ -9,7 +9,7 @@ use tokio::sync::mpsc::Sender;
 use tokio::sync::watch::Receiver;
 use tokio::time::{sleep, timeout};
 
-use super::protocol::{Event, Quorum, Topology};
+use super::protocol::{Event, Quorum, Subscription, Topology};
 use crate::daemon::Orders;
 use crate::error::Error;
 use crate::log::Log;
@@ -42,7 +42,7 @@ impl Sources {
     pub(super) async fn daemon(self, orders: Orders) {
         loop {
             if let Ok(mut events) = orders.events().await {
-                self.send(Event::Subscribed(true)).await;
+                self.send(Event::Subscription(Subscription::Active)).await;
                 while let Some(event) = events.next().await {
                     match event {
                         Ok(confd_ha::Event::Ha { event, .. }) => self.send(Event::Ha(event)).await,
@@ -50,7 +50,7 @@ impl Sources {
                         _ => {}
                     }
                 }
-                self.send(Event::Subscribed(false)).await;
+                self.send(Event::Subscription(Subscription::Absent)).await;
             }
             sleep(DAEMON_BACKOFF).await;
         }

@@ -44,8 +44,8 @@ pub(super) enum Timer {
     Handover,
     /// A secondary that is stopped waits for its removal from the in-sync set.
     Removal,
-    /// The resource is being stopped: the node does not follow a primary.
-    Leaving,
+    /// A `stop` that has begun is expected to end this process.
+    Stop,
     /// A demoted daemon is not started, since a `stop` often follows.
     Relaunch,
     /// A restarted primary lets a secondary that kept running go first.
@@ -72,7 +72,7 @@ impl Timer {
             Self::Heartbeat | Self::Monitor | Self::JoinWait | Self::Promotion => 5,
             Self::Takeover | Self::Handover | Self::Unlisted => 5,
             Self::Redundancy => 8,
-            Self::Leaving => 10,
+            Self::Stop => 10,
             Self::Defer => 15,
             Self::Merging => 20,
             Self::ReadCib => 30,

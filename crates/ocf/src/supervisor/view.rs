@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use confd_ha::ErrorCode;
 use corosync_cpg::Address;
 
-use super::protocol::{Lane, Quorum, Topology};
-use super::timers::{Timer, Timers};
+use super::protocol::{Lane, Quorum, Subscription, Topology};
+use super::timers::Timers;
 use crate::daemon::{DaemonState, Mark};
 use crate::ledger::{Ledger, Names};
 use crate::pacemaker::{ClusterStatus, Score};
@@ -27,14 +27,11 @@ pub(super) struct View {
     pub(super) acknowledged: Option<Ledger>,
     pub(super) position: Position,
     pub(super) daemon: DaemonState,
-    /// The database's identity was checked since the daemon last started or ended.
-    pub(super) checked: bool,
-    /// The gate is known to be closed.
-    pub(super) blocked: bool,
-    /// The supervisor has ended a healthy daemon in order to start it again.
-    pub(super) restarting: bool,
-    /// A demotion is in progress.
-    pub(super) yielding: bool,
+    pub(super) process: Process,
+    pub(super) subscription: Subscription,
+    pub(super) check: Check,
+    pub(super) northbound: Northbound,
+    pub(super) transition: Transition,
     pub(super) primary: Primary,
     pub(super) secondary: Secondary,
     pub(super) cluster: Cluster,
@@ -42,6 +39,47 @@ pub(super) struct View {
     pub(super) score: Option<Score>,
     /// The error of each lane whose last task failed.
     pub(super) errors: BTreeMap<Lane, String>,
+}
+
+/// What has become of the daemon's process.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub(super) enum Process {
+    #[default]
+    Steady,
+    /// The supervisor has ended a healthy daemon in order to start it again.
+    Restarting,
+    /// It has just been started for another reason, so its database may have gone back.
+    Restarted,
+}
+
+/// The check of the database's identity. One is due whenever the daemon starts or ends.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub(super) enum Check {
+    #[default]
+    Due,
+    Begun,
+    Done,
+}
+
+/// What is known of the gate.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub(super) enum Northbound {
+    #[default]
+    MaybeOpen,
+    Closed,
+}
+
+/// The change that Pacemaker is making on this node.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub(super) enum Transition {
+    #[default]
+    None,
+    Promoting,
+    /// The promotion has begun this epoch.
+    Claimed(u64),
+    Demoting,
+    /// The resource is being stopped: the node does not follow a primary.
+    Leaving,
 }
 
 /// State that exists while this node leads.
@@ -65,14 +103,23 @@ pub(super) struct Secondary {
 /// The daemon's connection to a primary.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(super) enum Link {
+    /// As an earlier supervisor or an operator has left it. The first poll tells.
     #[default]
+    Inherited,
     Idle,
     /// The daemon is connecting or copying the database. A second order would restart the copy.
-    Ordered { join: Join, was_outdated: bool },
+    Ordered {
+        join: Join,
+        was_outdated: bool,
+    },
     /// A copy may be running, and its result will not be reported.
     Unknown,
     /// `epoch` is 0 until the primary is known to be the one that the ledger names.
-    Following { primary: String, epoch: u64, handover: bool },
+    Following {
+        primary: String,
+        epoch: u64,
+        handover: bool,
+    },
 }
 
 /// A request to follow the primary of an epoch.
@@ -206,7 +253,7 @@ impl View {
     /// Whether clients may be able to write to the daemon.
     pub(super) fn is_reachable(&self) -> bool {
         let listens = !self.rules.managed || self.has(Mark::Opening) || self.has(Mark::Phase2);
-        listens && !self.blocked
+        listens && !self.is_blocked()
     }
 
     /// Whether the node is as closed as its settings allow.
@@ -219,7 +266,31 @@ impl View {
     }
 
     pub(super) fn is_leaving(&self) -> bool {
-        self.timers.is_running(Timer::Leaving)
+        self.transition == Transition::Leaving
+    }
+
+    pub(super) fn is_promoting(&self) -> bool {
+        matches!(self.transition, Transition::Promoting | Transition::Claimed(_))
+    }
+
+    pub(super) fn is_yielding(&self) -> bool {
+        self.transition == Transition::Demoting
+    }
+
+    pub(super) fn is_restarting(&self) -> bool {
+        self.process == Process::Restarting
+    }
+
+    pub(super) fn is_checked(&self) -> bool {
+        self.check == Check::Done
+    }
+
+    pub(super) fn is_blocked(&self) -> bool {
+        self.northbound == Northbound::Closed
+    }
+
+    pub(super) fn is_subscribed(&self) -> bool {
+        self.subscription == Subscription::Active
     }
 
     /// How far this node has followed the primary.
@@ -249,13 +320,13 @@ impl View {
             outdated: self.state.outdated,
             learner: self.state.learner,
             current: self.has(Mark::Current),
-            ready: (self.daemon.is_running() || self.restarting) && !self.is_leaving(),
+            ready: (self.daemon.is_running() || self.is_restarting()) && !self.is_leaving(),
             refused: failure.is_some(),
             closed: self.is_closed() || self.rules.stays_open,
             followed: self.followed(),
             ticket: join.as_ref().map(|join| join.ticket),
             copying: matches!(link, Link::Ordered { .. }),
-            yielding: self.yielding && self.is_closed(),
+            yielding: self.is_yielding() && self.is_closed(),
             connected: self.daemon.secondaries().cloned().collect(),
             admitted: self.primary.admitted.clone(),
         };

@@ -24,7 +24,7 @@ pub(in crate::supervisor) fn monitor(view: &View) -> Outcome {
     let is_mute = view.daemon.is_running() && view.timers.has_expired(Timer::Heartbeat);
     let local = error.or_else(|| is_mute.then(|| "the daemon sends no events".to_owned()));
     match &view.daemon {
-        _ if view.has(Mark::Starting) || view.restarting => Code::Success.into(),
+        _ if view.has(Mark::Starting) || view.is_restarting() => Code::Success.into(),
         DaemonState::Primary(_) if view.is_stray() => Code::FailedPromoted.because(format_args!(
             "the daemon is primary, but {}. To keep its data, run quorate-confd-ocf force-primary",
             promotion::may_lead(view).map_or_else(|why| why.to_string(), |()| "unconfirmed".into()),
@@ -42,11 +42,11 @@ pub(in crate::supervisor) fn monitor(view: &View) -> Outcome {
 /// A failure that only Pacemaker can recover from.
 pub(in crate::supervisor) fn failure(view: &View) -> Option<Outcome> {
     // A node that cannot store the ledger would block every change of it.
-    let is_disk_needed = view.rules.strict || (view.has(Mark::Starting) && !view.checked);
+    let is_disk_needed = view.rules.strict || (view.has(Mark::Starting) && !view.is_checked());
     if let Some(error) = view.errors.get(&Lane::Disk).filter(|_| is_disk_needed) {
         return Some(failed(view).because(error));
     }
-    if !view.daemon.has_failed() || view.has(Mark::Starting) || view.restarting {
+    if !view.daemon.has_failed() || view.has(Mark::Starting) || view.is_restarting() {
         return None;
     }
     Some(match (&view.daemon, view.errors.get(&Lane::Process)) {
@@ -159,9 +159,11 @@ pub(in crate::supervisor) fn is_settled(view: &View) -> bool {
             !is_copying(view, leader) && (is_stuck || is_refused)
         }
     };
-    let is_opening = northbound::access(view, false) == Access::Open && !view.is_open();
+    let is_opening = northbound::access(view) == Access::Open && !view.is_open();
     // What has failed is retried, and the monitor reports it.
-    has_role && view.checked && ((!is_opening && is_score_set(view)) || !view.errors.is_empty())
+    has_role
+        && view.is_checked()
+        && ((!is_opening && is_score_set(view)) || !view.errors.is_empty())
 }
 
 pub(in crate::supervisor) fn is_score_set(view: &View) -> bool {

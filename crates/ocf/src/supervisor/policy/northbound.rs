@@ -15,13 +15,13 @@ pub(in crate::supervisor) enum Access {
     Unchanged,
 }
 
-/// What northbound access should be. `promoting` is whether a promotion is requested.
-pub(in crate::supervisor) fn access(view: &View, promoting: bool) -> Access {
+/// What northbound access should be.
+pub(in crate::supervisor) fn access(view: &View) -> Access {
     let access = match &view.daemon {
         DaemonState::Unknown => Access::Unchanged,
-        DaemonState::Primary(_) if view.yielding => return Access::Closed,
+        DaemonState::Primary(_) if view.is_yielding() => return Access::Closed,
         DaemonState::Primary(_) if view.is_leader() => of_leader(view),
-        DaemonState::Secondary(_) => of_secondary(view, promoting),
+        DaemonState::Secondary(_) => of_secondary(view),
         // A daemon without a role takes writes, which are lost once it follows a primary.
         _ => Access::Closed,
     };
@@ -36,7 +36,7 @@ fn of_leader(view: &View) -> Access {
         && primary::secondaries_in_sync(view) < view.rules.min_in_sync;
     if !has_quorum || !knows_successors || lacks_copies || primary::is_exposed(view) {
         Access::Closed
-    } else if view.cluster.is_quorate() && view.checked && primary::is_up_to_date(view) {
+    } else if view.cluster.is_quorate() && view.is_checked() && primary::is_up_to_date(view) {
         Access::Open
     } else {
         Access::Unchanged
@@ -44,7 +44,7 @@ fn of_leader(view: &View) -> Access {
 }
 
 /// A secondary is open for reads, and closes when it can tell that it is about to lose its role.
-fn of_secondary(view: &View, promoting: bool) -> Access {
+fn of_secondary(view: &View) -> Access {
     let Link::Following { primary, handover, .. } = &view.secondary.link else {
         let is_ordered = matches!(view.secondary.link, Link::Ordered { .. });
         return if is_ordered { Access::Unchanged } else { Access::Closed };
@@ -52,7 +52,7 @@ fn of_secondary(view: &View, promoting: bool) -> Access {
     if view.rules.strict || *handover || secondary::must_disconnect(view) {
         return Access::Closed;
     }
-    let is_ending = promoting
+    let is_ending = view.is_promoting()
         || view.is_leaving()
         || view.cluster.quorum.is_some_and(|quorum| !quorum.quorate)
         || view.cluster.stopped.contains(primary)

@@ -9,14 +9,14 @@ use crate::supervisor::view::View;
 pub(in crate::supervisor) fn in_sync_set(view: &View, ledger: &Ledger) -> Option<Names> {
     let is_new = view.timers.is_running(Timer::JoinWait);
     // A primary that was never open has taken no write that the others lack.
-    if is_new && view.yielding {
+    if is_new && view.is_yielding() {
         return Some(ledger.in_sync.clone());
     }
     let is_in_sync = |node: &&String| {
         let is_listed = ledger.in_sync.contains(*node);
         match view.cluster.peer(node) {
             // Secondaries restart to close, after the last write.
-            _ if view.yielding => is_listed,
+            _ if view.is_yielding() => is_listed,
             _ if view.cluster.is_stalled(node) => false,
             // Only a report that has seen the node's removal can undo it.
             Some(peer) => {
@@ -68,7 +68,7 @@ pub(super) fn secondaries_in_sync(view: &View) -> usize {
 
 /// A secondary that commits should stop waiting for. Its removal is committed.
 pub(in crate::supervisor) fn secondary_to_disconnect(view: &View) -> Option<&String> {
-    view.primary.committed.as_ref().filter(|_| view.cluster.is_quorate() && !view.yielding)?;
+    view.primary.committed.as_ref().filter(|_| view.cluster.is_quorate() && !view.is_yielding())?;
     let is_dead = |node: &&String| match view.cluster.peer(node) {
         _ if view.cluster.is_stalled(node) => true,
         None => view.cluster.is_stopped(node),

@@ -6,7 +6,7 @@ use crate::ledger::Ledger;
 use crate::pacemaker::Score;
 use crate::report::{Report, Role};
 use crate::supervisor::timers::Timer;
-use crate::supervisor::view::View;
+use crate::supervisor::view::{Process, View};
 
 /// Why this node must not be promoted.
 #[derive(Debug, thiserror::Error)]
@@ -80,8 +80,8 @@ fn rank<'a>(view: &'a View, ledger: &'a Ledger) -> Result<(), Refusal<'a>> {
     });
     if view.is_named() {
         // The last primary has every write, unless its database went back when it restarted.
-        let restarted = !view.daemon.is_running() || view.timers.is_running(Timer::Defer);
-        let better = ahead.find(|peer| restarted && !view.restarting && kept_running(peer));
+        let restarted = !view.daemon.is_running() || view.process == Process::Restarted;
+        let better = ahead.find(|peer| restarted && !view.is_restarting() && kept_running(peer));
         return better.map_or(Ok(()), |peer| Err(Refusal::Restarted(&peer.node)));
     }
     // A failover does not wait for a failed primary, provided that this node has followed it.
@@ -130,10 +130,10 @@ pub(in crate::supervisor) fn score(view: &View) -> Option<Score> {
     if view.is_leader() {
         return Some(Score::InSync);
     }
-    if (view.daemon.has_failed() || view.has(Mark::Starting)) && !view.restarting {
+    if (view.daemon.has_failed() || view.has(Mark::Starting)) && !view.is_restarting() {
         return Some(Score::Never);
     }
-    if !view.daemon.is_running() || !view.checked || view.timers.is_running(Timer::Takeover) {
+    if !view.daemon.is_running() || !view.is_checked() || view.timers.is_running(Timer::Takeover) {
         return None;
     }
     match has_best_data(view) {

@@ -16,7 +16,7 @@ pub(in crate::supervisor) fn leader_to_join(view: &View) -> Option<&Report> {
         _ => false,
     };
     let waits = view.state.diverged || view.is_leaving() || view.timers.is_running(Timer::Rejoin);
-    (is_free && view.checked && !waits).then_some(leader)
+    (is_free && view.is_checked() && !waits).then_some(leader)
 }
 
 /// Whether the leader does not know of a connection that this daemon believes it has. Without
@@ -27,7 +27,7 @@ pub(in crate::supervisor) fn is_unlisted(view: &View) -> bool {
         _ if it.connected.contains(&view.me) => false,
         Link::Ordered { join, .. } => it.admitted.get(&view.me) != Some(&join.ticket),
         Link::Following { primary, .. } => *primary == leader.node,
-        Link::Idle | Link::Unknown => false,
+        Link::Inherited | Link::Idle | Link::Unknown => false,
     })
 }
 
@@ -36,7 +36,7 @@ pub(in crate::supervisor) fn must_disconnect(view: &View) -> bool {
     let Some(ledger) = view.leader().and_then(|_| view.ledger()) else { return false };
     let is_dead = view.timers.has_expired(Timer::Unlisted) || !view.cluster.stalled.is_empty();
     match &view.secondary.link {
-        Link::Idle => false,
+        Link::Inherited | Link::Idle => false,
         Link::Unknown => true,
         Link::Ordered { join, .. } => is_dead || join.epoch != ledger.epoch,
         Link::Following { epoch, .. } => is_dead || (*epoch != ledger.epoch && is_unlisted(view)),

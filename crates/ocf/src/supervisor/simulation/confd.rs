@@ -8,7 +8,7 @@ use confd_ha::{ErrorCode, HaEvent, Node};
 use super::world::{Time, World, name};
 use crate::daemon::DaemonState;
 use crate::ledger::Names;
-use crate::supervisor::protocol::{Event, Output};
+use crate::supervisor::protocol::{Event, Output, Subscription};
 
 /// The ids of the writes in a database.
 pub(super) type Data = BTreeSet<u64>;
@@ -117,7 +117,7 @@ impl World {
     pub(super) fn kill_daemon(&mut self, node: usize) {
         self.hosts[node].daemon = None;
         if self.hosts[node].process.as_mut().is_some_and(|it| mem::take(&mut it.subscribed)) {
-            self.send(node, Event::Subscribed(false));
+            self.send(node, Event::Subscription(Subscription::Absent));
         }
         self.drop_connections(node, true);
     }

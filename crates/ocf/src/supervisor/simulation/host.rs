@@ -16,7 +16,9 @@ use crate::ledger::Ledger;
 use crate::outcome::Outcome;
 use crate::report::{Position, Report};
 use crate::store::Stored;
-use crate::supervisor::protocol::{Action, Event, Lane, Output, Quorum, Request, Task};
+use crate::supervisor::protocol::{
+    Action, Event, Lane, Output, Quorum, Request, Subscription, Task,
+};
 use crate::supervisor::state::Supervisor;
 
 #[derive(Default)]
@@ -137,7 +139,7 @@ impl World {
     /// Delivers an event from the daemon or from corosync, a little later.
     pub(super) fn send(&mut self, node: usize, event: Event) {
         let Some(process) = &mut self.hosts[node].process else { return };
-        let is_daemons = matches!(event, Event::Ha(_) | Event::Heartbeat | Event::Subscribed(_));
+        let is_daemons = matches!(event, Event::Ha(_) | Event::Heartbeat | Event::Subscription(_));
         let time = &mut process.delivered[usize::from(is_daemons)];
         *time = (self.now + self.rng.u64(1..15)).max(*time);
         let (time, pid) = (*time, process.pid);
@@ -308,7 +310,7 @@ impl World {
             let is_awake = process.backlog.is_none();
             if daemon.as_ref().is_some_and(|daemon| !daemon.is_frozen()) {
                 if is_awake && !mem::replace(&mut process.subscribed, true) {
-                    self.send(node, Event::Subscribed(true));
+                    self.send(node, Event::Subscription(Subscription::Active));
                 } else if process.subscribed && self.now % 1000 == 200 * node as u64 {
                     self.send(node, Event::Heartbeat);
                 }

@@ -29,12 +29,12 @@ pub(crate) struct Process {
 }
 
 impl Process {
-    pub(super) fn with_id(pid: i32) -> Result<Option<Self>, Error> {
+    pub(crate) fn with_id(pid: i32) -> Result<Option<Self>, Error> {
         Ok(stat(pid)?.map(|stat| Self { pid, started: stat.starttime }))
     }
 
     /// The one that listens on this TCP address. Of a host name, only the port counts.
-    pub(super) fn listening_at(address: &str) -> Result<Option<Self>, Error> {
+    pub(crate) fn listening_at(address: &str) -> Result<Option<Self>, Error> {
         let (host, port) = address.rsplit_once(':').unwrap_or_default();
         let (host, port) = (host.trim_matches(['[', ']']).parse().ok(), port.parse().unwrap_or(0));
         // The second table is missing where IPv6 is disabled.
@@ -69,7 +69,7 @@ impl Process {
     }
 
     /// One that has inherited this environment variable.
-    pub(super) fn with_variable(name: &str, value: &str) -> Result<Option<Self>, Error> {
+    pub(crate) fn with_variable(name: &str, value: &str) -> Result<Option<Self>, Error> {
         Self::find(|process| {
             process
                 .environ()
@@ -86,11 +86,11 @@ impl Process {
         Ok(stat(self.pid)?.filter(|stat| stat.starttime == self.started))
     }
 
-    pub(super) fn is_running(self) -> Result<bool, Error> {
+    pub(crate) fn is_running(self) -> Result<bool, Error> {
         Ok(self.stat()?.is_some())
     }
 
-    pub(super) fn is_stopped(self) -> bool {
+    pub(crate) fn is_stopped(self) -> bool {
         self.stat().is_ok_and(|stat| stat.is_some_and(|stat| stat.state == 'T'))
     }
 
@@ -120,7 +120,7 @@ impl Process {
     }
 
     /// Does nothing if the process has ended.
-    pub(super) fn signal(self, signal: Signal) -> Result<(), Error> {
+    pub(crate) fn signal(self, signal: Signal) -> Result<(), Error> {
         let Some(pid) = self.stat()?.and_then(|_| Pid::from_raw(self.pid)) else { return Ok(()) };
         match kill_process(pid, signal) {
             Ok(()) | Err(Errno::SRCH) => Ok(()),
@@ -129,13 +129,13 @@ impl Process {
     }
 
     /// Stops it, and waits until that has taken effect.
-    pub(super) async fn suspend(self) -> Result<(), Error> {
+    pub(crate) async fn suspend(self) -> Result<(), Error> {
         self.signal(Signal::STOP)?;
         self.wait_while(|stat| stat.state != 'T', KILL_LIMIT).await
     }
 
     /// Kills it, and waits for its end.
-    pub(super) async fn kill(self) -> Result<(), Error> {
+    pub(crate) async fn kill(self) -> Result<(), Error> {
         self.signal(Signal::KILL)?;
         self.ended(KILL_LIMIT).await
     }
@@ -151,7 +151,7 @@ impl Process {
         self.kill().await
     }
 
-    pub(super) async fn ended(self, limit: Duration) -> Result<(), Error> {
+    pub(crate) async fn ended(self, limit: Duration) -> Result<(), Error> {
         self.wait_while(|_| true, limit).await
     }
 

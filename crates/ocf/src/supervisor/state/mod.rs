@@ -1,0 +1,300 @@
+//! The supervisor's state machine.
+//!
+//! This module dispatches events and runs tasks. Each of the others keeps one part of the node as
+//! the policy wants it:
+//!
+//! | module | part | states |
+//! |---|---|---|
+//! | [`process`] | the daemon's process, and what is known of it | [`Process`], [`Polling`], [`Subscription`] |
+//! | [`gate`] | northbound access | [`Northbound`] |
+//! | [`leadership`] | the ledger, promotion and demotion | [`Transition`] |
+//! | [`replication`] | following a primary | [`Link`] |
+//! | [`storage`] | the stored state and the database's identity | [`Check`] |
+//! | [`pacemaker`] | the CIB, the promotion score, failures | [`Failure`] |
+//! | [`requests`] | answers to actions and operators | |
+//!
+//! [`Process`]: super::view::Process
+//! [`Subscription`]: super::protocol::Subscription
+//! [`Northbound`]: super::view::Northbound
+//! [`Transition`]: super::view::Transition
+//! [`Check`]: super::view::Check
+
+mod gate;
+mod leadership;
+mod pacemaker;
+mod process;
+mod replication;
+mod requests;
+mod storage;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
+
+use corosync_cpg::Address;
+
+use self::pacemaker::Failure;
+use self::process::Polling;
+use super::policy::health;
+use super::policy::northbound::{self, Access};
+use super::protocol::{Action, Event, Lane, Output, Request, RequestId, Task};
+use super::timers::{Now, Timer};
+use super::view::{Link, View};
+use crate::daemon::{DaemonState, Mark};
+use crate::error::Error;
+use crate::ledger::Ledger;
+use crate::parameters::Rules;
+use crate::report::{Position, Report, Role};
+use crate::store::Stored;
+
+/// The daemon sends a heartbeat every second, so a longer gap means that this process did not run.
+const STALL: Duration = Duration::from_millis(1500);
+
+/// Manages one daemon, without doing any I/O.
+///
+/// After each [`handle_event`](Self::handle_event), the driver drains
+/// [`poll_action`](Self::poll_action) and sleeps until [`poll_timeout`](Self::poll_timeout). Every
+/// action follows from the current state, so a supervisor can be killed and replaced at any point.
+#[derive(Debug, Default)]
+pub(super) struct Supervisor {
+    view: View,
+    wall: Duration,
+    actions: VecDeque<Action>,
+    in_flight: BTreeMap<Lane, Task>,
+    requests: BTreeMap<RequestId, Request>,
+    /// Operators' decisions, which are confirmed once they are on disk.
+    decided: BTreeSet<RequestId>,
+    on_disk: Stored,
+    published: Option<Report>,
+    last_ticket: u64,
+    polling: Polling,
+    failure: Failure,
+}
+
+impl Supervisor {
+    pub(super) fn new(
+        me: String,
+        rules: Rules,
+        stored: Stored,
+        marks: BTreeSet<Mark>,
+        position: Position,
+        now: Now,
+    ) -> Self {
+        let (state, acknowledged) = (stored.clone(), stored.ledger.clone());
+        let view = View { me, rules, marks, state, acknowledged, position, ..View::default() };
+        let mut this = Self { view, on_disk: stored, ..Self::default() };
+        this.view.timers.advance(now.monotonic);
+        this.view.timers.start(Timer::Startup);
+        if this.view.has(Mark::Ordered) {
+            this.view.secondary.link = Link::Unknown;
+        }
+        if this.view.has(Mark::Starting) {
+            this.view.daemon = DaemonState::Starting;
+            this.failure = Failure::AwaitsAction;
+        }
+        this.handle_event(Event::Timeout, now);
+        this
+    }
+
+    pub(super) fn poll_action(&mut self) -> Option<Action> {
+        self.actions.pop_front()
+    }
+
+    /// When to deliver [`Event::Timeout`], on the monotonic clock.
+    pub(super) fn poll_timeout(&self) -> Option<Duration> {
+        self.view.timers.next()
+    }
+
+    pub(super) fn handle_event(&mut self, event: Event, now: Now) {
+        self.wall = now.wall;
+        if self.view.timers.advance(now.monotonic) > STALL {
+            self.view.timers.start(Timer::Backlog);
+        }
+        match event {
+            Event::Timeout => {}
+            Event::Subscription(subscription) => self.on_subscription(subscription),
+            Event::Heartbeat => self.on_heartbeat(),
+            Event::Ha(event) => self.on_ha_event(event),
+            Event::Quorum(quorum) => {
+                if quorum.is_none() && self.view.cluster.quorum.is_some() {
+                    self.view.timers.stop(Timer::Startup);
+                }
+                self.view.cluster.quorum = quorum;
+                self.view.timers.start(Timer::Merging);
+            }
+            Event::Topology(topology) => {
+                let nodes = topology.nodes;
+                if self.view.cluster.topology.replace(topology).is_some_and(|it| it.nodes != nodes)
+                {
+                    self.view.cluster.stopped.clear();
+                    self.invalidate_cib();
+                }
+            }
+            Event::Members(members) => self.on_members(members),
+            Event::Report(member, report) => self.on_report(member, *report),
+            Event::Request(id, request) => self.on_request(id, request),
+            Event::Cancelled(id) => drop(self.requests.remove(&id)),
+            Event::Finished(lane, result) => self.on_finished(lane, result),
+        }
+        // An answer can change what is wanted.
+        self.reconcile();
+        while self.answer_one() {
+            self.reconcile();
+        }
+        self.publish();
+    }
+
+    fn on_members(&mut self, members: Option<Vec<Address>>) {
+        let mut before = self.view.cluster.members.take().unwrap_or_default();
+        self.view.cluster.members = members.map(|members| {
+            members.into_iter().map(|member| (member, before.remove(&member).flatten())).collect()
+        });
+        self.published = None;
+        self.view.timers.start(Timer::Merging);
+        self.view.timers.stop(Timer::Rejoin);
+        self.invalidate_cib();
+    }
+
+    fn on_report(&mut self, member: Address, report: Report) {
+        let view = &mut self.view;
+        let members = view.cluster.members.as_mut();
+        let Some(slot) = members.and_then(|members| members.get_mut(&member)) else { return };
+        let before = slot.replace(report.clone());
+        view.cluster.stopped.remove(&report.node);
+        if view.daemon.is_primary() {
+            // A secondary that has lost this primary may be the first sign that it hangs.
+            if before.as_ref().is_none_or(|before| before.role != report.role) {
+                self.request_poll();
+            }
+            // Agents that send no details take a repeated report for their admission.
+            if report.details.is_none() && report.role == Role::None {
+                self.published = None;
+            }
+        }
+        let view = &mut self.view;
+        if let Some(join) = view.secondary.join.as_mut().filter(|it| it.primary == report.node) {
+            join.admitted = !report.says(|it| it.admitted.get(&view.me) != Some(&join.ticket));
+        }
+        // An operator has just forced this node, by a command on the sender.
+        let is_news = before.is_some_and(|before| before.ledger != report.ledger);
+        let is_forced = |ledger: &Ledger| {
+            ledger.forces(&view.me) && view.ledger().is_none_or(|own| ledger > own)
+        };
+        if let Some(ledger) = report.ledger.filter(|ledger| is_news && is_forced(ledger)) {
+            self.assume_authority(ledger);
+        }
+    }
+
+    fn on_finished(&mut self, lane: Lane, result: Result<Output, Error>) {
+        let Some(task) = self.in_flight.remove(&lane) else { return };
+        match &result {
+            Ok(_) => drop(self.view.errors.remove(&lane)),
+            Err(error) => {
+                let text = task.failure(error);
+                self.log(format!("error: {text}"));
+                self.view.timers.start(Timer::Backoff(task.name()));
+                self.view.errors.insert(lane, text);
+            }
+        }
+        match (lane, result) {
+            (Lane::Northbound, result) => self.on_gate_task(&task, result.err()),
+            (Lane::Process, result) => self.on_process_task(&task, result.err()),
+            (Lane::HaSocket, Ok(output)) if task == Task::Poll => self.on_poll(output),
+            (Lane::HaSocket, result) => self.on_order(&task, result.err()),
+            (Lane::Disk, result) => self.on_disk_task(task, result.ok()),
+            (Lane::Cib | Lane::Attributes, result) => self.on_pacemaker_task(task, result.ok()),
+            (Lane::Probe, Ok(Output::Stalled(nodes))) => self.view.cluster.stalled = nodes,
+            (Lane::Probe, _) => {}
+        }
+    }
+
+    /// Starts whatever brings the node closer to what the policy wants.
+    fn reconcile(&mut self) {
+        self.update_transition();
+        self.update_process();
+        self.update_ledger();
+        self.take_over();
+        self.lead();
+        self.follow();
+        let lacks_redundancy = health::lacks_redundancy(&self.view);
+        self.view.timers.track(Timer::Redundancy, lacks_redundancy);
+
+        let access = northbound::access(&self.view);
+        self.drive_northbound(access);
+        self.drive_process();
+        // Any change of role or of secondaries waits for the node to close.
+        if self.is_status_fresh() && (access != Access::Closed || self.view.is_closed()) {
+            self.drive_role();
+        }
+        self.drive_queries();
+        self.drive_disk();
+        self.drive_cib();
+        self.drive_attributes();
+    }
+
+    fn publish(&mut self) {
+        let report = self.view.report().filter(|report| self.published.as_ref() != Some(report));
+        if let Some(report) = report {
+            self.published = Some(report.clone());
+            self.actions.push_back(Action::Publish(Box::new(report)));
+        }
+        // All daemons need the same token, however their agents read its file.
+        let cluster = &self.view.cluster;
+        let is_raw = cluster.peers().any(|peer| peer.ledger.is_some() && peer.details.is_none());
+        if cluster.has_heard_all() && is_raw != self.view.has(Mark::RawToken) {
+            self.mark(Mark::RawToken, is_raw);
+            self.invalidate_status();
+            self.drive_queries();
+        }
+    }
+
+    fn can_run(&self, task: &Task) -> bool {
+        !self.in_flight.contains_key(&task.lane())
+            && !self.view.timers.is_running(Timer::Backoff(task.name()))
+    }
+
+    /// Starts a task unless its lane is busy or it is in backoff.
+    fn try_run(&mut self, task: Task) -> bool {
+        let can_run = self.can_run(&task);
+        if can_run {
+            self.run(task);
+        }
+        can_run
+    }
+
+    fn run(&mut self, task: Task) {
+        let is_routine = match task {
+            Task::Poll | Task::Probe | Task::ReadCib { .. } => true,
+            Task::Close => self.view.is_blocked(),
+            Task::Open { .. } => self.view.has(Mark::Open),
+            _ => false,
+        };
+        if !is_routine {
+            self.log(task.to_string());
+        }
+        match task.lane() {
+            Lane::HaSocket => self.request_poll(),
+            Lane::Northbound => self.view.timers.start(Timer::Reapply),
+            _ => {}
+        }
+        self.in_flight.insert(task.lane(), task.clone());
+        self.actions.push_back(Action::Run(task));
+    }
+
+    fn cancel(&mut self, lane: Lane) {
+        if self.in_flight.remove(&lane).is_some() {
+            self.actions.push_back(Action::Cancel(lane));
+        }
+    }
+
+    fn mark(&mut self, mark: Mark, set: bool) {
+        let marks = &mut self.view.marks;
+        let is_change = if set { marks.insert(mark) } else { marks.remove(&mark) };
+        if is_change {
+            self.actions.push_back(Action::Mark(mark, set));
+        }
+    }
+
+    fn log(&mut self, text: String) {
+        self.actions.push_back(Action::Log(text));
+    }
+}
