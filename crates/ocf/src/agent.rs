@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use crate::daemon::{Daemon, DaemonState, Mark, is_starting};
+use crate::daemon::{Daemon, DaemonState, Mark, Note, is_starting};
 use crate::database::Moment;
 use crate::environment::Environment;
 use crate::error::{Error, NoAnswer};
@@ -13,13 +13,16 @@ use crate::ledger::Names;
 use crate::log::Log;
 use crate::notification::Duty;
 use crate::outcome::{Code, Outcome};
-use crate::pacemaker::Pacemaker;
-use crate::remark::{cluster_remark, remark};
+use crate::pacemaker::{self, Pacemaker};
+use crate::remark::{cluster_remark, firewall_remark, remark};
 use crate::store::Store;
 use crate::supervisor::{Request, SupervisorClient, topology};
 
 /// A supervisor that takes longer over what it answers at once is hung.
 const PING_LIMIT: Duration = Duration::from_secs(3);
+
+/// The supervisor answers a monitor within this time.
+const MONITOR_TIME: Duration = Duration::from_secs(6);
 
 /// How often a daemon that is starting or stopping is ordered to drop its role.
 const BACKOFF: Duration = Duration::from_millis(100);
@@ -115,12 +118,17 @@ impl Agent {
         self.supervisor.kill().await?;
         let parameters = &self.daemon.parameters;
         // What made a start fail must not get the node fenced: the agent has given no role yet.
+        // A daemon that does not answer may have one all the same.
         let is_untouched = !parameters.rules.managed
             && !self.has(Mark::Active)
-            && !matches!(self.poll().await, DaemonState::Primary(_) | DaemonState::Secondary(_));
+            && !matches!(
+                self.poll().await,
+                DaemonState::Primary(_) | DaemonState::Secondary(_) | DaemonState::Silent
+            );
         if !is_untouched {
             self.shut_down(self.remaining() * 2 / 3).await?;
         }
+        self.daemon.end_applications().await?;
 
         if self.has(Mark::Active) {
             if parameters.rules.managed {
@@ -195,12 +203,18 @@ impl Agent {
         if self.is_paused().await || !(self.has(Mark::Active) || self.adopt().await?) {
             return Ok(self.observe().await);
         }
+        self.revive().await?;
+        let grace = self.remaining().saturating_sub(MONITOR_TIME);
+        let _over = self.supervisor.ask(&Request::Grace, grace).await;
         let outcome = self.ask(&Request::Monitor, self.remaining()).await?;
         if self.has(Mark::Starting) {
             return Ok(outcome);
         }
         let parameters = &self.daemon.parameters;
         let mut remark = remark(&self.environment, parameters, &self.store);
+        if outcome.code.is_running() && remark.is_none() {
+            remark = firewall_remark(&self.environment.resource, &self.daemon).await;
+        }
         if outcome.code == Code::Promoted && remark.is_none() {
             let has_started =
                 self.has(Mark::Open) && self.has(Mark::Phase2) == parameters.rules.managed;
@@ -210,6 +224,7 @@ impl Agent {
                 false => cluster_remark(parameters).await,
             };
         }
+        self.daemon.marks.note(Note::Warning, remark.as_deref());
         Ok(outcome.with_remark(remark))
     }
 
@@ -217,6 +232,10 @@ impl Agent {
     async fn probe(&self) -> Outcome {
         if !self.has(Mark::Active) {
             self.warn(self.publish().await);
+            if self.store.load().is_ok_and(|stored| stored.ledger.is_some()) {
+                // A probe follows a restart of Pacemaker, after which the CIB may lack the report.
+                self.warn(pacemaker::refresh().await);
+            }
         }
         match self.supervisor.ask(&Request::Monitor, self.remaining() / 2).await {
             Ok(outcome) => outcome,
@@ -224,18 +243,19 @@ impl Agent {
         }
     }
 
-    /// The result of a monitor without a supervisor. A daemon that the agent has not started counts
-    /// only if it is or may be primary; `start` replaces any other.
+    /// The result of a monitor without a supervisor. With `mode=roles`, a daemon that the agent has
+    /// not taken over counts only if it is primary or does not answer.
     async fn observe(&self) -> Outcome {
         let is_active = self.has(Mark::Active);
         match self.poll().await {
             DaemonState::Gone => Code::NotRunning.into(),
             DaemonState::Primary(_) => Code::Promoted.into(),
             state if state.is_running() && is_active => Code::Success.into(),
-            state @ DaemonState::Refusing(_) if self.daemon.parameters.rules.managed => {
-                Code::Failed.because(Error::State(state.to_string()))
+            state if is_active || state == DaemonState::Silent => {
+                Code::Failed.because(format_args!("the daemon {state}"))
             }
-            state if is_active => Code::Failed.because(Error::State(state.to_string())),
+            state if self.daemon.parameters.rules.managed => Code::Failed
+                .because(format_args!("a daemon that the agent has not started {state}")),
             _ => Code::NotRunning.into(),
         }
     }
@@ -246,6 +266,7 @@ impl Agent {
         if is_primary {
             self.store.inherit(&self.daemon.parameters.installation.database)?;
             self.daemon.remember_settings()?;
+            self.warn(self.daemon.remember_process().await);
             self.daemon.marks.set(Mark::Opening)?;
             self.daemon.marks.set(Mark::Active)?;
         }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -17,6 +17,15 @@ const STAMP: &str = "quorate-identity";
 
 /// CDB's configuration data. Operators may delete the other files.
 const CONFIGURATION: &str = "A.cdb";
+
+/// The same in NSO's format `on-demand-v1`: a directory, whose size is that of all its files.
+const ON_DEMAND: &str = "A/";
+
+/// That format's directories, as earlier agents have recorded them without a size.
+const DIRECTORIES: [&str; 3] = ["A", "O", "S"];
+
+/// How many levels of [`ON_DEMAND`] are read.
+const DEPTH: usize = 8;
 
 /// Extensions of files that hold no data of the running database.
 const IGNORED: [&str; 6] = ["xml", "new", "tmp", "lock", "log", "bak"];
@@ -111,11 +120,14 @@ impl Usage {
         last: Option<Directory<'a>>,
     ) -> Option<Directory<'a>> {
         let named = configured.iter().chain(&self.directories).map(|path| Directory(path));
-        let journals = self.open_files.iter().filter(|(path, _)| path.ends_with(CONFIGURATION));
-        let parents = journals.filter_map(|(path, _)| path.parent()).map(Directory);
+        let data = self.open_files.iter().flat_map(|(path, _)| path.ancestors().take(2));
+        let data = data.filter(|path| path.ends_with(CONFIGURATION) || path.ends_with(ON_DEMAND));
+        let parents = data.filter_map(Path::parent).map(Directory);
         let is_open = |directory: &Directory<'_>| {
-            directory.files().into_iter().flatten().any(|(name, _)| {
-                let inode = Inode::of(&directory.0.join(name));
+            let data = directory.files().into_iter().flatten();
+            let leaves = data.filter_map(|(name, _)| leaves(&directory.0.join(name), DEPTH).ok());
+            leaves.flatten().any(|(path, _)| {
+                let inode = Inode::of(&path);
                 self.open_files.iter().any(|(_, open)| Some(*open) == inode)
             })
         };
@@ -152,7 +164,18 @@ impl Directory<'_> {
         let has_stamp = known.stamp.is_none_or(|(id, serial)| {
             found.is_some_and(|found| found.0 == id && found.1 >= serial)
         });
+        // A daemon that has run since the last check may have converted its database.
+        let is_converted_to = |name: &str| {
+            at != Moment::BeforeLaunch
+                && !known.files.contains_key(name)
+                && files.get(name).is_some_and(|size| *size > 0)
+        };
         let has_file = |(name, size): (&String, &u64)| match files.get(name) {
+            _ if name == CONFIGURATION && is_converted_to(ON_DEMAND) => true,
+            _ if name == ON_DEMAND && is_converted_to(CONFIGURATION) => true,
+            _ if DIRECTORIES.contains(&name.as_str()) => {
+                name != "A" || files.contains_key(ON_DEMAND) || is_converted_to(CONFIGURATION)
+            }
             Some(now) if known.stopped && is_down => now == size,
             Some(now) => *now > 0 || *size == 0,
             None => false,
@@ -198,7 +221,7 @@ impl Directory<'_> {
             let name = entry.file_name().to_string_lossy().into_owned();
             let extension = name.rsplit_once('.').map_or("", |(_, extension)| extension);
             let is_other = name.starts_with('.') || [STAMP, "lost+found"].contains(&name.as_str());
-            if is_other || IGNORED.contains(&extension) {
+            if is_other || DIRECTORIES.contains(&name.as_str()) || IGNORED.contains(&extension) {
                 continue;
             }
             match fs::metadata(entry.path()) {
@@ -210,9 +233,31 @@ impl Directory<'_> {
                 _ => None,
             };
         }
-        if files.contains_key(CONFIGURATION) {
+        let on_demand = self.0.join(ON_DEMAND);
+        if on_demand.is_dir() || files.contains_key(CONFIGURATION) {
             files.retain(|name, _| name == CONFIGURATION);
         }
+        if on_demand.is_dir() {
+            let leaves = leaves(&on_demand, DEPTH).map_err(Error::file(&on_demand))?;
+            let size = leaves.iter().map(|(_, size)| size).sum();
+            files.extend((size > 0).then(|| (ON_DEMAND.to_owned(), size)));
+        }
         Ok(files)
+    }
+}
+
+/// The files at or below a path, with their sizes. A running daemon removes some meanwhile.
+fn leaves(path: &Path, depth: usize) -> io::Result<Vec<(PathBuf, u64)>> {
+    let read = || match fs::metadata(path)? {
+        found if !found.is_dir() => Ok(vec![(path.to_owned(), found.len())]),
+        _ if depth == 0 => Ok(Vec::new()),
+        _ => {
+            let below = fs::read_dir(path)?.map(|entry| leaves(&entry?.path(), depth - 1));
+            below.collect::<io::Result<Vec<_>>>().map(|all| all.concat())
+        }
+    };
+    match read() {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
+        result => result,
     }
 }

@@ -5,13 +5,17 @@ use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
 use std::time::Duration;
 
-use confd_ha::ErrorCode;
+use confd_ha::{ErrorCode, ErrorKind};
 
 /// Each message includes its cause, since Pacemaker shows a single line.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     #[error("{}: {cause}", path.display())]
     File { path: PathBuf, cause: io::Error },
+    #[error("{} is damaged: run quorate-confd-ocf discard {resource}: {problem:.200}", path.display())]
+    Damaged { path: PathBuf, resource: String, problem: String },
+    #[error("{0}")]
+    Installation(String),
     #[error("{program} cannot be run: {cause}")]
     Spawn { program: String, cause: io::Error },
     #[error("{program} failed ({status}): {}", summary(output))]
@@ -33,6 +37,8 @@ pub(crate) enum Error {
     Corosync(#[from] corosync_cmap::Error),
     #[error("corosync.conf gives no usable address for {0}: set the parameter ha_address")]
     NoAddress(String),
+    #[error("ha_address {0} does not resolve to an address that other nodes can reach")]
+    BadAddress(String),
     #[error("cannot inspect processes: {0}")]
     Procfs(#[from] procfs::ProcError),
     #[error("cannot signal process {pid}: {cause}")]
@@ -65,6 +71,21 @@ impl Error {
     /// For `map_err`.
     pub(crate) fn file(path: &Path) -> impl FnOnce(io::Error) -> Self {
         move |cause| Self::File { path: path.to_owned(), cause }
+    }
+
+    pub(crate) fn is_timeout(&self) -> bool {
+        match self {
+            Self::Daemon(error) => error.kind() == ErrorKind::Timeout,
+            error => matches!(error, Self::Timeout { .. }),
+        }
+    }
+
+    /// Blames `name` for a command that was run through another program.
+    pub(crate) fn of_program(mut self, name: &str) -> Self {
+        if let Self::Exit { program, .. } | Self::Timeout { what: program, .. } = &mut self {
+            name.clone_into(program);
+        }
+        self
     }
 
     /// The daemon's error code, if it refused an order.

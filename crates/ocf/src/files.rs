@@ -5,6 +5,9 @@ use std::io::{self, ErrorKind, Read, Write};
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::Path;
 
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
 use crate::error::Error;
 
 /// The most that is read of any file.
@@ -52,6 +55,16 @@ pub(crate) fn replace(path: &Path, content: &[u8], mode: u32) -> Result<(), Erro
         File::open(directory)?.sync_all()
     };
     write().map_err(Error::file(path))
+}
+
+/// Replaces a file with a value in JSON.
+pub(crate) fn write_json(path: &Path, value: &impl Serialize) -> Result<(), Error> {
+    replace(path, serde_json::json!(value).to_string().as_bytes(), 0o644)
+}
+
+/// Returns `None` unless the file has such a value.
+pub(crate) fn read_json<T: DeserializeOwned>(path: &Path) -> Option<T> {
+    serde_json::from_str(&read(path).ok()??).ok()
 }
 
 /// The error for a file whose content is wrong.

@@ -14,6 +14,8 @@ use crate::error::Error;
 
 const LIMIT: Duration = Duration::from_secs(10);
 
+const LIST_LIMIT: Duration = Duration::from_secs(1);
+
 /// The ports of the northbound interfaces.
 #[derive(Clone, Debug)]
 pub(crate) struct Ports(Vec<(&'static str, RangeInclusive<u16>)>);
@@ -42,8 +44,8 @@ impl FromStr for Ports {
 }
 
 impl Ports {
-    pub(crate) fn has_tcp(&self, port: u16) -> bool {
-        self.0.iter().any(|(protocol, range)| *protocol == "tcp" && range.contains(&port))
+    pub(crate) fn has(&self, protocol: &str, port: u16) -> bool {
+        self.0.iter().any(|(other, range)| *other == protocol && range.contains(&port))
     }
 }
 
@@ -103,6 +105,14 @@ impl OwnedTable {
             let _ended = owner.kill().await;
         }
     }
+}
+
+/// Whether the kernel has the resource's [`OwnedTable`]. An older `nft` refuses it in silence.
+pub(crate) async fn has_owned_table(resource: &str) -> Result<bool, Error> {
+    let tables = command::run(command::new(&["nft", "list tables"]), LIST_LIMIT).await?;
+    let prefix = format!("{}_", table(resource));
+    let is_suffix = |it: &str| it.len() == 8 && u32::from_str_radix(it, 16).is_ok();
+    Ok(tables.lines().any(|line| line.trim().strip_prefix(&prefix).is_some_and(is_suffix)))
 }
 
 fn table(resource: &str) -> String {

@@ -39,6 +39,11 @@ impl Log {
         Self::to("/dev/log".into(), environment.log_file.clone(), environment.node.clone(), name)
     }
 
+    #[cfg(test)]
+    pub(crate) fn discarding() -> Self {
+        Self(sync_channel(0).0)
+    }
+
     fn to(syslog: PathBuf, file: Option<PathBuf>, node: String, name: String) -> Self {
         let (sender, entries) = sync_channel(BACKLOG);
         let socket = UnixDatagram::unbound().ok().filter(|it| it.set_nonblocking(true).is_ok());

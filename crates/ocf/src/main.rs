@@ -15,6 +15,7 @@ mod error;
 mod files;
 mod firewall;
 mod flavour;
+mod inspection;
 mod installation;
 mod ledger;
 mod log;
@@ -88,6 +89,10 @@ async fn act(flavour: Flavour, action: &str) -> Result<Outcome, Outcome> {
     let environment = Environment::read(variable)?;
     let parameters = Parameters::read(flavour, variable, wrong_values)?;
     let log = Log::open(&environment);
+    // At this level, the result must not depend on the node.
+    if action == "validate-all" && variable("OCF_CHECK_LEVEL").as_deref() == Some("0") {
+        return validate::consistency(&parameters).map(|()| Code::Success.into());
+    }
     // A daemon that runs goes on with the token it has, and the monitor tells.
     if matches!(action, "start" | "validate-all") {
         let token = daemon::token(&parameters).map_err(|error| match error {

@@ -2,16 +2,20 @@
 
 use std::env;
 use std::fmt::Display;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use crate::daemon::{Mark, Marks};
+use serde_json::{Map, Value};
+
+use crate::daemon::{Mark, Marks, Note};
 use crate::environment;
 use crate::error::{Error, NoAnswer};
 use crate::firewall::{self, Ports};
+use crate::flavour::Flavour;
+use crate::inspection::inspect;
 use crate::outcome::Code;
-use crate::store::{Store, Stored};
+use crate::store::Store;
 use crate::supervisor::{Request, SupervisorClient};
 
 pub(crate) const HELP: &str = "\
@@ -21,13 +25,16 @@ Pacemaker calls it for its actions. By hand, as root on a cluster node:
 
 Usage: quorate-confd-ocf COMMAND
 
-  status RESOURCE              Show this node's view of the resource
+  status RESOURCE [--json]     Show this node's view of the resource
   force-primary RESOURCE NODE  Make NODE's database authoritative; discards writes held only
                                by other nodes (alias: bless)
-  discard RESOURCE             Mark this node's database as outdated, to be overwritten
+  discard RESOURCE             Mark this node's database as outdated, to be overwritten;
+                               replaces damaged state files
   pause RESOURCE               Stop the supervisor while the resource is unmanaged
   check RESOURCE               Check the database before a service manager starts the daemon
   close RESOURCE PORT...       Close the northbound ports, as northbound_ports does, and check
+  installation confd|nso [PARAMETER=VALUE...]
+                               Show what the agent derives from this node's files, and from where
   meta-data                    Print parameters and actions as XML
   man                          Print the manual page: | man -l -
 
@@ -39,12 +46,21 @@ const LIMIT: Duration = Duration::from_secs(10);
 pub(crate) async fn run(words: &[String]) -> Option<ExitCode> {
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
     Some(match words.as_slice() {
-        ["status", resource] => ask(resource, Request::Show).await,
+        ["status", "--json", resource] | ["status", resource, "--json"] => {
+            status(resource, true).await
+        }
+        ["status", resource] if !resource.starts_with('-') => status(resource, false).await,
         ["force-primary" | "bless", resource, node] => {
             ask(resource, Request::Force((*node).to_owned())).await
         }
-        ["discard", resource] if !is_started(resource) => exit(discard(resource)),
+        ["discard", resource] if !is_started(resource) => exit(Store::new(resource).discard()),
         ["discard", resource] => ask(resource, Request::Discard).await,
+        ["installation", agent @ ("confd" | "nso"), parameters @ ..] => {
+            exit(inspect(Flavour::of(Path::new(agent)), parameters).and_then(|(table, problem)| {
+                print!("{table}");
+                problem.map_or(Ok(()), |it| Err(format!("a start would fail: {}", it.reason)))
+            }))
+        }
         ["pause", resource] => exit(pause(resource).await),
         ["check", resource] => exit(Store::new(resource).inspect()),
         ["close", resource, ports @ ..] => match ports.join(" ").parse::<Ports>() {
@@ -55,7 +71,9 @@ pub(crate) async fn run(words: &[String]) -> Option<ExitCode> {
             println!("{HELP}");
             ExitCode::SUCCESS
         }
-        ["force-primary" | "bless" | "discard" | "pause" | "check" | "close", ..] => {
+        ["force-primary" | "bless" | "discard" | "pause" | "check" | "close", ..]
+        | ["installation", ..]
+        | ["status", _, ..] => {
             eprintln!("{HELP}");
             ExitCode::from(Code::Arguments as u8)
         }
@@ -69,10 +87,41 @@ async fn ask(resource: &str, request: Request) -> ExitCode {
             outcome.reason.split("; ").for_each(|line| println!("{line}"));
             if outcome.code == Code::Success { ExitCode::SUCCESS } else { ExitCode::FAILURE }
         }
-        Err(NoAnswer::Missing) => {
-            exit(Err(format!("{resource} does not run on this node: see crm_mon")))
+        Err(why) => exit(Err(no_answer(resource, why))),
+    }
+}
+
+/// Prints the supervisor's view, and the notes, which a stopped resource has too.
+async fn status(resource: &str, as_json: bool) -> ExitCode {
+    let directory = run_directory(resource);
+    let request = if as_json { Request::Describe } else { Request::Show };
+    let answer = SupervisorClient::new(&directory).ask(&request, LIMIT).await;
+    let answer = answer.map(|outcome| outcome.reason).map_err(|why| no_answer(resource, why));
+    let notes = [("warning", Note::Warning), ("last failure", Note::Failure)];
+    let notes = notes.map(|(name, note)| (name, Marks::new(&directory).noted(note)));
+    if as_json {
+        let parsed =
+            answer.and_then(|text| serde_json::from_str(&text).map_err(|it| it.to_string()));
+        let mut object: Map<String, Value> =
+            parsed.unwrap_or_else(|error| Map::from_iter([("error".to_owned(), error.into())]));
+        object.extend(notes.map(|(name, text)| (name.replace(' ', "_"), text.into())));
+        let code = if object.contains_key("error") { ExitCode::FAILURE } else { ExitCode::SUCCESS };
+        println!("{}", Value::Object(object));
+        return code;
+    }
+    let code = exit(answer.map(|text| text.split("; ").for_each(|line| println!("{line}"))));
+    for (name, text) in notes {
+        text.inspect(|text| println!("{name}: {text}"));
+    }
+    code
+}
+
+fn no_answer(resource: &str, why: NoAnswer) -> String {
+    match why {
+        NoAnswer::Missing if !is_started(resource) => {
+            format!("{resource} does not run on this node: see crm_mon")
         }
-        Err(late) => exit(Err(late)),
+        why => why.to_string(),
     }
 }
 
@@ -87,14 +136,6 @@ async fn pause(resource: &str) -> Result<(), Error> {
 async fn close(resource: &str, ports: &Ports) -> Result<(), Error> {
     firewall::apply(resource, Some(ports), None).await?;
     Store::new(resource).inspect()
-}
-
-fn discard(resource: &str) -> Result<(), Error> {
-    let store = Store::new(resource);
-    match store.load()? {
-        Stored { ledger: None, .. } => Err(Error::NoState(resource.to_owned())),
-        stored => store.save(&Stored { outdated: true, diverged: false, ..stored }),
-    }
 }
 
 fn is_started(resource: &str) -> bool {

@@ -62,12 +62,7 @@ impl Pacemaker {
     }
 
     pub(crate) async fn ledger(&self) -> Result<Option<Ledger>, Error> {
-        match self.ledger_property(["-G", "-q"]).await {
-            Ok(text) if text.is_empty() => Ok(None),
-            Ok(text) => Ok(Some(text.parse()?)),
-            Err(Error::Exit { status, .. }) if NOT_FOUND.contains(&status.code()) => Ok(None),
-            Err(error) => Err(error),
-        }
+        optional(self.ledger_property(["-G", "-q"]).await)?.map(|text| text.parse()).transpose()
     }
 
     pub(crate) async fn set_ledger(&self, ledger: &Ledger) -> Result<(), Error> {
@@ -83,8 +78,20 @@ impl Pacemaker {
 
     /// Sets this node's promotion score, until it reboots.
     pub(crate) async fn set_score(&self, score: Score) -> Result<(), Error> {
-        let (promotion, score) = (format!("--promotion={}", self.resource), score.to_string());
-        run(&["crm_attribute", &promotion, "-N", &self.node, "-v", &score], LIMIT).await.map(drop)
+        // Pacemaker 2.1.0 takes a separate `-INFINITY` for options.
+        self.promotion(&[&format!("--update={score}")]).await.map(drop)
+    }
+
+    /// This node's promotion score in the CIB, if it is one of the agent's.
+    pub(crate) async fn score(&self) -> Result<Option<Score>, Error> {
+        let found = optional(self.promotion(&["-G", "-q"]).await)?;
+        let scores = [Score::Never, Score::Bootstrap, Score::InSync];
+        Ok(scores.into_iter().find(|score| Some(score.to_string()) == found))
+    }
+
+    async fn promotion(&self, options: &[&str]) -> Result<String, Error> {
+        let promotion = format!("--promotion={}", self.resource);
+        run(&[&["crm_attribute", &promotion, "-N", &self.node], options].concat(), LIMIT).await
     }
 
     /// Reports the resource as failed on this node, so that Pacemaker recovers it at once.
@@ -129,6 +136,19 @@ impl Pacemaker {
         let ours = all("attribute").filter(|it| name(*it) == Some(self.attribute()));
         status.published = ours.filter_map(|it| Report::parse(it.attribute("value")?)).collect();
         Some(status)
+    }
+}
+
+/// Has all node attributes written to the CIB. Setting one to the value that it has does not.
+pub(crate) async fn refresh() -> Result<(), Error> {
+    run(&["attrd_updater", "--refresh"], SHORT_LIMIT).await.map(drop)
+}
+
+/// The value that `crm_attribute` has printed, if the attribute exists.
+fn optional(result: Result<String, Error>) -> Result<Option<String>, Error> {
+    match result {
+        Err(Error::Exit { status, .. }) if NOT_FOUND.contains(&status.code()) => Ok(None),
+        result => Ok(Some(result?).filter(|text| !text.is_empty())),
     }
 }
 

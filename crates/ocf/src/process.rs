@@ -34,9 +34,8 @@ impl Process {
     }
 
     /// The one that listens on this TCP address. Of a host name, only the port counts.
-    pub(crate) fn listening_at(address: &str) -> Result<Option<Self>, Error> {
-        let (host, port) = address.rsplit_once(':').unwrap_or_default();
-        let (host, port) = (host.trim_matches(['[', ']']).parse().ok(), port.parse().unwrap_or(0));
+    pub(crate) fn listening_at(host: &str, port: u16) -> Result<Option<Self>, Error> {
+        let host = host.parse().ok();
         // The second table is missing where IPv6 is disabled.
         let sockets =
             procfs::net::tcp()?.into_iter().chain(procfs::net::tcp6().unwrap_or_default());
@@ -65,21 +64,26 @@ impl Process {
         Self::find(|process| {
             let mut descriptors = process.fd().into_iter().flatten().flatten();
             descriptors.any(|it| matches!(it.target, FDTarget::Socket(n) if inodes.contains(&n)))
-        })
+        })?
+        .next()
+        .transpose()
     }
 
-    /// One that has inherited this environment variable.
-    pub(crate) fn with_variable(name: &str, value: &str) -> Result<Option<Self>, Error> {
-        Self::find(|process| {
+    /// Those that have inherited this environment variable.
+    pub(crate) fn with_variable(name: &str, value: &str) -> Result<Vec<Self>, Error> {
+        let found = Self::find(|process| {
             process
                 .environ()
                 .is_ok_and(|all| all.get(OsStr::new(name)).is_some_and(|it| it == value))
-        })
+        });
+        found?.collect()
     }
 
-    fn find(is_wanted: impl FnMut(&process::Process) -> bool) -> Result<Option<Self>, Error> {
+    fn find(
+        is_wanted: impl FnMut(&process::Process) -> bool,
+    ) -> Result<impl Iterator<Item = Result<Self, Error>>, Error> {
         let found = all_processes()?.flatten().filter(is_wanted);
-        found.filter_map(|process| Self::with_id(process.pid).transpose()).next().transpose()
+        Ok(found.filter_map(|process| Self::with_id(process.pid).transpose()))
     }
 
     fn stat(self) -> Result<Option<Stat>, Error> {
@@ -117,6 +121,23 @@ impl Process {
             Some((path, Inode::of(Path::new(&link))?))
         });
         files.collect()
+    }
+
+    /// The protocols and ports on which it takes clients.
+    pub(crate) fn listening_ports(self) -> Result<Vec<(&'static str, u16)>, Error> {
+        /// From here on, an unconnected UDP socket is a client's.
+        const EPHEMERAL: u16 = 32_768;
+        let process = process::Process::new(self.pid)?;
+        let inodes = Vec::from_iter(process.fd()?.flatten().filter_map(|it| match it.target {
+            FDTarget::Socket(inode) => Some(inode),
+            _ => None,
+        }));
+        let tcp = process.tcp()?.into_iter().chain(process.tcp6().unwrap_or_default());
+        let tcp = tcp.filter(|it| it.state == TcpState::Listen && inodes.contains(&it.inode));
+        let udp = process.udp()?.into_iter().chain(process.udp6().unwrap_or_default());
+        let udp = udp.filter(|it| it.remote_address.port() == 0 && inodes.contains(&it.inode));
+        let udp = udp.map(|it| ("udp", it.local_address.port())).filter(|it| it.1 < EPHEMERAL);
+        Ok(tcp.map(|it| ("tcp", it.local_address.port())).chain(udp).collect())
     }
 
     /// Does nothing if the process has ended.

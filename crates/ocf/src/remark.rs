@@ -1,7 +1,13 @@
 //! Settings that an operator should fix although the daemon runs. A monitor reports them.
 
-use crate::daemon::token;
+use std::path::Path;
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use crate::daemon::{Daemon, token};
 use crate::environment::Environment;
+use crate::firewall::has_owned_table;
 use crate::pacemaker::fencing_disabled_by;
 use crate::parameters::Parameters;
 use crate::store::Store;
@@ -22,7 +28,8 @@ pub(crate) fn remark(
     } else if parameters.start.iter().flatten().any(|word| word == "--heart") {
         "start_command has --heart, which restarts a daemon that the agent has killed"
     } else {
-        return never_reopened(parameters).or_else(|| enabled_unit(parameters));
+        let conflict = parameters.installation.user_conflict.clone();
+        return never_reopened(parameters).or(conflict).or_else(|| enabled_unit(parameters));
     };
     Some(problem.to_owned())
 }
@@ -48,11 +55,40 @@ pub(crate) fn never_reopened(parameters: &Parameters) -> Option<String> {
 }
 
 pub(crate) fn enabled_unit(parameters: &Parameters) -> Option<String> {
-    let unit = parameters.flavour.command();
-    let mut targets = std::fs::read_dir("/etc/systemd/system").ok()?.flatten();
-    let is_wanted = targets.any(|it| it.path().join(format!("{unit}.service")).is_symlink());
-    (is_wanted && parameters.rules.managed)
-        .then(|| format!("systemd starts {unit} too: systemctl disable {unit}, or set mode=roles"))
+    started_at_boot(Path::new("/etc"), parameters.flavour.command())
+        .filter(|_| parameters.rules.managed)
+}
+
+fn started_at_boot(etc: &Path, name: &str) -> Option<String> {
+    let entries = |path: &str| std::fs::read_dir(etc.join(path)).into_iter().flatten().flatten();
+    if entries("systemd/system").any(|it| it.path().join(format!("{name}.service")).is_symlink()) {
+        return Some(format!(
+            "systemd starts {name} too: systemctl disable {name}, or set mode=roles"
+        ));
+    }
+    let link = (2..=5).flat_map(|level| entries(&format!("rc{level}.d"))).find(|link| {
+        let link = link.file_name();
+        link.to_str().is_some_and(|link| link.starts_with('S') && link.get(3..) == Some(name))
+    })?;
+    Some(format!("{} starts {name} too: disable it, or set mode=roles", link.path().display()))
+}
+
+/// What the firewall does not cover, according to the daemon's sockets and the kernel.
+pub(crate) async fn firewall_remark(resource: &str, daemon: &Daemon) -> Option<String> {
+    if let Some(ports) = daemon.unlisted_ports().await.ok().filter(|ports| !ports.is_empty()) {
+        return Some(format!(
+            "a closed node takes writes on {}: add to northbound_ports",
+            ports.join(" ")
+        ));
+    }
+    // The table is missing for a moment while it is replaced.
+    for _ in 0..3 {
+        if !daemon.parameters.rules.strict || has_owned_table(resource).await.unwrap_or(true) {
+            return None;
+        }
+        sleep(Duration::from_millis(200)).await;
+    }
+    Some("a flush of the firewall can lose writes: nftables and the kernel need to support `flags owner`".to_owned())
 }
 
 pub(crate) async fn no_fencing() -> Option<String> {
@@ -102,6 +138,15 @@ mod tests {
         ] {
             let remark = monitor(&[(name, value)]).unwrap();
             assert!(remark.contains(problem), "{remark}");
+        }
+    }
+
+    #[test]
+    fn an_init_script_is_another_controller() {
+        let etc = tempfile::tempdir().unwrap();
+        for (link, is_enabled) in [("K01ncs", false), ("S20ncsd", false), ("S99ncs", true)] {
+            crate::files::replace(&etc.path().join("rc3.d").join(link), b"", 0o755).unwrap();
+            assert_eq!(started_at_boot(etc.path(), "ncs").is_some(), is_enabled, "{link}");
         }
     }
 }

@@ -57,6 +57,10 @@ pub(crate) struct Details {
     pub(crate) connected: Names,
     /// Of a primary: the tickets it has accepted.
     pub(crate) admitted: BTreeMap<String, u64>,
+    /// Of a primary: the nodes whose copies have failed, and are retried with a backoff.
+    pub(crate) failing: Names,
+    /// See [`Mark::CannotOpen`](crate::daemon::Mark::CannotOpen).
+    pub(crate) cannot_open: bool,
 }
 
 /// Until when a node had every write of the primary. The HA API has no transaction id to compare.

@@ -95,7 +95,8 @@ impl Store {
                 let has = |flag: &str| line.split(' ').any(|word| word == flag);
                 (stored.sole, stored.learner) = (has("sole"), has("learner"));
                 stored.diverged = has("diverged");
-                stored.ledger = Some(line.parse().map_err(|error| files::invalid(&path, error))?);
+                stored.ledger =
+                    Some(line.parse().map_err(|error: Error| self.damaged(&path, error))?);
             }
         }
         // Agents that keep no identity leave the mark on a node that an operator has forced.
@@ -127,7 +128,36 @@ impl Store {
     fn identity(&self) -> Result<Option<Identity>, Error> {
         let path = self.0.join("database");
         let identity = files::read(&path)?.map(|text| serde_json::from_str(&text));
-        identity.transpose().map_err(|error| files::invalid(&path, error))
+        identity.transpose().map_err(|error| self.damaged(&path, error))
+    }
+
+    fn damaged(&self, path: &Path, problem: impl fmt::Display) -> Error {
+        Error::Damaged {
+            path: path.to_owned(),
+            resource: self.resource(),
+            problem: problem.to_string(),
+        }
+    }
+
+    fn resource(&self) -> String {
+        self.0.file_name().unwrap_or_default().to_string_lossy().into_owned()
+    }
+
+    /// Lets the database be overwritten, and replaces the files that are damaged.
+    pub(crate) fn discard(&self) -> Result<(), Error> {
+        let has_identity = !matches!(self.identity(), Err(Error::Damaged { .. }));
+        let stored = match self.load() {
+            Err(Error::Damaged { .. }) => Stored::default(),
+            Ok(Stored { ledger: None, .. }) if has_identity => {
+                return Err(Error::NoState(self.resource()));
+            }
+            stored => stored?,
+        };
+        self.save(&Stored { outdated: true, diverged: false, ..stored })?;
+        if !has_identity {
+            files::write_json(&self.0.join("database"), &Identity::default())?;
+        }
+        Ok(())
     }
 
     /// Whether the directory with the daemon's data is known. Otherwise nothing is checked.
@@ -379,5 +409,52 @@ mod tests {
         assert_eq!(renamed.load().unwrap(), Stored::default(), "that is another database");
         renamed.inherit(&node.database).unwrap();
         assert_eq!(renamed.load().unwrap().to_string(), OUTDATED);
+    }
+
+    #[test]
+    fn the_format_on_demand_is_checked_like_a_file() {
+        const CONVERT: &str = "mkdir cdb/A cdb/O cdb/S; mv cdb/A.cdb cdb/A/1.log";
+        for (script, is_intact) in [
+            ("rm -r cdb/S; echo o >cdb/O/1", true),
+            ("rm cdb/A/*", false),
+            ("rm -r cdb/A", false),
+            ("cp backup/* cdb/A", false),
+        ] {
+            let node = Node::new(IN_SYNC);
+            assert!(node.check(Moment::BeforeLaunch));
+            node.shell(CONVERT);
+            assert!(node.check(Moment::Running), "the daemon has converted it");
+            node.shell("cp -a cdb/A backup; echo b >>cdb/A/1.log");
+            assert!(node.check(Moment::Stopped));
+            node.shell(script);
+            assert_eq!(node.check(Moment::BeforeLaunch), is_intact, "{script}");
+        }
+        let node = Node::new(IN_SYNC);
+        assert!(node.check(Moment::Stopped));
+        node.shell(CONVERT);
+        assert!(!node.check(Moment::BeforeLaunch), "no daemon has run");
+    }
+
+    #[test]
+    fn a_file_that_the_conversion_leaves_does_not_stand_for_the_data() {
+        let node = Node::new(IN_SYNC);
+        assert!(node.check(Moment::BeforeLaunch));
+        node.shell("mkdir cdb/A; cp cdb/A.cdb cdb/A/1");
+        assert!(node.check(Moment::Running));
+        node.shell("rm cdb/A/*");
+        assert!(!node.check(Moment::Stopped));
+    }
+
+    #[test]
+    fn discarding_cures_a_damaged_file() {
+        for script in ["head -c 4096 /dev/zero >state/app/ledger", ": >state/app/database"] {
+            let node = Node::new(IN_SYNC);
+            node.shell(script);
+            let error = node.store.check(&node.database, Moment::BeforeLaunch).unwrap_err();
+            assert!(error.to_string().contains("run quorate-confd-ocf discard app"), "{error}");
+            node.store.discard().unwrap();
+            node.check(Moment::BeforeLaunch);
+            assert!(node.store.load().unwrap().outdated, "{script}");
+        }
     }
 }

@@ -5,7 +5,8 @@ use std::path::Path;
 use std::time::Duration;
 use std::{env, fs};
 
-use crate::installation::Endpoint;
+use crate::error::Error;
+use crate::flavour::Flavour;
 use crate::outcome::{Code, Outcome};
 use crate::parameters::{Gate, Parameters};
 use crate::remark;
@@ -14,8 +15,17 @@ use crate::remark;
 pub(crate) async fn validate(parameters: &Parameters) -> Result<(), Outcome> {
     installation(parameters)?;
     hooks(parameters)?;
+    refuse(Code::Installed, unset_tls_file(parameters))?;
     refuse(Code::Installed, remark::enabled_unit(parameters))?;
     refuse(Code::Configured, remark::no_fencing().await)
+}
+
+/// The checks that do not look at the node.
+pub(crate) fn consistency(parameters: &Parameters) -> Result<(), Outcome> {
+    let has_token = parameters.token_file.is_some()
+        || env::var_os("OCF_RESKEY_token").is_some_and(|it| !it.is_empty());
+    refuse(Code::Configured, (!has_token).then(|| Error::NoToken.to_string()))?;
+    refuse(Code::Configured, remark::never_reopened(parameters))
 }
 
 /// Checks what the daemon needs on this node to start and to take part in HA.
@@ -23,6 +33,7 @@ pub(crate) fn installation(parameters: &Parameters) -> Result<(), Outcome> {
     refuse(Code::Configured, remark::never_reopened(parameters))?;
     refuse(Code::Installed, program(parameters))?;
     refuse(Code::Installed, configuration(parameters))?;
+    refuse(Code::Installed, parameters.installation.user_conflict.clone())?;
     refuse(Code::Installed, missing_file(parameters))?;
     refuse(Code::Installed, firewall(parameters))
 }
@@ -112,13 +123,32 @@ fn missing_file(parameters: &Parameters) -> Option<String> {
     })
 }
 
+/// From 6.7 on, NSO replicates over TLS by default. A system install has its version in its path.
+fn unset_tls_file(parameters: &Parameters) -> Option<String> {
+    let installation = &parameters.installation;
+    let version = || {
+        let directory = installation.program.parent()?.parent()?.canonicalize().ok()?;
+        let mut numbers = directory.file_name()?.to_str()?.strip_prefix("ncs-")?.split('.');
+        Some((numbers.next()?.parse::<u32>().ok()?, numbers.next()?.parse::<u32>().ok()?))
+    };
+    let settings = &installation.configuration;
+    let is_default = || !settings.has("ha/ssl/enabled") && version() >= Some((6, 7));
+    let has_tls = parameters.flavour == Flavour::Nso
+        && settings.has("ha/enabled")
+        && (settings.flag("ha/ssl/enabled") == Some(true) || is_default());
+    let is_unset = |name: &&str| !settings.has(&format!("ha/ssl/{}", name.replace('-', "")));
+    let name =
+        ["key-file", "cert-file", "ca-cert-file"].into_iter().find(is_unset).filter(|_| has_tls)?;
+    Some(format!(
+        "{}: replication uses TLS, and ha/ssl/{name} is not set",
+        installation.conf.display()
+    ))
+}
+
 fn firewall(parameters: &Parameters) -> Option<String> {
     let ports = parameters.ports.as_ref()?;
-    let ipc = parameters.installation.endpoints.iter().filter_map(|endpoint| match endpoint {
-        Endpoint::Tcp(address) => address.rsplit_once(':')?.1.parse().ok(),
-        Endpoint::Unix(_) => None,
-    });
-    match ipc.chain([parameters.rules.ha_port]).find(|port| ports.has_tcp(*port)) {
+    let ipc = parameters.installation.ipc_ports();
+    match ipc.chain([parameters.rules.ha_port]).find(|port| ports.has("tcp", *port)) {
         Some(port) => Some(format!("northbound_ports includes {port}, the IPC or HA port")),
         None => (!is_command("nft")).then(|| "northbound_ports needs nft: install nftables".into()),
     }
@@ -127,7 +157,6 @@ fn firewall(parameters: &Parameters) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::flavour::Flavour;
     use crate::parameters::WrongValues;
 
     #[test]
@@ -185,7 +214,12 @@ mod tests {
         fs::write(&conf, format!("<c><ha>{ha}</ha></c>")).unwrap();
         let problem = |fragment: &str, set: &str| {
             let path = directory.path().join("ncs.conf.d/a.conf");
-            crate::files::replace(&path, format!("<c>{fragment}</c>").as_bytes(), 0o644).unwrap();
+            crate::files::replace(
+                &path,
+                format!("<ncs-config>{fragment}</ncs-config>").as_bytes(),
+                0o644,
+            )
+            .unwrap();
             let set = format!("{set} northbound_ports=830 conf={}", conf.display());
             configuration(&nso_with(&set))
         };
@@ -228,6 +262,22 @@ mod tests {
             let set = format!("{set} start_command=true conf={}", conf.path().display());
             let outcome = installation(&nso_with(&set)).unwrap_err();
             assert!(outcome.reason.contains(problem), "{outcome}");
+        }
+    }
+
+    #[test]
+    fn tls_needs_its_files_where_it_is_the_default() {
+        let root = tempfile::tempdir().unwrap();
+        let off = "<ssl><enabled>false</enabled></ssl>";
+        for (version, ssl, is_refused) in
+            [("6.6.2", "", false), ("6.7", "", true), ("6.7", off, false)]
+        {
+            let directory = root.path().join(format!("ncs-{version}"));
+            let (conf, text) =
+                (directory.join("conf"), format!("<c><ha><enabled>true</enabled>{ssl}</ha></c>"));
+            crate::files::replace(&conf, text.as_bytes(), 0o644).unwrap();
+            let set = format!("ncs_dir={} conf={}", directory.display(), conf.display());
+            assert_eq!(unset_tls_file(&nso_with(&set)).is_some(), is_refused, "{version} {ssl}");
         }
     }
 }

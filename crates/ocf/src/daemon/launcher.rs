@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
+use confd_ha::Endpoint;
 use rustix::fs::Mode;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit, umask};
 use tokio::process::Command;
 
 use crate::command;
 use crate::error::Error;
-use crate::installation::{Endpoint, Installation};
+use crate::installation::Installation;
 use crate::parameters::Parameters;
 
 const LOOKUP_LIMIT: Duration = Duration::from_secs(10);
@@ -22,11 +23,10 @@ pub(super) fn as_root(parameters: &Parameters, words: &[String], at: Option<&End
     let mut command = command::new(words);
     match at {
         Some(Endpoint::Unix(path)) => _ = command.env(name("PATH"), path),
-        Some(Endpoint::Tcp(address)) => {
-            let (host, port) = address.rsplit_once(':').unwrap_or((address, ""));
-            command.env(name("ADDR"), host.trim_matches(['[', ']'])).env(name("PORT"), port);
+        Some(Endpoint::Tcp { host, port }) => {
+            command.env(name("ADDR"), host).env(name("PORT"), port.to_string());
         }
-        None => {}
+        _ => {}
     }
     command.envs(parameters.installation.access_file.iter().map(|it| (name("ACCESS_FILE"), it)));
     command

@@ -3,7 +3,10 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use chrono::Local;
+
 use crate::error::Error;
+use crate::files;
 
 /// The file with the timeout of the action `start`.
 const START_LIMIT: &str = "start-limit";
@@ -37,10 +40,21 @@ pub(crate) enum Mark {
     RawToken,
     /// An operator has stopped the supervisor.
     Paused,
+    /// Opening the node has failed for some time. It outlasts the stop that may follow.
+    CannotOpen,
+}
+
+/// A line for `status`.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Note {
+    /// The cause of the last failure, which `crm_resource --fail` cannot pass on. It outlasts a stop.
+    Failure,
+    /// What the last monitor found wrong with the settings.
+    Warning,
 }
 
 /// The names of the files.
-const FILES: [(Mark, &str); 11] = [
+const FILES: [(Mark, &str); 12] = [
     (Mark::Active, "active"),
     (Mark::Starting, "starting"),
     (Mark::Opening, "north-opening"),
@@ -52,6 +66,7 @@ const FILES: [(Mark, &str); 11] = [
     (Mark::Current, "current"),
     (Mark::RawToken, "raw-token"),
     (Mark::Paused, "paused"),
+    (Mark::CannotOpen, "cannot-open"),
 ];
 
 impl Marks {
@@ -77,7 +92,8 @@ impl Marks {
 
     /// Forgets what was done to a daemon that has ended.
     pub(crate) fn reset(&self) {
-        FILES.iter().for_each(|(mark, _)| self.clear(*mark));
+        let marks = FILES.iter().map(|(mark, _)| *mark);
+        marks.filter(|mark| *mark != Mark::CannotOpen).for_each(|mark| self.clear(mark));
     }
 
     pub(crate) fn all(&self) -> BTreeSet<Mark> {
@@ -98,7 +114,36 @@ impl Marks {
 
     fn path(&self, mark: Mark) -> PathBuf {
         let file = FILES.iter().find(|(other, _)| *other == mark);
-        self.0.join(file.expect("every mark is in the table").1)
+        let name = file.expect("every mark is in the table").1;
+        if mark == Mark::CannotOpen { self.beside(name) } else { self.0.join(name) }
+    }
+
+    /// Replaces or removes a note. A failure gets the time.
+    pub(crate) fn note(&self, note: Note, text: Option<&str>) {
+        let _lost = match (note, text) {
+            (Note::Failure, Some(text)) => fs::write(
+                self.note_path(note),
+                format!("{} {text}", Local::now().format("%Y-%m-%dT%H:%M:%S%:z")),
+            ),
+            (_, Some(text)) => fs::write(self.note_path(note), text),
+            (_, None) => fs::remove_file(self.note_path(note)),
+        };
+    }
+
+    pub(crate) fn noted(&self, note: Note) -> Option<String> {
+        files::read(&self.note_path(note)).ok()?
+    }
+
+    fn note_path(&self, note: Note) -> PathBuf {
+        match note {
+            Note::Failure => self.beside("failure"),
+            Note::Warning => self.0.join("warning"),
+        }
+    }
+
+    /// A file that `stop` does not remove with the directory. No resource's name has a colon.
+    fn beside(&self, name: &str) -> PathBuf {
+        format!("{}:{name}", self.0.display()).into()
     }
 }
 

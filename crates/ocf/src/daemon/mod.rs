@@ -1,31 +1,31 @@
 //! The ConfD or NSO daemon: its process, its start phases and its northbound access.
 
+mod endpoint;
 mod launcher;
 mod marks;
 mod orders;
 mod probe;
 mod state;
 
-use std::io::ErrorKind::{AddrNotAvailable, ConnectionRefused, InvalidInput, NotFound};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use confd_ha::{ErrorCode, ErrorKind, Status};
+use confd_ha::{Endpoint, ErrorCode, ErrorKind, Status};
 use rustix::process::Signal;
 use serde::Serialize;
-use serde::de::DeserializeOwned;
-use tokio::net::{TcpStream, UnixStream};
 use tokio::process::Command;
 use tokio::time::{Instant, sleep, timeout};
 
-pub(crate) use self::marks::{Mark, Marks};
+use self::endpoint::{CONNECT_LIMIT, Recorded};
+pub(crate) use self::marks::{Mark, Marks, Note};
 pub(crate) use self::orders::{Orders, token};
 pub(crate) use self::probe::stalled_peers;
 pub(crate) use self::state::DaemonState;
 use crate::environment::Environment;
 use crate::error::Error;
+use crate::files::read_json;
 use crate::flavour::Flavour;
-use crate::installation::Endpoint;
 use crate::parameters::{Parameters, Words, WrongValues};
 use crate::process::Process;
 use crate::{command, files, firewall};
@@ -35,7 +35,11 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// For a northbound hook, or a question to the daemon by one of its commands.
 const HOOK_LIMIT: Duration = Duration::from_secs(10);
 
-const CONNECT_LIMIT: Duration = Duration::from_secs(1);
+/// How long an application may take to end before it is killed.
+const TERM_LIMIT: Duration = Duration::from_secs(2);
+
+/// Inherited by what the hooks between the start phases start.
+const APPLICATION_TAG: &str = "QUORATE_APPLICATION";
 
 /// Inherited by what the start command starts. It finds a daemon that does not listen as expected.
 const TAG: &str = "QUORATE_DAEMON";
@@ -56,20 +60,22 @@ impl Daemon {
         let Environment { resource, node, run_directory, .. } = environment.clone();
         // A running daemon stays where it was started, whatever its configuration says by now.
         // Older agents, which leave `start.out`, always told it the default port.
-        let default = || vec![Endpoint::Tcp(format!("127.0.0.1:{}", parameters.flavour.port()))];
-        let started = recall(&run_directory.join("endpoints"));
+        let port = parameters.flavour.port();
+        let started = read_json::<Vec<Recorded>>(&run_directory.join("endpoints"));
+        let started = started.map(|all| all.into_iter().filter_map(|it| it.parse(port)).collect());
+        let default = || vec![Endpoint::localhost(port)];
         let started = started.or_else(|| run_directory.join("start.out").exists().then(default));
         if let Some(endpoints) = started.filter(|_| !parameters.has_endpoint) {
             parameters.installation.endpoints = endpoints;
         }
-        if let Some(port) = recall(&run_directory.join("ha-port")) {
+        if let Some(port) = read_json(&run_directory.join("ha-port")) {
             if !parameters.has_ha_port {
                 parameters.rules.ha_port = port;
             }
         }
         let installation = &mut parameters.installation;
         if installation.error.is_some() && installation.access_file.is_none() {
-            installation.access_file = recall(&run_directory.join("access-file"));
+            installation.access_file = read_json(&run_directory.join("access-file"));
         }
         let (orders, marks) =
             (Orders::new(&parameters, &run_directory), Marks::new(&run_directory));
@@ -81,18 +87,24 @@ impl Daemon {
     /// its configuration is edited or damaged meanwhile.
     pub(crate) fn remember_settings(&self) -> Result<(), Error> {
         let Parameters { installation, rules, .. } = &self.parameters;
-        self.remember("endpoints", &installation.endpoints)?;
+        self.remember(
+            "endpoints",
+            &Vec::from_iter(installation.endpoints.iter().map(Recorded::new)),
+        )?;
         self.remember("ha-port", &rules.ha_port)?;
         self.remember("access-file", &installation.access_file.as_deref().and_then(Path::to_str))
+    }
+
+    /// Keeps the process that listens, so that it is found whatever becomes of its socket.
+    pub(crate) async fn remember_process(&self) -> Result<(), Error> {
+        self.remember("process", &self.listener().await?)
     }
 
     /// The daemon's status, or the state in which it gives none.
     pub(crate) async fn status(&self) -> Result<Status, DaemonState> {
         let state = match self.orders.status().await {
             Ok(status) => return Ok(status),
-            Err(Error::Daemon(error)) if error.kind() == ErrorKind::Timeout => {
-                return Err(DaemonState::Silent);
-            }
+            Err(error) if error.is_timeout() => return Err(DaemonState::Silent),
             Err(Error::Daemon(error)) if error.kind() == ErrorKind::Unavailable => {
                 DaemonState::Starting
             }
@@ -109,6 +121,7 @@ impl Daemon {
     /// Starts the daemon up to phase 1. If that fails, no daemon is left.
     pub(crate) async fn launch(&self) -> Result<(), Error> {
         self.kill().await?;
+        self.end_applications().await?;
         let launched = self.reread().run_phases().await;
         if launched.is_err() {
             self.kill().await?;
@@ -123,27 +136,32 @@ impl Daemon {
         let variable = |name: &str| std::env::var(name).ok();
         if let Ok(now) = Parameters::read(self.parameters.flavour, variable, WrongValues::Ignored) {
             daemon.parameters.installation.variables = now.installation.variables;
+            daemon.parameters.installation.user_conflict = now.installation.user_conflict;
+            daemon.parameters.installation.user = now.installation.user;
         }
         daemon
     }
 
     async fn run_phases(&self) -> Result<(), Error> {
         let Parameters { flavour, installation, start, phase1, .. } = &self.parameters;
+        if let Some(conflict) = &installation.user_conflict {
+            return Err(Error::Installation(conflict.clone()));
+        }
         let limit = self.marks.start_limit();
         launcher::set_limits(installation);
         self.remember_settings()?;
         // The variables would override the daemon's own choice between two endpoints.
         let endpoint = installation.endpoints.first().filter(|_| installation.endpoints.len() == 1);
         let options = installation.start_options(*flavour);
-        let mut start = self.command(start.as_ref(), &options, endpoint).await?;
-        start.env(TAG, &self.tag).env_remove("OCF_RESKEY_token");
-        command::run(start, limit).await?;
-        self.hook(self.parameters.after_phase0.as_ref(), limit).await?;
+        let mut command = self.command(start.as_ref(), &options, endpoint).await?;
+        command.env(TAG, &self.tag).env_remove("OCF_RESKEY_token");
+        self.run(command, start.as_ref(), limit).await?;
+        self.start_hook(self.parameters.after_phase0.as_ref(), limit).await?;
         self.control(phase1.as_ref(), "--start-phase1", limit).await?;
         self.await_phase1(limit).await?;
-        self.remember("process", &self.listener().await?)?;
+        self.remember_process().await?;
         self.set_read_only(true).await?;
-        self.hook(self.parameters.after_phase1.as_ref(), limit).await
+        self.start_hook(self.parameters.after_phase1.as_ref(), limit).await
     }
 
     /// Waits until the daemon takes orders.
@@ -185,10 +203,13 @@ impl Daemon {
         let words = ["sh", "-c", script, &cli.to_string_lossy()].map(str::to_owned);
         let ask = async {
             let endpoint = self.orders.endpoint().await;
-            command::run(launcher::as_daemon(&self.parameters, &words, endpoint).await?, limit)
-                .await
+            command::run(
+                launcher::as_daemon(&self.parameters, &words, endpoint.as_ref()).await?,
+                limit,
+            )
+            .await
         };
-        let answer = ask.await.unwrap_or_default();
+        let Ok(answer) = ask.await else { return false };
         let is_enabled = answer.lines().any(|line| line.trim() == "high-availability enabled");
         if !is_enabled {
             let _asked_again = std::fs::write(denied, "");
@@ -238,7 +259,7 @@ impl Daemon {
         // When only the rules are applied again, an operator's read-only mode stays.
         if !self.marks.has(Mark::Open) {
             self.set_read_only(!writable).await?;
-            self.hook(self.parameters.north_up.as_ref(), HOOK_LIMIT).await?;
+            self.hook(self.parameters.north_up.as_ref()).await?;
         }
         self.set_rules(false, self.parameters.rules.strict).await
     }
@@ -247,16 +268,14 @@ impl Daemon {
     pub(crate) async fn close(&self) -> Result<(), Error> {
         let (rules, hook, read_only) = tokio::join!(
             self.set_rules(true, self.parameters.rules.strict),
-            self.hook(self.parameters.north_down.as_ref(), HOOK_LIMIT),
+            self.hook(self.parameters.north_down.as_ref()),
             self.set_read_only(true),
         );
         rules.and(hook)?;
         let has_firewall = self.parameters.ports.is_some() || self.parameters.north_down.is_some();
         match read_only {
             // Closing is repeated, and a slow daemon behind a firewall is no reason to kill it.
-            Err(Error::Daemon(error)) if has_firewall && error.kind() == ErrorKind::Timeout => {
-                Ok(())
-            }
+            Err(error) if has_firewall && error.is_timeout() => Ok(()),
             Err(error) if is_starting(&error) => Ok(()),
             result => result,
         }
@@ -281,9 +300,9 @@ impl Daemon {
         }
     }
 
-    /// The process that the agent has started, if it still runs.
+    /// The process that the agent has started or adopted, if it still runs.
     pub(crate) fn launched(&self) -> Result<Option<Process>, Error> {
-        match recall::<Process>(&self.run_directory.join("process")) {
+        match read_json::<Process>(&self.run_directory.join("process")) {
             Some(process) if process.is_running()? => Ok(Some(process)),
             _ => Ok(None),
         }
@@ -295,30 +314,76 @@ impl Daemon {
             return Ok(Some(process));
         }
         match self.listener().await? {
-            None if self.marks.has(Mark::Starting) => Process::with_variable(TAG, &self.tag),
+            None if self.marks.has(Mark::Starting) => {
+                Ok(Process::with_variable(TAG, &self.tag)?.pop())
+            }
             found => Ok(found),
         }
     }
 
-    /// The process behind the IPC endpoint. `None` only if that refuses connections.
+    /// The process behind the IPC endpoint. `None` only if no candidate has a listener.
     async fn listener(&self) -> Result<Option<Process>, Error> {
         // A process that is exiting loses its entries in /proc before its sockets.
         let deadline = Instant::now() + CONNECT_LIMIT;
-        loop {
-            let Some(endpoint) = self.orders.endpoint().await else { return Ok(None) };
-            match listener(endpoint).await {
-                Err(Error::Untraceable(_)) if Instant::now() < deadline => {
-                    sleep(POLL_INTERVAL).await;
+        for candidate in self.orders.candidates() {
+            loop {
+                match endpoint::listener(&candidate).await {
+                    Err(Error::Untraceable(_)) if Instant::now() < deadline => {
+                        sleep(POLL_INTERVAL).await
+                    }
+                    Ok(None) => break,
+                    found => return found,
                 }
-                found => return found,
             }
         }
+        Ok(None)
     }
 
-    async fn hook(&self, words: Option<&Words>, limit: Duration) -> Result<(), Error> {
+    async fn hook(&self, words: Option<&Words>) -> Result<(), Error> {
         let Some(words) = words else { return Ok(()) };
-        let hook = launcher::as_root(&self.parameters, words, self.orders.endpoint().await);
+        command::run(self.as_root(words).await, HOOK_LIMIT).await.map(drop)
+    }
+
+    /// Runs a hook that may leave applications running.
+    async fn start_hook(&self, words: Option<&Words>, limit: Duration) -> Result<(), Error> {
+        let Some(words) = words else { return Ok(()) };
+        let mut hook = self.as_root(words).await;
+        hook.env(APPLICATION_TAG, &self.tag);
         command::run(hook, limit).await.map(drop)
+    }
+
+    async fn as_root(&self, words: &Words) -> Command {
+        launcher::as_root(&self.parameters, words, self.orders.endpoint().await.as_ref())
+    }
+
+    /// Ends what the hooks between the start phases have left running.
+    pub(crate) async fn end_applications(&self) -> Result<(), Error> {
+        if self.parameters.after_phase0.is_none() && self.parameters.after_phase1.is_none() {
+            return Ok(());
+        }
+        let find = || Process::with_variable(APPLICATION_TAG, &self.tag);
+        let (applications, deadline) = (find()?, Instant::now() + TERM_LIMIT);
+        applications.iter().try_for_each(|process| process.signal(Signal::TERM))?;
+        for process in applications {
+            let _killed_next = process.ended(deadline.duration_since(Instant::now())).await;
+        }
+        while let Some(process) = find()?.pop() {
+            process.kill().await?;
+        }
+        Ok(())
+    }
+
+    /// The ports on which the daemon listens, and which closing the node leaves open.
+    pub(crate) async fn unlisted_ports(&self) -> Result<Vec<String>, Error> {
+        let Parameters { ports, north_down, rules, installation, .. } = &self.parameters;
+        let ports = ports.as_ref().filter(|_| north_down.is_none() && !rules.read_only);
+        let Some(ports) = ports else { return Ok(Vec::new()) };
+        let Some(process) = self.process().await? else { return Ok(Vec::new()) };
+        let own = Vec::from_iter(installation.ipc_ports().chain([rules.ha_port]));
+        let open = BTreeSet::from_iter(process.listening_ports()?).into_iter();
+        let open =
+            open.filter(|(protocol, port)| !ports.has(protocol, *port) && !own.contains(port));
+        Ok(open.map(|(protocol, port)| format!("{port}/{protocol}")).collect())
     }
 
     /// Runs a command that talks to the running daemon.
@@ -329,7 +394,20 @@ impl Daemon {
         limit: Duration,
     ) -> Result<String, Error> {
         let endpoint = self.orders.endpoint().await;
-        command::run(self.command(custom, &[option.to_owned()], endpoint).await?, limit).await
+        let command = self.command(custom, &[option.to_owned()], endpoint.as_ref()).await?;
+        self.run(command, custom, limit).await
+    }
+
+    /// An error names the daemon's program, not the one that changes the user.
+    async fn run(
+        &self,
+        command: Command,
+        custom: Option<&Words>,
+        limit: Duration,
+    ) -> Result<String, Error> {
+        let standard = self.parameters.installation.program.to_string_lossy();
+        let program = custom.and_then(|words| words.first()).map_or(&*standard, String::as_str);
+        command::run(command, limit).await.map_err(|error| error.of_program(program))
     }
 
     /// The vendor's command with these options, or the operator's replacement for it.
@@ -355,42 +433,8 @@ impl Daemon {
     }
 
     fn remember(&self, name: &str, value: &impl Serialize) -> Result<(), Error> {
-        let text = serde_json::json!(value).to_string();
-        files::replace(&self.run_directory.join(name), text.as_bytes(), 0o644)
+        files::write_json(&self.run_directory.join(name), value)
     }
-}
-
-fn recall<T: DeserializeOwned>(path: &Path) -> Option<T> {
-    serde_json::from_str(&files::read(path).ok()??).ok()
-}
-
-async fn listener(endpoint: &Endpoint) -> Result<Option<Process>, Error> {
-    let (found, name) = match endpoint {
-        Endpoint::Tcp(address) => (Process::listening_at(address), address.clone()),
-        Endpoint::Unix(path) => (Process::listening_at_path(path), path.display().to_string()),
-    };
-    if let Ok(Some(process)) = found {
-        return Ok(Some(process));
-    }
-    let connect = async {
-        match endpoint {
-            Endpoint::Tcp(address) => TcpStream::connect(address).await.map(|_| None),
-            Endpoint::Unix(path) => Ok(UnixStream::connect(path).await?.peer_cred()?.pid()),
-        }
-    };
-    let peer = match timeout(CONNECT_LIMIT, connect).await {
-        Ok(Err(error))
-            if matches!(
-                error.kind(),
-                ConnectionRefused | NotFound | AddrNotAvailable | InvalidInput
-            ) =>
-        {
-            return Ok(None);
-        }
-        Ok(Ok(Some(pid))) if pid > 1 => Process::with_id(pid)?,
-        _ => found?,
-    };
-    peer.map(Some).ok_or(Error::Untraceable(name))
 }
 
 /// Whether an order failed because the daemon is starting or stopping.
@@ -398,3 +442,6 @@ pub(crate) fn is_starting(error: &Error) -> bool {
     error.status() == Some(ErrorCode::BadState)
         || matches!(error, Error::Daemon(error) if error.kind() == ErrorKind::Unavailable)
 }
+
+#[cfg(test)]
+mod tests;

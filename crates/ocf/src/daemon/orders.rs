@@ -1,24 +1,38 @@
 //! Orders to the daemon.
 
+use std::error::Error as _;
+use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use confd_ha::events::Events;
-use confd_ha::{Builder, Client, ErrorKind, HaState, Node, Status, Token, Wait};
-use tokio::net::UnixStream;
+use confd_ha::{
+    BadVersion, Builder, Client, Endpoint, ErrorKind, HaState, Node, ProtocolVersion, Status,
+    Token, Wait,
+};
+use tokio::time::{Instant, sleep};
 use zeroize::Zeroizing;
 
+use super::endpoint::{self, Recorded};
 use super::{Mark, Marks};
 use crate::error::Error;
 use crate::files;
 use crate::flavour::Flavour;
-use crate::installation::Endpoint;
 use crate::parameters::Parameters;
 
 const HEARTBEAT: Duration = Duration::from_secs(1);
 
 /// A change of role may wait for a transaction. The timeout of the action ends it earlier.
 const ROLE_LIMIT: Duration = Duration::from_secs(600);
+
+const FULL_BACKOFF: Duration = Duration::from_millis(50);
+
+/// In the run directory: a copy of the token that the daemon has, for when `token_file` cannot be
+/// read, and the endpoint and protocol version at which it last answered.
+const TOKEN: &str = "token";
+const ENDPOINT: &str = "endpoint";
+const PROTOCOL: &str = "protocol";
 
 /// Reads the HA token from `token_file`, or from where `cibsecret` puts it.
 pub(crate) fn token(parameters: &Parameters) -> Result<Token, Error> {
@@ -36,45 +50,106 @@ pub(crate) fn token(parameters: &Parameters) -> Result<Token, Error> {
 pub(crate) struct Orders {
     parameters: Parameters,
     marks: Marks,
-    /// A copy of the token that the daemon has, for when `token_file` cannot be read.
-    last_token: PathBuf,
+    run_directory: PathBuf,
+    /// The connection of an order to follow, until its result. A new connection makes the daemon
+    /// close it, perhaps before reading the order.
+    held: Arc<Mutex<Option<Client>>>,
 }
 
 impl Orders {
     pub(super) fn new(parameters: &Parameters, run_directory: &Path) -> Self {
-        let (marks, last_token) = (Marks::new(run_directory), run_directory.join("token"));
-        Self { parameters: parameters.clone(), marks, last_token }
+        let (marks, run_directory) = (Marks::new(run_directory), run_directory.to_owned());
+        Self { parameters: parameters.clone(), marks, run_directory, held: Arc::default() }
     }
 
-    /// Of two possible endpoints, the one that is in use.
-    pub(super) async fn endpoint(&self) -> Option<&Endpoint> {
-        match self.parameters.installation.endpoints.as_slice() {
-            [unix @ Endpoint::Unix(path), _] if UnixStream::connect(path).await.is_ok() => {
-                Some(unix)
+    /// Where the daemon may listen, beginning with where it last answered.
+    pub(super) fn candidates(&self) -> Vec<Endpoint> {
+        let last = files::read_json::<Recorded>(&self.run_directory.join(ENDPOINT));
+        let last = last.and_then(|last| last.parse(self.parameters.flavour.port()));
+        let mut candidates = self.parameters.installation.endpoints.clone();
+        candidates.sort_by_key(|candidate| Some(candidate) != last.as_ref());
+        candidates
+    }
+
+    /// The first candidate at which something may listen, or else the last.
+    pub(super) async fn endpoint(&self) -> Option<Endpoint> {
+        let mut candidates = self.candidates();
+        let last = candidates.pop();
+        for candidate in candidates {
+            if !endpoint::is_absent(&candidate).await {
+                return Some(candidate);
             }
-            endpoints => endpoints.last(),
         }
+        last
     }
 
-    async fn builder(&self) -> Builder {
+    fn builder(&self, endpoint: &Endpoint, protocol: Option<ProtocolVersion>) -> Builder {
         let Parameters { flavour, installation, order_timeout, .. } = &self.parameters;
         let builder =
             Client::builder().connect_timeout(*order_timeout).call_timeout(*order_timeout);
         let builder = if *flavour == Flavour::Nso { builder.nso() } else { builder };
         let builder = installation.access_file.iter().fold(builder, Builder::access_file);
-        match self.endpoint().await {
-            Some(Endpoint::Unix(path)) => builder.unix(path),
-            Some(Endpoint::Tcp(address)) => builder.tcp(address),
-            None => builder,
+        let builder = protocol.into_iter().fold(builder, Builder::protocol);
+        builder.bad_version(BadVersion::Fail).endpoint(endpoint.clone())
+    }
+
+    /// Connects to the first candidate that has a listener, and remembers what has worked: the
+    /// daemon logs an error for each protocol version that it refuses.
+    async fn reach<T, F>(&self, connect: impl Fn(Builder) -> F) -> Result<T, Error>
+    where
+        F: Future<Output = Result<T, confd_ha::Error>>,
+    {
+        let (candidates, limit) = (self.candidates(), self.parameters.order_timeout);
+        let deadline = Instant::now() + limit;
+        let known = files::read_json(&self.run_directory.join(PROTOCOL)).map(ProtocolVersion);
+        let (mut index, mut protocol) = (0, known);
+        while let Some(endpoint) = candidates.get(index) {
+            let error = match connect(self.builder(endpoint, protocol)).await {
+                Ok(connected) => {
+                    if index > 0 {
+                        let path = self.run_directory.join(ENDPOINT);
+                        let _not_kept = files::write_json(&path, &Recorded::new(endpoint));
+                    }
+                    if let Some(protocol) = protocol.filter(|_| protocol != known) {
+                        let _not_kept =
+                            files::write_json(&self.run_directory.join(PROTOCOL), &protocol.0);
+                    }
+                    return Ok(connected);
+                }
+                Err(error) => error,
+            };
+            let cause = error.source().and_then(|it| it.downcast_ref()).map(io::Error::kind);
+            let wanted = error.daemon().filter(|_| error.kind() == ErrorKind::BadVersion);
+            match (cause, wanted) {
+                // The queue of a stalled daemon's Unix socket is full.
+                (Some(io::ErrorKind::WouldBlock), _) if Instant::now() < deadline => {
+                    sleep(FULL_BACKOFF).await
+                }
+                (Some(io::ErrorKind::WouldBlock), _) => {
+                    return Err(Error::Timeout {
+                        what: format!("connecting to {endpoint}"),
+                        limit,
+                    });
+                }
+                (Some(kind), _) if endpoint::is_absence(kind) && index + 1 < candidates.len() => {
+                    index += 1
+                }
+                (_, Some(daemon)) if protocol == known && Some(daemon.protocol) != known => {
+                    protocol = Some(daemon.protocol);
+                }
+                _ => return Err(error.into()),
+            }
         }
+        Err(Error::State("has no valid IPC address: see the parameter addr".to_owned()))
     }
 
     /// Opens the HA socket, which replaces the daemon's token.
     async fn connect(&self) -> Result<Client, Error> {
         let token = self.token()?;
-        let client = self.builder().await.token(&token).connect().await?;
+        let client = self.reach(|builder| builder.token(&token).connect()).await?;
         if self.kept_token().as_ref() != Some(&token) {
-            let _not_kept = files::replace(&self.last_token, token.as_bytes(), 0o600);
+            let _not_kept =
+                files::replace(&self.run_directory.join(TOKEN), token.as_bytes(), 0o600);
         }
         Ok(client)
     }
@@ -88,11 +163,16 @@ impl Orders {
     }
 
     fn kept_token(&self) -> Option<Token> {
-        Token::new(Zeroizing::new(std::fs::read(&self.last_token).ok()?).as_slice()).ok()
+        Token::new(Zeroizing::new(std::fs::read(self.run_directory.join(TOKEN)).ok()?).as_slice())
+            .ok()
     }
 
     pub(super) async fn status(&self) -> Result<Status, Error> {
-        self.order(async |client| client.status().await).await
+        let status = self.order(async |client| client.status().await).await?;
+        if status.state != HaState::None {
+            self.release();
+        }
+        Ok(status)
     }
 
     /// Fails in start phase 0. Only an order shows that, and this one would end a copy of the
@@ -112,11 +192,21 @@ impl Orders {
     /// Never retried, since a second order restarts the copy. Its result is an event.
     pub(crate) async fn be_secondary(&self, me: &str, primary: Node) -> Result<(), Error> {
         let client = self.connect().await.map_err(|error| Error::NotSent(error.into()))?;
-        Ok(client.be_secondary(me, primary, Wait::No).await?)
+        *self.held() = Some(client.clone());
+        Ok(client.be_secondary(me, primary, Wait::No).await.inspect_err(|_| self.release())?)
+    }
+
+    /// Closes the connection of an order to follow.
+    pub(crate) fn release(&self) {
+        self.held().take();
+    }
+
+    fn held(&self) -> MutexGuard<'_, Option<Client>> {
+        self.held.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) async fn be_none(&self) -> Result<(), Error> {
-        self.order(async |client| client.be_none().await).await
+        self.order(async |client| client.be_none().await).await.inspect(|()| self.release())
     }
 
     pub(crate) async fn secondary_dead(&self, node: &str) -> Result<(), Error> {
@@ -124,11 +214,14 @@ impl Orders {
     }
 
     pub(super) async fn set_read_only(&self, read_only: bool) -> Result<(), Error> {
-        Ok(self.builder().await.set_read_only(read_only).await?)
+        self.reach(|builder| async move { builder.set_read_only(read_only).await }).await
     }
 
     pub(crate) async fn events(&self) -> Result<Events, Error> {
-        Ok(self.builder().await.events()?.heartbeat(HEARTBEAT).once().subscribe().await?)
+        self.reach(|builder| async move {
+            builder.events()?.heartbeat(HEARTBEAT).once().subscribe().await
+        })
+        .await
     }
 
     /// Gives an idempotent order, and repeats it if another controller took the socket meanwhile.
@@ -136,6 +229,13 @@ impl Orders {
         &self,
         order: impl AsyncFn(&Client) -> Result<T, confd_ha::Error>,
     ) -> Result<T, Error> {
+        let held = self.held().clone();
+        if let Some(client) = held {
+            match order(&client).await.inspect_err(|_| self.release()) {
+                Err(error) if !matches!(error.kind(), ErrorKind::Timeout | ErrorKind::Refused) => {}
+                answer => return Ok(answer?),
+            }
+        }
         let attempt = async || Ok(order(&self.connect().await?).await?);
         match attempt().await {
             Err(Error::Daemon(error))
@@ -149,11 +249,20 @@ impl Orders {
 }
 
 #[cfg(test)]
+impl Orders {
+    /// With these parameters, and a token in the run directory.
+    pub(crate) fn of_test(set: &[(&str, &str)], run_directory: &Path) -> Self {
+        files::replace(&run_directory.join("token"), b"a secret", 0o600).unwrap();
+        Self::new(&Parameters::of_test(Flavour::Confd, set), run_directory)
+    }
+}
+
+#[cfg(test)]
 mod tests {
     use std::fs::{self, Permissions};
     use std::os::unix::fs::PermissionsExt;
 
-    use quorate_fixtures::confd::FakeConfd;
+    use quorate_fixtures::confd::{FakeConfd, Greeting};
 
     use super::*;
     use crate::parameters::WrongValues;
@@ -187,5 +296,49 @@ mod tests {
         assert_eq!(orders().token().unwrap().as_bytes(), b"sec");
         Marks::new(directory.path()).set(Mark::RawToken).unwrap();
         assert_eq!(orders().token().unwrap().as_bytes(), b"sec\r", "beside an older agent");
+    }
+
+    #[tokio::test]
+    async fn a_poll_does_not_displace_an_order_that_the_daemon_has_not_read() {
+        let primary = Node::new("n1", "192.0.2.1");
+        let fake = FakeConfd::builder().tcp("127.0.0.1:0").peer(primary.clone());
+        let fake = fake.start().await.unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let orders =
+            Orders::of_test(&[("addr", &fake.tcp_addr().unwrap().to_string())], directory.path());
+        fake.hold_orders(true);
+        orders.be_secondary("n2", primary).await.unwrap();
+        let (status, ()) = tokio::join!(orders.status(), async { fake.hold_orders(false) });
+        status.unwrap();
+        assert_eq!(fake.connections(), 1);
+        fake.wait_for_status(|status| status.state == HaState::Secondary).await;
+        orders.status().await.unwrap();
+        fake.wait_for_ha_socket(false).await;
+    }
+
+    #[tokio::test]
+    async fn a_protocol_version_is_refused_only_once() {
+        let fake = FakeConfd::builder().tcp("127.0.0.1:0").protocol(ProtocolVersion(87));
+        let fake = fake.greeting(Greeting::SameVersion).start().await.unwrap();
+        // The fake counts only the connections that it admits.
+        let proxy = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let (directory, address) =
+            (tempfile::tempdir().unwrap(), proxy.local_addr().unwrap().to_string());
+        let (target, count) = (fake.tcp_addr().unwrap(), Arc::new(Mutex::new(0)));
+        let accepted = count.clone();
+        tokio::spawn(async move {
+            while let Ok((mut client, _)) = proxy.accept().await {
+                *accepted.lock().unwrap() += 1;
+                let mut daemon = tokio::net::TcpStream::connect(target).await.unwrap();
+                tokio::spawn(async move {
+                    tokio::io::copy_bidirectional(&mut client, &mut daemon).await
+                });
+            }
+        });
+        let orders = || Orders::of_test(&[("addr", &address)], directory.path());
+        orders().status().await.unwrap();
+        orders().status().await.unwrap();
+        drop(orders().events().await.unwrap());
+        assert_eq!(*count.lock().unwrap(), 1 + 3);
     }
 }

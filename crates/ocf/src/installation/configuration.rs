@@ -22,22 +22,26 @@ impl Configuration {
     /// Reads a file and the fragments in `FILE.d/*.conf`.
     pub(super) fn read(path: &Path, variables: &Variables) -> Result<Self, Error> {
         let mut configuration = Self::default();
-        for path in [path.to_owned()].into_iter().chain(fragments(path)) {
+        for (index, path) in [path.to_owned()].into_iter().chain(fragments(path)).enumerate() {
             let text = files::read(&path)?;
             let text = text.ok_or_else(|| Error::file(&path)(ErrorKind::NotFound.into()))?;
             let options = ParsingOptions { allow_dtd: true, ..ParsingOptions::default() };
             let document = Document::parse_with_options(text.trim_start(), options);
             let document = document.map_err(|error| files::invalid(&path, error))?;
-            configuration.add(&document, variables);
+            // The root of a fragment may be a section.
+            let root = document.root_element().tag_name().name();
+            let skips_root = index == 0 || ["ncs-config", "confdConfig"].contains(&root);
+            configuration.add(&document, skips_root, variables);
         }
         Ok(configuration)
     }
 
-    fn add(&mut self, document: &Document<'_>, variables: &Variables) {
+    fn add(&mut self, document: &Document<'_>, skips_root: bool, variables: &Variables) {
         let is_leaf =
             |node: &Node<'_, '_>| node.is_element() && node.first_element_child().is_none();
         for leaf in document.descendants().filter(is_leaf) {
-            let below_root = leaf.ancestors().filter(|node| node.parent_element().is_some());
+            let elements = leaf.ancestors().filter(Node::is_element);
+            let below_root = elements.filter(|node| !skips_root || node.parent_element().is_some());
             let mut names: Vec<&str> = below_root.map(|node| node.tag_name().name()).collect();
             names.reverse();
             let text: String =

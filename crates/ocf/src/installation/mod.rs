@@ -1,29 +1,23 @@
 //! How the daemon is installed on this node, from the vendor's files and the parameters.
 
 mod configuration;
+mod reader;
+mod unit;
 mod variables;
 
-use std::io::ErrorKind;
-use std::os::unix::fs::MetadataExt;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use confd_ha::Endpoint;
 
-use self::configuration::{Configuration, fragments};
+use self::configuration::Configuration;
+use self::reader::Reader;
 pub(crate) use self::variables::Variables;
 use crate::database::{Database, Usage};
 use crate::error::Error;
-use crate::files;
 use crate::flavour::Flavour;
 use crate::process::Process;
-
-/// Where the daemon takes IPC connections.
-#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub(crate) enum Endpoint {
-    Tcp(String),
-    Unix(PathBuf),
-}
 
 #[derive(Clone, Debug)]
 pub(crate) struct Installation {
@@ -36,11 +30,17 @@ pub(crate) struct Installation {
     pub(crate) work_dir: Option<PathBuf>,
     /// A name or a uid; `None` for root.
     pub(crate) user: Option<String>,
+    /// Why the daemon must not be started as that user or any other.
+    pub(crate) user_conflict: Option<String>,
     pub(crate) max_files: Option<u64>,
-    /// Two if the default applies, and depends on NSO's version.
+    /// Several if the choice depends on the daemon's version.
     pub(crate) endpoints: Vec<Endpoint>,
     pub(crate) access_file: Option<PathBuf>,
     pub(crate) database: Database,
+    /// Where each setting comes from, by the name of its parameter, unless it is the default.
+    pub(crate) origins: BTreeMap<&'static str, String>,
+    /// The files that gave `variables`, in the order in which they apply.
+    pub(crate) variable_files: Vec<PathBuf>,
     /// The first file that could not be read. It stops a start, but never a stop.
     pub(crate) error: Option<Arc<Error>>,
 }
@@ -52,80 +52,14 @@ impl Installation {
         directory: &Path,
         parameter: impl Fn(&str) -> Option<String>,
     ) -> Self {
-        let path = |name: &str| parameter(name).map(PathBuf::from);
-        let mut variables = Variables::new();
-        let mut errors = Vec::new();
-        let mut conf = path("conf").unwrap_or_else(|| directory.join(flavour.configuration()));
-        if flavour == Flavour::Nso {
-            for script in [directory.join("ncsrc"), directory.with_file_name("installdirs")] {
-                errors.extend(variables::source(&script, &mut variables).err());
-            }
-            if let (None, Some(directory)) = (path("conf"), variables.get("NCS_CONFIG_DIR")) {
-                conf = Path::new(directory).join("ncs.conf");
-            }
-        }
-        let unit_file = Some(conf.with_file_name("ncs.systemd.conf")).filter(|file| file.exists());
-        for file in unit_file.iter().chain(&path("env_file")) {
-            match files::read(file) {
-                Ok(Some(text)) => variables.extend(variables::assignments(&text)),
-                Ok(None) => errors.push(Error::file(file)(ErrorKind::NotFound.into())),
-                Err(error) => errors.push(error),
-            }
-        }
-        let configuration = Configuration::read(&conf, &variables).map_err(|it| errors.push(it));
-        let configuration = configuration.unwrap_or_default();
+        Reader::new(flavour, &parameter, Path::new("/etc/systemd/system")).read(directory)
+    }
 
-        let db_dir = configuration.get("cdb/dbdir").map(Path::new);
-        let is_ours =
-            parameter("start_command").is_none() && parameter("mode").as_deref() != Some("roles");
-        let work_dir = path("work_dir").or_else(|| match (variables.get("NCS_RUN_DIR"), db_dir) {
-            _ if !is_ours => None,
-            // The daemon has been started in Pacemaker's directory, and has its database there.
-            (_, Some(db_dir))
-                if db_dir.is_relative() && db_dir.file_name().is_some() && db_dir.is_dir() =>
-            {
-                std::env::current_dir().ok()
-            }
-            (Some(run_dir), _) => Some(run_dir.into()),
-            (None, _) => conf.parent().filter(|parent| parent.is_absolute()).map(Path::to_owned),
-        });
-        let resolve = |path: &Path| resolve(work_dir.as_deref(), path);
-        let database = Database {
-            parameter: path("db_dir"),
-            configured: configuration.db_dirs().filter_map(resolve).collect(),
-            volatile: configuration.volatile_by().is_some(),
-            usage: None,
-        };
-
-        let unit = unit_settings(flavour);
-        // The owner of existing data decides: any other user could not write it, or would spoil it.
-        let owned = database.sample().or(unit_file).and_then(|file| file.metadata().ok());
-        let owner = owned.map(|metadata| metadata.uid().to_string());
-        let user = parameter("user").or(owner).or_else(|| unit.get("User").cloned());
-        let max_files = parameter("max_files").or_else(|| unit.get("LimitNOFILE").cloned());
-        let max_files = max_files.and_then(|text| text.split(':').next()?.parse().ok());
-
-        let check = format!("{}ipcaccesscheck", flavour.command());
-        let is_checked = configuration.flag(&format!("{check}/enabled")) == Some(true);
-        let secret = configuration.get(&format!("{check}/filename")).filter(|_| is_checked);
-        let endpoints = match (path("unix"), parameter("addr")) {
-            (Some(path), _) => vec![Endpoint::Unix(path)],
-            (None, Some(address)) => vec![Endpoint::Tcp(address)],
-            (None, None) => endpoints(flavour, &configuration, &variables, work_dir.as_deref()),
-        };
-        Self {
-            program: directory.join("bin").join(flavour.command()),
-            access_file: path("access_file").or_else(|| resolve(Path::new(secret?))),
-            user: user.filter(|user| user != "0" && user != "root"),
-            max_files: max_files.or_else(|| (flavour == Flavour::Nso).then_some(65_535)),
-            error: errors.into_iter().next().map(Arc::new),
-            conf,
-            configuration,
-            variables,
-            work_dir,
-            endpoints,
-            database,
-        }
+    pub(crate) fn ipc_ports(&self) -> impl Iterator<Item = u16> {
+        self.endpoints.iter().filter_map(|endpoint| match endpoint {
+            Endpoint::Tcp { port, .. } => Some(*port),
+            _ => None,
+        })
     }
 
     /// A path in the configuration, if it is set and can be made absolute.
@@ -164,48 +98,22 @@ fn resolve(work_dir: Option<&Path>, path: &Path) -> Option<PathBuf> {
     if path.is_absolute() { Some(path.to_owned()) } else { Some(work_dir?.join(path)) }
 }
 
-/// The settings of the daemon's systemd unit, which is disabled but still describes its needs.
-fn unit_settings(flavour: Flavour) -> Variables {
-    let unit = PathBuf::from(format!("/etc/systemd/system/{}.service", flavour.command()));
-    let paths = [unit.clone()].into_iter().chain(fragments(&unit));
-    paths
-        .filter_map(|path| files::read(&path).ok()?)
-        .flat_map(|it| variables::assignments(&it))
-        .collect()
-}
-
-/// As for the daemon, the environment takes precedence over the configuration.
-fn endpoints(
-    flavour: Flavour,
-    configuration: &Configuration,
-    variables: &Variables,
-    work_dir: Option<&Path>,
-) -> Vec<Endpoint> {
-    let variable = |name: &str| variables.get(&flavour.ipc_variable(name)).map(String::as_str);
-    let setting =
-        |name: &str| configuration.get(&format!("{}ipcaddress/{name}", flavour.command()));
-    let port = variable("PORT").or_else(|| setting("port")).and_then(|port| port.parse().ok());
-    let port = port.unwrap_or_else(|| flavour.port());
-    let tcp = Endpoint::Tcp(match variable("ADDR").or_else(|| setting("ip")) {
-        None | Some("0.0.0.0") => format!("127.0.0.1:{port}"),
-        Some("::") => format!("[::1]:{port}"),
-        Some(ip) if ip.contains(':') => format!("[{ip}]:{port}"),
-        Some(ip) => format!("{ip}:{port}"),
-    });
-    let path = variable("PATH").or_else(|| configuration.get("ncslocalipc/path"));
-    let path = Path::new(path.unwrap_or("/tmp/nso/nso-ipc"));
-    let unix = Endpoint::Unix(resolve(work_dir, path).unwrap_or_else(|| path.to_owned()));
-    match (variable("PATH"), variable("PORT"), configuration.flag("ncslocalipc/enabled")) {
-        _ if flavour == Flavour::Confd => vec![tcp],
-        (Some(_), ..) | (None, None, Some(true)) => vec![unix],
-        (None, None, None) => vec![unix, tcp],
-        _ => vec![tcp],
+/// Reads `HOST[:PORT]`.
+pub(crate) fn tcp(address: &str, default_port: u16) -> Option<Endpoint> {
+    match Endpoint::parse_tcp(address)? {
+        Endpoint::Tcp { host, port }
+            if port == Flavour::Confd.port() && !address.ends_with(&format!(":{port}")) =>
+        {
+            Some(Endpoint::Tcp { host, port: default_port })
+        }
+        endpoint => Some(endpoint),
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::files;
 
     #[test]
     fn an_nso_system_install_needs_no_parameters() {
@@ -221,8 +129,13 @@ mod tests {
         write("etc/ncs.conf", "<c><cdb><db-dir>${NCS_RUN_DIR}/cdb</db-dir></cdb></c>");
         write(
             "etc/ncs.conf.d/ipc.conf",
-            "<c><ncs-local-ipc><enabled>true</enabled></ncs-local-ipc><ncs-ipc-access-check>\
-             <enabled>${CHECK:-false}</enabled><filename>secret</filename></ncs-ipc-access-check></c>",
+            "<ncs-config><ncs-ipc-access-check>\
+             <enabled>${CHECK:-false}</enabled><filename>secret</filename></ncs-ipc-access-check></ncs-config>",
+        );
+        // In Cisco's examples, the root of a fragment is the section itself.
+        write(
+            "etc/ncs.conf.d/local.conf",
+            "<ncs-local-ipc><enabled>true</enabled></ncs-local-ipc>",
         );
         write("run/cdb/A.cdb", "");
         let read = Installation::read(Flavour::Nso, &at("opt/current"), |_| None);

@@ -12,18 +12,21 @@ use crate::files;
 pub(crate) type Variables = BTreeMap<String, String>;
 
 /// Adds what a shell script such as `ncsrc` sets, if it exists. It runs as its owner.
-pub(super) fn source(path: &Path, variables: &mut Variables) -> Result<(), Error> {
+pub(super) fn source(
+    path: &Path,
+    search_path: &str,
+    variables: &mut Variables,
+) -> Result<(), Error> {
     let Ok(metadata) = path.metadata() else { return Ok(()) };
     let mut shell = Command::new("/bin/sh");
     shell
         .args(["-c", r#"set -a; . "$0" >&2; exec /usr/bin/env -0"#])
         .arg(path)
         .stdin(Stdio::null());
-    shell.env_clear().env("PATH", std::env::var_os("PATH").unwrap_or_default());
+    shell.env_clear().env("PATH", search_path);
     if rustix::process::geteuid().is_root() {
         shell.uid(metadata.uid()).gid(metadata.gid());
     }
-    let before = std::env::var("PATH").ok();
     let output = shell.current_dir("/").output().map_err(Error::file(path))?;
     if !output.status.success() {
         return Err(files::invalid(path, String::from_utf8_lossy(&output.stderr).trim()));
@@ -31,7 +34,7 @@ pub(super) fn source(path: &Path, variables: &mut Variables) -> Result<(), Error
     for entry in String::from_utf8_lossy(&output.stdout).split('\0') {
         match entry.split_once('=') {
             None | Some(("PWD" | "OLDPWD" | "SHLVL" | "_", _)) => {}
-            Some(("PATH", value)) if before.as_deref() == Some(value) => {}
+            Some(("PATH", value)) if value == search_path => {}
             Some((name, value)) => {
                 drop(variables.insert(name.into(), value.trim_end_matches('\r').into()));
             }
@@ -42,15 +45,22 @@ pub(super) fn source(path: &Path, variables: &mut Variables) -> Result<(), Error
 
 /// Reads `NAME=VALUE` lines as systemd does, skipping all others. Nothing is expanded.
 pub(super) fn assignments(text: &str) -> Variables {
+    let unquote = |(name, value): (String, String)| {
+        let unquoted = shlex::split(&value).filter(|_| value.starts_with(['"', '\'']));
+        (name, unquoted.map_or(value, |words| words.join(" ")))
+    };
+    assignment_list(text).into_iter().map(unquote).collect()
+}
+
+/// The same in order, with repetitions and with quotes.
+pub(super) fn assignment_list(text: &str) -> Vec<(String, String)> {
     let text = text.replace("\r\n", "\n").replace('\r', "\n").replace("\\\n", "");
     let assignment = |line: &str| {
         let (name, value) = line.trim().trim_start_matches("export ").split_once('=')?;
-        let (name, value) = (name.trim(), value.trim());
+        let name = name.trim();
         let is_name = name.starts_with(|first: char| !first.is_ascii_digit())
             && name.chars().all(|next| next.is_ascii_alphanumeric() || next == '_');
-        let unquoted = shlex::split(value).filter(|_| value.starts_with(['"', '\'']));
-        let value = unquoted.map_or_else(|| value.to_owned(), |words| words.join(" "));
-        is_name.then(|| (name.to_owned(), value))
+        is_name.then(|| (name.to_owned(), value.trim().to_owned()))
     };
     text.lines().filter_map(assignment).collect()
 }

@@ -3,6 +3,7 @@
 mod table;
 
 use std::fmt::Display;
+use std::net::IpAddr;
 use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
@@ -120,6 +121,8 @@ impl Parameters {
         let configured_port =
             installation.configuration.get("ha/port").and_then(|it| it.parse().ok());
         let ha_port = values.parse("ha_port")?;
+        let listens_on = installation.configuration.get("ha/ip").and_then(|it| it.parse().ok());
+        let listens_on = listens_on.filter(|ip: &IpAddr| !ip.is_unspecified());
         let rules = Rules {
             managed,
             strict: values.choice("durability")? == "strict",
@@ -149,7 +152,7 @@ impl Parameters {
             has_endpoint: values.text("addr").is_some() || values.text("unix").is_some(),
             has_ha_port: ha_port.is_some(),
             token_file: values.text("token_file").map(PathBuf::from),
-            ha_address: values.text("ha_address"),
+            ha_address: values.text("ha_address").or_else(|| Some(listens_on?.to_string())),
             order_timeout: values.time("order_timeout")?,
             ports,
             north_down,
@@ -162,6 +165,15 @@ impl Parameters {
             }
             _ => Ok(parameters),
         }
+    }
+
+    #[cfg(test)]
+    pub(crate) fn of_test(flavour: Flavour, set: &[(&str, &str)]) -> Self {
+        let variable = |name: &str| {
+            let name = name.strip_prefix("OCF_RESKEY_")?;
+            set.iter().find(|(other, _)| *other == name).map(|(_, value)| (*value).to_owned())
+        };
+        Self::read(flavour, variable, WrongValues::Refused).unwrap()
     }
 
     fn contradiction(&self) -> Option<(&'static str, &'static str)> {
@@ -254,8 +266,9 @@ fn wrong(name: &str, problem: impl Display) -> Outcome {
 
 #[cfg(test)]
 mod tests {
+    use confd_ha::Endpoint;
+
     use super::*;
-    use crate::installation::Endpoint;
 
     fn read(set: &[(&str, &str)]) -> Result<Parameters, Outcome> {
         read_with(set, WrongValues::Refused)
@@ -273,7 +286,7 @@ mod tests {
     fn all_have_defaults() {
         let parameters = read(&[]).unwrap();
         let Parameters { installation, rules, .. } = &parameters;
-        assert_eq!(installation.endpoints, [Endpoint::Tcp("127.0.0.1:4565".into())]);
+        assert_eq!(installation.endpoints, [Endpoint::localhost(4565)]);
         assert_eq!(installation.program.to_str(), Some("/opt/confd/bin/confd"));
         assert_eq!(
             installation.start_options(Flavour::Confd),

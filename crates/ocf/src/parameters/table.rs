@@ -174,8 +174,8 @@ pub(crate) const PARAMETERS: &[Definition] = &[
         Text,
         "",
         "address of this node for replication",
-        "Defaults to the node's first corosync link. For another network, set it per node with a \
-         rule: params rule #uname eq n1 ha_address=192.0.2.1.",
+        "Defaults to a specific ha/ip in the configuration, else to the node's first corosync link. \
+         A name is resolved. Set it per node with a rule: params rule #uname eq n1 ha_address=192.0.2.1.",
     ),
     parameter(
         "ha_port",
@@ -234,9 +234,9 @@ pub(crate) const PARAMETERS: &[Definition] = &[
         Text,
         "",
         "user that runs the daemon",
-        "Defaults to the owner of the database, else to the owner of ncs.systemd.conf, else to \
-         User in the systemd unit. Commands that replace the vendor's run as root unless this is \
-         set.",
+        "Defaults to the owner of the database, else to User in the systemd unit, else to the owner \
+         of ncs.systemd.conf. Required if they disagree. Unless it is set, commands that replace \
+         the vendor's run as root, and without the variables of a daemon that has another user.",
     ),
     parameter(
         "work_dir",
@@ -296,7 +296,7 @@ pub(crate) const PARAMETERS: &[Definition] = &[
         "",
         "command to run between start phases 0 and 1",
         "Runs as root at every start of the daemon, for example to start validation callbacks. \
-         Its failure fails the start.",
+         Its failure fails the start. What it leaves running is ended with the daemon.",
     ),
     parameter(
         "phase1_command",

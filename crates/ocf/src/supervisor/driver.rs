@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::future::{poll_fn, ready};
+use std::mem::replace;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::UNIX_EPOCH;
@@ -18,7 +19,7 @@ use super::rpc::{self, Call};
 use super::sources::Sources;
 use super::state::Supervisor;
 use super::timers::Now;
-use crate::daemon::{Daemon, Mark};
+use crate::daemon::{Daemon, Mark, Note};
 use crate::environment::Environment;
 use crate::error::Error;
 use crate::log::Log;
@@ -53,7 +54,9 @@ pub(crate) async fn run(
     let sources = Sources { events: event_sender, log: log.clone() };
     tokio::spawn(rpc::serve(listener, call_sender));
     tokio::spawn(save_positions(store.clone(), positions));
-    tokio::spawn(sources.clone().daemon(daemon.orders.clone()));
+    let (answers, renewals) = (watch::Sender::new(false), watch::Sender::new(()));
+    let orders = daemon.orders.clone();
+    tokio::spawn(sources.clone().daemon(orders, answers.subscribe(), renewals.subscribe()));
     tokio::spawn(sources.clone().quorum());
     tokio::spawn(sources.clone().topology(me.clone(), daemon.parameters.ha_address.clone()));
     tokio::spawn(sources.group(format!("quorate-{}", environment.resource), reports));
@@ -87,6 +90,8 @@ pub(crate) async fn run(
                     daemon.marks.clear(mark);
                 }
                 Action::RecordPosition(new) => _ = position.send_replace(new),
+                Action::RecordFailure(cause) => daemon.marks.note(Note::Failure, Some(&cause)),
+                Action::Resubscribe => renewals.send_replace(()),
                 Action::Publish(new) => drop(report.send_replace(new.to_string())),
                 Action::Reply(id, outcome) => drop(callers.remove(&id).map(|it| it.send(outcome))),
                 Action::Log(line) => log.note(line),
@@ -112,6 +117,9 @@ pub(crate) async fn run(
         };
         if let Event::Finished(Lane::Process, Err(Error::Exit { output, .. })) = &event {
             output.lines().filter(|line| !line.is_empty()).for_each(|line| log.error(line));
+        }
+        if let Event::Finished(_, Ok(Output::Daemon(state))) = &event {
+            answers.send_if_modified(|it| replace(it, state.is_running()) != state.is_running());
         }
         supervisor.handle_event(event, now());
     }

@@ -12,7 +12,7 @@ use crate::environment::Environment;
 use crate::error::Error;
 use crate::firewall::OwnedTable;
 use crate::ledger::Names;
-use crate::pacemaker::Pacemaker;
+use crate::pacemaker::{self, Pacemaker};
 use crate::store::Store;
 
 pub(super) struct Executor<'a> {
@@ -80,6 +80,11 @@ impl<'a> Executor<'a> {
             }
             Task::WriteCib(ledger) => pacemaker.set_ledger(&ledger).await?,
             Task::SetScore(score) => pacemaker.set_score(score).await?,
+            Task::ReadScore => return pacemaker.score().await.map(Output::Score),
+            Task::RestoreScore(score) => {
+                pacemaker.set_score(score).await?;
+                pacemaker::refresh().await?;
+            }
             Task::ReportFailure => pacemaker.report_failure().await?,
             Task::Probe => return self.probe().await.map(Output::Stalled),
         }

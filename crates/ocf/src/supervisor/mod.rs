@@ -9,6 +9,7 @@ mod driver;
 mod executor;
 mod policy;
 mod protocol;
+mod roster;
 mod rpc;
 #[cfg(test)]
 mod simulation;

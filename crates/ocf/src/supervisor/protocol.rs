@@ -41,6 +41,8 @@ pub(super) enum Subscription {
     #[default]
     Absent,
     Active,
+    /// It fails for this reason, although the daemon answers polls.
+    Failed(String),
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -68,6 +70,9 @@ pub(super) type RequestId = u64;
 pub(crate) enum Request {
     /// Answered once the daemon has started and settled, or a failover waits for the answer.
     Start,
+    /// Precedes a recurring monitor. Not answered while that would return a failure that may still
+    /// pass, or that Pacemaker has counted already.
+    Grace,
     Monitor,
     Promote,
     Demote,
@@ -82,6 +87,20 @@ pub(crate) enum Request {
     /// Marks the local database as outdated, and allows it to be overwritten.
     Discard,
     Show,
+    /// Like `Show`, in JSON.
+    Describe,
+}
+
+impl Request {
+    /// Whether Pacemaker counts a failure with which it is answered.
+    pub(super) fn returns_failures(&self) -> bool {
+        matches!(self, Self::Start | Self::Monitor | Self::Promote)
+    }
+
+    /// Whether it asks how the node is.
+    pub(super) fn is_query(&self) -> bool {
+        matches!(self, Self::Monitor | Self::Show | Self::Describe)
+    }
 }
 
 /// Something the driver has to do. None of these blocks.
@@ -94,6 +113,10 @@ pub(super) enum Action {
     /// Sets or clears a mark, before any later action.
     Mark(Mark, bool),
     RecordPosition(Position),
+    /// Keeps the cause of a failure for `status`, beyond the stop that follows.
+    RecordFailure(String),
+    /// Ends the subscription to the daemon's events, and begins another.
+    Resubscribe,
     Publish(Box<Report>),
     Reply(RequestId, Outcome),
     Log(String),
@@ -144,7 +167,10 @@ pub(super) enum Task {
         with_status: bool,
     },
     WriteCib(Ledger),
+    ReadScore,
     SetScore(Score),
+    /// Sets a score that Pacemaker has lost.
+    RestoreScore(Score),
     ReportFailure,
     /// Finds the peers whose replication connections are stalled.
     Probe,
@@ -161,6 +187,7 @@ pub(super) enum Output {
         intact: bool,
     },
     Cib(Option<Ledger>, Option<ClusterStatus>),
+    Score(Option<Score>),
     /// Node names, or addresses where the name is not known.
     Stalled(Names),
 }
@@ -199,6 +226,8 @@ impl Task {
             Self::ReadCib { .. } => (Lane::Cib, "read the CIB"),
             Self::WriteCib(_) => (Lane::Cib, "write to the CIB"),
             Self::SetScore(_) => (Lane::Attributes, "set the promotion score"),
+            Self::ReadScore => (Lane::Attributes, "read the promotion score"),
+            Self::RestoreScore(_) => (Lane::Attributes, "restore the promotion score"),
             Self::ReportFailure => (Lane::Attributes, "report the failure"),
             Self::Probe => (Lane::Probe, "probe replication"),
         }
@@ -213,7 +242,7 @@ impl fmt::Display for Task {
             Self::SecondaryDead(node) => write!(f, " {node}"),
             Self::Store(stored) => write!(f, " {}", stored.to_string().replace('\n', " ").trim()),
             Self::WriteCib(ledger) => write!(f, " {ledger}"),
-            Self::SetScore(score) => write!(f, " {score}"),
+            Self::SetScore(score) | Self::RestoreScore(score) => write!(f, " {score}"),
             _ => Ok(()),
         }
     }

@@ -20,10 +20,10 @@ use crate::outcome::{Code, Outcome};
 use crate::process::Process;
 
 /// The first word of a request. An action replaces a supervisor of another version.
-const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), "+2");
+const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), "+3");
 
-/// That of the supervisors which may still run right after an upgrade.
-const PREVIOUS_VERSION: &str = "0.1.0";
+/// Those of the supervisors that may still run right after an upgrade, newest first.
+const PREVIOUS_VERSIONS: [&str; 2] = ["0.1.0+2", "0.1.0"];
 
 const LINE_LIMIT: u64 = 64 << 10;
 
@@ -74,10 +74,18 @@ impl SupervisorClient {
         limit: Duration,
     ) -> Result<Outcome, NoAnswer> {
         let answer = async {
-            match (self.exchange(VERSION, request).await, request) {
-                (None, Request::Show) => self.exchange(PREVIOUS_VERSION, request).await,
-                (answer, _) => answer,
+            // Only these can reach a supervisor before an action has replaced it.
+            let previous = match request {
+                Request::Show => &PREVIOUS_VERSIONS[..],
+                Request::Leave | Request::Force(_) | Request::Discard => &PREVIOUS_VERSIONS[..1],
+                _ => &[],
+            };
+            for version in [&[VERSION], previous].concat() {
+                if let Some(outcome) = self.exchange(version, request).await {
+                    return Some(outcome);
+                }
             }
+            None
         };
         timeout(limit, answer).await.map_err(|_| NoAnswer::Late)?.ok_or(NoAnswer::Missing)
     }
@@ -129,13 +137,16 @@ async fn answer(
 }
 
 fn parse(line: &str) -> Option<Request> {
-    use Request::{Demote, Discard, Force, Leave, Monitor, Promote, Settle, Show, Start, Stopped};
+    use Request::{
+        Demote, Describe, Discard, Force, Grace, Leave, Monitor, Promote, Settle, Show, Start,
+        Stopped,
+    };
     let mut words = line.split_whitespace();
     words.next().filter(|version| *version == VERSION)?;
     match words.next()? {
         "stopped" => Some(Stopped(words.map(str::to_owned).collect())),
         "force" => Some(Force(words.next()?.to_owned())),
-        word => [Start, Monitor, Promote, Demote, Leave, Settle, Discard, Show]
+        word => [Start, Grace, Monitor, Promote, Demote, Leave, Settle, Discard, Show, Describe]
             .into_iter()
             .find(|request| request.to_string() == word),
     }
@@ -145,6 +156,7 @@ impl fmt::Display for Request {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Start => f.write_str("start"),
+            Self::Grace => f.write_str("grace"),
             Self::Monitor => f.write_str("monitor"),
             Self::Promote => f.write_str("promote"),
             Self::Demote => f.write_str("demote"),
@@ -157,6 +169,7 @@ impl fmt::Display for Request {
             Self::Force(node) => write!(f, "force {node}"),
             Self::Discard => f.write_str("discard"),
             Self::Show => f.write_str("show"),
+            Self::Describe => f.write_str("describe"),
         }
     }
 }

@@ -1,15 +1,19 @@
 //! Tasks that turn what the daemon and corosync say into events. Each reconnects by itself.
 
 use std::convert::Infallible;
+use std::net::IpAddr;
 use std::time::Duration;
 
-use corosync_cpg::{Address, Error as CorosyncError};
+use confd_ha::{Events, HaEvent};
+use corosync_cpg::{Error as CorosyncError, Event as GroupEvent};
 use tokio::net::lookup_host;
+use tokio::select;
 use tokio::sync::mpsc::Sender;
 use tokio::sync::watch::Receiver;
 use tokio::time::{sleep, timeout};
 
 use super::protocol::{Event, Quorum, Subscription, Topology};
+use super::roster::Roster;
 use crate::daemon::Orders;
 use crate::error::Error;
 use crate::log::Log;
@@ -17,6 +21,9 @@ use crate::report::Report;
 
 /// A new daemon is subscribed to before it takes orders.
 const DAEMON_BACKOFF: Duration = Duration::from_millis(20);
+
+/// Doubling ends here, and the failure is reported, if the daemon answers polls meanwhile.
+const REFUSED_BACKOFF: Duration = Duration::from_secs(1);
 
 const COROSYNC_BACKOFF: Duration = Duration::from_secs(1);
 
@@ -39,20 +46,55 @@ impl Sources {
         let _ended = self.events.send(event).await;
     }
 
-    pub(super) async fn daemon(self, orders: Orders) {
+    /// `answers` is whether the daemon answers polls. A change of `renewals` ends a subscription.
+    pub(super) async fn daemon(
+        self,
+        orders: Orders,
+        mut answers: Receiver<bool>,
+        mut renewals: Receiver<()>,
+    ) {
+        let (mut backoff, mut reported) = (DAEMON_BACKOFF, None);
         loop {
-            if let Ok(mut events) = orders.events().await {
-                self.send(Event::Subscription(Subscription::Active)).await;
-                while let Some(event) = events.next().await {
-                    match event {
-                        Ok(confd_ha::Event::Ha { event, .. }) => self.send(Event::Ha(event)).await,
-                        Ok(confd_ha::Event::Heartbeat) => self.send(Event::Heartbeat).await,
-                        _ => {}
+            match orders.events().await {
+                Ok(events) => {
+                    (backoff, reported) = (DAEMON_BACKOFF, None);
+                    renewals.mark_unchanged();
+                    self.send(Event::Subscription(Subscription::Active)).await;
+                    select! {
+                        () = self.forward(events, &orders) => {}
+                        Ok(()) = renewals.changed() => {}
                     }
+                    self.send(Event::Subscription(Subscription::Absent)).await;
                 }
-                self.send(Event::Subscription(Subscription::Absent)).await;
+                Err(_) if !*answers.borrow_and_update() => backoff = DAEMON_BACKOFF,
+                Err(_) if backoff < REFUSED_BACKOFF => backoff *= 2,
+                Err(error) if reported.as_ref() != Some(&error.to_string()) => {
+                    self.log
+                        .error(format_args!("cannot subscribe to the daemon's events: {error}"));
+                    let text = reported.insert(error.to_string()).clone();
+                    self.send(Event::Subscription(Subscription::Failed(text))).await;
+                }
+                Err(_) => {}
             }
-            sleep(DAEMON_BACKOFF).await;
+            select! {
+                () = sleep(backoff) => {}
+                Ok(()) = answers.changed() => {}
+            }
+        }
+    }
+
+    async fn forward(&self, mut events: Events, orders: &Orders) {
+        while let Some(event) = events.next().await {
+            match event {
+                Ok(confd_ha::Event::Ha { event, .. }) => {
+                    if matches!(event, HaEvent::BeSecondaryResult(_)) {
+                        orders.release();
+                    }
+                    self.send(Event::Ha(event)).await;
+                }
+                Ok(confd_ha::Event::Heartbeat) => self.send(Event::Heartbeat).await,
+                _ => {}
+            }
         }
     }
 
@@ -121,28 +163,29 @@ impl Sources {
             Ok(())
         };
         let receive = async {
-            let is_other = |address: &Address| *address != member.address();
+            let mut roster = Roster::new(member.address());
             while let Some(event) = events.next().await {
-                match event? {
-                    corosync_cpg::Event::Configuration(now) => {
-                        let others = now.members.iter().copied().filter(is_other);
-                        self.send(Event::Members(Some(others.collect()))).await;
-                    }
-                    corosync_cpg::Event::Message(message) if is_other(&message.from) => {
-                        // A member whose report cannot be read counts as silent.
-                        if let Some(report) =
-                            Report::parse(&String::from_utf8_lossy(&message.payload))
-                        {
-                            self.send(Event::Report(message.from, Box::new(report))).await;
-                        }
-                    }
+                let (event, before) = (event?, roster.others());
+                match &event {
+                    GroupEvent::Configuration(now) => roster.on_configuration(now),
+                    GroupEvent::Ring(ring) => roster.on_ring(&ring.nodes),
+                    GroupEvent::Message(message) => roster.on_message(message.from),
                     _ => {}
+                }
+                if roster.others() != before || matches!(event, GroupEvent::Configuration(_)) {
+                    self.send(Event::Members(Some(roster.others()))).await;
+                }
+                let GroupEvent::Message(message) = event else { continue };
+                // A member whose report cannot be read counts as silent.
+                let report = Report::parse(&String::from_utf8_lossy(&message.payload));
+                if let Some(report) = report.filter(|_| message.from != member.address()) {
+                    self.send(Event::Report(message.from, Box::new(report))).await;
                 }
             }
             Ok(())
         };
         // A send waits while a ring forms, and must not hold up the news of that ring.
-        tokio::select! {
+        select! {
             result = send => result,
             result = receive => result,
         }
@@ -158,7 +201,13 @@ pub(crate) async fn topology(node: &str, address: Option<&str>) -> Result<Topolo
         detection += Duration::from_millis(client.get::<u32>(key).await.unwrap_or(0).into());
     }
     let address = match address {
-        Some(address) => address.to_owned(),
+        Some(address) if address.parse::<IpAddr>().is_ok() => address.to_owned(),
+        // The daemon would take a name for an address of its external IPC.
+        Some(name) => {
+            let mut found = lookup_host((name, 0)).await.into_iter().flatten().map(|it| it.ip());
+            let found = found.find(|ip| !ip.is_loopback() || nodes.len() == 1);
+            found.ok_or_else(|| Error::BadAddress(name.to_owned()))?.to_string()
+        }
         None => {
             // Nodes need not have names in corosync.conf.
             let id: u32 = client.get("runtime.votequorum.this_node_id").await?;
@@ -175,4 +224,36 @@ pub(crate) async fn topology(node: &str, address: Option<&str>) -> Result<Topolo
         nodes => nodes,
     };
     Ok(Topology { address, nodes, detection })
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_fixtures::confd::{FakeConfd, Reaction};
+    use tokio::sync::{mpsc, watch};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_refused_subscription_is_reported_and_retried_with_a_backoff() {
+        let fake = FakeConfd::builder().tcp("127.0.0.1:0").start().await.unwrap();
+        fake.react_to_subscriptions(Some(Reaction::Close));
+        let directory = tempfile::tempdir().unwrap();
+        let address = fake.tcp_addr().unwrap().to_string();
+        let orders = Orders::of_test(&[("addr", &address)], directory.path());
+        let (sender, mut events) = mpsc::channel(1);
+        let (answers, renewals) = (watch::Sender::new(true), watch::Sender::new(()));
+        let sources = Sources { events: sender, log: Log::discarding() };
+        tokio::spawn(sources.daemon(orders, answers.subscribe(), renewals.subscribe()));
+        let mut next = async || loop {
+            if let Event::Subscription(subscription) = events.recv().await.unwrap() {
+                break subscription;
+            }
+        };
+        assert!(matches!(next().await, Subscription::Failed(_)));
+        assert!(fake.connections() < 10, "{}", fake.connections());
+        fake.react_to_subscriptions(None);
+        assert_eq!(next().await, Subscription::Active);
+        renewals.send_replace(());
+        assert_eq!([next().await, next().await], [Subscription::Absent, Subscription::Active]);
+    }
 }

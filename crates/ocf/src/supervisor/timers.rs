@@ -60,23 +60,45 @@ pub(super) enum Timer {
     Redundancy,
     /// A promotion score that is likely to recover is not lowered yet.
     Score,
+    /// The promotion score is not read back.
+    ReadScore,
+    /// Pacemaker may still take a score that it has lost.
+    ScoreLost,
+    /// Pacemaker is recovering from a failure that an action has returned.
+    Recovery,
+    /// Pacemaker may be about to promote one of the nodes that can be.
+    Vacancy,
+    /// That a single further loss would block writes is not reported yet.
+    Spare,
+    /// A failure to open may pass.
+    Opening,
+    /// Other nodes are promoted in preference to this one, which could not open.
+    HoldDown,
+    /// The daemon may be about to carry out the order to follow.
+    Order,
+    /// No node whose copy has failed is due to be admitted again.
+    Admission,
+    /// The heartbeats of a daemon that answers polls may resume.
+    Mute,
 }
 
 impl Timer {
-    fn period(self) -> Duration {
+    pub(super) fn period(self) -> Duration {
         Duration::from_secs(match self {
             Self::Backoff(_) | Self::Poll | Self::Probe | Self::Relaunch => 1,
-            Self::Backlog | Self::Rejoin | Self::Score => 1,
-            Self::Reapply | Self::Removal => 2,
+            Self::Backlog | Self::Rejoin | Self::Score | Self::Admission => 1,
+            Self::Reapply | Self::Removal | Self::Mute => 2,
             Self::Startup => 3,
+            Self::ScoreLost => 4,
             Self::Heartbeat | Self::Monitor | Self::JoinWait | Self::Promotion => 5,
             Self::Takeover | Self::Handover | Self::Unlisted => 5,
-            Self::Redundancy => 8,
-            Self::Stop => 10,
+            Self::Redundancy | Self::Vacancy | Self::Spare | Self::Opening => 8,
+            Self::Stop | Self::ReadScore | Self::Recovery | Self::Order => 10,
             Self::Defer => 15,
             Self::Merging => 20,
             Self::ReadCib => 30,
             Self::Blocked => 60,
+            Self::HoldDown => 600,
         })
     }
 }
@@ -94,6 +116,10 @@ impl Timers {
         now.saturating_sub(std::mem::replace(&mut self.now, now))
     }
 
+    pub(super) fn now(&self) -> Duration {
+        self.now
+    }
+
     pub(super) fn start(&mut self, timer: Timer) {
         self.start_for(timer, timer.period());
     }
@@ -109,8 +135,12 @@ impl Timers {
 
     /// Makes `timer` expire once `condition` has held for its whole period.
     pub(super) fn track(&mut self, timer: Timer, condition: bool) {
+        self.track_for(timer, condition, timer.period());
+    }
+
+    pub(super) fn track_for(&mut self, timer: Timer, condition: bool, period: Duration) {
         match (condition, self.deadline(timer)) {
-            (true, None) => self.start(timer),
+            (true, None) => self.start_for(timer, period),
             (false, Some(_)) => self.stop(timer),
             _ => {}
         }

@@ -1,6 +1,7 @@
 //! What the supervisor knows of its node and of the cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use confd_ha::ErrorCode;
 use corosync_cpg::Address;
@@ -37,6 +38,9 @@ pub(super) struct View {
     pub(super) cluster: Cluster,
     /// The promotion score that was last set.
     pub(super) score: Option<Score>,
+    pub(super) readback: Readback,
+    /// The step of opening that fails, and what operators are told.
+    pub(super) open_error: Option<(&'static str, String)>,
     /// The error of each lane whose last task failed.
     pub(super) errors: BTreeMap<Lane, String>,
 }
@@ -69,6 +73,15 @@ pub(super) enum Northbound {
     Closed,
 }
 
+/// The promotion score in the CIB. Pacemaker forgets it when one of its daemons restarts.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub(super) enum Readback {
+    #[default]
+    Due,
+    Found(Option<Score>),
+    Failed,
+}
+
 /// The change that Pacemaker is making on this node.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(super) enum Transition {
@@ -89,6 +102,39 @@ pub(super) struct Primary {
     pub(super) committed: Option<Ledger>,
     /// The tickets of the nodes that may connect.
     pub(super) admitted: BTreeMap<String, u64>,
+    /// The nodes that have begun to copy the database, and have not got it yet.
+    pub(super) transfers: BTreeMap<String, Transfer>,
+}
+
+/// The attempts of one node to copy the database. Commits wait for a copy that stalls.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Transfer {
+    Running {
+        failures: u32,
+    },
+    /// The node is not admitted before `until`, on the monotonic clock.
+    Failed {
+        failures: u32,
+        until: Duration,
+    },
+}
+
+impl Transfer {
+    pub(super) fn failures(self) -> u32 {
+        let (Self::Running { failures } | Self::Failed { failures, .. }) = self;
+        failures
+    }
+}
+
+impl Primary {
+    pub(super) fn is_copying_to(&self, node: &str) -> bool {
+        matches!(self.transfers.get(node), Some(Transfer::Running { .. }))
+    }
+
+    /// The nodes of which a copy has failed.
+    pub(super) fn failing(&self) -> impl Iterator<Item = &String> {
+        self.transfers.iter().filter(|(_, it)| it.failures() > 0).map(|(node, _)| node)
+    }
 }
 
 /// State of following a primary.
@@ -98,6 +144,8 @@ pub(super) struct Secondary {
     pub(super) join: Option<Join>,
     /// Why the last attempt failed. Kept across retries.
     pub(super) failure: Option<ErrorCode>,
+    /// How many orders in a row have not brought the daemon into the primary's status.
+    pub(super) missed: u32,
 }
 
 /// The daemon's connection to a primary.
@@ -315,7 +363,7 @@ impl View {
     /// What the other supervisors are told; `None` until the node knows its own state.
     pub(super) fn report(&self) -> Option<Report> {
         let topology = self.cluster.topology.as_ref()?;
-        let Secondary { link, join, failure } = &self.secondary;
+        let Secondary { link, join, failure, .. } = &self.secondary;
         let details = Details {
             outdated: self.state.outdated,
             learner: self.state.learner,
@@ -329,6 +377,8 @@ impl View {
             yielding: self.is_yielding() && self.is_closed(),
             connected: self.daemon.secondaries().cloned().collect(),
             admitted: self.primary.admitted.clone(),
+            failing: self.primary.failing().cloned().collect(),
+            cannot_open: self.has(Mark::CannotOpen),
         };
         (self.daemon != DaemonState::Unknown).then(|| Report {
             node: self.me.clone(),

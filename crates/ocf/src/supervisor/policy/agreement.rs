@@ -5,6 +5,8 @@
 //! once it has heard from enough nodes to overlap with those. Only a replicated ledger is changed,
 //! one step at a time, so a change that was cut off never overtakes one that took effect.
 
+use std::fmt;
+
 use crate::daemon::Mark;
 use crate::ledger::Ledger;
 use crate::report::Report;
@@ -48,6 +50,45 @@ fn is_stored_wherever_running(view: &View) -> bool {
 /// Strict durability never relies on the CIB. Two nodes rely on fencing instead of a majority.
 fn needs_majority(view: &View) -> bool {
     view.rules.strict && view.cluster.size() > 2
+}
+
+/// On how many nodes the resource runs, where that has to be a majority.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::supervisor) struct Headcount {
+    running: usize,
+    nodes: usize,
+}
+
+impl Headcount {
+    fn needed(self) -> usize {
+        self.nodes / 2 + 1
+    }
+
+    pub(super) fn is_enough(self) -> bool {
+        self.running >= self.needed()
+    }
+
+    pub(in crate::supervisor) fn has_spare(self) -> bool {
+        self.running > self.needed()
+    }
+}
+
+impl fmt::Display for Headcount {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (needed, nodes) = (self.needed(), self.nodes);
+        write!(f, "durability=strict needs the resource on {needed} of {nodes} nodes, and ")?;
+        match self.is_enough() {
+            true => f.write_str("has none to spare")?,
+            false => write!(f, "it runs on {}", self.running)?,
+        }
+        f.write_str(": start it on any other node")
+    }
+}
+
+pub(in crate::supervisor) fn headcount(view: &View) -> Option<Headcount> {
+    let cluster = &view.cluster;
+    (needs_majority(view) && cluster.has_heard_all())
+        .then(|| Headcount { running: 1 + cluster.peers().count(), nodes: cluster.size() })
 }
 
 /// Whether no absent node can hold a newer ledger that has taken effect.

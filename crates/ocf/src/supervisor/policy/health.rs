@@ -3,32 +3,34 @@
 use std::time::Duration;
 
 use super::northbound::{self, Access};
-use super::{primary, promotion, secondary};
+use super::{agreement, primary, promotion, secondary};
 use crate::daemon::{DaemonState, Mark};
 use crate::outcome::{Code, Outcome};
-use crate::parameters::Gate;
 use crate::report::Report;
-use crate::supervisor::protocol::Lane;
+use crate::supervisor::protocol::{Lane, Subscription};
 use crate::supervisor::timers::Timer;
 use crate::supervisor::view::{Link, View};
 
 /// An allowance for closing northbound access.
 const TIME_TO_CLOSE: Duration = Duration::from_millis(500);
 
+const COPY_REMEDY: &str = "check its disk and the network's MTU";
+
 /// The result of a monitor.
 pub(in crate::supervisor) fn monitor(view: &View) -> Outcome {
     if let Some(failure) = failure(view) {
         return failure;
     }
-    let error = view.errors.values().next().cloned();
-    let is_mute = view.daemon.is_running() && view.timers.has_expired(Timer::Heartbeat);
-    let local = error.or_else(|| is_mute.then(|| "the daemon sends no events".to_owned()));
+    let local = of_node(view);
     match &view.daemon {
         _ if view.has(Mark::Starting) || view.is_restarting() => Code::Success.into(),
         DaemonState::Primary(_) if view.is_stray() => Code::FailedPromoted.because(format_args!(
             "the daemon is primary, but {}. To keep its data, run quorate-confd-ocf force-primary",
             promotion::may_lead(view).map_or_else(|why| why.to_string(), |()| "unconfirmed".into()),
         )),
+        DaemonState::Primary(_) if promotion::must_give_way(view) => {
+            Code::FailedPromoted.because(view.open_error.as_ref().map_or("", |(_, error)| error))
+        }
         DaemonState::Primary(_) => {
             Outcome::from(Code::Promoted).with_remark(local.or_else(|| of_leader(view)))
         }
@@ -56,6 +58,11 @@ pub(in crate::supervisor) fn failure(view: &View) -> Option<Outcome> {
     })
 }
 
+/// Why a failure has happened, also where Pacemaker's code says it all.
+pub(in crate::supervisor) fn cause(failure: &Outcome) -> &str {
+    if failure.reason.is_empty() { "the daemon has ended" } else { &failure.reason }
+}
+
 fn failed(view: &View) -> Code {
     if view.is_named() { Code::FailedPromoted } else { Code::Failed }
 }
@@ -73,19 +80,49 @@ pub(in crate::supervisor) fn lacks_redundancy(view: &View) -> bool {
     }
 }
 
+/// What is wrong on this node, whatever its role.
+fn of_node(view: &View) -> Option<String> {
+    if let Some((_, error)) = view.open_error.as_ref().filter(|_| view.is_leader()) {
+        return Some(format!("writes are blocked: fix this node: {error}"));
+    }
+    view.errors.values().next().cloned().or_else(|| match &view.subscription {
+        Subscription::Failed(error) => {
+            Some(format!("cannot subscribe to the daemon's events: {error}"))
+        }
+        _ if view.timers.has_expired(Timer::Heartbeat) => Some("the daemon sends no events".into()),
+        _ if view.timers.has_expired(Timer::ScoreLost) => {
+            Some("the CIB does not keep this node's promotion score: check pacemaker-attrd".into())
+        }
+        _ => None,
+    })
+}
+
 fn of_leader(view: &View) -> Option<String> {
     let (has, wants) = (primary::secondaries_in_sync(view), view.rules.min_in_sync);
     let lasts = view.timers.has_expired(Timer::Redundancy);
+    let headcount = agreement::headcount(view);
+    let count = || format!("{has} of {wants} secondaries are in sync");
     if lasts && !view.cluster.is_quorate() {
-        Some("writes are blocked: quorum is lost or unknown".to_owned())
+        Some("writes are blocked, since quorum is lost or unknown: check corosync".to_owned())
     } else if lasts && view.primary.committed != view.state.ledger {
-        Some("writes may be blocked: too few nodes have stored the in-sync set".to_owned())
+        Some(match headcount.filter(|it| !it.is_enough()) {
+            Some(headcount) => format!("writes are blocked: {headcount}"),
+            None => "writes are blocked until enough nodes store the in-sync set: check the others"
+                .into(),
+        })
+    } else if has < wants && view.rules.min_in_sync_closes {
+        Some(format!("writes are blocked, since {}: start or fix one: {}", count(), missing(view)))
+    } else if let Some(node) = view.primary.failing().next() {
+        Some(format!(
+            "copies to {node} fail, and can block commits: {COPY_REMEDY}, or put it in standby"
+        ))
     } else if has < wants {
-        Some(format!("{has} of {wants} secondaries are in sync: {}", missing(view)))
+        Some(format!("{}: {}", count(), missing(view)))
     } else if lasts {
         Some(format!("no secondary is in sync: {}", missing(view)))
     } else {
-        unsafe_tick(view)
+        let headcount = headcount.filter(|_| view.timers.has_expired(Timer::Spare));
+        headcount.map(|it| it.to_string()).or_else(|| unsafe_tick(view))
     }
 }
 
@@ -120,17 +157,25 @@ fn of_follower(view: &View) -> Option<String> {
         return Some(format!("the database has another history than the primary's: {remedy}"));
     }
     let Some(leader) = view.leader() else {
+        if view.timers.has_expired(Timer::Vacancy) {
+            let remedy = "check target-role, constraints and is-managed";
+            return Some(format!("no node is promoted, although this one can be: {remedy}"));
+        }
         return promotion::impasse(view).map(|refusal| format!("cannot promote: {refusal}"));
     };
     let Report { node, address, .. } = leader;
     let failure = view.secondary.failure;
     let remedy = failure.and_then(secondary::remedy);
     if remedy.is_none() && !view.timers.has_expired(Timer::Redundancy) {
-        return None;
+        let text = "this node could not open, so others are promoted first: see its log";
+        return view.has(Mark::CannotOpen).then(|| text.to_owned());
     }
     let remedy = remedy.unwrap_or("check the firewall, ha_address and the HA settings");
     let target = format!("{node} at {address} port {}", view.rules.ha_port);
     Some(match failure {
+        _ if leader.says(|it| it.failing.contains(&view.me)) => {
+            format!("not in sync: this node fails to copy the database of {node}: {COPY_REMEDY}")
+        }
         _ if is_copying(view, leader) => {
             format!("not in sync: the database of {node} is being copied")
         }
@@ -168,32 +213,4 @@ pub(in crate::supervisor) fn is_settled(view: &View) -> bool {
 
 pub(in crate::supervisor) fn is_score_set(view: &View) -> bool {
     promotion::score(view).is_none_or(|score| view.score == Some(score))
-}
-
-/// The output of `status`, with semicolons between its lines.
-pub(in crate::supervisor) fn show(view: &View) -> String {
-    let northbound = match view.is_reachable() {
-        false => "closed",
-        true if view.is_open() || view.rules.gate == Gate::None => "open",
-        true => "changing",
-    };
-    let yes_or_no = |value: bool| if value { "yes" } else { "no" };
-    let quorum = view.cluster.quorum.map_or("unknown", |quorum| yes_or_no(quorum.quorate));
-    let none = || "none".to_owned();
-    let mut lines = vec![
-        format!("node: {}", view.me),
-        format!("daemon: {}", view.daemon),
-        format!("northbound: {northbound}"),
-        format!("data: {}", if view.state.outdated { "outdated" } else { "complete" }),
-        format!("ledger: {}", view.ledger().map_or_else(none, ToString::to_string)),
-        format!("quorum: {quorum}"),
-        format!("promotion score: {}", view.score.map_or_else(none, |score| score.to_string())),
-        format!("settled: {}", yes_or_no(is_settled(view))),
-        format!("monitor: {}", monitor(view)),
-    ];
-    lines.extend(view.reports().map(|peer| {
-        let away = if view.cluster.peer(&peer.node).is_some() { "" } else { " (away)" };
-        format!("{}{away}: {}", peer.node, Report { details: None, ..peer.clone() })
-    }));
-    lines.join("; ")
 }

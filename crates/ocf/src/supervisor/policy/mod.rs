@@ -8,3 +8,4 @@ pub(super) mod northbound;
 pub(super) mod primary;
 pub(super) mod promotion;
 pub(super) mod secondary;
+pub(super) mod status;

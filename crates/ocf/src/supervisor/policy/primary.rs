@@ -1,9 +1,11 @@
 //! How the leader keeps the in-sync set.
 
+use std::time::Duration;
+
 use crate::ledger::{Ledger, Names};
 use crate::report::{Report, Role};
 use crate::supervisor::timers::Timer;
-use crate::supervisor::view::View;
+use crate::supervisor::view::{Transfer, View};
 
 /// The in-sync set as it should be; `None` while a new primary waits for nodes to follow.
 pub(in crate::supervisor) fn in_sync_set(view: &View, ledger: &Ledger) -> Option<Names> {
@@ -83,8 +85,17 @@ pub(in crate::supervisor) fn secondary_to_disconnect(view: &View) -> Option<&Str
 
 /// The nodes that ask to follow and may do so now, with their tickets.
 pub(in crate::supervisor) fn admissions(view: &View) -> Vec<(String, u64)> {
-    let asking = view.cluster.peers().filter(|peer| !view.daemon.has_secondary(&peer.node));
+    let may_connect = |peer: &&Report| match view.primary.transfers.get(&peer.node) {
+        Some(Transfer::Failed { until, .. }) if *until > view.timers.now() => false,
+        _ => !view.daemon.has_secondary(&peer.node),
+    };
+    let asking = view.cluster.peers().filter(may_connect);
     asking.filter_map(|peer| Some((peer.node.clone(), peer.details.as_ref()?.ticket?))).collect()
+}
+
+/// How long a node waits after a failed copy, if so many have failed before.
+pub(in crate::supervisor) fn backoff(failures: u32) -> Duration {
+    Duration::from_secs((10 * 3_u64.pow(failures.min(3))).min(120))
 }
 
 /// Whether the role can be dropped without any node taking a write that is lost.

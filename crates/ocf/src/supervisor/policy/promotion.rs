@@ -1,6 +1,6 @@
 //! Which node may become primary.
 
-use super::agreement;
+use super::agreement::{self, Headcount};
 use crate::daemon::Mark;
 use crate::ledger::Ledger;
 use crate::pacemaker::Score;
@@ -8,22 +8,29 @@ use crate::report::{Report, Role};
 use crate::supervisor::timers::Timer;
 use crate::supervisor::view::{Process, View};
 
-/// Why this node must not be promoted.
+/// Why this node must not be promoted. `crm_mon` shows 128 characters, so the ledger comes last.
 #[derive(Debug, thiserror::Error)]
 pub(in crate::supervisor) enum Refusal<'a> {
     #[error(
         "there is no in-sync record yet: set the parameter bootstrap to the node with the data"
     )]
     NoBootstrap,
-    #[error("there is no in-sync record yet, and {0} is to be the first primary")]
+    #[error("there is no in-sync record yet, and {0} is to be the first primary: start that node")]
     NotBootstrap(&'a str),
-    #[error("this node is not in the in-sync set: {0}")]
+    #[error("this node is not in the in-sync set: start a node that is, or run force-primary: {0}")]
     NotInSync(&'a Ledger),
-    #[error("the database is blank, replaced or an incomplete copy: {0}")]
+    #[error(
+        "the database is blank, replaced or an incomplete copy: start another in-sync node, or run \
+         force-primary: {0}"
+    )]
     Outdated(&'a Ledger),
-    #[error("too few nodes confirm the in-sync record, and an absent one may have newer data: {0}")]
+    #[error("{0}")]
+    Minority(Headcount),
+    #[error(
+        "an absent node may have a newer in-sync record: start more nodes, or run force-primary: {0}"
+    )]
     Unconfirmed(&'a Ledger),
-    #[error("{0} followed the primary for longer")]
+    #[error("{0} followed the primary for longer: let it run, and allow its promotion")]
     Behind(&'a str),
     #[error("the daemon was restarted, and that of {0} kept running")]
     Restarted(&'a str),
@@ -38,8 +45,11 @@ pub(in crate::supervisor) enum Refusal<'a> {
 impl Refusal<'_> {
     /// Whether a message that is in flight can lift it.
     pub(in crate::supervisor) fn is_transient(&self) -> bool {
-        use Refusal::{Behind, NoQuorum, OtherPrimary, Unconfirmed, Uninformed};
-        matches!(self, Unconfirmed(_) | Behind(_) | OtherPrimary(_) | NoQuorum | Uninformed)
+        use Refusal::{Behind, Minority, NoQuorum, OtherPrimary, Unconfirmed, Uninformed};
+        matches!(
+            self,
+            Minority(_) | Unconfirmed(_) | Behind(_) | OtherPrimary(_) | NoQuorum | Uninformed
+        )
     }
 }
 
@@ -59,7 +69,10 @@ pub(in crate::supervisor) fn has_best_data(view: &View) -> Result<(), Refusal<'_
         Some(ledger) if !view.is_listed() => Err(Refusal::NotInSync(ledger)),
         Some(ledger) if view.state.outdated => Err(Refusal::Outdated(ledger)),
         _ if !is_informed => Err(Refusal::Uninformed),
-        Some(ledger) if !agreement::is_latest(view, ledger) => Err(Refusal::Unconfirmed(ledger)),
+        Some(ledger) if !agreement::is_latest(view, ledger) => {
+            let minority = agreement::headcount(view).filter(|it| !it.is_enough());
+            Err(minority.map_or(Refusal::Unconfirmed(ledger), Refusal::Minority))
+        }
         Some(ledger) => rank(view, ledger),
         None => match &view.rules.bootstrap {
             Some(node) if *node == view.me => Ok(()),
@@ -78,18 +91,55 @@ fn rank<'a>(view: &'a View, ledger: &'a Ledger) -> Result<(), Refusal<'a>> {
             && peer.role != Role::Primary
             && peer.followed().is_past(followed)
     });
+    let restarted = !view.daemon.is_running() || view.process == Process::Restarted;
+    let may_have_gone_back = restarted && !view.is_restarting();
     if view.is_named() {
         // The last primary has every write, unless its database went back when it restarted.
-        let restarted = !view.daemon.is_running() || view.process == Process::Restarted;
-        let better = ahead.find(|peer| restarted && !view.is_restarting() && kept_running(peer));
+        let better = ahead.find(|peer| may_have_gone_back && kept_running(peer));
         return better.map_or(Ok(()), |peer| Err(Refusal::Restarted(&peer.node)));
     }
     // A failover does not wait for a failed primary, provided that this node has followed it.
     let has_followed = |peer: &Report| ledger.is_led_by(&peer.node) && followed.is_of(Some(ledger));
-    let counts = |peer: &&Report| !has_followed(peer) || peer.says(|it| it.ready);
-    // With strict durability, all in-sync nodes have every acknowledged write.
-    let better = ahead.find(counts).filter(|_| !view.rules.strict);
-    better.map_or(Ok(()), |peer| Err(Refusal::Behind(&peer.node)))
+    if let Some(peer) = ahead.find(|peer| !has_followed(peer) || peer.says(|it| it.ready)) {
+        return Err(Refusal::Behind(&peer.node));
+    }
+    // The position does not show that the last commits had not reached the disk.
+    let is_new = may_have_gone_back && !view.has(Mark::Current);
+    let better =
+        equals(view).find(|peer| is_new && peer.role != Role::Primary && kept_running(peer));
+    better.map_or(Ok(()), |peer| Err(Refusal::Restarted(&peer.node)))
+}
+
+/// The other in-sync nodes that run, and are not behind this one.
+fn equals(view: &View) -> impl Iterator<Item = &Report> {
+    view.cluster.peers().filter(|peer| {
+        view.ledger().is_some_and(|ledger| is_candidate(peer, ledger))
+            && peer.says(|it| it.ready)
+            && !view.followed().is_past(peer.followed())
+    })
+}
+
+/// Whether this node could not open, and another can take its place.
+pub(in crate::supervisor) fn must_give_way(view: &View) -> bool {
+    let has_failed = match view.is_leader() {
+        true if view.is_yielding() => view.has(Mark::CannotOpen),
+        true => view.timers.has_expired(Timer::Opening),
+        // Constraints may keep the others from being promoted.
+        false => {
+            let is_needed = view.timers.has_expired(Timer::Vacancy) || view.is_promoting();
+            view.has(Mark::CannotOpen) && !is_needed
+        }
+    };
+    has_failed && equals(view).any(|peer| !peer.says(|it| it.cannot_open))
+}
+
+/// Whether this node could be promoted, and Pacemaker waits for neither fencing nor a start.
+pub(in crate::supervisor) fn is_vacant(view: &View) -> bool {
+    view.daemon.is_running()
+        && !view.daemon.is_primary()
+        && may_lead(view).is_ok()
+        && view.misses_supervisor() != Some(true)
+        && !view.cluster.peers().any(|peer| peer.says(|it| !it.ready))
 }
 
 fn is_candidate(peer: &Report, ledger: &Ledger) -> bool {
@@ -127,6 +177,9 @@ pub(super) fn impasse(view: &View) -> Option<Refusal<'_>> {
 
 /// The promotion score; `None` leaves it as it is.
 pub(in crate::supervisor) fn score(view: &View) -> Option<Score> {
+    if must_give_way(view) {
+        return Some(Score::Never);
+    }
     if view.is_leader() {
         return Some(Score::InSync);
     }

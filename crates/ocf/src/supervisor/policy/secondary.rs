@@ -1,5 +1,7 @@
 //! How a node follows the leader.
 
+use std::time::Duration;
+
 use confd_ha::ErrorCode;
 
 use crate::daemon::DaemonState;
@@ -31,6 +33,20 @@ pub(in crate::supervisor) fn is_unlisted(view: &View) -> bool {
     })
 }
 
+/// Whether the daemon was ordered to follow, and the leader's daemon does not list it.
+pub(in crate::supervisor) fn is_order_pending(view: &View) -> bool {
+    matches!(view.secondary.link, Link::Ordered { .. })
+        && view.leader().is_some_and(|leader| leader.says(|it| !it.connected.contains(&view.me)))
+}
+
+/// How long an order may be pending. The daemon's own error, after three ticks, says more. It
+/// doubles, since a daemon may not list a node before its copy has ended.
+pub(in crate::supervisor) fn patience(view: &View) -> Duration {
+    let (least, tick) = (Timer::Order.period(), view.rules.tick.unwrap_or_default());
+    let first = (tick.min(least) * 3 + Duration::from_secs(1)).clamp(least, least * 2);
+    first * 2_u32.pow(view.secondary.missed.min(10))
+}
+
 /// Whether the daemon's connection has to end before the node can follow the leader.
 pub(in crate::supervisor) fn must_disconnect(view: &View) -> bool {
     let Some(ledger) = view.leader().and_then(|_| view.ledger()) else { return false };
@@ -38,7 +54,9 @@ pub(in crate::supervisor) fn must_disconnect(view: &View) -> bool {
     match &view.secondary.link {
         Link::Inherited | Link::Idle => false,
         Link::Unknown => true,
-        Link::Ordered { join, .. } => is_dead || join.epoch != ledger.epoch,
+        Link::Ordered { join, .. } => {
+            is_dead || join.epoch != ledger.epoch || view.timers.has_expired(Timer::Order)
+        }
         Link::Following { epoch, .. } => is_dead || (*epoch != ledger.epoch && is_unlisted(view)),
     }
 }

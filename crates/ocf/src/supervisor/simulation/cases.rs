@@ -29,8 +29,13 @@ impl World {
         assert!(found == code && reason.contains(text), "{found:?} {reason}");
     }
 
-    fn takes_writes(&self) -> bool {
-        self.checker.writes.values().last().is_some_and(|write| write.at + 200 > self.now)
+    /// For how long within the next `time` no writes are taken.
+    fn outage(&mut self, time: Time) -> Time {
+        let step = |_| {
+            self.run(100);
+            if self.takes_writes() { 0 } else { 100 }
+        };
+        (0..time / 100).map(step).sum()
     }
 
     #[track_caller]
@@ -304,4 +309,168 @@ fn a_flushed_firewall_is_closed_again() {
     world.hosts[1].firewall_closed = false;
     world.run(2200);
     assert!(!world.is_open(1));
+}
+
+#[test]
+fn a_firewall_that_was_saved_closed_is_opened_again() {
+    assert!(after(Setup::NORMAL, &[(LoadFirewall, 0, 11_000)]).takes_writes());
+}
+
+#[test]
+fn a_probe_restores_the_scores_that_pacemaker_has_forgotten() {
+    for kind in [EraseAttributes, EraseFromCib] {
+        let mut world = after(Setup::NORMAL, &[]);
+        world.maintenance = true;
+        for node in world.nodes() {
+            world.inject((kind, node));
+            assert!(world.ask(node, Request::Monitor).unwrap().reason.is_empty());
+            assert!(world.hosts[node].resource.score.is_some(), "{kind:?}");
+        }
+        world.maintenance = false;
+        assert_eq!((world.outage(5000), world.primary()), (0, Some(0)), "{kind:?}");
+    }
+}
+
+#[test]
+fn so_does_the_supervisor_without_any_action() {
+    let mut world = after(Setup::NORMAL, &[]);
+    world.maintenance = true;
+    world.nodes().for_each(|node| world.inject((EraseFromCib, node)));
+    world.run(11_000);
+    assert!(world.is_healthy());
+}
+
+#[test]
+fn nodes_in_sync_say_that_none_is_promoted() {
+    let mut world = after(Setup::NORMAL, &[]);
+    world.maintenance = true;
+    world.expect(0, Request::Demote, Code::Success, "");
+    world.run(7000);
+    world.expect(1, Request::Monitor, Code::Success, "");
+    world.run(1500);
+    world.expect(1, Request::Monitor, Code::Degraded, "no node is promoted");
+}
+
+#[test]
+fn a_disk_that_went_back_does_not_win() {
+    for (kind, keeps_running) in [(RollBack, true), (RollBack, false), (LoseTail, true)] {
+        for setup in [Setup::NORMAL, Setup::STRICT] {
+            let faults = [(Snapshot, 1, 3000), (Unplug, 0, 0), (kind, 1, 0), (Move, 1, 11_000)];
+            let mut world = after(Setup { keeps_running, ..setup }, &faults);
+            world.inject((PowerOn, 1));
+            world.run(30_000);
+            assert!(world.takes_writes(), "{kind:?} {setup:?}");
+            world.expect_no_loss();
+        }
+    }
+}
+
+#[test]
+fn an_order_that_the_daemon_has_missed_is_repeated() {
+    for setup in [Setup::NORMAL, Setup::STRICT] {
+        assert!(after(setup, &[(DropOrder, 1, 0), (Move, 2, 20_000)]).is_healthy());
+    }
+}
+
+#[test]
+fn a_primary_that_cannot_open_is_replaced() {
+    for setup in [Setup::NORMAL, Setup::STRICT, Setup { gate: Gate::Process, ..Setup::NORMAL }] {
+        // Pacemaker goes on preferring that node.
+        let mut world = after(setup, &[(BreakOpening, 1, 0), (Move, 1, 25_000)]);
+        assert_eq!(world.outage(120_000), 0, "{setup:?}");
+        world.repair();
+        world.run(620_000);
+        assert!(world.is_healthy() && world.primary() == Some(1), "{setup:?}");
+        world.expect_no_loss();
+    }
+}
+
+#[test]
+fn but_not_by_one_that_cannot_either() {
+    let faults = [(BreakOpening, 0, 0), (BreakOpening, 1, 0), (Move, 1, 90_000)];
+    let mut world = after(Setup { nodes: 2, ..Setup::NORMAL }, &faults);
+    let primary = world.primary().unwrap();
+    world.expect(primary, Request::Monitor, Code::DegradedPromoted, "cannot open northbound");
+    assert_eq!(world.hosts[primary].resource.fail_count, 0);
+}
+
+#[test]
+fn a_copy_that_keeps_failing_seldom_blocks_the_primary() {
+    for setup in [Setup::NORMAL, Setup::STRICT] {
+        let mut world = after(setup, &[(Crash, 1, 0), (ShrinkMtu, 1, 0)]);
+        let outage = world.outage(180_000);
+        assert!(outage < 20_000, "{outage} ms, {setup:?}");
+        world.expect(0, Request::Monitor, Code::DegradedPromoted, "copies to n1 fail");
+        world.expect(1, Request::Monitor, Code::Degraded, "MTU");
+        world.expect_no_loss();
+    }
+}
+
+#[test]
+fn a_failure_is_counted_once() {
+    // Fencing holds up the recovery, so that a monitor falls before it.
+    for delay in (0..10_000).step_by(500) {
+        let faults = [(Heal, 0, delay), (Unplug, 0, 8500), (Crash, 1, 30_000)];
+        let world = after(Setup { fencing: 8000, ..Setup::STRICT }, &faults);
+        assert_eq!(world.hosts[1].resource.fail_count, 1, "after {delay} ms");
+    }
+}
+
+#[test]
+fn strict_durability_says_how_many_nodes_it_needs() {
+    let mut world = after(Setup::STRICT, &[(Standby, 1, 10_000)]);
+    world.expect(
+        0,
+        Request::Monitor,
+        Code::DegradedPromoted,
+        "2 of 3 nodes, and has none to spare",
+    );
+    world.inject((Standby, 0));
+    world.run(20_000);
+    world.expect(2, Request::Monitor, Code::Degraded, "2 of 3 nodes, and it runs on 1: start it");
+}
+
+#[test]
+fn a_switchover_by_hand_waits_for_a_supervisor_that_is_late() {
+    let mut world = after(Setup::NORMAL, &[]);
+    world.hosts[2].outside.busy_until = world.now + 9000;
+    world.inject((SwitchByHand, 1));
+    world.hosts[0].resource.promoted = false;
+    world.hosts[1].resource.promoted = true;
+    world.run(15_000);
+    assert_eq!((world.primary(), world.hosts[1].resource.fail_count), (Some(1), 0));
+}
+
+#[test]
+fn a_subscription_that_fails_is_reported() {
+    let mut world = after(Setup::NORMAL, &[(RefuseEvents, 1, 0), (Crash, 1, 15_000)]);
+    world.expect(1, Request::Monitor, Code::Degraded, "cannot subscribe");
+    world.expect_no_loss();
+}
+
+#[test]
+fn one_that_has_gone_silent_is_renewed() {
+    let mut world = after(Setup::NORMAL, &[]);
+    world.hosts[1].process.as_mut().unwrap().is_deaf = true;
+    world.run(30_000);
+    world.expect(1, Request::Monitor, Code::Success, "");
+}
+
+#[test]
+fn the_status_is_available_as_json() {
+    let mut world = after(Setup::NORMAL, &[(Standby, 2, 3000)]);
+    let text = world.ask(0, Request::Describe).unwrap().reason;
+    let status: serde_json::Value = serde_json::from_str(&text).unwrap();
+    for (pointer, value) in [
+        ("/role", r#""primary""#),
+        ("/northbound", r#""open""#),
+        ("/quorate", "true"),
+        ("/promotion_score", r#""100""#),
+        ("/ledger/in_sync", r#"["n0","n1"]"#),
+        ("/monitor/code", "8"),
+        ("/peers/0/role", r#""secondary""#),
+        ("/peers/1/away", "true"),
+    ] {
+        assert_eq!(status.pointer(pointer).unwrap().to_string(), value, "{text}");
+    }
 }

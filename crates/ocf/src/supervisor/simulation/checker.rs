@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 
 use super::confd::Role;
 use super::world::{Time, World, members, name};
+use crate::daemon::Mark;
 use crate::ledger::Ledger;
+use crate::supervisor::protocol::Request;
 
 /// How long a supervisor may take to close its node.
 const REACTION: Time = 100;
@@ -16,6 +18,13 @@ const STARTUP: Time = 3300;
 /// How closely the nodes can tell who followed for longer, if one of them lost its daemon.
 const RESOLUTION: Time = 1400;
 
+/// How long a cluster may neither take writes nor say why.
+const LIVENESS: Time = 120_000;
+
+/// How messages name an outage, and how they name its remedy.
+const CAUSES: &[&str] = &["cannot promote", "no node is promoted", "writes are blocked"];
+const REMEDIES: &[&str] = &[": start ", ": set ", ": let ", ": check ", ": fix "];
+
 #[derive(Default)]
 pub(super) struct Checker {
     pub(super) writes: BTreeMap<u64, Write>,
@@ -24,6 +33,8 @@ pub(super) struct Checker {
     /// Something has happened after which the cluster may wait for an operator.
     pub(super) may_need_operator: bool,
     pub(super) cib_went_back: bool,
+    /// A node has forgotten what it had promised to remember.
+    pub(super) ledger_went_back: bool,
     /// The ledger of an operator's last decision.
     pub(super) forced: Option<Ledger>,
     /// The CIB's ledger before the first fault.
@@ -33,7 +44,9 @@ pub(super) struct Checker {
 pub(super) struct Write {
     pub(super) at: Time,
     node: usize,
-    by_primary: bool,
+    pub(super) by_primary: bool,
+    /// A disk has lost it. Only a node that kept running is certain to be preferred for having it.
+    pub(super) forgotten: bool,
     /// It was acknowledged before a supervisor could react.
     pub(super) at_risk: bool,
     /// Only the CIB told a majority of nodes about the in-sync set.
@@ -69,9 +82,10 @@ impl World {
         }
         // Nodes that an operator has declared lost must not form a cluster of their own.
         let at_risk = at_risk || self.hosts[node].disk.stored.ledger < self.checker.forced;
-        self.checker
-            .writes
-            .insert(id, Write { at: self.now, node, by_primary, at_risk, needs_cib });
+        self.checker.writes.insert(
+            id,
+            Write { at: self.now, node, by_primary, forgotten: false, at_risk, needs_cib },
+        );
     }
 
     /// No node is promoted over a reachable in-sync one that has followed the primary for longer.
@@ -81,7 +95,11 @@ impl World {
             let theirs = &self.hosts[*other].disk;
             let missed =
                 theirs.data.difference(&disk.data).filter_map(|id| self.checker.writes.get(id));
-            let mut missed = missed.filter(|write| write.by_primary && write.node != *other);
+            let kept_running = self.hosts[*other].marks.contains(&Mark::Current)
+                && self.hosts[*other].daemon.as_ref().is_some_and(|it| it.was_in_sync && !it.hung);
+            let mut missed = missed.filter(|write| {
+                write.by_primary && write.node != *other && (kept_running || !write.forgotten)
+            });
             let Some(first) = missed.next() else { return false };
             missed.last().is_some_and(|last| last.at > first.at + RESOLUTION)
                 && disk.stored.ledger.as_ref().is_some_and(|it| it.in_sync.contains(&name(*other)))
@@ -99,6 +117,35 @@ impl World {
         self.nodes().find(|node| self.role(*node) == Some(Role::Primary))
     }
 
+    pub(super) fn takes_writes(&self) -> bool {
+        let last = self.checker.writes.values().last();
+        last.is_some_and(|write| write.by_primary && write.at + 200 > self.now)
+    }
+
+    /// Whether `crm_mon` shows why no writes are taken, and what to do about it.
+    fn explains_outage(&self) -> bool {
+        let is_quorate = |node: &usize| self.hosts[*node].corosync.is_some_and(|it| it.quorate);
+        let hosts = self.nodes().filter(is_quorate).map(|node| &self.hosts[node]);
+        let has_both = |reason: &str| {
+            [CAUSES, REMEDIES].iter().all(|words| words.iter().any(|it| reason.contains(it)))
+        };
+        // Pacemaker itself shows a lack of quorum, and nodes in standby.
+        hosts.clone().all(|host| host.outside.standby)
+            || hosts.into_iter().any(|host| has_both(&host.resource.shown))
+    }
+
+    /// While the faults last, a primary takes writes or an operator is told why none does.
+    pub(super) fn check_liveness(&mut self) {
+        let deadline = self.now + LIVENESS;
+        while !self.takes_writes() && !self.explains_outage() && self.violation.is_none() {
+            self.run(100);
+            if self.now > deadline {
+                let shown = Vec::from_iter(self.hosts.iter().map(|it| it.resource.shown.clone()));
+                self.violate(format_args!("no writes, and crm_mon shows only {shown:?}"));
+            }
+        }
+    }
+
     /// One open primary, and all others in sync and, by default, readable.
     pub(super) fn is_healthy(&self) -> bool {
         let Some(primary) = self.primary().filter(|node| self.is_open(*node)) else { return false };
@@ -107,12 +154,15 @@ impl World {
             let follows = self.role(node) == Some(Role::Secondary(primary))
                 && self.is_open(node) != self.setup.strict;
             let resource = &host.resource;
+            let is_idle =
+                matches!(resource.action, None | Some((Request::Grace | Request::Monitor, ..)));
             (node == primary || follows)
                 && self.is_supervised(node)
                 && self.ring(node).is_some_and(|ring| members(ring).count() == self.hosts.len())
                 && resource.promoted == (node == primary)
-                && (resource.action.is_none() && resource.fencing.is_none() && !resource.failed)
-                && resource.score == Some(crate::pacemaker::Score::InSync)
+                && (is_idle && resource.fencing.is_none() && !resource.failed)
+                && (resource.score == Some(crate::pacemaker::Score::InSync)
+                    || (node != primary && host.marks.contains(&Mark::CannotOpen)))
                 && host.disk.stored.ledger == host.disk.cib.1
                 && host.disk.cib.1.as_ref().is_some_and(|it| it.in_sync.len() == self.hosts.len())
                 && host.disk.data == *data
@@ -133,7 +183,10 @@ impl World {
     }
 
     pub(super) fn check_data(&mut self) {
-        let is_excused = |it: &Write| it.at_risk || (it.needs_cib && self.checker.cib_went_back);
+        let is_excused = |it: &Write| {
+            let Checker { cib_went_back, ledger_went_back, .. } = self.checker;
+            it.at_risk || it.forgotten || ledger_went_back || (it.needs_cib && cib_went_back)
+        };
         let lost: Vec<_> =
             self.lost().filter(|it| !is_excused(it)).map(|it| (it.node, it.at)).collect();
         if let Some((node, at)) = lost.first() {

@@ -28,6 +28,8 @@ pub(super) struct Daemon {
     pub(super) phase2: bool,
     pub(super) suspended: bool,
     pub(super) hung: bool,
+    /// This process has been a secondary.
+    pub(super) was_in_sync: bool,
     /// When it last lost its primary or a secondary without being ordered to.
     pub(super) surprised_at: Option<Time>,
     /// The write that its client waits for.
@@ -239,9 +241,8 @@ impl World {
         self.connections
             .retain(|it| it.at_primary == Socket::Open || it.at_secondary == Socket::Open);
         for node in self.nodes() {
-            let waits = self.connections.iter().any(|it| {
-                it.is_served_by(node) && it.stage == Stage::InSync && !self.is_working(it)
-            });
+            let waits =
+                self.connections.iter().any(|it| it.is_served_by(node) && !self.is_working(it));
             let daemon = self.hosts[node].daemon.as_mut().filter(|it| !waits && !it.is_frozen());
             if let Some(id) = daemon.and_then(|it| it.commit.take()).filter(|_| self.is_open(node))
             {
@@ -254,6 +255,7 @@ impl World {
         (it.at_primary, it.at_secondary) == (Socket::Open, Socket::Open)
             && self.passes(it.primary, it.secondary)
             && self.passes(it.secondary, it.primary)
+            && [it.primary, it.secondary].iter().all(|node| !self.hosts[*node].outside.small_mtu)
     }
 
     fn is_working(&self, it: &Connection) -> bool {
@@ -329,7 +331,8 @@ impl World {
             Stage::Copying { until } if until <= self.now => {
                 it.stage = Stage::InSync;
                 self.hosts[secondary].disk.data = self.hosts[primary].disk.data.clone();
-                self.hosts[secondary].daemon.as_mut().unwrap().role = Role::Secondary(primary);
+                let daemon = self.hosts[secondary].daemon.as_mut().unwrap();
+                (daemon.role, daemon.was_in_sync) = (Role::Secondary(primary), true);
                 self.emit(secondary, HaEvent::BeSecondaryResult(Ok(())));
             }
             Stage::InSync => {

@@ -19,6 +19,8 @@ pub(super) struct Setup {
     pub(super) managed: bool,
     pub(super) gate: Gate,
     pub(super) stays_open: bool,
+    /// `no-quorum-policy=demote`.
+    pub(super) keeps_running: bool,
     pub(super) min_in_sync: usize,
     pub(super) tick: Time,
     pub(super) detection: Time,
@@ -35,6 +37,7 @@ impl Setup {
         managed: true,
         gate: Gate::Firewall,
         stays_open: false,
+        keeps_running: false,
         min_in_sync: 0,
         tick: 5000,
         detection: 8000,
@@ -53,6 +56,7 @@ impl Setup {
             managed: gate == Gate::Process || rng.u8(..5) > 0,
             gate,
             stays_open: false,
+            keeps_running: rng.u8(..4) == 0,
             min_in_sync: usize::from(gate == Gate::Firewall && rng.u8(..8) == 0),
             tick: if strict { 0 } else { rng.choice([1000, 5000]).unwrap() },
             detection: rng.choice([3600, 8000]).unwrap(),
@@ -107,6 +111,26 @@ pub(super) enum Kind {
     SlowDisk,
     WipeDatabase,
     Reinstall,
+    /// Copies the machine's disk. Each has a copy from before the first fault.
+    Snapshot,
+    /// It loses power, and its disk goes back to the snapshot.
+    RollBack,
+    /// It loses power, and the last three seconds of its database have not reached the disk.
+    LoseTail,
+    /// Pacemaker restarts, and forgets the node's attributes.
+    EraseAttributes,
+    /// Only the CIB forgets them, so that setting the same value again changes nothing.
+    EraseFromCib,
+    /// The daemon misses the next order to follow a primary.
+    DropOrder,
+    /// Small packets pass, but neither a copy of the database nor a commit does.
+    ShrinkMtu,
+    /// Start phase 2 and opening fail.
+    BreakOpening,
+    /// The daemon refuses new subscriptions.
+    RefuseEvents,
+    /// A firewall is loaded that was saved while the node was closed.
+    LoadFirewall,
     Move,
     Standby,
     Online,
@@ -141,6 +165,7 @@ impl Schedule {
             2 => &[(Unplug, a), (Move, b), (Move, 0), (Crash, 0), (Disaster, a)],
             3 => &[(Unplug, a), (Standby, 0), (Standby, b), (RestoreCib, 0), (PowerOn, a)],
             4 | 5 => &[(Isolate, 0)],
+            6 => &[(Reset, b), (PowerLoss, 0), (RollBack, a), (Move, a)],
             _ => &[],
         };
         for fault in opening {
@@ -156,7 +181,8 @@ impl Schedule {
                 KillSupervisor, StopSupervisor, ContinueSupervisor, KillCorosync,
                 CutCorosync(to, from), CutReplication(to, from), CutReplication(from, to), Isolate,
                 Heal, SlowDisk, WipeDatabase, Reinstall, Move, Move, Standby, Online, RestoreCib,
-                SwitchByHand, Disaster,
+                SwitchByHand, Disaster, Snapshot, RollBack, LoseTail, EraseAttributes, EraseFromCib,
+                DropOrder, ShrinkMtu, BreakOpening, LoadFirewall,
             ];
             faults.push((at, (rng.choice(kinds).unwrap(), rng.usize(..setup.nodes))));
             let longest = rng.choice([50, 600, 5000, 20_000]).unwrap();
@@ -164,12 +190,33 @@ impl Schedule {
         }
         Self { seed, setup, faults, aftermath: rng.u64(..30_000) }
     }
+
+    /// A disk goes back, perhaps while the primary fails, and Pacemaker prefers that node.
+    pub(super) fn with_rollback(seed: u64) -> Self {
+        use Kind::*;
+        let mut rng = Rng::with_seed(seed);
+        let setup = Setup { gate: Gate::Firewall, tick: 5000, ..Setup::random(&mut rng) };
+        let (node, at) = (rng.usize(..setup.nodes), rng.u64(3000..10_000));
+        let mut faults = vec![(0, (Snapshot, node))];
+        faults.extend(rng.choice([PowerLoss, Unplug, Crash]).map(|kind| (at, (kind, 0))));
+        faults.extend(rng.choice([RollBack, LoseTail]).map(|kind| (at, (kind, node))));
+        faults.extend([(at, (Move, node)), (at + rng.u64(..20_000), (PowerOn, node))]);
+        Self { seed, setup, faults, aftermath: rng.u64(..30_000) }
+    }
+
+    pub(super) fn with_durability(&self, strict: bool) -> Self {
+        let tick = if strict { 0 } else { Setup::NORMAL.tick };
+        Self { setup: Setup { strict, tick, ..self.setup }, ..self.clone() }
+    }
 }
 
 impl World {
     pub(super) fn inject(&mut self, (kind, node): Fault) {
         self.note(format_args!("=== {kind:?} n{node}"));
         self.checker.had_fault |= kind != Kind::Move;
+        if self.checker.backup.is_none() {
+            self.hosts.iter_mut().for_each(|host| host.disk.take_snapshot());
+        }
         let backup =
             self.checker.backup.get_or_insert_with(|| self.hosts[0].disk.cib.1.clone()).clone();
         let host = &mut self.hosts[node];
@@ -214,6 +261,15 @@ impl World {
             }
             Kind::SlowDisk => host.outside.slow_disk = true,
             Kind::WipeDatabase | Kind::Reinstall => self.wipe(node, kind),
+            Kind::Snapshot => host.disk.take_snapshot(),
+            Kind::RollBack | Kind::LoseTail => self.roll_back(node, kind),
+            Kind::EraseAttributes => (host.resource.attrd, host.resource.score) = (None, None),
+            Kind::EraseFromCib => host.resource.score = None,
+            Kind::DropOrder => host.outside.drops_order = true,
+            Kind::ShrinkMtu => host.outside.small_mtu = true,
+            Kind::BreakOpening => host.outside.cannot_open = true,
+            Kind::RefuseEvents => host.outside.refuses_events = true,
+            Kind::LoadFirewall => host.firewall_closed |= self.setup.gate == Gate::Firewall,
             Kind::Move => self.preferred = Some(node),
             Kind::Standby | Kind::Online => host.outside.standby = kind == Kind::Standby,
             Kind::RestoreCib => {
@@ -249,8 +305,28 @@ impl World {
         }
     }
 
+    fn roll_back(&mut self, node: usize, kind: Kind) {
+        self.power_off(node);
+        let (disk, checker) = (&mut self.hosts[node].disk, &mut self.checker);
+        let before = disk.data.clone();
+        if kind == Kind::LoseTail {
+            let recent = checker.writes.iter().find(|(_, write)| write.at + 3000 > self.now);
+            disk.data.retain(|id| recent.is_none_or(|(first, _)| id < first));
+        } else if let Some(snapshot) = disk.snapshot.clone() {
+            checker.ledger_went_back |= snapshot.stored != disk.stored;
+            *disk = Disk { snapshot: disk.snapshot.take(), cib: disk.cib.clone(), ..*snapshot };
+            disk.unsupervised_at = Some(self.now);
+        }
+        for id in before.difference(&disk.data) {
+            checker.writes.entry(*id).and_modify(|write| write.forgotten = true);
+        }
+        checker.may_need_operator = true;
+        self.keep_only_writes_on(|_| true);
+    }
+
     fn switch_by_hand(&mut self, node: usize) {
-        let has_cuts = self.hosts.iter().any(|host| host.outside.replication_cut != 0);
+        let is_cut = |it: &Outside| it.replication_cut != 0 || it.small_mtu || it.drops_order;
+        let has_cuts = self.hosts.iter().any(|host| is_cut(&host.outside));
         if !self.is_healthy() || has_cuts || self.primary() == Some(node) {
             return;
         }

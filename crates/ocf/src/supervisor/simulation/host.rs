@@ -35,7 +35,7 @@ pub(super) struct Host {
     pub(super) quorate_at: Time,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Disk {
     pub(super) stored: Stored,
     pub(super) position: Position,
@@ -45,6 +45,14 @@ pub(super) struct Disk {
     pub(super) cib: (u64, Option<Ledger>),
     /// For the checker: when the daemon last ran without a working supervisor.
     pub(super) unsupervised_at: Option<Time>,
+    pub(super) snapshot: Option<Box<Self>>,
+}
+
+impl Disk {
+    pub(super) fn take_snapshot(&mut self) {
+        self.snapshot = None;
+        self.snapshot = Some(Box::new(self.clone()));
+    }
 }
 
 /// Faults and settings that outlast a reboot.
@@ -58,6 +66,12 @@ pub(super) struct Outside {
     pub(super) fenced: bool,
     pub(super) standby: bool,
     pub(super) slow_disk: bool,
+    pub(super) small_mtu: bool,
+    pub(super) drops_order: bool,
+    pub(super) cannot_open: bool,
+    pub(super) refuses_events: bool,
+    /// Pacemaker runs no monitor on it before this time.
+    pub(super) busy_until: Time,
 }
 
 pub(super) struct Process {
@@ -65,6 +79,8 @@ pub(super) struct Process {
     /// While it is stopped: the events that wait, each with its task's id.
     pub(super) backlog: Option<Vec<(Event, u64)>>,
     pub(super) subscribed: bool,
+    /// Its subscription brings no heartbeats.
+    pub(super) is_deaf: bool,
     pub(super) unsent: Option<Report>,
     /// What corosync has told it.
     pub(super) group: Option<Vec<Address>>,
@@ -106,6 +122,7 @@ impl World {
             pid,
             backlog: None,
             subscribed: false,
+            is_deaf: false,
             unsent: None,
             group: None,
             quorum: None,
@@ -203,6 +220,11 @@ impl World {
             Action::Mark(mark, true) => _ = marks.insert(mark),
             Action::Mark(mark, false) => _ = marks.remove(&mark),
             Action::RecordPosition(position) => disk.position = position,
+            Action::RecordFailure(_) => {}
+            Action::Resubscribe => {
+                (process.subscribed, process.is_deaf) = (false, false);
+                self.send(node, Event::Subscription(Subscription::Absent));
+            }
             Action::Publish(report) => {
                 process.unsent = Some(*report);
                 self.after(0..5, Self::gossip);
@@ -218,7 +240,7 @@ impl World {
             return;
         }
         let is_blocked = match (&task, &host.daemon) {
-            (Task::ReadCib { .. }, _) => host.corosync.is_none(),
+            (Task::ReadCib { .. } | Task::ReadScore, _) => host.corosync.is_none(),
             _ if matches!(lane, Lane::Cib | Lane::Attributes) => self.ring(node).is_none(),
             (Task::Poll, Some(daemon)) if daemon.suspended => false,
             (_, Some(daemon)) => {
@@ -240,6 +262,9 @@ impl World {
     fn execute(&mut self, node: usize, task: Task) -> Result<Output, Error> {
         let host = &mut self.hosts[node];
         match (task, &mut host.daemon) {
+            (Task::Open { .. } | Task::Phase2, _) if host.outside.cannot_open => {
+                return Err(timeout());
+            }
             (Task::Open { .. }, _) => host.firewall_closed = false,
             (Task::Close, _) => host.firewall_closed = true,
             (Task::Launch, _) => self.launch(node),
@@ -254,8 +279,16 @@ impl World {
                 return Ok(Output::Cib(ledger, with_status.then(|| self.cluster_status(node))));
             }
             (Task::WriteCib(ledger), _) => self.write_cib(node, Some(&ledger)),
-            (Task::SetScore(score), _) => host.resource.score = Some(score),
-            (Task::ReportFailure, _) => host.resource.failed = true,
+            (Task::SetScore(score), _) => {
+                if host.resource.attrd.replace(score) != Some(score) {
+                    host.resource.score = Some(score);
+                }
+            }
+            (Task::ReadScore, _) => return Ok(Output::Score(host.resource.score)),
+            (Task::RestoreScore(score), _) => {
+                (host.resource.attrd, host.resource.score) = (Some(score), Some(score));
+            }
+            (Task::ReportFailure, _) => host.resource.fail(),
             (Task::Probe, _) => return Ok(Output::Stalled(self.stalled(node))),
             (Task::Suspend | Task::Resume, None) => {}
             (_, None) => return Err(Error::NotSent(timeout().into())),
@@ -267,6 +300,7 @@ impl World {
                 self.check_promotion(node);
                 self.set_role(node, Role::Primary);
             }
+            (Task::BeSecondary { .. }, _) if mem::take(&mut host.outside.drops_order) => {}
             (Task::BeSecondary { primary, .. }, Some(daemon)) => {
                 if daemon.role == Role::Copying || !host.disk.stored.outdated {
                     self.violate(format_args!("n{node} restarts a copy, or begins one unrecorded"));
@@ -303,15 +337,21 @@ impl World {
                 self.hosts[node].quorate_at = self.now;
             }
             let now = self.clock(node).monotonic;
-            let Host { process: Some(process), daemon, .. } = &mut self.hosts[node] else {
+            let Host { process: Some(process), daemon, outside, .. } = &mut self.hosts[node] else {
                 continue;
             };
             let is_due = process.supervisor.poll_timeout().is_some_and(|at| at <= now);
             let is_awake = process.backlog.is_none();
             if daemon.as_ref().is_some_and(|daemon| !daemon.is_frozen()) {
-                if is_awake && !mem::replace(&mut process.subscribed, true) {
+                if !process.subscribed && outside.refuses_events {
+                    self.send(node, Event::Subscription(Subscription::Failed("closed".into())));
+                } else if is_awake && !process.subscribed {
+                    process.subscribed = true;
                     self.send(node, Event::Subscription(Subscription::Active));
-                } else if process.subscribed && self.now % 1000 == 200 * node as u64 {
+                } else if process.subscribed
+                    && !process.is_deaf
+                    && self.now % 1000 == 200 * node as u64
+                {
                     self.send(node, Event::Heartbeat);
                 }
             }

@@ -19,15 +19,35 @@ use self::world::World;
 
 #[test]
 fn random_faults_break_no_guarantee() {
+    search(1000, Schedule::random, World::play);
+}
+
+#[test]
+fn strict_durability_keeps_what_normal_durability_does() {
+    search(200, Schedule::with_rollback, |schedule| {
+        let [normal, mut strict] =
+            [false, true].map(|it| World::play(&schedule.with_durability(it)));
+        let lost = |world: &World| world.lost().filter(|write| write.by_primary).count();
+        match (lost(&normal), lost(&strict)) {
+            _ if normal.violation.is_some() => return normal,
+            (0, lost @ 1..) => strict.violate(format_args!("only strict loses writes: {lost}")),
+            _ => {}
+        }
+        strict
+    });
+}
+
+/// Plays so many schedules, and panics if one ends in a violation.
+fn search(count: u64, schedule: fn(u64) -> Schedule, play: fn(&Schedule) -> World) {
     let variable = |name| Some(std::env::var(name).ok()?.parse::<u64>().expect("a number"));
     let first = variable("QUORATE_SEED").unwrap_or(0);
-    let end = first + variable("QUORATE_SCHEDULES").unwrap_or(1000);
+    let end = first + variable("QUORATE_SCHEDULES").unwrap_or(count);
     assert!(first < end, "there is no schedule to run");
     let next = AtomicU64::new(first);
     let work = || {
         let seeds = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
-        let mut schedules = seeds.take_while(|seed| *seed < end).map(Schedule::random);
-        let failed = schedules.find(|schedule| World::play(schedule).violation.is_some());
+        let mut schedules = seeds.take_while(|seed| *seed < end).map(schedule);
+        let failed = schedules.find(|schedule| play(schedule).violation.is_some());
         next.store(end, Ordering::Relaxed);
         failed
     };
@@ -36,18 +56,19 @@ fn random_faults_break_no_guarantee() {
         let threads: Vec<_> = (0..threads).map(|_| scope.spawn(work)).collect();
         threads.into_iter().find_map(|thread| thread.join().unwrap())
     });
-    if let Some(schedule) = failed.map(shrink) {
-        let world = World::play(&schedule);
+    if let Some(schedule) = failed.map(|schedule| shrink(schedule, play)) {
+        let world = play(&schedule);
         panic!("{}\n{schedule:?}\nviolation: {}", world.log.join("\n"), world.violation.unwrap());
     }
 }
 
 /// Leaves out faults for as long as the schedule still fails.
-fn shrink(schedule: Schedule) -> Schedule {
+fn shrink(schedule: Schedule, play: fn(&Schedule) -> World) -> Schedule {
     let mut shorter = (0..schedule.faults.len()).rev().map(|index| {
         let mut shorter = schedule.clone();
         shorter.faults.remove(index);
         shorter
     });
-    shorter.find(|shorter| World::play(shorter).violation.is_some()).map_or(schedule, shrink)
+    let failing = shorter.find(|shorter| play(shorter).violation.is_some());
+    failing.map_or(schedule, |shorter| shrink(shorter, play))
 }

@@ -5,10 +5,13 @@ use std::cmp::Reverse;
 use super::confd::Role;
 use super::world::{Mask, Time, World, members, name};
 use crate::daemon::Mark;
-use crate::outcome::Code;
+use crate::outcome::{Code, Outcome};
 use crate::pacemaker::{ClusterStatus, Score};
 use crate::report::Report;
 use crate::supervisor::protocol::{Event, Request};
+
+/// Pacemaker cuts the reason of a result here.
+const REASON_LIMIT: usize = 128;
 
 /// What Pacemaker knows of one node.
 #[derive(Default)]
@@ -16,13 +19,25 @@ pub(super) struct Resource {
     pub(super) started: bool,
     pub(super) promoted: bool,
     pub(super) failed: bool,
+    pub(super) fail_count: usize,
+    /// The promotion score in the CIB, and in the daemon that writes its changes there.
     pub(super) score: Option<Score>,
+    pub(super) attrd: Option<Score>,
+    /// What `crm_mon` shows of the last monitor's reason.
+    pub(super) shown: String,
     pub(super) monitor_at: Time,
     /// The request of the action in flight, its id and its deadline.
     pub(super) action: Option<(Request, u64, Time)>,
     /// The node that this one is fencing, and when that is done.
     pub(super) fencing: Option<(usize, Time)>,
     published: Option<Report>,
+}
+
+impl Resource {
+    pub(super) fn fail(&mut self) {
+        self.failed = true;
+        self.fail_count += 1;
+    }
 }
 
 impl World {
@@ -60,8 +75,9 @@ impl World {
             self.collect_result(node);
             let Some(ring) = self.ring(node).filter(|_| !self.maintenance) else { continue };
             let resource = &self.hosts[node].resource;
-            if resource.started && resource.action.is_none() && resource.monitor_at <= self.now {
-                self.begin(node, Request::Monitor);
+            let due = resource.monitor_at.max(self.hosts[node].outside.busy_until);
+            if resource.started && resource.action.is_none() && due <= self.now {
+                self.begin(node, Request::Grace);
             } else if members(ring).next() == Some(node) {
                 self.transition(node, ring);
             }
@@ -76,15 +92,26 @@ impl World {
             self.hosts[coordinator].resource.fencing.get_or_insert((victim, done));
             return;
         }
+        // A recovery cancels the recurring monitor.
+        for node in members(ring) {
+            let Resource { action, failed, .. } = &mut self.hosts[node].resource;
+            if let Some((_, id, _)) = action.take_if(|it| *failed && it.0 == Request::Grace) {
+                self.handle(node, Event::Cancelled(id), 0);
+            }
+        }
         let resource = |node: &usize| &self.hosts[*node].resource;
         if members(ring).any(|node| resource(&node).action.is_some()) {
             return;
         }
-        let is_banned = |node: &usize| !corosync.quorate || self.hosts[*node].outside.standby;
+        let is_banned = |node: &usize| {
+            !(corosync.quorate || (self.setup.keeps_running && resource(node).started))
+                || self.hosts[*node].outside.standby
+        };
         let must_stop =
             |node: &usize| resource(node).started && (is_banned(node) || resource(node).failed);
         let candidates = members(ring).filter(|node| {
-            resource(node).started && !must_stop(node) && resource(node).score > Some(Score::Never)
+            let is_running = resource(node).started && !must_stop(node);
+            is_running && corosync.quorate && resource(node).score > Some(Score::Never)
         });
         // Ties go to the node with the least data.
         let best = candidates.max_by_key(|node| {
@@ -127,7 +154,7 @@ impl World {
     }
 
     fn begin(&mut self, node: usize, request: Request) {
-        if request != Request::Monitor {
+        if !matches!(request, Request::Grace | Request::Monitor) {
             self.note(format_args!("Pacemaker: {request} n{node}"));
         }
         if request == Request::Start {
@@ -135,7 +162,7 @@ impl World {
                 return;
             }
             let host = &mut self.hosts[node];
-            host.marks = [Mark::Active].into();
+            host.marks.insert(Mark::Active);
             host.marks.extend(self.setup.managed.then_some(Mark::Starting));
             (host.resource.started, host.resource.published) = (true, None);
             self.spawn(node);
@@ -143,7 +170,8 @@ impl World {
         self.revive(node);
         let limit = match request {
             Request::Leave => 3000,
-            Request::Monitor => 17_000,
+            Request::Grace => 11_000,
+            Request::Monitor => 6000,
             _ => 40_000,
         };
         let id = self.id();
@@ -156,19 +184,25 @@ impl World {
     fn collect_result(&mut self, node: usize) {
         let host = &mut self.hosts[node];
         let Some((request, id, deadline)) = host.resource.action.clone() else { return };
-        let code = match host.process.as_mut().map(|process| process.replies.remove(&id)) {
-            Some(Some(outcome)) => outcome.code,
-            Some(None) if self.now < deadline => return,
-            Some(None) if request == Request::Start => Code::Success,
-            _ => Code::Failed,
-        };
+        let Outcome { code, reason } =
+            match host.process.as_mut().map(|process| process.replies.remove(&id)) {
+                Some(Some(outcome)) => outcome,
+                Some(None) if self.now < deadline => return,
+                Some(None) if matches!(request, Request::Start | Request::Grace) => {
+                    Code::Success.into()
+                }
+                _ => Code::Failed.into(),
+            };
         let resource = &mut host.resource;
         (resource.action, resource.monitor_at) = (None, self.now + 10_000);
         match request {
             Request::Monitor => {
                 let is_promoted =
                     matches!(code, Code::Promoted | Code::DegradedPromoted | Code::FailedPromoted);
-                resource.failed |= !code.is_running() || is_promoted != resource.promoted;
+                if !code.is_running() || is_promoted != resource.promoted {
+                    resource.fail();
+                }
+                resource.shown = reason.chars().take(REASON_LIMIT).collect();
                 resource.promoted |= is_promoted;
             }
             Request::Demote => {
@@ -180,8 +214,10 @@ impl World {
                     self.violate(format_args!("n{node} is still primary after its demotion"));
                 }
             }
+            Request::Grace => self.begin(node, Request::Monitor),
             Request::Leave => self.stop(node),
-            _ => resource.failed |= code != Code::Success,
+            _ if code != Code::Success => resource.fail(),
+            _ => {}
         }
         if !code.is_running() {
             self.note(format_args!("Pacemaker: {request} on n{node} returned {code:?}"));
@@ -208,8 +244,9 @@ impl World {
             self.hosts[node].firewall_closed = false;
         }
         let host = &mut self.hosts[node];
-        host.marks.clear();
+        host.marks.retain(|mark| *mark == Mark::CannotOpen);
         (host.resource.started, host.resource.failed) = (false, false);
+        host.resource.shown.clear();
         self.publish(node);
         self.gossip();
         self.notify_stopped(node, node);

@@ -87,6 +87,7 @@ impl World {
             world.inject(*fault);
         }
         world.run(schedule.aftermath);
+        world.check_liveness();
         world.finish();
         world
     }

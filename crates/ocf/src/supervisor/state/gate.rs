@@ -1,6 +1,7 @@
 //! Northbound access.
 
 use std::mem;
+use std::time::Duration;
 
 use super::Supervisor;
 use crate::daemon::Mark;
@@ -11,6 +12,9 @@ use crate::supervisor::policy::northbound::Access;
 use crate::supervisor::protocol::{Lane, Task};
 use crate::supervisor::timers::Timer;
 use crate::supervisor::view::Northbound;
+
+/// How often an open node removes the rules of a closed one. Strict durability has rules to keep.
+const REOPEN: Duration = Duration::from_secs(10);
 
 impl Supervisor {
     pub(super) fn on_gate_task(&mut self, task: &Task, error: Option<Error>) {
@@ -31,6 +35,29 @@ impl Supervisor {
                 self.invalidate_status();
             }
             _ => {}
+        }
+    }
+
+    /// Keeps the error of a task that opens the node, until that task succeeds.
+    pub(super) fn on_opening_step(&mut self, task: &Task, error: Option<&Error>) {
+        let view = &mut self.view;
+        match (task, error) {
+            (Task::Open { .. } | Task::Phase2, Some(error)) if !view.is_open() => {
+                view.open_error = Some((task.name(), task.failure(error)));
+            }
+            (_, None) => drop(view.open_error.take_if(|(step, _)| *step == task.name())),
+            _ => {}
+        }
+    }
+
+    pub(super) fn update_gate(&mut self) {
+        let view = &mut self.view;
+        view.timers.track(Timer::Opening, view.open_error.is_some());
+        if view.timers.has_expired(Timer::Opening) {
+            view.timers.start(Timer::HoldDown);
+            self.mark(Mark::CannotOpen, true);
+        } else if view.is_open() || !view.timers.is_running(Timer::HoldDown) {
+            self.mark(Mark::CannotOpen, false);
         }
     }
 
@@ -58,7 +85,9 @@ impl Supervisor {
         let gate_goes_first = view.rules.read_only || view.rules.strict;
         if needs_phase2 && (view.has(Mark::Open) || !gate_goes_first) {
             self.enter_phase2();
-        } else if !view.has(Mark::Open) || (view.rules.strict && self.must_reapply()) {
+        } else if !view.has(Mark::Open)
+            || (view.rules.gate == Gate::Firewall && self.must_reapply())
+        {
             self.unblock(Task::Open { writable: view.daemon.is_primary() });
         }
         self.view.timers.stop(Timer::JoinWait);
@@ -67,6 +96,9 @@ impl Supervisor {
     fn unblock(&mut self, task: Task) {
         if self.try_run(task) {
             self.view.northbound = Northbound::MaybeOpen;
+            if !self.view.rules.strict {
+                self.view.timers.start_for(Timer::Reapply, REOPEN);
+            }
         }
     }
 
@@ -75,7 +107,7 @@ impl Supervisor {
         self.try_run(Task::Phase2);
     }
 
-    /// A reload of the firewall removes the agent's rules.
+    /// A reload of the firewall removes the agent's rules, or brings back earlier ones.
     fn must_reapply(&self) -> bool {
         !self.view.timers.is_running(Timer::Reapply)
     }

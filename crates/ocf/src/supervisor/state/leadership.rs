@@ -7,14 +7,15 @@ use confd_ha::ErrorCode;
 use super::Supervisor;
 use crate::daemon::{DaemonState, Mark};
 use crate::error::Error;
-use crate::ledger::Ledger;
+use crate::ledger::{Ledger, Names};
 use crate::outcome::Code;
+use crate::report::Role;
 use crate::store::Stored;
 use crate::supervisor::policy::promotion::{self, Refusal};
 use crate::supervisor::policy::{agreement, primary};
 use crate::supervisor::protocol::{Request, Task};
 use crate::supervisor::timers::Timer;
-use crate::supervisor::view::{Link, Primary, Transition};
+use crate::supervisor::view::{Link, Primary, Transfer, Transition, View};
 
 impl Supervisor {
     /// An order to the daemon has ended.
@@ -24,6 +25,7 @@ impl Supervisor {
                 self.set_link(Link::Idle);
                 // A node that never closes was opened for its previous role.
                 self.mark(Mark::Open, false);
+                self.view.open_error = None;
             }
             // In its current start phase the daemon takes no order, but it soon will.
             (Task::BePrimary, Some(error)) if error.status() != Some(ErrorCode::BadState) => {
@@ -128,6 +130,14 @@ impl Supervisor {
         }
         let is_stray = self.view.is_stray();
         self.view.timers.track(Timer::Takeover, is_stray);
+        // A paused supervisor returns with the next action on its node, which may be late.
+        let view = &self.view;
+        let is_incomplete =
+            !view.cluster.has_heard_all() || view.misses_supervisor() != Some(false);
+        let may_wait = view.timers.is_running(Timer::Takeover);
+        if may_wait && is_incomplete && self.request(&Request::Grace).is_some() {
+            self.view.timers.start(Timer::Takeover);
+        }
     }
 
     pub(super) fn lead(&mut self) {
@@ -165,10 +175,62 @@ impl Supervisor {
                 }
             }
         }
+        self.update_transfers();
         if !self.view.is_yielding() && self.view.is_checked() && !self.view.has(Mark::Suspended) {
             let admissions = primary::admissions(&self.view);
             self.view.primary.admitted.extend(admissions);
         }
+    }
+
+    /// Notices copies that begin, end or fail.
+    fn update_transfers(&mut self) {
+        let View { primary, cluster, daemon, timers, .. } = &mut self.view;
+        let now = timers.now();
+        // Restarting the resource on a node ends its backoff.
+        primary
+            .transfers
+            .retain(|node, _| cluster.peer(node).is_some_and(|it| it.role == Role::None));
+        let mut lines = Vec::new();
+        for peer in cluster.peers() {
+            let (node, is_connected) = (&peer.node, daemon.has_secondary(&peer.node));
+            let failures = primary.transfers.get(node).map_or(0, |it| it.failures());
+            if is_connected && peer.says(|it| it.copying) {
+                primary.transfers.insert(node.clone(), Transfer::Running { failures });
+            } else if !is_connected && primary.is_copying_to(node) {
+                let delay = primary::backoff(failures);
+                let failed = Transfer::Failed { failures: failures + 1, until: now + delay };
+                primary.transfers.insert(node.clone(), failed);
+                lines.push(format!("error: the copy to {node} has failed: it waits for {delay:?}"));
+            }
+        }
+        let delays = primary.transfers.values().filter_map(|transfer| match transfer {
+            Transfer::Failed { until, .. } => until.checked_sub(now).filter(|it| !it.is_zero()),
+            Transfer::Running { .. } => None,
+        });
+        if let Some(delay) = delays.min() {
+            timers.start_for(Timer::Admission, delay);
+        }
+        lines.into_iter().for_each(|line| self.log(line));
+    }
+
+    /// Without ticks, every connection is probed. With them, only copies are: ticks take longer.
+    pub(super) fn drive_probe(&mut self) {
+        let view = &self.view;
+        let is_copying = view.daemon.secondaries().any(|node| view.primary.is_copying_to(node));
+        if !view.rules.strict && !is_copying {
+            self.view.cluster.stalled.clear();
+        } else if !view.timers.is_running(Timer::Probe) && self.try_run(Task::Probe) {
+            self.view.timers.start(Timer::Probe);
+        }
+    }
+
+    pub(super) fn on_probe(&mut self, mut stalled: Names) {
+        let view = &self.view;
+        if !view.rules.strict {
+            let is_successor = |node: &String| primary::successors(view).any(|it| it == node);
+            stalled.retain(|node| view.primary.is_copying_to(node) && !is_successor(node));
+        }
+        self.view.cluster.stalled = stalled;
     }
 
     /// Gives the daemon the order that its role needs, if any.

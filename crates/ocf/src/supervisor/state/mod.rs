@@ -7,17 +7,19 @@
 //! |---|---|---|
 //! | [`process`] | the daemon's process, and what is known of it | [`Process`], [`Polling`], [`Subscription`] |
 //! | [`gate`] | northbound access | [`Northbound`] |
-//! | [`leadership`] | the ledger, promotion and demotion | [`Transition`] |
+//! | [`leadership`] | the ledger, promotion and demotion | [`Transition`], [`Transfer`] |
 //! | [`replication`] | following a primary | [`Link`] |
 //! | [`storage`] | the stored state and the database's identity | [`Check`] |
-//! | [`pacemaker`] | the CIB, the promotion score, failures | [`Failure`] |
+//! | [`pacemaker`] | the CIB, the promotion score, failures | [`Readback`], [`Failure`] |
 //! | [`requests`] | answers to actions and operators | |
 //!
 //! [`Process`]: super::view::Process
 //! [`Subscription`]: super::protocol::Subscription
 //! [`Northbound`]: super::view::Northbound
 //! [`Transition`]: super::view::Transition
+//! [`Transfer`]: super::view::Transfer
 //! [`Check`]: super::view::Check
+//! [`Readback`]: super::view::Readback
 
 mod gate;
 mod leadership;
@@ -34,8 +36,8 @@ use corosync_cpg::Address;
 
 use self::pacemaker::Failure;
 use self::process::Polling;
-use super::policy::health;
 use super::policy::northbound::{self, Access};
+use super::policy::{agreement, health, promotion};
 use super::protocol::{Action, Event, Lane, Output, Request, RequestId, Task};
 use super::timers::{Now, Timer};
 use super::view::{Link, View};
@@ -68,6 +70,8 @@ pub(super) struct Supervisor {
     last_ticket: u64,
     polling: Polling,
     failure: Failure,
+    /// The cause that was last recorded, while that failure lasts.
+    cause: Option<String>,
 }
 
 impl Supervisor {
@@ -84,6 +88,7 @@ impl Supervisor {
         let mut this = Self { view, on_disk: stored, ..Self::default() };
         this.view.timers.advance(now.monotonic);
         this.view.timers.start(Timer::Startup);
+        this.view.timers.start(Timer::HoldDown);
         if this.view.has(Mark::Ordered) {
             this.view.secondary.link = Link::Unknown;
         }
@@ -190,11 +195,14 @@ impl Supervisor {
             Ok(_) => drop(self.view.errors.remove(&lane)),
             Err(error) => {
                 let text = task.failure(error);
-                self.log(format!("error: {text}"));
+                if self.view.errors.get(&lane) != Some(&text) {
+                    self.log(format!("error: {text}"));
+                }
                 self.view.timers.start(Timer::Backoff(task.name()));
                 self.view.errors.insert(lane, text);
             }
         }
+        self.on_opening_step(&task, result.as_ref().err());
         match (lane, result) {
             (Lane::Northbound, result) => self.on_gate_task(&task, result.err()),
             (Lane::Process, result) => self.on_process_task(&task, result.err()),
@@ -202,7 +210,7 @@ impl Supervisor {
             (Lane::HaSocket, result) => self.on_order(&task, result.err()),
             (Lane::Disk, result) => self.on_disk_task(task, result.ok()),
             (Lane::Cib | Lane::Attributes, result) => self.on_pacemaker_task(task, result.ok()),
-            (Lane::Probe, Ok(Output::Stalled(nodes))) => self.view.cluster.stalled = nodes,
+            (Lane::Probe, Ok(Output::Stalled(nodes))) => self.on_probe(nodes),
             (Lane::Probe, _) => {}
         }
     }
@@ -211,12 +219,18 @@ impl Supervisor {
     fn reconcile(&mut self) {
         self.update_transition();
         self.update_process();
+        self.update_gate();
         self.update_ledger();
         self.take_over();
         self.lead();
         self.follow();
-        let lacks_redundancy = health::lacks_redundancy(&self.view);
-        self.view.timers.track(Timer::Redundancy, lacks_redundancy);
+        for (timer, condition) in [
+            (Timer::Redundancy, health::lacks_redundancy(&self.view)),
+            (Timer::Spare, agreement::headcount(&self.view).is_some_and(|it| !it.has_spare())),
+            (Timer::Vacancy, promotion::is_vacant(&self.view)),
+        ] {
+            self.view.timers.track(timer, condition);
+        }
 
         let access = northbound::access(&self.view);
         self.drive_northbound(access);
@@ -225,7 +239,8 @@ impl Supervisor {
         if self.is_status_fresh() && (access != Access::Closed || self.view.is_closed()) {
             self.drive_role();
         }
-        self.drive_queries();
+        self.drive_poll();
+        self.drive_probe();
         self.drive_disk();
         self.drive_cib();
         self.drive_attributes();
@@ -243,7 +258,7 @@ impl Supervisor {
         if cluster.has_heard_all() && is_raw != self.view.has(Mark::RawToken) {
             self.mark(Mark::RawToken, is_raw);
             self.invalidate_status();
-            self.drive_queries();
+            self.drive_poll();
         }
     }
 
@@ -263,12 +278,14 @@ impl Supervisor {
 
     fn run(&mut self, task: Task) {
         let is_routine = match task {
-            Task::Poll | Task::Probe | Task::ReadCib { .. } => true,
+            Task::Poll | Task::Probe | Task::ReadCib { .. } | Task::ReadScore => true,
             Task::Close => self.view.is_blocked(),
             Task::Open { .. } => self.view.has(Mark::Open),
             _ => false,
         };
-        if !is_routine {
+        let is_retry =
+            self.view.errors.get(&task.lane()).is_some_and(|it| it.contains(task.name()));
+        if !is_routine && !is_retry {
             self.log(task.to_string());
         }
         match task.lane() {

@@ -8,21 +8,27 @@ use crate::ledger::Ledger;
 use crate::pacemaker::Score;
 use crate::report::Position;
 use crate::supervisor::policy::{agreement, health, promotion};
-use crate::supervisor::protocol::{Lane, Output, Request, Task};
+use crate::supervisor::protocol::{Action, Lane, Output, Request, Task};
 use crate::supervisor::timers::Timer;
-use crate::supervisor::view::Transition;
+use crate::supervisor::view::{Readback, Transition};
 
 /// How often the CIB is read while it is expected to change.
 const READ_SOON: Duration = Duration::from_secs(2);
 
-/// How Pacemaker learns of a failure.
+/// How long a score takes to reach the CIB.
+const WRITE_DELAY: Duration = Duration::from_millis(300);
+
+/// How Pacemaker learns of a failure. It counts each time that it is told.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(super) enum Failure {
     /// The action that has started this supervisor and its daemon has not sent its request yet.
     AwaitsAction,
     #[default]
     Unreported,
+    /// By `crm_resource --fail`.
     Reported,
+    /// As the result of an action.
+    Returned,
 }
 
 impl Supervisor {
@@ -35,7 +41,23 @@ impl Supervisor {
                 self.view.timers.start(Timer::ReadCib);
             }
             (Task::WriteCib(ledger), Some(_)) => self.view.cluster.cib = Some(ledger),
-            (Task::SetScore(score), output) => self.view.score = output.map(|_| score),
+            (_, Some(Output::Score(found))) => {
+                self.view.readback = Readback::Found(found);
+                let is_lost = self.lost_score().is_some();
+                self.view.timers.track(Timer::ScoreLost, is_lost);
+                self.view.timers.start(Timer::ReadScore);
+            }
+            (Task::SetScore(score) | Task::RestoreScore(score), Some(_)) => {
+                (self.view.score, self.view.readback) = (Some(score), Readback::Due);
+                if !self.view.timers.has_expired(Timer::ScoreLost) {
+                    self.view.timers.start_for(Timer::ReadScore, WRITE_DELAY);
+                }
+            }
+            (task @ (Task::ReadScore | Task::SetScore(_) | Task::RestoreScore(_)), None) => {
+                self.view.score.take_if(|_| task != Task::ReadScore);
+                self.view.readback = Readback::Failed;
+                self.view.timers.stop(Timer::ScoreLost);
+            }
             (Task::ReportFailure, Some(_)) => self.failure = Failure::Reported,
             _ => {}
         }
@@ -74,7 +96,21 @@ impl Supervisor {
         }
     }
 
+    /// The score goes first, so that a recovery does not promote the node that has failed.
     pub(super) fn drive_attributes(&mut self) {
+        let tasks: Vec<Task> = self.score_task().into_iter().chain(self.failure_task()).collect();
+        if tasks.is_empty() && !self.view.timers.is_running(Timer::ReadScore) {
+            self.try_run(Task::ReadScore);
+        }
+        for task in tasks {
+            if self.in_flight.get(&Lane::Attributes) == Some(&Task::ReadScore) {
+                self.cancel(Lane::Attributes);
+            }
+            self.try_run(task);
+        }
+    }
+
+    fn score_task(&mut self) -> Option<Task> {
         let view = &self.view;
         let score = promotion::score(view).filter(|score| view.score != Some(*score));
         // Each change of a score aborts Pacemaker's transition. An in-sync node is behind for a
@@ -82,26 +118,64 @@ impl Supervisor {
         let may_recover = score == Some(Score::Never)
             && view.score == Some(Score::InSync)
             && view.is_listed()
+            && !promotion::must_give_way(view)
             && view.daemon.is_running();
         let is_failing_over = view.leader().is_none() && view.position.is_of(view.ledger());
-        let has_failed = health::failure(view).is_some();
-        // A failed action is reported by its own result.
-        let must_report = has_failed && view.rules.fast_fail && !view.is_leaving();
-        if !has_failed && self.failure == Failure::Reported {
-            self.failure = Failure::Unreported;
-        } else if has_failed && self.request(&Request::Start).is_some() {
-            self.failure = Failure::Reported;
-        }
         self.view.timers.track(Timer::Score, may_recover);
         if is_failing_over {
             self.view.timers.shorten(Timer::Score, Position::TOLERANCE);
         }
-        if let Some(score) = score.filter(|_| !self.view.timers.is_running(Timer::Score)) {
-            self.try_run(Task::SetScore(score));
+        match score {
+            Some(_) if self.view.timers.is_running(Timer::Score) => None,
+            Some(score) => Some(Task::SetScore(score)),
+            None => self.lost_score().map(Task::RestoreScore),
         }
-        if must_report && self.failure == Failure::Unreported {
-            self.try_run(Task::ReportFailure);
+    }
+
+    /// The score that was set, if the CIB does not have it.
+    fn lost_score(&self) -> Option<Score> {
+        let Readback::Found(found) = self.view.readback else { return None };
+        self.view.score.filter(|score| found != Some(*score))
+    }
+
+    /// Reads the score again, unless that is under way.
+    pub(super) fn invalidate_score(&mut self) {
+        if self.view.readback != Readback::Due || self.view.timers.has_expired(Timer::ScoreLost) {
+            self.view.readback = Readback::Due;
+            self.view.timers.stop(Timer::ReadScore);
         }
+    }
+
+    /// Whether what Pacemaker holds has been read back and repaired, or cannot be.
+    pub(super) fn is_verified(&self) -> bool {
+        let view = &self.view;
+        match view.readback {
+            Readback::Due => false,
+            Readback::Failed => true,
+            // An error may date from before Pacemaker's restart.
+            Readback::Found(_) if view.errors.contains_key(&Lane::Cib) => false,
+            Readback::Found(_) => {
+                self.lost_score().is_none() || view.timers.has_expired(Timer::ScoreLost)
+            }
+        }
+    }
+
+    fn failure_task(&mut self) -> Option<Task> {
+        let cause = health::failure(&self.view).map(|it| health::cause(&it).to_owned());
+        if cause != self.cause {
+            self.actions.extend(cause.clone().map(Action::RecordFailure));
+            self.cause = cause;
+        }
+        let view = &self.view;
+        if self.cause.is_none() {
+            if self.failure != Failure::AwaitsAction && !view.timers.is_running(Timer::Recovery) {
+                self.failure = Failure::Unreported;
+            }
+            return None;
+        }
+        let is_asked = self.requests.values().any(Request::returns_failures);
+        let is_due = self.failure == Failure::Unreported && !is_asked && !view.is_leaving();
+        (is_due && view.rules.fast_fail).then_some(Task::ReportFailure)
     }
 
     pub(super) fn invalidate_cib(&mut self) {

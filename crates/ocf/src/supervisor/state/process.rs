@@ -8,9 +8,9 @@ use crate::daemon::{DaemonState, Mark};
 use crate::error::Error;
 use crate::ledger::Names;
 use crate::parameters::Gate;
-use crate::supervisor::protocol::{Lane, Output, Subscription, Task};
+use crate::supervisor::protocol::{Action, Lane, Output, Subscription, Task};
 use crate::supervisor::timers::Timer;
-use crate::supervisor::view::{Check, Link, Northbound, Process, View};
+use crate::supervisor::view::{Check, Link, Northbound, Process};
 
 /// Whether the daemon's state is as the last poll found it.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -25,8 +25,12 @@ pub(super) enum Polling {
 
 impl Supervisor {
     pub(super) fn on_subscription(&mut self, subscription: Subscription) {
-        let has_ended = subscription != Subscription::Active;
+        let has_ended = self.view.is_subscribed() && subscription != Subscription::Active;
         self.view.subscription = subscription;
+        if !has_ended && !self.view.is_subscribed() {
+            return;
+        }
+        self.view.timers.stop(Timer::Mute);
         if has_ended && matches!(self.view.secondary.link, Link::Ordered { .. }) {
             self.set_link(Link::Unknown);
         }
@@ -41,6 +45,7 @@ impl Supervisor {
 
     pub(super) fn on_heartbeat(&mut self) {
         self.view.timers.start(Timer::Heartbeat);
+        self.view.timers.stop(Timer::Mute);
         self.record_position(Duration::ZERO);
     }
 
@@ -100,6 +105,23 @@ impl Supervisor {
             self.on_daemon_ended(&before);
         }
         self.update_link();
+        self.check_subscription();
+    }
+
+    /// Renews a subscription that brings nothing although the daemon answers.
+    fn check_subscription(&mut self) {
+        let view = &self.view;
+        let is_mute = view.daemon.is_running()
+            && view.is_subscribed()
+            && view.timers.has_expired(Timer::Heartbeat)
+            // The result of a copy would be lost with it.
+            && !matches!(view.secondary.link, Link::Ordered { .. });
+        self.view.timers.track(Timer::Mute, is_mute);
+        if self.view.timers.has_expired(Timer::Mute) {
+            self.view.timers.stop(Timer::Mute);
+            self.log("the daemon sends no events: subscribing again".to_owned());
+            self.actions.push_back(Action::Resubscribe);
+        }
     }
 
     fn on_restarted(&mut self) {
@@ -110,7 +132,7 @@ impl Supervisor {
     fn on_daemon_ended(&mut self, before: &DaemonState) {
         self.set_link(Link::Idle);
         self.cancel(Lane::Process);
-        self.view.check = Check::Due;
+        (self.view.check, self.view.open_error) = (Check::Due, None);
         if *before == DaemonState::Starting {
             // A daemon that dies right after its restart has failed.
             self.abandon_restart();
@@ -159,18 +181,15 @@ impl Supervisor {
         }
     }
 
-    pub(super) fn drive_queries(&mut self) {
-        let View { daemon, timers, rules, .. } = &self.view;
-        let is_mute = rules.strict && timers.has_expired(Timer::Heartbeat);
-        let must_probe = rules.strict && !timers.is_running(Timer::Probe);
-        if (!daemon.is_running() || is_mute) && !timers.is_running(Timer::Poll) {
+    pub(super) fn drive_poll(&mut self) {
+        let view = &self.view;
+        let is_mute = view.rules.strict && view.timers.has_expired(Timer::Heartbeat);
+        let has_events = view.daemon.is_running() && view.is_subscribed() && !is_mute;
+        if !has_events && !view.timers.is_running(Timer::Poll) {
             self.request_poll();
         }
         if self.polling != Polling::Fresh && !self.is_daemon_changing() {
             self.try_run(Task::Poll);
-        }
-        if must_probe && self.try_run(Task::Probe) {
-            self.view.timers.start(Timer::Probe);
         }
     }
 

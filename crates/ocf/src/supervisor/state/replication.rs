@@ -51,7 +51,7 @@ impl Supervisor {
         self.view.secondary.failure = result.err();
         let Err(code) = result else {
             self.log(format!("in sync with {primary}"));
-            self.view.state.outdated = false;
+            (self.view.state.outdated, self.view.secondary.missed) = (false, 0);
             self.view.daemon = DaemonState::Secondary(primary.clone());
             self.set_link(Link::Following { primary, epoch, handover: false });
             return self.record_position(Duration::ZERO);
@@ -127,6 +127,9 @@ impl Supervisor {
         }
         let is_unlisted = secondary::is_unlisted(&self.view);
         self.view.timers.track(Timer::Unlisted, is_unlisted);
+        let patience = secondary::patience(&self.view);
+        let is_pending = secondary::is_order_pending(&self.view);
+        self.view.timers.track_for(Timer::Order, is_pending, patience);
 
         // Only a subscriber is told how an order ends.
         let leader = secondary::leader_to_join(&self.view).filter(|_| self.view.is_subscribed());
@@ -145,7 +148,11 @@ impl Supervisor {
     pub(super) fn drive_link(&mut self) {
         let view = &self.view;
         if secondary::must_disconnect(view) {
-            self.try_run(Task::BeNone);
+            let is_missed = view.timers.has_expired(Timer::Order);
+            if self.try_run(Task::BeNone) && is_missed {
+                self.log("error: the primary does not list this node: repeating the order".into());
+                self.view.secondary.missed += 1;
+            }
         } else if let (Some(join), Some(leader)) = (view.secondary.join.clone(), view.leader()) {
             let (primary, address) = (leader.node.clone(), leader.address.clone());
             let task = Task::BeSecondary { primary, address };

@@ -5,8 +5,8 @@ use crate::daemon::{DaemonState, Mark};
 use crate::ledger::{Ledger, Names};
 use crate::outcome::{Code, Outcome};
 use crate::report::Role;
-use crate::supervisor::policy::{agreement, health, promotion, secondary};
-use crate::supervisor::protocol::{Action, Lane, Request, RequestId};
+use crate::supervisor::policy::{agreement, health, promotion, secondary, status};
+use crate::supervisor::protocol::{Action, Lane, Request, RequestId, Task};
 use crate::supervisor::timers::Timer;
 use crate::supervisor::view::View;
 
@@ -29,12 +29,15 @@ impl Supervisor {
                 timers.start(Timer::Stop);
                 timers.start(Timer::Removal);
             }
-            Request::Monitor | Request::Show if !timers.is_running(Timer::Monitor) => {
-                timers.start(Timer::Monitor);
+            _ if request.is_query() => {
+                if !timers.is_running(Timer::Monitor) {
+                    timers.start(Timer::Monitor);
+                }
+                self.invalidate_score();
             }
             _ => {}
         }
-        if !matches!(request, Request::Stopped(_) | Request::Leave) {
+        if !matches!(request, Request::Stopped(_) | Request::Leave | Request::Grace) {
             self.request_poll();
         }
         if self.failure == Failure::AwaitsAction {
@@ -68,24 +71,24 @@ impl Supervisor {
             self.polling == Polling::Fresh || is_starting || view.daemon == DaemonState::Silent;
         let is_late = !view.timers.is_running(Timer::Monitor);
         let success = |condition: bool| condition.then(|| Code::Success.into());
-        let failure = || {
-            let reason = health::failure(view)?.reason;
-            Some(Code::Failed.because(if reason.is_empty() {
-                "the daemon has ended"
-            } else {
-                &reason
-            }))
-        };
+        let failure = || health::failure(view).map(|it| Code::Failed.because(health::cause(&it)));
+        let is_ready = is_late || (is_known && (self.cause.is_some() || self.is_verified()));
         match request {
             Request::Stopped(_) => success(true),
             Request::Leave => {
                 success(secondary::has_left(view) || !view.timers.is_running(Timer::Removal))
             }
-            Request::Show => {
-                (is_known || is_late).then(|| Code::Success.because(health::show(view)))
+            Request::Show => is_ready.then(|| Code::Success.because(status::text(view))),
+            Request::Describe => is_ready.then(|| Code::Success.because(status::json(view))),
+            Request::Grace | Request::Monitor if view.timers.is_running(Timer::Takeover) => None,
+            Request::Grace => {
+                let is_new =
+                    view.daemon == DaemonState::Unknown && view.timers.is_running(Timer::Startup);
+                let is_reported = self.failure == Failure::Reported
+                    || self.in_flight.get(&Lane::Attributes) == Some(&Task::ReportFailure);
+                success(!is_new && !is_reported)
             }
-            Request::Monitor if view.timers.is_running(Timer::Takeover) => None,
-            Request::Monitor => (is_known || is_late).then(|| health::monitor(view)),
+            Request::Monitor => is_ready.then(|| health::monitor(view)),
             _ if !is_known => None,
             Request::Start => failure().or_else(|| {
                 let is_in_the_way = is_starting && promotion::is_failover_waiting(view);
@@ -182,12 +185,16 @@ impl Supervisor {
     }
 
     pub(super) fn reply(&mut self, id: RequestId, outcome: Outcome) {
-        match self.requests.remove(&id) {
-            Some(Request::Monitor | Request::Show) => self.view.timers.stop(Timer::Monitor),
-            Some(request @ (Request::Promote | Request::Demote)) => {
-                self.log(format!("{request}: {outcome}"));
-            }
-            _ => {}
+        let Some(request) = self.requests.remove(&id) else { return };
+        if request.is_query() && !self.requests.values().any(Request::is_query) {
+            self.view.timers.stop(Timer::Monitor);
+        }
+        if request.returns_failures() && !outcome.code.is_running() {
+            self.failure = Failure::Returned;
+            self.view.timers.start(Timer::Recovery);
+        }
+        if matches!(request, Request::Promote | Request::Demote) {
+            self.log(format!("{request}: {outcome}"));
         }
         self.actions.push_back(Action::Reply(id, outcome));
     }
