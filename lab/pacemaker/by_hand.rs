@@ -30,12 +30,16 @@ pub(crate) fn all(node: Node) {
         database_of_a_service,
         database_in_an_unknown_directory,
         stop_of_a_service_with_a_damaged_configuration,
+        stop_of_a_stalled_nso,
+        database_on_demand,
+        daemon_that_another_has_started,
+        port_that_is_not_listed,
     ];
     let failures = situations.into_iter().filter(|situation| {
         // Each begins as a new resource.
         node.sh(&format!(
             "kill -KILL $(supervisor-pid) $(pidof {CONFD}) || true
-            rm -rf /var/lib/quorate-ocf/* /var/lib/confd /run/resource-agents/quorate-hand /opt/broken
+            rm -rf /var/lib/quorate-ocf/* /var/lib/confd /run/resource-agents/quorate-hand* /opt/broken
             cibadmin --delete-all --force --xpath '//cluster_property_set[starts-with(@id, \"quorate_\")]'
             cibadmin --delete-all --force --xpath '//transient_attributes//nvpair[contains(@name, \"hand\")]'
             nft flush ruleset"
@@ -402,4 +406,68 @@ fn stop_of_a_service_with_a_damaged_configuration(agent: &Agent<'_>) {
         assert!(status.contains(r#""none""#), "{status}");
         end_service(agent.node);
     }
+}
+
+/// Its clients have filled the queue of the Unix socket, and nothing listens on the TCP port.
+fn stop_of_a_stalled_nso(agent: &Agent<'_>) {
+    const ORDER: &str = "quorate confd --unix /tmp/nso/nso-ipc --token-file /etc/confd.token";
+    let node = agent.node;
+    node.sh(&format!(
+        r#"mkdir -p /opt/nso; ln -sf {CONFD} /opt/nso/ncs; ln -sf {AGENT} /opt/nso/nso
+        echo '<ncs-config xmlns="http://tail-f.com/yang/tailf-ncs-config">
+            <cdb><db-dir>/var/lib/confd</db-dir></cdb><ha><enabled>true</enabled></ha>
+            <defaults xmlns="urn:quorate:fake-confd"><local-ipc>true</local-ipc></defaults>
+        </ncs-config>' >/opt/nso/ncs.conf
+        limit=/proc/sys/net/core/somaxconn; before=$(<$limit)
+        echo 4 >$limit; /opt/nso/ncs -c /opt/nso/ncs.conf; echo $before >$limit"#
+    ));
+    agent.install("/opt/nso/run", r#"exec /opt/nso/nso "$2""#);
+    let agent = Agent { launcher: "/opt/nso/run", ..agent.with("conf", "/opt/nso/ncs.conf") };
+    let agent = agent.with("mode", "roles").with("read_only", "true").with("order_timeout", "1s");
+    agent.start_as_primary();
+    node.sh(&format!(
+        "fake-confd tell /var/lib/confd hang
+        for _ in $(seq 8); do timeout 0.3 {ORDER} status || true; done"
+    ));
+    let results = ["stop", "monitor"].map(|action| agent.call(action));
+    node.sh("fake-confd tell /var/lib/confd resume");
+    let stopped = agent.call("stop");
+    let status = node
+        .sh(&format!("{ORDER} --json status; NCS_IPC_PATH=/tmp/nso/nso-ipc /opt/nso/ncs --stop"));
+    assert!(matches!(results, [(1, _), (1, _)]), "{results:?}");
+    assert!(stopped.0 == 0 && status.contains(r#""none""#), "{stopped:?} {status}");
+}
+
+/// The default format of NSO 6.7, to which its first start converts the database.
+fn database_on_demand(agent: &Agent<'_>) {
+    let format = |name| format!("s|<cdb>|&<persistence><format>{name}</format></persistence>|");
+    let write = "fake-confd tell /var/lib/confd write $RANDOM$RANDOM value";
+    agent.configured(&format("in-memory-v1")).start_as_primary();
+    let agent = agent.configured(&format("on-demand-v1"));
+    for (damage, is_intact) in [
+        ("test -s A.cdb", true),
+        ("cp A/data /run/older; rmdir S", true),
+        ("cp /run/older A/data", false),
+        ("rm A/*", false),
+    ] {
+        agent.node.sh(write);
+        assert_stops(&agent);
+        agent.node.sh(&format!("cd /var/lib/confd; {damage}"));
+        assert_restarts(&agent, is_intact, damage);
+    }
+}
+
+/// It takes writes, so Pacemaker has to stop it.
+fn daemon_that_another_has_started(agent: &Agent<'_>) {
+    agent.node.sh(&format!("{CONFD} -c {CONFIGURATION}"));
+    let (status, reason) = agent.call("monitor");
+    assert!(status == 1 && reason.contains("has not started"), "{status} {reason}");
+}
+
+fn port_that_is_not_listed(agent: &Agent<'_>) {
+    let launcher = "env OCF_RESKEY_CRM_meta_interval=10000 OCF_RESKEY_CRM_meta_notify=true";
+    let agent = Agent { launcher, ..agent.with("northbound_ports", "830") };
+    agent.start_as_primary();
+    wait_until("the monitor tells", || agent.call("monitor").1.contains("2022/tcp"));
+    assert!(agent.ask("status hand --json").contains("2022/tcp"));
 }

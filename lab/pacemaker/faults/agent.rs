@@ -116,3 +116,22 @@ pub(super) fn supervisors_killed(trial: &Trial<'_>) -> Vec<Hit> {
     }
     operator::switchover(trial)
 }
+
+/// Pacemaker prefers a node whose `north_up` fails.
+pub(super) fn cannot_open(trial: &Trial<'_>) -> Vec<Hit> {
+    let (primary, broken) = (trial.primary(), trial.secondary());
+    primary.sh("crm_resource -r app -p north_up -v 'test ! -e /run/broken'; crm_resource --wait
+        crm_resource -r app -p north_down -v true; crm_resource --wait");
+    trial.wait_until_healthy();
+    broken.sh("touch /run/broken");
+    trial.prefer(&[broken]);
+    wait_until("it is primary and closed", || {
+        let status = broken.run(&["quorate-confd-ocf", "status", "app"]).unwrap_or_default();
+        status.contains("daemon: is primary") && status.contains("cannot open northbound")
+    });
+    trial.wait_for_a_write();
+    assert_ne!(trial.primary(), broken);
+    trial.prefer(&[]);
+    broken.sh("rm /run/broken");
+    trial.service_hits()
+}

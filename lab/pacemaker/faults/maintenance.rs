@@ -132,3 +132,29 @@ pub(super) fn old_cib_restored(trial: &Trial<'_>) -> Vec<Hit> {
     trial.wait_until_in_sync();
     trial.service_hits()
 }
+
+/// The usual way to upgrade Pacemaker, which forgets the promotion scores.
+pub(super) fn pacemaker_restarted(trial: &Trial<'_>) -> Vec<Hit> {
+    let (primary, nodes) = (trial.primary(), &trial.cluster.nodes);
+    primary.sh("crm_attribute --name maintenance-mode --update true; crm_resource --wait");
+    for node in nodes {
+        node.sh("touch /run/pacemaker-stopped; kill $(pidof pacemakerd)");
+    }
+    wait_until("Pacemaker has stopped", || trial.cluster.run(&["pidof", "pacemakerd"]).is_none());
+    sleep(Duration::from_secs(1));
+    for node in nodes {
+        node.sh("rm /run/pacemaker-stopped");
+    }
+    trial.cluster.settle();
+    primary.sh("crm_attribute --name maintenance-mode --delete; crm_resource --wait");
+    trial.wait_for_a_write();
+    assert_eq!(trial.primary(), primary);
+
+    // As after a crash of the controller, only the CIB lacks a score.
+    let score = format!("//node_state[@uname='{}']//nvpair[@name='master-app']", trial.secondary());
+    trial.order(&["cibadmin", "--delete", "--xpath", &score]);
+    wait_until("the score is back", || {
+        primary.run(&["cibadmin", "-Q", "--xpath", &score]).is_some()
+    });
+    Vec::new()
+}

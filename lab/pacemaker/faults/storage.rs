@@ -1,9 +1,12 @@
 //! A node loses its database, or gets an old one back. Pacemaker prefers that node.
 
+use std::thread::sleep;
+use std::time::Duration;
+
 use super::confd::CONFD;
 use super::{operator, replication};
 use crate::history::Hit;
-use crate::lab::Switch;
+use crate::lab::{self, Switch};
 use crate::node::Node;
 use crate::trial::Trial;
 
@@ -81,4 +84,25 @@ pub(super) fn last_copy_reinstalled(trial: &Trial<'_>) -> Vec<Hit> {
     primary.power_on();
     assert!(operator::force_primary_if_none(trial, secondaries[0], 3), "no node was in sync");
     vec![Hit::Machine(primary), Hit::Forced(secondaries[0])]
+}
+
+/// The other secondary keeps running without quorum, and has every write.
+pub(super) fn snapshot_restored(trial: &Trial<'_>) -> Vec<Hit> {
+    let (primary, [restored, other]) = (trial.primary(), trial.secondaries());
+    trial.order(&["crm_attribute", "--name", "no-quorum-policy", "--update", "demote"]);
+    trial.prefer(&[primary, restored]);
+    restored.sh("cd /var/lib; mkdir snapshot; cp -a confd quorate-ocf snapshot");
+    sleep(Duration::from_secs(3));
+    let stays_off = Switch::on("bmc/stay-off");
+    primary.power_off();
+    restored.power_off();
+    let script = r#"cd "$0"; rm -r confd quorate-ocf; mv snapshot/* .; rmdir snapshot"#;
+    lab::run("sh", &["-ec", script, &restored.dir().join("disk/var/lib").to_string_lossy()]);
+    sleep(trial.cluster.token * 5);
+    restored.power_on();
+    trial.wait_for_another_primary(primary);
+    drop(stays_off);
+    primary.power_on();
+    other.sh("crm_attribute --name no-quorum-policy --delete");
+    vec![Hit::Machine(primary), Hit::Machine(restored), Hit::Service(other)]
 }
