@@ -21,7 +21,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("quorate-fixtures", &["qbipc", "quorate-codec", "quorate-support"]),
     (
         "quorate-ocf",
-        &["confd-ha", "corosync-cmap", "corosync-cpg", "corosync-quorum", "quorate-support"],
+        &["confd-ha", "corosync-cmap", "corosync-cpg", "quorate-support", "votequorum"],
     ),
     (
         "quorate-cli",

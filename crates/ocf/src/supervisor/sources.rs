@@ -10,7 +10,8 @@ use tokio::net::lookup_host;
 use tokio::select;
 use tokio::sync::mpsc::Sender;
 use tokio::sync::watch::Receiver;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
+use votequorum::Monitor;
 
 use super::protocol::{Event, Quorum, Subscription, Topology};
 use super::roster::Roster;
@@ -27,8 +28,8 @@ const REFUSED_BACKOFF: Duration = Duration::from_secs(1);
 
 const COROSYNC_BACKOFF: Duration = Duration::from_secs(1);
 
-/// Quorum is unknown once corosync has been silent for this long.
-const KEEP_ALIVE: Duration = Duration::from_secs(2);
+/// Quorum is unknown once corosync has been silent for this long, or has lost the token.
+const SILENCE_LIMIT: Duration = Duration::from_secs(2);
 
 /// Or once a new ring has been without a verdict for this long.
 const DECISION_LIMIT: Duration = Duration::from_millis(500);
@@ -107,23 +108,23 @@ impl Sources {
         }
     }
 
-    async fn watch_quorum(&self) -> Result<Infallible, CorosyncError> {
-        let builder = corosync_quorum::Client::builder().keep_alive(KEEP_ALIVE);
-        let client = builder.reconnect(corosync_quorum::Reconnect::new()).connect().await?;
-        let mut watch = client.watch().await?;
-        let mut state = watch.wait_for(|_| true).await?;
+    async fn watch_quorum(&self) -> Result<Infallible, votequorum::Error> {
+        let builder = Monitor::builder().max_silence(SILENCE_LIMIT).max_undecided(DECISION_LIMIT);
+        let mut monitor = builder.start().await;
+        let mut verdict = monitor.wait_for(|_| true).await?;
         loop {
-            // The quorum of the previous ring says nothing while a quorum device decides.
-            let known = state.known().filter(|view| view.forming.is_none());
-            if known.is_none() && state.known().is_some() {
-                if let Ok(next) = timeout(DECISION_LIMIT, watch.changed()).await {
-                    state = next?;
-                    continue;
-                }
+            // The quorum of the previous ring holds only until the limit, so it is no news.
+            if verdict.known().is_none_or(|view| view.forming.is_none()) {
+                let quorum = verdict
+                    .known()
+                    .map(|it| Quorum { quorate: it.quorate, members: it.members.len() });
+                self.send(Event::Quorum(quorum)).await;
             }
-            let quorum = known.map(|it| Quorum { quorate: it.quorate, members: it.members.len() });
-            self.send(Event::Quorum(quorum)).await;
-            state = watch.changed().await?;
+            if verdict.known().is_none() {
+                let cause = monitor.last_error().map(|it| format!(": {it}")).unwrap_or_default();
+                self.log.note(format_args!("quorum: {verdict}{cause}"));
+            }
+            verdict = monitor.changed().await?;
         }
     }
 
