@@ -111,7 +111,9 @@ async fn status(resource: &str, as_json: bool) -> ExitCode {
     }
     let code = exit(answer.map(|text| text.split("; ").for_each(|line| println!("{line}"))));
     for (name, text) in notes {
-        text.inspect(|text| println!("{name}: {text}"));
+        if let Some(text) = text {
+            println!("{name}: {text}");
+        }
     }
     code
 }

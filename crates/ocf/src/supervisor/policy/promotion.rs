@@ -191,6 +191,8 @@ pub(in crate::supervisor) fn score(view: &View) -> Option<Score> {
     }
     match has_best_data(view) {
         Ok(()) if view.ledger().is_none() => Some(Score::Bootstrap),
+        // Pacemaker would demote the primary for a node that may then turn out to be behind it.
+        Ok(()) if view.other_primary().is_some() && !view.followed().is_of(view.ledger()) => None,
         Ok(()) => Some(Score::InSync),
         Err(Refusal::Uninformed) => None,
         Err(_) => Some(Score::Never),

@@ -4,7 +4,7 @@ use confd_ha::{ErrorCode, HaEvent};
 
 use super::confd::Role;
 use super::faults::Kind::{self, *};
-use super::faults::Setup;
+use super::faults::{Schedule, Setup};
 use super::world::{Time, World};
 use crate::outcome::{Code, Outcome};
 use crate::parameters::Gate;
@@ -472,5 +472,21 @@ fn the_status_is_available_as_json() {
         ("/peers/1/away", "true"),
     ] {
         assert_eq!(status.pointer(pointer).unwrap().to_string(), value, "{text}");
+    }
+}
+
+#[test]
+fn a_preferred_node_follows_the_new_primary_before_it_replaces_it() {
+    let setup = Setup { managed: false, tick: 1000, fencing: 25_000, copy: 7000, ..Setup::NORMAL };
+    let faults = vec![(16_280, (Move, 2)), (16_798, (SlowDisk, 2)), (16_809, (Hang, 2))];
+    let schedule = Schedule { seed: 3844, setup, faults, aftermath: 11_275 };
+    assert_eq!(World::play(&schedule).violation, None);
+}
+
+#[test]
+fn a_primary_that_cannot_undo_a_loaded_firewall_is_replaced() {
+    for setup in [Setup::NORMAL, Setup::STRICT] {
+        let world = after(setup, &[(BreakOpening, 0, 0), (LoadFirewall, 0, 25_000)]);
+        assert!(world.takes_writes(), "{setup:?}");
     }
 }

@@ -42,8 +42,12 @@ impl Supervisor {
     pub(super) fn on_opening_step(&mut self, task: &Task, error: Option<&Error>) {
         let view = &mut self.view;
         match (task, error) {
-            (Task::Open { .. } | Task::Phase2, Some(error)) if !view.is_open() => {
+            (Task::Open { .. } | Task::Phase2, Some(error)) => {
+                // A node that was open may be closed too, if its rules cannot be applied again.
                 view.open_error = Some((task.name(), task.failure(error)));
+                if matches!(task, Task::Open { .. }) {
+                    view.timers.stop(Timer::Reapply);
+                }
             }
             (_, None) => drop(view.open_error.take_if(|(step, _)| *step == task.name())),
             _ => {}
