@@ -93,7 +93,11 @@ impl Position {
     }
 
     pub(crate) fn is_past(self, other: Self) -> bool {
-        let margin = other.until.saturating_add(Self::milliseconds(Self::TOLERANCE));
+        self.is_past_by(other, Self::TOLERANCE)
+    }
+
+    pub(crate) fn is_past_by(self, other: Self, margin: Duration) -> bool {
+        let margin = other.until.saturating_add(Self::milliseconds(margin));
         (self.epoch, self.until) > (other.epoch, margin)
     }
 }

@@ -1,5 +1,7 @@
 //! Which node may become primary.
 
+use std::time::Duration;
+
 use super::agreement::{self, Headcount};
 use crate::daemon::Mark;
 use crate::ledger::Ledger;
@@ -7,6 +9,9 @@ use crate::pacemaker::Score;
 use crate::report::{Report, Role};
 use crate::supervisor::timers::Timer;
 use crate::supervisor::view::{Process, View};
+
+/// How far a primary's recorded position trails those of secondaries that end at the same time.
+const PRIMARY_LAG: Duration = Duration::from_millis(2500);
 
 /// Why this node must not be promoted. `crm_mon` shows 128 characters, so the ledger comes last.
 #[derive(Debug, thiserror::Error)]
@@ -32,7 +37,7 @@ pub(in crate::supervisor) enum Refusal<'a> {
     Unconfirmed(&'a Ledger),
     #[error("{0} followed the primary for longer: let it run, and allow its promotion")]
     Behind(&'a str),
-    #[error("the daemon was restarted, and that of {0} kept running")]
+    #[error("the daemon was restarted, and the database of {0} may be newer")]
     Restarted(&'a str),
     #[error("{0} is primary")]
     OtherPrimary(&'a str),
@@ -95,7 +100,11 @@ fn rank<'a>(view: &'a View, ledger: &'a Ledger) -> Result<(), Refusal<'a>> {
     let may_have_gone_back = restarted && !view.is_restarting();
     if view.is_named() {
         // The last primary has every write, unless its database went back when it restarted.
-        let better = ahead.find(|peer| may_have_gone_back && kept_running(peer));
+        let knows_more = |peer: &Report| {
+            peer.says(|it| it.ready && it.followed.is_past_by(followed, PRIMARY_LAG))
+        };
+        let better =
+            ahead.find(|peer| may_have_gone_back && (kept_running(peer) || knows_more(peer)));
         return better.map_or(Ok(()), |peer| Err(Refusal::Restarted(&peer.node)));
     }
     // A failover does not wait for a failed primary, provided that this node has followed it.

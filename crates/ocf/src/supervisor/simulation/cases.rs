@@ -490,3 +490,12 @@ fn a_primary_that_cannot_undo_a_loaded_firewall_is_replaced() {
         assert!(world.takes_writes(), "{setup:?}");
     }
 }
+
+#[test]
+fn a_restored_primary_does_not_win_after_all_nodes_were_down() {
+    for setup in [Setup::NORMAL, Setup::STRICT] {
+        let faults =
+            [(Snapshot, 0, 3000), (Unplug, 1, 0), (Unplug, 2, 0), (RollBack, 0, 0), (Move, 0, 0)];
+        after(setup, &faults).expect_no_loss();
+    }
+}

@@ -308,11 +308,13 @@ impl World {
     fn roll_back(&mut self, node: usize, kind: Kind) {
         self.power_off(node);
         let (disk, checker) = (&mut self.hosts[node].disk, &mut self.checker);
-        let before = disk.data.clone();
+        let mut before = disk.data.clone();
         if kind == Kind::LoseTail {
             let recent = checker.writes.iter().find(|(_, write)| write.at + 3000 > self.now);
             disk.data.retain(|id| recent.is_none_or(|(first, _)| id < first));
         } else if let Some(snapshot) = disk.snapshot.clone() {
+            // The node also forgets that it has lost any of them since.
+            before.extend(checker.writes.keys());
             checker.ledger_went_back |= snapshot.stored != disk.stored;
             *disk = Disk { snapshot: disk.snapshot.take(), cib: disk.cib.clone(), ..*snapshot };
             disk.unsupervised_at = Some(self.now);
