@@ -1,7 +1,6 @@
 //! The set-up commands of the README and the guide, run as printed.
 
 use std::fs;
-use std::path::Path;
 
 use super::operator;
 use crate::cluster::wait_until;
