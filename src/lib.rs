@@ -1,5 +1,18 @@
-//! Pure-Rust async clients for corosync (votequorum, cpg, cmap, quorum, cfg) and for the
-//! high-availability control of ConfD and Cisco NSO.
+//! Async, pure-Rust clients for corosync, and for the high-availability API of ConfD and Cisco NSO.
+//!
+//! This crate re-exports the clients below, each of which is also a standalone crate. To find out
+//! whether a node is quorate, start with [`votequorum`].
+//!
+//! | module | crate | purpose |
+//! |---|---|---|
+//! | [`votequorum`] | `votequorum` | quorum, votes and quorum devices |
+//! | [`quorum`] | `corosync-quorum` | quorum, and which nodes joined and left |
+//! | [`cpg`] | `corosync-cpg` | totally ordered messages within a process group |
+//! | [`cmap`] | `corosync-cmap` | a node's configuration, state and statistics |
+//! | [`mod@cfg`] | `corosync-cfg` | link status and graceful shutdown |
+//! | [`confd_ha`] | `confd-ha` | the HA role of a ConfD or NSO node |
+//!
+//! # Examples
 //!
 //! ```no_run
 //! use quorate::votequorum::Client;
@@ -12,21 +25,10 @@
 //! # }
 //! ```
 //!
-//! This crate only re-exports the clients. Each has its own documentation, and can be used on its own:
+//! # Feature flags
 //!
-//! | module | crate | what it is for |
-//! |---|---|---|
-//! | [`votequorum`] | `votequorum` | quorum, votes and quorum devices |
-//! | [`quorum`] | `corosync-quorum` | quorum, and which nodes joined and left |
-//! | [`cpg`] | `corosync-cpg` | messages to a group of processes, in the same order for all |
-//! | [`cmap`] | `corosync-cmap` | the configuration and state of a node, and its statistics |
-//! | [`mod@cfg`] | `corosync-cfg` | links to other nodes, and an orderly shutdown |
-//! | [`confd_ha`] | `confd-ha` | the role of a ConfD or NSO node |
-//!
-//! # Features
-//!
-//! - `admin`: `cfg::Admin`, which ends nodes of corosync and reloads their configuration.
-//! - `serde`: serde's traits for the types that users log or store.
+//! - `admin` enables `cfg::Admin`, which stops corosync nodes and reloads their configuration.
+//! - `serde` implements serde's traits for the types that users log or store.
 
 #![forbid(unsafe_code)]
 

@@ -10,15 +10,13 @@ use quorate_codec::qb::CsError;
 
 use crate::{Builder, Client, Error, ShutdownRequests};
 
-/// Administration: ends nodes, reloads the configuration, reopens logs.
+/// A client for administrative requests: stopping nodes, reloading the configuration and reopening
+/// logs.
 ///
-/// What is answered late goes over a connection of its own, and delays no other call.
+/// Requests that the daemon answers asynchronously use a separate connection, so they do not delay
+/// other calls.
 ///
-/// # Cancel safety
-///
-/// The future of any call may be dropped at any time. If its request was sent by then, the daemon acts
-/// on it; on [`shut_down`](Self::shut_down) only as long as the runtime of this process runs, since it calls
-/// a shutdown off whose connection ends before it is decided.
+/// # Examples
 ///
 /// ```
 /// use corosync_cfg::{Admin, Client};
@@ -34,6 +32,12 @@ use crate::{Builder, Client, Error, ShutdownRequests};
 /// # Ok(())
 /// # }
 /// ```
+///
+/// # Cancel safety
+///
+/// The future of any call can be dropped at any time. A request that has been sent is still
+/// executed. For [`shut_down`](Self::shut_down), this holds only while the runtime keeps running,
+/// because corosync cancels a pending shutdown when the requesting connection closes.
 #[derive(Clone, Debug)]
 pub struct Admin {
     client: Client,
@@ -42,7 +46,7 @@ pub struct Admin {
 }
 
 impl Admin {
-    /// Connects; further connections are made in the same way.
+    /// Connects with the settings of `builder`, which also apply to any additional connections.
     ///
     /// # Errors
     ///
@@ -50,7 +54,7 @@ impl Admin {
     ///
     /// # Cancel safety
     ///
-    /// Dropping the future closes what was opened.
+    /// This method is cancel safe. Dropping the future closes the connection.
     ///
     /// # Panics
     ///
@@ -60,52 +64,55 @@ impl Admin {
         Ok(Self { client: builder.connect().await?, builder, shutdown_timeout })
     }
 
-    /// Sets how long corosync waits for its listeners, and [`shut_down`](Self::shut_down) for corosync
-    /// beyond the time of other calls. It is the value of `cfg.shutdown_timeout` in cmap, in
-    /// milliseconds. Defaults to [`DEFAULT_TIMEOUT`](ShutdownRequests::DEFAULT_TIMEOUT).
+    /// Sets how long corosync is expected to wait for its shutdown listeners.
+    ///
+    /// [`shut_down`](Self::shut_down) adds this to the call timeout. It should match
+    /// `cfg.shutdown_timeout` in cmap, which is in milliseconds. Defaults to
+    /// [`DEFAULT_TIMEOUT`](ShutdownRequests::DEFAULT_TIMEOUT).
     pub fn set_shutdown_timeout(&mut self, timeout: Duration) {
         self.shutdown_timeout = timeout;
     }
 
-    /// Returns the client that shares its connection.
+    /// Returns the underlying [`Client`].
     pub fn client(&self) -> &Client {
         &self.client
     }
 
-    /// Ends the corosync of a node, which logs the reason. Returns without waiting for the node to
-    /// end.
+    /// Stops corosync on `node`, which logs `reason`.
     ///
-    /// KILLNODE, request id 2.
+    /// Returns without waiting for the node to stop. Sends `KILLNODE` (request id 2).
     ///
     /// # Errors
     ///
-    /// - [`CsError::NotExist`](crate::CsError::NotExist): there is no such node, or it has left.
-    ///   Before 3.1.0 corosync reports success.
-    /// - [`InvalidInput`](crate::ErrorKind::InvalidInput): the reason has more than 255 bytes, or a NUL.
+    /// - [`CsError::NotExist`](crate::CsError::NotExist) if the node does not exist or has left.
+    ///   corosync before 3.1.0 reports success instead.
+    /// - [`InvalidInput`](crate::ErrorKind::InvalidInput) if `reason` is longer than 255 bytes or
+    ///   contains a NUL.
     ///
     /// # Cancel safety
     ///
-    /// See [`Admin`].
+    /// See [`Admin`](Admin#cancel-safety).
     #[doc(alias = "corosync_cfg_kill_node")]
     pub async fn kill_node(&self, node: impl Into<NodeId>, reason: &str) -> Result<(), Error> {
         let kill = KillNode::new(node.into(), reason).map_err(Error::invalid_input)?;
         self.client.inner.send(Request::KillNode(kill)).await
     }
 
-    /// Ends the local corosync, after asking the listeners. Returns when the outcome is decided.
+    /// Asks the local corosync to shut down, and waits for its decision.
     ///
-    /// TRYSHUTDOWN, request id 3.
+    /// corosync consults its shutdown listeners first. Sends `TRYSHUTDOWN` (request id 3).
     ///
     /// # Errors
     ///
-    /// - [`Timeout`](crate::ErrorKind::Timeout): corosync does not answer, or its listeners have longer
-    ///   than [`set_shutdown_timeout`](Self::set_shutdown_timeout) says. The shutdown goes on.
-    /// - [`CsError::Busy`](crate::CsError::Busy): a listener refused, or did not answer in time.
-    /// - [`CsError::Exist`](crate::CsError::Exist): another shutdown is pending.
+    /// - [`Timeout`](crate::ErrorKind::Timeout) if corosync does not reply, or waits for its
+    ///   listeners longer than [`set_shutdown_timeout`](Self::set_shutdown_timeout) allows. The
+    ///   shutdown continues.
+    /// - [`CsError::Busy`](crate::CsError::Busy) if a listener refused or did not reply in time.
+    /// - [`CsError::Exist`](crate::CsError::Exist) if another shutdown is pending.
     ///
     /// # Cancel safety
     ///
-    /// See [`Admin`].
+    /// See [`Admin`](Admin#cancel-safety).
     #[doc(alias = "corosync_cfg_try_shutdown")]
     pub async fn shut_down(&self, kind: ShutdownKind) -> Result<(), Error> {
         let late = self.connection_of_its_own(self.shutdown_timeout).await?;
@@ -114,10 +121,10 @@ impl Admin {
 
     /// Asks every node to reload its configuration, and returns the **local** node's result.
     ///
-    /// Another node may reject its file although this succeeds. Check each node's log, or its cmap keys
-    /// `config.reload_status` and, from corosync 3.1.9, `config.reload_error_message`.
+    /// Another node may reject its file although this succeeds. Check each node's log, or its cmap
+    /// keys `config.reload_status` and, from corosync 3.1.9, `config.reload_error_message`.
     ///
-    /// RELOAD_CONFIG, request id 7.
+    /// Sends `RELOAD_CONFIG` (request id 7).
     ///
     /// # Errors
     ///
@@ -132,18 +139,18 @@ impl Admin {
         late.inner.send(Request::ReloadConfig(ReloadConfig)).await
     }
 
-    /// Has the local corosync close its log files and open them again, as after they were rotated.
+    /// Makes the local corosync reopen its log files, for example after log rotation.
     ///
-    /// REOPEN_LOG_FILES, request id 8.
+    /// Sends `REOPEN_LOG_FILES` (request id 8).
     ///
     /// # Errors
     ///
-    /// [`NotSupported`](crate::ErrorKind::NotSupported): corosync was built with a libqb older than 1.9,
-    /// which cannot reopen files.
+    /// Returns [`NotSupported`](crate::ErrorKind::NotSupported) if corosync was built with a libqb
+    /// older than 1.9.
     ///
     /// # Cancel safety
     ///
-    /// See [`Admin`].
+    /// See [`Admin`](Admin#cancel-safety).
     #[doc(alias = "corosync_cfg_reopen_log_files")]
     pub async fn reopen_log_files(&self) -> Result<(), Error> {
         let reopened = self.client.inner.send(Request::ReopenLogFiles(ReopenLogFiles)).await;

@@ -11,10 +11,12 @@ use quorate_codec::qb::CsError;
 
 use crate::{Builder, Error};
 
-/// A client of the cfg service of the local corosync.
+/// A client for the local corosync's cfg service.
 ///
-/// Clones share the connection. It is closed, without blocking, when the last clone and all streams
-/// made by it are dropped.
+/// Clones share one connection. It closes, without blocking, once all clones and their streams have
+/// been dropped.
+///
+/// # Examples
 ///
 /// ```
 /// use corosync_cfg::Client;
@@ -33,19 +35,22 @@ use crate::{Builder, Error};
 /// # }
 /// ```
 ///
-/// # Deadlines
+/// # Timeouts
 ///
-/// Every call has one: [`Builder::call_timeout`], or that of [`with_timeout`](Self::with_timeout).
+/// Every call has a timeout, set by [`Builder::call_timeout`] or SReturns a handle to the same
+/// connection with a different call timeout.
+///
+/// `None` disables the timeout..
 ///
 /// # Cancel safety
 ///
-/// The future of any call may be dropped at any time. A request that was not sent by then never is;
-/// the reply to one that was is discarded when it arrives.
+/// The future of any call can be dropped at any time. A request that has not been sent is
+/// discarded. One that has been sent may still be executed, and its reply is ignored.
 ///
 /// # Panics
 ///
-/// If a call with a deadline is polled in a runtime without timers, other than the one the client was
-/// made in. `enable_all` of tokio's builder enables them.
+/// A call with a timeout panics if it is polled in a runtime that has no timers and is not the
+/// runtime that created the client. Use `enable_all` on tokio's runtime builder.
 #[derive(Clone)]
 #[doc(alias = "corosync_cfg_handle_t")]
 pub struct Client {
@@ -61,7 +66,7 @@ impl Client {
     ///
     /// # Cancel safety
     ///
-    /// Dropping the future closes what was opened.
+    /// This method is cancel safe. Dropping the future closes the connection.
     ///
     /// # Panics
     ///
@@ -71,22 +76,22 @@ impl Client {
         Self::builder().connect().await
     }
 
-    /// Returns a builder, to set where to connect and how the client behaves.
+    /// Returns a [`Builder`] to configure and open a connection.
     pub fn builder() -> Builder {
         Builder::new()
     }
 
     /// Returns the id of the local node.
     ///
-    /// LOCAL_GET, request id 6.
+    /// Sends `LOCAL_GET` (request id 6).
     ///
     /// # Errors
     ///
-    /// If there is no answer before the deadline, or the client is closed.
+    /// Fails if the call times out or the client is closed.
     ///
     /// # Cancel safety
     ///
-    /// See [`Client`].
+    /// See [`Client`](Client#cancel-safety).
     #[doc(alias = "corosync_cfg_local_get")]
     pub async fn local_node(&self) -> Result<NodeId, Error> {
         match self.inner.call(Request::LocalGet(LocalGet)).await? {
@@ -95,18 +100,18 @@ impl Client {
         }
     }
 
-    /// Returns the state of a node and of the links to it, as the transport reports them.
+    /// Returns the status of `node` and of the links to it, as reported by the transport.
     ///
-    /// NODESTATUSGET, request id 9. **corosync 2 aborts** at it.
+    /// Sends `NODESTATUSGET` (request id 9). **This request aborts corosync 2.**
     ///
     /// # Errors
     ///
-    /// - [`CsError::FailedOperation`]: there is no such node.
-    /// - [`NotSupported`](crate::ErrorKind::NotSupported): corosync is older than 3.1.1.
+    /// - [`CsError::FailedOperation`] if the node does not exist.
+    /// - [`NotSupported`](crate::ErrorKind::NotSupported) if corosync is older than 3.1.1.
     ///
     /// # Cancel safety
     ///
-    /// See [`Client`].
+    /// See [`Client`](Client#cancel-safety).
     #[doc(alias = "corosync_cfg_node_status_get")]
     pub async fn node_status(&self, node: impl Into<NodeId>) -> Result<NodeStatus, Error> {
         let request = Request::NodeStatusGet(NodeStatusGet::new(node.into()));
@@ -117,17 +122,17 @@ impl Client {
         }
     }
 
-    /// Returns the interfaces of the local node, with their state as the transport reports it.
+    /// Returns the local node's interfaces and their status, as reported by the transport.
     ///
-    /// RINGSTATUSGET, request id 0.
+    /// Sends `RINGSTATUSGET` (request id 0).
     ///
     /// # Errors
     ///
-    /// If there is no answer before the deadline, or the client is closed.
+    /// Fails if the call times out or the client is closed.
     ///
     /// # Cancel safety
     ///
-    /// See [`Client`].
+    /// See [`Client`](Client#cancel-safety).
     #[doc(alias = "corosync_cfg_ring_status_get")]
     #[doc(alias = "corosync_cfg_ring_reenable")]
     pub async fn ring_status(&self) -> Result<Arc<[Interface]>, Error> {
@@ -137,19 +142,19 @@ impl Client {
         }
     }
 
-    /// Returns the addresses of a node.
+    /// Returns the addresses of `node`.
     ///
-    /// GET_NODE_ADDRS, request id 5.
+    /// Sends `GET_NODE_ADDRS` (request id 5).
     ///
     /// # Errors
     ///
-    /// - [`CsError::NotExist`]: there is no such node.
-    /// - [`InvalidInput`](crate::ErrorKind::InvalidInput): node 0, which the daemon takes for its own;
-    ///   see [`local_addresses`](Self::local_addresses).
+    /// - [`CsError::NotExist`] if the node does not exist.
+    /// - [`InvalidInput`](crate::ErrorKind::InvalidInput) if `node` is 0, which the daemon would
+    ///   treat as the local node. Use [`local_addresses`](Self::local_addresses) instead.
     ///
     /// # Cancel safety
     ///
-    /// See [`Client`].
+    /// See [`Client`](Client#cancel-safety).
     #[doc(alias = "corosync_cfg_get_node_addrs")]
     pub async fn addresses(&self, node: impl Into<NodeId>) -> Result<NodeAddrs, Error> {
         let node = node.into();
@@ -165,11 +170,11 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// If there is no answer before the deadline, or the client is closed.
+    /// Fails if the call times out or the client is closed.
     ///
     /// # Cancel safety
     ///
-    /// See [`Client`].
+    /// See [`Client`](Client#cancel-safety).
     pub async fn local_addresses(&self) -> Result<NodeAddrs, Error> {
         self.addresses_of(LOCAL).await
     }
@@ -181,8 +186,9 @@ impl Client {
         }
     }
 
-    /// Returns a handle to the same connection whose calls use `timeout`; `None` disables the
-    /// deadline.
+    /// Returns a handle to the same connection with a different call timeout.
+    ///
+    /// `None` disables the timeout.
     #[must_use]
     pub fn with_timeout(&self, timeout: impl Into<Option<Duration>>) -> Self {
         Self { inner: self.inner.with_timeout(timeout) }

@@ -1,4 +1,9 @@
-//! A client of corosync's cfg service: async, in pure Rust, with no C library.
+//! An async, pure-Rust client for corosync's cfg service: link status and graceful shutdown.
+//!
+//! Start with [`Client`], which reports the addresses of nodes and the status of their links.
+//! [`ShutdownRequests`] lets a program step down before corosync stops.
+//!
+//! # Examples
 //!
 //! ```no_run
 //! use corosync_cfg::Client;
@@ -14,31 +19,31 @@
 //!
 //! # Graceful shutdown
 //!
-//! `systemctl stop corosync` and `corosync-cfgtool -H` notify the subscribers of
-//! [`Client::shutdown_requests`] first. Step down, then answer the [`ShutdownRequest`] with
-//! [`allow`](ShutdownRequest::allow) or [`refuse`](ShutdownRequest::refuse). `refuse` vetoes only
+//! `systemctl stop corosync` and `corosync-cfgtool -H` first notify the subscribers of
+//! [`Client::shutdown_requests`]. Step down, then answer the [`ShutdownRequest`] with
+//! [`allow`](ShutdownRequest::allow) or [`refuse`](ShutdownRequest::refuse). Refusing vetoes only
 //! `corosync-cfgtool -H` without `--force`. A signal stops corosync without a request.
 //!
 //! # Behaviour
 //!
-//! - [`Client`] is cheap to clone, and used through `&self` from any number of tasks. All its clones
-//!   share one connection, driven by one task.
-//! - Calls are pipelined and have a deadline, which defaults to 5 s ([`Builder::call_timeout`]).
-//! - With [`Builder::reconnect`] a client survives restarts of the daemon.
-//! - Requests that the daemon lacks fail with [`ErrorKind::NotSupported`]. **corosync 2 aborts** on
-//!   [`Client::node_status`] and [`Client::shutdown_requests`], because it does not check the ids of
-//!   requests.
+//! - [`Client`] is cheap to clone and can be shared between tasks. Clones use one connection,
+//!   driven by a background task.
+//! - Calls are pipelined, and time out after 5 s by default ([`Builder::call_timeout`]).
+//! - With [`Builder::reconnect`], the client survives daemon restarts.
+//! - Requests that the daemon does not implement fail with [`ErrorKind::NotSupported`].
+//!   [`Client::node_status`] and [`Client::shutdown_requests`] **abort corosync 2**, which does not
+//!   validate request ids.
 //!
-//! # Features
+//! # Feature flags
 //!
-//! - `admin`: `Admin`, which stops nodes, reloads the configuration and reopens logs.
-//! - `serde`: [`NodeStatus`], [`Interface`] and their fields can be serialized and deserialized.
-//!   Field names are stable.
+//! - `admin` enables `Admin`, which stops nodes, reloads the configuration and reopens logs.
+//! - `serde` implements `Serialize` and `Deserialize` for [`NodeStatus`], [`Interface`] and their
+//!   fields. Field names are stable.
 //!
 //! # Errors and security
 //!
-//! As in the `votequorum` crate: match on [`Error::kind`]. The client sends nothing until it has
-//! checked the daemon's user, and validates everything it receives.
+//! All corosync clients share one [`Error`] type; match on [`Error::kind`]. The client sends
+//! nothing until it has verified the daemon's user, and validates everything that it receives.
 
 #![cfg_attr(docsrs, feature(doc_cfg))]
 #![forbid(unsafe_code)]
@@ -61,7 +66,7 @@ pub use quorate_codec::corosync::{InvalidText, NodeId};
 pub use quorate_codec::qb::CsError;
 pub use shutdown::{Event, ShutdownRequest, ShutdownRequests};
 
-/// Settings of a client: where it connects, and how it behaves. Made by [`Client::builder`].
+/// Configures a [`Client`]. Created by [`Client::builder`].
 pub type Builder = qbipc::engine::Builder<Cfg, Client>;
 
 /// The example of the README.

@@ -14,29 +14,31 @@ use tokio::time::Instant;
 use crate::client::since_3_1_1;
 use crate::{Client, Error};
 
-/// What [`ShutdownRequests`] report.
+/// An event yielded by [`ShutdownRequests`].
 #[derive(Debug)]
 #[non_exhaustive]
 #[doc(alias = "corosync_cfg_callbacks_t")]
 pub enum Event {
-    /// The local corosync was asked to shut down, and waits for an answer.
+    /// The local corosync was asked to shut down, and is waiting for a reply.
     #[doc(alias = "corosync_cfg_shutdown_callback_t")]
     Requested(ShutdownRequest),
-    /// The connection was lost: corosync has ended, or is about to.
+    /// The connection was lost: corosync has stopped, or is about to.
     ///
-    /// Comes only with [`Builder::reconnect`](crate::Builder::reconnect).
+    /// Yielded only if [`Builder::reconnect`](crate::Builder::reconnect) is set.
     Lost {
-        /// Why.
+        /// The cause of the disconnection.
         reason: LossReason,
     },
-    /// There is a connection again.
+    /// The connection was restored.
     Restored,
 }
 
-/// Requests to shut down the local corosync, as a [`Stream`] of [`Event`]s.
+/// A [`Stream`] of requests to shut down the local corosync.
 ///
-/// Made by [`Client::shutdown_requests`]. It ends, with `None`, after an error with the reason why
-/// the client is closed. Dropping it stops the listening; that counts as consent.
+/// Created by [`Client::shutdown_requests`]. When the client closes, the stream yields the reason
+/// as an error, then `None`. Dropping the stream unsubscribes, which allows any pending shutdown.
+///
+/// # Examples
 ///
 /// ```no_run
 /// # async fn example(client: corosync_cfg::Client) -> Result<(), corosync_cfg::Error> {
@@ -62,14 +64,15 @@ pub struct ShutdownRequests {
     timeout: Duration,
 }
 
-/// A request to shut down the local corosync, which waits for this process's answer.
+/// A pending request to shut down the local corosync.
 ///
-/// corosync asks a connection once, however many [`ShutdownRequests`] share it, and the first of them to
-/// answer answers for all. If none does, corosync waits until the deadline and then counts *no* for
-/// [`ShutdownKind::Request`], and *yes* for the others.
+/// corosync asks each connection once. If several [`ShutdownRequests`] share a connection, only the
+/// first reply is sent. Without a reply, corosync waits until the deadline, then treats a
+/// [`ShutdownKind::Request`] as refused and any other kind as allowed.
 ///
-/// corosync counts answers without looking at whose they are, or to which request. So this sends none
-/// that would count for another program, or for a later shutdown: see [`allow`](Self::allow).
+/// corosync counts replies without checking their sender or which request they answer. This type
+/// therefore never sends a reply that would count for another program or a later shutdown; see
+/// [`allow`](Self::allow).
 #[derive(Debug)]
 #[must_use = "corosync waits for an answer"]
 pub struct ShutdownRequest {
@@ -82,21 +85,21 @@ pub struct ShutdownRequest {
 }
 
 impl Client {
-    /// Starts listening for shutdowns of the local corosync.
+    /// Subscribes to shutdown requests for the local corosync.
     ///
-    /// A listener takes part in every shutdown: one that never answers delays it by
+    /// corosync consults every subscriber, so one that never replies delays each shutdown by
     /// [`DEFAULT_TIMEOUT`](ShutdownRequests::DEFAULT_TIMEOUT).
     ///
-    /// TRACKSTART, request id 10; a client that listens already sends nothing. **corosync 2 aborts** at
-    /// it.
+    /// Sends `TRACKSTART` (request id 10), unless the client is already subscribed. **This request
+    /// aborts corosync 2.**
     ///
     /// # Errors
     ///
-    /// [`NotSupported`](crate::ErrorKind::NotSupported): corosync is older than 3.1.1.
+    /// Returns [`NotSupported`](crate::ErrorKind::NotSupported) if corosync is older than 3.1.1.
     ///
     /// # Cancel safety
     ///
-    /// If the future is dropped, the client does not listen.
+    /// This method is cancel safe. Dropping the future cancels the subscription.
     #[doc(alias = "corosync_cfg_trackstart")]
     pub async fn shutdown_requests(&self) -> Result<ShutdownRequests, Error> {
         let reader = self.inner.subscribe((), Begin::Now).await;
@@ -107,45 +110,44 @@ impl Client {
 }
 
 impl ShutdownRequests {
-    /// How long corosync waits for answers, unless `cfg.shutdown_timeout` in cmap is set.
+    /// The time that corosync waits for replies, unless `cfg.shutdown_timeout` is set in cmap.
     pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
 
-    /// Sets how long corosync waits for answers, from which [`ShutdownRequest::deadline`] is
-    /// computed. corosync does not send it; it is the value of `cfg.shutdown_timeout` in cmap, in
-    /// milliseconds. Defaults to [`DEFAULT_TIMEOUT`](Self::DEFAULT_TIMEOUT).
+    /// Sets the timeout used to compute [`ShutdownRequest::deadline`].
+    ///
+    /// corosync does not send its timeout, so this should match `cfg.shutdown_timeout` in cmap,
+    /// which is in milliseconds. Defaults to [`DEFAULT_TIMEOUT`](Self::DEFAULT_TIMEOUT).
     pub fn set_timeout(&mut self, timeout: Duration) {
         // A longer one could overflow the clock.
         self.timeout = timeout.min(Duration::from_secs(30 * 365 * 86_400));
     }
 
-    /// Waits for the next event; `None` if there are no more.
+    /// Receives the next event, or `None` if the stream has ended.
     ///
     /// # Errors
     ///
-    /// Once, before the end, if the client is closed. A client that does not reconnect is closed
-    /// when corosync ends.
+    /// Yields one error when the client closes, then `None`. A client that does not reconnect
+    /// closes when corosync stops.
     ///
     /// # Cancel safety
     ///
-    /// Nothing is lost if the future is dropped.
+    /// This method is cancel safe. No event is lost if the future is dropped.
     #[doc(alias = "corosync_cfg_dispatch")]
     pub async fn next(&mut self) -> Option<Result<Event, Error>> {
         poll_fn(|cx| self.poll_event(cx)).await
     }
 
-    /// Stops listening, and waits until the daemon has confirmed. A pending request counts as
-    /// answered with yes.
+    /// Unsubscribes and waits for the daemon to confirm. This allows any pending shutdown.
     ///
-    /// TRACKSTOP, request id 11.
+    /// Sends `TRACKSTOP` (request id 11).
     ///
     /// # Errors
     ///
-    /// If the daemon does not answer before the deadline or the client is closed; the listening
-    /// ends all the same.
+    /// Fails if the call times out or the client is closed. The subscription ends even on error.
     ///
     /// # Cancel safety
     ///
-    /// The listening ends even if the future is dropped.
+    /// The subscription ends even if the future is dropped.
     #[doc(alias = "corosync_cfg_trackstop")]
     pub async fn stop(self) -> Result<(), Error> {
         self.reader.stop().await
@@ -153,12 +155,12 @@ impl ShutdownRequests {
 
     /// Returns the next event if one is ready, without waiting.
     ///
-    /// This polls the connection itself, so it works with [`Client::event_fd`] while the runtime is not
-    /// running.
+    /// This polls the connection itself, so it works with [`Client::event_fd`] while the runtime is
+    /// not running.
     ///
     /// # Errors
     ///
-    /// As [`next`](Self::next).
+    /// Returns the same errors as [`next`](Self::next).
     pub fn try_next(&mut self) -> Result<Option<Event>, Error> {
         while let Some(item) = self.reader.try_next()? {
             if let Some(event) = self.event(item) {
@@ -208,34 +210,38 @@ impl Stream for ShutdownRequests {
 }
 
 impl ShutdownRequest {
-    /// Returns how corosync was asked to end. Only a [`ShutdownKind::Request`] can be refused; with
-    /// [`ShutdownKind::Regardless`], what `systemctl stop corosync` uses, any answer ends it at
-    /// once.
+    /// Returns the kind of shutdown.
+    ///
+    /// Only a [`ShutdownKind::Request`] can be refused. With [`ShutdownKind::Regardless`], which
+    /// `systemctl stop corosync` uses, any reply stops corosync immediately.
     pub fn kind(&self) -> ShutdownKind {
         self.kind
     }
 
-    /// Returns until when corosync waits for an answer, counted from when the client received the
-    /// request, not from when it was read.
+    /// Returns the time at which corosync stops waiting for a reply.
+    ///
+    /// It is measured from when the client received the request, not from when the stream yielded
+    /// it.
     pub fn deadline(&self) -> Instant {
         self.deadline
     }
 
-    /// Allows the shutdown: this process has stepped down.
+    /// Allows the shutdown. Call this after stepping down.
     ///
-    /// REPLYTOSHUTDOWN, request id 4.
+    /// Sends `REPLYTOSHUTDOWN` (request id 4).
     ///
     /// # Errors
     ///
-    /// - [`CsError::Access`](crate::CsError::Access): it was decided before.
-    /// - [`InvalidInput`](crate::ErrorKind::InvalidInput): nothing was sent, since the answer would count
-    ///   for another program or for a later shutdown. This client has answered already, or corosync has
-    ///   asked again since, or the [`ShutdownRequests`] were dropped, which counted as consent.
-    /// - [`Lost`](crate::ErrorKind::Lost): the connection on which corosync asked is gone.
+    /// - [`CsError::Access`](crate::CsError::Access) if the shutdown has already been decided.
+    /// - [`InvalidInput`](crate::ErrorKind::InvalidInput) if the reply would count for another
+    ///   program or a later shutdown, in which case nothing is sent. This happens if the client has
+    ///   already replied, corosync has sent a newer request, or the [`ShutdownRequests`] stream was
+    ///   dropped, which allowed the shutdown.
+    /// - [`Lost`](crate::ErrorKind::Lost) if the connection that received the request was lost.
     ///
     /// # Cancel safety
     ///
-    /// See [`Client`].
+    /// See [`Client`](Client#cancel-safety).
     #[doc(alias = "corosync_cfg_replyto_shutdown")]
     #[doc(alias = "corosync_cfg_shutdown_reply_flags_t")]
     #[doc(alias = "COROSYNC_CFG_SHUTDOWN_FLAG_YES")]
@@ -243,17 +249,17 @@ impl ShutdownRequest {
         self.answer(true).await
     }
 
-    /// Refuses: corosync goes on, if it was a [`ShutdownKind::Request`].
+    /// Refuses the shutdown. corosync keeps running only if it was a [`ShutdownKind::Request`].
     ///
-    /// REPLYTOSHUTDOWN, request id 4.
+    /// Sends `REPLYTOSHUTDOWN` (request id 4).
     ///
     /// # Errors
     ///
-    /// As [`allow`](Self::allow).
+    /// Returns the same errors as [`allow`](Self::allow).
     ///
     /// # Cancel safety
     ///
-    /// See [`Client`].
+    /// See [`Client`](Client#cancel-safety).
     #[doc(alias = "COROSYNC_CFG_SHUTDOWN_FLAG_NO")]
     pub async fn refuse(self) -> Result<(), Error> {
         self.answer(false).await

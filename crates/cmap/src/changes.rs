@@ -26,7 +26,9 @@ pub(crate) fn is_transient(error: &Error) -> bool {
     error.is_retryable() || matches!(error.kind(), ErrorKind::Timeout | ErrorKind::Lost)
 }
 
-/// What [`Changes`] are about: a key or a prefix, and which kinds of changes.
+/// Selects the keys and the kinds of change that [`Client::watch`] reports.
+///
+/// # Examples
 ///
 /// ```
 /// use corosync_cmap::{ChangeKinds, Watched};
@@ -42,57 +44,61 @@ pub struct Watched {
     kinds: ChangeKinds,
 }
 
-/// What [`Changes`] report.
+/// An event yielded by [`Changes`].
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub enum Event {
-    /// A change.
+    /// A watched key changed.
     #[doc(alias = "cmap_notify_fn_t")]
     Changed(Change),
-    /// `missed` changes were dropped because the reader fell behind. The newest follow.
+    /// The reader fell behind, and the oldest changes were dropped. The newest ones follow.
     Lagged {
-        /// How many were dropped.
+        /// The number of dropped changes.
         missed: u64,
-        /// The watched values, read since. Changes that follow may be in them already.
+        /// The current values of the watched keys. They may already reflect the changes that
+        /// follow.
         now: Vec<Entry>,
     },
-    /// The connection was lost; changes may have been missed.
+    /// The connection was lost, so changes may be missed.
     ///
-    /// Comes only with [`Builder::reconnect`](crate::Builder::reconnect).
+    /// Yielded only if [`Builder::reconnect`](crate::Builder::reconnect) is set.
     Lost {
-        /// Why.
+        /// The cause of the disconnection.
         reason: LossReason,
     },
-    /// There is a connection again, and changes follow.
+    /// The connection was restored, and changes resume.
     Restored {
-        /// The watched values, read since. Changes that follow may be in them already. What was
-        /// there before and is not here was deleted, or not set again by a daemon that restarted.
+        /// The current values of the watched keys. They may already reflect the changes that
+        /// follow. A key that is missing was deleted, or was not set again after the daemon
+        /// restarted.
         now: Vec<Entry>,
     },
 }
 
-/// A change of a key.
+/// A change to a key.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 #[doc(alias = "cmap_notify_value")]
 pub struct Change {
-    /// Which key.
+    /// The key that changed.
     pub key: Key,
-    /// How it has changed.
+    /// Whether the key was added, modified or deleted.
     pub kind: ChangeKind,
-    /// Its value before; `None` if it was not there, and for some of the daemon's own counters.
+    /// The previous value. `None` for a new key, and for some of the daemon's own counters.
     pub old: Option<Value>,
-    /// Its value now; `None` if it was deleted.
+    /// The new value, or `None` if the key was deleted.
     pub new: Option<Value>,
 }
 
-/// Changes of a key, or of all that begin with a prefix, as a [`Stream`] of [`Event`]s.
+/// A [`Stream`] of changes to a key, or to all keys with a prefix.
 ///
-/// Made by [`Client::watch`]. It ends, with `None`, after an error with the reason why the client
-/// is closed. Dropping it stops the tracking. Any number of them share one client.
+/// Created by [`Client::watch`]; any number of streams can share one client. When the client
+/// closes, the stream yields the reason as an error, then `None`. Dropping the stream unsubscribes.
 ///
-/// At most [`event_capacity`](crate::Builder::event_capacity) changes wait for it. When there are more,
-/// the oldest are dropped, and an [`Event::Lagged`] takes their place.
+/// Up to [`event_capacity`](crate::Builder::event_capacity) changes are buffered. Beyond that, the
+/// oldest are replaced by an [`Event::Lagged`].
+///
+/// # Examples
 ///
 /// ```
 /// use corosync_cmap::{Client, Event, Watched};
@@ -114,8 +120,8 @@ pub struct Change {
 ///
 /// # Panics
 ///
-/// Polling it outside of a tokio runtime with time enabled, if values are read again and the daemon does
-/// not answer in time.
+/// Panics if polled outside a tokio runtime with time enabled, when the values must be reread and
+/// the daemon does not reply in time.
 #[doc(alias = "cmap_track_handle_t")]
 #[must_use = "watching stops when this is dropped"]
 pub struct Changes {
@@ -139,26 +145,26 @@ struct Reading {
 type Values = Pin<Box<dyn Future<Output = Result<Vec<Entry>, Error>> + Send + Sync>>;
 
 impl Watched {
-    /// Selects all changes of one key, which need not exist.
+    /// Selects all changes to one key, which need not exist yet.
     ///
     /// # Errors
     ///
-    /// If it is malformed.
+    /// Fails if the key is invalid.
     pub fn key(key: &str) -> Result<Self, InvalidKey> {
         Ok(Key::new(key)?.into())
     }
 
-    /// Selects all changes of keys that begin with this prefix; `""` for all keys.
+    /// Selects all changes to keys that start with `prefix`. An empty prefix matches every key.
     ///
     /// # Errors
     ///
-    /// If no key can begin so.
+    /// Fails if the prefix is invalid.
     #[doc(alias = "CMAP_TRACK_PREFIX")]
     pub fn prefix(prefix: &str) -> Result<Self, InvalidKey> {
         Ok(Prefix::new(prefix)?.into())
     }
 
-    /// Selects only changes of these kinds.
+    /// Restricts the selection to the given kinds of change.
     #[must_use]
     pub fn kinds(mut self, kinds: ChangeKinds) -> Self {
         self.kinds = kinds;
@@ -172,7 +178,7 @@ impl From<Key> for Watched {
     }
 }
 
-/// Selects one key. [`Client::watch`] reports malformed text as [`ErrorKind::InvalidInput`].
+/// Selects one key. If the key is invalid, [`Client::watch`] returns [`ErrorKind::InvalidInput`].
 impl From<&str> for Watched {
     fn from(key: &str) -> Self {
         Self { target: Key::new(key).ok().map(Target::Key), kinds: ChangeKinds::all() }
@@ -198,17 +204,17 @@ impl From<Prefix> for Watched {
 }
 
 impl Client {
-    /// Starts tracking changes. Those that are made after this returns are reported.
+    /// Subscribes to changes to the selected keys.
     ///
-    /// TRACK_ADD, request id 7.
+    /// Changes made after this method returns are reported. Sends `TRACK_ADD` (request id 7).
     ///
     /// # Errors
     ///
-    /// If the daemon does not answer before the deadline, or the client is closed.
+    /// Fails if the call times out or the client is closed.
     ///
     /// # Cancel safety
     ///
-    /// If the future is dropped, nothing is tracked.
+    /// This method is cancel safe. Dropping the future cancels the subscription.
     #[doc(alias = "cmap_track_add")]
     pub async fn watch(&self, watched: impl Into<Watched>) -> Result<Changes, Error> {
         let (target, reader) = self.subscribe(watched.into()).await?;
@@ -224,15 +230,16 @@ impl Client {
         })
     }
 
-    /// Starts tracking all keys that begin with `prefix`, as [`watch`](Self::watch) does for one.
+    /// Subscribes to changes to all keys that start with `prefix`.
     ///
     /// # Errors
     ///
-    /// As [`watch`](Self::watch), and [`ErrorKind::InvalidInput`] if the prefix is malformed.
+    /// Returns the errors of [`watch`](Self::watch), or [`ErrorKind::InvalidInput`] if the prefix
+    /// is invalid.
     ///
     /// # Cancel safety
     ///
-    /// If the future is dropped, nothing is tracked.
+    /// This method is cancel safe. Dropping the future cancels the subscription.
     pub async fn watch_prefix(
         &self,
         prefix: impl TryInto<Prefix, Error = impl Into<Box<dyn std::error::Error + Send + Sync>>>,
@@ -252,34 +259,33 @@ impl Client {
 }
 
 impl Changes {
-    /// Waits for the next event; `None` if there are no more.
+    /// Receives the next event, or `None` if the stream has ended.
     ///
     /// # Errors
     ///
-    /// Once, before the end: [`Closed`](ErrorKind::Closed) if the client is closed,
-    /// [`Refused`](ErrorKind::Refused) if the daemon refuses to track after the connection
-    /// was re-established, or permanently refuses to read the watched values.
+    /// Yields at most one error, then `None`: [`Closed`](crate::ErrorKind::Closed) if the client is
+    /// closed, or [`Refused`](crate::ErrorKind::Refused) if the daemon rejects the subscription
+    /// after a reconnection or permanently refuses to read the watched values.
     ///
     /// # Cancel safety
     ///
-    /// Nothing is lost if the future is dropped.
+    /// This method is cancel safe. No event is lost if the future is dropped.
     #[doc(alias = "cmap_dispatch")]
     pub async fn next(&mut self) -> Option<Result<Event, Error>> {
         poll_fn(|cx| self.poll_event(cx)).await
     }
 
-    /// Stops tracking, and waits until the daemon has.
+    /// Unsubscribes and waits for the daemon to confirm.
     ///
-    /// TRACK_DELETE, request id 8.
+    /// Sends `TRACK_DELETE` (request id 8).
     ///
     /// # Errors
     ///
-    /// If the daemon does not answer before the deadline or the client is closed; the tracking ends
-    /// all the same.
+    /// Fails if the call times out or the client is closed. The subscription ends even on error.
     ///
     /// # Cancel safety
     ///
-    /// The tracking ends even if the future is dropped.
+    /// The subscription ends even if the future is dropped.
     #[doc(alias = "cmap_track_delete")]
     pub async fn stop(self) -> Result<(), Error> {
         self.reader.stop().await
@@ -293,7 +299,7 @@ impl Changes {
     ///
     /// # Errors
     ///
-    /// As [`next`](Self::next).
+    /// Returns the same errors as [`next`](Self::next).
     pub fn try_next(&mut self) -> Result<Option<Event>, Error> {
         while !self.over {
             let event = if let Some(reading) = &mut self.reading {
@@ -404,8 +410,7 @@ impl Stream for Changes {
 }
 
 impl Change {
-    /// Makes a change as [`Changes`] report it, for tests and for code that handles events of both
-    /// maps alike.
+    /// Creates a `Change`, for tests or for code that handles events from both maps uniformly.
     pub fn new(key: Key, kind: ChangeKind, old: Option<Value>, new: Option<Value>) -> Self {
         Self { key, kind, old, new }
     }

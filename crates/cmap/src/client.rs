@@ -15,13 +15,15 @@ use crate::keys::{Entry, Keys, entries};
 use crate::pipeline::{DEPTH, Pipeline, start};
 use crate::{Builder, Error, FromValue};
 
-/// A client of the cmap service of the local corosync: its configuration and state.
+/// A client for the local corosync's cmap service, which holds its configuration and state.
 ///
-/// Clones share the connection. It is closed, without blocking, when the last clone and all streams
-/// made by it are dropped.
+/// Clones share one connection. It closes, without blocking, once all clones and their streams have
+/// been dropped.
 ///
-/// Keys and prefixes are passed as [`Key`] and [`Prefix`] or as text; malformed text is reported as
+/// Methods accept a [`Key`], a [`Prefix`] or a string. An invalid string fails with
 /// [`InvalidInput`](crate::ErrorKind::InvalidInput).
+///
+/// # Examples
 ///
 /// ```
 /// use corosync_cmap::Client;
@@ -40,19 +42,22 @@ use crate::{Builder, Error, FromValue};
 /// # }
 /// ```
 ///
-/// # Deadlines
+/// # Timeouts
 ///
-/// Every call has one: [`Builder::call_timeout`], or that of [`with_timeout`](Self::with_timeout).
+/// Every call has a timeout, set by [`Builder::call_timeout`] or SReturns a handle to the same
+/// connection with a different call timeout.
+///
+/// `None` disables the timeout..
 ///
 /// # Cancel safety
 ///
-/// The future of any call may be dropped at any time. A request that was not sent by then never is;
-/// the reply to one that was is discarded when it arrives.
+/// The future of any call can be dropped at any time. A request that has not been sent is
+/// discarded. One that has been sent may still be executed, and its reply is ignored.
 ///
 /// # Panics
 ///
-/// If a call with a deadline is polled in a runtime without timers, other than the one the client was
-/// made in. `enable_all` of tokio's builder enables them.
+/// A call with a timeout panics if it is polled in a runtime that has no timers and is not the
+/// runtime that created the client. Use `enable_all` on tokio's runtime builder.
 #[derive(Clone)]
 #[doc(alias = "cmap_handle_t")]
 #[doc(alias = "cmap_context_get")]
@@ -70,7 +75,7 @@ impl Client {
     ///
     /// # Cancel safety
     ///
-    /// Dropping the future closes what was opened.
+    /// This method is cancel safe. Dropping the future closes the connection.
     ///
     /// # Panics
     ///
@@ -83,24 +88,24 @@ impl Client {
         Self::builder().connect().await
     }
 
-    /// Returns a builder, to set where to connect and how the client behaves.
+    /// Returns a [`Builder`] to configure and open a connection.
     pub fn builder() -> Builder {
         Builder::new()
     }
 
-    /// Reads the value of a key, as a [`Value`] or as any type that implements [`FromValue`].
+    /// Returns the value of `key`, as a [`Value`] or any other type that implements [`FromValue`].
     ///
-    /// GET, request id 2; twice if the value has more than 512 bytes.
+    /// Sends `GET` (request id 2), twice for a value longer than 512 bytes.
     ///
     /// # Errors
     ///
-    /// - [`CsError::NotExist`]: there is no such key.
-    /// - [`InvalidInput`](crate::ErrorKind::InvalidInput): the key is malformed, or the value does
-    ///   not fit the type; see [`WrongType`](crate::WrongType).
+    /// - [`CsError::NotExist`] if the key does not exist.
+    /// - [`InvalidInput`](crate::ErrorKind::InvalidInput) if the key is invalid, or the value
+    ///   cannot be converted to `T`; see [`WrongType`](crate::WrongType).
     ///
     /// # Cancel safety
     ///
-    /// See [`Client`].
+    /// See [`Client`](Client#cancel-safety).
     #[doc(alias = "cmap_get")]
     #[doc(alias = "cmap_get_int8")]
     #[doc(alias = "cmap_get_uint8")]
@@ -122,15 +127,15 @@ impl Client {
         T::from_value(value).map_err(|error| Error::invalid_input(error).with_context(key))
     }
 
-    /// Reads the value of a key, as [`get`](Self::get) does; `None` if there is no such key.
+    /// Returns the value of `key`, or `None` if the key does not exist.
     ///
     /// # Errors
     ///
-    /// As [`get`](Self::get).
+    /// Returns the same errors as [`get`](Self::get), except for a missing key.
     ///
     /// # Cancel safety
     ///
-    /// See [`Client`].
+    /// See [`Client`](Client#cancel-safety).
     pub async fn find<T: FromValue>(
         &self,
         key: impl TryInto<Key, Error = impl Into<InvalidInput>>,
@@ -163,20 +168,20 @@ impl Client {
         Ok(present)
     }
 
-    /// Sets the value of a key, and with it its type. If it has that value already, nothing changes, and
-    /// no change is announced.
+    /// Sets the value and type of `key`.
     ///
-    /// SET, request id 0.
+    /// Setting a key to its current value has no effect and notifies no subscribers. Sends `SET`
+    /// (request id 0).
     ///
     /// # Errors
     ///
-    /// - [`InvalidInput`](crate::ErrorKind::InvalidInput): the key is malformed, or the value has more
-    ///   than 16 384 bytes, is a string with a NUL, or of an unknown type.
-    /// - [`CsError::Access`]: the daemon reserves this key.
+    /// - [`InvalidInput`](crate::ErrorKind::InvalidInput) if the key is invalid, or the value is
+    ///   longer than 16 384 bytes, is a string that contains a NUL, or has an unknown type.
+    /// - [`CsError::Access`] if the key is read-only.
     ///
     /// # Cancel safety
     ///
-    /// See [`Client`].
+    /// See [`Client`](Client#cancel-safety).
     #[doc(alias = "cmap_set")]
     #[doc(alias = "cmap_set_int8")]
     #[doc(alias = "cmap_set_uint8")]
@@ -198,18 +203,18 @@ impl Client {
         self.inner.send(Request::Set(set)).await
     }
 
-    /// Removes a key.
+    /// Deletes `key`.
     ///
-    /// DELETE, request id 1.
+    /// Sends `DELETE` (request id 1).
     ///
     /// # Errors
     ///
-    /// - [`CsError::NotExist`]: there is no such key.
-    /// - [`CsError::Access`]: the daemon reserves this key.
+    /// - [`CsError::NotExist`] if the key does not exist.
+    /// - [`CsError::Access`] if the key is read-only.
     ///
     /// # Cancel safety
     ///
-    /// See [`Client`].
+    /// See [`Client`](Client#cancel-safety).
     #[doc(alias = "cmap_delete")]
     pub async fn delete(
         &self,
@@ -218,18 +223,18 @@ impl Client {
         self.inner.send(Request::Delete(Delete { key: key_of(key)? })).await
     }
 
-    /// Adds `step` to an integer. The daemon's addition wraps around.
+    /// Adds `step` to the integer value of `key`, wrapping on overflow.
     ///
-    /// ADJUST_INT, request id 3.
+    /// Sends `ADJUST_INT` (request id 3).
     ///
     /// # Errors
     ///
-    /// - [`CsError::NotExist`]: there is no such key.
-    /// - [`CsError::InvalidParam`]: its value is not an integer.
+    /// - [`CsError::NotExist`] if the key does not exist.
+    /// - [`CsError::InvalidParam`] if its value is not an integer.
     ///
     /// # Cancel safety
     ///
-    /// See [`Client`].
+    /// See [`Client`](Client#cancel-safety).
     #[doc(alias = "cmap_inc")]
     #[doc(alias = "cmap_dec")]
     pub async fn adjust(
@@ -240,21 +245,19 @@ impl Client {
         self.inner.send(Request::AdjustInt(AdjustInt { key: key_of(key)?, step })).await
     }
 
-    /// Lists the keys that begin with a prefix, as a stream; `""` for all. Several requests are in
-    /// flight at a time.
+    /// Returns a stream of the keys that start with `prefix`. An empty prefix matches every key.
     ///
-    /// The daemon is asked for all its keys, of which this picks some: corosync mixes up the prefixes of
-    /// iterations with other requests of the same connection.
-    ///
-    /// ITER_INIT, ITER_NEXT, ITER_FINALIZE, request ids 4 to 6.
+    /// The client iterates over all keys and filters them itself, because corosync confuses an
+    /// iteration's prefix with other requests on the same connection. Sends pipelined `ITER_INIT`,
+    /// `ITER_NEXT` and `ITER_FINALIZE` requests (ids 4 to 6).
     ///
     /// # Errors
     ///
-    /// If there is no answer before the deadline, or the client is closed.
+    /// Fails if the call times out or the client is closed.
     ///
     /// # Cancel safety
     ///
-    /// If the future is dropped, the daemon ends the iteration.
+    /// This method is cancel safe. Dropping the future releases the daemon's iterator.
     #[doc(alias = "cmap_iter_init")]
     #[doc(alias = "cmap_iter_finalize")]
     pub async fn keys(
@@ -264,16 +267,17 @@ impl Client {
         Keys::start(&self.inner, None, prefix_of(prefix)?).await
     }
 
-    /// Reads the keys that begin with a prefix, with their values; `""` for all. A key that is
-    /// deleted meanwhile may be left out.
+    /// Returns the keys that start with `prefix`, with their values.
+    ///
+    /// An empty prefix matches every key. A key that is deleted during the call may be omitted.
     ///
     /// # Errors
     ///
-    /// As [`keys`](Self::keys).
+    /// Returns the same errors as [`keys`](Self::keys).
     ///
     /// # Cancel safety
     ///
-    /// As [`keys`](Self::keys).
+    /// See [`keys`](Self::keys).
     pub async fn entries(
         &self,
         prefix: impl TryInto<Prefix, Error = impl Into<InvalidInput>>,
@@ -281,8 +285,9 @@ impl Client {
         entries(&self.inner, None, prefix_of(prefix)?, Rooms::Growing).await
     }
 
-    /// Returns a handle to the same connection whose calls use `timeout`; `None` disables the
-    /// deadline.
+    /// Returns a handle to the same connection with a different call timeout.
+    ///
+    /// `None` disables the timeout.
     #[must_use]
     pub fn with_timeout(&self, timeout: impl Into<Option<Duration>>) -> Self {
         Self { inner: self.inner.with_timeout(timeout) }

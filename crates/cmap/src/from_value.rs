@@ -1,7 +1,9 @@
 use bytes::Bytes;
 use quorate_codec::cmap::{Value, ValueType};
 
-/// A type that a [`Value`] can be converted to.
+/// A conversion from a cmap [`Value`].
+///
+/// # Examples
 ///
 /// ```
 /// use corosync_cmap::{FromValue, Value, WrongType};
@@ -21,21 +23,21 @@ use quorate_codec::cmap::{Value, ValueType};
 /// assert!(Switch::from_value("yes".into()).is_ok_and(|switch| switch.0));
 /// ```
 pub trait FromValue: Sized {
-    /// Converts a value.
+    /// Converts `value` to this type.
     ///
     /// # Errors
     ///
-    /// If the value is of another type, or does not fit.
+    /// Fails if the value has an incompatible type or is out of range.
     fn from_value(value: Value) -> Result<Self, WrongType>;
 }
 
-/// The error of a [`Value`] that does not fit the type it was to be converted to.
+/// The error returned when a [`Value`] cannot be converted to the requested type.
 #[derive(Clone, Debug, PartialEq)]
 #[expect(clippy::exhaustive_structs, reason = "implementations of `FromValue` construct it")]
 pub struct WrongType {
-    /// The value.
+    /// The value that could not be converted.
     pub value: Value,
-    /// The type it was to be converted to.
+    /// The name of the requested type.
     pub wanted: &'static str,
 }
 
@@ -80,7 +82,7 @@ impl FromValue for f32 {
     }
 }
 
-/// Of either width.
+/// Accepts single-precision and double-precision values.
 impl FromValue for f64 {
     fn from_value(value: Value) -> Result<Self, WrongType> {
         match value {
@@ -91,7 +93,7 @@ impl FromValue for f64 {
     }
 }
 
-/// A string in UTF-8. For text from other programs, see [`Value::to_string_lossy`].
+/// Accepts UTF-8 strings only. For text written by other programs, see [`Value::to_string_lossy`].
 impl FromValue for String {
     fn from_value(value: Value) -> Result<Self, WrongType> {
         let text = value.as_str().map(str::to_owned);
@@ -99,7 +101,7 @@ impl FromValue for String {
     }
 }
 
-/// The bytes of a string or of a binary value.
+/// Accepts strings and binary values.
 impl FromValue for Bytes {
     fn from_value(value: Value) -> Result<Self, WrongType> {
         match value {
@@ -109,7 +111,7 @@ impl FromValue for Bytes {
     }
 }
 
-/// The bytes of a string or of a binary value.
+/// Accepts strings and binary values.
 impl FromValue for Vec<u8> {
     fn from_value(value: Value) -> Result<Self, WrongType> {
         Bytes::from_value(value).map(Self::from)

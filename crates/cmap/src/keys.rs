@@ -14,12 +14,13 @@ use crate::get::{Rooms, get};
 use crate::iterate::{Connection, Iterate};
 use crate::pipeline::{DEPTH, Pipeline, start};
 
-/// Keys, as a [`Stream`], in the order of their bytes.
+/// A [`Stream`] of keys, in byte order.
 ///
-/// Made by [`Client::keys`](crate::Client::keys) and [`Stats::keys`](crate::Stats::keys). It reads
-/// a live map: a key added behind its position is missed, one ahead of it is found.
+/// Created by [`Client::keys`](crate::Client::keys) and [`Stats::keys`](crate::Stats::keys). The
+/// stream is not a snapshot: a key added during the iteration is yielded only if it sorts after the
+/// current position. Dropping the stream releases the daemon's iterator.
 ///
-/// Dropping it ends the iteration at the daemon.
+/// # Examples
 ///
 /// ```
 /// use corosync_cmap::Client;
@@ -64,30 +65,29 @@ impl Keys {
         Ok(Self { inner: Iterate::start(connection, epoch, prefix).await? })
     }
 
-    /// Waits for the next key; `None` if there are no more.
+    /// Returns the next key, or `None` at the end of the iteration.
     ///
     /// # Errors
     ///
-    /// If there is no answer before the deadline, or the connection is lost. There are no more keys
-    /// after that.
+    /// Fails if the call times out or the connection is lost. An error ends the stream.
     ///
     /// # Cancel safety
     ///
-    /// Nothing is lost if the future is dropped.
+    /// This method is cancel safe. No key is lost if the future is dropped.
     #[doc(alias = "cmap_iter_next")]
     pub async fn next(&mut self) -> Option<Result<KeyInfo, Error>> {
         poll_fn(|cx| self.inner.poll_next(cx)).await
     }
 
-    /// Collects all remaining keys.
+    /// Collects the remaining keys.
     ///
     /// # Errors
     ///
-    /// As [`next`](Self::next).
+    /// Returns the same errors as SReceives the next event, or `None` if the stream has ended..
     ///
     /// # Cancel safety
     ///
-    /// If the future is dropped, the iteration is.
+    /// Dropping the future ends the iteration.
     pub async fn collect(mut self) -> Result<Vec<Key>, Error> {
         let mut keys = Vec::new();
         while let Some(key) = self.next().await {

@@ -1,4 +1,11 @@
-//! A client of corosync's cmap service: async, in pure Rust, with no C library.
+//! An async, pure-Rust client for cmap, corosync's key-value store of configuration and state.
+//!
+//! - [`Client`] reads and writes keys. Start here.
+//! - [`Changes`] is a stream of changes to a key or prefix.
+//! - [`Nodes`] lists the cluster's nodes, and [`NodesWatch`] keeps that list current.
+//! - [`Stats`] reads the statistics, which are a separate map.
+//!
+//! # Examples
 //!
 //! ```no_run
 //! use corosync_cmap::Client;
@@ -14,38 +21,34 @@
 //! # }
 //! ```
 //!
-//! # Contents
+//! # Keys
 //!
-//! cmap is local to one node. It holds
+//! cmap is local to one node. It holds the configuration (`nodelist.`, `totem.`, `quorum.`,
+//! `logging.`), the effective configuration and the daemon's state (`runtime.`), and other
+//! programs' keys.
 //!
-//! - the configuration: `nodelist.`, `totem.`, `quorum.`, `logging.`;
-//! - the effective configuration and the daemon's state: `runtime.`;
-//! - keys of other programs.
-//!
-//! Statistics are a separate map: see [`Stats`].
-//!
-//! Any authorized user can write most keys, including `runtime.members.`. Treat access to cmap as root
-//! access, and base decisions on the `votequorum` or `corosync-quorum` crate.
+//! Any authorized user can write most keys, including `runtime.members.`. Treat access to cmap as
+//! root access, and base decisions on the `votequorum` or `corosync-quorum` crate.
 //!
 //! # Behaviour
 //!
-//! - [`Client`] is cheap to clone, and used through `&self` from any number of tasks. All its clones
-//!   share one connection, driven by one task.
-//! - Calls are pipelined and have a deadline, which defaults to 5 s ([`Builder::call_timeout`]).
-//! - [`Changes`] come as a stream. They are taken from the daemon whether or not a task reads
-//!   them. A reader that is too slow gets an [`Event::Lagged`] with the current values.
-//! - With [`Builder::reconnect`] a client survives restarts of the daemon. Calls in flight fail and are
-//!   never resent; a watch gets [`Event::Lost`], then [`Event::Restored`] with the current values.
+//! - [`Client`] is cheap to clone and can be shared between tasks. Clones use one connection,
+//!   driven by a background task.
+//! - Calls are pipelined, and time out after 5 s by default ([`Builder::call_timeout`]).
+//! - Changes are received even while no task reads them. A reader that falls behind gets
+//!   [`Event::Lagged`] with the current values.
+//! - With [`Builder::reconnect`], the client survives daemon restarts. Calls in flight fail and are
+//!   never resent. Streams yield [`Event::Lost`], then [`Event::Restored`] with the current values.
 //!
-//! # Features
+//! # Feature flags
 //!
-//! `serde`: [`Entry`], [`Node`] and their fields can be serialized and deserialized. Field names are
-//! stable.
+//! `serde` implements `Serialize` and `Deserialize` for [`Entry`], [`Node`] and their fields. Field
+//! names are stable.
 //!
 //! # Errors and security
 //!
-//! As in the `votequorum` crate: match on [`Error::kind`]. The client sends nothing until it has
-//! checked the daemon's user, and validates everything it receives.
+//! All corosync clients share one [`Error`] type; match on [`Error::kind`]. The client sends
+//! nothing until it has verified the daemon's user, and validates everything that it receives.
 
 #![forbid(unsafe_code)]
 
@@ -81,10 +84,10 @@ pub use quorate_codec::qb::CsError;
 pub use stats::{Cleared, Stats};
 pub use stats_changes::{StatsChanges, StatsEvent};
 
-/// Settings of a client: where it connects, and how it behaves. Made by [`Client::builder`].
+/// Configures a [`Client`]. Created by [`Client::builder`].
 pub type Builder = qbipc::engine::Builder<Cmap, Client>;
 
-/// Settings of a connection to the statistics. Made by [`Stats::builder`].
+/// Configures a [`Stats`] client. Created by [`Stats::builder`].
 pub type StatsBuilder = qbipc::engine::Builder<Cmap, Stats>;
 
 /// The example of the README.

@@ -7,9 +7,11 @@ use quorate_codec::corosync::NodeId;
 use crate::keys::Entry;
 use crate::{Client, Error};
 
-/// The nodes of the cluster by node id: those that are configured, and those that were seen.
+/// The cluster's nodes, ordered by id.
 ///
-/// Made by [`Client::nodes`].
+/// Includes configured nodes and nodes that the daemon has seen. Returned by [`Client::nodes`].
+///
+/// # Examples
 ///
 /// ```
 /// use corosync_cmap::Client;
@@ -33,49 +35,51 @@ pub struct Nodes {
     by_id: BTreeMap<NodeId, Node>,
 }
 
-/// A node: its part of the configuration, and what the daemon reports of it.
+/// A node's configuration and runtime state.
 ///
-/// What is `None` is not configured, or not known to the daemon.
+/// A field is `None` if it is not configured or the daemon does not know it.
 #[derive(Clone, Debug, Default, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 #[non_exhaustive]
 pub struct Node {
-    /// Its id.
+    /// The node id.
     pub id: NodeId,
-    /// The number of its entry in the configuration: the `N` of `nodelist.node.N`. It is not the id.
+    /// The node's index in the configuration: the `N` in `nodelist.node.N`. This is not the node
+    /// id.
     pub position: Option<u32>,
-    /// `nodelist.node.N.name`.
+    /// The configured name (`nodelist.node.N.name`).
     pub name: Option<String>,
-    /// `nodelist.node.N.ringM_addr` by the number `M` of the ring: names or addresses, as configured.
+    /// The configured host names or addresses, by link number `M` (`nodelist.node.N.ringM_addr`).
     pub addresses: BTreeMap<u8, String>,
-    /// `nodelist.node.N.quorum_votes`; votequorum counts 1 vote where it is not configured.
+    /// The configured votes (`nodelist.node.N.quorum_votes`). votequorum defaults to 1.
     pub votes: Option<u32>,
-    /// `runtime.members.ID.status`.
+    /// The membership status (`runtime.members.ID.status`).
     pub status: Option<MemberStatus>,
-    /// `runtime.members.ID.ip`: the addresses in use, as corosync's tools print them.
+    /// The addresses in use, formatted as by corosync's tools (`runtime.members.ID.ip`).
     pub ip: Option<String>,
-    /// `runtime.members.ID.join_count`: how often it has joined since the daemon was started.
+    /// The number of times the node has joined since the daemon started
+    /// (`runtime.members.ID.join_count`).
     pub join_count: Option<u64>,
-    /// `runtime.members.ID.config_version`.
+    /// The version of the node's configuration (`runtime.members.ID.config_version`).
     pub config_version: Option<u64>,
 }
 
 /// Whether a node is a member of the local node's partition.
 ///
-/// cmap changes a moment before or after the other services. It is for display, not for decisions:
-/// any user of cmap can write it.
+/// Use this for display only: any cmap client can overwrite it, and it changes slightly before or
+/// after the other services do.
 ///
-/// Written as in cmap: `joined`, `left`, or whatever else was there.
+/// Formatted as in cmap: `joined`, `left`, or the unrecognized text.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 #[cfg_attr(feature = "serde", serde(from = "String", into = "String"))]
 #[non_exhaustive]
 pub enum MemberStatus {
-    /// It is a member.
+    /// The node is a member.
     Joined,
-    /// It was a member.
+    /// The node has left.
     Left,
-    /// A state this library does not know.
+    /// An unrecognized status.
     Unknown(String),
 }
 
@@ -92,33 +96,34 @@ const SEEN: [&str; 4] = ["status", "ip", "join_count", "config_version"];
 const RINGS: u8 = 8;
 
 impl Client {
-    /// Reads the nodes of the cluster, as the local daemon knows them.
+    /// Returns all nodes known to the local daemon.
     ///
-    /// To find those that are not configured, it goes through all keys of the daemon;
-    /// [`configured_nodes`](Self::configured_nodes) does not.
+    /// This iterates over every key to find nodes that are not configured.
+    /// [`configured_nodes`](Self::configured_nodes) avoids that.
     ///
     /// # Errors
     ///
-    /// If there is no answer before the deadline, or the client is closed.
+    /// Fails if the call times out or the client is closed.
     ///
     /// # Cancel safety
     ///
-    /// As [`keys`](Self::keys).
+    /// See [`keys`](Self::keys).
     pub async fn nodes(&self) -> Result<Nodes, Error> {
         let (configured, seen) = tokio::try_join!(self.entries(NODELIST), self.entries(MEMBERS))?;
         Ok(Nodes::of(&configured, &seen))
     }
 
-    /// Reads the configured nodes, and what the daemon reports of them: one request for each key of
-    /// theirs.
+    /// Returns the configured nodes and their runtime state.
+    ///
+    /// Sends one request for each of their keys.
     ///
     /// # Errors
     ///
-    /// If there is no answer before the deadline, or the client is closed.
+    /// Fails if the call times out or the client is closed.
     ///
     /// # Cancel safety
     ///
-    /// If the future is dropped, nothing is left.
+    /// This method is cancel safe.
     pub async fn configured_nodes(&self) -> Result<Nodes, Error> {
         let (mut configured, mut ids) = (Vec::new(), Vec::new());
         let mut rings: Vec<u8> = (0..RINGS).collect();
@@ -141,17 +146,17 @@ impl Client {
 }
 
 impl Nodes {
-    /// Returns the node with this id.
+    /// Returns the node with the given id.
     pub fn get(&self, id: impl Into<NodeId>) -> Option<&Node> {
         self.by_id.get(&id.into())
     }
 
-    /// Returns the node with this configured name.
+    /// Returns the node with the given configured name.
     pub fn by_name(&self, name: &str) -> Option<&Node> {
         self.iter().find(|node| node.name.as_deref() == Some(name))
     }
 
-    /// Iterates over all nodes, by id.
+    /// Returns an iterator over the nodes, ordered by id.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = &Node> {
         self.by_id.values()
     }
@@ -161,16 +166,16 @@ impl Nodes {
         self.by_id.len()
     }
 
-    /// Returns whether there are no nodes.
+    /// Returns `true` if there are no nodes.
     pub fn is_empty(&self) -> bool {
         self.by_id.is_empty()
     }
 
-    /// Returns whether the daemon may be corosync 2, which **aborts** when it gets a request that
-    /// it does not know, such as `node_status` of `corosync-cfg`.
+    /// Returns `true` if the daemon may be corosync 2.
     ///
-    /// corosync 2 reports its members under other keys. corosync 3 reports none until it has formed its
-    /// first ring.
+    /// corosync 2 **aborts** on any request that it does not know, such as `node_status` in
+    /// `corosync-cfg`. It is recognized by the absence of member keys, which it stores under other
+    /// names. corosync 3 also has none until it has formed its first ring.
     pub fn may_be_corosync_2(&self) -> bool {
         self.iter().all(|node| node.status.is_none())
     }
@@ -223,7 +228,7 @@ impl Node {
         }
     }
 
-    /// Returns whether it is a member of the local node's partition.
+    /// Returns `true` if the node is a member of the local node's partition.
     pub fn is_member(&self) -> bool {
         self.status == Some(MemberStatus::Joined)
     }

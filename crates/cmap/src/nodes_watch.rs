@@ -13,25 +13,26 @@ use crate::client::prefix_of;
 use crate::nodes::{MEMBERS, NODELIST};
 use crate::{Client, Error, Nodes};
 
-/// The nodes of the cluster, if they are known.
+/// The state of a [`NodesWatch`].
 #[derive(Clone, Debug, Default, PartialEq)]
 #[non_exhaustive]
 pub enum NodesState {
-    /// Not known: there is no connection, or the daemon does not answer. Any earlier table is out of
-    /// date.
+    /// The client is disconnected or the daemon is unresponsive. Any earlier list is stale.
     #[default]
     Unknown,
-    /// The nodes.
+    /// The current nodes.
     Known(Nodes),
 }
 
-/// The nodes of the cluster, and a [`Stream`] of their changes.
+/// Tracks the cluster's nodes.
 ///
-/// Made by [`Client::watch_nodes`]. No task runs for it: the table is read again in the task that
-/// polls [`changed`](Self::changed).
+/// Created by [`Client::watch_nodes`]. It has no background task: the nodes are reread by the task
+/// that polls [`changed`](Self::changed).
 ///
-/// As a stream it yields every state that [`changed`](Self::changed) would, and ends after an error
-/// with the reason why the client is closed.
+/// It is also a [`Stream`] of the states that [`changed`](Self::changed) returns. When the client
+/// closes, the stream yields the reason as an error, then `None`.
+///
+/// # Examples
 ///
 /// ```
 /// use corosync_cmap::Client;
@@ -75,19 +76,20 @@ struct NodesSource {
 }
 
 impl Client {
-    /// Follows the nodes of the cluster. Returns when the first table was read.
+    /// Creates a [`NodesWatch`] and waits for the initial list of nodes.
     ///
-    /// With [`Builder::reconnect`](crate::Builder::reconnect) it survives restarts of the daemon; the
-    /// state is [`NodesState::Unknown`] meanwhile. A daemon that is stopped, and so announces nothing,
-    /// is noticed with [`Builder::keep_alive`](crate::Builder::keep_alive).
+    /// With [`Builder::reconnect`](crate::Builder::reconnect) the watch survives daemon restarts,
+    /// during which the state is [`NodesState::Unknown`]. Set
+    /// [`Builder::keep_alive`](crate::Builder::keep_alive) to detect a paused daemon, which sends
+    /// no notifications.
     ///
     /// # Errors
     ///
-    /// If there is no answer before the deadline, or the client is closed.
+    /// Fails if the call times out or the client is closed.
     ///
     /// # Cancel safety
     ///
-    /// If the future is dropped, nothing is watched.
+    /// This method is cancel safe. Dropping the future cancels the subscription.
     pub async fn watch_nodes(&self) -> Result<NodesWatch, Error> {
         let (_, configured) = self.subscribe(prefix_of(NODELIST)?.into()).await?;
         let (_, seen) = self.subscribe(prefix_of(MEMBERS)?.into()).await?;
@@ -106,7 +108,7 @@ impl Client {
 }
 
 impl NodesState {
-    /// Returns the nodes, if they are known.
+    /// Returns the nodes, or `None` if the state is unknown.
     pub fn known(&self) -> Option<&Nodes> {
         match self {
             Self::Unknown => None,
@@ -116,11 +118,11 @@ impl NodesState {
 }
 
 impl NodesWatch {
-    /// Returns the current state, after receiving what the daemon has sent.
+    /// Returns the current state, after processing pending notifications.
     ///
-    /// This neither blocks nor reads the table. After a change the state is [`NodesState::Unknown`]
-    /// until one of the asynchronous methods has read it again; [`wait_for(|_| true)`](Self::wait_for)
-    /// does just that.
+    /// This neither blocks nor rereads the nodes. After a change, the state is
+    /// [`NodesState::Unknown`] until an async method rereads them, such as
+    /// [`wait_for(|_| true)`](Self::wait_for).
     pub fn now(&self) -> NodesState {
         self.inner.source().0.lock().unwrap_or_else(PoisonError::into_inner).now()
     }
@@ -130,32 +132,33 @@ impl NodesWatch {
         self.inner.last()
     }
 
-    /// Waits for a state other than [`last`](Self::last), and returns it.
+    /// Waits for the state to differ from [`last`](Self::last), and returns the new state.
     ///
-    /// States in between may be skipped, never the last.
+    /// Intermediate states may be skipped, but the latest never is.
     ///
     /// # Errors
     ///
-    /// If the client is closed, or the daemon permanently refuses to list the nodes.
+    /// Fails if the client is closed, or the daemon permanently refuses to list the nodes.
     ///
     /// # Cancel safety
     ///
-    /// Nothing is lost if the future is dropped.
+    /// This method is cancel safe. No change is lost if the future is dropped.
     pub async fn changed(&mut self) -> Result<&NodesState, Error> {
         self.inner.changed().await
     }
 
-    /// Waits for a state for which `wanted` returns true, starting with the current one.
+    /// Waits for a state that satisfies `wanted`, and returns it.
     ///
-    /// If changes are pending, the table is read again before it is tested.
+    /// The current state is checked first, after rereading the nodes if changes are pending.
     ///
     /// # Errors
     ///
-    /// As [`changed`](Self::changed).
+    /// Returns the same errors as [`changed`](Self::changed).
     ///
     /// # Cancel safety
     ///
-    /// If the future is dropped, the states that `wanted` has tested count as seen; no other is lost.
+    /// This method is cancel safe. States already passed to `wanted` are marked as seen; no others
+    /// are lost.
     pub async fn wait_for(
         &mut self,
         wanted: impl FnMut(&NodesState) -> bool,

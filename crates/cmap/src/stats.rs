@@ -14,12 +14,20 @@ use crate::iterate::{Connection, wait};
 use crate::keys::{Entry, Keys, entries};
 use crate::{Error, FromValue, StatsBuilder};
 
-/// The statistics of the local corosync, on a connection of their own.
+/// A client for the local corosync's statistics.
 ///
-/// - `stats.srp.`: the token and the membership protocol; `stats.pg.`: queues of messages;
-/// - `stats.knet.nodeN.linkM.`: links; `stats.knet.handle.`: all of them together;
-/// - `stats.ipcs.`: the daemon's clients;
-/// - `stats.schedmiss.`: the last times when the daemon was not scheduled in time.
+/// The statistics are a separate map, so they need their own connection, which clones share.
+///
+/// | prefix | statistics |
+/// |---|---|
+/// | `stats.srp.` | the token and the membership protocol |
+/// | `stats.pg.` | message queues |
+/// | `stats.knet.nodeN.linkM.` | one link |
+/// | `stats.knet.handle.` | all links together |
+/// | `stats.ipcs.` | the daemon's clients |
+/// | `stats.schedmiss.` | recent scheduling delays of the daemon |
+///
+/// # Examples
 ///
 /// ```
 /// use corosync_cmap::Stats;
@@ -37,11 +45,9 @@ use crate::{Error, FromValue, StatsBuilder};
 /// # }
 /// ```
 ///
-/// Clones share the connection.
-///
 /// # Cancel safety
 ///
-/// As of [`Client`](crate::Client).
+/// See [`Client`](crate::Client#cancel-safety).
 #[derive(Clone)]
 #[doc(alias = "CMAP_MAP_STATS")]
 #[doc(alias = "cmap_map_t")]
@@ -52,19 +58,19 @@ pub struct Stats {
     chosen: Arc<Mutex<Option<Epoch>>>,
 }
 
-/// Which statistics [`Stats::clear`] sets to zero.
+/// The statistics that [`Stats::clear`] resets.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub enum Cleared {
-    /// `stats.knet.`: links.
+    /// Link statistics (`stats.knet.`).
     Knet,
-    /// `stats.ipcs.`: clients.
+    /// Client statistics (`stats.ipcs.`).
     Ipc,
-    /// `stats.srp.` and `stats.pg.`: the membership protocol.
+    /// Membership protocol statistics (`stats.srp.` and `stats.pg.`).
     Totem,
-    /// `stats.schedmiss.`: late scheduling.
+    /// Scheduling delays (`stats.schedmiss.`).
     SchedMiss,
-    /// All of them.
+    /// All statistics.
     All,
 }
 
@@ -77,7 +83,7 @@ impl Stats {
     ///
     /// # Cancel safety
     ///
-    /// Dropping the future closes what was opened.
+    /// This method is cancel safe. Dropping the future closes the connection.
     ///
     /// # Panics
     ///
@@ -86,20 +92,20 @@ impl Stats {
         Self::builder().connect().await
     }
 
-    /// Returns a builder, to set where to connect and how the connection behaves.
+    /// Returns a [`StatsBuilder`] to configure and open a connection.
     pub fn builder() -> StatsBuilder {
         StatsBuilder::new()
     }
 
-    /// Reads the value of a key, as a [`Value`] or as any type that implements [`FromValue`].
+    /// Returns the value of `key`, as a [`Value`] or any other type that implements [`FromValue`].
     ///
     /// # Errors
     ///
-    /// As [`Client::get`](crate::Client::get).
+    /// Returns the same errors as [`Client::get`](crate::Client::get).
     ///
     /// # Cancel safety
     ///
-    /// See [`Stats`].
+    /// See [`Stats`](Stats#cancel-safety).
     pub async fn get<T: FromValue>(
         &self,
         key: impl TryInto<Key, Error = impl Into<Box<dyn std::error::Error + Send + Sync>>>,
@@ -110,15 +116,15 @@ impl Stats {
         T::from_value(value).map_err(|error| Error::invalid_input(error).with_context(key))
     }
 
-    /// Lists the keys that begin with a prefix, as a stream; `""` for all.
+    /// Returns a stream of the keys that start with `prefix`. An empty prefix matches every key.
     ///
     /// # Errors
     ///
-    /// As [`Client::keys`](crate::Client::keys).
+    /// Returns the same errors as [`Client::keys`](crate::Client::keys).
     ///
     /// # Cancel safety
     ///
-    /// As [`Client::keys`](crate::Client::keys).
+    /// See [`Client::keys`](crate::Client::keys).
     pub async fn keys(
         &self,
         prefix: impl TryInto<Prefix, Error = impl Into<Box<dyn std::error::Error + Send + Sync>>>,
@@ -128,15 +134,16 @@ impl Stats {
         Keys::start(&self.inner, Some(epoch), prefix).await
     }
 
-    /// Reads the keys that begin with a prefix, with their values; `""` for all.
+    /// Returns the keys that start with `prefix`, with their values. An empty prefix matches every
+    /// key.
     ///
     /// # Errors
     ///
-    /// As [`Client::entries`](crate::Client::entries).
+    /// Returns the same errors as [`Client::entries`](crate::Client::entries).
     ///
     /// # Cancel safety
     ///
-    /// As [`Client::entries`](crate::Client::entries).
+    /// See [`Client::entries`](crate::Client::entries).
     pub async fn entries(
         &self,
         prefix: impl TryInto<Prefix, Error = impl Into<Box<dyn std::error::Error + Send + Sync>>>,
@@ -146,15 +153,15 @@ impl Stats {
         entries(&self.inner, Some(epoch), prefix, Rooms::Large).await
     }
 
-    /// Sets statistics to zero.
+    /// Resets the selected statistics to zero.
     ///
     /// # Errors
     ///
-    /// If there is no answer before the deadline, or the connection is closed.
+    /// Fails if the call times out or the client is closed.
     ///
     /// # Cancel safety
     ///
-    /// See [`Stats`].
+    /// See [`Stats`](Stats#cancel-safety).
     pub async fn clear(&self, what: Cleared) -> Result<(), Error> {
         let key = what.key().map_err(Error::invalid_input)?;
         let set = Set::new(key, Value::U8(1)).map_err(Error::invalid_input)?;
@@ -162,23 +169,24 @@ impl Stats {
         self.inner.send_in(epoch, Request::Set(set)).await
     }
 
-    /// Returns a handle to the same connection whose calls use `timeout`; `None` disables the
-    /// deadline.
+    /// Returns a handle to the same connection with a different call timeout.
+    ///
+    /// `None` disables the timeout.
     #[must_use]
     pub fn with_timeout(&self, timeout: impl Into<Option<Duration>>) -> Self {
         Self { inner: self.inner.with_timeout(timeout), chosen: Arc::clone(&self.chosen) }
     }
 
-    /// Closes the connection when all calls in flight are answered, and waits for that.
+    /// Waits for calls in flight to complete, then closes the connection.
     ///
     /// # Errors
     ///
-    /// [`Timeout`](crate::ErrorKind::Timeout) if calls are still not answered at the deadline. It is
-    /// closed all the same.
+    /// Returns [`Timeout`](crate::ErrorKind::Timeout) if calls are still in flight at the deadline.
+    /// The connection is closed even on error.
     ///
     /// # Cancel safety
     ///
-    /// It closes even if the future is dropped, when the calls are answered.
+    /// If the future is dropped, the connection still closes once the calls complete.
     pub async fn close(&self) -> Result<(), Error> {
         self.inner.close().await
     }

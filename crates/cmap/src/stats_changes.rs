@@ -10,38 +10,40 @@ use quorate_codec::cmap::{Target, Topic};
 use crate::client::{key_of, prefix_of};
 use crate::{Error, Stats};
 
-/// What [`StatsChanges`] report.
+/// An event yielded by [`StatsChanges`].
 ///
-/// There are no values in it: those that corosync sends with changes of statistics are not reliable.
-/// [`Stats::get`] reads them.
+/// Events carry no values, because those that corosync sends for statistics are unreliable. Read
+/// them with [`Stats::get`].
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub enum StatsEvent {
-    /// A key has changed, as far as the daemon has noticed.
+    /// The daemon detected a change to a key.
     Changed {
-        /// Which key.
+        /// The key that changed.
         key: Key,
-        /// How it has changed.
+        /// Whether the key was added, modified or deleted.
         kind: ChangeKind,
     },
-    /// `missed` changes were dropped because the reader fell behind.
+    /// The reader fell behind, and changes were dropped.
     Lagged {
-        /// How many were dropped.
+        /// The number of dropped changes.
         missed: u64,
     },
-    /// The connection was lost; changes may have been missed.
+    /// The connection was lost, so changes may be missed.
     Lost {
-        /// Why.
+        /// The cause of the disconnection.
         reason: LossReason,
     },
-    /// There is a connection again, and changes follow.
+    /// The connection was restored, and changes resume.
     Restored,
 }
 
-/// Changes of statistics, as a [`Stream`] of [`StatsEvent`]s.
+/// A [`Stream`] of changes to statistics.
 ///
-/// It ends, with `None`, after an error with the reason why the connection is closed. Dropping it
-/// stops the tracking.
+/// Created by [`Stats::watch`] and [`Stats::watch_keys`]. When the client closes, the stream yields
+/// the reason as an error, then `None`. Dropping the stream unsubscribes.
+///
+/// # Examples
 ///
 /// ```
 /// use corosync_cmap::{Stats, StatsEvent};
@@ -69,17 +71,17 @@ pub struct StatsChanges {
 }
 
 impl Stats {
-    /// Starts tracking changes of the value of one key. The daemon checks for them periodically.
+    /// Subscribes to changes to the value of `key`, which the daemon polls periodically.
     ///
     /// # Errors
     ///
-    /// - [`InvalidInput`](crate::ErrorKind::InvalidInput): the key is that of the name of a client's
-    ///   process. corosync overwrites its own memory when it is tracked.
-    /// - If the daemon does not answer before the deadline, or the connection is closed.
+    /// Returns [`InvalidInput`](crate::ErrorKind::InvalidInput) if the key holds a client's process
+    /// name, because tracking such a key corrupts corosync's memory. Also fails if the call times
+    /// out or the client is closed.
     ///
     /// # Cancel safety
     ///
-    /// If the future is dropped, nothing is tracked.
+    /// This method is cancel safe. Dropping the future cancels the subscription.
     pub async fn watch(
         &self,
         key: impl TryInto<Key, Error = impl Into<Box<dyn std::error::Error + Send + Sync>>>,
@@ -87,16 +89,17 @@ impl Stats {
         self.track(Target::Key(key_of(key)?), ChangeKinds::MODIFY).await
     }
 
-    /// Starts tracking which keys that begin with a prefix come and go. corosync does not announce
-    /// changes of their values.
+    /// Subscribes to the creation and deletion of keys that start with `prefix`.
+    ///
+    /// corosync does not report changes to their values.
     ///
     /// # Errors
     ///
-    /// If the daemon does not answer before the deadline, or the connection is closed.
+    /// Fails if the call times out or the client is closed.
     ///
     /// # Cancel safety
     ///
-    /// If the future is dropped, nothing is tracked.
+    /// This method is cancel safe. Dropping the future cancels the subscription.
     pub async fn watch_keys(
         &self,
         prefix: impl TryInto<Prefix, Error = impl Into<Box<dyn std::error::Error + Send + Sync>>>,
@@ -112,27 +115,26 @@ impl Stats {
 }
 
 impl StatsChanges {
-    /// Waits for the next event; `None` if there are no more.
+    /// Receives the next event, or `None` if the stream has ended.
     ///
     /// # Errors
     ///
-    /// Once, before the end, if the connection is closed.
+    /// Yields one error when the client closes, then `None`.
     ///
     /// # Cancel safety
     ///
-    /// Nothing is lost if the future is dropped.
+    /// This method is cancel safe. No event is lost if the future is dropped.
     pub async fn next(&mut self) -> Option<Result<StatsEvent, Error>> {
         poll_fn(|cx| self.poll_event(cx)).await
     }
 
     /// Returns the next event if one is ready, without waiting.
     ///
-    /// This polls the connection itself, so it works while the runtime is not
-    /// running.
+    /// This polls the connection itself, so it works while the runtime is not running.
     ///
     /// # Errors
     ///
-    /// As [`next`](Self::next).
+    /// Returns the same errors as [`next`](Self::next).
     pub fn try_next(&mut self) -> Result<Option<StatsEvent>, Error> {
         while let Some(item) = self.reader.try_next()? {
             if let Some(event) = Self::event(item) {

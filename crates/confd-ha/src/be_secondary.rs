@@ -8,27 +8,27 @@ use crate::events::{Event, Events};
 use crate::{Client, Error};
 
 impl Client {
-    /// Makes the node a secondary of `primary` and waits for the result, which comes as an event:
-    /// meanwhile the HA socket is free for other orders.
+    /// Makes the node a secondary of `primary` and waits for the result, leaving the HA socket free
+    /// for other commands.
     ///
-    /// It subscribes to events on a socket of its own, sends the order with [`Wait::No`], and
-    /// resolves with the event `BeSecondaryResult` (type 7). The timeout for all of it is that of
+    /// This method opens an event socket, sends the command with [`Wait::No`], and completes when
+    /// the `BeSecondaryResult` event (type 7) arrives. The whole operation has the same timeout as
     /// [`be_secondary`](Self::be_secondary) with [`Wait::ForSync`].
     ///
-    /// The event does not name the order it belongs to: the result of an earlier order that is
-    /// still in progress may be mistaken for this one's.
+    /// The event does not identify its command, so the result of an earlier command that is still
+    /// in progress may be mistaken for this one's.
     ///
     /// # Errors
     ///
-    /// Those of [`be_secondary`](Self::be_secondary), and those of the event socket. If that is lost
-    /// before the result came, whether the daemon obeyed is not known:
-    /// [`Lost`](crate::ErrorKind::Lost) if the client [connects again](crate::Builder::reconnect),
+    /// Returns the errors of [`be_secondary`](Self::be_secondary) and of the event socket. If that
+    /// socket is lost before the result arrives, the outcome is unknown. The error is then
+    /// [`Lost`](crate::ErrorKind::Lost) if the client [reconnects](crate::Builder::reconnect), and
     /// [`Closed`](crate::ErrorKind::Closed) otherwise.
     ///
     /// # Cancel safety
     ///
-    /// Once the order was sent, dropping the future only closes the event socket: the client stays
-    /// usable and the daemon goes on.
+    /// Once the command has been sent, dropping the future only closes the event socket. The client
+    /// remains usable, and the daemon continues to synchronise.
     ///
     /// # Panics
     ///

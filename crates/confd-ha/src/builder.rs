@@ -16,9 +16,33 @@ use crate::options::{BadVersion, Options};
 use crate::secret::{Secret, TrailingNewline};
 use crate::{Client, Endpoint, Error, Reconnect, Token};
 
-/// Settings of a client: where the daemon is, and how to talk to it. Made by [`Client::builder`].
+/// Configures a connection to ConfD or NSO.
 ///
-/// Invalid settings are reported by [`connect`](Self::connect) and [`events`](Self::events).
+/// Created by [`Client::builder`]. Invalid settings are reported by [`connect`](Self::connect) and
+/// [`events`](Self::events).
+///
+/// # Examples
+///
+/// ```
+/// use std::time::Duration;
+///
+/// use confd_ha::{Client, Reconnect};
+///
+/// # use quorate_fixtures::confd::FakeConfd;
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// # let fake = FakeConfd::builder().tcp("127.0.0.1:0").start().await?;
+/// # let address = fake.tcp_addr().ok_or("no TCP listener")?.to_string();
+/// let client = Client::builder()
+///     .tcp(address)
+///     .token("secret")
+///     .call_timeout(Duration::from_secs(2))
+///     .reconnect(Reconnect::new())
+///     .connect()
+///     .await?;
+/// # Ok(())
+/// # }
+/// ```
 #[derive(Clone, Debug)]
 #[must_use = "nothing happens until it connects"]
 pub struct Builder {
@@ -63,12 +87,15 @@ impl Builder {
         }
     }
 
-    /// Takes address and access file from the environment, as the tools of ConfD and NSO do:
-    /// `CONFD_IPC_ADDR` and `CONFD_IPC_PORT`, or else `NCS_IPC_PATH`, or else `NCS_IPC_ADDR` and
-    /// `NCS_IPC_PORT`; and `CONFD_IPC_ACCESS_FILE`, or else `NCS_IPC_ACCESS_FILE`.
+    /// Reads the address and the access file from the environment, as ConfD's and NSO's tools do.
     ///
-    /// Without an address it is [NSO](Self::nso) on this machine if only `NCS_IPC_ACCESS_FILE` is set, and
-    /// ConfD otherwise. Later settings override it.
+    /// The address is the first of these that is set: `CONFD_IPC_ADDR` and `CONFD_IPC_PORT`;
+    /// `NCS_IPC_PATH`; `NCS_IPC_ADDR` and `NCS_IPC_PORT`. The access file is
+    /// `CONFD_IPC_ACCESS_FILE`, or else `NCS_IPC_ACCESS_FILE`.
+    ///
+    /// If no address is set, the client connects to the local [NSO](Self::nso) if only
+    /// `NCS_IPC_ACCESS_FILE` is set, and to ConfD otherwise. Later builder calls override these
+    /// values.
     #[doc(alias(
         "CONFD_IPC_ADDR",
         "CONFD_IPC_PORT",
@@ -90,10 +117,12 @@ impl Builder {
         self
     }
 
-    /// Connects over TCP: `HOST:PORT`, `[IPV6]:PORT`, or either without a port, which defaults to 4565,
-    /// or to 4569 after [`nso`](Self::nso).
+    /// Sets the daemon's TCP address.
     ///
-    /// Defaults to 127.0.0.1:4565, where ConfD listens by default.
+    /// Accepts `HOST:PORT` and `[IPV6]:PORT`. An omitted port is 4565, or 4569 after
+    /// [`nso`](Self::nso).
+    ///
+    /// Defaults to `127.0.0.1:4565`, ConfD's default address.
     pub fn tcp(mut self, address: impl AsRef<str>) -> Self {
         let address = address.as_ref();
         let port = if self.nso { NSO_PORT } else { CONFD_PORT };
@@ -104,42 +133,42 @@ impl Builder {
         self
     }
 
-    /// Connects over a unix socket, as NSO from 6.4 on offers.
+    /// Sets the path of the daemon's Unix socket, available since NSO 6.4.
     pub fn unix(self, path: impl AsRef<Path>) -> Self {
         self.endpoint(Endpoint::Unix(path.as_ref().to_owned()))
     }
 
-    /// Connects to NSO on this machine: over the local socket of 6.7 and later, at the path in
-    /// `NCS_IPC_PATH` or at `/tmp/nso/nso-ipc`, or else over TCP to 127.0.0.1:4569, where NSO listens
-    /// up to 6.6 by default.
+    /// Selects NSO's default endpoints and [access check](Self::access_check).
     ///
-    /// It also chooses the [access check](Self::access_check) of NSO; call it before
-    /// [`tcp`](Self::tcp) or [`unix`](Self::unix) for an NSO elsewhere. On the local socket NSO
-    /// checks the client's user: root and NSO's own user may connect, and users with
-    /// `local_ipc_access` in its `aaa`.
+    /// The client first tries the Unix socket of NSO 6.7 and later, at `NCS_IPC_PATH` or
+    /// `/tmp/nso/nso-ipc`. It falls back to `127.0.0.1:4569`, the default up to 6.6. For an NSO at
+    /// another address, call [`tcp`](Self::tcp) or [`unix`](Self::unix) afterwards.
+    ///
+    /// On the Unix socket, NSO admits root, its own user, and users that have `local_ipc_access` in
+    /// its `aaa` configuration.
     #[doc(alias = "NCS_IPC_PATH")]
     pub fn nso(mut self) -> Self {
         self.nso = true;
         self.endpoint(Endpoint::nso())
     }
 
-    /// Connects to this endpoint.
+    /// Sets the endpoint to connect to.
     pub fn endpoint(mut self, endpoint: Endpoint) -> Self {
         self.options.endpoint = endpoint;
         self
     }
 
-    /// Sets the cluster's token, the same on all nodes. An HA socket needs one.
+    /// Sets the cluster's shared token, which [`connect`](Self::connect) requires.
     ///
-    /// The bytes are used as they are, even if empty. Validate user input with [`Token`].
+    /// The bytes are used verbatim, even if empty. Use [`Token`] to validate user input.
     ///
-    /// The token of the last HA socket *replaces* the daemon's: with a wrong one nothing fails here, but
-    /// secondaries that come later are refused (`HA_BADTOKEN`), and so is this node by its primary. So
-    /// give the cluster's own even to ask for a status, and do not connect to watch: [events](Self::events)
-    /// need no token.
+    /// **Connecting replaces the daemon's token.** A wrong token causes no error here, but the
+    /// daemon later rejects its secondaries with `HA_BADTOKEN`, and is rejected by its primary.
+    /// Pass the cluster's token even if you only query the status. To monitor a daemon, use
+    /// [events](Self::events), which need no token.
     ///
-    /// It goes over the socket in clear, is not shown by `Debug`, and is wiped from memory when the
-    /// last client is dropped.
+    /// The token is sent in cleartext. It is omitted from `Debug` output, and zeroed when the last
+    /// client is dropped.
     pub fn token(mut self, token: impl AsRef<[u8]>) -> Self {
         self.options.token = Some(Secret::new(token.as_ref()));
         self.token_file = None;
@@ -155,135 +184,147 @@ impl Builder {
         self
     }
 
-    /// Sets the file with the secret of the access check, of at most 64 KiB. Version 2 of the check
-    /// uses all of it; version 1 what libconfd uses: up to the first NUL, at most 1007 bytes.
+    /// Sets the file that holds the access check's secret.
     ///
-    /// A file that is missing, empty, readable by others, or writable by any user but its owner is
-    /// an error. It is read once, when connecting.
+    /// The file is read once, when connecting, and may hold up to 64 KiB. Version 2 of the check
+    /// uses all of it. Version 1, like libconfd, uses up to 1007 bytes and stops at the first NUL.
+    ///
+    /// Connecting fails if the file is missing, empty, world-readable, or writable by anyone but
+    /// its owner.
     pub fn access_file(mut self, path: impl AsRef<Path>) -> Self {
         self.access_file = Some(path.as_ref().to_owned());
         self
     }
 
-    /// Sets what to do with a newline at the end of the access file. Defaults to keeping it, as
-    /// libconfd does.
+    /// Sets whether a trailing newline in the access file is part of the secret.
+    ///
+    /// By default it is, as in libconfd.
     pub fn trailing_newline(mut self, newline: TrailingNewline) -> Self {
         self.newline = newline;
         self
     }
 
-    /// Sets the secret of the access check itself, used as it is.
+    /// Sets the access check's secret directly. The bytes are used verbatim.
     pub fn access_secret(mut self, secret: impl AsRef<[u8]>) -> Self {
         self.access_file = None;
         self.options.secret = Some(Secret::new(secret.as_ref()));
         self
     }
 
-    /// Sets the version of the access check to ask for, where there is a secret.
+    /// Sets the version of the access check. Has no effect without a secret.
     ///
-    /// Defaults to [`AccessCheck::Md5`] for ConfD, whose own clients have no other, and to
-    /// [`AccessCheck::Sha256`] for NSO, which accepts it since 5.4. A daemon cannot be asked which
-    /// versions it accepts; one that does not know version 2 closes the connection or sends an
-    /// unexpected answer, and the error names the setting to change. NSO is what [`nso`](Self::nso)
-    /// and the `NCS_` variables of [`from_env`](Self::from_env) stand for.
+    /// Defaults to [`AccessCheck::Md5`] for ConfD, whose own clients support nothing else. With
+    /// [`nso`](Self::nso), or the `NCS_` variables of [`from_env`](Self::from_env), it defaults to
+    /// [`AccessCheck::Sha256`], which NSO accepts since 5.4.
+    ///
+    /// The version is not negotiated. A daemon that does not support version 2 closes the
+    /// connection or sends an unexpected reply, and the error names the setting to change.
     pub fn access_check(mut self, version: AccessCheck) -> Self {
         self.access_check = Some(version);
         self
     }
 
-    /// Sets the protocol version to send: 77 for ConfD 7.7 and NSO 5.7, up to 87 for NSO 6.7.
-    /// Defaults to 78, that of ConfD 7.8. Which others a daemon accepts is not known: see
-    /// [`bad_version`](Self::bad_version).
+    /// Sets the protocol version sent in the handshake.
+    ///
+    /// Versions range from 77 (ConfD 7.7, NSO 5.7) to 87 (NSO 6.7). Defaults to 78 (ConfD 7.8). It
+    /// is not known which other versions a daemon accepts; see [`bad_version`](Self::bad_version).
     pub fn protocol(mut self, protocol: ProtocolVersion) -> Self {
         self.options.protocol = protocol;
         self
     }
 
-    /// Sets the library version to send. Defaults to 7.8.2.
+    /// Sets the library version sent in the handshake. Defaults to 7.8.2.
     pub fn library(mut self, library: LibraryVersion) -> Self {
         self.options.library = library;
         self
     }
 
-    /// Sets the sizes to send. Defaults to [`Sizes::UNCHECKED`], 0 and 0: HA has no use for them,
-    /// and the Erlang and Java clients send no others.
+    /// Sets the data model limits sent in the handshake.
+    ///
+    /// Defaults to [`Sizes::UNCHECKED`] (both zero), which the Erlang and Java clients always send.
+    /// HA does not use these limits.
     pub fn sizes(mut self, sizes: Sizes) -> Self {
         self.options.sizes = sizes;
         self
     }
 
-    /// Sets what to do when the daemon speaks another version. Defaults to trying once more with
-    /// the daemon's.
+    /// Sets how a protocol version mismatch is handled.
+    ///
+    /// By default, the client retries once with the daemon's version.
     pub fn bad_version(mut self, bad_version: BadVersion) -> Self {
         self.options.bad_version = bad_version;
         self
     }
 
-    /// Sets how long connecting may take, the handshake included. Defaults to 5 s.
+    /// Sets the timeout for connecting, including the handshake. Defaults to 5 s.
     pub fn connect_timeout(mut self, timeout: Duration) -> Self {
         self.options.connect_timeout = timeout;
         self
     }
 
-    /// Sets how long an order may take. Defaults to 5 s; `None` disables the timeout.
+    /// Sets the timeout for commands. Defaults to 5 s; `None` disables it.
     pub fn call_timeout(mut self, timeout: impl Into<Option<Duration>>) -> Self {
         self.options.call_timeout = timeout.into();
         self
     }
 
-    /// Sets how long it may take to become secondary. Defaults to `None`, no timeout: copying a
-    /// large database takes minutes.
+    /// Sets the timeout for becoming a secondary.
+    ///
+    /// Defaults to `None` (no timeout), because copying a large database takes minutes.
     pub fn sync_timeout(mut self, timeout: impl Into<Option<Duration>>) -> Self {
         self.options.sync_timeout = timeout.into();
         self
     }
 
-    /// Connects again when the daemon went away, by itself: events and the HA socket. Defaults to not
-    /// connecting again. An HA socket that another controller has taken over stays closed.
+    /// Enables automatic reconnection of the HA socket and of event streams. Disabled by default.
     ///
-    /// The first connection is attempted once, unless [`Reconnect::including_first`] is set.
+    /// A client that was evicted by another controller does not reconnect. The initial connection
+    /// is attempted only once, unless [`Reconnect::including_first`] is set.
     pub fn reconnect(mut self, schedule: Reconnect) -> Self {
         self.options.reconnect = Some(schedule);
         self
     }
 
-    /// Sets how many elements subscriptions to events have, those that the client makes for itself
-    /// included. Defaults to five.
+    /// Sets the wire format of event subscriptions, including the client's internal ones.
+    ///
+    /// Defaults to five elements.
     pub fn subscription_form(mut self, form: SubscriptionForm) -> Self {
         self.options.subscription_form = form;
         self
     }
 
-    /// Sets the longest frame to send or to accept, in bytes. Defaults to 1 MiB, which holds a
-    /// status of more than 10 000 nodes with short ids; a longer frame ends the connection.
+    /// Sets the maximum size of a sent or received frame, in bytes.
+    ///
+    /// Defaults to 1 MiB, enough for a status of more than 10 000 nodes with short ids. Receiving a
+    /// larger frame closes the connection.
     pub fn max_frame(mut self, bytes: usize) -> Self {
         self.options.max_frame = bytes.min(LONGEST_FRAME);
         self
     }
 
-    /// Opens an HA socket.
+    /// Connects to the daemon as its controller.
     ///
-    /// A daemon has one: it closes the previous one, if there is any. A token that the daemon
-    /// rejects shows only at the first order.
+    /// A daemon has a single HA socket, so this evicts any previous controller. If the daemon
+    /// rejects the token, the first command fails, not this call.
     ///
     /// # Errors
     ///
-    /// [`InvalidInput`](crate::ErrorKind::InvalidInput) if a setting is invalid,
-    /// [`Unavailable`](crate::ErrorKind::Unavailable) if no daemon listens there, it is starting, or it
-    /// closes the connection,
-    /// [`BadVersion`](crate::ErrorKind::BadVersion), [`BadSizes`](crate::ErrorKind::BadSizes) or
-    /// [`AccessDenied`](crate::ErrorKind::AccessDenied) if the daemon does not admit the client,
-    /// [`Protocol`](crate::ErrorKind::Protocol) if its reply is malformed, and
-    /// [`Timeout`](crate::ErrorKind::Timeout) after the connect timeout.
+    /// - [`InvalidInput`](crate::ErrorKind::InvalidInput) if a setting is invalid.
+    /// - [`Unavailable`](crate::ErrorKind::Unavailable) if no daemon is listening, or it is
+    ///   starting or closes the connection.
+    /// - [`BadVersion`](crate::ErrorKind::BadVersion), [`BadSizes`](crate::ErrorKind::BadSizes) or
+    ///   [`AccessDenied`](crate::ErrorKind::AccessDenied) if the daemon rejects the handshake.
+    /// - [`Protocol`](crate::ErrorKind::Protocol) if its reply is malformed.
+    /// - [`Timeout`](crate::ErrorKind::Timeout) if the connect timeout elapses.
     ///
     /// # Cancel safety
     ///
-    /// Dropping the future closes what was opened. If the token was sent already, the daemon has
-    /// closed the previous HA socket.
+    /// Dropping the future closes the socket. If the token has already been sent, the previous
+    /// controller has been evicted.
     ///
     /// # Panics
     ///
-    /// Outside of a tokio runtime with I/O and time enabled.
+    /// Panics if called outside a tokio runtime with I/O and time enabled.
     #[doc(alias = "confd_ha_connect")]
     pub async fn connect(mut self) -> Result<Client, Error> {
         if let Some(path) = self.token_file.take() {
@@ -300,12 +341,13 @@ impl Builder {
         Client::connect(options).await
     }
 
-    /// Returns a builder for a subscription to HA events, without an HA socket, so that no
-    /// controller is disturbed.
+    /// Returns a builder for an event subscription.
+    ///
+    /// Subscribing opens no HA socket, so it needs no token and does not evict the controller.
     ///
     /// # Errors
     ///
-    /// [`InvalidInput`](crate::ErrorKind::InvalidInput) if a setting is invalid.
+    /// Returns [`InvalidInput`](crate::ErrorKind::InvalidInput) if a setting is invalid.
     #[doc(alias("confd_notifications_connect", "confd_notifications_connect2"))]
     pub fn events(self) -> Result<EventsBuilder, Error> {
         Ok(EventsBuilder::new(self.settle()?))

@@ -17,19 +17,14 @@ use crate::ha::{Command, Driver, HaSocket, Link, Pending};
 use crate::options::Options;
 use crate::reconnect::connect_first;
 
-/// A controller of one daemon's HA role, over its one HA socket.
+/// A client that controls the HA role of one daemon.
 ///
-/// Cheap to clone; clones share the socket. Orders given at the same time are sent one after the
-/// other, since the protocol has no ids: a long [`be_secondary`](Self::be_secondary) delays the
-/// others. When the last clone is dropped, the socket is closed; the role stays as it is.
+/// `Client` is cheap to clone, and clones share the daemon's single HA socket. The protocol has no
+/// request ids, so concurrent commands are sent one at a time: a long
+/// [`be_secondary`](Self::be_secondary) delays the others. Dropping the last clone closes the
+/// socket and leaves the role unchanged.
 ///
-/// A task owns the socket, on the runtime that the client was connected in. It notices the end of
-/// the socket when it happens, also while no order is given ([`lost`](Self::lost)), and finds out
-/// why: a daemon that went away is [connected to again](Builder::reconnect), one that prefers
-/// another controller ([`Evicted`](crate::ErrorKind::Evicted)) is not. A client that connects again
-/// has an event socket of its own for that, which only a daemon that stops closes as well. Without
-/// it, a daemon that still accepts connections right afterwards is taken to prefer another
-/// controller.
+/// # Examples
 ///
 /// ```
 /// use confd_ha::{Client, HaState};
@@ -45,12 +40,41 @@ use crate::reconnect::connect_first;
 /// # }
 /// ```
 ///
+/// # Disconnection
+///
+/// A background task owns the socket. It runs on the runtime that created the client, and detects a
+/// disconnection even while the client is idle; see [`lost`](Self::lost). If the daemon stopped,
+/// the client can [reconnect](Builder::reconnect). If another controller took over, the client is
+/// [`Evicted`](crate::ErrorKind::Evicted) and does not reconnect.
+///
+/// To tell the two apart, a reconnecting client also holds an event socket, which closes only when
+/// the daemon stops. Other clients assume eviction if the daemon still accepts connections
+/// immediately afterwards.
+///
+/// # Command errors
+///
+/// Every command can fail with these errors:
+///
+/// - [`Timeout`](crate::ErrorKind::Timeout) if the timeout elapses.
+/// - [`Lost`](crate::ErrorKind::Lost) if the connection is lost and the client is
+///   [reconnecting](Builder::reconnect). Later commands wait for the new connection until their
+///   deadline.
+/// - [`Closed`](crate::ErrorKind::Closed) if the client is closed.
+/// - [`Evicted`](crate::ErrorKind::Evicted) if the client is closed because another controller took
+///   over.
+/// - [`Protocol`](crate::ErrorKind::Protocol) if the daemon violates the protocol. A malformed
+///   reply fails only its command; any other violation closes the client.
+///
+/// If the client gives up reconnecting, the next command returns the error of the last attempt, and
+/// the client is closed.
+///
 /// # Cancel safety
 ///
-/// An order whose future is dropped before it was sent has no effect. One that was sent cannot be
-/// taken back: the daemon may obey it, and answers it. That answer stays owed, and is read before the
-/// next order is sent, within the next order's deadline; the socket stays usable. So an order may be
-/// given in a loop of `select!`, as long as it is the same future each time round:
+/// Dropping a command's future before the command is sent has no effect on the daemon. Once sent,
+/// the command may still be executed. The client discards its reply before sending the next
+/// command, within that command's deadline, and remains usable.
+///
+/// To use a command in a `select!` loop, create the future once, outside the loop:
 ///
 /// ```no_run
 /// # use confd_ha::{Client, Error, Events};
@@ -66,12 +90,12 @@ use crate::reconnect::connect_first;
 /// # }
 /// ```
 ///
-/// A future that is made anew in each round gives the order anew: harmless with orders that change
-/// nothing when repeated, but the answer that counts is that of the last one.
+/// A future created inside the loop resends the command on every iteration. That is harmless for
+/// idempotent commands, but only the last reply is returned.
 ///
 /// # Panics
 ///
-/// Connecting needs a tokio runtime with I/O and time enabled.
+/// Connecting panics outside a tokio runtime with I/O and time enabled.
 #[derive(Clone, Debug)]
 pub struct Client {
     shared: Arc<Shared>,
@@ -88,7 +112,7 @@ struct Shared {
 }
 
 impl Client {
-    /// Returns a builder for a connection.
+    /// Returns a [`Builder`] to configure and open a connection.
     pub fn builder() -> Builder {
         Builder::new()
     }
@@ -103,26 +127,28 @@ impl Client {
         Ok(Self { shared: Arc::new(shared), timeout: None })
     }
 
-    /// Returns the daemon's reply to the handshake, from when the client was made.
+    /// Returns the daemon's handshake reply from the initial connection.
     pub fn daemon(&self) -> HandshakeReply {
         self.shared.daemon
     }
 
-    /// Returns a handle to the same connection whose orders use `timeout`; `None` disables the
-    /// timeout.
+    /// Returns a handle to the same connection with a different command timeout.
     ///
-    /// A timeout that passes after the order was sent leaves its answer owed, as dropping the future
-    /// [does](Client#cancel-safety). The connection stays as it is in any case.
+    /// `None` disables the timeout. A timeout never closes the connection: a command that times out
+    /// after being sent behaves like a [cancelled](Client#cancel-safety) one.
     pub fn with_timeout(&self, timeout: impl Into<Option<Duration>>) -> Self {
         Self { shared: Arc::clone(&self.shared), timeout: Some(timeout.into()) }
     }
 
-    /// Makes the node primary under this id. Order 1, allowed in every role.
+    /// Makes the node the primary, with the id `node`.
+    ///
+    /// Allowed in every role. This is order 1 of the HA protocol.
     ///
     /// # Errors
     ///
-    /// [`Refused`](crate::ErrorKind::Refused), documented with `HA_BIND` and `BADSTATE`; and those of the
-    /// [connection](#errors-of-every-order).
+    /// Returns [`Refused`](crate::ErrorKind::Refused) if the daemon rejects the command; the
+    /// documented codes are `HA_BIND` and `BADSTATE`. See also the [common
+    /// errors](Client#command-errors).
     ///
     /// # Cancel safety
     ///
@@ -136,22 +162,26 @@ impl Client {
         self.expect_ok(Order::BePrimary(BePrimary { node: node.into() })).await
     }
 
-    /// Makes the node a secondary of `primary` under this id. Order 2, allowed in every role.
+    /// Makes the node a secondary of `primary`, with the id `node`.
     ///
-    /// With [`Wait::ForSync`] it returns when the node has the primary's database, which may take
-    /// minutes; its timeout is [`Builder::sync_timeout`], none by default. With [`Wait::No`] it
-    /// returns when the order was sent, and the result comes as the event `BeSecondaryResult`; see
-    /// [`be_secondary_joined`](Self::be_secondary_joined) for both in one.
+    /// With [`Wait::ForSync`], this returns once the node has the primary's database. That may take
+    /// minutes, so [`Builder::sync_timeout`] applies, which is unlimited by default. With
+    /// [`Wait::No`], it returns once the command is sent, and the result arrives as a
+    /// `BeSecondaryResult` event. [`be_secondary_joined`](Self::be_secondary_joined) sends the
+    /// command and waits for that event.
+    ///
+    /// Allowed in every role. This is order 2 of the HA protocol.
     ///
     /// # Errors
     ///
-    /// [`Refused`](crate::ErrorKind::Refused), documented with `HA_CONNECT`, `HA_BADNAME`, `HA_BADTOKEN`,
-    /// `HA_BADFXS`, `HA_BADVSN`, `HA_CLOSED`, `HA_BADCONFIG` and `BADSTATE`; and those of the
-    /// [connection](#errors-of-every-order).
+    /// Returns [`Refused`](crate::ErrorKind::Refused) if the daemon rejects the command; the
+    /// documented codes are `HA_CONNECT`, `HA_BADNAME`, `HA_BADTOKEN`, `HA_BADFXS`, `HA_BADVSN`,
+    /// `HA_CLOSED`, `HA_BADCONFIG` and `BADSTATE`. See also the [common
+    /// errors](Client#command-errors).
     ///
     /// # Cancel safety
     ///
-    /// See [`Client`](Client#cancel-safety). The daemon goes on synchronising.
+    /// See [`Client`](Client#cancel-safety). Cancelling does not stop the synchronisation.
     ///
     /// # Panics
     ///
@@ -166,12 +196,14 @@ impl Client {
         self.expect_ok(Order::BeSecondary(BeSecondary { node: node.into(), primary, wait })).await
     }
 
-    /// Makes the node neither primary nor secondary. Order 3, allowed in every role.
+    /// Clears the node's role, so that it is neither primary nor secondary.
+    ///
+    /// Allowed in every role. This is order 3 of the HA protocol.
     ///
     /// # Errors
     ///
-    /// [`Refused`](crate::ErrorKind::Refused), documented with `BADSTATE`; and those of the
-    /// [connection](#errors-of-every-order).
+    /// Returns [`Refused`](crate::ErrorKind::Refused) if the daemon rejects the command; the
+    /// documented code is `BADSTATE`. See also the [common errors](Client#command-errors).
     ///
     /// # Cancel safety
     ///
@@ -185,14 +217,16 @@ impl Client {
         self.expect_ok(Order::BeNone).await
     }
 
-    /// Makes an established secondary a relay for other secondaries. Order 6.
+    /// Makes an established secondary a relay for other secondaries.
     ///
-    /// Documented as no longer supported from version 6.7 on.
+    /// The vendor documents relays as unsupported since version 6.7. This is order 6 of the HA
+    /// protocol.
     ///
     /// # Errors
     ///
-    /// [`Refused`](crate::ErrorKind::Refused) with `HaBind` if the relay's own port is taken, `BadState` if the
-    /// node is no established secondary; and those of the [connection](#errors-of-every-order).
+    /// Returns [`Refused`](crate::ErrorKind::Refused) with `HaBind` if the relay's port is in use,
+    /// or with `BadState` if the node is not an established secondary. See also the [common
+    /// errors](Client#command-errors).
     ///
     /// # Cancel safety
     ///
@@ -206,15 +240,16 @@ impl Client {
         self.expect_ok(Order::BeRelay).await
     }
 
-    /// Tells a primary that one of its secondaries is gone. Order 5.
+    /// Tells the primary that one of its secondaries has failed.
     ///
-    /// A primary waits for a secondary that is gone unnoticed, for up to three ticks. The id has to be of
-    /// the same type as in the secondary's own order: `10.0.0.2` as text is not the address.
+    /// Without this, the primary waits up to three ticks for the secondary. The id must have the
+    /// same type as the one that the secondary joined with: the string `10.0.0.2` does not match
+    /// the IP address. This is order 5 of the HA protocol.
     ///
     /// # Errors
     ///
-    /// [`Refused`](crate::ErrorKind::Refused), documented with `BADSTATE`; and those of the
-    /// [connection](#errors-of-every-order).
+    /// Returns [`Refused`](crate::ErrorKind::Refused) if the daemon rejects the command; the
+    /// documented code is `BADSTATE`. See also the [common errors](Client#command-errors).
     ///
     /// # Cancel safety
     ///
@@ -228,30 +263,17 @@ impl Client {
         self.expect_ok(Order::SecondaryDead(SecondaryDead { node: node.into() })).await
     }
 
-    /// Asks for the role of the node and the nodes it is connected to, any number of them. Order 4,
-    /// allowed even in start phase 0.
+    /// Returns the node's role and all nodes that it is connected to.
     ///
-    /// It needs an HA socket, like any order. A client that was connected only to ask this has taken the
-    /// socket from the controller that had it, and has replaced the daemon's
-    /// [token](Builder::token): watch the events instead, with [`watch`](Self::watch) or
-    /// [`Watch::new`](crate::Watch::new).
+    /// Allowed even in start phase 0. This is order 4 of the HA protocol.
+    ///
+    /// Like every command, this needs the HA socket. Connecting only to query the status evicts the
+    /// controller and replaces the daemon's [token](Builder::token). To monitor the role, use
+    /// [`watch`](Self::watch) in the controller, or [`Watch::new`](crate::Watch::new) elsewhere.
     ///
     /// # Errors
     ///
-    /// Those of the connection, which are the errors of every order.
-    ///
-    /// ## Errors of every order
-    ///
-    /// - [`Timeout`](crate::ErrorKind::Timeout): the timeout passed.
-    /// - [`Lost`](crate::ErrorKind::Lost): the connection was lost, and the client [connects
-    ///   again](Builder::reconnect). Later orders wait for the new connection until their deadline.
-    /// - [`Closed`](crate::ErrorKind::Closed): the client is closed.
-    /// - [`Evicted`](crate::ErrorKind::Evicted): the same, since another controller has taken over.
-    /// - [`Protocol`](crate::ErrorKind::Protocol): the daemon violated the protocol. A malformed answer
-    ///   fails its order alone; anything worse ends the client.
-    ///
-    /// A client that connects again and gives up fails the first order after that with the error of
-    /// its last attempt, and is closed.
+    /// See the [common errors](Client#command-errors).
     ///
     /// # Cancel safety
     ///
@@ -275,52 +297,56 @@ impl Client {
         }
     }
 
-    /// Returns a builder for a subscription to events, on a socket of their own.
+    /// Returns a builder for an event subscription, which uses a separate socket.
     #[doc(alias("confd_notifications_connect", "confd_notifications_connect2"))]
     pub fn events(&self) -> EventsBuilder {
         EventsBuilder::new(Arc::clone(&self.shared.options))
     }
 
-    /// Waits until the HA socket is lost, and returns why; at once if it is lost already.
+    /// Waits until the HA socket is disconnected, and returns the reason.
     ///
-    /// It is lost when the daemon went away ([`Lost`](crate::ErrorKind::Lost) if the client [connects
-    /// again](Builder::reconnect), [`Closed`](crate::ErrorKind::Closed) if not) or prefers another
-    /// controller ([`Evicted`](crate::ErrorKind::Evicted)), and noticed when that happens. Together with
-    /// [`restored`](Self::restored) it reports each outage once.
+    /// Returns immediately if it is already disconnected. If the daemon stopped, the error is
+    /// [`Lost`](crate::ErrorKind::Lost) for a client that [reconnects](Builder::reconnect), and
+    /// [`Closed`](crate::ErrorKind::Closed) otherwise. If another controller took over, it is
+    /// [`Evicted`](crate::ErrorKind::Evicted).
+    ///
+    /// Alternate this method with [`restored`](Self::restored) to observe each outage once.
     ///
     /// # Cancel safety
     ///
-    /// Nothing is lost if the future is dropped.
+    /// This method is cancel safe.
     pub async fn lost(&self) -> Error {
         self.shared.link.lost().await
     }
 
-    /// Waits until the HA socket is there again; returns at once if it is there.
+    /// Waits until the HA socket is connected. Returns immediately if it already is.
     ///
     /// # Errors
     ///
-    /// Why it does not come back by itself: [`reconnect`](Self::reconnect) may help.
+    /// Fails if the client will not reconnect automatically. [`reconnect`](Self::reconnect) may
+    /// still succeed.
     ///
     /// # Cancel safety
     ///
-    /// Nothing is lost if the future is dropped.
+    /// This method is cancel safe.
     pub async fn restored(&self) -> Result<(), Error> {
         self.shared.link.restored().await
     }
 
-    /// Opens a new HA socket in place of one that is closed, or that owes the answer to an order that
-    /// was given up. Returns at once otherwise, also while an order is in progress.
+    /// Reopens the HA socket if it is closed or has a cancelled command outstanding.
     ///
-    /// A controller calls this once it knows that it is in charge: another one that has taken over
-    /// loses its socket.
+    /// Otherwise this returns immediately, even while a command is in flight.
+    ///
+    /// Reconnecting evicts any controller that has taken over, so call this only when this
+    /// controller should be in charge.
     ///
     /// # Errors
     ///
-    /// Those of [`Builder::connect`].
+    /// Returns the same errors as [`Builder::connect`].
     ///
     /// # Cancel safety
     ///
-    /// The socket is opened all the same if the future is dropped.
+    /// The socket is reopened even if the future is dropped.
     pub async fn reconnect(&self) -> Result<(), Error> {
         let (reply, result) = oneshot::channel();
         self.command(Command::Reconnect(reply))?;

@@ -4,32 +4,33 @@ use std::path::PathBuf;
 
 use quorate_codec::confd_ha::{CONFD_PORT, NSO_PORT};
 
-/// Where a daemon listens.
+/// The address of a daemon's IPC socket.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub enum Endpoint {
-    /// At a host, by name or by address, and a port.
+    /// A TCP address.
     Tcp {
-        /// Name or address, the latter without brackets.
+        /// A host name or an IP address, without brackets.
         host: String,
-        /// Port.
+        /// The TCP port.
         port: u16,
     },
-    /// At a unix socket.
+    /// The path of a Unix socket.
     Unix(PathBuf),
-    /// At the first of these where a daemon accepts a connection, in their order.
+    /// A list of endpoints, tried in order until one accepts the connection.
     FirstOf(Vec<Self>),
 }
 
 impl Endpoint {
-    /// A daemon on this machine, at this port.
+    /// Returns the TCP endpoint for `port` on the loopback address.
     pub fn localhost(port: u16) -> Self {
         Self::Tcp { host: "127.0.0.1".into(), port }
     }
 
-    /// NSO on this machine: the local socket of 6.7 and later, or else TCP as before.
+    /// Returns the default endpoints of a local NSO: the Unix socket of 6.7 and later, then TCP.
     ///
-    /// The socket is the one that `NCS_IPC_PATH` names, or [`NSO_LOCAL_SOCKET`](Self::NSO_LOCAL_SOCKET).
+    /// The socket's path is `NCS_IPC_PATH` if that is set, and
+    /// [`NSO_LOCAL_SOCKET`](Self::NSO_LOCAL_SOCKET) otherwise.
     pub fn nso() -> Self {
         Self::nso_at(std::env::var_os("NCS_IPC_PATH"))
     }
@@ -41,12 +42,12 @@ impl Endpoint {
         Self::FirstOf(vec![Self::Unix(path), Self::localhost(NSO_PORT)])
     }
 
-    /// Where NSO listens from 6.7 on, unless configured otherwise.
+    /// The default socket path of NSO 6.7 and later.
     pub const NSO_LOCAL_SOCKET: &str = "/tmp/nso/nso-ipc";
 
-    /// Reads `HOST:PORT`, `[IPV6]:PORT`, or either without its port, which defaults to ConfD's.
+    /// Parses `HOST:PORT` or `[IPV6]:PORT`. An omitted port defaults to ConfD's.
     ///
-    /// Returns `None` for any other text.
+    /// Returns `None` if `text` has any other form.
     pub fn parse_tcp(text: &str) -> Option<Self> {
         Self::parse_tcp_or(text, CONFD_PORT)
     }

@@ -1,33 +1,47 @@
-//! The HA control of ConfD and NSO: commands that set a daemon's role, and its HA events.
+//! An async client for the high-availability (HA) API of ConfD and NSO.
+//!
+//! These daemons replicate their database, and let an external *controller* decide which node is
+//! the primary. This crate provides the controller's side:
+//!
+//! - [`Client`] sets and queries a daemon's role. Start here.
+//! - [`Watch`] tracks the current role and the connected secondaries.
+//! - [`Events`] is a stream of HA events and heartbeats. It needs no token, and does not disturb
+//!   the controller.
+//!
+//! # Examples
+//!
+//! Make a ConfD the primary:
+//!
+//! ```
+//! use confd_ha::{Client, HaState};
+//!
+//! # use quorate_fixtures::confd::FakeConfd;
+//! # #[tokio::main(flavor = "current_thread")]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! # let fake = FakeConfd::builder().tcp("127.0.0.1:0").start().await?;
+//! # let address = fake.tcp_addr().ok_or("no TCP listener")?.to_string();
+//! // Connecting evicts the daemon's previous controller.
+//! let client = Client::builder().tcp(address).token("secret").connect().await?;
+//! client.be_primary("node0").await?;
+//! assert_eq!(client.status().await?.state, HaState::Primary);
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! Make the local NSO a secondary, and report when it loses its primary:
 //!
 //! ```no_run
-//! use std::time::Duration;
-//!
 //! use confd_ha::{Client, Event, HaEvent, Node, Wait};
 //!
 //! # async fn example() -> Result<(), confd_ha::Error> {
-//! // Connecting evicts the daemon's previous controller.
-//! let client = Client::builder().tcp("127.0.0.1:4565").token("secret").connect().await?;
-//!
-//! // Events use a separate socket. A missed heartbeat is also an event.
-//! let mut events = client.events().heartbeat(Duration::from_secs(10)).subscribe().await?;
-//!
-//! // Follow the primary; this returns when the database has been copied.
-//! let primary = Node::new("node0", "10.0.0.1");
-//! client.be_secondary("node1", primary, Wait::ForSync).await?;
-//! println!("{:?}", client.status().await?);
+//! let client = Client::builder().nso().token_file("/etc/ncs/ha-token").connect().await?;
+//! let mut events = client.events().subscribe().await?;
+//! client.be_secondary("node1", Node::new("node0", "10.0.0.1"), Wait::ForSync).await?;
 //!
 //! while let Some(event) = events.next().await {
-//!     match event {
-//!         // The daemon has no role now, and accepts writes. Neither it nor this client elects
-//!         // a primary: see docs/confd.md.
-//!         Ok(Event::Ha { event: HaEvent::NoPrimary { reason }, .. }) => {
-//!             println!("the primary is lost: {reason}");
-//!         }
-//!         Ok(Event::Missed { silent_for }) => println!("no heartbeat for {silent_for:?}"),
-//!         Ok(event) => println!("{event:?}"),
-//!         // A malformed notification does not end the stream.
-//!         Err(error) => eprintln!("{error}"),
+//!     if let Event::Ha { event: HaEvent::NoPrimary { reason }, .. } = event? {
+//!         // The node now has no role and accepts writes. Electing a new primary is up to you.
+//!         println!("lost the primary: {reason}");
 //!     }
 //! }
 //! # Ok(())
@@ -36,52 +50,40 @@
 //!
 //! # Behaviour
 //!
-//! - [`Client`] is cheap to clone and used through `&self`. The protocol has no request ids, so only one
-//!   command (an *order*) is in flight. A task owns the socket, and notices its loss at once: see
-//!   [`Client::lost`].
-//! - Commands time out after 5 s, except becoming secondary, which copies a database. See
-//!   [`Builder::call_timeout`], [`Builder::sync_timeout`] and [`Client::with_timeout`].
-//! - A daemon has one HA socket. When another controller connects, this client's next command fails with
-//!   [`ErrorKind::Evicted`], and it never reconnects.
-//! - [`Events`] is a stream, polled by its owner. Unknown events and notifications are delivered.
-//!   With [`sync`](events::EventsBuilder::sync) the daemon's HA is blocked after each HA event, until
-//!   its [guard](events::SyncGuard) is acknowledged or dropped.
-//! - With [`Builder::reconnect`] the client survives restarts of the daemon: each outage is one
-//!   [`Event::Lost`] and one [`Event::Restored`], and the HA socket is reopened ([`Client::restored`]).
-//!   Commands are never resent.
+//! - A daemon has one HA socket. When another controller connects, this client fails with
+//!   [`ErrorKind::Evicted`] and does not reconnect.
+//! - One command (an *order*, in the protocol) is in flight at a time. Commands time out after 5 s,
+//!   except for becoming a secondary; see [`Builder::call_timeout`] and [`Builder::sync_timeout`].
+//! - With [`Builder::reconnect`], the client survives daemon restarts. Commands are never resent.
+//! - An [`Error`] prints its cause and a [`Hint`]. Match on [`Error::kind`], and check
+//!   [`Error::is_retryable`] before retrying.
 //!
 //! # Cancel safety
 //!
-//! Every future can be dropped. An unsent command then has no effect. If it was sent, the client reads
-//! and logs its reply before sending the next, so the socket stays usable; the [status](Client::status)
-//! shows whether it was executed. [`Client`] has an example with `select!`. A database copy continues
-//! when the controller disconnects.
+//! Every future can be dropped without breaking the connection. A command that was already sent may
+//! still be executed: the client logs its reply, and the [status](Client::status) shows the
+//! outcome. A database copy continues even if the controller disconnects. See
+//! [`Client`](Client#cancel-safety) for an example with `select!`.
 //!
-//! # Errors
+//! # Feature flags
 //!
-//! An [`Error`] prints its cause and a [`Hint`]. Match on [`Error::kind`];
-//! [`Error::status`] is the daemon's own code, and [`Error::is_retryable`] is whether the same call
-//! may succeed later. [`Error::may_have_executed`] is true if the outcome of a command is unknown.
-//!
-//! # Features
-//!
-//! `serde`: [`HaView`], [`Status`] and their fields can be serialized. Field names are stable.
+//! `serde` makes [`HaView`], [`Status`] and their fields serializable. Field names are stable.
 //!
 //! # Security
 //!
-//! The token is sent in cleartext: use loopback or a Unix socket. Tokens and secrets are kept out of
-//! `Debug` and logs, and wiped on drop. The access check authenticates only the client, and with either
-//! digest ([`AccessCheck`]) only a long random secret withstands an eavesdropper. Input is limited to
-//! 1 MiB per frame ([`Builder::max_frame`]) and 16 levels of nesting, and nothing is allocated from an
-//! announced length.
+//! The token is sent in cleartext, so use loopback or a Unix socket. Tokens and secrets are omitted
+//! from `Debug` output and logs, and zeroed on drop. The access check authenticates only the
+//! client, and with either digest ([`AccessCheck`]) only a long random secret withstands an
+//! eavesdropper. Input is limited to 1 MiB per frame ([`Builder::max_frame`]) and 16 levels of
+//! nesting, and nothing is allocated from an announced length.
 //!
 //! # Limitations
 //!
-//! This crate is tested with traffic of the real C and Erlang clients, but not against a real daemon.
-//! Uncertain details are configurable: [`protocol`](Builder::protocol) and [`library`](Builder::library)
-//! version, the two [`sizes`](Builder::sizes), the version of the [access
-//! check](Builder::access_check), [four or five elements](Builder::subscription_form) of a
-//! subscription, and a [newline](TrailingNewline) at the end of a secret file.
+//! This crate is tested with traffic from the real C and Erlang clients, but not against a real
+//! daemon. Uncertain details are configurable: the [`protocol`](Builder::protocol) and
+//! [`library`](Builder::library) versions, the two [`sizes`](Builder::sizes), the [access
+//! check](Builder::access_check), the [subscription format](Builder::subscription_form), and a
+//! [trailing newline](TrailingNewline) in a secret file.
 
 #![forbid(unsafe_code)]
 #![warn(clippy::indexing_slicing, clippy::unwrap_used, clippy::panic)]

@@ -27,14 +27,15 @@ pub(crate) struct Options {
     pub(crate) max_frame: usize,
 }
 
-/// What to do when the daemon speaks another version of the protocol.
+/// How to handle a protocol version mismatch in the handshake.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum BadVersion {
-    /// Fail, with both versions in the error.
+    /// Return an error that names both versions.
     Fail,
-    /// Try once more, on a new connection, with the daemon's version. HA is the same in all
-    /// versions seen.
+    /// Retry once on a new connection, with the daemon's version.
+    ///
+    /// The HA protocol is identical in all known versions.
     #[default]
     RetryWithDaemons,
 }

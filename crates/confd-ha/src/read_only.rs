@@ -22,9 +22,9 @@ impl Builder {
     /// after a restart or a change of role.
     ///
     /// The call opens its own connection, needs no token, and does not evict the controller. It
-    /// uses the connect and call timeouts, and does not reconnect. The exchange follows the vendor's
-    /// client sources and has not been tested against a real daemon: `quorate confd conformance`
-    /// checks it against yours.
+    /// uses the connect and call timeouts, and does not reconnect. The exchange follows the
+    /// vendor's client sources and has not been tested against a real daemon:
+    /// `quorate confd conformance` checks it against yours.
     ///
     /// ```no_run
     /// # async fn example() -> Result<(), confd_ha::Error> {
@@ -35,7 +35,8 @@ impl Builder {
     ///
     /// # Errors
     ///
-    /// If connecting fails, or the daemon refuses or does not confirm the request.
+    /// Fails if the connection cannot be opened, or the daemon refuses or does not confirm the
+    /// request.
     ///
     /// # Cancel safety
     ///

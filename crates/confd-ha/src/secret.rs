@@ -17,16 +17,16 @@ use crate::error::{Cause, Error, SecretProblem};
 #[derive(Clone)]
 pub(crate) struct Secret(Zeroizing<Vec<u8>>);
 
-/// What to do with a newline at the end of a secret file.
+/// How to treat a trailing newline in a secret file.
 ///
-/// libconfd treats it as part of the secret. What a daemon does is not known.
+/// libconfd treats it as part of the secret. The daemon's behaviour is not known.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum TrailingNewline {
-    /// It is part of the secret.
+    /// Keep the newline as part of the secret.
     #[default]
     Keep,
-    /// It is not.
+    /// Remove the newline.
     Strip,
 }
 

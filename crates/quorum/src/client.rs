@@ -6,10 +6,12 @@ use quorate_codec::quorum::{Quorum, QuorumType, Reply, Request};
 
 use crate::{Builder, Error};
 
-/// A client of the quorum service of the local corosync.
+/// A client for the local corosync's quorum service.
 ///
-/// Clones share the connection. When the last clone, [`Track`](crate::Track) and
-/// [`Watch`](crate::Watch) are dropped, it is closed, without blocking.
+/// Clones share one connection. It closes, without blocking, once every clone,
+/// [`Track`](crate::Track) and [`Watch`](crate::Watch) has been dropped.
+///
+/// # Examples
 ///
 /// ```
 /// use corosync_quorum::Client;
@@ -25,19 +27,22 @@ use crate::{Builder, Error};
 /// # }
 /// ```
 ///
-/// # Deadlines
+/// # Timeouts
 ///
-/// Every call has one: [`Builder::call_timeout`], or that of [`with_timeout`](Self::with_timeout).
+/// Every call has a timeout, set by [`Builder::call_timeout`] or SReturns a handle to the same
+/// connection with a different call timeout.
+///
+/// `None` disables the timeout..
 ///
 /// # Cancel safety
 ///
-/// The future of any call may be dropped at any time. A request that was not sent by then never is;
-/// the reply to one that was is discarded when it arrives.
+/// The future of any call can be dropped at any time. A request that has not been sent is
+/// discarded. One that has been sent may still be executed, and its reply is ignored.
 ///
 /// # Panics
 ///
-/// If a call with a deadline is polled in a runtime without timers, other than the one the client was
-/// made in. `enable_all` of tokio's builder enables them.
+/// A call with a timeout panics if it is polled in a runtime that has no timers and is not the
+/// runtime that created the client. Use `enable_all` on tokio's runtime builder.
 #[derive(Clone)]
 #[doc(alias = "quorum_handle_t")]
 #[doc(alias = "quorum_context_get")]
@@ -55,7 +60,7 @@ impl Client {
     ///
     /// # Cancel safety
     ///
-    /// Dropping the future closes what was opened.
+    /// This method is cancel safe. Dropping the future closes the connection.
     ///
     /// # Panics
     ///
@@ -66,22 +71,22 @@ impl Client {
         Self::builder().connect().await
     }
 
-    /// Returns a builder, to set where to connect and how the client behaves.
+    /// Returns a [`Builder`] to configure and open a connection.
     pub fn builder() -> Builder {
         Builder::new()
     }
 
-    /// Returns whether the partition is quorate.
+    /// Returns `true` if the local node's partition is quorate.
     ///
-    /// GETQUORATE, request id 0.
+    /// Sends `GETQUORATE` (request id 0).
     ///
     /// # Errors
     ///
-    /// If there is no answer before the deadline, or the client is closed.
+    /// Fails if the call times out or the client is closed.
     ///
     /// # Cancel safety
     ///
-    /// See [`Client`].
+    /// See [`Client`](Client#cancel-safety).
     #[doc(alias = "quorum_getquorate")]
     pub async fn quorate(&self) -> Result<bool, Error> {
         match self.inner.call(Request::GetQuorate(GetQuorate)).await? {
@@ -90,17 +95,17 @@ impl Client {
         }
     }
 
-    /// Returns whether a quorum provider is configured. Without one every partition is quorate.
+    /// Returns whether a quorum provider is configured. Without one, every partition is quorate.
     ///
-    /// GETTYPE, request id 3.
+    /// Sends `GETTYPE` (request id 3).
     ///
     /// # Errors
     ///
-    /// If there is no answer before the deadline, or the client is closed.
+    /// Fails if the call times out or the client is closed.
     ///
     /// # Cancel safety
     ///
-    /// See [`Client`].
+    /// See [`Client`](Client#cancel-safety).
     pub async fn quorum_type(&self) -> Result<QuorumType, Error> {
         match self.inner.call(Request::GetType(GetType)).await? {
             Reply::GetType(reply) => Ok(reply.quorum_type),
@@ -108,8 +113,9 @@ impl Client {
         }
     }
 
-    /// Returns a handle to the same connection whose calls use `timeout`; `None` disables the
-    /// deadline.
+    /// Returns a handle to the same connection with a different call timeout.
+    ///
+    /// `None` disables the timeout.
     #[must_use]
     pub fn with_timeout(&self, timeout: impl Into<Option<Duration>>) -> Self {
         Self { inner: self.inner.with_timeout(timeout) }

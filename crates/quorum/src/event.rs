@@ -3,7 +3,7 @@ use quorate_codec::quorum::{
     NodelistNotification, QuorumNotification, UnknownEvent, V0Notification,
 };
 
-/// What a [`Track`](crate::Track) reports.
+/// An event yielded by [`Track`](crate::Track).
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 #[doc(alias = "quorum_callbacks_t")]
@@ -11,40 +11,41 @@ use quorate_codec::quorum::{
 #[doc(alias = "quorum_model_v0_data_t")]
 #[doc(alias = "quorum_model_v1_data_t")]
 pub enum Event {
-    /// The membership has changed, and how (corosync 3.1 and later).
+    /// The membership changed (corosync 3.1 and later).
     ///
-    /// Comes first in every membership change. As part of the current state, and after
-    /// [`Lagged`](Self::Lagged), no node has joined or left: compare the members with those you know.
+    /// This is the first event of every membership change. In the initial state and after
+    /// [`Lagged`](Self::Lagged), the lists of joined and left nodes are empty, so compare the
+    /// members with the previous ones.
     #[doc(alias = "quorum_v1_nodelist_notification_fn_t")]
     Nodelist(NodelistNotification),
-    /// Whether the partition is quorate (corosync 3.1 and later).
+    /// The partition's quorum was decided (corosync 3.1 and later).
     ///
-    /// Comes at the end of every membership change. To a client that starts to track during one, the
-    /// daemon sends the new members, then the quorum of the membership before: compare the ring ids.
+    /// This is the last event of every membership change. A client that subscribes during a change
+    /// receives the new members, then the *previous* membership's quorum, so compare the ring ids.
     #[doc(alias = "quorum_v1_quorum_notification_fn_t")]
     Quorum(QuorumNotification),
-    /// The members, and whether they are quorate, as corosync before 3.1 reports them.
+    /// The members and their quorum, as reported by corosync before 3.1.
     #[doc(alias = "quorum_notification_fn_t")]
     V0(V0Notification),
-    /// A notification this library does not know.
+    /// An unrecognized notification.
     Unknown(UnknownEvent),
-    /// `missed` notifications were dropped because the reader fell behind.
+    /// The reader fell behind, and the oldest notifications were dropped.
     ///
-    /// The state they led to follows, then the newest notifications in order.
+    /// The resulting state follows, then the newest notifications in order.
     Lagged {
-        /// How many were dropped.
+        /// The number of dropped notifications.
         missed: u64,
     },
-    /// The connection was lost. What was known is out of date.
+    /// The connection was lost, and the previous state is stale.
     ///
-    /// Comes only with [`Builder::reconnect`](crate::Builder::reconnect). The state of the new
-    /// connection follows, then [`Restored`](Self::Restored).
+    /// Yielded only if [`Builder::reconnect`](crate::Builder::reconnect) is set. After
+    /// reconnecting, the stream yields the current state, then [`Restored`](Self::Restored).
     Lost {
-        /// Why.
+        /// The cause of the disconnection.
         reason: LossReason,
     },
-    /// There is a connection again, and all of the current state has come since
-    /// [`Lost`](Self::Lost).
+    /// The connection was restored, and the events since [`Lost`](Self::Lost) describe the complete
+    /// current state.
     Restored,
 }
 

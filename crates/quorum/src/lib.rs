@@ -1,4 +1,10 @@
-//! A client of corosync's quorum service: async, in pure Rust, with no C library.
+//! An async, pure-Rust client for corosync's quorum service.
+//!
+//! The service reports whether the local partition is quorate, and which nodes joined and left.
+//! Connect a [`Client`], then use a [`Watch`] for the current state or a [`Track`] for every
+//! notification. For votes and quorum devices, see the `votequorum` crate.
+//!
+//! # Examples
 //!
 //! ```no_run
 //! use corosync_quorum::Client;
@@ -15,37 +21,37 @@
 //! # }
 //! ```
 //!
-//! # Behaviour
+//! # Quorum is not a lock
 //!
-//! - [`Client`] is cheap to clone, and used through `&self` from any number of tasks. All its clones
-//!   share one connection, driven by one task.
-//! - Calls are pipelined and have a deadline, which defaults to 5 s ([`Builder::call_timeout`]).
-//! - Notifications come as a stream, a [`Track`]. A [`Watch`] is for programs that want the current
-//!   state and not what led to it. Any number of both share the connection.
-//! - Notifications are taken from the daemon whether or not a task reads them. A reader that is too
-//!   slow gets an [`Event::Lagged`], and then the state that the dropped notifications led to.
-//! - With [`Builder::reconnect`] a client survives restarts of the daemon. Calls in flight fail and
-//!   are never resent; a track gets [`Event::Lost`], the state of the new connection, then
-//!   [`Event::Restored`].
-//!
-//! Quorum status is local to a partition and can be stale. Two partitions can both be quorate for a
-//! moment, and a paused node may never learn that it had lost quorum (but see
+//! Quorum status is local to a partition and can be stale. Two partitions can both be quorate
+//! briefly, and a paused node may never learn that it lost quorum (but see
 //! [`QuorumView::rejoins`]). Anything that must not run twice also needs fencing.
 //!
-//! # Features
+//! # Behaviour
 //!
-//! `serde`: [`QuorumView`] and its fields can be serialized and deserialized. Field names are stable.
+//! - [`Client`] is cheap to clone and can be shared between tasks. Clones, watches and tracks use
+//!   one connection, driven by a background task.
+//! - Calls are pipelined, and time out after 5 s by default ([`Builder::call_timeout`]).
+//! - Notifications are received even while no task reads them. A reader that falls behind gets
+//!   [`Event::Lagged`], then the resulting state.
+//! - With [`Builder::reconnect`], the client survives daemon restarts. Calls in flight fail and are
+//!   never resent. A track yields [`Event::Lost`], the current state, then [`Event::Restored`].
 //!
-//! # Versions
+//! # Feature flags
 //!
-//! corosync 3.0 and later. Before 3.1 there are no lists of nodes that joined and left: see
-//! [`Event::V0`]. **corosync 2 aborts** when a client tracks, because it does not check the ids of
-//! requests.
+//! `serde` implements `Serialize` and `Deserialize` for [`QuorumView`] and its fields. Field names
+//! are stable.
+//!
+//! # Supported versions
+//!
+//! corosync 3.0 and later. Versions before 3.1 do not list the nodes that joined and left; see
+//! [`Event::V0`]. Subscribing **aborts corosync 2**, which does not validate request ids.
 //!
 //! # Errors and security
 //!
-//! As in the `votequorum` crate: match on [`Error::kind`]. The client sends nothing until it has
-//! checked the daemon's user, and validates everything it receives. Unknown values are preserved.
+//! All corosync clients share one [`Error`] type; match on [`Error::kind`]. The client sends
+//! nothing until it has verified the daemon's user, and validates everything that it receives.
+//! Unknown values are preserved.
 
 #![forbid(unsafe_code)]
 
@@ -70,7 +76,7 @@ pub use quorum_state::{QuorumState, QuorumView};
 pub use track::Track;
 pub use watch::Watch;
 
-/// Settings of a client: where it connects, and how it behaves. Made by [`Client::builder`].
+/// Configures a [`Client`]. Created by [`Client::builder`].
 pub type Builder = qbipc::engine::Builder<Quorum, Client>;
 
 /// The example of the README.

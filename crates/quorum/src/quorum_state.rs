@@ -3,58 +3,61 @@ use std::sync::Arc;
 use quorate_codec::corosync::{NodeId, RingId};
 use quorate_codec::quorum::StateView;
 
-/// The state of the cluster's quorum, if it is known.
+/// The state of a [`Watch`](crate::Watch).
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub enum QuorumState {
-    /// Not known: there is no connection, or the daemon does not answer. Any earlier state is out
-    /// of date.
+    /// The client is disconnected or the daemon is unresponsive. Any earlier state is stale.
     #[default]
     Unknown,
-    /// The state of one membership.
+    /// The state last reported by the daemon.
     Known(QuorumView),
 }
 
-/// The quorum of one membership.
+/// A membership and its quorum status.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 #[non_exhaustive]
 pub struct QuorumView {
     /// Whether the partition is quorate.
     ///
-    /// That is no proof of being alone: two partitions can both be quorate for a moment while the
+    /// This does not guarantee exclusivity: two partitions can both be quorate briefly while the
     /// cluster splits.
     pub quorate: bool,
-    /// The sequence number of the ring. Partitions of a split cluster can share it.
+    /// The ring's sequence number. Partitions of a split cluster can have the same number.
     pub ring_seq: u64,
-    /// The membership's id; `None` with corosync before 3.1.
+    /// The ring id, or `None` with corosync before 3.1.
     pub ring_id: Option<RingId>,
-    /// The members, by id.
+    /// The members, ordered by id.
     pub members: Arc<[NodeId]>,
-    /// The nodes that joined with this membership. Empty if it was there before this client, and with
-    /// corosync before 3.1.
+    /// The nodes that joined in this membership change. Empty if the change predates the
+    /// subscription, and with corosync before 3.1.
     pub joined: Arc<[NodeId]>,
-    /// The nodes that left with this membership. Empty if it was there before this client, and with
-    /// corosync before 3.1.
+    /// The nodes that left in this membership change. Empty if the change predates the
+    /// subscription, and with corosync before 3.1.
     pub left: Arc<[NodeId]>,
-    /// The membership that is being formed, while the daemon has not decided on its quorum. The other
-    /// fields are of the one before.
+    /// The id of a new ring whose quorum the daemon has not decided yet. While this is set, the
+    /// other fields describe the previous ring.
     pub forming: Option<RingId>,
-    /// How many memberships were formed without this node since the connection was made, as far as
-    /// sequence numbers show. It never decreases while the connection lasts, so a change of it is
-    /// seen even if states in between were skipped. See [`RingId::missed_since`] for what it cannot
-    /// show.
-    pub missed_rings: u64,
-    /// In how many membership changes since the connection was made nodes have both left and joined.
-    /// It never decreases while the connection lasts. Always 0 with corosync before 3.1.
+    /// The number of rings formed without this node since the client connected, as inferred from
+    /// sequence numbers.
     ///
-    /// These nodes restarted; or this node was paused or cut off for so long that they went on without
-    /// it. What this node did meanwhile, it did without quorum, though it may never have learnt so.
+    /// It never decreases during a connection, so a change is visible even if intermediate states
+    /// were skipped. See [`RingId::missed_since`] for its limits.
+    pub missed_rings: u64,
+    /// The number of membership changes since the client connected in which nodes both left and
+    /// joined.
+    ///
+    /// Either those nodes restarted, or this node was paused or isolated long enough for them to
+    /// continue without it. In the second case this node ran without quorum, possibly without being
+    /// notified.
+    ///
+    /// It never decreases during a connection, and is always 0 with corosync before 3.1.
     pub rejoins: u64,
 }
 
 impl QuorumState {
-    /// Returns the view, if the state is known.
+    /// Returns the view, or `None` if the state is unknown.
     pub fn known(&self) -> Option<&QuorumView> {
         match self {
             Self::Unknown => None,
@@ -62,7 +65,8 @@ impl QuorumState {
         }
     }
 
-    /// Returns whether the partition is known to be quorate; `false` if the state is unknown.
+    /// Returns `true` if the partition is known to be quorate, and `false` if it is not or the
+    /// state is unknown.
     pub fn is_quorate(&self) -> bool {
         self.known().is_some_and(|view| view.quorate)
     }

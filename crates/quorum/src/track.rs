@@ -8,16 +8,16 @@ use quorate_codec::quorum::{Model, Quorum};
 
 use crate::{Client, Error, Event};
 
-/// What happens in the cluster, as a [`Stream`] of [`Event`]s.
+/// A [`Stream`] of membership and quorum [`Event`]s.
 ///
-/// Made by [`Client::track`]. It ends, with `None`:
+/// Created by [`Client::track`]. With only [`TrackFlags::CURRENT`], the stream ends after the
+/// current state. Otherwise it runs until the client closes, and yields the reason as an error,
+/// then `None`. Dropping the stream unsubscribes.
 ///
-/// - after the current state, if [`TrackFlags::CURRENT`] was all that was asked for;
-/// - after an error with the reason why the client is closed.
+/// Up to [`event_capacity`](crate::Builder::event_capacity) notifications are buffered. Beyond
+/// that, the oldest are replaced by an [`Event::Lagged`] and the resulting state.
 ///
-/// Dropping it stops the tracking. At most [`event_capacity`](crate::Builder::event_capacity)
-/// notifications wait for it; when there are more, an [`Event::Lagged`] and the state they led to take
-/// the place of the oldest.
+/// # Examples
 ///
 /// ```
 /// use corosync_quorum::{Client, Event, TrackFlags};
@@ -48,27 +48,27 @@ pub struct Track {
 }
 
 impl Client {
-    /// Starts tracking the cluster's membership and quorum.
+    /// Subscribes to membership and quorum notifications.
     ///
-    /// | flags | reports the current state first | then every change |
+    /// | flags | yields the current state | yields every change |
     /// |---|---|---|
     /// | [`CURRENT`](TrackFlags::CURRENT) | yes | no |
     /// | [`CHANGES`](TrackFlags::CHANGES) | yes | yes |
     /// | [`CHANGES_ONLY`](TrackFlags::CHANGES_ONLY) | no | yes |
     ///
-    /// The current state is an [`Event::Nodelist`], then an [`Event::Quorum`]; with corosync before
-    /// 3.1, an [`Event::V0`]. It can be read when this returns.
+    /// The current state is an [`Event::Nodelist`] followed by an [`Event::Quorum`], or an
+    /// [`Event::V0`] with corosync before 3.1. It is ready to read when this method returns.
     ///
-    /// MODEL_GETTYPE and TRACKSTART, request ids 4 and 1; a client that tracks already sends nothing.
-    /// **corosync 2 aborts** at the first of them.
+    /// Sends `MODEL_GETTYPE` and `TRACKSTART` (request ids 4 and 1), unless the client is already
+    /// subscribed. **The first of these aborts corosync 2.**
     ///
     /// # Errors
     ///
-    /// If the daemon does not send the current state before the deadline, or the client is closed.
+    /// Fails if the current state does not arrive before the timeout, or the client is closed.
     ///
     /// # Cancel safety
     ///
-    /// If the future is dropped, nothing is tracked.
+    /// This method is cancel safe. Dropping the future cancels the subscription.
     #[doc(alias = "quorum_trackstart")]
     pub async fn track(&self, flags: TrackFlags) -> Result<Track, Error> {
         let begin = if flags.starts_with_current() { Begin::Snapshot } else { Begin::Now };
@@ -78,68 +78,68 @@ impl Client {
 }
 
 impl Track {
-    /// Returns the flags the track was started with.
+    /// Returns the flags that this stream was created with.
     pub fn flags(&self) -> TrackFlags {
         self.flags
     }
 
-    /// Returns the form of the notifications, which differs in daemons before 3.1; `None` while
-    /// there is no connection.
+    /// Returns the notification format, which differs before corosync 3.1, or `None` while
+    /// disconnected.
     pub fn model(&self) -> Option<Model> {
         self.reader.handle()
     }
 
-    /// Waits for the next event; `None` if there are no more.
+    /// Receives the next event, or `None` if the stream has ended.
     ///
     /// # Errors
     ///
-    /// Once, before the end: [`Closed`](crate::ErrorKind::Closed) if the client is closed,
-    /// [`Refused`](crate::ErrorKind::Refused) if the daemon refuses to track after the connection
-    /// was re-established.
+    /// Yields at most one error, then `None`: [`Closed`](crate::ErrorKind::Closed) if the client is
+    /// closed, or [`Refused`](crate::ErrorKind::Refused) if the daemon rejects the subscription
+    /// after a reconnection.
     ///
     /// # Cancel safety
     ///
-    /// Nothing is lost if the future is dropped.
+    /// This method is cancel safe. No event is lost if the future is dropped.
     #[doc(alias = "quorum_dispatch")]
     pub async fn next(&mut self) -> Option<Result<Event, Error>> {
         Some(self.reader.next().await?.map(Event::from))
     }
 
-    /// Returns the next event if there is one already; `None` if not.
+    /// Returns the next event if one is ready, without waiting.
     ///
-    /// It polls the connection itself, so it works whether or not the runtime runs.
+    /// This polls the connection itself, so it works while the runtime is not running.
     ///
     /// # Errors
     ///
-    /// As [`next`](Self::next).
+    /// Returns the same errors as SReceives the next event, or `None` if the stream has ended..
     pub fn try_next(&mut self) -> Result<Option<Event>, Error> {
         Ok(self.reader.try_next()?.map(Event::from))
     }
 
-    /// Returns all events there are already.
+    /// Returns all events that are ready, without waiting.
     ///
-    /// It polls the connection itself, so it works whether or not the runtime runs.
+    /// This polls the connection itself, so it works while the runtime is not running.
     ///
     /// # Errors
     ///
-    /// As [`next`](Self::next), when no events are left.
+    /// Returns the same errors as SReceives the next event, or `None` if the stream has ended.,
+    /// once no events remain.
     pub fn try_take_all(&mut self) -> Result<Vec<Event>, Error> {
         Ok(self.reader.try_take_all()?.into_iter().map(Event::from).collect())
     }
 
-    /// Stops tracking, and waits until the daemon has. If others read the same subscription, only this
-    /// one ends.
+    /// Unsubscribes and waits for the daemon to confirm.
     ///
-    /// TRACKSTOP, request id 2.
+    /// Other streams that share the subscription are not affected. Sends `TRACKSTOP` (request id
+    /// 2).
     ///
     /// # Errors
     ///
-    /// If the daemon does not answer before the deadline or the client is closed; the tracking ends
-    /// all the same.
+    /// Fails if the call times out or the client is closed. The subscription ends even on error.
     ///
     /// # Cancel safety
     ///
-    /// The tracking ends even if the future is dropped.
+    /// The subscription ends even if the future is dropped.
     #[doc(alias = "quorum_trackstop")]
     pub async fn stop(self) -> Result<(), Error> {
         self.reader.stop().await

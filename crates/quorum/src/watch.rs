@@ -12,13 +12,15 @@ use crate::{Client, Error, QuorumState};
 /// How many events wait for a watch. It needs only the state they lead to.
 const CAPACITY: usize = 64;
 
-/// The current state of the cluster's quorum, and a [`Stream`] of its changes.
+/// Tracks the current membership and quorum.
 ///
-/// Made by [`Client::watch`]. No task runs for it: [`now`](Self::now) is current however rarely it is
-/// called.
+/// Created by [`Client::watch`]. It needs no task of its own: [`now`](Self::now) is current no
+/// matter how rarely it is called.
 ///
-/// As a stream it yields every state that [`changed`](Self::changed) would, and ends after an error
-/// with the reason why the client is closed.
+/// It is also a [`Stream`] of the states that [`changed`](Self::changed) returns. When the client
+/// closes, the stream yields the reason as an error, then `None`.
+///
+/// # Examples
 ///
 /// ```
 /// use corosync_quorum::Client;
@@ -50,19 +52,20 @@ struct QuorumSource {
 }
 
 impl Client {
-    /// Follows the cluster's quorum. Returns when the first state is known.
+    /// Creates a [`Watch`] and waits for the initial state.
     ///
-    /// With [`Builder::reconnect`](crate::Builder::reconnect) it survives restarts of the daemon; the
-    /// state is [`QuorumState::Unknown`] meanwhile. A daemon that is stopped, and so announces nothing,
-    /// is noticed with [`Builder::keep_alive`](crate::Builder::keep_alive).
+    /// With [`Builder::reconnect`](crate::Builder::reconnect) the watch survives daemon restarts,
+    /// during which the state is [`QuorumState::Unknown`]. Set
+    /// [`Builder::keep_alive`](crate::Builder::keep_alive) to detect a paused daemon, which sends
+    /// no notifications.
     ///
     /// # Errors
     ///
-    /// If the daemon does not send its state before the deadline, or the client is closed.
+    /// Fails if the state does not arrive before the timeout, or the client is closed.
     ///
     /// # Cancel safety
     ///
-    /// If the future is dropped, nothing is watched.
+    /// This method is cancel safe. Dropping the future cancels the subscription.
     pub async fn watch(&self) -> Result<Watch, Error> {
         let topic = TrackFlags::CHANGES;
         let reader = self.inner.subscribe_with(topic, Begin::Snapshot, CAPACITY).await?;
@@ -75,38 +78,42 @@ impl Client {
 impl Watch {
     /// Returns the current state.
     ///
-    /// It first receives what the daemon has sent, which takes a system call or a few, so the state is
-    /// current even if the runtime has not run for a while. Meanwhile keep-alives go out only when this is
-    /// called, so it takes two calls, an interval apart, to notice a daemon that is stopped.
+    /// This first receives pending notifications, at the cost of a few system calls, so the state
+    /// is current even if the runtime has been blocked. While it is blocked, only this method sends
+    /// keep-alives, so detecting a paused daemon takes two calls, one interval apart.
     pub fn now(&self) -> QuorumState {
         self.inner.source().now()
     }
 
-    /// Waits until the state differs from the one that this or [`wait_for`](Self::wait_for) returned
-    /// last, and returns it. The first call compares with the state the watch was made with.
+    /// Waits for the state to change, and returns the new state.
     ///
-    /// States in between may be skipped, never the last.
+    /// The state is compared with the one last returned by this method or
+    /// [`wait_for`](Self::wait_for), or with the initial state. Intermediate states may be skipped,
+    /// but the latest never is.
     ///
     /// # Errors
     ///
-    /// If the client is closed.
+    /// Fails if the client is closed.
     ///
     /// # Cancel safety
     ///
-    /// Nothing is lost if the future is dropped.
+    /// This method is cancel safe. No change is lost if the future is dropped.
     pub async fn changed(&mut self) -> Result<QuorumState, Error> {
         self.inner.changed().await.cloned()
     }
 
-    /// Waits for a state for which `wanted` returns true, and returns it. The current state counts.
+    /// Waits for a state that satisfies `wanted`, and returns it.
+    ///
+    /// The current state is checked first.
     ///
     /// # Errors
     ///
-    /// If the client is closed.
+    /// Fails if the client is closed.
     ///
     /// # Cancel safety
     ///
-    /// If the future is dropped, the states that `wanted` has seen count as returned; no other is lost.
+    /// This method is cancel safe. States already passed to `wanted` are marked as seen; no others
+    /// are lost.
     pub async fn wait_for(
         &mut self,
         wanted: impl FnMut(&QuorumState) -> bool,

@@ -11,10 +11,12 @@ use quorate_codec::confd_ha::{ErrorCode, Refusal};
 pub(crate) use cause::{Cause, SecretProblem};
 pub use hint::{Hint, Setting};
 
-/// Why something failed, and what can be done about it.
+/// An error returned by this crate.
 ///
-/// `Display` prints the [`message`](Self::message) followed by the [`hint`](Self::hint).
-/// To act on it, match on [`kind`](Self::kind), or use the `is_*` predicates.
+/// `Display` prints the [`message`](Self::message) followed by the [`hint`](Self::hint). To handle
+/// an error, match on [`kind`](Self::kind) or use the `is_*` methods.
+///
+/// # Examples
 ///
 /// ```
 /// use confd_ha::{Error, ErrorCode};
@@ -33,35 +35,37 @@ pub struct Error {
     sent: bool,
 }
 
-/// What kind of failure an [`Error`] is.
+/// The category of an [`Error`].
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub enum ErrorKind {
-    /// No connection: no daemon listens, or it is starting or stopping. A daemon that closes the
-    /// connection without a reply may also want a secret.
-    Unavailable,
-    /// The daemon did not admit the client, or this user may not connect to its socket.
-    AccessDenied,
-    /// The daemon speaks another version of the protocol.
-    BadVersion,
-    /// The daemon's data model needs larger sizes in the handshake.
-    BadSizes,
-    /// An argument or a setting is invalid, or the secret's file is missing, empty or open to
-    /// others; nothing was sent.
-    InvalidInput,
-    /// A deadline passed.
-    Timeout,
-    /// The connection was lost during the call, and the client connects again.
+    /// No daemon is listening, or it is starting or stopping.
     ///
-    /// Also the reason of [`Event::Lost`](crate::Event::Lost), and of [`Client::lost`](crate::Client::lost)
-    /// while the client connects again.
+    /// A daemon that closes the connection without replying may instead require a secret.
+    Unavailable,
+    /// The daemon rejected the client, or this user lacks permission on its socket.
+    AccessDenied,
+    /// The daemon uses a different protocol version.
+    BadVersion,
+    /// The daemon's data model requires larger sizes in the handshake.
+    BadSizes,
+    /// An argument or setting is invalid, or a secret file is missing, empty or accessible to other
+    /// users. Nothing was sent.
+    InvalidInput,
+    /// The operation timed out.
+    Timeout,
+    /// The connection was lost during the call, and the client is reconnecting.
+    ///
+    /// Also reported by [`Event::Lost`](crate::Event::Lost), and by
+    /// [`Client::lost`](crate::Client::lost) while the client reconnects.
     Lost,
-    /// The client, or the stream of events, has ended: its connection was lost.
+    /// The client or event stream is closed, because its connection was lost.
     Closed,
-    /// The client is closed: the daemon closed its connection and is still there, so another
-    /// controller has taken over.
+    /// The client is closed, because another controller took over.
+    ///
+    /// This is inferred when the daemon closes the HA socket but keeps running.
     Evicted,
-    /// The daemon refused an order or a subscription; [`Error::status`] says why.
+    /// The daemon rejected a command or subscription. [`Error::status`] returns its error code.
     Refused,
     /// The daemon violated the protocol.
     Protocol,
@@ -71,7 +75,7 @@ pub enum ErrorKind {
 }
 
 impl Error {
-    /// Returns what kind of failure it is.
+    /// Returns the category of this error.
     pub fn kind(&self) -> ErrorKind {
         match self.cause.kind() {
             // Whether it is connected again is not known where a loss is noticed.
@@ -80,38 +84,38 @@ impl Error {
         }
     }
 
-    /// Returns whether a deadline passed.
+    /// Returns `true` if the operation timed out.
     pub fn is_timeout(&self) -> bool {
         self.cause.kind() == ErrorKind::Timeout
     }
 
-    /// Returns whether the client, or the stream of events, has ended. [`kind`](Self::kind) may
-    /// name what ended it.
+    /// Returns `true` if the client or event stream is closed.
     ///
-    /// [`Client::reconnect`](crate::Client::reconnect) gives a client another connection.
+    /// [`kind`](Self::kind) may give the cause. Use [`Client::reconnect`](crate::Client::reconnect)
+    /// to reopen a client.
     #[doc(alias("CONFD_EOF", "CONFD_ERR_EOF"))]
     pub fn is_closed(&self) -> bool {
         self.over
     }
 
-    /// Returns whether the same call may succeed after a pause, and cannot do harm.
+    /// Returns `true` if the call is safe to retry and may succeed later.
     ///
-    /// False where an order [may have been executed](Self::may_have_executed), where another
-    /// controller has taken over, and once the client is closed: when its connection is lost and it
-    /// does not [connect again](crate::Builder::reconnect) by itself.
+    /// Returns `false` if the command [may have been executed](Self::may_have_executed), if the
+    /// client was evicted, or if it lost its connection and does not
+    /// [reconnect](crate::Builder::reconnect).
     pub fn is_retryable(&self) -> bool {
         self.cause.is_transient() && !self.sent && !self.over
     }
 
-    /// Returns whether the order may have reached the daemon, with an unknown outcome.
+    /// Returns `true` if the command may have reached the daemon and its outcome is unknown.
     ///
-    /// If so, check the [status](crate::Client::status) before repeating it. Returns `false` if the
-    /// order was never sent or the daemon refused it.
+    /// In that case, check the [status](crate::Client::status) before retrying. Returns `false` if
+    /// the command was never sent or the daemon rejected it.
     pub fn may_have_executed(&self) -> bool {
         self.sent
     }
 
-    /// Returns what happened, including underlying causes, without advice.
+    /// Returns a description of the error and its causes, without the hint.
     pub fn message(&self) -> impl fmt::Display + '_ {
         Message(self)
     }
@@ -124,20 +128,20 @@ impl Error {
         hint::for_cause(&self.cause).or_else(|| self.sent.then_some(Hint::CHECK_STATUS))
     }
 
-    /// Returns the daemon's `confd_errno`, if it refused.
+    /// Returns the daemon's `confd_errno`, if it rejected the request.
     #[doc(alias = "confd_errno")]
     pub fn status(&self) -> Option<ErrorCode> {
         self.refusal().map(|refusal| refusal.code)
     }
 
-    /// Returns the daemon's explanation, if it sent one with its refusal.
+    /// Returns the daemon's error message, if it sent one.
     #[doc(alias = "confd_lasterr")]
     pub fn reason(&self) -> Option<&str> {
         self.refusal()?.reason.as_deref()
     }
 
-    /// Returns the daemon's reply when it refused the handshake: the protocol version it speaks,
-    /// and the sizes it needs.
+    /// Returns the daemon's reply to a rejected handshake, which holds the protocol version and
+    /// sizes that it requires.
     pub fn daemon(&self) -> Option<HandshakeReply> {
         match &*self.cause {
             Cause::Handshake {
@@ -185,8 +189,8 @@ impl fmt::Display for Error {
     }
 }
 
-/// The text, because that is what a program prints whose `main` returns the error. `{:#?}` prints the
-/// fields.
+/// Prints the same text as `Display`, so that an error returned from `main` is readable. Use
+/// `{:#?}` to print the fields.
 impl fmt::Debug for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if f.alternate() {

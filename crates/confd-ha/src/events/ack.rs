@@ -9,10 +9,12 @@ use tokio_util::either::Either;
 
 use crate::socket::WriteHalf;
 
-/// A daemon whose HA is blocked by an event (`HA_INFO_SYNC`).
+/// A guard that blocks the daemon's HA subsystem until an event is acknowledged (`HA_INFO_SYNC`).
 ///
-/// The daemon goes on when this is acknowledged or dropped, so an acknowledgement cannot be
-/// forgotten. Neither blocks or fails; if the daemon is gone there is nothing to acknowledge.
+/// Dropping the guard also acknowledges the event. Acknowledging never blocks or fails, and does
+/// nothing if the daemon has stopped.
+///
+/// # Examples
 ///
 /// ```
 /// use confd_ha::{Client, Event};
@@ -46,7 +48,7 @@ impl SyncGuard {
         Self { link: Arc::clone(link) }
     }
 
-    /// Unblocks the daemon.
+    /// Acknowledges the event, unblocking the daemon.
     #[doc(alias = "confd_sync_ha_notification")]
     pub fn acknowledge(self) {
         // Dropping is acknowledging.

@@ -7,10 +7,11 @@ use super::Events;
 use crate::options::Options;
 use crate::{Error, Reconnect};
 
-/// Which events to subscribe to. Made by [`Client::events`](crate::Client::events) or
-/// [`Builder::events`](crate::Builder::events).
+/// Configures an event subscription.
 ///
-/// Always HA events (`HA_INFO`), and what is added here.
+/// Created by [`Client::events`](crate::Client::events) or
+/// [`Builder::events`](crate::Builder::events). HA events (`HA_INFO`) are always included. See
+/// [`Events`] for an example.
 #[derive(Clone, Debug)]
 #[must_use = "nothing happens until it subscribes"]
 pub struct EventsBuilder {
@@ -26,10 +27,10 @@ pub struct EventsBuilder {
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum SubscriptionForm {
-    /// Five, as clients send from the progress verbosity on.
+    /// Five elements, as sent by clients that support the progress verbosity.
     #[default]
     Five,
-    /// Four, as older clients send. Which daemons want it is not known.
+    /// Four elements, as sent by older clients. It is not known which daemons require this form.
     Four,
 }
 
@@ -48,8 +49,10 @@ impl EventsBuilder {
         self
     }
 
-    /// Asks for a sign of life at this interval, at least 1 s, at most 24 days; 10 s is
-    /// recommended. One that is late yields an [`Event::Missed`](super::Event::Missed).
+    /// Requests a heartbeat every `interval`.
+    ///
+    /// The interval ranges from 1 s to 24 days; 10 s is recommended. A late heartbeat yields
+    /// [`Event::Missed`](super::Event::Missed).
     #[doc(alias = "CONFD_NOTIF_HEARTBEAT")]
     pub fn heartbeat(mut self, interval: Duration) -> Self {
         self.subscription.mask |= EventMask::HEARTBEAT;
@@ -57,15 +60,17 @@ impl EventsBuilder {
         self
     }
 
-    /// Sets how much later than its interval a heartbeat may come. Defaults to half of the
-    /// interval. Any other notification counts as a heartbeat.
+    /// Sets how late a heartbeat may be before it counts as missed.
+    ///
+    /// Defaults to half the interval. Any other notification also counts as a heartbeat.
     pub fn heartbeat_grace(mut self, grace: Duration) -> Self {
         self.grace = Some(grace);
         self
     }
 
-    /// Asks for a sign of life of all subsystems at this interval, at least 1 s, at most 24 days.
-    /// The daemon may be late with it.
+    /// Requests a health check of all the daemon's subsystems every `interval`.
+    ///
+    /// The interval ranges from 1 s to 24 days. Health checks may arrive late.
     #[doc(alias = "CONFD_NOTIF_HEALTH_CHECK")]
     pub fn health_check(mut self, interval: Duration) -> Self {
         self.subscription.mask |= EventMask::HEALTH_CHECK;
@@ -73,18 +78,22 @@ impl EventsBuilder {
         self
     }
 
-    /// Blocks the daemon's HA after each HA event until its [guard](super::SyncGuard) is
+    /// Blocks the daemon's HA subsystem after each HA event until its [guard](super::SyncGuard) is
     /// acknowledged.
     ///
-    /// A slow subscriber slows the whole cluster down.
+    /// A slow subscriber slows down the whole cluster.
     #[doc(alias("CONFD_NOTIF_HA_INFO_SYNC", "confd_sync_ha_notification"))]
     pub fn sync(mut self) -> Self {
         self.subscription.mask |= EventMask::HA_INFO_SYNC;
         self
     }
 
-    /// Asks the daemon to report that it [is about to stop](super::Event::SystemGoingDown), so that its
-    /// controller can step down in order before the connections end:
+    /// Requests a notification when the daemon is [about to stop](super::Event::SystemGoingDown).
+    ///
+    /// This lets a controller step down cleanly before its connections close. Only newer daemons
+    /// support the notification, and it is not known how older ones respond to the request.
+    ///
+    /// # Examples
     ///
     /// ```no_run
     /// # async fn example(client: confd_ha::Client) -> Result<(), confd_ha::Error> {
@@ -101,28 +110,26 @@ impl EventsBuilder {
     /// # Ok(())
     /// # }
     /// ```
-    ///
-    /// Only newer daemons know this notification; what an older one does with a subscription to it is
-    /// not known.
     #[doc(alias = "NCS_NOTIF_SYSTEM_GOING_DOWN")]
     pub fn system_going_down(mut self) -> Self {
         self.subscription.mask |= EventMask::SYSTEM_GOING_DOWN;
         self
     }
 
-    /// Asks the daemon to report that its database [was compacted](super::Event::Compaction). Of newer
-    /// daemons only, as [`system_going_down`](Self::system_going_down).
+    /// Requests a notification when the database has been [compacted](super::Event::Compaction).
+    ///
+    /// Like [`system_going_down`](Self::system_going_down), this requires a newer daemon.
     #[doc(alias = "NCS_NOTIF_COMPACTION")]
     pub fn compaction(mut self) -> Self {
         self.subscription.mask |= EventMask::COMPACTION;
         self
     }
 
-    /// Asks for these notifications too; they come as [`Event::Other`](super::Event::Other).
+    /// Subscribes to additional notifications, delivered as [`Event::Other`](super::Event::Other).
     ///
-    /// Those whose notifications have to be answered are left out, since nothing here answers them:
-    /// `COMMIT_DIFF`, `AUDIT_SYNC` and `AUDIT_NETWORK_SYNC`; and so are heartbeats and health
-    /// checks, which need an interval.
+    /// `COMMIT_DIFF`, `AUDIT_SYNC` and `AUDIT_NETWORK_SYNC` are ignored, because they require
+    /// replies that this crate does not send. Heartbeats and health checks are ignored too, because
+    /// they require an interval.
     pub fn also(mut self, mask: EventMask) -> Self {
         let answered = EventMask::COMMIT_DIFF
             | EventMask::AUDIT_SYNC
@@ -133,14 +140,15 @@ impl EventsBuilder {
         self
     }
 
-    /// Connects and subscribes again when the connection is lost. Defaults to
-    /// [`Builder::reconnect`](crate::Builder::reconnect).
+    /// Reconnects and resubscribes when the connection is lost.
+    ///
+    /// Defaults to the schedule set with [`Builder::reconnect`](crate::Builder::reconnect).
     pub fn reconnect(mut self, schedule: Reconnect) -> Self {
         self.reconnect = Some(schedule);
         self
     }
 
-    /// Disables reconnecting for these events.
+    /// Disables reconnection for this subscription.
     pub fn once(mut self) -> Self {
         self.reconnect = None;
         self
@@ -150,16 +158,16 @@ impl EventsBuilder {
     ///
     /// # Errors
     ///
-    /// Those of [`Builder::connect`](crate::Builder::connect), and
-    /// [`Refused`](crate::ErrorKind::Refused) if the daemon does not accept the subscription.
+    /// Returns the errors of [`Builder::connect`](crate::Builder::connect), or
+    /// [`Refused`](crate::ErrorKind::Refused) if the daemon rejects the subscription.
     ///
     /// # Cancel safety
     ///
-    /// Dropping the future closes what was opened.
+    /// This method is cancel safe. Dropping the future closes the socket.
     ///
     /// # Panics
     ///
-    /// Outside of a tokio runtime with I/O and time enabled.
+    /// Panics if called outside a tokio runtime with I/O and time enabled.
     pub async fn subscribe(mut self) -> Result<Events, Error> {
         if self.subscription.mask.contains(EventMask::HEARTBEAT) {
             let milliseconds = u64::try_from(self.subscription.heartbeat_ms).unwrap_or_default();

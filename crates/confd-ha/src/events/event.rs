@@ -5,45 +5,50 @@ use quorate_codec::confd_ha::{HaEvent, OtherNotification};
 use super::SyncGuard;
 use crate::Error;
 
-/// An item of [`Events`](super::Events).
+/// An event yielded by [`Events`](super::Events).
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Event {
-    /// Something happened to the roles (`HA_INFO`).
+    /// The HA state changed (`HA_INFO`).
     Ha {
-        /// What.
+        /// The change.
         event: HaEvent,
-        /// With [`EventsBuilder::sync`](super::EventsBuilder::sync): the daemon's HA is
-        /// blocked until this is acknowledged or dropped.
+        /// Set with [`EventsBuilder::sync`](super::EventsBuilder::sync). The daemon's HA subsystem
+        /// is blocked until this guard is acknowledged or dropped.
         ack: Option<SyncGuard>,
     },
     /// The daemon is alive.
     Heartbeat,
     /// The daemon and its subsystems are alive.
     HealthCheck,
-    /// No notification arrived for longer than agreed: the daemon hangs, or the network does.
-    /// Repeated for as long as the silence lasts.
+    /// A heartbeat is overdue: the daemon or the network is unresponsive.
+    ///
+    /// Repeats until a notification arrives.
     Missed {
-        /// For how long nothing arrived.
+        /// The time since the last notification.
         silent_for: Duration,
     },
-    /// The connection is lost; it is being re-established. Comes once for each outage, and only
-    /// where the events [connect again](super::EventsBuilder::reconnect).
+    /// The connection was lost, and the stream is reconnecting.
+    ///
+    /// Yielded once per outage, if [reconnection](super::EventsBuilder::reconnect) is enabled.
     Lost {
-        /// Why.
+        /// The cause of the disconnection.
         reason: Error,
     },
-    /// The connection is re-established. Events may have been missed in between: ask for the
-    /// status. Comes once after each [`Lost`](Self::Lost), unless the stream ends before.
-    Restored,
-    /// The daemon is about to stop, and its role with it. The notification comes before the
-    /// connections end: time for a controller to make another node primary.
+    /// The connection was restored.
     ///
-    /// Comes with [`EventsBuilder::system_going_down`](super::EventsBuilder::system_going_down) only.
+    /// Events may have been missed, so query the status. Follows each [`Lost`](Self::Lost), unless
+    /// the stream ends first.
+    Restored,
+    /// The daemon is about to stop and lose its role.
+    ///
+    /// This arrives before the connections close, which gives a controller time to promote another
+    /// node. Requires
+    /// [`EventsBuilder::system_going_down`](super::EventsBuilder::system_going_down).
     SystemGoingDown(OtherNotification),
-    /// The database was compacted. Comes with
-    /// [`EventsBuilder::compaction`](super::EventsBuilder::compaction) only.
+    /// The database was compacted. Requires
+    /// [`EventsBuilder::compaction`](super::EventsBuilder::compaction).
     Compaction(OtherNotification),
-    /// A notification this library has no type for.
+    /// A notification that this crate does not decode.
     Other(OtherNotification),
 }

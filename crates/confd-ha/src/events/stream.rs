@@ -21,14 +21,16 @@ use crate::reconnect::{connect_first, keep_trying};
 use crate::socket::{self, ReadHalf};
 use crate::timer::poll_timer;
 
-/// The events of a daemon, as they arrive.
+/// A [`Stream`] of a daemon's events.
 ///
-/// A [`Stream`] that has to be polled all the time: a daemon closes the connection of a subscriber
-/// that does not read. Nothing runs in the background; dropping it closes the connection.
+/// Poll the stream continuously: it has no background task, and the daemon disconnects a subscriber
+/// that stops reading. Dropping the stream closes the connection.
 ///
-/// A malformed notification is an error, and does not end the stream. An error of the connection
-/// does, unless the stream is to [connect again](EventsBuilder::reconnect): then [`Event::Lost`]
-/// comes once, and [`Event::Restored`] once when it has.
+/// A malformed notification yields an error, and the stream continues. A connection error ends the
+/// stream, unless [reconnection](EventsBuilder::reconnect) is enabled. In that case, each outage
+/// yields one [`Event::Lost`] and one [`Event::Restored`].
+///
+/// # Examples
 ///
 /// ```
 /// use confd_ha::{Client, Event, HaEvent};
@@ -53,7 +55,7 @@ use crate::timer::poll_timer;
 ///
 /// # Cancel safety
 ///
-/// Waiting for the next item can be dropped at any time: no item is lost.
+/// Waiting for the next event is cancel safe: no event is lost.
 #[derive(Debug)]
 #[must_use = "streams do nothing unless polled"]
 pub struct Events {
@@ -88,23 +90,24 @@ impl Events {
         Ok(Self { plan, state: State::Open(Box::new(open)), backoff, timer: None })
     }
 
-    /// Waits for the next item; `None` after the end.
+    /// Receives the next event, or `None` if the stream has ended.
     ///
-    /// The same as the [`Stream`]'s, without importing an extension trait.
+    /// Equivalent to `StreamExt::next`, without the import.
     ///
     /// # Errors
     ///
-    /// See [`Events`]. The kind is [`Protocol`](crate::ErrorKind::Protocol) for a malformed
-    /// notification; before the end it is that, [`Closed`](crate::ErrorKind::Closed), or, where the
-    /// stream was to connect again, any of [`EventsBuilder::subscribe`].
+    /// Yields [`Protocol`](crate::ErrorKind::Protocol) for a malformed notification, after which
+    /// the stream continues. An error that ends the stream is `Protocol`,
+    /// [`Closed`](crate::ErrorKind::Closed) or, with reconnection enabled, any error of
+    /// [`EventsBuilder::subscribe`].
     ///
     /// # Cancel safety
     ///
-    /// No item is lost if the future is dropped.
+    /// This method is cancel safe. No event is lost if the future is dropped.
     ///
     /// # Panics
     ///
-    /// Outside of a tokio runtime with I/O and time enabled.
+    /// Panics if called outside a tokio runtime with I/O and time enabled.
     #[doc(alias = "confd_read_notification")]
     pub async fn next(&mut self) -> Option<Result<Event, Error>> {
         poll_fn(|cx| self.poll_item(cx)).await

@@ -17,33 +17,32 @@ pub use self::view::{HaView, Secondary, Synchronised, WatchState};
 use crate::events::Events;
 use crate::{Client, Error};
 
-/// The current role of a node and the secondaries it is connected to, and a [`Stream`] of their
-/// changes.
+/// Tracks a node's role and its connected secondaries.
 ///
-/// It is kept from one status at the start and the daemon's events. No task runs for it: events are
-/// read by its methods, so keep [`changed`](Self::changed) or the stream polled.
+/// A `Watch` starts from one status query and then applies the daemon's events. It is also a
+/// [`Stream`] of states. It has no background task, so keep polling [`changed`](Self::changed) or
+/// the stream.
 ///
-/// # What it can know
+/// # Examples
 ///
-/// - **The role**, from the status and from the events of its changes. A secondary that has lost its
-///   primary is in the role none. No event reports that a node was ordered to be a secondary, until it is
-///   initialised, or a relay: from such an order of this client on, the state is
-///   [`WatchState::Unknown`] until a status shows it. Such an order of *another* controller is not noticed.
-/// - **Which secondaries are connected** to a primary, from the status and the primary's events. A
-///   primary reports a secondary at the *start* of its initialisation.
-/// - **Which of them are initialised** is reported by *their own* daemons alone, and no status shows it.
-///   [`add_secondary`](Self::add_secondary) listens to such a daemon too; without, and until it reports
-///   anything, a secondary is [`Synchronised::Unknown`]. So a controller that wants to know it listens
-///   to the secondaries from the start.
-/// - **The primary** of a secondary, and **the secondaries of a relay**, from the status alone: see
-///   [`refresh`](Self::refresh).
+/// ```
+/// use confd_ha::{Client, HaState};
 ///
-/// # Where the status comes from
+/// # use quorate_fixtures::confd::FakeConfd;
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// # let fake = FakeConfd::builder().tcp("127.0.0.1:0").start().await?;
+/// # let address = fake.tcp_addr().ok_or("no TCP listener")?.to_string();
+/// let client = Client::builder().tcp(address).token("secret").connect().await?;
+/// let mut watch = client.watch().await?;
 ///
-/// A daemon answers that order on its one HA socket only, and another HA socket would replace the
-/// controller and its token. [`Client::watch`] asks over the controller's own, at the start and
-/// whenever events leave the role open. [`Watch::new`] never asks: it is [`WatchState::Unknown`]
-/// until an event shows the role.
+/// client.be_primary("node1").await?;
+/// watch.wait_for(|state| state.known().is_some_and(|view| view.role == HaState::Primary)).await?;
+/// # Ok(())
+/// # }
+/// ```
+///
+/// Wait until a secondary is ready to take over:
 ///
 /// ```no_run
 /// # async fn example(client: confd_ha::Client) -> Result<(), confd_ha::Error> {
@@ -58,6 +57,27 @@ use crate::{Client, Error};
 /// # Ok(())
 /// # }
 /// ```
+///
+/// # What is tracked
+///
+/// - **The role.** A secondary that loses its primary has the role none. The daemon sends no event
+///   when a node becomes a relay, or a secondary that is not yet initialised. After such a command
+///   from this client, the state is [`WatchState::Unknown`] until a status query shows the role.
+///   The same command from *another* controller goes undetected.
+/// - **The secondaries connected to a primary.** The primary reports a secondary when its
+///   initialisation *starts*.
+/// - **Whether a secondary is initialised.** Only the secondary's own daemon reports this, and only
+///   as an event. Subscribe to it with [`add_secondary`](Self::add_secondary) before it joins;
+///   until that daemon reports, the secondary is [`Synchronised::Unknown`].
+/// - **A secondary's primary, and a relay's secondaries.** Only a status query shows these; see
+///   [`refresh`](Self::refresh).
+///
+/// # Status queries
+///
+/// A status query needs the HA socket, and opening another would evict the controller and replace
+/// its token. [`Client::watch`] therefore uses the controller's own socket, initially and whenever
+/// events leave the role undetermined. [`Watch::new`] never queries, and is [`WatchState::Unknown`]
+/// until an event reveals the role.
 #[derive(Debug)]
 #[must_use = "nothing is watched once this is dropped"]
 pub struct Watch {
@@ -65,24 +85,25 @@ pub struct Watch {
 }
 
 impl Client {
-    /// Watches the role of the daemon, and its secondaries. Returns when the first state is known.
+    /// Creates a [`Watch`] of the daemon's role and secondaries, and waits for the initial state.
     ///
-    /// It subscribes to events with heartbeats of 10 s, and asks for the status over this client's HA
-    /// socket, as an order among the others. With [`Builder::reconnect`](crate::Builder::reconnect) it
-    /// goes on through restarts of the daemon; the state is [`WatchState::Unknown`] meanwhile.
+    /// The watch subscribes to events with a 10 s heartbeat, and queries the status on this
+    /// client's HA socket like any other command. With
+    /// [`Builder::reconnect`](crate::Builder::reconnect) it survives daemon restarts, during which
+    /// the state is [`WatchState::Unknown`].
     ///
     /// # Errors
     ///
-    /// Those of [`subscribe`](crate::events::EventsBuilder::subscribe) and of
+    /// Returns the errors of [`subscribe`](crate::events::EventsBuilder::subscribe) and
     /// [`status`](Self::status).
     ///
     /// # Cancel safety
     ///
-    /// If the future is dropped, nothing is watched.
+    /// This method is cancel safe. Dropping the future ends the subscription.
     ///
     /// # Panics
     ///
-    /// Outside of a tokio runtime with I/O and time enabled.
+    /// Panics if called outside a tokio runtime with I/O and time enabled.
     pub async fn watch(&self) -> Result<Watch, Error> {
         // Subscribed first: what happens after the status was made is reported.
         let events = self.events().heartbeat(Duration::from_secs(10)).subscribe().await?;
@@ -94,23 +115,24 @@ impl Client {
 }
 
 impl Watch {
-    /// Watches a daemon by these events alone; the state is [`WatchState::Unknown`] until one of
-    /// them shows the role.
+    /// Creates a watch that relies on `events` alone.
+    ///
+    /// The state is [`WatchState::Unknown`] until an event reveals the role.
     pub fn new(events: Events) -> Self {
         Self { inner: Watcher::new(RoleSource::new(events), WatchState::Unknown) }
     }
 
-    /// Asks over this client's HA socket for what the events leave unknown.
+    /// Uses `client` to query the status when events leave the state unknown.
     pub fn ask(mut self, client: &Client) -> Self {
         self.inner.source_mut().ask(client);
         self
     }
 
-    /// Listens to the daemon of a secondary too, which alone reports when that is initialised.
+    /// Adds the events of a secondary's daemon, to learn when that secondary is initialised.
     ///
-    /// The events are those of the daemon of the node `id`, as that id is given in orders. Their end is
-    /// not the end of this: the secondary is [`Synchronised::Unknown`] from then on. Let them [connect
-    /// again](crate::Builder::reconnect).
+    /// `id` must be the id that the secondary joins with. If `events` ends, the watch continues and
+    /// the secondary becomes [`Synchronised::Unknown`]. Enable
+    /// [reconnection](crate::Builder::reconnect) on `events` to avoid that.
     pub fn add_secondary(mut self, id: impl Into<NodeId>, events: Events) -> Self {
         self.inner.source_mut().add_secondary(id.into(), events);
         self
@@ -124,30 +146,33 @@ impl Watch {
         self.inner.source().now()
     }
 
-    /// Waits for a state other than the last one returned, or than the first, and returns it.
+    /// Waits for the state to change, and returns the new state.
     ///
-    /// States in between may be skipped, never the last.
+    /// The state is compared with the one last returned, or with the initial state. Intermediate
+    /// states may be skipped, but the latest never is.
     ///
     /// # Errors
     ///
-    /// If the events have ended, with the error that ended them.
+    /// Returns the error that ended the event stream, if it has ended.
     ///
     /// # Cancel safety
     ///
-    /// Nothing is lost if the future is dropped.
+    /// This method is cancel safe. No change is lost if the future is dropped.
     pub async fn changed(&mut self) -> Result<WatchState, Error> {
         self.inner.changed().await.cloned()
     }
 
-    /// Waits for a state for which `wanted` returns true, and returns it. The current state counts.
+    /// Waits for a state that satisfies `wanted`, and returns it.
+    ///
+    /// The current state is checked first.
     ///
     /// # Errors
     ///
-    /// If the events have ended, with the error that ended them.
+    /// Returns the error that ended the event stream, if it has ended.
     ///
     /// # Cancel safety
     ///
-    /// Nothing is lost if the future is dropped.
+    /// This method is cancel safe.
     pub async fn wait_for(
         &mut self,
         wanted: impl FnMut(&WatchState) -> bool,
@@ -155,32 +180,35 @@ impl Watch {
         self.inner.wait_for(wanted).await.cloned()
     }
 
-    /// Asks the daemon for its status, and returns the state with what no event reports: the primary of a
-    /// secondary, and the secondaries of a relay.
+    /// Queries the daemon's status and returns the updated state.
+    ///
+    /// This fills in what events do not report: a secondary's primary, and a relay's secondaries.
     ///
     /// # Errors
     ///
-    /// Those of [`Client::status`], [`InvalidInput`](crate::ErrorKind::InvalidInput) if there is no client to
-    /// [ask](Self::ask), and if the events have ended, the error that ended them.
+    /// Returns the errors of [`Client::status`], [`InvalidInput`](crate::ErrorKind::InvalidInput)
+    /// if no client was set with [`ask`](Self::ask), or the error that ended the event stream.
     ///
     /// # Cancel safety
     ///
-    /// Nothing is lost if the future is dropped.
+    /// This method is cancel safe.
     ///
     /// # Panics
     ///
-    /// Outside of a tokio runtime with I/O and time enabled.
+    /// Panics if called outside a tokio runtime with I/O and time enabled.
     pub async fn refresh(&mut self) -> Result<WatchState, Error> {
         self.inner.source_mut().refresh().await
     }
 
-    /// Sets the interval at which the state is refreshed while [`changed`](Self::changed) or the stream is
-    /// polled: at least 1 ms. Defaults to `None`, no refreshing. Without a client to [ask](Self::ask) it has
-    /// no effect.
+    /// Sets how often the state is refreshed while [`changed`](Self::changed) or the stream is
+    /// polled.
+    ///
+    /// The minimum is 1 ms. Defaults to `None`, which disables periodic refreshes. Has no effect
+    /// unless the watch has a [client](Self::ask).
     ///
     /// # Panics
     ///
-    /// Outside of a tokio runtime with time enabled.
+    /// Panics if called outside a tokio runtime with time enabled.
     pub fn set_refresh_interval(&mut self, interval: impl Into<Option<Duration>>) {
         self.inner.source_mut().set_refresh_interval(interval.into());
     }

@@ -1,30 +1,35 @@
 use quorate_codec::confd_ha::{HaState, Node, NodeId};
 
-/// What a [`Watch`](super::Watch) knows.
+/// The state of a [`Watch`](super::Watch).
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub enum WatchState {
-    /// The role is not known: nothing has shown it yet, the connection is down, the daemon is
-    /// silent, or an event left it open. Any earlier view is stale.
+    /// The role is unknown, and any earlier view is stale.
+    ///
+    /// The role has not been reported yet, the connection is down, the daemon is unresponsive, or
+    /// an event left the role undetermined.
     Unknown,
-    /// The role is this, as far as the daemon has reported.
+    /// The state last reported by the daemon.
     Known(HaView),
 }
 
-/// The role of a node, and the nodes it is connected to.
+/// A node's role and the nodes that it is connected to.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 #[non_exhaustive]
 pub struct HaView {
-    /// The role.
+    /// The node's role.
     pub role: HaState,
-    /// Of a secondary or a relay: its primary, where a status named it and the node was not
-    /// initialised since. Events do not name it.
+    /// The primary of a secondary or relay.
+    ///
+    /// Events do not name the primary, so this is set only by a status query, and cleared when the
+    /// node is initialised again.
     pub primary: Option<Node>,
-    /// Of a secondary: whether it has its primary's database.
+    /// Whether the node, if it is a secondary, has its primary's database.
     pub synchronised: Synchronised,
-    /// Of a primary: the secondaries that are connected, by the order in which they came. Of a relay:
-    /// those of the last status, since relays send no events of them.
+    /// The connected secondaries, in the order in which they joined.
+    ///
+    /// A relay sends no events for its secondaries, so its list is from the last status query.
     pub secondaries: Vec<Secondary>,
 }
 
@@ -33,9 +38,9 @@ pub struct HaView {
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 #[non_exhaustive]
 pub struct Secondary {
-    /// Which one, and where it is.
+    /// The secondary's id and address.
     pub node: Node,
-    /// Whether it has the primary's database. Only its own daemon reports that: see
+    /// Whether the secondary has the primary's database. Requires
     /// [`Watch::add_secondary`](super::Watch::add_secondary).
     pub synchronised: Synchronised,
 }
@@ -46,17 +51,17 @@ pub struct Secondary {
 #[cfg_attr(feature = "serde", serde(rename_all = "lowercase"))]
 #[non_exhaustive]
 pub enum Synchronised {
-    /// Not known.
+    /// The secondary's state is not known.
     #[default]
     Unknown,
-    /// Not yet, or not any more.
+    /// The secondary is not yet initialised, or is no longer in sync.
     No,
-    /// It has been initialised, by a copy or without need of one.
+    /// The secondary is initialised: it copied the database, or already had it.
     Yes,
 }
 
 impl WatchState {
-    /// Returns the view, if one is known.
+    /// Returns the view, or `None` if the state is unknown.
     pub fn known(&self) -> Option<&HaView> {
         match self {
             Self::Unknown => None,
@@ -70,14 +75,15 @@ impl HaView {
         Self { role, primary: None, synchronised: Synchronised::Unknown, secondaries: Vec::new() }
     }
 
-    /// Returns the secondaries that are connected and known to have the primary's database: those
-    /// that may become primary without a loss.
+    /// Returns the connected secondaries that are known to have the primary's database.
+    ///
+    /// These can be promoted without losing data.
     pub fn ready(&self) -> impl Iterator<Item = &Node> {
         let ready = |secondary: &&Secondary| secondary.synchronised == Synchronised::Yes;
         self.secondaries.iter().filter(ready).map(|secondary| &secondary.node)
     }
 
-    /// Returns the connected secondary of this id.
+    /// Returns the connected secondary with the given id.
     pub fn secondary(&self, id: &NodeId) -> Option<&Secondary> {
         self.secondaries.iter().find(|secondary| secondary.node.id == *id)
     }
