@@ -160,7 +160,7 @@ impl Client {
         let node = node.into();
         if node == LOCAL {
             return Err(Error::invalid_input(
-                "there is no node 0; use `local_addresses` for the local node",
+                "node id 0 is invalid; use `local_addresses` for the local node",
             ));
         }
         self.addresses_of(node).await

@@ -47,7 +47,7 @@ impl std::fmt::Display for WrongType {
             ValueType::Unknown(code) => write!(f, "a value of the unknown type {code}")?,
             known => f.write_str(known.name().unwrap_or_default())?,
         }
-        write!(f, " is not, or does not fit, {}", self.wanted)
+        write!(f, " cannot be converted to {}", self.wanted)
     }
 }
 
@@ -127,7 +127,7 @@ mod tests {
         assert_eq!(u64::from_value(Value::U8(7)), Ok(7));
         assert_eq!(u8::from_value(Value::I64(255)), Ok(255));
         let wrong = u8::from_value(Value::U32(256)).unwrap_err();
-        assert_eq!(wrong.to_string(), "CMAP_VALUETYPE_UINT32 is not, or does not fit, u8");
+        assert_eq!(wrong.to_string(), "CMAP_VALUETYPE_UINT32 cannot be converted to u8");
         assert!(u32::from_value("12".into()).is_err());
     }
 

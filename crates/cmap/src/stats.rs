@@ -205,7 +205,7 @@ impl Stats {
             // While anything is tracked or listed; that began with choosing the map.
             Err(error) if error.status() == Some(CsError::Busy) => {}
             Err(error) if error.status() == Some(CsError::NotExist) => {
-                return Err(Error::not_supported("SET_CURRENT_MAP", "it came with 3.0"));
+                return Err(Error::not_supported("SET_CURRENT_MAP", "it requires corosync 3.0"));
             }
             chosen => chosen?,
         }

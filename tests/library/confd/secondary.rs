@@ -66,7 +66,7 @@ async fn its_deadline_leaves_the_socket_open() {
     let client = daemon.client().await;
     let hasty = client.with_timeout(SECOND);
     let error = hasty.be_secondary_joined("node1", node0()).await.unwrap_err();
-    assert!(error.is_timeout() && error.to_string().contains("goes on"), "{error}");
+    assert!(error.is_timeout() && error.to_string().contains("may still be running"), "{error}");
     client.status().await.unwrap();
     daemon.wait_for_status(|status| status.state == HaState::Secondary).await;
 }

@@ -181,7 +181,7 @@ impl fmt::Display for Cause {
             Self::Token { path: None, problem } => write!(f, "the token {problem}"),
             Self::Token { path: Some(path), problem } => write!(f, "the token file {} {problem}", path.display()),
             Self::AccessFile { path, problem } => write!(f, "the access file {} {problem}", path.display()),
-            Self::TooLong { what, len } => write!(f, "{what} takes {len} bytes, more than a frame may hold"),
+            Self::TooLong { what, len } => write!(f, "{what} exceeds the frame size limit: {len} bytes"),
             Self::Connect { endpoint, error } => {
                 match endpoint.places() {
                     [_] => write!(f, "cannot connect to {endpoint}: ")?,
@@ -217,7 +217,7 @@ impl fmt::Display for Cause {
             Self::Disconnected(endpoint) => write!(f, "this command was not sent: no connection to {endpoint} by the deadline"),
             Self::OrderTimeout(what) => write!(f, "no answer to {what} within its timeout"),
             Self::SyncTimeout => f.write_str("the node did not become secondary within the timeout"),
-            Self::Lost(None) => f.write_str("the daemon closed the connection and is gone"),
+            Self::Lost(None) => f.write_str("the daemon closed the connection and is no longer reachable"),
             Self::Lost(Some(error)) => write!(f, "the connection to the daemon was lost: {error}"),
             Self::SessionEnded(closed) => closed.fmt(f),
             Self::ResultLost(error) => write!(f, "the event socket was lost before the result arrived ({})", error.cause),

@@ -114,7 +114,7 @@ pub(super) fn for_cause(cause: &Cause) -> Option<Hint> {
             Hint::new("check the status, or reconnect if the daemon is unresponsive")
         }
         Cause::SyncTimeout => {
-            Hint::new("a synchronisation in progress goes on, so check the status")
+            Hint::new("the synchronisation may still be running, so check the status")
         }
         Cause::Evicted { answered: true } => {
             Hint::new("a daemon has one HA socket, so decide which controller owns it")
@@ -196,22 +196,22 @@ fn for_refusal(code: ErrorCode) -> Option<Hint> {
              see its log, then try again"
         }
         ErrorCode::HaNoTick => {
-            "nothing was heard of the other node for three ticks; check it and the network \
-             between the nodes; if it is gone, make another node primary"
+            "the other node was silent for three ticks; check it and the network between the \
+             nodes; if it has failed, make another node primary"
         }
-        ErrorCode::HaAbort => "a change of role came first; ask for the status, then try again",
+        ErrorCode::HaAbort => "a role change aborted the request; check the status, then retry",
         ErrorCode::HaBadFxs => "load the same data models on both nodes",
         ErrorCode::HaBadToken => "connect to both nodes' daemons with the same token",
         ErrorCode::HaBadName => "the node at that address has another id",
-        ErrorCode::HaBind => "the daemon cannot listen on its HA port; find out which process does",
+        ErrorCode::HaBind => "the daemon cannot bind its HA port; check which process uses it",
         ErrorCode::HaBadVsn => "run compatible versions on both nodes",
         ErrorCode::HaBadConfig => {
             "give both nodes the same notification streams, and the same \
              /confdConfig/cdb/operational/persistent"
         }
-        ErrorCode::HaWithUpgrade => "finish the upgrade first, also one in service",
+        ErrorCode::HaWithUpgrade => "finish the upgrade first, even an in-service one",
         ErrorCode::NotImplemented => {
-            "this daemon does not know the command (be-relay is gone in newer ones)"
+            "this daemon does not support the command (newer releases removed be-relay)"
         }
         _ => return None,
     }))

@@ -84,7 +84,9 @@ impl RoleSource {
         let inner = self.inner();
         let Some(client) = inner.controller.as_ref().map(|controller| controller.client.clone())
         else {
-            return Err(Error::invalid("there is no client to ask: see Watch::ask".into()));
+            return Err(Error::invalid(
+                "this watch has no client to query; set one with Watch::ask".into(),
+            ));
         };
         loop {
             let before = inner.current_version().await?;
