@@ -1,9 +1,9 @@
 use std::fmt;
 
-/// Bytes that are not the message they claim to be.
+/// The error returned when a message is malformed.
 ///
-/// It names the message that was being read, the field that is wrong, the offset at which that field
-/// starts (counted from the first byte of the message), and what is wrong with it.
+/// It names the message, the invalid field, the field's offset from the start of the message, and
+/// the problem.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct DecodeError {
     message: &'static str,
@@ -23,22 +23,22 @@ impl DecodeError {
         Self { message, field, offset, problem }
     }
 
-    /// Returns the message that was being read.
+    /// Returns the name of the message.
     pub fn message(&self) -> &'static str {
         self.message
     }
 
-    /// Returns the field that is wrong.
+    /// Returns the name of the invalid field.
     pub fn field(&self) -> &'static str {
         self.field
     }
 
-    /// Returns where that field starts, in bytes from the start of the message.
+    /// Returns the field's offset from the start of the message, in bytes.
     pub fn offset(&self) -> usize {
         self.offset
     }
 
-    /// Returns what is wrong with it.
+    /// Returns the problem with the field.
     pub fn problem(&self) -> &Problem {
         &self.problem
     }
@@ -53,32 +53,32 @@ impl fmt::Display for DecodeError {
 
 impl std::error::Error for DecodeError {}
 
-/// What is wrong with a field.
+/// The problem with a malformed field.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum Problem {
     /// The message ends inside the field.
     Truncated {
-        /// Bytes the field needs.
+        /// The number of bytes that the field needs.
         needed: usize,
-        /// Bytes that were left.
+        /// The number of bytes that remain.
         left: usize,
     },
     /// Bytes follow the last field.
     Trailing {
-        /// How many.
+        /// The number of trailing bytes.
         bytes: usize,
     },
-    /// A number is not one the protocol allows here.
+    /// A number is out of range.
     Number {
-        /// What was found.
+        /// The value found.
         found: i128,
-        /// What the protocol allows.
+        /// A description of the valid values.
         expected: &'static str,
     },
-    /// The bytes have a form the protocol does not allow here.
+    /// The field has an invalid format.
     Form {
-        /// What the protocol allows.
+        /// A description of the valid format.
         expected: &'static str,
     },
 }

@@ -1,4 +1,4 @@
-//! Every bound the decoders enforce, with where it comes from and why it is what it is.
+//! The limits that the decoders enforce, with their sources and reasons.
 
 /// Largest ring this library maps, in bytes.
 ///

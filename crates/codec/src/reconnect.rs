@@ -5,10 +5,9 @@ use std::time::Duration;
 /// the time.
 const SHORTEST: Duration = Duration::from_millis(10);
 
-/// How to connect again after the daemon went away: with growing pauses, each a little random, so
-/// that clients do not all come back at once.
+/// A reconnection policy: exponential backoff with jitter.
 ///
-/// This is only a schedule. The client does the reconnecting; it never resends a request.
+/// This type is only the schedule. The client reconnects, and never resends a request.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[must_use = "a schedule does nothing until it is given to a client's options"]
 pub struct Reconnect {
@@ -19,50 +18,51 @@ pub struct Reconnect {
 }
 
 impl Reconnect {
-    /// Pauses from 50 ms, doubling, up to 5 s, without a limit on attempts.
+    /// Creates a policy that backs off from 50 ms to 5 s, with unlimited attempts.
     pub const fn new() -> Self {
         let (first, longest) = (Duration::from_millis(50), Duration::from_secs(5));
         Self { first, longest, attempts: None, first_too: false }
     }
 
-    /// The pause before the first attempt; 0 for none. Each one after that is twice as long, and at
-    /// least 10 ms.
+    /// Sets the delay before the first attempt, which may be zero. Each later delay doubles, and is
+    /// at least 10 ms.
     pub const fn first_pause(mut self, pause: Duration) -> Self {
         self.first = pause;
         self
     }
 
-    /// The longest pause: 10 ms and up.
+    /// Sets the maximum delay, which is at least 10 ms.
     pub const fn longest_pause(mut self, pause: Duration) -> Self {
         self.longest = pause;
         self
     }
 
-    /// How many attempts to make before giving up.
+    /// Sets the number of attempts before giving up.
     pub const fn attempts(mut self, attempts: u32) -> Self {
         self.attempts = Some(attempts);
         self
     }
 
-    /// Covers the first connection too: a daemon that is not there yet is waited for.
+    /// Applies the policy to the initial connection too, so that the client waits for the daemon to
+    /// start.
     pub const fn including_first(mut self) -> Self {
         self.first_too = true;
         self
     }
 
-    /// Returns whether it covers the first connection too.
+    /// Returns `true` if the policy applies to the initial connection.
     pub const fn covers_first(self) -> bool {
         self.first_too
     }
 
-    /// Starts to keep the time for one client, over all the connections it loses.
+    /// Creates the backoff state for one client, to be kept across its connections.
     pub fn backoff(self) -> Backoff {
         let schedule = Self { longest: self.longest.max(SHORTEST), ..self };
         Backoff { schedule, next: schedule.first.min(schedule.longest), made: 0 }
     }
 }
 
-/// Where a client is in its schedule.
+/// A client's position in its [`Reconnect`] schedule.
 #[derive(Clone, Debug)]
 pub struct Backoff {
     schedule: Reconnect,
@@ -72,8 +72,8 @@ pub struct Backoff {
 }
 
 impl Backoff {
-    /// Returns the pause before the next attempt: half of it certain, half random. `None` if there
-    /// were enough attempts.
+    /// Returns the delay before the next attempt, or `None` if no attempts remain. Half of the
+    /// delay is random.
     pub fn pause(&mut self) -> Option<Duration> {
         if self.schedule.attempts.is_some_and(|attempts| self.made >= attempts) {
             return None;
@@ -84,10 +84,10 @@ impl Backoff {
         Some(pause / 2 + (pause / 2).mul_f64(random_share()))
     }
 
-    /// A connection was lost that had lasted for `lasted`.
+    /// Records the loss of a connection that was open for `lasted`.
     ///
-    /// Attempts are counted anew. The pauses go on growing unless it lasted at least for the longest
-    /// of them: a daemon that accepts every client and then closes is not to be stormed.
+    /// This resets the attempt count. The delay is reset only if the connection lasted at least the
+    /// maximum delay, so that a daemon that accepts and immediately closes is not flooded.
     pub fn lost_after(&mut self, lasted: Duration) {
         self.made = 0;
         if lasted >= self.schedule.longest {

@@ -9,17 +9,17 @@ use crate::{DecodeError, Fields};
 /// Where the header has its error, which is not always [`Ok`](crate::qb::CsError::Ok).
 const ERROR: std::ops::Range<usize> = 16..20;
 
-/// Any message of the event channel.
+/// A message on the event channel.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Event {
-    /// Whether the daemon may end.
+    /// Asks whether the daemon may shut down.
     TestShutdown(TestShutdown),
-    /// An event this library does not know.
+    /// An unrecognized event.
     Unknown(UnknownEvent),
 }
 
 impl Event {
-    /// Returns which event it is.
+    /// Returns the event's id.
     pub fn id(&self) -> EventId {
         match self {
             Self::TestShutdown(_) => EventId::TestShutdown,
@@ -41,11 +41,11 @@ impl Event {
         }
     }
 
-    /// Reads a message.
+    /// Decodes an event.
     ///
     /// # Errors
     ///
-    /// If it is not exactly one event. An unknown id is no error.
+    /// Fails unless the input is exactly one event. An unknown id is not an error.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut fields = Fields::new("event", bytes);
         let header = ResponseHeader::decode(&mut fields)?;

@@ -14,7 +14,7 @@ use crate::{DecodeError, Fields, Problem};
 /// GET_NODE_ADDRS, request id 5: `nodeid` u32 at offset 16; 0 for the daemon's own node.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct GetNodeAddrs {
-    /// Which node.
+    /// The node id.
     pub node: NodeId,
 }
 
@@ -42,7 +42,7 @@ word!(GetNodeAddrs, RequestId::GetNodeAddrs, "GET_NODE_ADDRS request", "nodeid",
 pub struct NodeAddrs {
     /// The family of the first link: 2 for IPv4, 10 for IPv6.
     pub family: u32,
-    /// The addresses; of IPv4, the first 4 bytes.
+    /// The raw addresses. An IPv4 address occupies the first 4 bytes.
     pub raw: Arc<[[u8; 16]]>,
 }
 
@@ -51,7 +51,7 @@ const IPV4: u32 = 2;
 const IPV6: u32 = 10;
 
 impl NodeAddrs {
-    /// Addresses, as a daemon sends them.
+    /// Creates a reply with the given addresses.
     pub fn new(family: u32, raw: impl Into<Arc<[[u8; 16]]>>) -> Self {
         Self { family, raw: raw.into() }
     }

@@ -1,4 +1,4 @@
-//! KILLNODE: ends the corosync of a node.
+//! KILLNODE: stops corosync on a node.
 
 use bytes::{Buf, BufMut};
 
@@ -26,31 +26,31 @@ pub struct KillNode {
     announced: u16,
 }
 
-/// Text that cannot be a reason.
+/// The error returned for a reason that is too long or contains a NUL.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
-#[error("a reason has at most 255 bytes, and no NUL")]
+#[error("the reason must have at most 255 bytes, and no NUL")]
 pub struct InvalidReason;
 
 const ROOM: usize = 256;
 
 impl KillNode {
-    /// Returns the request.
+    /// Creates the request.
     ///
     /// # Errors
     ///
-    /// If the reason has more than 255 bytes, or a NUL.
+    /// Fails if the reason is longer than 255 bytes or contains a NUL.
     pub fn new(node: NodeId, reason: &str) -> Result<Self, InvalidReason> {
         let fits = reason.len() < ROOM && !reason.contains('\0');
         let announced = u16::try_from(reason.len() + 1).unwrap_or_default();
         fits.then(|| Self { node, reason: reason.into(), announced }).ok_or(InvalidReason)
     }
 
-    /// Returns which node.
+    /// Returns the node to stop.
     pub fn node(&self) -> NodeId {
         self.node
     }
 
-    /// Why; it is logged there.
+    /// Returns the reason, which that node logs.
     pub fn reason(&self) -> &Text {
         &self.reason
     }
@@ -83,7 +83,7 @@ impl Message for KillNode {
 }
 
 plain! {
-    /// KILLNODE, response id 8: nothing but a header.
+    /// KILLNODE, response id 8: header only.
     NodeKilled, ResponseId::KillNode, "KILLNODE response"
 }
 

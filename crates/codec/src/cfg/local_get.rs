@@ -5,7 +5,7 @@ use crate::corosync::NodeId;
 use crate::qb::message::{plain, word};
 
 plain! {
-    /// LOCAL_GET, request id 6: nothing but a header.
+    /// LOCAL_GET, request id 6: header only.
     LocalGet, RequestId::LocalGet, "LOCAL_GET request"
 }
 

@@ -1,7 +1,7 @@
 use crate::wire_enum::wire_enum;
 
 wire_enum! {
-    /// Which request (`MESSAGE_REQ_CFG_*`).
+    /// The id of a request (`MESSAGE_REQ_CFG_*`).
     pub enum RequestId(i32) {
         /// See [`ring_status_get`](super::ring_status_get).
         RingStatusGet = 0 => "RINGSTATUSGET",
@@ -31,7 +31,7 @@ wire_enum! {
 }
 
 wire_enum! {
-    /// Which response (`MESSAGE_RES_CFG_*`, on the response channel).
+    /// The id of a response (`MESSAGE_RES_CFG_*`, on the response channel).
     pub enum ResponseId(i32) {
         /// See [`ring_status_get`](super::ring_status_get).
         RingStatusGet = 0 => "RINGSTATUSGET",
@@ -61,7 +61,7 @@ wire_enum! {
 }
 
 wire_enum! {
-    /// Which event (`MESSAGE_RES_CFG_*`, on the event channel).
+    /// The id of an event (`MESSAGE_RES_CFG_*`, on the event channel).
     pub enum EventId(i32) {
         /// See [`test_shutdown`](super::test_shutdown).
         TestShutdown = 10 => "TESTSHUTDOWN",

@@ -1,9 +1,10 @@
-//! corosync's cfg service: its messages.
+//! Messages of corosync's cfg service.
 //!
-//! The service is reached over libqb IPC under the name [`SERVICE_NAME`]. It reports links, and of a
-//! shutdown in time to step down; and it ends nodes.
+//! The service listens on libqb IPC as [`SERVICE_NAME`]. It reports link status, announces
+//! shutdowns in time to step down, and stops nodes.
 //!
-//! [`try_shutdown`] and [`reload_config`] are answered late: replies to later requests overtake theirs.
+//! [`try_shutdown`] and [`reload_config`] are answered asynchronously, so replies to later requests
+//! can overtake theirs.
 
 mod event;
 mod message;

@@ -1,4 +1,4 @@
-//! NODESTATUSGET: a node as the transport sees it, and the links to it.
+//! NODESTATUSGET: the status of a node and its links.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use crate::corosync::NodeId;
 use crate::qb::Message;
 use crate::{DecodeError, Fields, Problem};
 
-/// NODESTATUSGET, request id 9. corosync 3.0 does not know it.
+/// NODESTATUSGET, request id 9. corosync 3.0 does not support it.
 ///
 /// | offset | field |
 /// |---|---|
@@ -20,7 +20,7 @@ use crate::{DecodeError, Fields, Problem};
 /// | 28 | padding |
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct NodeStatusGet {
-    /// Which node.
+    /// The node id.
     pub node: NodeId,
     /// The layout of the response: [`VERSION`](Self::VERSION). Any other is answered with
     /// [`NotSupported`](crate::qb::CsError::NotSupported).
@@ -30,10 +30,10 @@ pub struct NodeStatusGet {
 const VERSION: u32 = NodeStatusGet::VERSION;
 
 impl NodeStatusGet {
-    /// The only layout there is.
+    /// The only defined response layout.
     pub const VERSION: u32 = 1;
 
-    /// Returns the request, for the only layout there is.
+    /// Creates a request for the current response layout.
     pub fn new(node: NodeId) -> Self {
         Self { node, version: Self::VERSION }
     }
@@ -74,7 +74,7 @@ fn version(fields: &mut Fields<'_>) -> Result<(), DecodeError> {
     Ok(())
 }
 
-/// A node as the transport sees it, and the links to it.
+/// The status of a node and its links, as reported by the transport.
 ///
 /// # Wire format
 ///
@@ -100,17 +100,17 @@ pub struct NodeStatus {
     pub node: NodeId,
     /// Whether any link to it is connected.
     pub reachable: bool,
-    /// As knet reports it: false for a node with a link of its own.
+    /// knet's `remote` flag. `false` for a directly linked node.
     pub remote: bool,
-    /// As knet reports it: false for a node with a link of its own.
+    /// knet's `external` flag. `false` for a directly linked node.
     pub external: bool,
-    /// The lowest version of knet's protocol that it speaks.
+    /// The lowest knet protocol version that the node supports.
     pub onwire_min: u8,
-    /// The highest.
+    /// The highest knet protocol version that the node supports.
     pub onwire_max: u8,
-    /// The one in use.
+    /// The knet protocol version in use.
     pub onwire_ver: u8,
-    /// The links by number: 8, of which some are not configured.
+    /// The 8 links, indexed by link number, including unconfigured ones.
     pub links: Arc<[LinkStatus]>,
 }
 
@@ -130,11 +130,11 @@ pub struct NodeStatus {
 #[doc(alias = "corosync_knet_link_status_v1")]
 #[doc(alias = "CFG_MAX_HOST_LEN")]
 pub struct LinkStatus {
-    /// Whether it is configured.
+    /// Whether the link is configured.
     pub enabled: bool,
-    /// Whether it works.
+    /// Whether the link is up.
     pub connected: bool,
-    /// Whether it has worked, if the other address is not fixed.
+    /// Whether a link with a dynamic peer address has connected.
     pub dynconnected: bool,
     /// The largest payload of a packet, in bytes.
     pub mtu: u32,
@@ -158,7 +158,7 @@ impl LinkStatus {
 }
 
 impl NodeStatus {
-    /// Returns a node that is not reachable, with 8 links that are not configured.
+    /// Creates the status of an unreachable node with 8 unconfigured links.
     pub fn new(node: NodeId) -> Self {
         Self {
             node,

@@ -4,11 +4,11 @@ use super::{RequestId, ResponseId};
 use crate::qb::message::plain;
 
 plain! {
-    /// RELOAD_CONFIG, request id 7: nothing but a header. Answered when it has gone round the cluster.
+    /// RELOAD_CONFIG, request id 7: header only. Answered once it has propagated to all nodes.
     ReloadConfig, RequestId::ReloadConfig, "RELOAD_CONFIG request"
 }
 
 plain! {
-    /// RELOAD_CONFIG, response id 14: nothing but a header.
+    /// RELOAD_CONFIG, response id 14: header only.
     ConfigReloaded, ResponseId::ReloadConfig, "RELOAD_CONFIG response"
 }

@@ -4,11 +4,11 @@ use super::{RequestId, ResponseId};
 use crate::qb::message::plain;
 
 plain! {
-    /// REOPEN_LOG_FILES, request id 8: nothing but a header.
+    /// REOPEN_LOG_FILES, request id 8: header only.
     ReopenLogFiles, RequestId::ReopenLogFiles, "REOPEN_LOG_FILES request"
 }
 
 plain! {
-    /// REOPEN_LOG_FILES, response id 15: nothing but a header.
+    /// REOPEN_LOG_FILES, response id 15: header only.
     LogFilesReopened, ResponseId::ReopenLogFiles, "REOPEN_LOG_FILES response"
 }

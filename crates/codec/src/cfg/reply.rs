@@ -17,38 +17,38 @@ use crate::qb::header::put_error;
 use crate::qb::tables::replies;
 
 replies! {
-    /// What a successful response carries.
+    /// The body of a successful response.
     #[derive(Clone, Debug, Eq, PartialEq)]
     pub enum Reply {
         /// The interfaces of the local node.
         RingStatusGet(RingStatus),
-        /// The ring is used again, which no corosync 3 does.
+        /// The ring was re-enabled. corosync 3 never sends this.
         RingReenable(RingReenabled),
-        /// Questions will come.
+        /// The client is subscribed to shutdown requests.
         TrackStart(TrackStarted),
-        /// No more questions will come.
+        /// The client is unsubscribed.
         TrackStop(TrackStopped),
         /// The request has reached the node.
         KillNode(NodeKilled),
-        /// The daemon ends.
+        /// The daemon is shutting down.
         TryShutdown(ShutdownTried),
         /// The addresses of a node.
         GetNodeAddrs(NodeAddrs),
         /// The id of the daemon's own node.
         LocalGet(Local),
-        /// The answer was taken.
+        /// The reply was accepted.
         ReplyToShutdown(ShutdownReplied),
-        /// The configuration was read again.
+        /// The configuration was reloaded.
         ReloadConfig(ConfigReloaded),
-        /// The log files were opened again.
+        /// The log files were reopened.
         ReopenLogFiles(LogFilesReopened),
-        /// A node as the transport sees it.
+        /// The status of a node and its links.
         NodeStatusGet(NodeStatus),
     }
 }
 
 impl Reply {
-    /// Appends an error response to `out`, with the length that corosync's has.
+    /// Appends an error response to `out`, with the same length as corosync's.
     pub fn encode_error(id: ResponseId, error: CsError, out: &mut BytesMut) {
         let body = match id {
             ResponseId::GetNodeAddrs | ResponseId::NodeStatusGet => 8,

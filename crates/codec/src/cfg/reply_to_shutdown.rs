@@ -8,7 +8,7 @@ use crate::qb::message::{plain, word};
 /// Answered with [`Access`](crate::qb::CsError::Access) when no shutdown is pending.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct ReplyToShutdown {
-    /// Whether the daemon may end.
+    /// Whether to allow the shutdown.
     pub allow: bool,
 }
 
@@ -16,6 +16,6 @@ word!(ReplyToShutdown, RequestId::ReplyToShutdown, "REPLYTOSHUTDOWN request", "r
     self => self.allow.into(), |code| Self { allow: code != 0 });
 
 plain! {
-    /// REPLYTOSHUTDOWN, response id 13: nothing but a header.
+    /// REPLYTOSHUTDOWN, response id 13: header only.
     ShutdownReplied, ResponseId::ReplyToShutdown, "REPLYTOSHUTDOWN response"
 }

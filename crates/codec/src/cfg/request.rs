@@ -12,38 +12,38 @@ use super::try_shutdown::TryShutdown;
 use crate::qb::tables::requests;
 
 requests! {
-    /// Any request.
+    /// A request from a client.
     #[derive(Clone, Debug, Eq, PartialEq)]
     pub enum Request {
-        /// The interfaces of the local node.
+        /// Queries the local node's interfaces.
         RingStatusGet => RingStatusGet,
-        /// Uses a ring again that was marked as faulty.
+        /// Re-enables a ring that was marked faulty.
         RingReenable => RingReenable,
-        /// Ends the corosync of a node.
+        /// Stops corosync on a node.
         KillNode => KillNode,
-        /// Ends the local corosync.
+        /// Shuts down the local corosync.
         TryShutdown => TryShutdown,
-        /// Whether the daemon may end.
+        /// Allows or refuses a shutdown.
         ReplyToShutdown => ReplyToShutdown,
-        /// The addresses of a node.
+        /// Queries a node's addresses.
         GetNodeAddrs => GetNodeAddrs,
-        /// The id of the daemon's own node.
+        /// Queries the local node's id.
         LocalGet => LocalGet,
-        /// All nodes read their configuration again.
+        /// Reloads the configuration on all nodes.
         ReloadConfig => ReloadConfig,
-        /// The local daemon opens its log files again.
+        /// Reopens the local daemon's log files.
         ReopenLogFiles => ReopenLogFiles,
-        /// A node as the transport sees it.
+        /// Queries the status of a node and its links.
         NodeStatusGet => NodeStatusGet,
-        /// Asks to be asked before the daemon ends.
+        /// Subscribes to shutdown requests.
         TrackStart => TrackStart,
-        /// Asks not to be asked any more.
+        /// Unsubscribes from shutdown requests.
         TrackStop => TrackStop,
     }
 }
 
 impl Request {
-    /// Returns the length of the longest reply to it, in bytes.
+    /// Returns the length of the longest reply to this request, in bytes.
     pub fn max_reply_len(&self) -> u32 {
         match self {
             Self::RingStatusGet(_) => 10_272,

@@ -10,7 +10,7 @@ use crate::qb::message::plain;
 use crate::{DecodeError, Fields, Problem};
 
 plain! {
-    /// RINGSTATUSGET, request id 0: nothing but a header.
+    /// RINGSTATUSGET, request id 0: header only.
     RingStatusGet, RequestId::RingStatusGet, "RINGSTATUSGET request"
 }
 
@@ -36,14 +36,15 @@ pub struct RingStatus {
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 #[non_exhaustive]
 pub struct Interface {
-    /// Its number and address: `0 10.0.0.1`.
+    /// The interface's number and address, such as `0 10.0.0.1`.
     pub name: Text,
-    /// Its state, as the transport reports it. knet: a letter for each node, `n` for the local one.
+    /// The status text from the transport. With knet, it has one character per node, and `n` marks
+    /// the local one.
     pub status: Text,
 }
 
 impl Interface {
-    /// Returns an interface with this name and state.
+    /// Creates an interface with the given name and status.
     pub fn new(name: impl Into<Text>, status: impl Into<Text>) -> Self {
         Self { name: name.into(), status: status.into() }
     }

@@ -9,7 +9,7 @@ use crate::DecodeError;
 use crate::qb::service::{Answer, Answered, Class, Epoch, Open, Service};
 use crate::qb::{CsError, read_reply};
 
-/// corosync's cfg service. Its only subscription is to be asked before the daemon ends.
+/// corosync's cfg service. Its only subscription is to shutdown requests.
 #[derive(Debug)]
 pub enum Cfg {}
 

@@ -1,4 +1,4 @@
-//! TESTSHUTDOWN: whether the daemon may end.
+//! TESTSHUTDOWN: asks whether the daemon may shut down.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,38 +9,38 @@ use crate::qb::CsError;
 use crate::qb::message::word;
 use crate::qb::service::{Epoch, View};
 
-/// Whether the daemon may end: to be answered by [REPLYTOSHUTDOWN](super::reply_to_shutdown).
+/// A shutdown request, to be answered with [REPLYTOSHUTDOWN](super::reply_to_shutdown).
 ///
 /// TESTSHUTDOWN, event id 10: `flags` u32 at offset 24.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct TestShutdown {
-    /// How it was asked to.
+    /// The kind of shutdown.
     pub kind: ShutdownKind,
-    /// [`Ok`](CsError::Ok) for a question. [`Timeout`](CsError::Timeout) when the time to answer is
-    /// over: then nothing is asked. Only a connection that has itself requested a shutdown before
-    /// gets it.
+    /// [`Ok`](CsError::Ok) for a request. [`Timeout`](CsError::Timeout) reports that the time to
+    /// reply has expired, and needs no reply; only a connection that has itself requested a
+    /// shutdown receives it.
     pub status: CsError,
-    /// When and where the client took it from the daemon; `None` for one that came over no
-    /// connection.
+    /// Details of the request's receipt, or `None` if it was not received from a connection.
     pub received: Option<Received>,
 }
 
-/// When and where a client took a question from the daemon, and whether it is still to be answered.
+/// Records when and on which connection a shutdown request was received, and whether it is still
+/// unanswered.
 ///
-/// The daemon counts answers, and does not look at who sends them, or to which question: one too many
-/// counts for another listener, and a late one for the next shutdown. So a question is answered once,
-/// and not after the next one has come. Clones share that.
+/// The daemon counts replies without checking their sender or request, so an extra reply counts for
+/// another listener, and a late one for the next shutdown. A request is therefore answered at most
+/// once, and never after a newer one has arrived. Clones share this state.
 #[derive(Clone, Debug)]
 pub struct Received {
-    /// On which connection.
+    /// The connection that received the request.
     pub epoch: Epoch,
-    /// When.
+    /// The time of receipt.
     pub at: Instant,
     is_over: Arc<AtomicBool>,
 }
 
-/// The question that came last.
+/// The most recent shutdown request.
 #[derive(Clone, Debug, Default)]
 pub struct PendingQuestion(Option<Received>);
 
@@ -49,8 +49,8 @@ impl Received {
         Self { epoch, at, is_over: Arc::default() }
     }
 
-    /// Returns whether the question is to be answered: `true` to the first caller, unless another
-    /// question has come since.
+    /// Claims the right to reply. Returns `true` only to the first caller, and only if no newer
+    /// request has arrived.
     pub fn take(&self) -> bool {
         !self.is_over.swap(true, Ordering::Relaxed)
     }
@@ -83,7 +83,7 @@ impl View<Cfg> for PendingQuestion {
 }
 
 impl TestShutdown {
-    /// Returns the question, as a daemon sends it.
+    /// Creates a shutdown request.
     pub fn new(kind: ShutdownKind) -> Self {
         Self { kind, status: CsError::Ok, received: None }
     }

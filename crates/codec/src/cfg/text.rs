@@ -5,14 +5,14 @@ use bytes::{BufMut, Bytes};
 
 use crate::{DecodeError, Fields};
 
-/// Text of the daemon: a field of fixed length, up to its first NUL. It need not be UTF-8.
+/// A NUL-terminated string from a fixed-size field. It need not be UTF-8.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 #[cfg_attr(feature = "serde", serde(transparent))]
 pub struct Text(#[cfg_attr(feature = "serde", serde(with = "crate::serialize"))] Bytes);
 
 impl Text {
-    /// Text of these bytes, up to the first NUL.
+    /// Creates a string from the bytes before the first NUL.
     pub fn new(bytes: &[u8]) -> Self {
         let text = bytes.split(|byte| *byte == 0).next().unwrap_or_default();
         Self(Bytes::copy_from_slice(text))
@@ -23,12 +23,12 @@ impl Text {
         &self.0
     }
 
-    /// Returns the text, where what is not UTF-8 is replaced.
+    /// Returns the text, with invalid UTF-8 replaced by U+FFFD.
     pub fn to_str_lossy(&self) -> Cow<'_, str> {
         String::from_utf8_lossy(&self.0)
     }
 
-    /// Returns whether there is none.
+    /// Returns `true` if the text is empty.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

@@ -1,4 +1,4 @@
-//! TRACKSTART and TRACKSTOP: whether to be asked before the daemon ends.
+//! TRACKSTART and TRACKSTOP: the subscription to shutdown requests.
 
 use bytes::BufMut;
 
@@ -7,10 +7,10 @@ use crate::qb::Message;
 use crate::qb::message::plain;
 use crate::{DecodeError, Fields};
 
-/// TRACKSTART, request id 10: `track_flags` u8 at offset 16. corosync 3.0 does not know it.
+/// TRACKSTART, request id 10: `track_flags` u8 at offset 16. corosync 3.0 does not support it.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct TrackStart {
-    /// As the C library has it: 2, for changes. The daemon does not look at it.
+    /// The tracking flags, which the daemon ignores. The C library sends 2 (changes).
     pub flags: u8,
 }
 
@@ -35,16 +35,16 @@ impl Message for TrackStart {
 }
 
 plain! {
-    /// TRACKSTART, response id 2: nothing but a header.
+    /// TRACKSTART, response id 2: header only.
     TrackStarted, ResponseId::TrackStart, "TRACKSTART response"
 }
 
 plain! {
-    /// TRACKSTOP, request id 11: nothing but a header.
+    /// TRACKSTOP, request id 11: header only.
     TrackStop, RequestId::TrackStop, "TRACKSTOP request"
 }
 
 plain! {
-    /// TRACKSTOP, response id 3: nothing but a header.
+    /// TRACKSTOP, response id 3: header only.
     TrackStopped, ResponseId::TrackStop, "TRACKSTOP response"
 }

@@ -1,18 +1,19 @@
-//! TRYSHUTDOWN: ends the local corosync, after asking its listeners.
+//! TRYSHUTDOWN: shuts down the local corosync, after consulting its listeners.
 
 use super::{RequestId, ResponseId};
 use crate::qb::message::{plain, word};
 use crate::wire_enum::wire_enum;
 
 wire_enum! {
-    /// How the local corosync is asked to end.
+    /// The kind of a shutdown, which determines whether listeners can veto it.
     #[doc(alias = "corosync_cfg_shutdown_flags_t")]
     pub enum ShutdownKind(u32) {
-        /// Every listener has to allow it: one that refuses, or does not answer in time, prevents it.
+        /// Shuts down only if every listener agrees in time.
         Request = 0 => "COROSYNC_CFG_SHUTDOWN_FLAG_REQUEST",
-        /// It ends when every listener has answered, whatever it answers, or the time is over.
+        /// Shuts down once every listener has replied or the timeout expires, regardless of the
+        /// replies.
         Regardless = 1 => "COROSYNC_CFG_SHUTDOWN_FLAG_REGARDLESS",
-        /// It ends at once.
+        /// Shuts down immediately.
         Immediate = 2 => "COROSYNC_CFG_SHUTDOWN_FLAG_IMMEDIATE",
     }
 }
@@ -22,7 +23,7 @@ wire_enum! {
 /// Answered when the listeners have answered, after `cfg.shutdown_timeout` at the latest: 5 s.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct TryShutdown {
-    /// How.
+    /// The kind of shutdown.
     pub kind: ShutdownKind,
 }
 
@@ -30,6 +31,6 @@ word!(TryShutdown, RequestId::TryShutdown, "TRYSHUTDOWN request", "flags",
     self => self.kind.code(), |code| Self { kind: code.into() });
 
 plain! {
-    /// TRYSHUTDOWN, response id 9: nothing but a header.
+    /// TRYSHUTDOWN, response id 9: header only.
     ShutdownTried, ResponseId::TryShutdown, "TRYSHUTDOWN response"
 }

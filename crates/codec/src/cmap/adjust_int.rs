@@ -17,9 +17,9 @@ use crate::{DecodeError, Fields};
 /// | 284 | padding |
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct AdjustInt {
-    /// Which key.
+    /// The key.
     pub key: Key,
-    /// What to add.
+    /// The amount to add.
     pub step: i32,
 }
 
@@ -46,6 +46,6 @@ impl Message for AdjustInt {
 }
 
 plain! {
-    /// ADJUST_INT, response id 3: nothing but a header.
+    /// ADJUST_INT, response id 3: header only.
     Adjusted, ResponseId::AdjustInt, "ADJUST_INT response"
 }

@@ -15,7 +15,7 @@ use crate::{DecodeError, Fields};
 /// | 16 | `key_name`, 264 bytes |
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Delete {
-    /// Which key.
+    /// The key.
     pub key: Key,
 }
 
@@ -37,6 +37,6 @@ impl Message for Delete {
 }
 
 plain! {
-    /// DELETE, response id 1: nothing but a header.
+    /// DELETE, response id 1: header only.
     Deleted, ResponseId::Delete, "DELETE response"
 }

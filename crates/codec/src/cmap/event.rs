@@ -2,7 +2,7 @@ use super::Notify;
 use crate::qb::tables::events;
 
 events! {
-    /// Any message of the event channel.
+    /// A message on the event channel.
     #[derive(Clone, Debug, PartialEq)]
     pub enum Event(EventId) {
         /// A change.

@@ -16,16 +16,17 @@ use crate::{DecodeError, Fields, Problem};
 /// | 280 | `value_len` u64 |
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Get {
-    /// Which key.
+    /// The key.
     pub key: Key,
-    /// How large a value may come.
+    /// The buffer size offered for the value.
     pub room: Room,
 }
 
-/// How many bytes of a value are offered to the daemon. The reply is as long as this, not as the value.
+/// The buffer size offered for a value. The reply has this size, whatever the value's length.
 ///
-/// Only two sizes can be asked for. With 0 bytes corosync ends, for some keys of the statistics map;
-/// with too few it writes beyond its memory there; and with more than its rings hold it never answers.
+/// Only two sizes are available, because others are unsafe. For some statistics keys, 0 bytes
+/// crashes corosync, and too few make it write out of bounds. If the size exceeds its rings, it
+/// never replies.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub struct Room(u64);
 
@@ -76,17 +77,17 @@ impl Message for Get {
 /// | 33 | padding |
 /// | 40 | the value, then as many bytes as were offered beyond it |
 ///
-/// The last are not looked at, and not written.
+/// The last are ignored, and not written.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Got {
     /// The value.
     Value(Value),
-    /// The answer to a client that has offered no room for a value, as programs in C do to ask for
-    /// its length.
+    /// The value's metadata, sent if the client offered no buffer. C programs use this to query the
+    /// length.
     Info {
         /// The length of the value in bytes, a string's NUL included.
         len: u64,
-        /// Its type.
+        /// The type of the value.
         value_type: ValueType,
     },
 }

@@ -1,13 +1,14 @@
-//! ITER_INIT, ITER_NEXT, ITER_FINALIZE: the keys, one by one, in the order of their bytes.
+//! ITER_INIT, ITER_NEXT, ITER_FINALIZE: iteration over keys, in byte order.
 //!
-//! An iteration is live: a key that is added behind it is missed. It ends with
-//! [`NoSections`](crate::qb::CsError::NoSections), and stays at its end. It is the daemon's until it
-//! is finalized or the connection ends.
+//! An iteration is not a snapshot: a key added before its current position is missed. At the end it
+//! keeps returning [`NoSections`](crate::qb::CsError::NoSections). The daemon holds it until it is
+//! finalized or the connection closes.
 //!
-//! **A prefix is safe only if the first ITER_NEXT is the connection's next request.** corosync keeps a
-//! pointer into the buffer in which the ITER_INIT came, and looks at it at the first ITER_NEXT. What has
-//! come in between lies there by then: over sockets always, over shared memory when the ring has gone
-//! round. The keys are then those of another prefix, or none. The empty prefix has no pointer.
+//! **A prefix is safe only if the first ITER_NEXT is the connection's next request.** corosync
+//! keeps a pointer into the receive buffer of ITER_INIT, and reads it at the first ITER_NEXT.
+//! Another request overwrites that buffer: always over sockets, and over shared memory once the
+//! ring wraps. The iteration then yields the keys of another prefix, or none. The empty prefix is
+//! not affected.
 
 use bytes::BufMut;
 
@@ -23,25 +24,25 @@ use crate::{DecodeError, Fields};
 /// | 16 | `prefix`, 264 bytes |
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct IterInit {
-    /// Only keys that begin so.
+    /// The prefix that keys must start with.
     pub prefix: Prefix,
 }
 
-/// What the daemon calls an iteration.
+/// The daemon's handle for an iteration.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub struct IterHandle(pub u64);
 
 /// ITER_NEXT, request id 5: `handle` u64 at offset 16.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct IterNext {
-    /// Of which iteration.
+    /// The iteration to advance.
     pub handle: IterHandle,
 }
 
 /// ITER_FINALIZE, request id 6: `handle` u64 at offset 16.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct IterFinalize {
-    /// Which iteration.
+    /// The iteration to release.
     pub handle: IterHandle,
 }
 
@@ -76,12 +77,12 @@ pub struct KeyInfo {
     pub value_type: ValueType,
 }
 
-/// ITER_FINALIZE, response id 6: nothing but a header.
+/// ITER_FINALIZE, response id 6: header only.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct IterFinalized;
 
 impl KeyInfo {
-    /// What an iteration reports of a key.
+    /// Creates an iteration entry.
     pub fn new(key: Key, value_len: u64, value_type: ValueType) -> Self {
         Self { key, value_len, value_type }
     }

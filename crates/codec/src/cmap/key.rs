@@ -8,7 +8,7 @@ use bytes::BufMut;
 use super::name;
 use crate::{DecodeError, Fields};
 
-/// The name of a value: 3 to 255 of `A-Z a-z 0-9 . _ - / :`.
+/// A cmap key: 3 to 255 characters from `A-Z a-z 0-9 . _ - / :`.
 ///
 /// ```
 /// # use quorate_codec::cmap::Key;
@@ -22,13 +22,13 @@ use crate::{DecodeError, Fields};
 #[doc(alias = "CMAP_KEYNAME_MINLEN")]
 pub struct Key(Arc<str>);
 
-/// The beginning of keys: up to 255 of their characters. The empty one begins all keys.
+/// A key prefix of up to 255 characters. The empty prefix matches every key.
 ///
-/// It is a plain prefix: `tes` begins `test.x`.
+/// Matching ignores dots: `tes` matches `test.x`.
 #[derive(Clone, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub struct Prefix(Arc<str>);
 
-/// Text that is not a key, or not the beginning of one.
+/// The error returned for an invalid key or prefix.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 #[error(
     "a cmap key has 3 to 255 characters, a prefix at most 255; allowed are A-Z a-z 0-9 . _ - / :"
@@ -47,11 +47,11 @@ fn are_valid(text: &str) -> bool {
 }
 
 impl Key {
-    /// Returns the key with this name.
+    /// Creates a key.
     ///
     /// # Errors
     ///
-    /// If it is not 3 to 255 of the characters a key may have.
+    /// Fails unless the name has 3 to 255 valid characters.
     pub fn new(text: &str) -> Result<Self, InvalidKey> {
         (text.len() >= MIN && are_valid(text)).then(|| Self(text.into())).ok_or(InvalidKey)
     }
@@ -82,16 +82,16 @@ impl Key {
 }
 
 impl Prefix {
-    /// The beginning of all keys.
+    /// Returns the empty prefix, which matches every key.
     pub fn all() -> Self {
         Self::default()
     }
 
-    /// Returns the beginning of all keys that begin with this text.
+    /// Creates a prefix.
     ///
     /// # Errors
     ///
-    /// If no key can begin with it.
+    /// Fails if the text is too long or contains an invalid character.
     pub fn new(text: &str) -> Result<Self, InvalidKey> {
         are_valid(text).then(|| Self(text.into())).ok_or(InvalidKey)
     }
@@ -128,7 +128,7 @@ impl FromStr for Prefix {
     }
 }
 
-/// To be passed where what is malformed is reported: as the argument of a call.
+/// Lets client methods accept a string, and report an invalid key as their own error.
 impl TryFrom<&str> for Key {
     type Error = InvalidKey;
 
@@ -137,7 +137,7 @@ impl TryFrom<&str> for Key {
     }
 }
 
-/// To be passed where what is malformed is reported: as the argument of a call.
+/// Lets client methods accept a string, and report an invalid prefix as their own error.
 impl TryFrom<&str> for Prefix {
     type Error = InvalidKey;
 

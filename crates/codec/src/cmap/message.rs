@@ -1,7 +1,7 @@
 use crate::wire_enum::wire_enum;
 
 wire_enum! {
-    /// Which request (`MESSAGE_REQ_CMAP_*`).
+    /// The id of a request (`MESSAGE_REQ_CMAP_*`).
     pub enum RequestId(i32) {
         /// See [`set`](super::set).
         Set = 0 => "SET",
@@ -27,7 +27,7 @@ wire_enum! {
 }
 
 wire_enum! {
-    /// Which response (`MESSAGE_RES_CMAP_*`, on the response channel).
+    /// The id of a response (`MESSAGE_RES_CMAP_*`, on the response channel).
     pub enum ResponseId(i32) {
         /// See [`set`](super::set).
         Set = 0 => "SET",
@@ -53,7 +53,7 @@ wire_enum! {
 }
 
 wire_enum! {
-    /// Which event (`MESSAGE_RES_CMAP_*`, on the event channel).
+    /// The id of an event (`MESSAGE_RES_CMAP_*`, on the event channel).
     pub enum EventId(i32) {
         /// See [`notify`](super::notify).
         Notify = 9 => "NOTIFY_CALLBACK",

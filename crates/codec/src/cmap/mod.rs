@@ -1,12 +1,11 @@
-//! corosync's cmap service: its messages.
+//! Messages of corosync's cmap service.
 //!
-//! The service is reached over libqb IPC under the name [`SERVICE_NAME`]. It holds the keys and
-//! values of one node: its configuration, and what the daemon reports of itself. A second map, of
-//! statistics, is chosen with [`set_current_map`].
+//! The service listens on libqb IPC as [`SERVICE_NAME`]. It holds one node's configuration and
+//! runtime state as keys and values. [`set_current_map`] selects a second map, of statistics.
 //!
-//! Some requests that are well-formed make a daemon read or write beyond its memory. They cannot be
-//! built: the room for a value is a [`Room`], a key is a [`Key`], what is set is checked by
-//! [`set::Set::new`], and what is tracked by [`Topic::new`].
+//! Some well-formed requests make the daemon access memory out of bounds. [`Room`], [`Key`],
+//! [`set::Set::new`] and [`Topic::new`] validate their input, so that such requests cannot be
+//! constructed.
 
 mod event;
 mod key;

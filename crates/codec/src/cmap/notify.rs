@@ -9,13 +9,13 @@ use crate::wire_enum::wire_enum;
 use crate::{DecodeError, Fields, Problem};
 
 wire_enum! {
-    /// How a key has changed.
+    /// The kind of change to a key.
     pub enum ChangeKind(i32) {
-        /// It was deleted.
+        /// The key was deleted.
         Delete = 1 => "CMAP_TRACK_DELETE",
-        /// Its value or type has changed.
+        /// The key's value or type changed.
         Modify = 2 => "CMAP_TRACK_MODIFY",
-        /// It came into being.
+        /// The key was created.
         Add = 4 => "CMAP_TRACK_ADD",
     }
 }
@@ -39,20 +39,20 @@ wire_enum! {
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct Notify {
-    /// That of the TRACK_ADD.
+    /// The instance given in TRACK_ADD.
     pub instance: u64,
-    /// Which key.
+    /// The key.
     pub key: Key,
-    /// How it has changed.
+    /// The kind of change.
     pub kind: ChangeKind,
-    /// Its value now; `None` if it was deleted.
+    /// The new value, or `None` if the key was deleted.
     pub new: Option<Value>,
-    /// Its value before; `None` if it was not there, and for some of the daemon's own counters.
+    /// The previous value. `None` for a new key, and for some of the daemon's own counters.
     pub old: Option<Value>,
 }
 
 impl Notify {
-    /// Returns a notification, as a daemon sends it.
+    /// Creates a notification.
     pub fn new(
         instance: u64,
         key: Key,

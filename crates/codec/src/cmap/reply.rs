@@ -13,7 +13,7 @@ use crate::qb::header::put_error;
 use crate::qb::tables::replies;
 
 replies! {
-    /// What a successful response carries.
+    /// The body of a successful response.
     #[derive(Clone, Debug, PartialEq)]
     pub enum Reply {
         /// The value was set.
@@ -30,9 +30,9 @@ replies! {
         IterNext(KeyInfo),
         /// The iteration was ended.
         IterFinalize(IterFinalized),
-        /// Notifications will come.
+        /// The subscription was added.
         TrackAdd(TrackAdded),
-        /// Notifications end.
+        /// The subscription was removed.
         TrackDelete(TrackDeleted),
         /// The map was chosen.
         SetCurrentMap(CurrentMapSet),
@@ -40,7 +40,7 @@ replies! {
 }
 
 impl Reply {
-    /// Appends an error response to `out`, with the length that corosync's has.
+    /// Appends an error response to `out`, with the same length as corosync's.
     pub fn encode_error(id: ResponseId, error: CsError, out: &mut BytesMut) {
         let body = match id {
             ResponseId::Get => 16,

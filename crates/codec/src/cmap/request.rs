@@ -8,20 +8,20 @@ use super::track::{TrackAdd, TrackDelete};
 use crate::qb::tables::requests;
 
 requests! {
-    /// Any request.
+    /// A request from a client.
     #[derive(Clone, Debug, PartialEq)]
     pub enum Request {
         /// Sets the value of a key.
         Set => Set,
         /// Removes a key.
         Delete => Delete,
-        /// The value of a key.
+        /// Reads the value of a key.
         Get => Get,
         /// Adds to a number.
         AdjustInt => AdjustInt,
         /// Starts an iteration over keys.
         IterInit => IterInit,
-        /// The next key.
+        /// Fetches the next key.
         IterNext => IterNext,
         /// Ends an iteration.
         IterFinalize => IterFinalize,
@@ -35,7 +35,7 @@ requests! {
 }
 
 impl Request {
-    /// Returns the length of the longest reply to it, in bytes.
+    /// Returns the length of the longest reply to this request, in bytes.
     pub fn max_reply_len(&self) -> u32 {
         match self {
             Self::Get(get) => get.room.max_reply_len(),

@@ -14,12 +14,12 @@ use crate::qb::{CsError, read_reply};
 
 /// corosync's cmap service.
 ///
-/// A connection tracks many targets. The instance of a subscription is the one on the wire, by which
-/// the daemon's notifications are told apart.
+/// A connection can track many targets. Each subscription's instance is sent to the daemon, and
+/// identifies its notifications.
 #[derive(Debug)]
 pub enum Cmap {}
 
-/// What a subscription tracks.
+/// The map, keys and kinds of change that a subscription tracks.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Topic {
     map: Map,
@@ -28,23 +28,22 @@ pub struct Topic {
 }
 
 impl Topic {
-    /// Returns what to track: in which map, which keys, and which changes. All subscriptions and
-    /// requests of a connection have to be about the same map.
+    /// Creates a topic. All subscriptions and requests of a connection must use the same map.
     ///
     /// # Errors
     ///
-    /// If tracking it would hurt the daemon.
+    /// Fails if tracking the target would corrupt the daemon's memory.
     pub fn new(map: Map, target: Target, kinds: ChangeKinds) -> Result<Self, Untrackable> {
         target.check()?;
         Ok(Self { map, target, kinds })
     }
 
-    /// Returns which keys.
+    /// Returns the tracked key or prefix.
     pub fn target(&self) -> &Target {
         &self.target
     }
 
-    /// Returns which changes.
+    /// Returns the tracked kinds of change.
     pub fn kinds(&self) -> ChangeKinds {
         self.kinds
     }

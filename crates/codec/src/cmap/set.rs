@@ -26,17 +26,17 @@ pub struct Set {
     has_nul: bool,
 }
 
-/// A value that a daemon does not take.
+/// The error returned for a value that the daemon would reject.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum InvalidValue {
-    /// It is too long.
+    /// The value is too long.
     #[error("a cmap value has at most 16384 bytes")]
     TooLong,
-    /// It is a string with a NUL.
-    #[error("a cmap string has no NUL; use a binary value")]
+    /// The string contains a NUL.
+    #[error("a cmap string cannot contain a NUL; use a binary value")]
     Nul,
-    /// It is of an unknown type.
+    /// The value has an unknown type.
     #[error("a value of an unknown type can only be read")]
     UnknownType,
 }
@@ -45,11 +45,11 @@ pub enum InvalidValue {
 const MAX: usize = 16_384;
 
 impl Set {
-    /// Returns the request.
+    /// Creates the request.
     ///
     /// # Errors
     ///
-    /// If no daemon takes the value.
+    /// Fails if the daemon would reject the value.
     pub fn new(key: Key, value: Value) -> Result<Self, InvalidValue> {
         match &value {
             Value::Unknown(..) => return Err(InvalidValue::UnknownType),
@@ -60,17 +60,17 @@ impl Set {
         Ok(Self { key, value, has_nul: false })
     }
 
-    /// Returns which key.
+    /// Returns the key.
     pub fn key(&self) -> &Key {
         &self.key
     }
 
-    /// Returns its value.
+    /// Returns the value.
     pub fn value(&self) -> &Value {
         &self.value
     }
 
-    /// Length of the value as it is sent, in bytes.
+    /// Returns the encoded length of the value, in bytes.
     pub fn value_len(&self) -> usize {
         self.value.len() + usize::from(self.has_nul)
     }
@@ -111,7 +111,7 @@ impl Message for Set {
 }
 
 plain! {
-    /// SET, response id 0: nothing but a header.
+    /// SET, response id 0: header only.
     SetDone, ResponseId::Set, "SET response"
 }
 

@@ -1,4 +1,4 @@
-//! SET_CURRENT_MAP: which map the requests of a connection are about.
+//! SET_CURRENT_MAP: selects the map that a connection uses.
 
 use bytes::BufMut;
 
@@ -9,10 +9,10 @@ use crate::wire_enum::wire_enum;
 use crate::{DecodeError, Fields};
 
 wire_enum! {
-    /// A map.
+    /// One of the daemon's two maps.
     #[doc(alias = "cmap_map_t")]
     pub enum Map(i32) {
-        /// Configuration and state. A connection begins with it.
+        /// Configuration and state. The default for a new connection.
         Icmap = 0 => "CMAP_MAP_ICMAP",
         /// Statistics.
         Stats = 1 => "CMAP_MAP_STATS",
@@ -29,7 +29,7 @@ wire_enum! {
 /// | 20 | padding |
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct SetCurrentMap {
-    /// Which map.
+    /// The map to select.
     pub map: Map,
 }
 
@@ -54,6 +54,6 @@ impl Message for SetCurrentMap {
 }
 
 plain! {
-    /// SET_CURRENT_MAP, response id 10: nothing but a header.
+    /// SET_CURRENT_MAP, response id 10: header only.
     CurrentMapSet, ResponseId::SetCurrentMap, "SET_CURRENT_MAP response"
 }

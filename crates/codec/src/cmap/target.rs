@@ -3,18 +3,18 @@ use bytes::BufMut;
 use super::{Key, Prefix, name};
 use crate::{DecodeError, Fields};
 
-/// What to track.
+/// The key or keys to track.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub enum Target {
     /// One key, whether or not it exists.
     Key(Key),
-    /// All keys that begin so.
+    /// All keys with this prefix.
     #[doc(alias = "CMAP_TRACK_PREFIX")]
     Prefix(Prefix),
 }
 
 bitflags::bitflags! {
-    /// Which changes to track.
+    /// The kinds of change to track.
     #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
     pub struct ChangeKinds: u32 {
         /// A key is deleted.
@@ -23,13 +23,13 @@ bitflags::bitflags! {
         /// A value changes, or its type.
         #[doc(alias = "CMAP_TRACK_MODIFY")]
         const MODIFY = 2;
-        /// A key comes into being.
+        /// A key is created.
         #[doc(alias = "CMAP_TRACK_ADD")]
         const ADD = 4;
     }
 }
 
-/// A target that would have a daemon overwrite its own memory.
+/// The error returned for a target whose tracking would corrupt the daemon's memory.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 #[error(
     "corosync overwrites its own memory when the name of a client's process is tracked; read it, or \

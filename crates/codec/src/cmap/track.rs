@@ -24,35 +24,35 @@ pub struct TrackAdd {
 }
 
 impl TrackAdd {
-    /// Returns the request. The instance is returned in every notification.
+    /// Creates the request. The daemon echoes `instance` in every notification.
     pub fn new(topic: &Topic, instance: u64) -> Self {
         Self { target: topic.target().clone(), kinds: topic.kinds(), instance }
     }
 
-    /// Returns what to track.
+    /// Returns the tracked key or prefix.
     pub fn target(&self) -> &Target {
         &self.target
     }
 
-    /// Returns which changes.
+    /// Returns the tracked kinds of change.
     pub fn kinds(&self) -> ChangeKinds {
         self.kinds
     }
 
-    /// Returns what is in every notification.
+    /// Returns the instance that the daemon echoes in every notification.
     pub fn instance(&self) -> u64 {
         self.instance
     }
 }
 
-/// What the daemon calls a track.
+/// The daemon's handle for a subscription.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub struct TrackHandle(pub u64);
 
 /// TRACK_ADD, response id 7: `track_handle` u64 at offset 24.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct TrackAdded {
-    /// The new track.
+    /// The new subscription.
     pub handle: TrackHandle,
 }
 
@@ -60,14 +60,14 @@ pub struct TrackAdded {
 /// after the response.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct TrackDelete {
-    /// Which track.
+    /// The subscription to remove.
     pub handle: TrackHandle,
 }
 
 /// TRACK_DELETE, response id 8: `track_inst_handle` u64 at offset 24.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct TrackDeleted {
-    /// That of the TRACK_ADD.
+    /// The instance given in TRACK_ADD.
     pub instance: u64,
 }
 

@@ -8,29 +8,29 @@ wire_enum! {
     #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
     #[cfg_attr(feature = "serde", serde(from = "u8", into = "u8"))]
     pub enum ValueType(u8) {
-        /// A signed number of 8 bits.
+        /// An 8-bit signed integer.
         I8 = 1 => "CMAP_VALUETYPE_INT8",
-        /// An unsigned number of 8 bits.
+        /// An 8-bit unsigned integer.
         U8 = 2 => "CMAP_VALUETYPE_UINT8",
-        /// A signed number of 16 bits.
+        /// A 16-bit signed integer.
         I16 = 3 => "CMAP_VALUETYPE_INT16",
-        /// An unsigned number of 16 bits.
+        /// A 16-bit unsigned integer.
         U16 = 4 => "CMAP_VALUETYPE_UINT16",
-        /// A signed number of 32 bits.
+        /// A 32-bit signed integer.
         I32 = 5 => "CMAP_VALUETYPE_INT32",
-        /// An unsigned number of 32 bits.
+        /// A 32-bit unsigned integer.
         U32 = 6 => "CMAP_VALUETYPE_UINT32",
-        /// A signed number of 64 bits.
+        /// A 64-bit signed integer.
         I64 = 7 => "CMAP_VALUETYPE_INT64",
-        /// An unsigned number of 64 bits.
+        /// A 64-bit unsigned integer.
         U64 = 8 => "CMAP_VALUETYPE_UINT64",
-        /// A floating point number of 32 bits.
+        /// A 32-bit float.
         F32 = 9 => "CMAP_VALUETYPE_FLOAT",
-        /// A floating point number of 64 bits.
+        /// A 64-bit float.
         F64 = 10 => "CMAP_VALUETYPE_DOUBLE",
-        /// Bytes without a NUL.
+        /// A string without NUL bytes.
         String = 11 => "CMAP_VALUETYPE_STRING",
-        /// Any bytes.
+        /// Arbitrary bytes.
         Binary = 12 => "CMAP_VALUETYPE_BINARY",
     }
 }
@@ -65,12 +65,12 @@ pub enum Value {
     String(#[cfg_attr(feature = "serde", serde(with = "crate::serialize"))] Bytes),
     /// `CMAP_VALUETYPE_BINARY`.
     Binary(#[cfg_attr(feature = "serde", serde(with = "crate::serialize"))] Bytes),
-    /// A value of a type this library does not know, or whose length is not that of its type.
+    /// A value with an unrecognized type, or with the wrong length for its type.
     Unknown(ValueType, #[cfg_attr(feature = "serde", serde(with = "crate::serialize"))] Bytes),
 }
 
 impl Value {
-    /// Returns its type.
+    /// Returns the type of the value.
     pub fn value_type(&self) -> ValueType {
         match self {
             Self::I8(_) => ValueType::I8,
@@ -89,7 +89,7 @@ impl Value {
         }
     }
 
-    /// Returns the number, if it is an integer.
+    /// Returns the value if it is an integer.
     pub fn as_integer(&self) -> Option<i128> {
         Some(match *self {
             Self::I8(number) => number.into(),
@@ -104,7 +104,7 @@ impl Value {
         })
     }
 
-    /// Returns the text, if it is a string in UTF-8.
+    /// Returns the value if it is a valid UTF-8 string.
     pub fn as_str(&self) -> Option<&str> {
         match self {
             Self::String(text) => std::str::from_utf8(text).ok(),

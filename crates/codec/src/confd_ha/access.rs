@@ -1,7 +1,7 @@
-//! The access check: a challenge, an answer and a verdict between the handshake's two halves.
+//! The access check: a challenge-response exchange between the handshake's request and reply.
 //!
-//! The digest of the answer is that of the secret followed by the challenge, by the [`AccessCheck`]
-//! the client asked for; it is for the caller to compute.
+//! The response is a digest of the secret followed by the challenge. The caller computes it, with
+//! the algorithm of the requested [`AccessCheck`].
 
 use bytes::{Buf, BufMut, BytesMut};
 
@@ -18,11 +18,11 @@ const RESPONSE: u8 = 12;
 const MD5_LEN: usize = 16;
 const SHA256_LEN: usize = 32;
 
-/// A version of the access check: which digest shows that the client knows the secret.
+/// The version of the access check, which determines the digest algorithm.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 #[non_exhaustive]
 pub enum AccessCheck {
-    /// Version 1: MD5. libconfd has no other up to 8.0, and newer daemons still accept it.
+    /// Version 1: MD5. libconfd up to 8.0 supports only this, and newer daemons still accept it.
     Md5,
     /// Version 2: SHA-256, which daemons accept since NSO 5.4.
     Sha256,
@@ -32,9 +32,9 @@ pub enum AccessCheck {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum AccessChallenge {
-    /// Of version 1.
+    /// A version 1 challenge.
     Md5([u8; MD5_LEN]),
-    /// Of version 2.
+    /// A version 2 challenge.
     Sha256([u8; SHA256_LEN]),
 }
 
@@ -42,9 +42,9 @@ pub enum AccessChallenge {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum AccessResponse {
-    /// Of version 1.
+    /// A version 1 response.
     Md5([u8; MD5_LEN]),
-    /// Of version 2.
+    /// A version 2 response.
     Sha256([u8; SHA256_LEN]),
 }
 
@@ -54,15 +54,15 @@ pub enum AccessResponse {
 pub enum AccessVerdict {
     /// The client is admitted; the reply to its handshake follows.
     Granted,
-    /// It is rejected.
+    /// The client is rejected.
     Denied(u8),
 }
 
 impl AccessCheck {
-    /// Every version.
+    /// All versions.
     pub const ALL: &[Self] = &[Self::Md5, Self::Sha256];
 
-    /// Length of a challenge of this version and of its answer, in bytes: 17 or 33.
+    /// Returns the length of this version's challenge and response: 17 or 33 bytes.
     pub const fn message_len(self) -> usize {
         match self {
             Self::Md5 => 1 + MD5_LEN,
@@ -77,12 +77,11 @@ impl AccessCheck {
 }
 
 impl AccessChallenge {
-    /// Reads a challenge of exactly [`AccessCheck::message_len`] bytes of either version: the length
-    /// decides which.
+    /// Decodes a challenge. Its [length](AccessCheck::message_len) determines the version.
     ///
     /// # Errors
     ///
-    /// If the length or the first byte is another.
+    /// Fails if the length or the first byte is invalid.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut fields = start("access challenge", bytes, CHALLENGE, "11, a challenge")?;
         let message = match AccessCheck::of_message(bytes) {
@@ -99,7 +98,7 @@ impl AccessChallenge {
         out.put_slice(self.as_bytes());
     }
 
-    /// Returns its version.
+    /// Returns the version.
     pub fn check(&self) -> AccessCheck {
         match self {
             Self::Md5(_) => AccessCheck::Md5,
@@ -107,7 +106,7 @@ impl AccessChallenge {
         }
     }
 
-    /// Returns its bytes after the first.
+    /// Returns the challenge, without the leading tag byte.
     pub fn as_bytes(&self) -> &[u8] {
         match self {
             Self::Md5(bytes) => bytes,
@@ -117,12 +116,11 @@ impl AccessChallenge {
 }
 
 impl AccessResponse {
-    /// Reads an answer of exactly [`AccessCheck::message_len`] bytes of either version: the length
-    /// decides which.
+    /// Decodes a response. Its [length](AccessCheck::message_len) determines the version.
     ///
     /// # Errors
     ///
-    /// If the length or the first byte is another.
+    /// Fails if the length or the first byte is invalid.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut fields = start("access response", bytes, RESPONSE, "12, an answer to a challenge")?;
         let message = match AccessCheck::of_message(bytes) {
@@ -139,7 +137,7 @@ impl AccessResponse {
         out.put_slice(self.as_bytes());
     }
 
-    /// Returns its version.
+    /// Returns the version.
     pub fn check(&self) -> AccessCheck {
         match self {
             Self::Md5(_) => AccessCheck::Md5,
@@ -147,7 +145,7 @@ impl AccessResponse {
         }
     }
 
-    /// Returns its bytes after the first.
+    /// Returns the digest, without the leading tag byte.
     pub fn as_bytes(&self) -> &[u8] {
         match self {
             Self::Md5(bytes) => bytes,
@@ -174,10 +172,10 @@ impl From<AccessVerdict> for u8 {
     }
 }
 
-/// Returns what of a secret file's content is the secret, as libconfd has it.
+/// Extracts the secret from a file's contents, as libconfd does.
 ///
-/// Of the first 1023 bytes those before the first NUL, at most 1007 of them. A newline at the end
-/// belongs to it.
+/// libconfd reads 1023 bytes, stops at the first NUL, and uses at most 1007 bytes. A trailing
+/// newline is part of the secret.
 pub fn secret_of_file(content: &[u8]) -> &[u8] {
     let read = content.get(..MAX_SECRET_FILE).unwrap_or(content);
     let text = read.split(|&byte| byte == 0).next().unwrap_or_default();

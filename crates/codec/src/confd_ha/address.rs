@@ -22,9 +22,9 @@ pub enum Address {
     V4(Ipv4Addr),
     /// IPv6.
     V6(Ipv6Addr),
-    /// Text, whose meaning the daemon's external IPC knows.
+    /// An address that the daemon's external IPC driver interprets.
     Text(Bytes),
-    /// Neither a tuple nor a binary, as it came. libconfd ignores such an address.
+    /// Any other term, preserved unchanged. libconfd ignores such an address.
     Other(RawTerm),
 }
 
@@ -39,11 +39,11 @@ impl Address {
         }
     }
 
-    /// Reads the address, which `depth` tuples and lists enclose.
+    /// Reads an address at nesting level `depth`.
     ///
     /// # Errors
     ///
-    /// If the bytes are not a term, or a tuple of any other size than 4 and 8.
+    /// Fails if the input is not a term, or is a tuple whose size is neither 4 nor 8.
     #[inline]
     pub fn read(reader: &mut TermReader<'_>, depth: usize) -> Result<Self, DecodeError> {
         match Self::take(reader) {

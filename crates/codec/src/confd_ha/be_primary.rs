@@ -7,7 +7,7 @@ use crate::DecodeError;
 /// Makes the node primary.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct BePrimary {
-    /// The id the node is to have.
+    /// The id to assign to the node.
     pub node: NodeId,
 }
 

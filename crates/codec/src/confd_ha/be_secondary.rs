@@ -6,13 +6,13 @@ use crate::DecodeError;
 use crate::wire_enum::wire_enum;
 
 wire_enum! {
-    /// When the reply to [`BeSecondary`] comes.
+    /// Whether [`BeSecondary`] waits for the synchronisation.
     ///
-    /// libconfd passes any number on; every one but 0 waits.
+    /// libconfd forwards any number, and every value but 0 waits.
     pub enum Wait(i32) {
-        /// Never: the result comes as an event.
+        /// Do not wait. The daemon sends no reply, and reports the result as an event.
         No = 0 => "no",
-        /// When the node's database is that of the primary, which may take minutes.
+        /// Wait until the node has the primary's database, which may take minutes.
         ForSync = 1 => "for sync",
     }
 }
@@ -20,11 +20,11 @@ wire_enum! {
 /// Makes the node a secondary.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct BeSecondary {
-    /// The id the node is to have.
+    /// The id to assign to the node.
     pub node: NodeId,
     /// The primary to follow.
     pub primary: Node,
-    /// When the reply comes.
+    /// Whether to wait for the synchronisation.
     pub wait: Wait,
 }
 

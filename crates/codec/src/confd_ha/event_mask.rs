@@ -1,17 +1,17 @@
 use super::term::Dialect;
 
 bitflags::bitflags! {
-    /// Which notifications a subscription asks for (`enum confd_notification_type`).
+    /// The notifications that a subscription requests (`enum confd_notification_type`).
     ///
-    /// Bits without a name are kept. Beware of those that make the daemon wait for an answer:
-    /// `COMMIT_DIFF`, `AUDIT_SYNC`, `AUDIT_NETWORK_SYNC` and `HA_INFO_SYNC`.
+    /// Unrecognized bits are preserved. `COMMIT_DIFF`, `AUDIT_SYNC`, `AUDIT_NETWORK_SYNC` and
+    /// `HA_INFO_SYNC` make the daemon wait for an acknowledgement.
     #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
     pub struct EventMask: u32 {
         /// Audit log entries.
         const AUDIT = 1 << 0;
         /// Daemon log entries. Formerly `SYSLOG`.
         const DAEMON = 1 << 1;
-        /// Entries are not written to syslog any more.
+        /// Stops the daemon from writing log entries to syslog.
         const TAKEOVER_SYSLOG = 1 << 2;
         /// Commits.
         const COMMIT_SIMPLE = 1 << 3;
@@ -19,7 +19,7 @@ bitflags::bitflags! {
         const COMMIT_DIFF = 1 << 4;
         /// User sessions.
         const USER_SESSION = 1 << 5;
-        /// What happens to the HA roles.
+        /// HA state changes.
         #[doc(alias = "CONFD_NOTIF_HA_INFO")]
         const HA_INFO = 1 << 6;
         /// Subagents.
@@ -34,7 +34,7 @@ bitflags::bitflags! {
         const NETCONF = 1 << 11;
         /// Developer log entries.
         const DEVEL = 1 << 12;
-        /// A sign of life at the interval asked for.
+        /// Heartbeats, at the requested interval.
         #[doc(alias = "CONFD_NOTIF_HEARTBEAT")]
         const HEARTBEAT = 1 << 13;
         /// Confirmed commits.
@@ -45,7 +45,7 @@ bitflags::bitflags! {
         const COMMIT_PROGRESS = 1 << 16;
         /// Audit entries are blocked until they are answered.
         const AUDIT_SYNC = 1 << 17;
-        /// A sign of life of all subsystems, at the interval asked for or later.
+        /// Health checks of all subsystems, at the requested interval or later.
         #[doc(alias = "CONFD_NOTIF_HEALTH_CHECK")]
         const HEALTH_CHECK = 1 << 18;
         /// A notification stream.
@@ -69,7 +69,7 @@ bitflags::bitflags! {
         const WEBUI = 1 << 27;
         /// NSO: audit entries of the network.
         const AUDIT_NETWORK = 1 << 28;
-        /// NSO: those are blocked until they are answered.
+        /// NSO: network audit entries are blocked until they are acknowledged.
         const AUDIT_NETWORK_SYNC = 1 << 29;
         /// The database was compacted.
         const COMPACTION = 1 << 30;

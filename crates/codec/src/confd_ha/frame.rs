@@ -13,7 +13,7 @@ use crate::{DecodeError, Fields, Problem};
 /// Length of the prefix, in bytes.
 const PREFIX: usize = 4;
 
-/// Splits a stream of bytes into the contents of frames, and puts contents into frames.
+/// A codec for length-prefixed frames.
 ///
 /// A frame that was decoded shares the memory of the buffer it arrived in. No memory is reserved
 /// for what a prefix announces: the buffer grows with what arrives.
@@ -35,7 +35,7 @@ const PREFIX: usize = 4;
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct FrameCodec;
 
-/// Why no more frames can be read, or a frame cannot be written.
+/// An error from encoding or decoding a frame. A decoding error ends the stream.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum FrameError {
@@ -70,7 +70,7 @@ impl Decoder for FrameCodec {
     }
 }
 
-/// Puts any content into a frame.
+/// Writes arbitrary bytes as one frame.
 impl Encoder<Bytes> for FrameCodec {
     type Error = FrameError;
 

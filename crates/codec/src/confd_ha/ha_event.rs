@@ -1,4 +1,4 @@
-//! `HA_INFO`: what happens to the roles, `{64, {Type, Data}}`.
+//! `HA_INFO`: a change of the HA state, `{64, {Type, Data}}`.
 
 use super::term::{Head, RawTerm, TermReader, TermWriter};
 use super::{ErrorCode, Node};
@@ -6,45 +6,43 @@ use crate::DecodeError;
 use crate::wire_enum::wire_enum;
 
 wire_enum! {
-    /// Which `HA_INFO` event: the first element of the inner tuple. Old and new names share the
-    /// numbers.
+    /// The type of an `HA_INFO` event, which is the first element of its inner tuple.
     pub enum HaEventType(i64) {
         /// The primary is lost. Formerly `HA_INFO_NOMASTER`.
         NoPrimary = 1 => "HA_INFO_NOPRIMARY",
         /// A secondary is lost. Formerly `HA_INFO_SLAVE_DIED`.
         SecondaryDied = 2 => "HA_INFO_SECONDARY_DIED",
-        /// A secondary has come. Formerly `HA_INFO_SLAVE_ARRIVED`.
+        /// A secondary connected. Formerly `HA_INFO_SLAVE_ARRIVED`.
         SecondaryArrived = 3 => "HA_INFO_SECONDARY_ARRIVED",
         /// This node has the primary's database. Formerly `HA_INFO_SLAVE_INITIALIZED`.
         SecondaryInitialized = 4 => "HA_INFO_SECONDARY_INITIALIZED",
         /// This node is primary. Formerly `HA_INFO_IS_MASTER`.
         IsPrimary = 5 => "HA_INFO_IS_PRIMARY",
-        /// This node is neither.
+        /// This node has no role.
         IsNone = 6 => "HA_INFO_IS_NONE",
-        /// How an order to be secondary ended. Formerly `HA_INFO_BESLAVE_RESULT`.
+        /// The result of a be-secondary command. Formerly `HA_INFO_BESLAVE_RESULT`.
         BeSecondaryResult = 7 => "HA_INFO_BESECONDARY_RESULT",
     }
 }
 
-/// What happened.
+/// A change of a daemon's HA state.
 ///
-/// There is no event that says "this node is secondary": `SecondaryInitialized` and
-/// `BeSecondaryResult` do.
+/// There is no event for becoming a secondary; use `SecondaryInitialized` and `BeSecondaryResult`.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub enum HaEvent {
-    /// Type 1: this secondary or relay lost its primary, and is in the role none now, where its database
-    /// can be written to. Whether an `IsNone` comes as well is not known.
+    /// Type 1: this secondary or relay lost its primary. It now has the role none, and accepts
+    /// writes. It is not known whether `IsNone` is also sent.
     #[doc(alias("HA_INFO_NOMASTER", "HA_INFO_NOPRIMARY"))]
     NoPrimary {
-        /// Why: [`ErrorCode::HaNoTick`] or [`ErrorCode::HaClosed`].
+        /// The cause: [`ErrorCode::HaNoTick`] or [`ErrorCode::HaClosed`].
         reason: ErrorCode,
     },
     /// Type 2: this primary lost a secondary.
     #[doc(alias("HA_INFO_SLAVE_DIED", "HA_INFO_SECONDARY_DIED"))]
     SecondaryDied(Node),
-    /// Type 3: a secondary has come to this primary, and starts to obtain its database. That it has it
-    /// is reported by the secondary's own daemon, as `SecondaryInitialized`.
+    /// Type 3: a secondary connected to this primary and began to synchronise. The secondary's own
+    /// daemon reports completion as `SecondaryInitialized`.
     #[doc(alias("HA_INFO_SLAVE_ARRIVED", "HA_INFO_SECONDARY_ARRIVED"))]
     SecondaryArrived(Node),
     /// Type 4: this secondary has the primary's database.
@@ -56,12 +54,12 @@ pub enum HaEvent {
     /// Type 6: this node is neither primary nor secondary now.
     #[doc(alias("HA_INFO_IS_NONE"))]
     IsNone,
-    /// Type 7: how an order to be secondary ended that was sent without waiting for its reply.
+    /// Type 7: the result of a be-secondary command that did not wait for its reply.
     #[doc(alias("HA_INFO_BESLAVE_RESULT", "HA_INFO_BESECONDARY_RESULT"))]
     BeSecondaryResult(Result<(), ErrorCode>),
-    /// An event this library does not know.
+    /// An unrecognized event.
     Unknown {
-        /// Its type.
+        /// The event type.
         kind: i64,
         /// The inner tuple, `{Type, Data}`.
         info: RawTerm,
@@ -72,14 +70,14 @@ pub enum HaEvent {
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub enum CdbInitialized {
-    /// It was copied.
+    /// The database was copied.
     ByCopy,
-    /// It was up to date already.
+    /// The database was already up to date.
     WithoutCopy,
 }
 
 impl HaEvent {
-    /// Returns which event it is.
+    /// Returns the event's id.
     pub fn kind(&self) -> HaEventType {
         match self {
             Self::NoPrimary { .. } => HaEventType::NoPrimary,

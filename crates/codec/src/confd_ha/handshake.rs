@@ -12,9 +12,9 @@ use crate::{DecodeError, Fields, Problem};
 /// Length of a [`HandshakeRequest`] and of a [`HandshakeReply`], in bytes.
 pub const HANDSHAKE_LEN: usize = 9;
 
-/// The only byte that a daemon sends in place of a reply while it is starting.
+/// The single byte that a starting daemon sends instead of a reply.
 ///
-/// Known from CLI sockets; whether HA and event sockets ever see it is not known.
+/// It has been observed on CLI sockets. It is not known whether HA and event sockets receive it.
 pub const UNAVAILABLE: u8 = 13;
 
 /// The bit of the first byte that asks for an access check.
@@ -25,7 +25,7 @@ const WANT_CHALLENGE_V2: u8 = 0x40;
 const KIND: u8 = 0x3f;
 
 wire_enum! {
-    /// What kind of client connects: the low six bits of a handshake's first byte.
+    /// The kind of client, sent in the low six bits of the handshake's first byte.
     pub enum ClientKind(u8) {
         /// A data provider.
         Capi = 3 => "CAPI",
@@ -49,7 +49,7 @@ wire_enum! {
     pub enum HandshakeStatus(u8) {
         /// Accepted.
         Ok = 0 => "OK",
-        /// The protocol versions do not go together.
+        /// The protocol versions are incompatible.
         BadVersion = 1 => "BAD_VSN",
         /// The client's sizes are too small for the daemon's data model.
         BadSizes = 2 => "BAD_SIZES",
@@ -63,17 +63,17 @@ pub struct ProtocolVersion(pub u16);
 /// A library's or daemon's version.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub struct LibraryVersion {
-    /// As in **7**.8.2.
+    /// The major version, as in **7**.8.2.
     pub major: u8,
-    /// As in 7.**8**.2.
+    /// The minor version, as in 7.**8**.2.
     pub minor: u8,
-    /// As in 7.8.**2**.
+    /// The patch version, as in 7.8.**2**.
     pub patch: u8,
     /// Zero in every version seen.
     pub rest: u8,
 }
 
-/// How large the data model's keypaths may get. Of no use to an HA client, but the daemon checks.
+/// The limits on the data model's keypaths. HA does not use them, but the daemon checks them.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub struct Sizes {
     /// MAXDEPTH: largest depth of a keypath.
@@ -82,7 +82,7 @@ pub struct Sizes {
     pub max_keys: u8,
 }
 
-/// The client's nine bytes.
+/// The client's 9-byte handshake request.
 ///
 /// | offset | field |
 /// |---|---|
@@ -93,19 +93,19 @@ pub struct Sizes {
 /// | 8 | MAXKEYLEN |
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct HandshakeRequest {
-    /// What kind of client connects.
+    /// The kind of client.
     pub kind: ClientKind,
-    /// The check it wants, if it has a secret.
+    /// The access check to request, if the client has a secret.
     pub access: Option<AccessCheck>,
-    /// The protocol it speaks.
+    /// The client's protocol version.
     pub protocol: ProtocolVersion,
-    /// The library it is.
+    /// The client's library version.
     pub library: LibraryVersion,
-    /// The sizes it can handle.
+    /// The largest keypaths that the client supports.
     pub sizes: Sizes,
 }
 
-/// The daemon's nine bytes.
+/// The daemon's 9-byte handshake reply.
 ///
 /// | offset | field |
 /// |---|---|
@@ -135,18 +135,18 @@ impl LibraryVersion {
     /// 7.8.2, which this library sends by default.
     pub const DEFAULT: Self = Self::new(7, 8, 2);
 
-    /// Returns a version of three numbers.
+    /// Creates a version from its three components.
     pub const fn new(major: u8, minor: u8, patch: u8) -> Self {
         Self { major, minor, patch, rest: 0 }
     }
 }
 
 impl Sizes {
-    /// What Erlang and Java clients send: 0 and 0, which no daemon may compare.
+    /// Zero for both limits, which daemons do not check. The Erlang and Java clients send this.
     pub const UNCHECKED: Self = Self { max_depth: 0, max_keys: 0 };
-    /// What libconfd built for ConfD sends: 20 and 9.
+    /// The limits of libconfd built for ConfD: 20 and 9.
     pub const CONFD: Self = Self { max_depth: 20, max_keys: 9 };
-    /// What libconfd built for NSO sends: 60 and 18.
+    /// The limits of libconfd built for NSO: 60 and 18.
     pub const NSO: Self = Self { max_depth: 60, max_keys: 18 };
 }
 
@@ -162,11 +162,11 @@ impl HandshakeRequest {
         write(out, first, self.protocol, self.library, self.sizes);
     }
 
-    /// Reads a request of exactly [`HANDSHAKE_LEN`] bytes.
+    /// Decodes a request of exactly [`HANDSHAKE_LEN`] bytes.
     ///
     /// # Errors
     ///
-    /// If the length is another, or version 2 of the access check is marked where none is wanted.
+    /// Fails if the length is wrong, or the version 2 flag is set without an access check.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut fields = Fields::new("handshake request", bytes);
         let first = fields.get("client id", Buf::try_get_u8)?;
@@ -193,11 +193,11 @@ impl HandshakeReply {
         write(out, self.status.code(), self.protocol, self.daemon, self.sizes);
     }
 
-    /// Reads a reply of exactly [`HANDSHAKE_LEN`] bytes.
+    /// Decodes a reply of exactly [`HANDSHAKE_LEN`] bytes.
     ///
     /// # Errors
     ///
-    /// If the length is another, or the status is not one of the three.
+    /// Fails if the length is wrong or the status is unknown.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut fields = Fields::new("handshake reply", bytes);
         let status = match HandshakeStatus::from(fields.get("status", Buf::try_get_u8)?) {

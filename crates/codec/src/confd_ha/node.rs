@@ -2,19 +2,19 @@ use super::term::{TermReader, TermWriter};
 use super::{Address, NodeId};
 use crate::DecodeError;
 
-/// A node and where it is: `{NodeId, Addr}`.
+/// An HA node's id and address (`{NodeId, Addr}`).
 #[doc(alias = "confd_ha_node")]
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Node {
-    /// Its id.
+    /// The node's id.
     pub id: NodeId,
-    /// Its address.
+    /// The node's address.
     pub address: Address,
 }
 
 impl Node {
-    /// Returns a node of this id at this address.
+    /// Creates a node from its id and address.
     pub fn new(id: impl Into<NodeId>, address: impl Into<Address>) -> Self {
         Self { id: id.into(), address: address.into() }
     }
@@ -26,11 +26,11 @@ impl Node {
         self.address.write(writer);
     }
 
-    /// Reads a node, which `depth` tuples and lists enclose.
+    /// Reads a node at nesting level `depth`.
     ///
     /// # Errors
     ///
-    /// If it is not a tuple that starts with a node id and an address.
+    /// Fails if it is not a tuple that starts with a node id and an address.
     #[inline]
     pub fn read(reader: &mut TermReader<'_>, depth: usize) -> Result<Self, DecodeError> {
         let more = reader.tuple_of("node", 2)?;

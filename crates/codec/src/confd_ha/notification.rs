@@ -12,36 +12,36 @@ use crate::DecodeError;
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub enum Notification {
-    /// `{64, {Type, Data}}`: something happened to the roles.
+    /// `{64, {Type, Data}}`: the HA state changed.
     HaInfo(HaEvent),
     /// `{8192}`: the daemon is alive.
     Heartbeat,
     /// `{262144}`: the daemon and its subsystems are alive.
     HealthCheck,
-    /// `{1073741824, ..}`: the database was compacted. Of newer daemons; what follows the flag is not
-    /// known.
+    /// `{1073741824, ..}`: the database was compacted. Sent by newer daemons; the payload is
+    /// undocumented.
     Compaction(OtherNotification),
-    /// `{2147483648, ..}`: the daemon is about to stop. Of newer daemons; what follows the flag is not
-    /// known.
+    /// `{2147483648, ..}`: the daemon is about to stop. Sent by newer daemons; the payload is
+    /// undocumented.
     SystemGoingDown(OtherNotification),
     /// Any other notification.
     Other(OtherNotification),
 }
 
-/// A notification this library has no type for, as it came.
+/// A notification that this crate does not decode, preserved unchanged.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub struct OtherNotification {
-    /// Its first element.
+    /// The first element of the tuple.
     pub flag: i64,
-    /// All of it.
+    /// The complete term.
     pub term: RawTerm,
 }
 
 impl OtherNotification {
-    /// Returns the bit of the mask that asked for it, if it is one.
+    /// Returns the mask bit that requested this notification, if the flag is one.
     ///
-    /// Bit 31 may come as a negative number from daemons that keep the mask in a C `int`.
+    /// Daemons that keep the mask in a C `int` may send bit 31 as a negative number.
     pub fn mask(&self) -> Option<EventMask> {
         EventMask::from_wire(self.flag).filter(|mask| mask.bits().count_ones() == 1)
     }
@@ -60,11 +60,11 @@ impl Notification {
         }
     }
 
-    /// Reads the content of a frame.
+    /// Decodes the payload of a frame.
     ///
     /// # Errors
     ///
-    /// If it is not a tuple that starts with an integer, or holds a malformed HA event.
+    /// Fails if it is not a tuple that starts with an integer, or holds a malformed HA event.
     pub fn decode(frame: &Bytes) -> Result<Self, DecodeError> {
         let mut reader = TermReader::new("notification", frame, VersionByte::Required)?;
         let whole = reader.clone();
@@ -97,7 +97,7 @@ impl Notification {
         Ok(notification)
     }
 
-    /// Appends the notification as a frame to `out`, as a daemon sends it.
+    /// Appends the notification as a frame to `out`.
     pub fn encode(&self, out: &mut BytesMut) {
         put_frame(out, |out| {
             let mut writer = TermWriter::new(out, Dialect::Erlang);

@@ -7,7 +7,7 @@ use crate::DecodeError;
 use crate::wire_enum::wire_enum;
 
 wire_enum! {
-    /// Which order: the first element of its tuple. Old and new names share the numbers.
+    /// The number of a command, which is the first element of its tuple.
     pub enum OrderNumber(i64) {
         /// See [`be_primary`](super::be_primary).
         BePrimary = 1 => "be-primary",
@@ -24,7 +24,7 @@ wire_enum! {
     }
 }
 
-/// Any order.
+/// An HA command.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub enum Order {
@@ -40,16 +40,16 @@ pub enum Order {
     SecondaryDead(SecondaryDead),
     /// `{6}`.
     BeRelay,
-    /// An order this library does not know.
+    /// An unrecognized command.
     Unknown {
-        /// Its number.
+        /// The command number.
         number: i64,
-        /// All of it.
+        /// The complete term.
         term: RawTerm,
     },
 }
 
-/// What comes back for an order.
+/// The kind of reply that a command receives.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum Answer {
@@ -57,12 +57,12 @@ pub enum Answer {
     Reply,
     /// A [`StatusReply`](super::StatusReply).
     Status,
-    /// Nothing.
+    /// No reply.
     Nothing,
 }
 
 impl Order {
-    /// Returns which order it is.
+    /// Returns the command number.
     pub fn number(&self) -> OrderNumber {
         match self {
             Self::BePrimary(_) => OrderNumber::BePrimary,
@@ -75,7 +75,7 @@ impl Order {
         }
     }
 
-    /// Returns what comes back for it.
+    /// Returns the kind of reply that this command receives.
     pub fn answer(&self) -> Answer {
         match self {
             Self::BeSecondary(BeSecondary { wait: Wait::No, .. }) => Answer::Nothing,
@@ -107,12 +107,12 @@ impl Order {
         });
     }
 
-    /// Reads the content of a frame, as a daemon does.
+    /// Decodes the payload of a frame.
     ///
     /// # Errors
     ///
-    /// If it is not a tuple that starts with an integer, or a malformed order. An unknown number is
-    /// not an error.
+    /// Fails if it is not a tuple that starts with an integer, or a malformed order. An unknown
+    /// number is not an error.
     pub fn decode(frame: &Bytes) -> Result<Self, DecodeError> {
         let mut reader = TermReader::new("order", frame, VersionByte::Optional)?;
         let whole = reader.clone();

@@ -49,7 +49,7 @@ impl SetReadOnly {
     ///
     /// # Errors
     ///
-    /// If it is another operation, or the argument is not an integer.
+    /// Fails if it is another operation, or the argument is not an integer.
     pub fn decode(frame: &Bytes) -> Result<Self, DecodeError> {
         let mut fields = Fields::new("read-only request", frame);
         let operation = fields.get("operation", Buf::try_get_u32)?;
@@ -92,7 +92,7 @@ impl ReadOnlyReply {
     ///
     /// # Errors
     ///
-    /// If it is truncated, confirms another operation, or has a malformed reason.
+    /// Fails if it is truncated, confirms another operation, or has a malformed reason.
     pub fn decode(frame: &Bytes) -> Result<Self, DecodeError> {
         let mut fields = Fields::new("read-only reply", frame);
         match fields.get("operation", Buf::try_get_u32)? {

@@ -1,4 +1,4 @@
-//! What the daemon answers an order or a subscription.
+//! Replies to commands and subscriptions.
 
 use bytes::{Bytes, BytesMut};
 
@@ -7,7 +7,7 @@ use super::frame::put_frame;
 use super::term::{Dialect, Head, RawTerm, Term, TermReader, TermWriter, VersionByte};
 use crate::DecodeError;
 
-/// The answer to every order but status, and to a subscription.
+/// The reply to a subscription, or to any command except status.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub enum Reply {
@@ -20,29 +20,29 @@ pub enum Reply {
     Unexpected(RawTerm),
 }
 
-/// The daemon refused.
+/// An error reply from the daemon.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct Refusal {
-    /// Why.
+    /// The error code.
     pub code: ErrorCode,
     /// The daemon's explanation, if it sent one. libconfd drops it.
     pub reason: Option<String>,
 }
 
 impl Reply {
-    /// Reads the content of a frame.
+    /// Decodes the payload of a frame.
     ///
-    /// Bytes after the term are not looked at, as libconfd does not.
+    /// Trailing bytes are ignored, as in libconfd.
     ///
     /// # Errors
     ///
-    /// If it is not a term, or an error without a code.
+    /// Fails if it is not a term, or an error without a code.
     pub fn decode(frame: &Bytes, version: VersionByte) -> Result<Self, DecodeError> {
         let mut reader = TermReader::new("reply", frame, version)?;
         Self::read(&mut reader)
     }
 
-    /// Appends the reply as a frame to `out`, as a daemon sends it.
+    /// Appends the reply as a frame to `out`.
     pub fn encode(&self, out: &mut BytesMut) {
         put_frame(out, |out| {
             let mut writer = TermWriter::new(out, Dialect::Erlang);
@@ -69,7 +69,7 @@ impl Reply {
 }
 
 impl Refusal {
-    /// Returns a refusal without words.
+    /// Creates a refusal without a reason.
     pub fn new(code: impl Into<ErrorCode>) -> Self {
         Self { code: code.into(), reason: None }
     }
@@ -88,7 +88,7 @@ impl Refusal {
     ///
     /// # Errors
     ///
-    /// If it is not a term, or a tuple that starts with `error` and has no code after it.
+    /// Fails if it is not a term, or a tuple that starts with `error` and has no code after it.
     pub fn read(reader: &mut TermReader<'_>) -> Result<Option<Self>, DecodeError> {
         let mut ahead = reader.clone();
         let Head::Tuple(arity @ 2..) = ahead.head("reply")? else {

@@ -4,7 +4,7 @@ use super::NodeId;
 use super::term::{TermReader, TermWriter};
 use crate::DecodeError;
 
-/// Tells a primary that one of its secondaries is gone.
+/// Tells a primary that one of its secondaries has failed.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct SecondaryDead {
     /// The secondary.

@@ -13,8 +13,8 @@ use crate::wire_enum::wire_enum;
 wire_enum! {
     /// The role of a node.
     pub enum HaState(i32) {
-        /// Neither primary nor secondary. Every daemon starts here, and a secondary that loses its
-        /// primary is here again. The database can be written to.
+        /// Neither primary nor secondary. This is the initial role, and that of a secondary that
+        /// lost its primary. The database is writable.
         #[doc(alias("STATE_NONE"))]
         None = 1 => "none",
         /// Follows a primary. Formerly slave.
@@ -44,10 +44,10 @@ impl fmt::Display for HaState {
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 #[non_exhaustive]
 pub struct Status {
-    /// Its role.
+    /// The node's role.
     pub state: HaState,
-    /// Of a secondary: its primary, or none. Of a primary: its secondaries. Of a relay: its
-    /// primary, then its secondaries. Any number of them, unlike libconfd's 255.
+    /// The connected nodes: a secondary's primary, if any; a primary's secondaries; or a relay's
+    /// primary followed by its secondaries. Unlike libconfd, this is not limited to 255.
     pub nodes: Vec<Node>,
 }
 
@@ -64,7 +64,7 @@ pub enum StatusReply {
 }
 
 impl Status {
-    /// Returns a status, for a daemon to send.
+    /// Creates a status.
     pub fn new(state: HaState, nodes: Vec<Node>) -> Self {
         Self { state, nodes }
     }
@@ -92,13 +92,13 @@ impl Status {
 }
 
 impl StatusReply {
-    /// Reads the content of a frame.
+    /// Decodes the payload of a frame.
     ///
-    /// Bytes after the term are not looked at, as libconfd does not.
+    /// Trailing bytes are ignored, as in libconfd.
     ///
     /// # Errors
     ///
-    /// If it is not a term, or a malformed status.
+    /// Fails if it is not a term, or a malformed status.
     pub fn decode(frame: &Bytes, version: VersionByte) -> Result<Self, DecodeError> {
         let mut reader = TermReader::new("status reply", frame, version)?;
         let mut ahead = reader.clone();
@@ -113,7 +113,7 @@ impl StatusReply {
         }
     }
 
-    /// Appends the reply as a frame to `out`, as a daemon sends it.
+    /// Appends the reply as a frame to `out`.
     pub fn encode(&self, out: &mut BytesMut) {
         put_frame(out, |out| {
             let mut writer = TermWriter::new(out, Dialect::Erlang);

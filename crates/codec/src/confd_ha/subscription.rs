@@ -7,13 +7,13 @@ use super::frame::put_frame;
 use super::term::{Dialect, Head, RawTerm, TermReader, TermWriter, VersionByte};
 use crate::DecodeError;
 
-/// Which notifications a client asks for.
+/// A request for notifications.
 ///
-/// Clients from before the progress verbosity leave the fifth element out.
+/// Clients that predate the progress verbosity omit the fifth element.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub struct Subscription {
-    /// Which notifications.
+    /// The requested notifications.
     pub mask: EventMask,
     /// Interval of heartbeats in milliseconds; the daemon raises it to 1000 at least. 0 without
     /// [`EventMask::HEARTBEAT`].
@@ -33,9 +33,9 @@ pub struct Subscription {
 pub struct StreamSubscription {
     /// The stream's name.
     pub name: String,
-    /// From when on; `None` for now.
+    /// The start time, or `None` to start now.
     pub start: Option<RawTerm>,
-    /// Until when; `None` for no end.
+    /// The stop time, or `None` for no limit.
     pub stop: Option<RawTerm>,
     /// An XPath filter.
     pub filter: Option<Bytes>,
@@ -46,7 +46,7 @@ pub struct StreamSubscription {
 }
 
 impl Subscription {
-    /// Returns a subscription of five elements, to what needs no more than its bit.
+    /// Creates a five-element subscription to notifications that need no parameters.
     pub fn new(mask: EventMask) -> Self {
         Self { mask, heartbeat_ms: 0, health_check_ms: 0, stream: None, verbosity: Some(0) }
     }
@@ -72,11 +72,11 @@ impl Subscription {
         });
     }
 
-    /// Reads the content of a frame, as a daemon does.
+    /// Decodes the payload of a frame.
     ///
     /// # Errors
     ///
-    /// If it is not a well-formed subscription of four elements or more.
+    /// Fails if it is not a well-formed subscription of four elements or more.
     pub fn decode(frame: &Bytes) -> Result<Self, DecodeError> {
         let mut reader = TermReader::new("subscription", frame, VersionByte::Optional)?;
         let more = reader.tuple_of("subscription", 4)?;
@@ -97,7 +97,7 @@ const UNDEFINED: &str = "undefined";
 const MILLISECONDS: &str = "milliseconds in 32 bits";
 
 impl StreamSubscription {
-    /// Returns a subscription to all a stream has from now on.
+    /// Creates a subscription to all future events of a stream.
     pub fn new(name: impl Into<String>) -> Self {
         Self { name: name.into(), start: None, stop: None, filter: None, usid: 0, use_ikp: 0 }
     }

@@ -29,11 +29,11 @@ impl SyncAnswer {
         });
     }
 
-    /// Reads the content of a frame, as a daemon does.
+    /// Decodes the payload of a frame.
     ///
     /// # Errors
     ///
-    /// If it is not a term.
+    /// Fails if it is not a term.
     pub fn decode(frame: &Bytes) -> Result<Self, DecodeError> {
         let mut reader = TermReader::new("answer", frame, VersionByte::Optional)?;
         match reader.peek("answer")? {

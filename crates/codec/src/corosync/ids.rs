@@ -20,7 +20,7 @@ impl NodeId {
     #[doc(alias = "VOTEQUORUM_QDEVICE_NODEID")]
     pub const QDEVICE: Self = Self(0);
 
-    /// Returns the node with this number.
+    /// Creates a node id.
     pub const fn new(id: u32) -> Self {
         Self(id)
     }
@@ -60,7 +60,7 @@ impl FromStr for NodeId {
     }
 }
 
-/// Which membership the cluster has: it changes whenever a node joins or leaves.
+/// Identifies a membership. It changes whenever a node joins or leaves.
 ///
 /// Partitions of a split cluster can share the sequence number, so both parts have to be compared.
 ///
@@ -79,12 +79,12 @@ impl FromStr for NodeId {
 pub struct RingId {
     /// The node that represents the ring: usually the lowest id in it.
     pub node: NodeId,
-    /// Grows with every change, by 4 for each ring that is formed.
+    /// The sequence number, which increases by 4 for each new ring.
     pub seq: u64,
 }
 
 impl RingId {
-    /// Returns the ring of `node` with sequence number `seq`.
+    /// Creates a ring id from its representative node and sequence number.
     pub const fn new(node: NodeId, seq: u64) -> Self {
         Self { node, seq }
     }
@@ -147,7 +147,7 @@ fn parse_digits(text: &str, radix: u32) -> Option<u64> {
     digits.then(|| u64::from_str_radix(text, radix).ok()).flatten()
 }
 
-/// Text that is not a ring id.
+/// The error returned when parsing an invalid ring id.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("a ring id is written NODE.SEQ, two hexadecimal numbers, as in 1.14")]
 pub struct InvalidRingId;

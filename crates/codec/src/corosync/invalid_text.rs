@@ -1,4 +1,4 @@
-/// Text that is not the value it was read as.
+/// The error returned when text cannot be parsed as the requested type.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("expected {expected}")]
 pub struct InvalidText {
@@ -10,7 +10,7 @@ impl InvalidText {
         Self { expected }
     }
 
-    /// Returns what the text should have been.
+    /// Returns a description of the expected format.
     pub fn expected(&self) -> &'static str {
         self.expected
     }

@@ -1,4 +1,4 @@
-//! What the services of corosync have in common: ids of nodes and memberships, and flags.
+//! Types shared by corosync's services: node ids, ring ids and flags.
 
 mod flags_as_text;
 mod ids;

@@ -3,10 +3,10 @@ use bitflags::bitflags;
 use super::flags_as_text;
 
 bitflags! {
-    /// Which notifications a track asks for (`CS_TRACK_*`).
+    /// Selects the notifications of a subscription (`CS_TRACK_*`).
     ///
-    /// Written as names with ` | ` between them, and bits without a name as a hexadecimal number:
-    /// `CURRENT | CHANGES`; without any, as `0x0`.
+    /// Formatted as names separated by ` | `, such as `CURRENT | CHANGES`. Unrecognized bits are
+    /// hexadecimal, and no flags are `0x0`.
     #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
     pub struct TrackFlags: u32 {
         /// The current state, once.
@@ -24,7 +24,7 @@ bitflags! {
 }
 
 impl TrackFlags {
-    /// Returns whether notifications go on after the daemon's reply.
+    /// Returns `true` if notifications continue after the daemon's reply.
     pub const fn follows_changes(self) -> bool {
         self.intersects(Self::CHANGES.union(Self::CHANGES_ONLY))
     }

@@ -10,10 +10,10 @@ use crate::wire_enum::wire_enum;
 use crate::{DecodeError, Fields};
 
 wire_enum! {
-    /// Why a process is listed in a configuration change.
+    /// The reason why a process is listed in a configuration change.
     #[doc(alias = "cpg_reason_t")]
     pub enum Reason(u32) {
-        /// None is given: the process was a member and still is.
+        /// No reason: the process remains a member.
         #[doc(alias = "CPG_REASON_UNDEFINED")]
         Undefined = 0 => "undefined",
         /// It joined.
@@ -35,21 +35,21 @@ wire_enum! {
     }
 }
 
-/// A process of the cluster.
+/// Identifies a process in the cluster.
 ///
 /// The process chooses the process id it reports; the daemon does not check it.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 #[doc(alias = "cpg_address")]
 pub struct Address {
-    /// Its node.
+    /// The process's node.
     pub node: NodeId,
-    /// Its process id.
+    /// The process id.
     pub pid: u32,
 }
 
 impl Address {
-    /// Returns the process `pid` of node `node`.
+    /// Creates the address of process `pid` on `node`.
     pub const fn new(node: NodeId, pid: u32) -> Self {
         Self { node, pid }
     }

@@ -4,14 +4,14 @@ use bytes::{Bytes, BytesMut};
 
 use super::{Address, FragmentType, MAX_MEMBERS, PartialDeliver};
 
-/// Puts messages together whose parts come one by one, mixed with those of other members.
+/// Reassembles fragmented messages, whose fragments may be interleaved between senders.
 ///
-/// It holds at most what its [`Bounds`] allow. What counts is what has come, not the length that a
-/// member announces, which decides neither how much memory is allocated nor where anything is written.
+/// Memory use is limited by [`Bounds`]. Only received bytes count: a sender's announced length
+/// determines neither allocations nor write offsets.
 ///
-/// No notice is sent when a member gives up a message half-way. So where there is no room for
-/// another message, the one is forgotten of which no part has come for longest. That is an error
-/// only if it goes on.
+/// A sender can abandon a message without notice. When there is no room for another, the message
+/// that has been idle longest is therefore evicted. That is an error only if more of its fragments
+/// arrive.
 #[derive(Debug)]
 pub struct Assembler {
     bounds: Bounds,
@@ -24,15 +24,15 @@ pub struct Assembler {
     count: u64,
 }
 
-/// How much an [`Assembler`] holds.
+/// The limits of an [`Assembler`].
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Bounds {
     /// The longest message, in bytes. Defaults to 16 MiB.
     pub message: usize,
-    /// How many messages may be under way at a time; a member has one at most. Defaults to 384.
+    /// The maximum number of incomplete messages. Each member has at most one. Defaults to 384.
     pub assemblies: usize,
-    /// How much may have come of the messages that are under way, in bytes. Defaults to 256 MiB: as
-    /// many as 16 of the longest at a time.
+    /// The maximum total size of the reassembly buffers, in bytes. Defaults to 256 MiB, or 16
+    /// messages of the maximum size.
     pub memory: usize,
 }
 
@@ -42,20 +42,20 @@ impl Default for Bounds {
     }
 }
 
-/// Why a message that was under way will not be delivered.
+/// The reason why a fragmented message was dropped.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Dropped {
-    /// It is longer than [`Bounds::message`].
+    /// The message is longer than [`Bounds::message`].
     #[error("a message of {total} bytes is longer than allowed")]
     TooLong {
-        /// Its length in bytes.
+        /// The length in bytes.
         total: u32,
     },
-    /// More was under way than [`Bounds::assemblies`] or [`Bounds::memory`] allow.
+    /// [`Bounds::assemblies`] or [`Bounds::memory`] was exceeded.
     #[error("too many fragmented messages are in flight")]
     TooMuch,
-    /// Its parts do not make up what they announce.
+    /// The fragments do not match the announced length.
     #[error("the fragments of a message are inconsistent")]
     Inconsistent,
 }
@@ -69,18 +69,20 @@ struct Parts {
 }
 
 impl Assembler {
-    /// Returns an assembler with these bounds.
+    /// Creates an assembler with the given limits.
     pub fn new(bounds: Bounds) -> Self {
         let (parts, forgotten) = (HashMap::new(), HashSet::new());
         Self { bounds, parts, forgotten, held: 0, count: 0 }
     }
 
-    /// Adds a part. Returns the message if it was the last one; `None` if more have to come, or if
-    /// the first part was never seen: it was sent before this process joined.
+    /// Adds a fragment, and returns the message if it is complete.
+    ///
+    /// Returns `None` if more fragments are needed, or if the first was sent before this process
+    /// joined.
     ///
     /// # Errors
     ///
-    /// If the message is dropped, once. Its other parts are ignored.
+    /// Fails once for each dropped message. Its remaining fragments are ignored.
     pub fn push(&mut self, part: &PartialDeliver) -> Result<Option<Bytes>, Dropped> {
         let from = part.from;
         self.count += 1;
@@ -122,13 +124,13 @@ impl Assembler {
         Ok(None)
     }
 
-    /// A member has left: what has come of its message will never be complete.
+    /// Discards the incomplete message of a member that has left.
     pub fn left(&mut self, member: Address) {
         self.take(member);
         self.forgotten.remove(&member);
     }
 
-    /// Returns how many messages are under way, and how many bytes have come of them.
+    /// Returns the number of incomplete messages, and their total size in bytes.
     pub fn under_way(&self) -> (usize, usize) {
         (self.parts.len(), self.held)
     }

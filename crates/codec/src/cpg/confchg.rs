@@ -24,11 +24,11 @@ use crate::{DecodeError, Fields, Problem};
 pub struct Confchg {
     /// The group's name, 0 to 128 bytes.
     pub group: Bytes,
-    /// Who is in the group now, by node and process id.
+    /// The current members, ordered by node and process id.
     pub members: Arc<[Address]>,
-    /// Who joined, and why.
+    /// The processes that joined, with the reasons.
     pub joined: Arc<[(Address, Reason)]>,
-    /// Who left, and why.
+    /// The processes that left, with the reasons.
     pub left: Arc<[(Address, Reason)]>,
 }
 

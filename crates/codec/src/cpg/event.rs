@@ -5,46 +5,46 @@ use super::{Confchg, Deliver, FlowControl, PartialDeliver, TotemConfchg};
 use crate::qb::header::ResponseHeader;
 use crate::{DecodeError, Fields};
 
-/// Any message of the event channel, those with an unknown id included.
+/// A message on the event channel, including unrecognized ones.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Event {
     /// A member has sent a message.
     Deliver(Deliver),
-    /// A member has sent a part of a message.
+    /// A member has sent a fragment of a message.
     PartialDeliver(PartialDeliver),
     /// Processes have joined or left the group.
     Confchg(Confchg),
     /// The ring has changed.
     TotemConfchg(TotemConfchg),
-    /// Whether members are to send less.
+    /// The flow control state changed.
     FlowControl(FlowControl),
-    /// An event this library does not know.
+    /// An unrecognized event.
     Unknown(UnknownEvent),
 }
 
-/// An event this library does not know.
+/// An unrecognized event.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub struct UnknownEvent {
-    /// Its id.
+    /// The event id.
     pub id: i32,
-    /// What follows its header.
+    /// The bytes after the header.
     pub body: Bytes,
 }
 
 impl UnknownEvent {
-    /// Returns an event, as a daemon sends it.
+    /// Creates an event from its id and body.
     pub fn new(id: i32, body: impl Into<Bytes>) -> Self {
         Self { id, body: body.into() }
     }
 }
 
 impl Event {
-    /// Reads a message. What is returned shares its memory.
+    /// Decodes an event, which shares the input's memory.
     ///
     /// # Errors
     ///
-    /// If it is malformed. An unknown id is an event too.
+    /// Fails if the event is malformed. An unknown id is not an error.
     #[inline]
     pub fn decode(bytes: &Bytes) -> Result<Self, DecodeError> {
         let mut fields = Fields::new("event", bytes);
@@ -68,7 +68,7 @@ impl Event {
     ///
     /// # Errors
     ///
-    /// If it is malformed.
+    /// Fails if it is malformed.
     #[inline]
     pub fn decode_for_member(mut bytes: Bytes) -> Result<Self, DecodeError> {
         let mut fields = Fields::new("event", &bytes);
@@ -81,7 +81,7 @@ impl Event {
         Ok(Self::Deliver(Deliver { group: Bytes::new(), from, payload: bytes }))
     }
 
-    /// Appends the message, as a daemon sends it.
+    /// Appends the message.
     pub fn encode(&self, out: &mut BytesMut) {
         match self {
             Self::Deliver(event) => event.encode(out),

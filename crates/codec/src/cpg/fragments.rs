@@ -6,11 +6,12 @@ use super::{FragmentType, MAX_PAYLOAD, Reply};
 use crate::qb::CsError;
 use crate::qb::service::Advance;
 
-/// A message that is too long for one [`Mcast`](super::Mcast), sent part by part.
+/// A message that is too long for one [`Mcast`](super::Mcast), split into fragments.
 ///
-/// If the membership changes in between, the daemon refuses the next part, and the message is sent
-/// again from the start. Receivers drop what they have of it when its first part comes again, so it is
-/// delivered once. If it is given up before its last part was sent, it is never delivered.
+/// If the membership changes during sending, the daemon rejects the next fragment, and the message
+/// is resent from the start. Receivers discard their partial copy when the first fragment is
+/// repeated, so the message is delivered once. A message that is abandoned before its last fragment
+/// is never delivered.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Fragments {
     payload: Bytes,
@@ -20,18 +21,18 @@ pub struct Fragments {
 }
 
 impl Fragments {
-    /// Returns a message in parts of [`MAX_PAYLOAD`] bytes.
+    /// Splits a message into fragments of [`MAX_PAYLOAD`] bytes.
     ///
     /// # Errors
     ///
-    /// If it is longer than 2 GiB - 1, the most that programs in C take.
+    /// Fails if the message is longer than 2 GiB - 1, the limit of C clients.
     pub fn new(payload: Bytes) -> Result<Self, PayloadTooLong> {
         check(payload.len(), usize::try_from(i32::MAX).unwrap_or(usize::MAX))?;
         Ok(Self { payload, part: MAX_PAYLOAD, at: 0 })
     }
 
-    /// Sets the length of a part, from 1 to [`MAX_PAYLOAD`] bytes, for a connection that carries less
-    /// than these.
+    /// Sets the fragment size, from 1 to [`MAX_PAYLOAD`] bytes, for connections with a smaller
+    /// message size.
     #[must_use]
     pub fn in_parts_of(self, bytes: usize) -> Self {
         Self { part: bytes.clamp(1, MAX_PAYLOAD), ..self }
@@ -42,13 +43,14 @@ impl Fragments {
         &self.payload
     }
 
-    /// Returns the part that goes out next.
+    /// Returns the next fragment to send.
     pub fn fragment(&self) -> &[u8] {
         let rest = self.payload.get(self.at..).unwrap_or_default();
         rest.get(..self.part).unwrap_or(rest)
     }
 
-    /// Returns which part that is. If there is only one, it is the first and never the last.
+    /// Returns the position of the next fragment. A sole fragment counts as the first, never the
+    /// last.
     pub fn kind(&self) -> FragmentType {
         match self.at {
             0 => FragmentType::First,

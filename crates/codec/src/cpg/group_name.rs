@@ -17,7 +17,7 @@ use bytes::Bytes;
 #[doc(alias = "cpg_name")]
 pub struct GroupName(Bytes);
 
-/// A name that no group may have: see [`GroupName`].
+/// The error returned for an invalid [`GroupName`].
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("a group name has 1 to 127 bytes other than NUL, optionally followed by one NUL")]
 pub struct InvalidGroupName(());
@@ -27,7 +27,7 @@ impl GroupName {
     #[doc(alias = "CPG_MAX_NAME_LENGTH")]
     pub const MAX_LEN: usize = 127;
 
-    /// Returns the group with this name.
+    /// Creates a group name.
     ///
     /// # Errors
     ///
@@ -46,7 +46,7 @@ impl GroupName {
         Self(name)
     }
 
-    /// Returns its bytes.
+    /// Returns the bytes.
     pub fn as_bytes(&self) -> &[u8] {
         &self.0
     }

@@ -2,7 +2,7 @@ use bytes::Bytes;
 
 use super::{Address, GroupName};
 
-/// What to list: groups, or their members.
+/// Selects whether an iteration lists groups or their members.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[doc(alias = "cpg_iteration_type_t")]
 pub enum IterationType {
@@ -27,7 +27,7 @@ pub enum IterationType {
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[doc(alias = "cpg_iteration_initialize")]
 pub struct IterationInitialize {
-    /// What to go over.
+    /// The scope of the iteration.
     pub over: IterationType,
 }
 
@@ -54,7 +54,7 @@ pub struct Iterated {
 }
 
 impl Iterated {
-    /// Returns an entry, as a daemon sends it.
+    /// Creates an entry.
     pub fn new(group: impl Into<Bytes>, member: Address) -> Self {
         Self { group: group.into(), member }
     }

@@ -5,10 +5,10 @@ use super::GroupName;
 use super::message::{NAME_LEN, RequestId, put_name, put_request, put_u32};
 
 bitflags! {
-    /// Which events a member wants.
+    /// Selects optional events for a member.
     #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
     pub struct JoinFlags: u32 {
-        /// The current ring, right after its own configuration change. Later rings come anyway.
+        /// Report the current ring after the member's own join. Later rings are always reported.
         #[doc(alias = "CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF")]
         const INITIAL_TOTEM_CONFCHG = 1;
     }
@@ -26,12 +26,11 @@ bitflags! {
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[doc(alias = "cpg_join")]
 pub struct Join {
-    /// Which group.
+    /// The group name.
     pub group: GroupName,
-    /// What the process calls itself. Two connections of one node cannot be in a group under the same
-    /// number.
+    /// The process id to report. It must be unique among a node's members of the group.
     pub pid: u32,
-    /// Which events to send.
+    /// The optional events to send.
     pub flags: JoinFlags,
 }
 
@@ -45,9 +44,9 @@ pub struct Join {
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[doc(alias = "cpg_leave")]
 pub struct Leave {
-    /// Which group.
+    /// The group name.
     pub group: GroupName,
-    /// As in JOIN.
+    /// The process id given in JOIN.
     pub pid: u32,
 }
 

@@ -7,19 +7,19 @@ use crate::qb::header::{RESPONSE_LEN, ResponseHeader};
 use crate::wire_enum::wire_enum;
 
 wire_enum! {
-    /// What order is asked for. The daemon ignores it, and always delivers in agreed order.
+    /// The requested delivery order. The daemon ignores it, and always uses agreed order.
     #[doc(alias = "cpg_guarantee_t")]
     pub enum Guarantee(u32) {
-        /// None.
+        /// No ordering.
         #[doc(alias = "CPG_TYPE_UNORDERED")]
         Unordered = 0 => "unordered",
-        /// That of each sender.
+        /// Each sender's messages are delivered in order.
         #[doc(alias = "CPG_TYPE_FIFO")]
         Fifo = 1 => "fifo",
-        /// The same for all.
+        /// All members receive messages in the same order.
         #[doc(alias = "CPG_TYPE_AGREED")]
         Agreed = 2 => "agreed",
-        /// The same for all, once all have it.
+        /// Agreed order, with delivery only once all members have the message.
         #[doc(alias = "CPG_TYPE_SAFE")]
         Safe = 3 => "safe",
     }
@@ -40,13 +40,13 @@ pub struct Mcast {
     payload: Bytes,
 }
 
-/// A payload is longer than one message or fragment can be.
+/// The error returned for a payload that exceeds the size limit of a message or fragment.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
-#[error("{len} bytes are too many, at most {most} can be sent")]
+#[error("message too long: {len} bytes, at most {most} can be sent")]
 pub struct PayloadTooLong {
-    /// Its length in bytes.
+    /// The length in bytes.
     pub len: usize,
-    /// The most bytes it can have.
+    /// The maximum length in bytes.
     pub most: usize,
 }
 
@@ -55,21 +55,21 @@ pub struct PayloadTooLong {
 const MAX_RECEIVED: usize = 1024 * 1024 - 40;
 
 impl Mcast {
-    /// Returns a message of up to [`MAX_PAYLOAD`] bytes, in agreed order.
+    /// Creates a message with agreed order.
     ///
     /// # Errors
     ///
-    /// If it is longer.
+    /// Fails if the payload is longer than [`MAX_PAYLOAD`].
     pub fn new(payload: Bytes) -> Result<Self, PayloadTooLong> {
         check(payload.len(), MAX_PAYLOAD)?;
         Ok(Self { guarantee: Guarantee::Agreed, payload })
     }
 
-    /// As [`new`](Self::new), with another number in the field that the daemon ignores.
+    /// Creates a message with the given guarantee, which the daemon ignores.
     ///
     /// # Errors
     ///
-    /// If it is longer.
+    /// Fails if the payload is longer than [`MAX_PAYLOAD`].
     pub fn with_guarantee(payload: Bytes, guarantee: Guarantee) -> Result<Self, PayloadTooLong> {
         Ok(Self { guarantee, ..Self::new(payload)? })
     }
@@ -80,12 +80,12 @@ impl Mcast {
         Ok(Self { guarantee, payload })
     }
 
-    /// Returns what is sent.
+    /// Returns the payload.
     pub fn payload(&self) -> &Bytes {
         &self.payload
     }
 
-    /// Returns the order that is asked for.
+    /// Returns the requested delivery order.
     pub fn guarantee(&self) -> Guarantee {
         self.guarantee
     }

@@ -7,7 +7,7 @@ use super::message::{self, ResponseId, put_len, put_response};
 use super::{Address, MAX_MEMBERS};
 use crate::{DecodeError, Fields, Problem};
 
-/// Who is in a group, the reply to MEMBERSHIP; empty if there is no such group.
+/// The reply to MEMBERSHIP: a group's members. Empty if the group does not exist.
 ///
 /// | offset | field |
 /// |---|---|

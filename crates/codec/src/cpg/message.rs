@@ -8,7 +8,7 @@ use crate::wire_enum::wire_enum;
 use crate::{DecodeError, Fields, Problem};
 
 wire_enum! {
-    /// Which request (`MESSAGE_REQ_CPG_*`).
+    /// The id of a request (`MESSAGE_REQ_CPG_*`).
     pub enum RequestId(i32) {
         /// See [`Join`](super::Join).
         Join = 0 => "JOIN",
@@ -16,7 +16,7 @@ wire_enum! {
         Leave = 1 => "LEAVE",
         /// See [`Mcast`](super::Mcast).
         Mcast = 2 => "MCAST",
-        /// Who is in a group.
+        /// Lists a group's members.
         Membership = 3 => "MEMBERSHIP",
         /// The id of the daemon's node.
         LocalGet = 4 => "LOCAL_GET",
@@ -34,31 +34,31 @@ wire_enum! {
 }
 
 wire_enum! {
-    /// Which response (`MESSAGE_RES_CPG_*`, on the response channel).
+    /// The id of a response (`MESSAGE_RES_CPG_*`, on the response channel).
     pub enum ResponseId(i32) {
-        /// To JOIN.
+        /// The response to JOIN.
         Join = 0 => "JOIN",
-        /// To LEAVE.
+        /// The response to LEAVE.
         Leave = 1 => "LEAVE",
-        /// To MEMBERSHIP.
+        /// The response to MEMBERSHIP.
         Membership = 3 => "MEMBERSHIP",
-        /// To LOCAL_GET.
+        /// The response to LOCAL_GET.
         LocalGet = 7 => "LOCAL_GET",
-        /// To ITERATIONINITIALIZE.
+        /// The response to ITERATIONINITIALIZE.
         IterationInitialize = 9 => "ITERATIONINITIALIZE",
-        /// To ITERATIONNEXT.
+        /// The response to ITERATIONNEXT.
         IterationNext = 10 => "ITERATIONNEXT",
-        /// To ITERATIONFINALIZE.
+        /// The response to ITERATIONFINALIZE.
         IterationFinalize = 11 => "ITERATIONFINALIZE",
-        /// To FINALIZE.
+        /// The response to FINALIZE.
         Finalize = 12 => "FINALIZE",
-        /// To PARTIAL_MCAST.
+        /// The response to PARTIAL_MCAST.
         PartialMcast = 18 => "PARTIAL_MCAST",
     }
 }
 
 wire_enum! {
-    /// Which event (`MESSAGE_RES_CPG_*`, on the event channel).
+    /// The id of an event (`MESSAGE_RES_CPG_*`, on the event channel).
     pub enum EventId(i32) {
         /// See [`Confchg`](super::Confchg).
         Confchg = 4 => "CONFCHG_CALLBACK",

@@ -1,13 +1,12 @@
-//! corosync's CPG service: messages to a group of processes, in the same order for all of them.
+//! Messages of corosync's CPG service, which provides totally ordered multicast to process groups.
 //!
-//! The service is reached over libqb IPC under the name [`SERVICE_NAME`]. A connection can be a
-//! member of one group. It sends [`Request`]s, which are answered in order, except for [`Mcast`],
-//! which is never answered; and it receives [`Event`]s: messages of the members, and changes of the
-//! membership.
+//! The service listens on libqb IPC as [`SERVICE_NAME`]. A connection can join one group. Its
+//! [`Request`]s are answered in order, except for [`Mcast`], which has no reply. Its [`Event`]s are
+//! the members' messages and membership changes.
 //!
-//! What would hurt a daemon cannot be built: a group name is 1 to 127 bytes ([`GroupName`]), a
-//! message or fragment at most [`MAX_PAYLOAD`] bytes ([`Mcast`], [`PartialMcast`]), and there are no
-//! requests for messages in shared memory (`ZC_ALLOC` and the like).
+//! Requests that would harm the daemon cannot be constructed: a [`GroupName`] has 1 to 127 bytes,
+//! an [`Mcast`] or [`PartialMcast`] has at most [`MAX_PAYLOAD`] bytes, and zero-copy requests such
+//! as `ZC_ALLOC` are not supported.
 
 mod address;
 mod assembler;
@@ -53,12 +52,12 @@ pub use view::GroupView;
 /// The name of the service's socket.
 pub const SERVICE_NAME: &str = "cpg";
 
-/// The most bytes that are sent as one message or fragment, as libcpg has it: 1 MiB - 1024.
+/// The maximum size of one message or fragment, as in libcpg: 1 MiB - 1024.
 ///
-/// corosync aborts on a message that is somewhat larger, on every node that receives it.
+/// A slightly larger message aborts corosync on every node that receives it.
 #[doc(alias = "cpg_max_atomic_msgsize_get")]
 pub const MAX_PAYLOAD: usize = 1_047_552;
 
-/// The most members an answer lists: `PROCESSOR_COUNT_MAX`.
+/// The maximum number of members in a reply (`PROCESSOR_COUNT_MAX`).
 #[doc(alias = "CPG_MEMBERS_MAX")]
 pub const MAX_MEMBERS: usize = 384;

@@ -10,19 +10,20 @@ use crate::wire_enum::wire_enum;
 use crate::{DecodeError, Fields};
 
 wire_enum! {
-    /// Which part of a message a fragment is.
+    /// The position of a fragment in its message.
     pub enum FragmentType(u32) {
-        /// The first.
+        /// The first fragment.
         First = 1 => "LIBCPG_PARTIAL_FIRST",
-        /// Neither the first nor the last.
+        /// An intermediate fragment.
         Continued = 2 => "LIBCPG_PARTIAL_CONTINUED",
-        /// The last.
+        /// The last fragment.
         Last = 3 => "LIBCPG_PARTIAL_LAST",
     }
 }
 
-/// PARTIAL_MCAST, request id 12: a part of a message that is too long for [`Mcast`](super::Mcast).
-/// Answered by INTERRUPT if the membership has changed since the first part was sent.
+/// PARTIAL_MCAST, request id 12: a fragment of a message that is too long for
+/// [`Mcast`](super::Mcast). Answered by INTERRUPT if the membership has changed since the first
+/// part was sent.
 ///
 /// | offset | field |
 /// |---|---|
@@ -41,24 +42,24 @@ pub struct PartialMcast {
 }
 
 impl PartialMcast {
-    /// Returns a part of a message of `total` bytes.
+    /// Creates a fragment of a message of `total` bytes.
     ///
     /// # Errors
     ///
-    /// If it is longer than [`MAX_PAYLOAD`] or the whole message.
+    /// Fails if it is longer than [`MAX_PAYLOAD`] or the whole message.
     pub fn new(total: u32, kind: FragmentType, payload: Bytes) -> Result<Self, PayloadTooLong> {
         let total_len = usize::try_from(total).unwrap_or(usize::MAX);
         check(payload.len(), MAX_PAYLOAD.min(total_len))?;
         Ok(Self { guarantee: Guarantee::Agreed, total, kind, payload })
     }
 
-    /// The same part, with another number in the field that the daemon ignores.
+    /// Sets the guarantee, which the daemon ignores.
     #[must_use]
     pub fn with_guarantee(self, guarantee: Guarantee) -> Self {
         Self { guarantee, ..self }
     }
 
-    /// Returns the order that is asked for.
+    /// Returns the requested delivery order.
     pub fn guarantee(&self) -> Guarantee {
         self.guarantee
     }
@@ -68,12 +69,12 @@ impl PartialMcast {
         self.total
     }
 
-    /// Returns which part it is.
+    /// Returns the position of the fragment.
     pub fn kind(&self) -> FragmentType {
         self.kind
     }
 
-    /// Returns what is sent.
+    /// Returns the payload.
     pub fn payload(&self) -> &Bytes {
         &self.payload
     }
@@ -98,7 +99,7 @@ pub(super) fn encode_head(
     put_u32(kind.code(), out);
 }
 
-/// PARTIAL_DELIVER_CALLBACK, event id 17: a member has sent a part of a message.
+/// PARTIAL_DELIVER_CALLBACK, event id 17: a member has sent a fragment of a message.
 ///
 /// | offset | field |
 /// |---|---|
@@ -118,9 +119,9 @@ pub struct PartialDeliver {
     pub total: u32,
     /// The process that sent it.
     pub from: Address,
-    /// Which part it is.
+    /// The position of the fragment.
     pub kind: FragmentType,
-    /// The part.
+    /// The fragment's bytes.
     pub payload: Bytes,
 }
 

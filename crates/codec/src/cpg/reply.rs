@@ -7,36 +7,36 @@ use crate::qb::CsError;
 use crate::qb::header::ResponseHeader;
 use crate::{DecodeError, Fields, Problem};
 
-/// What a successful response carries.
+/// The body of a successful response.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Reply {
-    /// Nothing but success; under which id.
+    /// Success without data, with the response's id.
     Status(ResponseId),
     /// The id of the daemon's node (LOCAL_GET).
     LocalGet(NodeId),
-    /// Who is in a group.
+    /// A group's members.
     Membership(Membership),
-    /// What the daemon calls an iteration.
+    /// The handle of the new iteration.
     IterationInitialize(u64),
     /// The next entry.
     IterationNext(Iterated),
 }
 
-/// Any message of the response channel.
+/// A message on the response channel.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Response {
-    /// Which response it is. An error may come as 0 whatever the request.
+    /// The response id. An error may have id 0, whatever the request.
     pub id: ResponseId,
-    /// What the request led to.
+    /// The result of the request.
     pub result: Result<Reply, CsError>,
 }
 
 impl Response {
-    /// Reads a message. The body of an error is not looked at: it is uninitialised memory.
+    /// Decodes a message. The body of an error is ignored: it is uninitialised memory.
     ///
     /// # Errors
     ///
-    /// If it is not exactly one response, or announces success under an unknown id.
+    /// Fails if it is not exactly one response, or announces success under an unknown id.
     pub fn decode(bytes: &Bytes) -> Result<Self, DecodeError> {
         let mut fields = Fields::new("response", bytes);
         let header = ResponseHeader::decode(&mut fields)?;
@@ -82,7 +82,7 @@ impl Reply {
         Ok(reply)
     }
 
-    /// Appends the message, as a daemon sends it.
+    /// Appends the message.
     pub fn encode(&self, out: &mut BytesMut) {
         match self {
             Self::Status(id) => put_response(id.code(), 0, out),

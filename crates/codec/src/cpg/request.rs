@@ -8,34 +8,34 @@ use super::{
 use crate::qb::header::{REQUEST_LEN, RequestHeader, ResponseHeader};
 use crate::{DecodeError, Fields, Problem};
 
-/// Any message a client sends.
+/// A request from a client.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Request {
-    /// Become a member.
+    /// Joins a group.
     Join(Join),
-    /// Leave the group.
+    /// Leaves the group.
     Leave(Leave),
-    /// Send a message.
+    /// Sends a message.
     Mcast(Mcast),
-    /// Send a part of a message.
+    /// Sends a fragment of a message.
     PartialMcast(PartialMcast),
-    /// Who is in a group?
+    /// Lists a group's members.
     Membership(GroupName),
-    /// Which node is this?
+    /// Queries the local node's id.
     LocalGet,
-    /// Take a snapshot of groups or members.
+    /// Takes a snapshot of groups or members.
     IterationInitialize(IterationInitialize),
-    /// The next entry of the snapshot with this handle. After the last one comes NO_SECTIONS, and
-    /// then the first again.
+    /// Fetches the next entry of a snapshot. The last entry is followed by NO_SECTIONS, and then by
+    /// the first again.
     IterationNext(u64),
-    /// Drop the snapshot with this handle.
+    /// Releases a snapshot.
     IterationFinalize(u64),
-    /// Send no more events.
+    /// Stops events.
     Finalize,
 }
 
 impl Request {
-    /// Returns which request it is.
+    /// Returns the request's id.
     pub fn id(&self) -> RequestId {
         match self {
             Self::Join(_) => RequestId::Join,
@@ -94,12 +94,15 @@ impl Request {
         }
     }
 
-    /// Reads a message, as a daemon receives it. A payload that would hurt a daemon is malformed. What
-    /// follows the last field of a message without a payload is not looked at.
+    /// Decodes a request.
+    ///
+    /// A payload that would harm the daemon is treated as malformed. Trailing bytes of a request
+    /// without a payload are ignored.
     ///
     /// # Errors
     ///
-    /// If it is cut short, a field is malformed, or a payload is not as long as announced.
+    /// Fails if the request is truncated, a field is malformed, or the payload's length differs
+    /// from the announced one.
     pub fn decode(bytes: &Bytes) -> Result<Self, DecodeError> {
         let mut fields = Fields::new("request", bytes);
         let header = RequestHeader::decode(&mut fields.clone())?;

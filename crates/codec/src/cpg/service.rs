@@ -34,41 +34,42 @@ const BESIDE: usize = 2 * size_of::<Event>() + 184;
 #[derive(Debug)]
 pub enum Cpg {}
 
-/// Which group to join, and how.
+/// The group to join, and the options for joining.
 #[derive(Clone, Debug)]
 pub struct Topic {
-    /// Which group.
+    /// The group name.
     pub group: GroupName,
-    /// What the process calls itself.
+    /// The process id to report.
     pub pid: u32,
-    /// Which events to receive.
+    /// The optional events to receive.
     pub flags: JoinFlags,
 }
 
-/// What can be asked for in one call.
+/// An operation that a client submits as one call.
 #[derive(Debug)]
 pub enum Call {
     /// A request.
     Request(Request),
-    /// A message, with a callback for when the daemon has it.
+    /// A message, with a callback for when it has been sent.
     Mcast(Mcast, Arc<dyn Sent>, Option<u64>),
-    /// A message that is sent in parts, which is known to its sender under this number. Boxed, since it
-    /// would make all other calls larger.
+    /// A fragmented message, with the sender's sequence number. Boxed to keep other calls small.
     Fragments(Box<Fragments>, Arc<dyn Sent>, u64),
 }
 
-/// Called when the daemon has a message, in the order in which it receives them.
+/// Callbacks for messages that have been handed to the daemon, in the order in which it receives
+/// them.
 ///
-/// The client is locked meanwhile, so nothing of the user's may run.
+/// They run with the client locked, so they must not call user code.
 pub trait Sent: Debug + Send + Sync {
-    /// The daemon has the message that is known to its sender under this number, if it is known.
+    /// Called when a message has been sent, with the sender's sequence number if it has one.
     fn sent(&self, mark: Option<u64>);
 
-    /// The last part of a message is on its way. It is delivered if the daemon accepts that.
+    /// Called when the last fragment has been sent. The message is delivered if the daemon accepts
+    /// it.
     fn last_part_sent(&self, mark: u64, payload: &Bytes);
 
-    /// Whether the daemon has accepted the last part. If not, it is sent again, or the call has
-    /// failed. Not called if the caller has gone.
+    /// Called with whether the daemon accepted the last fragment. If not, the message is resent or
+    /// the call fails. Not called for a cancelled call.
     fn last_part_answered(&self, mark: u64, accepted: bool);
 }
 
@@ -95,7 +96,7 @@ impl Service for Cpg {
     type Reply = Reply;
     type Event = Event;
     type Topic = Topic;
-    /// What the process is called in the group.
+    /// The process's address in the group.
     type Handle = Address;
     type View = GroupView;
 

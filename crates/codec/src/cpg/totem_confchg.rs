@@ -34,7 +34,7 @@ pub struct TotemConfchg {
 }
 
 impl TotemConfchg {
-    /// Returns a change, as a daemon reports it.
+    /// Creates a change.
     pub fn new(ring_id: RingId, nodes: impl Into<Arc<[NodeId]>>) -> Self {
         Self { ring_id, nodes: nodes.into() }
     }

@@ -3,7 +3,7 @@ use std::sync::Arc;
 use super::{Address, Confchg, Cpg, Event, TotemConfchg};
 use crate::qb::service::View;
 
-/// Who is in the group and which nodes are in the ring, as far as events have shown.
+/// The group's members and the ring's nodes, as reported by events so far.
 #[derive(Clone, Debug, Default)]
 pub struct GroupView {
     confchg: Option<Confchg>,

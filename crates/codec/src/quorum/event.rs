@@ -2,10 +2,10 @@ use super::{NodelistNotification, QuorumNotification, V0Notification};
 use crate::qb::tables::events;
 
 events! {
-    /// Any message of the event channel.
+    /// A message on the event channel.
     #[derive(Clone, Debug, Eq, Hash, PartialEq)]
     pub enum Event(EventId) {
-        /// The membership has changed, and how. Model 1.
+        /// The membership changed, with the nodes that joined and left. Model 1.
         Nodelist(NodelistNotification),
         /// Whether the partition is quorate. Model 1.
         Quorum(QuorumNotification),

@@ -4,7 +4,7 @@ use super::{RequestId, ResponseId};
 use crate::qb::message::{plain, word};
 
 plain! {
-    /// GETQUORATE, request id 0: nothing but a header.
+    /// GETQUORATE, request id 0: header only.
     GetQuorate, RequestId::GetQuorate, "GETQUORATE request"
 }
 

@@ -7,15 +7,15 @@ use crate::wire_enum::wire_enum;
 wire_enum! {
     /// Whether a quorum provider is configured.
     pub enum QuorumType(u32) {
-        /// None is: every partition is quorate.
+        /// No provider is configured, so every partition is quorate.
         Free = 0 => "QUORUM_FREE",
-        /// One is, as `corosync_votequorum`.
+        /// A provider is configured, such as `corosync_votequorum`.
         Set = 1 => "QUORUM_SET",
     }
 }
 
 plain! {
-    /// GETTYPE, request id 3: nothing but a header.
+    /// GETTYPE, request id 3: header only.
     GetType, RequestId::GetType, "GETTYPE request"
 }
 

@@ -1,7 +1,7 @@
 use crate::wire_enum::wire_enum;
 
 wire_enum! {
-    /// Which request (`MESSAGE_REQ_QUORUM_*`).
+    /// The id of a request (`MESSAGE_REQ_QUORUM_*`).
     pub enum RequestId(i32) {
         /// See [`getquorate`](super::getquorate).
         GetQuorate = 0 => "GETQUORATE",
@@ -17,7 +17,7 @@ wire_enum! {
 }
 
 wire_enum! {
-    /// Which response (`MESSAGE_RES_QUORUM_*`, on the response channel).
+    /// The id of a response (`MESSAGE_RES_QUORUM_*`, on the response channel).
     pub enum ResponseId(i32) {
         /// See [`getquorate`](super::getquorate).
         GetQuorate = 0 => "GETQUORATE",
@@ -33,7 +33,7 @@ wire_enum! {
 }
 
 wire_enum! {
-    /// Which event (`MESSAGE_RES_QUORUM_*`, on the event channel).
+    /// The id of an event (`MESSAGE_RES_QUORUM_*`, on the event channel).
     pub enum EventId(i32) {
         /// See [`v0_notification`](super::v0_notification).
         V0 = 3 => "NOTIFICATION",

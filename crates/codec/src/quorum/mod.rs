@@ -1,11 +1,11 @@
-//! corosync's quorum service: its messages, and the state they describe.
+//! Messages of corosync's quorum service, and the state that they describe.
 //!
-//! The service is reached over libqb IPC under the name [`SERVICE_NAME`]. It is the only service
-//! that reports which nodes *left*.
+//! The service listens on libqb IPC as [`SERVICE_NAME`]. It is the only service that reports which
+//! nodes *left*.
 //!
-//! A connection chooses a [`Model`], which decides on the form of its events: [`Model::V1`] has the
-//! members, those that joined, those that left, and the ring; [`Model::V0`], the only one of
-//! corosync before 3.1, has the members and half of the ring id.
+//! A connection's [`Model`] determines the format of its events. [`Model::V1`] has the members, the
+//! nodes that joined and left, and the ring id. [`Model::V0`], the only model before corosync 3.1,
+//! has the members and the ring's sequence number.
 
 mod event;
 mod lists;

@@ -10,12 +10,13 @@ use crate::corosync::{NodeId, RingId};
 use crate::qb::Message;
 use crate::{DecodeError, Fields};
 
-/// The membership has changed: its members, and which of them joined, and which nodes left.
+/// A membership change: the new members, and the nodes that joined and left.
 ///
-/// Comes first in every membership change. As part of the current state, no node has joined or left.
+/// This is the first event of every membership change. In the initial state, both lists are empty.
 ///
 /// A node that is in [`joined`](Self::joined) *and* in [`left`](Self::left) has restarted, or was
-/// without this node for a while. If that is so for all other nodes, it was this node that was out.
+/// partitioned from this node. If all other nodes are in both lists, this node was the one
+/// isolated.
 ///
 /// # Wire format
 ///
@@ -39,7 +40,7 @@ use crate::{DecodeError, Fields};
 pub struct NodelistNotification {
     /// The new membership's id.
     pub ring_id: RingId,
-    /// The members, by id.
+    /// The members, ordered by id.
     pub members: Arc<[NodeId]>,
     /// The nodes that joined.
     pub joined: Arc<[NodeId]>,
@@ -48,7 +49,7 @@ pub struct NodelistNotification {
 }
 
 impl NodelistNotification {
-    /// Returns a notification, as a daemon sends it.
+    /// Creates a notification.
     pub fn new(
         ring_id: RingId,
         members: impl Into<Arc<[NodeId]>>,

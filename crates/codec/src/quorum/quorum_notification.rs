@@ -12,9 +12,9 @@ use crate::{DecodeError, Fields};
 
 /// Whether the partition is quorate, and its members.
 ///
-/// Comes at the end of every membership change. As part of the current state it can be about the
-/// membership before that of the [`NodelistNotification`](super::NodelistNotification): when the daemon
-/// has not decided on the new one yet.
+/// This is the last event of every membership change. In the initial state, it can describe an
+/// older membership than the [`NodelistNotification`](super::NodelistNotification), if the daemon
+/// has not yet decided the new one's quorum.
 ///
 /// # Wire format
 ///
@@ -36,14 +36,14 @@ use crate::{DecodeError, Fields};
 pub struct QuorumNotification {
     /// Whether the partition is quorate.
     pub quorate: bool,
-    /// The membership this is about.
+    /// The id of the membership.
     pub ring_id: RingId,
-    /// Its members, by id.
+    /// The members, ordered by id.
     pub members: Arc<[NodeId]>,
 }
 
 impl QuorumNotification {
-    /// Returns a notification, as a daemon sends it.
+    /// Creates a notification.
     pub fn new(quorate: bool, ring_id: RingId, members: impl Into<Arc<[NodeId]>>) -> Self {
         Self { quorate, ring_id, members: members.into() }
     }

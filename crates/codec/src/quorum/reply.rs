@@ -11,18 +11,18 @@ use crate::qb::header::put_error;
 use crate::qb::tables::replies;
 
 replies! {
-    /// What a successful response carries.
+    /// The body of a successful response.
     #[derive(Clone, Copy, Debug, Eq, PartialEq)]
     pub enum Reply {
         /// Whether the partition is quorate.
         GetQuorate(Quorate),
-        /// Events will come.
+        /// The client is subscribed.
         TrackStart(TrackStarted),
-        /// No more events will come.
+        /// The client is unsubscribed.
         TrackStop(TrackStopped),
         /// Whether a quorum provider is configured.
         GetType(TypeReply),
-        /// The same, and the model was chosen.
+        /// The model was selected. Also reports whether a quorum provider is configured.
         ModelGetType(ModelTypeReply),
     }
 }
@@ -30,7 +30,7 @@ replies! {
 impl Reply {
     /// Appends an error response to `out`.
     ///
-    /// Under [`ResponseId::ModelGetType`] it has the length of a successful one, as corosync's has.
+    /// Under [`ResponseId::ModelGetType`] it is as long as a successful response, as in corosync.
     pub fn encode_error(id: ResponseId, error: CsError, out: &mut BytesMut) {
         let body = if id == ResponseId::ModelGetType { 8 } else { 0 };
         put_error(id.code(), error, body, out);

@@ -6,18 +6,18 @@ use super::trackstop::TrackStop;
 use crate::qb::tables::requests;
 
 requests! {
-    /// Any request.
+    /// A request from a client.
     #[derive(Clone, Debug, Eq, PartialEq)]
     pub enum Request {
-        /// Whether the partition is quorate.
+        /// Queries whether the partition is quorate.
         GetQuorate => GetQuorate,
-        /// Asks for events.
+        /// Subscribes to events.
         TrackStart => TrackStart,
-        /// Ends the events.
+        /// Unsubscribes from events.
         TrackStop => TrackStop,
-        /// Whether a quorum provider is configured.
+        /// Queries whether a quorum provider is configured.
         GetType => GetType,
-        /// Chooses the form of the events.
+        /// Selects the event format.
         ModelGetType => ModelGetType,
     }
 }

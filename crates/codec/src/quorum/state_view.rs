@@ -4,7 +4,7 @@ use super::{Event, Model, NodelistNotification, Quorum, QuorumNotification, V0No
 use crate::corosync::{Memberships, RingId};
 use crate::qb::service::View;
 
-/// The current state, as far as events show it.
+/// The current state, as reported by events so far.
 #[derive(Clone, Debug, Default)]
 pub struct StateView {
     memberships: Memberships<NodelistNotification>,
@@ -14,8 +14,7 @@ pub struct StateView {
 }
 
 impl StateView {
-    /// Returns the membership that [`quorum`](Self::quorum) is about, and how it differs from the
-    /// one before.
+    /// Returns the membership change that [`quorum`](Self::quorum) refers to.
     pub fn nodelist(&self) -> Option<&NodelistNotification> {
         self.memberships.decided()
     }
@@ -30,19 +29,19 @@ impl StateView {
         self.memberships.forming().map(|forming| forming.ring_id)
     }
 
-    /// Returns the same of a daemon without model 1.
+    /// Returns the latest notification from a daemon that lacks model 1.
     pub fn v0(&self) -> Option<&V0Notification> {
         self.v0.as_ref()
     }
 
-    /// Returns how many memberships were formed without this node since tracking began, as far as
-    /// sequence numbers show; see [`RingId::missed_since`]. Always 0 with model 0.
+    /// Returns how many memberships were formed without this node since tracking began, as inferred
+    /// from sequence numbers; see [`RingId::missed_since`]. Always 0 with model 0.
     pub fn missed_rings(&self) -> u64 {
         self.memberships.missed()
     }
 
-    /// Returns in how many membership changes since tracking began nodes have both left and joined.
-    /// Always 0 with model 0.
+    /// Returns the number of membership changes since tracking began in which nodes both left and
+    /// joined. Always 0 with model 0.
     pub fn rejoins(&self) -> u64 {
         self.rejoins
     }

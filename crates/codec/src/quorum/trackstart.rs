@@ -16,7 +16,7 @@ use crate::qb::message::{plain, word};
 /// | 20 | padding |
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct TrackStart {
-    /// Which events to send.
+    /// The events to send.
     pub flags: TrackFlags,
 }
 
@@ -24,6 +24,6 @@ word!(TrackStart, RequestId::TrackStart, "TRACKSTART request", "track_flags",
     self => self.flags.bits(), |word| Self { flags: TrackFlags::from_bits_retain(word) });
 
 plain! {
-    /// TRACKSTART, response id 1: nothing but a header.
+    /// TRACKSTART, response id 1: header only.
     TrackStarted, ResponseId::TrackStart, "TRACKSTART response"
 }

@@ -4,11 +4,11 @@ use super::{RequestId, ResponseId};
 use crate::qb::message::plain;
 
 plain! {
-    /// TRACKSTOP, request id 2: nothing but a header. It succeeds even if nothing was tracked.
+    /// TRACKSTOP, request id 2: header only. It succeeds even if nothing was tracked.
     TrackStop, RequestId::TrackStop, "TRACKSTOP request"
 }
 
 plain! {
-    /// TRACKSTOP, response id 2: nothing but a header.
+    /// TRACKSTOP, response id 2: header only.
     TrackStopped, ResponseId::TrackStop, "TRACKSTOP response"
 }

@@ -32,12 +32,12 @@ pub struct V0Notification {
     pub quorate: bool,
     /// The sequence number of the ring. Partitions of a split cluster can share it.
     pub ring_seq: u64,
-    /// The members, by id.
+    /// The members, ordered by id.
     pub members: Arc<[NodeId]>,
 }
 
 impl V0Notification {
-    /// Returns a notification, as a daemon sends it.
+    /// Creates a notification.
     pub fn new(quorate: bool, ring_seq: u64, members: impl Into<Arc<[NodeId]>>) -> Self {
         Self { quorate, ring_seq, members: members.into() }
     }

@@ -5,12 +5,12 @@ use super::{
 use crate::qb::tables::events;
 
 events! {
-    /// Any message of the event channel.
+    /// A message on the event channel.
     #[derive(Clone, Debug, Eq, Hash, PartialEq)]
     pub enum Event(EventId) {
         /// Whether the partition is quorate, and all nodes ever seen.
         Quorum(QuorumNotification),
-        /// The membership has changed, and to what.
+        /// The membership changed.
         Nodelist(NodelistNotification),
         /// The number of expected votes has changed.
         ExpectedVotes(ExpectedVotesNotification),
@@ -31,7 +31,7 @@ impl Event {
         }
     }
 
-    /// The same notification with another context, where it has one.
+    /// Replaces the notification's context, if it has one.
     #[must_use]
     pub fn with_context(mut self, context: u64) -> Self {
         match &mut self {

@@ -21,14 +21,14 @@ use crate::{DecodeError, Fields};
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub struct ExpectedVotesNotification {
-    /// The context of the TRACKSTART.
+    /// The context given in TRACKSTART.
     pub context: u64,
     /// The votes now expected.
     pub expected_votes: u32,
 }
 
 impl ExpectedVotesNotification {
-    /// Returns a notification, as a daemon sends it.
+    /// Creates a notification.
     pub const fn new(context: u64, expected_votes: u32) -> Self {
         Self { context, expected_votes }
     }

@@ -3,16 +3,16 @@ use bitflags::bitflags;
 use crate::corosync::flags_as_text;
 
 bitflags! {
-    /// Flags of a node's information (`VOTEQUORUM_INFO_*`).
+    /// The flags in a node's information (`VOTEQUORUM_INFO_*`).
     ///
-    /// The first six describe the daemon that was asked, the `QDEVICE_*` ones the node that was
-    /// asked about. Bits without a name are kept.
+    /// The first six describe the local daemon, and the `QDEVICE_*` flags describe the queried
+    /// node. Unrecognized bits are preserved.
     ///
-    /// Written as names with ` | ` between them, and bits without a name as a hexadecimal number:
-    /// `QUORATE | WAIT_FOR_ALL | 0x80000000`; without any, as `0x0`.
+    /// Formatted as names separated by ` | `, such as `QUORATE | WAIT_FOR_ALL | 0x80000000`.
+    /// Unrecognized bits are hexadecimal, and no flags are `0x0`.
     #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
     pub struct NodeInfoFlags: u32 {
-        /// One of two nodes suffices.
+        /// Two-node mode: one node is enough for quorum.
         #[doc(alias = "VOTEQUORUM_INFO_TWONODE")]
         const TWONODE = 1;
         /// The partition is quorate.
@@ -21,7 +21,7 @@ bitflags! {
         /// The cluster becomes quorate only once all nodes have joined.
         #[doc(alias = "VOTEQUORUM_INFO_WAIT_FOR_ALL")]
         const WAIT_FOR_ALL = 1 << 2;
-        /// Expected votes follow the survivors.
+        /// Expected votes are lowered as nodes fail.
         #[doc(alias = "VOTEQUORUM_INFO_LAST_MAN_STANDING")]
         const LAST_MAN_STANDING = 1 << 3;
         /// An even split is decided by node ids.
@@ -33,10 +33,10 @@ bitflags! {
         /// The node has registered a quorum device.
         #[doc(alias = "VOTEQUORUM_INFO_QDEVICE_REGISTERED")]
         const QDEVICE_REGISTERED = 1 << 6;
-        /// The device polls in time.
+        /// The device has polled within its timeout.
         #[doc(alias = "VOTEQUORUM_INFO_QDEVICE_ALIVE")]
         const QDEVICE_ALIVE = 1 << 7;
-        /// The device votes.
+        /// The device is casting its vote.
         #[doc(alias = "VOTEQUORUM_INFO_QDEVICE_CAST_VOTE")]
         const QDEVICE_CAST_VOTE = 1 << 8;
         /// The partition the device votes for wins.

@@ -1,4 +1,4 @@
-//! GETINFO: what the daemon knows of a node.
+//! GETINFO: a node's votes and quorum state.
 
 use bytes::BufMut;
 
@@ -18,10 +18,10 @@ use crate::{DecodeError, Fields};
 /// | 20 | padding |
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct GetInfo {
-    /// The node, or `None` for the node the daemon runs on.
+    /// The node to query, or `None` for the local node.
     ///
-    /// On the wire `None` is node 0. The daemon has no node of that number to ask about: asked for
-    /// [`NodeId::QDEVICE`], it answers for its own node, and the request is decoded as `None`.
+    /// `None` is encoded as node 0, so a request for [`NodeId::QDEVICE`] returns the local node and
+    /// is decoded as `None`.
     pub node: Option<NodeId>,
 }
 
@@ -54,7 +54,7 @@ impl Message for GetInfo {
 /// What the request has in place of the id of the daemon's own node.
 const LOCAL: u32 = 0;
 
-/// Votes, quorum and flags, as the daemon knows them for a node.
+/// A node's votes, quorum and flags, as known to the local daemon.
 ///
 /// ```
 /// # use quorate_codec::votequorum::{NodeInfo, NodeInfoFlags};
@@ -92,25 +92,25 @@ const LOCAL: u32 = 0;
 #[non_exhaustive]
 #[doc(alias = "votequorum_info")]
 pub struct NodeInfo {
-    /// The node this is about.
+    /// The id of the node.
     pub node_id: NodeId,
-    /// What the node is to the cluster.
+    /// The node's membership state.
     pub state: NodeState,
-    /// Votes of the node.
+    /// The node's votes.
     pub votes: u32,
-    /// Votes the node expects in a complete cluster.
+    /// The number of votes that the node expects in a complete cluster.
     pub expected_votes: u32,
-    /// The most that any member expects.
+    /// The highest expected votes of any member.
     pub highest_expected: u32,
-    /// Votes that are there: of all members, and of the quorum device if this node has its vote.
+    /// The votes of all members, plus the quorum device's if it votes for this node.
     pub total_votes: u32,
-    /// Votes needed for quorum. The daemon keeps 8 bits of it.
+    /// The number of votes needed for quorum. The daemon truncates it to 8 bits.
     pub quorum: u32,
-    /// Properties of the cluster and of the node.
+    /// The flags of the cluster and the node.
     pub flags: NodeInfoFlags,
-    /// Votes of the quorum device, as configured.
+    /// The quorum device's configured votes.
     pub qdevice_votes: u32,
-    /// The quorum device of the cluster, if one is registered.
+    /// The name of the cluster's quorum device, if one is registered.
     pub qdevice_name: Option<QdeviceName>,
 }
 

@@ -1,7 +1,7 @@
 use crate::wire_enum::wire_enum;
 
 wire_enum! {
-    /// Which request (`MESSAGE_REQ_VOTEQUORUM_*`).
+    /// The id of a request (`MESSAGE_REQ_VOTEQUORUM_*`).
     pub enum RequestId(i32) {
         /// See [`getinfo`](super::getinfo).
         GetInfo = 0 => "GETINFO",
@@ -31,7 +31,7 @@ wire_enum! {
 }
 
 wire_enum! {
-    /// Which response (`MESSAGE_RES_VOTEQUORUM_*`, on the response channel).
+    /// The id of a response (`MESSAGE_RES_VOTEQUORUM_*`, on the response channel).
     pub enum ResponseId(i32) {
         /// See [`status`](super::status).
         Status = 0 => "STATUS",
@@ -43,7 +43,7 @@ wire_enum! {
 }
 
 wire_enum! {
-    /// Which notification (`MESSAGE_RES_VOTEQUORUM_*`, on the event channel).
+    /// The id of a notification (`MESSAGE_RES_VOTEQUORUM_*`, on the event channel).
     pub enum EventId(i32) {
         /// See [`quorum_notification`](super::quorum_notification).
         Quorum = 3 => "QUORUM_NOTIFICATION",

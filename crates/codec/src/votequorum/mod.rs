@@ -1,11 +1,10 @@
-//! corosync's votequorum service: its messages, and the state they describe.
+//! Messages of corosync's votequorum service, and the state that they describe.
 //!
-//! The service is reached over libqb IPC under the name [`SERVICE_NAME`]. A client sends
-//! [`Request`]s; each is answered by one [`Reply`], in order (but see
-//! [`qdevice_register`]). A client with a track also receives [`Event`]s on a channel of their
-//! own, in no order relative to the replies.
+//! The service listens on libqb IPC as [`SERVICE_NAME`]. Each [`Request`] receives one [`Reply`],
+//! in order (but see [`qdevice_register`]). A subscribed client also receives [`Event`]s on a
+//! separate channel, which is not ordered relative to the replies.
 //!
-//! Every message has a file named after it, which holds both directions where it has two.
+//! Each message has its own module, which covers both directions.
 
 mod event;
 mod flags;

@@ -10,9 +10,10 @@ use crate::compat::corosync::NodesField;
 /// How many nodes are stored in the list itself.
 const FEW: usize = 4;
 
-/// The nodes of a [`QuorumNotification`](super::QuorumNotification): a slice that is cheap to clone.
+/// The nodes of a [`QuorumNotification`](super::QuorumNotification), as a slice that is cheap to
+/// clone.
 ///
-/// The list of a small cluster takes no memory of its own: a daemon can send 100 000 in a second.
+/// Short lists need no allocation, since a daemon can send 100 000 notifications a second.
 #[derive(Clone, Eq, Hash, PartialEq)]
 pub struct NodeList(pub(crate) NodesField);
 

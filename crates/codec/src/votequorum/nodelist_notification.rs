@@ -1,4 +1,4 @@
-//! NODELIST_NOTIFICATION: the membership has changed, and to what.
+//! NODELIST_NOTIFICATION: the new membership.
 
 use std::sync::Arc;
 
@@ -9,9 +9,9 @@ use super::{NodeId, RingId};
 use crate::qb::Message;
 use crate::{DecodeError, Fields, Problem};
 
-/// The membership has changed, and to what.
+/// A membership change, with the new members.
 ///
-/// Comes first in every membership change. Until the
+/// This is the first event of every membership change. Until the
 /// [QUORUM_NOTIFICATION](super::QuorumNotification) that ends it, a quorum device has to poll with
 /// the new ring id.
 ///
@@ -32,16 +32,16 @@ use crate::{DecodeError, Fields, Problem};
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub struct NodelistNotification {
-    /// The context of the TRACKSTART.
+    /// The context given in TRACKSTART.
     pub context: u64,
     /// The new membership's id.
     pub ring_id: RingId,
-    /// The members, by id.
+    /// The members, ordered by id.
     pub nodes: Arc<[NodeId]>,
 }
 
 impl NodelistNotification {
-    /// Returns a notification, as a daemon sends it.
+    /// Creates a notification.
     pub fn new(context: u64, ring_id: RingId, nodes: impl Into<Arc<[NodeId]>>) -> Self {
         Self { context, ring_id, nodes: nodes.into() }
     }

@@ -28,7 +28,7 @@ use crate::{DecodeError, Fields};
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub struct QdeviceExtraInfoNotification {
-    /// The context of the TRACKSTART.
+    /// The context given in TRACKSTART.
     pub context: u64,
     /// The node whose device it is.
     pub node: NodeId,
@@ -37,7 +37,7 @@ pub struct QdeviceExtraInfoNotification {
 }
 
 impl QdeviceExtraInfoNotification {
-    /// Returns a notification, as a daemon sends it.
+    /// Creates a notification.
     pub fn new(context: u64, node: NodeId, info: impl Into<Bytes>) -> Self {
         Self { context, node, info: info.into() }
     }

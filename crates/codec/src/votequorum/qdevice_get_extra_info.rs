@@ -1,4 +1,4 @@
-//! QDEVICE_GET_EXTRA_INFO: what the quorum device of a node wants others to know.
+//! QDEVICE_GET_EXTRA_INFO: reads the extra information of a node's quorum device.
 //!
 //! No released corosync has it: daemons up to 3.1.10 answer with
 //! [`InvalidParam`](crate::qb::CsError::InvalidParam), as to any request they do not know.

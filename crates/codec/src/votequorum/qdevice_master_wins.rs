@@ -18,7 +18,7 @@ use crate::{DecodeError, Fields};
 /// | 276 | padding |
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct QdeviceMasterWins {
-    /// The device.
+    /// The name of the device.
     pub name: QdeviceName,
     /// Whether its vote decides.
     pub allow: MasterWins,

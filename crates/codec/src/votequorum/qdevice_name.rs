@@ -27,11 +27,11 @@ use crate::{DecodeError, Fields, Problem};
 pub struct QdeviceName(Bytes);
 
 impl QdeviceName {
-    /// Checks and copies a name.
+    /// Creates a name.
     ///
     /// # Errors
     ///
-    /// If it is empty, too long, or has a NUL in it.
+    /// Fails if the name is empty, too long, or contains a NUL.
     pub fn new(name: impl AsRef<[u8]>) -> Result<Self, InvalidName> {
         let name = name.as_ref();
         check(name)?;
@@ -133,7 +133,7 @@ fn escape(bytes: &[u8], f: &mut fmt::Formatter<'_>) -> fmt::Result {
     bytes.iter().try_for_each(|byte| write!(f, "\\x{byte:02x}"))
 }
 
-/// The text as it is; what [`Display`](fmt::Display) escapes is not read back.
+/// Uses the text verbatim. Escapes written by [`Display`](fmt::Display) are not decoded.
 impl FromStr for QdeviceName {
     type Err = InvalidName;
 
@@ -160,23 +160,23 @@ impl PartialEq<&str> for QdeviceName {
     }
 }
 
-/// A name no quorum device can have.
+/// The error returned for an invalid [`QdeviceName`].
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum InvalidName {
-    /// It is empty.
+    /// The name is empty.
     #[error("the name of a quorum device must not be empty")]
     Empty,
-    /// It does not fit into its field.
+    /// The name is too long.
     #[error("the name of a quorum device has at most {MAX_QDEVICE_NAME} bytes, this one has {len}")]
     TooLong {
-        /// Its length in bytes.
+        /// The length in bytes.
         len: usize,
     },
-    /// It has a NUL in it.
-    #[error("the name of a quorum device must not have a NUL in it; byte {offset} is one")]
+    /// The name contains a NUL.
+    #[error("the name of a quorum device contains a NUL at offset {offset}")]
     Nul {
-        /// Where.
+        /// The offset of the NUL.
         offset: usize,
     },
 }

@@ -22,7 +22,7 @@ use crate::{DecodeError, Fields};
 /// | 288 | `ring_id.seq` u64 |
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct QdevicePoll {
-    /// The device.
+    /// The name of the device.
     pub name: QdeviceName,
     /// How it votes.
     pub vote: Vote,

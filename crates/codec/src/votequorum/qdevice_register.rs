@@ -1,4 +1,4 @@
-//! QDEVICE_REGISTER: a quorum device announces itself.
+//! QDEVICE_REGISTER: registers a quorum device.
 
 use bytes::BufMut;
 
@@ -9,7 +9,7 @@ use crate::{DecodeError, Fields};
 
 /// QDEVICE_REGISTER, request id 5.
 ///
-/// Answered by [STATUS](super::status) when the registration has gone round the cluster. Replies
+/// Answered by [STATUS](super::status) when the registration has propagated to all nodes. Replies
 /// to requests sent after it **overtake** its reply, and replies carry no id: nothing may be sent
 /// behind it until it is answered.
 ///
@@ -20,7 +20,7 @@ use crate::{DecodeError, Fields};
 /// | 271 | padding to 272 |
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct QdeviceRegister {
-    /// The device.
+    /// The name of the device.
     pub name: QdeviceName,
 }
 

@@ -1,4 +1,4 @@
-//! QDEVICE_SET_EXTRA_INFO: what a quorum device wants the other nodes to know.
+//! QDEVICE_SET_EXTRA_INFO: publishes a quorum device's extra information.
 //!
 //! No released corosync has it: daemons up to 3.1.10 answer with
 //! [`InvalidParam`](crate::qb::CsError::InvalidParam), as to any request they do not know.

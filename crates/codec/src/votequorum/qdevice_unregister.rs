@@ -1,4 +1,4 @@
-//! QDEVICE_UNREGISTER: a quorum device takes its leave.
+//! QDEVICE_UNREGISTER: unregisters a quorum device.
 
 use bytes::BufMut;
 
@@ -16,7 +16,7 @@ use crate::{DecodeError, Fields};
 /// | 271 | padding to 272 |
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct QdeviceUnregister {
-    /// The device.
+    /// The name of the device.
     pub name: QdeviceName,
 }
 

@@ -7,8 +7,8 @@ use super::RequestId;
 use crate::qb::Message;
 use crate::{DecodeError, Fields};
 
-/// QDEVICE_UPDATE, request id 7. Answered by [STATUS](super::status) before the new name has gone
-/// round the cluster.
+/// QDEVICE_UPDATE, request id 7. Answered by [STATUS](super::status) before the new name has
+/// propagated to all nodes.
 ///
 /// | offset | field |
 /// |---|---|
@@ -18,9 +18,9 @@ use crate::{DecodeError, Fields};
 /// | 526 | padding to 528 |
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct QdeviceUpdate {
-    /// The device as it is called now.
+    /// The current name.
     pub old_name: QdeviceName,
-    /// What it is to be called.
+    /// The new name.
     pub new_name: QdeviceName,
 }
 

@@ -10,11 +10,11 @@ use crate::{DecodeError, Fields};
 
 /// Whether the partition is quorate, and all nodes ever seen.
 ///
-/// Comes at the end of every membership change, whether or not `quorate` changed, and whenever
-/// `quorate` flips for another reason.
+/// Sent at the end of every membership change, whether or not `quorate` changed, and whenever
+/// `quorate` changes for another reason.
 ///
-/// [`nodes`](Self::nodes) are the cluster's nodes, [`device`](Self::device) is the quorum device, which
-/// the daemon lists among them as node 0.
+/// [`nodes`](Self::nodes) are the cluster's nodes, [`device`](Self::device) is the quorum device,
+/// which the daemon lists among them as node 0.
 ///
 /// ```
 /// # use quorate_codec::votequorum::{Node, NodeId, NodeState, QuorumNotification};
@@ -41,7 +41,7 @@ use crate::{DecodeError, Fields};
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub struct QuorumNotification {
-    /// The context of the TRACKSTART.
+    /// The context given in TRACKSTART.
     pub context: u64,
     /// Whether the partition is quorate.
     pub quorate: bool,
@@ -50,27 +50,27 @@ pub struct QuorumNotification {
     pub node_list: NodeList,
 }
 
-/// A node and what it is to the cluster.
+/// A node and its membership state.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 #[non_exhaustive]
 #[doc(alias = "votequorum_node_t")]
 pub struct Node {
-    /// Which node.
+    /// The node id.
     pub id: NodeId,
-    /// What it is.
+    /// The node's membership state.
     pub state: NodeState,
 }
 
 impl Node {
-    /// Returns a node in a state.
+    /// Creates a node with the given state.
     pub const fn new(id: NodeId, state: NodeState) -> Self {
         Self { id, state }
     }
 }
 
 impl QuorumNotification {
-    /// Returns a notification, as a daemon sends it.
+    /// Creates a notification.
     pub fn new(context: u64, quorate: bool, node_list: impl AsRef<[Node]>) -> Self {
         Self { context, quorate, node_list: node_list.as_ref().into() }
     }

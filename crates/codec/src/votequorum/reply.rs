@@ -9,14 +9,14 @@ use crate::qb::header::put_error;
 use crate::qb::tables::replies;
 
 replies! {
-    /// What a successful response carries.
+    /// The body of a successful response.
     #[derive(Clone, Debug, Eq, PartialEq)]
     pub enum Reply {
-        /// Nothing but success.
+        /// Success without data.
         Status(Status),
-        /// What the daemon knows of a node.
+        /// A node's votes and quorum state.
         GetInfo(NodeInfo),
-        /// What the quorum device of a node wants others to know.
+        /// The extra information of a node's quorum device.
         QdeviceGetExtraInfo(QdeviceExtraInfo),
     }
 }
@@ -24,7 +24,7 @@ replies! {
 impl Reply {
     /// Appends an error response to `out`.
     ///
-    /// Under [`ResponseId::GetInfo`] it has the length of a successful one, as corosync's has.
+    /// Under [`ResponseId::GetInfo`] it is as long as a successful response, as in corosync.
     pub fn encode_error(id: ResponseId, error: CsError, out: &mut BytesMut) {
         let body = match id {
             ResponseId::GetInfo => 296,

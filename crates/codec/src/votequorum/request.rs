@@ -16,38 +16,38 @@ use crate::qb::ring::{WORD, chunk_words};
 use crate::qb::tables::requests;
 
 requests! {
-    /// Any request.
+    /// A request from a client.
     #[derive(Clone, Debug, Eq, PartialEq)]
     pub enum Request {
-        /// What the daemon knows of a node.
+        /// Queries a node's votes and quorum state.
         GetInfo => GetInfo,
-        /// How many votes a complete cluster has.
+        /// Sets the expected votes.
         SetExpected => Status,
-        /// How many votes a node has.
+        /// Sets a node's votes.
         SetVotes => Status,
-        /// Asks for notifications.
+        /// Subscribes to notifications.
         TrackStart => Status,
-        /// Ends the notifications.
+        /// Unsubscribes from notifications.
         TrackStop => Status,
-        /// A quorum device announces itself.
+        /// Registers a quorum device.
         QdeviceRegister => Status,
-        /// A quorum device unregisters.
+        /// Unregisters a quorum device.
         QdeviceUnregister => Status,
-        /// A quorum device changes its name.
+        /// Renames a quorum device.
         QdeviceUpdate => Status,
-        /// A quorum device is alive, and how it votes.
+        /// Reports that a quorum device is alive, with its vote.
         QdevicePoll => Status,
-        /// Whether a quorum device's vote decides alone.
+        /// Sets whether a quorum device's vote alone decides quorum.
         QdeviceMasterWins => Status,
-        /// What a quorum device wants other nodes to know.
+        /// Publishes a quorum device's extra information.
         QdeviceSetExtraInfo => Status,
-        /// What the quorum device of a node wants others to know.
+        /// Reads the extra information of a node's quorum device.
         QdeviceGetExtraInfo => QdeviceGetExtraInfo,
     }
 }
 
 impl Request {
-    /// Returns what the longest reply to it takes in a response ring, in bytes.
+    /// Returns the space that the longest reply to this request needs in a response ring, in bytes.
     pub fn max_reply_len(&self) -> u32 {
         let longest = match self.expects() {
             ResponseId::Status | ResponseId::Unknown(_) => 24,

@@ -3,8 +3,8 @@
 use super::RequestId;
 use crate::qb::message::word;
 
-/// SETEXPECTED, request id 1. Answered by [STATUS](super::status) before the change has gone round
-/// the cluster.
+/// SETEXPECTED, request id 1. Answered by [STATUS](super::status) before the change has propagated
+/// to all nodes.
 ///
 /// | offset | field |
 /// |---|---|

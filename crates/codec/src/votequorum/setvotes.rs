@@ -7,8 +7,8 @@ use super::RequestId;
 use crate::qb::Message;
 use crate::{DecodeError, Fields};
 
-/// SETVOTES, request id 2. Answered by [STATUS](super::status) before the change has gone round
-/// the cluster.
+/// SETVOTES, request id 2. Answered by [STATUS](super::status) before the change has propagated to
+/// all nodes.
 ///
 /// Mind the order of the fields.
 ///

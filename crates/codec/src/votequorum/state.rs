@@ -5,20 +5,19 @@ use super::InvalidText;
 use crate::wire_enum::wire_enum;
 
 wire_enum! {
-    /// What a node is to the cluster.
+    /// A node's membership state.
     ///
-    /// The quorum device is listed with state 0, which has no name.
-    ///
-    /// Written as its name, or as `state N` if it has none.
+    /// The quorum device is listed with state 0, which has no name. Unnamed states are formatted as
+    /// `state N`.
     #[derive(Ord, PartialOrd)]
     pub enum NodeState(u32) {
-        /// In the membership.
+        /// The node is a member.
         #[doc(alias = "VOTEQUORUM_NODESTATE_MEMBER")]
         Member = 1 => "member",
-        /// Was in the membership once.
+        /// The node is no longer a member.
         #[doc(alias = "VOTEQUORUM_NODESTATE_DEAD")]
         Dead = 2 => "dead",
-        /// On its way out.
+        /// The node is leaving.
         #[doc(alias = "VOTEQUORUM_NODESTATE_LEAVING")]
         Leaving = 3 => "leaving",
     }

@@ -4,7 +4,7 @@ use super::{
 use crate::corosync::Memberships;
 use crate::qb::service::View;
 
-/// The current state, as far as notifications show it.
+/// The current state, as reported by notifications so far.
 #[derive(Clone, Debug, Default)]
 pub struct StateView {
     memberships: Memberships<NodelistNotification>,
@@ -43,13 +43,13 @@ impl StateView {
         self.expected_votes.as_ref().map(|expected| expected.expected_votes)
     }
 
-    /// Returns how many memberships were formed without this node since tracking began, as far as
-    /// sequence numbers show; see [`RingId::missed_since`].
+    /// Returns how many memberships were formed without this node since tracking began, as inferred
+    /// from sequence numbers; see [`RingId::missed_since`].
     pub fn missed_rings(&self) -> u64 {
         self.memberships.missed()
     }
 
-    /// Returns how many notifications were folded. It changes whenever anything was announced.
+    /// Returns the number of notifications applied so far.
     pub fn announcements(&self) -> u64 {
         self.announcements
     }

@@ -23,7 +23,7 @@ use crate::{DecodeError, Fields};
 pub struct TrackStart {
     /// Returned in every notification.
     pub context: u64,
-    /// Which notifications to send.
+    /// The notifications to send.
     pub flags: TrackFlags,
 }
 

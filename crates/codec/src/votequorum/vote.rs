@@ -12,10 +12,10 @@ pub enum Vote {
     Yes,
 }
 
-/// Whether the partition a quorum device votes for stays quorate by that alone: `allow` or `deny`.
+/// Whether a quorum device's vote alone keeps a partition quorate: `allow` or `deny`.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub enum MasterWins {
-    /// Votes have to reach the quorum.
+    /// The total votes must reach the quorum.
     Deny,
     /// The device's vote decides.
     Allow,

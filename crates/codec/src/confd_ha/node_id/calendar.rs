@@ -3,7 +3,7 @@
 use super::super::term::{Head, TermReader, TermWriter};
 use crate::DecodeError;
 
-/// A day and a time of it: `{Year, Month, Day, Hour, Min, Sec, Micro, Tz, TzMin}`.
+/// A date and time: `{Year, Month, Day, Hour, Min, Sec, Micro, Tz, TzMin}`.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[expect(missing_docs, reason = "calendar fields are what they are called")]
 pub struct Datetime {
@@ -13,13 +13,13 @@ pub struct Datetime {
     pub hour: u8,
     pub min: u8,
     pub sec: u8,
-    /// Millionths of a second.
+    /// Microseconds.
     pub micro: u32,
     /// The zone, if one is given.
     pub timezone: Option<Timezone>,
 }
 
-/// A day: `{Year, Month, Day, Tz, TzMin}`.
+/// A date: `{Year, Month, Day, Tz, TzMin}`.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[expect(missing_docs, reason = "calendar fields are what they are called")]
 pub struct Date {
@@ -37,13 +37,13 @@ pub struct Time {
     pub hour: u8,
     pub min: u8,
     pub sec: u8,
-    /// Millionths of a second.
+    /// Microseconds.
     pub micro: u32,
     /// The zone, if one is given.
     pub timezone: Option<Timezone>,
 }
 
-/// A length of time: `{Years, Months, Days, Hours, Mins, Secs, Micros}`.
+/// A duration: `{Years, Months, Days, Hours, Mins, Secs, Micros}`.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 #[expect(missing_docs, reason = "calendar fields are what they are called")]
 pub struct Duration {
@@ -53,16 +53,16 @@ pub struct Duration {
     pub hours: u32,
     pub mins: u32,
     pub secs: u32,
-    /// Millionths of a second.
+    /// Microseconds.
     pub micros: u32,
 }
 
-/// A distance from UTC. None at all is written as an empty list and 0.
+/// An offset from UTC. A missing offset is encoded as an empty list and 0.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub struct Timezone {
     /// Hours.
     pub hours: i8,
-    /// Minutes beyond them.
+    /// Additional minutes.
     pub minutes: i8,
 }
 

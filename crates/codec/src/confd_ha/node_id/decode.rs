@@ -4,14 +4,14 @@ use super::{Date, Datetime, Double, Duration, NodeId, Qname, Time, ValueType};
 use crate::DecodeError;
 
 impl NodeId {
-    /// Reads the id, which `depth` tuples and lists enclose.
+    /// Reads an id at nesting level `depth`.
     ///
-    /// A pair of a type this library does not know is kept as [`NodeId::Other`]; an atom that means
-    /// nothing else is a string, as libconfd has it.
+    /// A pair with an unrecognized type is preserved as [`NodeId::Other`]. As in libconfd, an atom
+    /// with no other meaning is a string.
     ///
     /// # Errors
     ///
-    /// If the bytes are not a term, or a value does not fit its type.
+    /// Fails if the input is not a term, or a value is out of range for its type.
     #[inline]
     pub fn read(reader: &mut TermReader<'_>, depth: usize) -> Result<Self, DecodeError> {
         match reader.take_binary() {

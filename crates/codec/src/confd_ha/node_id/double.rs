@@ -4,17 +4,17 @@ use std::fmt;
 #[derive(Clone, Copy)]
 pub struct Double(f64);
 
-/// The number is infinite or not a number, which the wire cannot carry.
+/// The error returned for an infinite or NaN value, which cannot be encoded.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("a node id of type double has to be a finite number")]
 pub struct NotFinite;
 
 impl Double {
-    /// Takes a finite number.
+    /// Creates a `Double`.
     ///
     /// # Errors
     ///
-    /// [`NotFinite`] for any other.
+    /// Returns [`NotFinite`] if the number is infinite or NaN.
     pub fn new(value: f64) -> Result<Self, NotFinite> {
         if value.is_finite() { Ok(Self(value)) } else { Err(NotFinite) }
     }
@@ -25,7 +25,7 @@ impl Double {
     }
 }
 
-/// Two are equal if their bits are: 0.0 and -0.0 are two ids.
+/// Compares bit patterns, so 0.0 and -0.0 are different ids.
 impl PartialEq for Double {
     fn eq(&self, other: &Self) -> bool {
         self.0.to_bits() == other.0.to_bits()

@@ -42,21 +42,21 @@ use crate::wire_enum::wire_enum;
 pub enum NodeId {
     /// A string: any bytes.
     Buf(Bytes),
-    /// 8 bits, signed.
+    /// A signed 8-bit integer.
     Int8(i8),
-    /// 16 bits, signed.
+    /// A signed 16-bit integer.
     Int16(i16),
     /// 32 bits, signed: the one integer type whose term carries no type.
     Int32(i32),
-    /// 64 bits, signed.
+    /// A signed 64-bit integer.
     Int64(i64),
-    /// 8 bits, unsigned.
+    /// An unsigned 8-bit integer.
     Uint8(u8),
-    /// 16 bits, unsigned.
+    /// An unsigned 16-bit integer.
     Uint16(u16),
-    /// 32 bits, unsigned.
+    /// An unsigned 32-bit integer.
     Uint32(u32),
-    /// 64 bits, unsigned.
+    /// An unsigned 64-bit integer.
     Uint64(u64),
     /// A finite number.
     Double(Double),
@@ -64,17 +64,17 @@ pub enum NodeId {
     Ipv4(Ipv4Addr),
     /// An IPv6 address.
     Ipv6(Ipv6Addr),
-    /// A truth value.
+    /// A boolean.
     Bool(bool),
     /// An XML name.
     Qname(Box<Qname>),
-    /// A day and a time of it.
+    /// A date and time.
     Datetime(Datetime),
-    /// A day.
+    /// A date.
     Date(Date),
     /// A time of day.
     Time(Time),
-    /// A length of time.
+    /// A duration.
     Duration(Duration),
     /// The hash of an enumeration's value.
     EnumValue(i32),
@@ -96,11 +96,11 @@ pub enum NodeId {
     Ipv4AndPlen(Ipv4Addr, u8),
     /// An IPv6 address and the length of its network's prefix.
     Ipv6AndPlen(Ipv6Addr, u8),
-    /// A decimal number.
+    /// A fixed-point decimal number.
     Decimal64 {
-        /// The number without its point.
+        /// The unscaled value.
         value: i64,
-        /// How many of its digits come after the point.
+        /// The number of digits after the decimal point.
         fraction_digits: u8,
     },
     /// An identity.
@@ -110,7 +110,7 @@ pub enum NodeId {
         /// The hash of its name.
         identity: u32,
     },
-    /// Four bytes, written as four numbers with points between.
+    /// A dotted quad.
     Dquad([u8; 4]),
     /// Bytes, written as hexadecimal text.
     Hexstr(Bytes),
@@ -127,7 +127,7 @@ pub enum NodeId {
     NoExists,
     /// The default value.
     Default,
-    /// A value of a type this library has no name for, as it came.
+    /// A value of an unrecognized type, preserved unchanged.
     Other(RawTerm),
 }
 
@@ -145,31 +145,31 @@ wire_enum! {
     pub enum ValueType(i64) {
         /// Only read: libconfd writes a string as a bare binary.
         Buf = 5 => "C_BUF",
-        /// 8 bits, signed.
+        /// A signed 8-bit integer.
         Int8 = 6 => "C_INT8",
-        /// 16 bits, signed.
+        /// A signed 16-bit integer.
         Int16 = 7 => "C_INT16",
         /// Only read: libconfd writes it as a bare integer.
         Int32 = 8 => "C_INT32",
-        /// 64 bits, signed.
+        /// A signed 64-bit integer.
         Int64 = 9 => "C_INT64",
-        /// 8 bits, unsigned.
+        /// An unsigned 8-bit integer.
         Uint8 = 10 => "C_UINT8",
-        /// 16 bits, unsigned.
+        /// An unsigned 16-bit integer.
         Uint16 = 11 => "C_UINT16",
-        /// 32 bits, unsigned.
+        /// An unsigned 32-bit integer.
         Uint32 = 12 => "C_UINT32",
-        /// 64 bits, unsigned.
+        /// An unsigned 64-bit integer.
         Uint64 = 13 => "C_UINT64",
         /// An XML name.
         Qname = 18 => "C_QNAME",
-        /// A day and a time of it.
+        /// A date and time.
         Datetime = 19 => "C_DATETIME",
-        /// A day.
+        /// A date.
         Date = 20 => "C_DATE",
         /// A time of day.
         Time = 23 => "C_TIME",
-        /// A length of time.
+        /// A duration.
         Duration = 27 => "C_DURATION",
         /// The hash of an enumeration's value.
         EnumValue = 28 => "C_ENUM_VALUE",

@@ -10,11 +10,10 @@ use super::{Closed, SessionError};
 use crate::DecodeError;
 use crate::limits::MAX_FRAME;
 
-/// One event socket, after its handshake: encodes the subscription and acknowledgements, decodes
-/// notifications.
+/// The codec of an event socket after its handshake.
 ///
-/// It also notices silence: with heartbeats subscribed, a daemon from which nothing arrives for
-/// longer than agreed hangs.
+/// It encodes the subscription and acknowledgements, decodes notifications, and detects missed
+/// heartbeats.
 #[derive(Debug)]
 pub struct EventSession {
     state: State,
@@ -51,7 +50,7 @@ struct Silence {
     report_at: Option<Instant>,
 }
 
-/// What arrived on an event socket.
+/// An item decoded from an event socket.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum EventItem {
@@ -59,15 +58,15 @@ pub enum EventItem {
     Subscribed,
     /// A notification.
     Notification(Notification),
-    /// A malformed notification. Those after it can still be read.
+    /// A malformed notification. Later frames can still be decoded.
     Malformed(DecodeError),
 }
 
 impl EventSession {
-    /// Returns a session whose subscription was not encoded yet.
+    /// Creates a session that has not yet sent its subscription.
     ///
-    /// `silence` is the longest that is not worth a report; it makes sense with
-    /// [`EventMask::HEARTBEAT`] only.
+    /// `silence` is the longest tolerated time without a notification. It is useful only with
+    /// [`EventMask::HEARTBEAT`].
     pub fn new(silence: Option<Duration>, now: Instant) -> Self {
         Self {
             state: State::New,
@@ -82,7 +81,7 @@ impl EventSession {
         }
     }
 
-    /// Sets the longest frame, in bytes after its prefix. Defaults to [`MAX_FRAME`].
+    /// Sets the maximum frame size in bytes, excluding the prefix. Defaults to [`MAX_FRAME`].
     pub fn max_frame(mut self, limit: usize) -> Self {
         self.max_frame = limit;
         self
@@ -93,8 +92,8 @@ impl EventSession {
         self.blocks_ha
     }
 
-    /// Sets the time at which the bytes arrived that were decoded since the last call. Call it
-    /// after decoding, whatever the result.
+    /// Records the arrival time of the bytes decoded since the last call. Call this after decoding,
+    /// whatever the result.
     pub fn arrived(&mut self, now: Instant) {
         if !std::mem::take(&mut self.arrivals.untimed) {
             return;
@@ -105,8 +104,8 @@ impl EventSession {
         }
     }
 
-    /// Returns for how long nothing has arrived, when that is due to be reported: once it is longer
-    /// than agreed, and again after each such period while it lasts.
+    /// Returns the time since the last notification, if a report is due. A report is due once the
+    /// tolerated time has passed, and again after each further period.
     pub fn silence(&mut self, now: Instant) -> Option<Duration> {
         let silence = self.silence.as_mut()?;
         let due = silence.report_at.is_some_and(|report_at| report_at <= now);
@@ -117,7 +116,7 @@ impl EventSession {
         Some(now - silence.since)
     }
 
-    /// When [`silence`](Self::silence) is to be called even if nothing has arrived.
+    /// Returns when [`silence`](Self::silence) should next be called.
     pub fn deadline(&self) -> Option<Instant> {
         match self.state {
             State::Subscribed => self.silence.as_ref().and_then(|silence| silence.report_at),
@@ -125,7 +124,7 @@ impl EventSession {
         }
     }
 
-    /// Why the session has ended, if it has.
+    /// Returns the reason why the session ended, if it has.
     pub fn closed(&self) -> Option<&Closed> {
         match &self.state {
             State::Closed(closed) => Some(closed),

@@ -10,14 +10,15 @@ use crate::DecodeError;
 use crate::compat::confd::Buffered;
 use crate::limits::MAX_FRAME;
 
-/// One HA socket, after its handshake and its token: encodes orders, decodes their answers.
+/// The codec of an HA socket after its handshake and token.
 ///
-/// One order at a time: there are no ids on the wire, and whether a daemon queues a second order is
-/// not known. Anything that arrives while no answer is owed ends the session, since the answers
-/// after it would be off by one; so decode what has arrived before an order is encoded.
+/// It encodes commands and decodes their replies. Only one command can be in flight: the protocol
+/// has no request ids, and it is not known whether daemons queue commands. An unsolicited frame
+/// ends the session, since later replies would be mismatched, so decode all received data before
+/// encoding a command.
 ///
-/// An order cannot be cancelled. A caller that stops waiting for an answer leaves it
-/// [owed](Self::owes_answer): decode it, and discard it, before the next order is encoded.
+/// A command cannot be cancelled. If the caller stops waiting, the reply stays
+/// [outstanding](Self::owes_answer), and must be decoded and discarded before the next command.
 #[derive(Debug)]
 pub struct HaSession {
     state: State,
@@ -32,36 +33,36 @@ enum State {
     Closed(Closed),
 }
 
-/// The answer to an order.
+/// The reply to a command.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum Answered {
-    /// To any order but status.
+    /// The reply to any command except status.
     Reply(Reply),
-    /// To a status order.
+    /// The reply to a status command.
     Status(StatusReply),
-    /// A frame that holds no such answer. Those after it can still be read.
+    /// A malformed reply. Later frames can still be decoded.
     Malformed(DecodeError),
 }
 
 impl HaSession {
-    /// Returns a session on which no order was sent yet.
+    /// Creates a session with no command in flight.
     pub fn new() -> Self {
         Self { state: State::Ready, max_frame: MAX_FRAME, buffered: Buffered::default() }
     }
 
-    /// Sets the longest frame, in bytes after its prefix. Defaults to [`MAX_FRAME`].
+    /// Sets the maximum frame size in bytes, excluding the prefix. Defaults to [`MAX_FRAME`].
     pub fn max_frame(mut self, limit: usize) -> Self {
         self.max_frame = limit;
         self
     }
 
-    /// Returns whether the answer to an order has yet to arrive.
+    /// Returns `true` if a reply is outstanding.
     pub fn owes_answer(&self) -> bool {
         matches!(self.state, State::Waiting(_))
     }
 
-    /// Why the session has ended, if it has.
+    /// Returns the reason why the session ended, if it has.
     pub fn closed(&self) -> Option<&Closed> {
         match &self.state {
             State::Closed(closed) => Some(closed),
@@ -85,9 +86,9 @@ impl Default for HaSession {
     }
 }
 
-/// Decodes the answer that is owed.
+/// Decodes the outstanding reply.
 ///
-/// A session that has ended ignores whatever arrives later.
+/// After the session has ended, further input is ignored.
 impl Decoder for HaSession {
     type Item = Answered;
     type Error = SessionError;
@@ -126,7 +127,7 @@ impl Decoder for HaSession {
     }
 }
 
-/// Encodes an order, whose answer is then owed, unless it [has none](Order::answer).
+/// Encodes a command. Its reply is then outstanding, unless it [has none](Order::answer).
 impl Encoder<&Order> for HaSession {
     type Error = SessionError;
 

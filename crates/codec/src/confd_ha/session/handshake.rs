@@ -33,7 +33,7 @@ enum Step {
     Done,
 }
 
-/// What arrived.
+/// The next step of a handshake.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum Progress {
@@ -44,7 +44,7 @@ pub enum Progress {
     Accepted(HandshakeReply),
 }
 
-/// Why a handshake failed. The connection is no longer usable.
+/// The cause of a failed handshake. The connection is no longer usable.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum HandshakeFailure {
@@ -57,7 +57,7 @@ pub enum HandshakeFailure {
     /// The daemon did not accept the secret.
     #[error("the daemon did not accept the secret")]
     AccessDenied,
-    /// The daemon did not send a challenge, but this byte.
+    /// The daemon sent this byte instead of a challenge.
     #[error("the daemon answered {0} in place of an access challenge")]
     NotChallenged(u8),
     /// The daemon is not up yet.
@@ -68,7 +68,7 @@ pub enum HandshakeFailure {
     Malformed(#[from] DecodeError),
 }
 
-/// Why a handshake cannot go on.
+/// An error during a handshake.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum HandshakeError {
@@ -81,7 +81,7 @@ pub enum HandshakeError {
 }
 
 impl Handshake {
-    /// Returns a handshake whose request was not encoded yet.
+    /// Creates a handshake that has not yet sent its request.
     pub fn new() -> Self {
         Self::default()
     }
@@ -149,7 +149,7 @@ impl Decoder for Handshake {
         self.advance(src).map_err(HandshakeError::Failed)
     }
 
-    /// A connection that ends inside a message just ends.
+    /// Treats the end of the connection inside a message as a plain end of stream.
     fn decode_eof(&mut self, src: &mut BytesMut) -> Result<Option<Progress>, HandshakeError> {
         self.decode(src)
     }

@@ -21,7 +21,7 @@ use crate::DecodeError;
 #[expect(deprecated, reason = "kept for compatibility")]
 pub use crate::compat::confd::NotReady;
 
-/// Why a session has ended. A new connection needs a new session.
+/// The reason why a session ended. A new connection needs a new session.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Closed {
@@ -31,7 +31,7 @@ pub enum Closed {
     /// The daemon closed the connection inside a frame.
     #[error("the daemon closed the connection inside a frame")]
     EofInFrame,
-    /// The daemon sent something while no answer was owed.
+    /// The daemon sent a frame while no reply was outstanding.
     #[error("the daemon sent an unsolicited answer")]
     Unsolicited,
     /// The daemon refused the subscription.
@@ -50,18 +50,19 @@ pub enum Closed {
     TimedOut,
 }
 
-/// Why a session cannot decode or encode.
+/// An error from encoding or decoding in a session.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum SessionError {
     /// The session has ended.
     #[error(transparent)]
     Closed(#[from] Closed),
-    /// The session is not ready for this message: an answer is owed, or the subscription was made.
+    /// The message cannot be sent now: a reply is outstanding, or the session has already
+    /// subscribed.
     #[error("the session is not ready for this message")]
     NotReady,
     /// The message does not fit a frame; nothing was encoded.
-    #[error("a message of {0} bytes exceeds the limit of a frame")]
+    #[error("a message of {0} bytes exceeds the frame size limit")]
     TooLong(usize),
     /// The connection failed.
     #[error(transparent)]

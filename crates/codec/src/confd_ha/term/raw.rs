@@ -5,19 +5,19 @@ use bytes::Bytes;
 use super::{Term, TermReader};
 use crate::DecodeError;
 
-/// A term as its bytes, without the version byte: whatever it is, it survives a round trip.
+/// An encoded term, without the version byte.
 ///
-/// Its bytes were checked to be one term; [`term`](Self::term) takes it apart, and `Display` writes
-/// it in Erlang's own notation.
+/// The bytes are validated as exactly one term, and survive a round trip. [`term`](Self::term)
+/// decodes them, and `Display` prints Erlang notation.
 #[derive(Clone, Eq, Hash, PartialEq)]
 pub struct RawTerm(Bytes);
 
 impl RawTerm {
-    /// Takes the bytes of one term, without a version byte.
+    /// Creates a term from its encoding, without a version byte.
     ///
     /// # Errors
     ///
-    /// If they are not exactly one term, or one this protocol does not have.
+    /// Fails unless the bytes are exactly one supported term.
     pub fn from_bytes(bytes: Bytes) -> Result<Self, DecodeError> {
         let mut reader = TermReader::bare("term", &bytes);
         let raw = Self::read(&mut reader, "term", 0)?;
@@ -27,7 +27,7 @@ impl RawTerm {
         Ok(raw)
     }
 
-    /// Returns its bytes, which share the memory of the frame they came in.
+    /// Returns the bytes, which share the memory of the frame they came in.
     pub fn as_bytes(&self) -> &Bytes {
         &self.0
     }
@@ -42,12 +42,12 @@ impl RawTerm {
             .expect("the bytes were read as a term when this was made")
     }
 
-    /// Reads the next term of `reader`, as the element `field` of a message, `depth` tuples and lists
-    /// deep. [`Term::read`] takes it apart.
+    /// Reads the next term at nesting level `depth`, naming it `field` in errors. Use
+    /// [`Term::read`] to decode it instead.
     ///
     /// # Errors
     ///
-    /// If it is not a term this protocol has, or is nested too deep.
+    /// Fails if it is not a supported term, or is nested too deep.
     pub fn read(
         reader: &mut TermReader<'_>,
         field: &'static str,

@@ -6,28 +6,27 @@ use super::{number, tag};
 use crate::limits::{MAX_ATOM_CHARS, MAX_TERM_DEPTH};
 use crate::{DecodeError, Fields, Problem};
 
-/// Takes one term apart, from its first byte to its last.
+/// A streaming decoder for one term.
 ///
-/// A tuple or a list is read as its [`Head`], then its elements, one after the other, then (a list
-/// only) its tail. Nothing is allocated by what a head announces; what is kept of the frame shares
-/// its memory.
+/// A tuple or list is read as its [`Head`], then its elements, then, for a list, its tail. Nothing
+/// is allocated from an announced length, and retained bytes share the frame's memory.
 #[derive(Clone, Debug)]
 pub struct TermReader<'a> {
     pub(super) frame: &'a Bytes,
     pub(super) fields: Fields<'a>,
 }
 
-/// Whether the byte 131 has to come before a term.
+/// Whether a term must start with the version byte 131.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum VersionByte {
-    /// It has to.
+    /// The byte is required.
     Required,
-    /// It may be missing, as libconfd allows on an HA socket.
+    /// The byte may be omitted, as libconfd allows on an HA socket.
     Optional,
 }
 
-/// The start of a term: all of it, or what its elements are preceded by.
+/// A scalar term, or the header of a compound one.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub enum Head<'a> {
@@ -39,13 +38,13 @@ pub enum Head<'a> {
     Atom(Cow<'a, str>),
     /// A binary.
     Binary(&'a [u8]),
-    /// A tuple of as many elements, which follow.
+    /// A tuple header, followed by this many elements.
     Tuple(u32),
     /// The empty list.
     Nil,
     /// A list of integers from 0 to 255.
     Bytes(&'a [u8]),
-    /// A list of as many elements, which follow, and then the tail: nil, unless it is improper.
+    /// A list header, followed by this many elements and the tail, which is nil for a proper list.
     List(u32),
     /// A pid, a port or a reference: all its bytes.
     Identifier(&'a [u8]),
@@ -56,7 +55,7 @@ impl<'a> TermReader<'a> {
     ///
     /// # Errors
     ///
-    /// If the version byte is missing and required.
+    /// Fails if the version byte is missing and required.
     pub fn new(
         message: &'static str,
         frame: &'a Bytes,
@@ -87,7 +86,7 @@ impl<'a> TermReader<'a> {
         self.fields.rest().len()
     }
 
-    /// Calls the message by another name in errors from here on.
+    /// Changes the message name used in later errors.
     pub fn rename(&mut self, message: &'static str) {
         self.fields.rename(message);
     }
@@ -96,7 +95,7 @@ impl<'a> TermReader<'a> {
     ///
     /// # Errors
     ///
-    /// If the bytes end, or are not a term of this protocol.
+    /// Fails if the bytes end, or are not a term of this protocol.
     pub fn head(&mut self, field: &'static str) -> Result<Head<'a>, DecodeError> {
         let offset = self.offset();
         let fields = &mut self.fields;
@@ -165,20 +164,20 @@ impl<'a> TermReader<'a> {
         })
     }
 
-    /// Returns the start of the next term; the reader stays where it is.
+    /// Returns the head of the next term without consuming it.
     ///
     /// # Errors
     ///
-    /// As [`head`](Self::head).
+    /// Returns the same errors as [`head`](Self::head).
     pub fn peek(&self, field: &'static str) -> Result<Head<'a>, DecodeError> {
         self.clone().head(field)
     }
 
-    /// Reads the start of a tuple: how many elements follow.
+    /// Reads a tuple header, and returns the number of elements.
     ///
     /// # Errors
     ///
-    /// If the next term is not a tuple.
+    /// Fails if the next term is not a tuple.
     #[inline]
     pub fn tuple(&mut self, field: &'static str) -> Result<u32, DecodeError> {
         if let &[tag::SMALL_TUPLE, arity, ..] = self.fields.rest() {
@@ -192,11 +191,12 @@ impl<'a> TermReader<'a> {
         }
     }
 
-    /// Reads the start of a tuple of at least `least` elements: how many more there are.
+    /// Reads the header of a tuple with at least `least` elements, and returns the number of extra
+    /// elements.
     ///
     /// # Errors
     ///
-    /// If the next term is not such a tuple.
+    /// Fails if the next term is not such a tuple.
     #[inline]
     pub fn tuple_of(&mut self, field: &'static str, least: u32) -> Result<u32, DecodeError> {
         let offset = self.offset();
@@ -211,7 +211,7 @@ impl<'a> TermReader<'a> {
     ///
     /// # Errors
     ///
-    /// If the next term is not an integer, or does not fit; `expected` names those that do.
+    /// Fails if the next term is not an integer, or does not fit; `expected` names those that do.
     #[inline]
     pub fn integer<T: TryFrom<i128>>(
         &mut self,
@@ -230,7 +230,7 @@ impl<'a> TermReader<'a> {
     ///
     /// # Errors
     ///
-    /// If the next term is anything else.
+    /// Fails if the next term is anything else.
     #[inline]
     pub fn octet(&mut self, field: &'static str) -> Result<u8, DecodeError> {
         if let &[tag::SMALL_INTEGER, value, ..] = self.fields.rest() {
@@ -244,7 +244,7 @@ impl<'a> TermReader<'a> {
     ///
     /// # Errors
     ///
-    /// If the next term is anything else.
+    /// Fails if the next term is anything else.
     pub fn binary(&mut self, field: &'static str) -> Result<Bytes, DecodeError> {
         let offset = self.offset();
         match self.head(field)? {
@@ -257,7 +257,7 @@ impl<'a> TermReader<'a> {
     ///
     /// # Errors
     ///
-    /// If the next term is anything else.
+    /// Fails if the next term is anything else.
     pub fn atom(&mut self, field: &'static str) -> Result<Cow<'a, str>, DecodeError> {
         let offset = self.offset();
         match self.head(field)? {
@@ -270,7 +270,7 @@ impl<'a> TermReader<'a> {
     ///
     /// # Errors
     ///
-    /// If the list is improper.
+    /// Fails if the list is improper.
     #[inline]
     pub fn nil(&mut self, field: &'static str) -> Result<(), DecodeError> {
         let offset = self.offset();
@@ -280,11 +280,11 @@ impl<'a> TermReader<'a> {
         }
     }
 
-    /// Passes over the next term, which `depth` tuples and lists enclose, and returns its bytes.
+    /// Skips the next term, at nesting level `depth`, and returns its bytes.
     ///
     /// # Errors
     ///
-    /// If it is not a term of this protocol, or nested too deep.
+    /// Fails if it is not a term of this protocol, or nested too deep.
     pub fn skip(&mut self, field: &'static str, depth: usize) -> Result<Bytes, DecodeError> {
         let start = self.offset();
         self.skip_nested(field, depth)?;
@@ -296,11 +296,11 @@ impl<'a> TermReader<'a> {
         self.frame.slice_ref(bytes)
     }
 
-    /// Passes over what is left of a tuple: `count` elements.
+    /// Skips the remaining `count` elements of a tuple.
     ///
     /// # Errors
     ///
-    /// As [`skip`](Self::skip).
+    /// Returns the same errors as [`skip`](Self::skip).
     pub fn skip_elements(
         &mut self,
         field: &'static str,

@@ -5,9 +5,9 @@ use bytes::{Bytes, BytesMut};
 use super::{Dialect, Head, RawTerm, TermReader, TermWriter, VersionByte, identifier};
 use crate::DecodeError;
 
-/// A term as a tree, to look into what this library has no type for.
+/// A decoded term, for inspecting messages that have no dedicated type.
 ///
-/// `Display` writes it in Erlang's own notation, but for the numbers of an identifier.
+/// `Display` prints Erlang notation, except for the numbers in an identifier.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub enum Term {
@@ -23,7 +23,7 @@ pub enum Term {
     Tuple(Vec<Self>),
     /// A proper list.
     List(Vec<Self>),
-    /// A list that ends in something else than nil.
+    /// A list whose tail is not nil.
     ImproperList(Vec<Self>, Box<Self>),
     /// A pid, a port or a reference, as its bytes: only Erlang has a use for it.
     Identifier(Vec<u8>),
@@ -34,7 +34,7 @@ impl Term {
     ///
     /// # Errors
     ///
-    /// If it does not start with a term this protocol has. Bytes after it are not looked at.
+    /// Fails if it does not start with a supported term. Bytes after it are ignored.
     pub fn decode(frame: &Bytes) -> Result<Self, DecodeError> {
         let mut reader = TermReader::new("term", frame, VersionByte::Optional)?;
         Self::read(&mut reader, "term", 0)
@@ -53,19 +53,20 @@ impl Term {
     ///
     /// # Errors
     ///
-    /// If it is nested too deep, holds an atom that is too long, or a float that is not finite.
+    /// Fails if it is nested too deep, holds an atom that is too long, or a float that is not
+    /// finite.
     pub fn to_raw(&self, dialect: Dialect) -> Result<RawTerm, DecodeError> {
         let mut bytes = BytesMut::new();
         TermWriter::new(&mut bytes, dialect).term(self);
         RawTerm::from_bytes(bytes.freeze())
     }
 
-    /// Reads the next term of `reader`, as the element `field` of a message, `depth` tuples and lists
-    /// deep. [`RawTerm::read`] is cheaper where the term is only kept.
+    /// Decodes the next term at nesting level `depth`, naming it `field` in errors.
+    /// [`RawTerm::read`] is cheaper if the term is only stored.
     ///
     /// # Errors
     ///
-    /// If it is not a term this protocol has, or is nested too deep.
+    /// Fails if it is not a supported term, or is nested too deep.
     pub fn read(
         reader: &mut TermReader<'_>,
         field: &'static str,

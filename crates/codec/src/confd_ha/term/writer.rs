@@ -2,7 +2,7 @@ use bytes::{BufMut, BytesMut};
 
 use super::{RawTerm, Term, number, tag};
 
-/// Whose habits a written term follows. Every reader accepts both.
+/// The encoding conventions to follow. Readers accept both.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum Dialect {
@@ -29,12 +29,12 @@ impl<'a> TermWriter<'a> {
         Self { out, dialect }
     }
 
-    /// The byte that comes before a whole term.
+    /// Writes the version byte that precedes a complete term.
     pub fn version(&mut self) {
         self.out.put_u8(tag::VERSION);
     }
 
-    /// The start of a tuple.
+    /// Writes a tuple header.
     pub fn tuple(&mut self, arity: usize) {
         match u8::try_from(arity) {
             Ok(arity) => self.out.put_slice(&[tag::SMALL_TUPLE, arity]),
@@ -42,17 +42,17 @@ impl<'a> TermWriter<'a> {
         }
     }
 
-    /// The start of a list with elements. An empty list is [`nil`](Self::nil).
+    /// Writes the header of a non-empty list. For an empty list, use [`nil`](Self::nil).
     pub fn list(&mut self, count: usize) {
         self.tagged_length(tag::LIST, count);
     }
 
-    /// The empty list, or the end of one.
+    /// Writes the empty list, which also terminates a list.
     pub fn nil(&mut self) {
         self.out.put_u8(tag::NIL);
     }
 
-    /// A list of integers from 0 to 255.
+    /// Writes a list of integers from 0 to 255.
     pub fn byte_list(&mut self, bytes: &[u8]) {
         match u16::try_from(bytes.len()) {
             Ok(0) => self.nil(),
@@ -71,13 +71,13 @@ impl<'a> TermWriter<'a> {
         }
     }
 
-    /// A binary.
+    /// Writes a binary.
     pub fn binary(&mut self, bytes: &[u8]) {
         self.tagged_length(tag::BINARY, bytes.len());
         self.out.put_slice(bytes);
     }
 
-    /// An atom. One of more than 65 535 bytes, which no reader accepts, is written cut.
+    /// Writes an atom. An atom longer than 65 535 bytes, which no reader accepts, is truncated.
     pub fn atom(&mut self, name: &str) {
         if self.dialect == Dialect::Erlang {
             let latin1: Option<Vec<u8>> = name.chars().map(|c| u8::try_from(c).ok()).collect();
@@ -95,7 +95,7 @@ impl<'a> TermWriter<'a> {
         }
     }
 
-    /// A signed integer.
+    /// Writes a signed integer.
     pub fn integer(&mut self, value: i64) {
         match i32::try_from(value) {
             Ok(small) => self.integer32(small),
@@ -103,7 +103,7 @@ impl<'a> TermWriter<'a> {
         }
     }
 
-    /// An unsigned integer of 32 bits.
+    /// Writes a 32-bit unsigned integer.
     pub fn unsigned32(&mut self, value: u32) {
         match i32::try_from(value) {
             Ok(small) => self.integer32(small),
@@ -111,7 +111,7 @@ impl<'a> TermWriter<'a> {
         }
     }
 
-    /// An unsigned integer of 64 bits.
+    /// Writes a 64-bit unsigned integer.
     pub fn unsigned64(&mut self, value: u64) {
         match i32::try_from(value) {
             Ok(small) => self.integer32(small),
@@ -119,8 +119,8 @@ impl<'a> TermWriter<'a> {
         }
     }
 
-    /// An integer of an event subscription, for which libconfd has an encoder of its own: beyond
-    /// 28 bits it takes as few digits as the number needs.
+    /// Writes an integer as libconfd does in event subscriptions: values beyond 28 bits use the
+    /// fewest digits possible.
     pub fn subscription_integer(&mut self, value: i64) {
         const BITS_28: std::ops::Range<i64> = -(1 << 27)..1 << 27;
         if self.dialect == Dialect::Libconfd && !BITS_28.contains(&value) {
@@ -130,7 +130,7 @@ impl<'a> TermWriter<'a> {
         }
     }
 
-    /// A float. One that is not finite, which no reader accepts, is not refused here.
+    /// Writes a float. Non-finite values are not rejected, although no reader accepts them.
     pub fn float(&mut self, value: f64) {
         match self.dialect {
             Dialect::Libconfd => {
@@ -144,12 +144,12 @@ impl<'a> TermWriter<'a> {
         }
     }
 
-    /// A term as it came.
+    /// Writes an encoded term unchanged.
     pub fn raw(&mut self, term: &RawTerm) {
         self.out.put_slice(term.as_bytes());
     }
 
-    /// A whole tree.
+    /// Writes a decoded term.
     pub fn term(&mut self, term: &Term) {
         match term {
             Term::Integer(value) => match i64::try_from(*value) {
