@@ -8,7 +8,7 @@ use std::thread;
 use std::time::Duration;
 
 use quorate_codec::confd_ha::{ErrorCode, HaEventType, HaState, Order, OrderNumber, Refusal};
-use quorate_fixtures::confd::{FakeConfd, Quirk, Reaction};
+use quorate_fixtures::confd::{FakeConfd, Quirk, Reaction, StartPhase};
 use serde_json::{Value, json};
 use tokio::runtime::{Builder, Runtime};
 
@@ -68,6 +68,18 @@ fn serve(listener: &TcpListener, runtime: &Runtime, fake: &FakeConfd) {
                 paused.insert(sender).send(()).is_ok()
             }
             ("resume", _) => paused.take().is_some(),
+            (name @ ("restart" | "restart-to-phase0"), _) => {
+                let stays = name == "restart-to-phase0";
+                fake.set_start_phase(if stays { StartPhase::Zero } else { StartPhase::One });
+                fake.close_ha_socket();
+                // The only worker closes the socket before it gets to this task.
+                runtime.block_on(runtime.spawn(async {})).is_ok()
+            }
+            ("start-phase2", _) => {
+                let is_starting = fake.start_phase() != StartPhase::Two;
+                fake.set_start_phase(StartPhase::Two);
+                is_starting
+            }
             ("quit", _) => return,
             _ => false,
         };
@@ -94,17 +106,22 @@ impl Pair {
     fn command(&self, words: &str) -> Command {
         let mut command = self.bare(&format!("--overwrite-databases {words}"));
         command.env("PATH", "/usr/bin:/bin");
-        let [one, two] = self.0.each_ref().map(|it| it.control.to_string().replace(':', "/"));
-        for name in ["write", "verify", "pause", "resume"] {
-            let script = format!(
-                r#"exec 3<>/dev/tcp/${{!QUORATE_DAEMON}}; echo "{name} $QUORATE_VALUE" >&3; read -r ok <&3; echo private; [ "$ok" = true ]"#
-            );
+        for name in ["write", "verify", "pause", "resume", "restart", "start-phase2"] {
             let flag = format!("--{name}");
             if !words.contains(&flag) {
-                command.args([flag, format!("bash -c '{script}' - {one} {two}")]);
+                command.args([flag, self.script(name)]);
             }
         }
         command
+    }
+
+    /// A shell command that sends this request to the selected daemon's control port.
+    fn script(&self, name: &str) -> String {
+        let [one, two] = self.0.each_ref().map(|it| it.control.to_string().replace(':', "/"));
+        let script = format!(
+            r#"exec 3<>/dev/tcp/${{!QUORATE_DAEMON}}; echo "{name} $QUORATE_VALUE" >&3; read -r ok <&3; echo private; [ "$ok" = true ]"#
+        );
+        format!("bash -c '{script}' - {one} {two}")
     }
 
     /// Runs one check, which must not pass.
@@ -145,15 +162,49 @@ fn totals(command: &mut Command) -> Value {
 #[test]
 fn the_fake_passes_and_checks_without_their_commands_are_skipped() {
     let pair = Pair::new(None, LONG_TICK);
-    let expected =
-        json!({ "ok": true, "passed": 14, "failed": 0, "inconclusive": 0, "skipped": 7 });
-    assert_eq!(totals(&mut pair.bare("--overwrite-databases")), expected);
+    let output = pair.bare("--overwrite-databases").output().unwrap();
+    let expected = json!({
+        "ok": false, "decisive": "skipped", "passed": 15, "failed": 0, "inconclusive": 0, "skipped": 9
+    });
+    assert_eq!((json_lines(&output).pop(), output.status.code()), (Some(expected), Some(1)));
     let writes =
         "--only secondary-writes,replication,read-only,read-only-replication,read-only-roles";
     assert_eq!(totals(&mut pair.command(writes))["passed"], 5);
     pair.0.iter().for_each(Scratch::assert_clean);
     let nothing = pair.bare("--overwrite-databases --only silent-secondary").output().unwrap();
     assert_eq!(nothing.status.code(), Some(1));
+}
+
+#[test]
+fn only_an_explicit_selection_excuses_the_decisive_check() {
+    let pair = Pair::new(None, LONG_TICK);
+    let only = |checks| pair.bare(&format!("--overwrite-databases --only {checks}"));
+    assert_eq!(totals(&mut only("be-primary,replication"))["decisive"], "excluded");
+    let output = only("be-primary,silent-secondary").output().unwrap();
+    assert_eq!(output.status.code(), Some(1));
+    assert_eq!(json_lines(&output).pop().unwrap()["passed"], 1);
+}
+
+#[test]
+fn start_phases() {
+    let pair = Pair::new(None, LONG_TICK);
+    assert_eq!(totals(&mut pair.command("--only start-roles,start-read-only"))["passed"], 2);
+    pair.0.iter().for_each(Scratch::assert_clean);
+    pair.assert_finds("start-roles --restart true", "inconclusive", "did not stop daemon 1");
+    pair.assert_finds("start-roles --restart false", "inconclusive", "--restart failed");
+    let has_started = || pair.0.iter().all(|it| it.fake.start_phase() == StartPhase::Two);
+    assert!(has_started());
+
+    let mut stuck = pair.bare(&format!("--overwrite-databases --wait {WAIT} --only start-roles"));
+    stuck.env("PATH", "/usr/bin:/bin").args(["--restart", &pair.script("restart-to-phase0")]);
+    let output = stuck.args(["--start-phase2", &pair.script("start-phase2")]).output().unwrap();
+    let line = &json_lines(&output)[2];
+    assert!(
+        line["result"] == "failed" && line["detail"].to_string().contains("BADSTATE"),
+        "{line}"
+    );
+    assert!(has_started(), "the cleanup completes the start");
+    pair.0.iter().for_each(Scratch::assert_clean);
 }
 
 #[test]
@@ -230,6 +281,8 @@ fn every_quirk_fails_its_check() {
         (Quirk::WritableSecondary, "secondary-writes", "accepted a write"),
         (Quirk::SkipsCopy, "replication", "not copied"),
         (Quirk::IgnoresReadOnly, "read-only", "accepted a write"),
+        (Quirk::IgnoresReadOnly, "start-read-only", "accepted a write in phase 2"),
+        (omits(HaEventType::SecondaryInitialized), "start-roles", "INITIALIZED"),
         (Quirk::RoleChangeClearsReadOnly, "read-only-roles", "after losing"),
         (Quirk::ReadOnlyStopsReplication, "read-only-replication", "missing"),
     ];
@@ -259,6 +312,15 @@ fn requests_without_effect_fail_their_checks() {
 }
 
 #[test]
+fn a_join_that_is_lost_with_its_socket_fails_only_the_check_that_reconnects() {
+    let pair = Pair::new(None, LONG_TICK);
+    let slow = Reaction::Delay(Duration::from_secs(1));
+    pair.0[1].fake.react_always(OrderNumber::BeSecondary, Some(slow));
+    assert_eq!(totals(&mut pair.command("--only be-secondary-result"))["passed"], 1);
+    pair.assert_finds("be-secondary-reconnect", "failed", "not secondary");
+}
+
+#[test]
 fn a_refusal_is_reported_without_the_text_of_the_daemon() {
     let pair = Pair::new(None, LONG_TICK);
     let refusal = Refusal { code: ErrorCode::HaBind, reason: Some("private".into()) };
@@ -267,7 +329,7 @@ fn a_refusal_is_reported_without_the_text_of_the_daemon() {
     let lines = json_lines(&output);
     assert_eq!([&lines[2]["result"], &lines[3]["result"]], ["failed", "inconclusive"]);
     assert!(!String::from_utf8_lossy(&output.stdout).contains("private"));
-    pair.0[0].fake.set_start_phase(quorate_fixtures::confd::StartPhase::Zero);
+    pair.0[0].fake.set_start_phase(StartPhase::Zero);
     pair.assert_finds("read-only-request", "failed", "BADSTATE");
 }
 

@@ -4,6 +4,7 @@ mod cluster;
 mod conformance;
 mod connecting;
 mod orders;
+mod script;
 mod watch;
 
 use std::io::Write;

@@ -2,10 +2,10 @@
 
 use super::pair::Pair;
 use super::report::{Finding, Outcome};
-use super::{data, events, orders, silence};
+use super::{data, events, orders, silence, start};
 
 /// The doc comments appear in `--help` and in the report.
-#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, clap::ValueEnum)]
 pub(super) enum Check {
     /// be-primary makes a primary and sends IS_PRIMARY.
     BePrimary,
@@ -13,6 +13,8 @@ pub(super) enum Check {
     BeSecondary,
     /// be-secondary without waiting reports failure and success as BESECONDARY_RESULT.
     BeSecondaryResult,
+    /// be-secondary without waiting is executed even if a new HA socket is opened at once.
+    BeSecondaryReconnect,
     /// be-none unlinks a secondary and sends IS_NONE and SECONDARY_DIED.
     BeNone,
     /// be-relay makes a relay, where the release supports it.
@@ -50,15 +52,23 @@ pub(super) enum Check {
     ReadOnlyRoles,
     /// A read-only secondary still replicates.
     ReadOnlyReplication,
+    /// Roles can be assigned in start phase 1, send their events, and survive phase 2.
+    StartRoles,
+    /// Read-only mode can be set in start phase 1, and survives phase 2.
+    StartReadOnly,
 }
 
 impl Check {
+    /// The assumption on which every guarantee of the agent rests.
+    pub(super) const DECISIVE: Self = Self::SilentSecondary;
+
     pub(super) async fn run(self, pair: &mut Pair<'_>) -> Outcome {
         pair.reset().await.map_err(Finding::in_setup)?;
         match self {
             Self::BePrimary => orders::be_primary(pair).await,
             Self::BeSecondary => orders::be_secondary(pair).await,
             Self::BeSecondaryResult => events::be_secondary_result(pair).await,
+            Self::BeSecondaryReconnect => orders::be_secondary_reconnect(pair).await,
             Self::BeNone => orders::be_none(pair).await,
             Self::BeRelay => orders::be_relay(pair).await,
             Self::SecondaryDead => orders::secondary_dead(pair).await,
@@ -75,6 +85,8 @@ impl Check {
             Self::ReadOnly => data::read_only(pair).await,
             Self::ReadOnlyRoles => data::read_only_roles(pair).await,
             Self::ReadOnlyReplication => data::replication(pair, true).await,
+            Self::StartRoles => start::roles(pair).await,
+            Self::StartReadOnly => start::read_only(pair).await,
             Self::SilentPrimary => silence::primary(pair).await,
             Self::SilentSecondary if pair.args.tick.is_zero() => {
                 silence::secondary_without_ticks(pair).await

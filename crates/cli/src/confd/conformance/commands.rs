@@ -23,6 +23,12 @@ pub(super) struct Commands {
     /// Undoes --pause.
     #[arg(long, value_name = "COMMAND", requires = "pause")]
     resume: Option<String>,
+    /// Stops the daemon and starts it again, as far as start phase 1.
+    #[arg(long, value_name = "COMMAND", requires = "start_phase2")]
+    restart: Option<String>,
+    /// Completes the start after --restart.
+    #[arg(long, value_name = "COMMAND", requires = "restart")]
+    start_phase2: Option<String>,
 }
 
 /// One of the commands, with the value that it writes or looks for.
@@ -32,6 +38,8 @@ pub(super) enum Action<'a> {
     Verify(&'a str),
     Pause,
     Resume,
+    Restart,
+    StartPhase2,
 }
 
 impl Commands {
@@ -47,6 +55,8 @@ impl Commands {
             Action::Verify(value) => ("--verify", &self.verify, value),
             Action::Pause => ("--pause", &self.pause, ""),
             Action::Resume => ("--resume", &self.resume, ""),
+            Action::Restart => ("--restart", &self.restart, ""),
+            Action::StartPhase2 => ("--start-phase2", &self.start_phase2, ""),
         };
         let script = script.as_ref().ok_or_else(|| Finding::Skipped(format!("needs {flag}")))?;
         let mut command = hook::command(&["sh", "-c", script].map(Into::into));

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use confd_ha::{Builder, Client, Error, HaState, Node, Wait};
+use confd_ha::{Builder, Client, Error, ErrorCode, HaState, Node, Wait};
 use tokio::time::sleep;
 
 use super::Args;
@@ -10,6 +10,11 @@ use super::commands::{Action, fresh_value};
 use super::events::Observer;
 use super::report::{Finding, ensure};
 use crate::failure::{Exit, Failure};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// How many times `--wait` a start phase may take.
+const START_WAITS: u32 = 10;
 
 pub(super) struct Member<'a> {
     pub(super) builder: Builder,
@@ -20,6 +25,7 @@ pub(super) struct Member<'a> {
     /// Set before the change is attempted, so that an interrupted one is undone too.
     paused: bool,
     read_only: bool,
+    starting: bool,
 }
 
 impl<'a> Member<'a> {
@@ -38,11 +44,21 @@ impl<'a> Member<'a> {
         }
         let address = if number == 1 { args.ha_address } else { args.peer_ha_address };
         let node = Node::new(format!("conformance{number}"), address);
-        Ok(Self { builder, client, node, number, args, paused: false, read_only: false })
+        Ok(Self {
+            builder,
+            client,
+            node,
+            number,
+            args,
+            paused: false,
+            read_only: false,
+            starting: false,
+        })
     }
 
-    /// Restores the token, clears read-only mode and drops the role.
+    /// Completes a start, restores the token, clears read-only mode and drops the role.
     pub(super) async fn reset(&mut self) -> Result<(), Finding> {
+        self.finish_start().await?;
         self.client = self.builder.clone().connect().await?;
         // A daemon that is still synchronising reports no role, so the order is always sent.
         let dropped = self.client.be_none().await;
@@ -77,7 +93,7 @@ impl<'a> Member<'a> {
                 return Ok(());
             };
             ensure(start.elapsed() < self.args.wait, format!("daemon {} {problem}", self.number))?;
-            sleep(Duration::from_millis(20)).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -99,7 +115,11 @@ impl<'a> Member<'a> {
     }
 
     pub(super) async fn run(&self, action: Action<'_>) -> Result<bool, Finding> {
-        self.args.commands.run(action, self.number, self.args.wait).await
+        let limit = match action {
+            Action::Restart | Action::StartPhase2 => self.args.wait.saturating_mul(START_WAITS),
+            _ => self.args.wait,
+        };
+        self.args.commands.run(action, self.number, limit).await
     }
 
     pub(super) async fn is_writable(&self) -> Result<bool, Finding> {
@@ -124,6 +144,38 @@ impl<'a> Member<'a> {
                 Ok(()) | Err(Finding::Skipped(_)) => self.paused = false,
                 failed => return failed,
             }
+        }
+        Ok(())
+    }
+
+    /// Restarts the daemon into phase 1, and waits until it accepts orders, as the agent does.
+    pub(super) async fn restart(&mut self) -> Result<(), Finding> {
+        self.starting = true;
+        let restarted = self.require("--restart", Action::Restart).await;
+        // A daemon that still has this connection did not stop, and has no start to complete.
+        self.starting = self.client.status().await.is_err();
+        restarted?;
+        if !self.starting {
+            let text = format!("--restart did not stop daemon {}", self.number);
+            return Err(Finding::Inconclusive(text));
+        }
+        let connected = self.builder.clone().connect().await;
+        self.client = connected.map_err(|error| Finding::from(error).in_setup())?;
+        let start = Instant::now();
+        while let Err(error) = self.client.be_none().await {
+            if error.status() != Some(ErrorCode::BadState) || start.elapsed() > self.args.wait {
+                return Err(error.into());
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+        Ok(())
+    }
+
+    /// Enters phase 2 after [`restart`](Self::restart).
+    pub(super) async fn finish_start(&mut self) -> Result<(), Finding> {
+        if self.starting {
+            self.require("--start-phase2", Action::StartPhase2).await?;
+            self.starting = false;
         }
         Ok(())
     }

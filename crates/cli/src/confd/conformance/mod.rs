@@ -9,6 +9,7 @@ mod orders;
 mod pair;
 mod report;
 mod silence;
+mod start;
 
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -31,6 +32,9 @@ use crate::seconds;
 /// asking for the role already disconnects their controller and replaces their token.
 ///
 /// The connection options select daemon 1; all but the address also apply to daemon 2.
+///
+/// A run that skips silent-secondary, which needs --write and --pause, fails unless --only excludes
+/// that check. The script quorate-confd-conformance starts two daemons and supplies every command.
 #[derive(Debug, clap::Args)]
 #[command(group = ArgGroup::new("peer").required(true))]
 pub(crate) struct Args {

@@ -26,6 +26,21 @@ pub(super) async fn be_secondary(Pair { one, two, .. }: &Pair<'_>) -> Outcome {
     Ok(None)
 }
 
+/// A daemon closes the previous HA socket, perhaps before it has read the order there.
+pub(super) async fn be_secondary_reconnect(Pair { one, two, .. }: &mut Pair<'_>) -> Outcome {
+    /// It is a race, which a daemon may lose only sometimes.
+    const ROUNDS: usize = 5;
+    one.be_primary().await?;
+    for _ in 0..ROUNDS {
+        two.follow(one, Wait::No).await?;
+        two.client = two.builder.clone().connect().await?;
+        two.reaches(HaState::Secondary, Some(one)).await?;
+        two.reset().await?;
+        one.reaches(HaState::Primary, None).await?;
+    }
+    Ok(None)
+}
+
 pub(super) async fn be_none(pair @ Pair { one, two, .. }: &Pair<'_>) -> Outcome {
     pair.link().await?;
     let (mut primary, mut secondary) = (one.observe().await?, two.observe().await?);

@@ -63,6 +63,8 @@ pub(super) struct Report {
     json: bool,
     results: Vec<&'static str>,
     ok: bool,
+    /// The result of [`Check::DECISIVE`], unless it was not selected.
+    decisive: Option<&'static str>,
 }
 
 impl Report {
@@ -76,7 +78,7 @@ impl Report {
                 print(format_args!("daemon {number}: version {daemon}, protocol {protocol}"))?;
             }
         }
-        Ok(Self { json, results: Vec::new(), ok: true })
+        Ok(Self { json, results: Vec::new(), ok: true, decisive: None })
     }
 
     pub(super) fn add(&mut self, check: Check, outcome: &Outcome) -> Result<(), Failure> {
@@ -88,6 +90,9 @@ impl Report {
         };
         self.results.push(result);
         self.ok &= matches!(outcome, Ok(_) | Err(Finding::Skipped(_)));
+        if check == Check::DECISIVE {
+            self.decisive = Some(result);
+        }
         let value = check.to_possible_value().expect("no check is hidden");
         let (name, assumption) =
             (value.get_name(), value.get_help().cloned().unwrap_or_default().to_string());
@@ -100,19 +105,27 @@ impl Report {
         detail.map_or(Ok(()), |detail| print(format_args!("{:<12} {detail}", "")))
     }
 
-    /// Prints the totals. A run in which everything was skipped is not a success.
+    /// Prints the totals. A run that skipped everything, or the decisive check, is not a success.
     pub(super) fn finish(self) -> Result<(), Failure> {
-        let ok = self.ok && self.results.contains(&"passed");
+        let ok = self.ok && self.results.contains(&"passed") && self.decisive != Some("skipped");
         let count = |name| (name, self.results.iter().filter(|result| **result == name).count());
         let counts = ["passed", "failed", "inconclusive", "skipped"].map(count);
         if self.json {
-            let mut totals = json!({ "ok": ok });
+            let mut totals = json!({ "ok": ok, "decisive": self.decisive.unwrap_or("excluded") });
             for (name, count) in counts {
                 totals[name] = count.into();
             }
             print(totals)?;
         } else {
             print(counts.map(|(name, count)| format!("{count} {name}")).join(", "))?;
+            match self.decisive {
+                Some("skipped") => print(
+                    "incomplete: silent-secondary, on which the agent's guarantees rest, was \
+                     skipped; give --write, --pause and --resume",
+                )?,
+                None => print("partial: --only excluded silent-secondary, the decisive check")?,
+                Some(_) => {}
+            }
         }
         if ok { Ok(()) } else { Err(Failure::silent(Exit::Failed)) }
     }
