@@ -1,10 +1,12 @@
 //! `quorate confd`: the HA role of a ConfD or NSO daemon, and its HA events.
 
+mod check_role;
 mod conformance;
 mod daemon;
 mod failure;
 mod ids;
 mod order;
+mod primary_address;
 mod read_only;
 mod run;
 mod token;
@@ -28,6 +30,7 @@ pub(crate) struct Args {
 enum Command {
     #[command(flatten)]
     Order(Order),
+    CheckRole(check_role::Args),
     ReadOnly(read_only::Args),
     Run(run::Args),
     Watch(watch::Args),
@@ -39,6 +42,7 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
     let daemon = args.target.open(!matches!(args.command, Command::Watch(_))).await?;
     match &args.command {
         Command::Order(order) => order::run(daemon, order, json).await,
+        Command::CheckRole(args) => check_role::run(daemon, args, json).await,
         Command::ReadOnly(args) => read_only::run(daemon, args, json).await,
         Command::Run(args) => run::run(daemon, args, token_lines).await,
         Command::Watch(args) => watch::run(daemon, args, json).await,

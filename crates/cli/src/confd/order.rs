@@ -1,10 +1,11 @@
 //! Orders to a daemon, and what is shown of their answers.
 
-use confd_ha::{Address, Client, Error, Node, NodeId, Status, Wait};
+use confd_ha::{Client, Error, Node, NodeId, Status, Wait};
 use serde_json::{Value, json};
 
 use super::daemon::Daemon;
-use super::ids::{for_terminal, parse_address, parse_id, show_address, show_id};
+use super::ids::{for_terminal, parse_id, show_address, show_id};
+use super::primary_address::PrimaryAddress;
 use crate::failure::Failure;
 use crate::log;
 use crate::output::print;
@@ -29,9 +30,9 @@ pub(crate) enum Order {
         /// The primary's id.
         #[arg(value_parser = parse_id)]
         primary: NodeId,
-        /// The primary's address.
-        #[arg(value_parser = parse_address)]
-        address: Address,
+        /// The primary's IP address or host name, without a port; text:ADDRESS for external IPC.
+        #[arg(value_parser = PrimaryAddress::parse)]
+        address: PrimaryAddress,
         /// Does not wait until the node is synchronised.
         #[arg(long)]
         no_wait: bool,
@@ -53,7 +54,7 @@ pub(crate) async fn run(daemon: Daemon, order: &Order, json: bool) -> Result<(),
     let named = |error| Failure::from(error).with("order", order.name());
     let client = daemon.builder.connect().await.map_err(named)?;
     if matches!(order, Order::Status) && daemon.fake.is_none() {
-        log::warn(TAKES_SOCKET);
+        warn_of_eviction(order.name());
     }
     let status = order.send(&client).await.map_err(named)?;
     match status {
@@ -63,8 +64,13 @@ pub(crate) async fn run(daemon: Daemon, order: &Order, json: bool) -> Result<(),
     }
 }
 
-const TAKES_SOCKET: &str = "note: status takes the daemon's HA socket from the controller \
-    that has it, and replaces the daemon's token; watch does neither";
+/// For commands that only read, and so look harmless.
+pub(super) fn warn_of_eviction(command: &str) {
+    log::warn(format_args!(
+        "note: {command} takes the daemon's HA socket from the controller that has it, and \
+         replaces the daemon's token; watch does neither"
+    ));
+}
 
 impl Order {
     pub(crate) fn name(&self) -> &'static str {
@@ -84,7 +90,7 @@ impl Order {
             Self::Status => return client.status().await.map(Some),
             Self::BePrimary { id } => client.be_primary(id.clone()).await?,
             Self::BeSecondary { id, primary, address, no_wait } => {
-                let primary = Node::new(primary.clone(), address.clone());
+                let primary = Node::new(primary.clone(), address.resolve().await);
                 let wait = if *no_wait { Wait::No } else { Wait::ForSync };
                 client.be_secondary(id.clone(), primary, wait).await?;
             }

@@ -1,5 +1,6 @@
 //! `quorate confd`, against `quorate fake confd`.
 
+mod check_role;
 mod cluster;
 mod conformance;
 mod connecting;

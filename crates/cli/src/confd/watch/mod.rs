@@ -15,6 +15,8 @@ use crate::output::{Timestamps, stream};
 
 /// Shows HA events as they come. Needs no token, and does not disturb the controller.
 ///
+/// A daemon reports only changes, so nothing is printed until its role or its secondaries change.
+///
 /// With --embedded it shows a fake daemon that goes through all roles: seven events.
 #[derive(Debug, clap::Args)]
 #[command(after_help = json::HELP)]
