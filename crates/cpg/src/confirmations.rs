@@ -6,14 +6,14 @@ use bytes::Bytes;
 use quorate_codec::cpg::Sent;
 use tokio::sync::oneshot;
 
-/// Where in the order of the group a message was delivered.
+/// The position of a delivered message in the group's total order.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 #[expect(clippy::exhaustive_structs, reason = "a place in an order has no more parts")]
 pub struct Delivered {
-    /// How many configurations this member has seen, this one included: 1 is the first.
+    /// The number of the configuration in which it was delivered, counted by this member from 1.
     pub view: u64,
-    /// How many messages were delivered to this member before, since it joined.
+    /// The number of messages delivered to this member before it.
     pub position: u64,
 }
 

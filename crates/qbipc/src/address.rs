@@ -18,36 +18,35 @@ const FORCE_FILESYSTEM: &str = "/etc/libqb/force-filesystem-sockets";
 /// Where libqb listens in the filesystem; which of these depends on how it was built.
 const SOCKET_DIRS: [&str; 3] = ["/run", "/var/run", "/tmp"];
 
-/// Where a service's socket is.
+/// The namespace of a service's socket.
 ///
-/// Any local user can make a socket, or something else, in `/tmp`, and under an abstract name that
-/// is not taken. With [`Auto`](Self::Auto), what is found in one of the directories and is not a
-/// trusted server counts as no server: it never hides one that is elsewhere, nor the reason why one
-/// in the abstract namespace cannot be used.
+/// Any local user can create a file in `/tmp`, or bind an unused abstract name.
+/// [`Auto`](Self::Auto) therefore ignores anything in a directory that is not a trusted server, so
+/// that it cannot mask a real server or an error in the abstract namespace.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub enum SocketNamespace {
-    /// Wherever libqb would put it: in the abstract namespace, and in `/run`, `/var/run` and
-    /// `/tmp`; these first if `/etc/libqb/force-filesystem-sockets` is there.
+    /// Search as libqb does: the abstract namespace, then `/run`, `/var/run` and `/tmp`. The
+    /// directories come first if `/etc/libqb/force-filesystem-sockets` exists.
     #[default]
     Auto,
-    /// In the abstract namespace of the network namespace.
+    /// The abstract socket namespace of the current network namespace.
     Abstract,
-    /// In a directory.
+    /// A directory in the filesystem.
     Directory(PathBuf),
 }
 
-/// The name of a service: what its socket is called.
+/// The name of a service's socket.
 #[derive(Clone, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub struct ServiceName(String);
 
 impl ServiceName {
-    /// Checks a name.
+    /// Creates a service name.
     ///
     /// # Errors
     ///
-    /// [`ConnectError::ServiceName`] if it is empty, longer than 235 bytes, or has a NUL or a `/`
-    /// in it.
+    /// Returns [`ConnectError::ServiceName`] if the name is empty, longer than 235 bytes, or
+    /// contains a NUL or `/`.
     pub fn new(name: impl Into<String>) -> Result<Self, ConnectError> {
         let name = name.into();
         let fits = (1..=MAX_SERVICE_NAME).contains(&name.len());

@@ -6,34 +6,34 @@ use quorate_codec::DecodeError;
 
 use crate::ring::{PushError, RingError};
 
-/// Why there is no connection.
+/// An error from establishing a connection.
 ///
-/// Its text has the address and the cause; [`hint`](Self::hint) suggests a fix.
+/// Its message has the address and the cause, and [`hint`](Self::hint) suggests a fix.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ConnectError {
-    /// The service's name cannot be that of a socket.
+    /// The service name is not a valid socket name.
     #[error("a service name has 1 to {most} bytes, none of them NUL or '/': {name:?}")]
     ServiceName {
         /// The name.
         name: String,
-        /// The most bytes it can have.
+        /// The maximum length in bytes.
         most: usize,
     },
-    /// The caller does not run in a tokio runtime.
+    /// The caller is not in a tokio runtime.
     #[error("{address}: the caller does not run in a tokio runtime")]
     NoRuntime {
         /// The service's address.
         address: String,
     },
-    /// No server listens.
+    /// No server is listening.
     #[error("no server at {address}: {source}{}", also(elsewhere.as_deref()))]
     Unavailable {
-        /// The address where it is most likely to listen.
+        /// The most likely address of the server.
         address: String,
-        /// What the kernel reported.
+        /// The I/O error.
         source: io::Error,
-        /// What is wrong with other places where it may listen, if something is.
+        /// A problem at one of the other candidate addresses, if any.
         elsewhere: Option<String>,
     },
     /// The kernel does not let this process connect to the server's socket.
@@ -41,7 +41,7 @@ pub enum ConnectError {
     Denied {
         /// The server's address.
         address: String,
-        /// What the kernel reported.
+        /// The I/O error.
         source: io::Error,
     },
     /// The server runs as a user that is not accepted. Nothing was sent.
@@ -49,7 +49,7 @@ pub enum ConnectError {
     Untrusted {
         /// The server's address.
         address: String,
-        /// Its uid.
+        /// The server's uid.
         uid: u32,
     },
     /// The server refused the connection.
@@ -66,23 +66,23 @@ pub enum ConnectError {
         /// The server's address.
         address: String,
     },
-    /// What the peer sent in the handshake could not be decoded.
+    /// The peer's handshake reply is malformed.
     #[error("{address}: malformed handshake: {source}")]
     Answer {
         /// The server's address.
         address: String,
-        /// What is wrong.
+        /// The decoding error.
         source: Box<DecodeError>,
     },
-    /// The server's libqb is one that this library does not support.
+    /// The server's libqb is not supported.
     #[error("the server at {address} is not supported: {problem}")]
     Unsupported {
         /// The server's address.
         address: String,
-        /// What is not supported.
+        /// A description of the unsupported feature.
         problem: &'static str,
     },
-    /// The server offers a transport that is not known.
+    /// The server offered an unknown transport.
     #[error("the server at {address} offers transport {code}, which is not known")]
     Transport {
         /// The server's address.
@@ -90,7 +90,7 @@ pub enum ConnectError {
         /// The transport's number.
         code: i32,
     },
-    /// The server grants smaller messages than were asked for, or larger ones than any need be.
+    /// The server granted a message size that is smaller than requested, or unreasonably large.
     #[error("the server at {address} grants messages of {granted} bytes, {asked} were asked for")]
     MessageSize {
         /// The server's address.
@@ -100,12 +100,12 @@ pub enum ConnectError {
         /// The size that was granted, in bytes.
         granted: u32,
     },
-    /// The server names a file that such a server would not name. It was not opened.
+    /// The server named a suspicious path, which was not opened.
     #[error("the server names the file {path:?}: {problem}")]
     Path {
         /// The name.
         path: String,
-        /// What is wrong with it.
+        /// The reason why it was rejected.
         problem: &'static str,
     },
     /// A file the server names cannot be opened or mapped.
@@ -113,15 +113,15 @@ pub enum ConnectError {
     File {
         /// The file.
         path: PathBuf,
-        /// What the kernel reported.
+        /// The I/O error.
         source: io::Error,
     },
-    /// A file the server names is not what it should be. It was not used.
+    /// A file named by the server failed validation, and was not used.
     #[error("{}: {problem}", path.display())]
     UnusableFile {
         /// The file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// The reason why it was rejected.
         problem: &'static str,
     },
     /// The server's datagram sockets cannot be connected to.
@@ -129,7 +129,7 @@ pub enum ConnectError {
     Datagram {
         /// The address of the server's socket.
         address: String,
-        /// What the kernel reported.
+        /// The I/O error.
         source: io::Error,
     },
     /// The deadline passed.
@@ -139,7 +139,7 @@ pub enum ConnectError {
         address: String,
         /// The time limit.
         within: Duration,
-        /// What the last attempt failed with, if it did.
+        /// The error of the last attempt, if any.
         source: Option<Box<Self>>,
     },
     /// A server cannot listen at its address.
@@ -147,7 +147,7 @@ pub enum ConnectError {
     Listen {
         /// The address.
         address: String,
-        /// What the kernel reported.
+        /// The I/O error.
         source: io::Error,
     },
     /// Another operating-system call failed.
@@ -155,7 +155,7 @@ pub enum ConnectError {
     System {
         /// The server's address.
         address: String,
-        /// What the kernel reported.
+        /// The I/O error.
         source: io::Error,
     },
 }
@@ -168,19 +168,19 @@ fn last(source: Option<&ConnectError>) -> String {
     source.map_or_else(String::new, |source| format!("; the last attempt: {source}"))
 }
 
-/// Why a request was not sent.
+/// An error from sending a request.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum TransmitError {
-    /// The channel is full, or the server holds requests back. It may be sent later.
+    /// The channel is full or flow control is active. Retry later.
     #[error("the server is not accepting requests right now")]
     Busy,
-    /// The message can never be sent.
+    /// The message exceeds the connection's size limit.
     #[error("a message of {len} bytes is more than this connection carries: {most}")]
     TooLong {
-        /// Its length, in bytes.
+        /// The length in bytes.
         len: usize,
-        /// The length of the largest, in bytes.
+        /// The maximum length in bytes.
         most: u32,
     },
     /// The connection is unusable.
@@ -198,20 +198,20 @@ impl From<PushError> for TransmitError {
     }
 }
 
-/// Why a connection is unusable.
+/// An error that makes a connection unusable.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ChannelError {
     /// The peer has closed the connection.
     #[error("the peer has closed the connection")]
     Closed,
-    /// The peer has broken a ring.
+    /// The peer corrupted a ring.
     #[error(transparent)]
     Ring(#[from] RingError),
     /// A datagram is not a message of this connection.
     #[error("a datagram of {len} bytes is not a message of this connection")]
     Datagram {
-        /// Its length, in bytes.
+        /// The length in bytes.
         len: usize,
     },
     /// An operating-system call failed.

@@ -2,7 +2,7 @@ use std::io;
 
 use tokio::net::UnixStream;
 
-/// The process at the other end, as the kernel reports it.
+/// The credentials of the peer process, as reported by the kernel.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub struct PeerCredentials {
     pid: Option<i32>,
@@ -18,17 +18,17 @@ impl PeerCredentials {
         Ok(Self { pid, uid: credentials.uid(), gid: credentials.gid() })
     }
 
-    /// Returns its process id, if it has one in the caller's pid namespace.
+    /// Returns the peer's process id, if it is visible in the caller's pid namespace.
     pub fn pid(&self) -> Option<i32> {
         self.pid
     }
 
-    /// Returns its user id. Users without a number in the caller's user namespace are all 65534.
+    /// Returns the peer's user id, or 65534 if it is not mapped into the caller's user namespace.
     pub fn uid(&self) -> u32 {
         self.uid
     }
 
-    /// Returns its group id.
+    /// Returns the peer's group id.
     pub fn gid(&self) -> u32 {
         self.gid
     }

@@ -31,7 +31,7 @@ impl ConnectOptions {
     /// The default of [`timeout`](Self::timeout).
     pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
 
-    /// Connects to the service of that name, run by root, wherever its socket is.
+    /// Creates options for the service with this name, run by root, in any namespace.
     pub fn new(service: impl Into<String>) -> Self {
         Self::default().service(service)
     }
@@ -68,7 +68,7 @@ impl ConnectOptions {
         self
     }
 
-    /// Sets where the service's socket is.
+    /// Sets the namespace of the service's socket.
     #[must_use]
     pub fn namespace(mut self, namespace: SocketNamespace) -> Self {
         self.namespace = namespace;
@@ -96,39 +96,40 @@ impl ConnectOptions {
         self
     }
 
-    /// Sets the users as which the server may run. Defaults to root alone.
+    /// Sets the uids that the server is trusted to run as. Defaults to root only.
     ///
-    /// When no daemon runs, any local user may listen under its name. 65534 stands for every user
-    /// that is not mapped into the caller's user namespace.
+    /// While no daemon is running, any local user can listen under its name. 65534 represents every
+    /// user that is not mapped into the caller's user namespace.
     #[must_use]
     pub fn server_uids(mut self, uids: impl IntoIterator<Item = u32>) -> Self {
         self.server_uids = uids.into_iter().collect();
         self
     }
 
-    /// Sets how long connecting may take altogether. A server that is starting is asked again until
-    /// then. Defaults to 5 seconds.
+    /// Sets the total timeout for connecting, during which a starting server is retried. Defaults
+    /// to 5 s.
     #[must_use]
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.timeout = timeout;
         self
     }
 
-    /// Connects.
+    /// Connects to the service.
     ///
     /// # Errors
     ///
-    /// See [`ConnectError`]; its [`hint`](ConnectError::hint) suggests a fix.
+    /// See [`ConnectError`]; its [`hint`](ConnectError::hint) suggests a fix. Outside a runtime,
+    /// the error is [`ConnectError::NoRuntime`].
     ///
     /// # Panics
     ///
-    /// In a tokio runtime without the time or the I/O driver
-    /// ([`enable_all`](tokio::runtime::Builder::enable_all)). Outside of a runtime it fails with
-    /// [`ConnectError::NoRuntime`].
+    /// Panics if the runtime lacks the time or I/O driver; see
+    /// [`enable_all`](tokio::runtime::Builder::enable_all).
     ///
     /// # Cancel safety
     ///
-    /// Dropping the future closes what was opened; the server then cleans up on its side.
+    /// This method is cancel safe. Dropping the future closes the connection, and the server cleans
+    /// up its side.
     pub async fn connect(&self) -> Result<Connection, ConnectError> {
         super::connect(self).await
     }
