@@ -332,9 +332,11 @@ fn what_is_the_users_may_take_the_lock() {
     });
 }
 
+type KeyedReader = Reader<Made<Keyed>>;
+
 /// One more event than the smallest queue that pauses receiving holds, and then one for a second
 /// reader. No time passes, so only `release` can let that one through.
-fn behind_a_full_queue(release: fn(Reader<Made<Keyed>>) -> Option<Reader<Made<Keyed>>>) {
+fn behind_a_full_queue(release: fn(KeyedReader) -> Option<KeyedReader>) {
     const CAPACITY: usize = 256;
     explore(1, move || {
         let wire = Wire::served();

@@ -149,7 +149,8 @@ fn histories_of_equal_length_are_told_apart() {
         let one = start(lab, 1, Text::default(), |b| b).await;
         let two = start(lab, 2, Text::default(), |b| b).await;
         text(&two).await;
-        lab.fake().lose_cpg(1, 2, u32::MAX).and(lab.fake().lose_cpg(2, 1, u32::MAX)).unwrap();
+        lab.fake().lose_cpg(1, 2, u32::MAX).unwrap();
+        lab.fake().lose_cpg(2, 1, u32::MAX).unwrap();
         let cut = async {
             sleep(Duration::from_millis(300)).await;
             lab.isolate(2, 2);
@@ -157,7 +158,8 @@ fn histories_of_equal_length_are_told_apart() {
         let (a, b, ()) = tokio::join!(one.submit("a"), two.submit("b"), cut);
         assert!([a, b].iter().all(|it| matches!(it, Err(SubmitError::OutcomeUnknown(_)))));
         assert_eq!(two.read_local(|it| it.text.clone()).await.unwrap(), b"b");
-        lab.fake().lose_cpg(1, 2, 0).and(lab.fake().lose_cpg(2, 1, 0)).unwrap();
+        lab.fake().lose_cpg(1, 2, 0).unwrap();
+        lab.fake().lose_cpg(2, 1, 0).unwrap();
         lab.merge();
         assert_eq!([text(&one).await, text(&two).await], [b"a"; 2]);
     });

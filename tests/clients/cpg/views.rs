@@ -308,7 +308,8 @@ fn a_lost_message_makes_members_differ_only_beyond_the_stable_ones() {
         a.send("first").unwrap();
         tokio::join!(idle(&mut a), idle(&mut b), idle(&mut c));
         lab.fake().lose_cpg(1, 3, u32::MAX).unwrap();
-        a.send("a").and(b.send("b")).unwrap();
+        a.send("a").unwrap();
+        b.send("b").unwrap();
         let second = async |group: &mut Group| loop {
             if let Event::Message(message) = step(group, &Bytes::new()).await {
                 return (message.payload, message.position, group.stable());

@@ -147,7 +147,9 @@ async fn until_hung(cpg: crate::Builder) -> Result<(), Error> {
 }
 
 /// A boxed future that is `Sync`. The lock is never taken, since polling needs `&mut`.
-pub(super) struct Pending<T>(Mutex<Pin<Box<dyn Future<Output = Result<T, Error>> + Send>>>);
+pub(super) struct Pending<T>(Mutex<Boxed<T>>);
+
+type Boxed<T> = Pin<Box<dyn Future<Output = Result<T, Error>> + Send>>;
 
 impl<T> Pending<T> {
     pub(super) fn new(future: impl Future<Output = Result<T, Error>> + Send + 'static) -> Self {

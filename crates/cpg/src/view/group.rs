@@ -221,7 +221,7 @@ impl Stream for Group {
             if let Some(event) = this.protocol.poll_event() {
                 match event {
                     Event::Confirmed { .. } => {
-                        this.unconfirmed = this.unconfirmed.saturating_sub(1)
+                        this.unconfirmed = this.unconfirmed.saturating_sub(1);
                     }
                     Event::Ended => this.unconfirmed = 0,
                     _ => {}

@@ -329,7 +329,7 @@ impl Daemon {
             loop {
                 match endpoint::listener(&candidate).await {
                     Err(Error::Untraceable(_)) if Instant::now() < deadline => {
-                        sleep(POLL_INTERVAL).await
+                        sleep(POLL_INTERVAL).await;
                     }
                     Ok(None) => break,
                     found => return found,

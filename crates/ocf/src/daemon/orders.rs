@@ -123,7 +123,7 @@ impl Orders {
             match (cause, wanted) {
                 // The queue of a stalled daemon's Unix socket is full.
                 (Some(io::ErrorKind::WouldBlock), _) if Instant::now() < deadline => {
-                    sleep(FULL_BACKOFF).await
+                    sleep(FULL_BACKOFF).await;
                 }
                 (Some(io::ErrorKind::WouldBlock), _) => {
                     return Err(Error::Timeout {
@@ -132,7 +132,7 @@ impl Orders {
                     });
                 }
                 (Some(kind), _) if endpoint::is_absence(kind) && index + 1 < candidates.len() => {
-                    index += 1
+                    index += 1;
                 }
                 (_, Some(daemon)) if protocol == known && Some(daemon.protocol) != known => {
                     protocol = Some(daemon.protocol);

@@ -30,7 +30,7 @@ impl Unit {
                 "Environment" => unit.environment.extend(assignments(&words.join("\n"))),
                 "EnvironmentFile" if words.is_empty() => unit.environment_files.clear(),
                 "EnvironmentFile" => {
-                    unit.environment_files.push(value.trim_start_matches('-').into())
+                    unit.environment_files.push(value.trim_start_matches('-').into());
                 }
                 _ => {}
             }

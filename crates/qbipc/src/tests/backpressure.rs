@@ -203,9 +203,9 @@ async fn a_task_that_parks_recalls_the_driver() {
         });
         settle().await;
         if calls {
-            wire.serve()
+            wire.serve();
         } else {
-            flood(&wire, 1)
+            flood(&wire, 1);
         }
         parked.await.unwrap();
         assert_eq!(before.elapsed(), Duration::ZERO);

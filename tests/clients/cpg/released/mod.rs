@@ -43,7 +43,7 @@ async fn talk(group: &mut Group) {
             Event::Message(message) => answered |= message.payload == "got it",
             // Removing a ghost takes two changes of the group.
             Event::States(view, _) if view.members.len() == 2 => {
-                group.send(vec![2; 100_000]).unwrap()
+                group.send(vec![2; 100_000]).unwrap();
             }
             _ => {}
         }

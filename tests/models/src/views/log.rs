@@ -99,7 +99,7 @@ impl App for Member {
         let us = protocol.address();
         match event {
             Event::View(view) => {
-                protocol.share(view.id, payload(us.pid.into(), self.padding)).unwrap()
+                protocol.share(view.id, payload(us.pid.into(), self.padding)).unwrap();
             }
             Event::States(view, states) => {
                 assert!(states.keys().eq(view.members.iter()));
@@ -136,7 +136,7 @@ impl App for Member {
             match protocol.send(payload(world.messages, len)) {
                 Ok(()) => self.unconfirmed += 1,
                 Err(SendError::TooLong { limit, .. }) => {
-                    world.coverage.refused |= limit < self.limit
+                    world.coverage.refused |= limit < self.limit;
                 }
                 Err(_) => {}
             }
