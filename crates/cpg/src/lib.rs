@@ -1,4 +1,4 @@
-//! A client of corosync's cpg service (closed process groups): async, in pure Rust, with no C library.
+//! An async, pure-Rust client for corosync's cpg service (closed process groups).
 //!
 //! Processes join a group by name. All members, including the sender, receive its messages and
 //! membership changes in the same order.
