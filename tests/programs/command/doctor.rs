@@ -265,3 +265,14 @@ fn two_corosyncs_that_lose_each_other() {
         report.exit == Some(1) && report.problems() == ["nodes"]
     });
 }
+
+#[test]
+fn a_group_member_of_a_node_that_is_gone() {
+    let service = service("doctor-ghost");
+    let fake = Fake::start(&service);
+    fake.cluster.leave(3).unwrap();
+    assert!(!Report::of_fake(&service).has_problem("nodes", "ghosts"));
+    let ghost = corosync_cpg::Address::new(3.into(), 9);
+    fake.cluster.add_cpg_member(&"g".try_into().unwrap(), ghost).unwrap();
+    assert!(Report::of_fake(&service).has_problem("nodes", "3:9"));
+}

@@ -4,6 +4,7 @@ mod answers;
 mod config;
 mod delivery;
 mod finding;
+mod ghosts;
 mod leftovers;
 mod map;
 pub(crate) mod nagios;
@@ -139,7 +140,11 @@ async fn configured(
     }
     // corosync accepts no messages while the quorum is undecided.
     if is_corosync_3 && undecided.is_none() {
-        findings.push(delivery::check(cluster).await);
+        let delivery = delivery::check(cluster).await;
+        if !delivery.is_problem() {
+            findings.extend(ghosts::check(cluster).await);
+        }
+        findings.push(delivery);
     }
     findings.push(match &answers.pauses {
         Ok(pauses) => pauses::check(pauses, map.number(Config::TOKEN)),
