@@ -5,7 +5,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use futures_core::Stream;
-use qbipc::engine::{Begin, Item, LossReason, Reader};
+use qbipc::engine::{Begin, Hint, Item, LossReason, Reader};
 use quorate_codec::cfg::reply_to_shutdown::ReplyToShutdown;
 use quorate_codec::cfg::{Cfg, Event as Wire, Received, Request, ShutdownKind, TestShutdown};
 use quorate_codec::qb::CsError;
@@ -102,7 +102,12 @@ impl Client {
     /// This method is cancel safe. Dropping the future cancels the subscription.
     #[doc(alias = "corosync_cfg_trackstart")]
     pub async fn shutdown_requests(&self) -> Result<ShutdownRequests, Error> {
-        let reader = self.inner.subscribe((), Begin::Now).await;
+        const RING: Hint = Hint::new(
+            "a new ring may be forming, or the daemon is stopped or overloaded; allow more time",
+        )
+        .with_setting(crate::Setting::CallTimeout);
+        let explain = |error: Error| if error.is_timeout() { error.with_hint(RING) } else { error };
+        let reader = self.inner.subscribe((), Begin::Now).await.map_err(explain);
         let reader = reader.map_err(|error| since_3_1_1(error, "TRACKSTART"))?;
         let timeout = ShutdownRequests::DEFAULT_TIMEOUT;
         Ok(ShutdownRequests { client: self.clone(), reader, listens: Arc::default(), timeout })

@@ -215,6 +215,8 @@ impl Stream for Group {
 
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let this = self.get_mut();
+        // A frame packs many messages, so the budget that its reader takes is not enough.
+        let budget = ready!(tokio::task::coop::poll_proceed(cx));
         // Input is handled only when no event is queued, so the protocol is never in a later view
         // than the caller.
         loop {
@@ -226,6 +228,7 @@ impl Stream for Group {
                     Event::Ended => this.unconfirmed = 0,
                     _ => {}
                 }
+                budget.made_progress();
                 return Poll::Ready(Some(Ok(event)));
             }
             match (&mut this.state, this.error.take()) {
