@@ -84,7 +84,10 @@ fn every_test_file_is_in_a_program() {
         let parents = ["mod.rs", "main.rs", "lib.rs"].map(|name| directory.join(name));
         let mut parents = parents.into_iter().chain([directory.with_extension("rs")]);
         let is_declared = parents.any(|path| path.exists() && read(&path).contains(&declaration));
-        assert!(is_program || is_declared, "{} is in no test program", file.display());
+        // A script builds it against a released commit.
+        let (script, name) = (directory.join("build"), file.file_name().unwrap().to_str().unwrap());
+        let is_built = script.is_file() && read(&script).contains(name);
+        assert!(is_program || is_declared || is_built, "{} is in no test program", file.display());
     }
 }
 
