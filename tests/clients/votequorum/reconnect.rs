@@ -7,7 +7,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 use votequorum::{
-    Builder, Client, ErrorKind, Event, NodeId, QuorumState, Reconnect, Track, TrackFlags,
+    Builder, ErrorKind, Event, NodeId, QuorumState, Reconnect, Track, TrackFlags, Watch,
 };
 
 use crate::votequorum::support::Clients;
@@ -44,7 +44,9 @@ fn restarts_under_watchers() {
             let (sees, mut seen) = unbounded_channel();
             for _ in 0..WATCHERS {
                 let client = connect(reconnecting(options.clone())).await;
-                watchers.spawn(watch_through(client, sees.clone()));
+                // Before the votes change: `changed` does not report the initial state.
+                let watch = client.watch().await.unwrap();
+                watchers.spawn(watch_through(watch, sees.clone()));
             }
             for votes in 2..RESTARTS + 2 {
                 let actor = connect(options.clone()).await;
@@ -97,8 +99,7 @@ async fn gaps_until_closed(mut track: Track, restores: UnboundedSender<()>) -> u
 
 /// Follows the votes to the final state, and reports each new state. States in between may be
 /// skipped, but none comes back.
-async fn watch_through(client: Client, sees: UnboundedSender<u32>) {
-    let mut watch = client.watch().await.unwrap();
+async fn watch_through(mut watch: Watch, sees: UnboundedSender<u32>) {
     let mut last = 0;
     loop {
         match watch.changed().await.unwrap() {
