@@ -8,7 +8,7 @@ use bytes::BufMut;
 use super::{RequestId, ResponseId};
 use crate::corosync::NodeId;
 use crate::qb::Message;
-use crate::qb::message::word;
+use crate::qb::layout::layout;
 use crate::{DecodeError, Fields, Problem};
 
 /// GET_NODE_ADDRS, request id 5: `nodeid` u32 at offset 16; 0 for the daemon's own node.
@@ -18,8 +18,7 @@ pub struct GetNodeAddrs {
     pub node: NodeId,
 }
 
-word!(GetNodeAddrs, RequestId::GetNodeAddrs, "GET_NODE_ADDRS request", "nodeid",
-    self => self.node.get(), |id| Self { node: NodeId::new(id) });
+layout!(GetNodeAddrs, RequestId::GetNodeAddrs, "GET_NODE_ADDRS request" { node: "nodeid" + 4 });
 
 /// The addresses of a node, in link order. Unconfigured links are skipped, so an index is not a link
 /// number.

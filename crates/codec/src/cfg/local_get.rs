@@ -2,7 +2,8 @@
 
 use super::{RequestId, ResponseId};
 use crate::corosync::NodeId;
-use crate::qb::message::{plain, word};
+use crate::qb::layout::layout;
+use crate::qb::message::plain;
 
 plain! {
     /// LOCAL_GET, request id 6: header only.
@@ -16,5 +17,4 @@ pub struct Local {
     pub node: NodeId,
 }
 
-word!(Local, ResponseId::LocalGet, "LOCAL_GET response", "local_nodeid",
-    self => self.node.get(), |id| Self { node: NodeId::new(id) });
+layout!(Local, ResponseId::LocalGet, "LOCAL_GET response" { node: "local_nodeid" + 4 });

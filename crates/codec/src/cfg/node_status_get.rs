@@ -7,6 +7,7 @@ use bytes::BufMut;
 use super::{RequestId, ResponseId, Text};
 use crate::corosync::NodeId;
 use crate::qb::Message;
+use crate::qb::layout::layout;
 use crate::{DecodeError, Fields, Problem};
 
 /// NODESTATUSGET, request id 9. corosync 3.0 does not support it.
@@ -39,29 +40,10 @@ impl NodeStatusGet {
     }
 }
 
-impl Message for NodeStatusGet {
-    const ID: i32 = RequestId::NodeStatusGet.code();
-    const NAME: &'static str = "NODESTATUSGET request";
-
-    fn body_len(&self) -> usize {
-        16
-    }
-
-    fn write(&self, out: &mut impl BufMut) {
-        out.put_u32_ne(self.node.get());
-        out.put_u32_ne(0);
-        out.put_u32_ne(self.version);
-        out.put_u32_ne(0);
-    }
-
-    fn read(fields: &mut Fields<'_>) -> Result<Self, DecodeError> {
-        let node = NodeId::new(fields.u32_ne("nodeid")?);
-        fields.skip(4)?;
-        let version = fields.u32_ne("version")?;
-        fields.skip(4)?;
-        Ok(Self { node, version })
-    }
-}
+layout!(NodeStatusGet, RequestId::NodeStatusGet, "NODESTATUSGET request" {
+    node: "nodeid" + 4,
+    version: "version" + 4,
+});
 
 /// Reads the version of the layout; there is only one.
 fn version(fields: &mut Fields<'_>) -> Result<(), DecodeError> {

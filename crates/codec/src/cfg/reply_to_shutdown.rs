@@ -1,7 +1,8 @@
 //! REPLYTOSHUTDOWN: a listener's answer to [TESTSHUTDOWN](super::test_shutdown).
 
 use super::{RequestId, ResponseId};
-use crate::qb::message::{plain, word};
+use crate::qb::layout::layout;
+use crate::qb::message::plain;
 
 /// REPLYTOSHUTDOWN, request id 4: `response` u32 at offset 16; 1 is yes, as anything but 0.
 ///
@@ -12,8 +13,9 @@ pub struct ReplyToShutdown {
     pub allow: bool,
 }
 
-word!(ReplyToShutdown, RequestId::ReplyToShutdown, "REPLYTOSHUTDOWN request", "response",
-    self => self.allow.into(), |code| Self { allow: code != 0 });
+layout!(ReplyToShutdown, RequestId::ReplyToShutdown, "REPLYTOSHUTDOWN request" {
+    allow: "response" + 4,
+});
 
 plain! {
     /// REPLYTOSHUTDOWN, response id 13: header only.

@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use super::{Cfg, Event, EventId, ShutdownKind};
 use crate::qb::CsError;
-use crate::qb::message::word;
+use crate::qb::layout::layout;
 use crate::qb::service::{Epoch, View};
 
 /// A shutdown request, to be answered with [REPLYTOSHUTDOWN](super::reply_to_shutdown).
@@ -89,8 +89,10 @@ impl TestShutdown {
     }
 }
 
-word!(TestShutdown, EventId::TestShutdown, "TESTSHUTDOWN", "flags",
-    self => self.kind.code(), |code| Self::new(code.into()));
+layout!(TestShutdown, EventId::TestShutdown, "TESTSHUTDOWN" {
+    kind: "flags" + 4;
+    status = CsError::Ok, received = None
+});
 
 #[cfg(test)]
 mod tests {

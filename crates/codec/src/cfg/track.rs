@@ -1,11 +1,8 @@
 //! TRACKSTART and TRACKSTOP: the subscription to shutdown requests.
 
-use bytes::BufMut;
-
 use super::{RequestId, ResponseId};
-use crate::qb::Message;
+use crate::qb::layout::layout;
 use crate::qb::message::plain;
-use crate::{DecodeError, Fields};
 
 /// TRACKSTART, request id 10: `track_flags` u8 at offset 16. corosync 3.0 does not support it.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -14,25 +11,7 @@ pub struct TrackStart {
     pub flags: u8,
 }
 
-impl Message for TrackStart {
-    const ID: i32 = RequestId::TrackStart.code();
-    const NAME: &'static str = "TRACKSTART request";
-
-    fn body_len(&self) -> usize {
-        8
-    }
-
-    fn write(&self, out: &mut impl BufMut) {
-        out.put_u8(self.flags);
-        out.put_bytes(0, 7);
-    }
-
-    fn read(fields: &mut Fields<'_>) -> Result<Self, DecodeError> {
-        let flags = fields.u8("track_flags")?;
-        fields.skip(7)?;
-        Ok(Self { flags })
-    }
-}
+layout!(TrackStart, RequestId::TrackStart, "TRACKSTART request" { flags: "track_flags" + 7 });
 
 plain! {
     /// TRACKSTART, response id 2: header only.

@@ -1,7 +1,8 @@
 //! TRYSHUTDOWN: shuts down the local corosync, after consulting its listeners.
 
 use super::{RequestId, ResponseId};
-use crate::qb::message::{plain, word};
+use crate::qb::layout::{integer, layout};
+use crate::qb::message::plain;
 use crate::wire_enum::wire_enum;
 
 wire_enum! {
@@ -27,8 +28,9 @@ pub struct TryShutdown {
     pub kind: ShutdownKind,
 }
 
-word!(TryShutdown, RequestId::TryShutdown, "TRYSHUTDOWN request", "flags",
-    self => self.kind.code(), |code| Self { kind: code.into() });
+integer!(ShutdownKind as u32, Self::code, Self::from);
+
+layout!(TryShutdown, RequestId::TryShutdown, "TRYSHUTDOWN request" { kind: "flags" + 4 });
 
 plain! {
     /// TRYSHUTDOWN, response id 9: header only.

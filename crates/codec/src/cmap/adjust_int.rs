@@ -1,11 +1,8 @@
 //! ADJUST_INT: adds to a number.
 
-use bytes::BufMut;
-
-use super::{Key, RequestId, ResponseId, name};
-use crate::qb::Message;
+use super::{Key, RequestId, ResponseId};
+use crate::qb::layout::layout;
 use crate::qb::message::plain;
-use crate::{DecodeError, Fields};
 
 /// ADJUST_INT, request id 3. The daemon's addition wraps around at the width of the number.
 ///
@@ -23,27 +20,10 @@ pub struct AdjustInt {
     pub step: i32,
 }
 
-impl Message for AdjustInt {
-    const ID: i32 = RequestId::AdjustInt.code();
-    const NAME: &'static str = "ADJUST_INT request";
-
-    fn body_len(&self) -> usize {
-        name::LEN + 8
-    }
-
-    fn write(&self, out: &mut impl BufMut) {
-        self.key.write(out);
-        out.put_i32_ne(self.step);
-        out.put_u32_ne(0);
-    }
-
-    fn read(fields: &mut Fields<'_>) -> Result<Self, DecodeError> {
-        let key = Key::read_asked(fields)?;
-        let step = fields.i32_ne("step")?;
-        fields.skip(4)?;
-        Ok(Self { key, step })
-    }
-}
+layout!(AdjustInt, RequestId::AdjustInt, "ADJUST_INT request" {
+    key: "key_name",
+    step: "step" + 4,
+});
 
 plain! {
     /// ADJUST_INT, response id 3: header only.

@@ -1,11 +1,8 @@
 //! DELETE: removes a key.
 
-use bytes::BufMut;
-
-use super::{Key, RequestId, ResponseId, name};
-use crate::qb::Message;
+use super::{Key, RequestId, ResponseId};
+use crate::qb::layout::layout;
 use crate::qb::message::plain;
-use crate::{DecodeError, Fields};
 
 /// DELETE, request id 1.
 ///
@@ -19,22 +16,7 @@ pub struct Delete {
     pub key: Key,
 }
 
-impl Message for Delete {
-    const ID: i32 = RequestId::Delete.code();
-    const NAME: &'static str = "DELETE request";
-
-    fn body_len(&self) -> usize {
-        name::LEN
-    }
-
-    fn write(&self, out: &mut impl BufMut) {
-        self.key.write(out);
-    }
-
-    fn read(fields: &mut Fields<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { key: Key::read_asked(fields)? })
-    }
-}
+layout!(Delete, RequestId::Delete, "DELETE request" { key: "key_name" });
 
 plain! {
     /// DELETE, response id 1: header only.

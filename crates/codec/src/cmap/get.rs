@@ -3,8 +3,9 @@
 use bytes::BufMut;
 
 use super::value::{self, Value, ValueType};
-use super::{Key, RequestId, ResponseId, name};
+use super::{Key, RequestId, ResponseId};
 use crate::qb::Message;
+use crate::qb::layout::{integer, layout};
 use crate::{DecodeError, Fields, Problem};
 
 /// GET, request id 2.
@@ -49,23 +50,9 @@ impl Room {
     }
 }
 
-impl Message for Get {
-    const ID: i32 = RequestId::Get.code();
-    const NAME: &'static str = "GET request";
+integer!(Room as u64, Self::get, Self);
 
-    fn body_len(&self) -> usize {
-        name::LEN + 8
-    }
-
-    fn write(&self, out: &mut impl BufMut) {
-        self.key.write(out);
-        out.put_u64_ne(self.room.0);
-    }
-
-    fn read(fields: &mut Fields<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { key: Key::read_asked(fields)?, room: Room(fields.u64_ne("value_len")?) })
-    }
-}
+layout!(Get, RequestId::Get, "GET request" { key: "key_name", room: "value_len" });
 
 /// GET, response id 2.
 ///

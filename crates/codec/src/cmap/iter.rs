@@ -14,6 +14,8 @@ use bytes::BufMut;
 
 use super::{Key, Prefix, RequestId, ResponseId, ValueType, name};
 use crate::qb::Message;
+use crate::qb::layout::{Field, integer, layout};
+use crate::qb::message::plain;
 use crate::{DecodeError, Fields};
 
 /// ITER_INIT, request id 4.
@@ -77,9 +79,10 @@ pub struct KeyInfo {
     pub value_type: ValueType,
 }
 
-/// ITER_FINALIZE, response id 6: header only.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct IterFinalized;
+plain! {
+    /// ITER_FINALIZE, response id 6: header only.
+    IterFinalized, ResponseId::IterFinalize, "ITER_FINALIZE response"
+}
 
 impl KeyInfo {
     /// Creates an iteration entry.
@@ -88,48 +91,13 @@ impl KeyInfo {
     }
 }
 
-impl Message for IterInit {
-    const ID: i32 = RequestId::IterInit.code();
-    const NAME: &'static str = "ITER_INIT request";
+integer!(IterHandle as u64, |handle| handle.0, Self);
 
-    fn body_len(&self) -> usize {
-        name::LEN
-    }
+layout!(IterInit, RequestId::IterInit, "ITER_INIT request" { prefix: "prefix" });
 
-    fn write(&self, out: &mut impl BufMut) {
-        self.prefix.write(out);
-    }
-
-    fn read(fields: &mut Fields<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { prefix: Prefix::read_asked(fields)? })
-    }
-}
-
-/// Messages that hold nothing but the handle of an iteration.
-macro_rules! handle_alone {
-    ($Message:ty, $id:expr, $name:literal) => {
-        impl Message for $Message {
-            const ID: i32 = $id.code();
-            const NAME: &'static str = $name;
-
-            fn body_len(&self) -> usize {
-                8
-            }
-
-            fn write(&self, out: &mut impl BufMut) {
-                out.put_u64_ne(self.handle.0);
-            }
-
-            fn read(fields: &mut Fields<'_>) -> Result<Self, DecodeError> {
-                Ok(Self { handle: IterHandle(fields.u64_ne("iter_handle")?) })
-            }
-        }
-    };
-}
-
-handle_alone!(IterNext, RequestId::IterNext, "ITER_NEXT request");
-handle_alone!(IterFinalize, RequestId::IterFinalize, "ITER_FINALIZE request");
-handle_alone!(Iteration, ResponseId::IterInit, "ITER_INIT response");
+layout!(IterNext, RequestId::IterNext, "ITER_NEXT request" { handle: "iter_handle" });
+layout!(IterFinalize, RequestId::IterFinalize, "ITER_FINALIZE request" { handle: "iter_handle" });
+layout!(Iteration, ResponseId::IterInit, "ITER_INIT response" { handle: "iter_handle" });
 
 impl Message for KeyInfo {
     const ID: i32 = ResponseId::IterNext.code();
@@ -140,7 +108,7 @@ impl Message for KeyInfo {
     }
 
     fn write(&self, out: &mut impl BufMut) {
-        self.key.write(out);
+        self.key.put(out);
         out.put_u64_ne(self.value_len);
         out.put_u8(self.value_type.code());
         out.put_bytes(0, 7);
@@ -152,20 +120,5 @@ impl Message for KeyInfo {
         let value_type = ValueType::from(fields.u8("type")?);
         fields.skip(7)?;
         Ok(Self { key, value_len, value_type })
-    }
-}
-
-impl Message for IterFinalized {
-    const ID: i32 = ResponseId::IterFinalize.code();
-    const NAME: &'static str = "ITER_FINALIZE response";
-
-    fn body_len(&self) -> usize {
-        0
-    }
-
-    fn write(&self, _out: &mut impl BufMut) {}
-
-    fn read(_fields: &mut Fields<'_>) -> Result<Self, DecodeError> {
-        Ok(Self)
     }
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bytes::BufMut;
 
 use super::name;
+use crate::qb::layout::Field;
 use crate::{DecodeError, Fields};
 
 /// A cmap key: 3 to 255 characters from `A-Z a-z 0-9 . _ - / :`.
@@ -66,15 +67,6 @@ impl Key {
         Self("".into())
     }
 
-    pub(super) fn write(&self, out: &mut impl BufMut) {
-        name::write(&self.0, out);
-    }
-
-    /// Reads a key that a client asks about. Which characters it may have is for the daemon to check.
-    pub(super) fn read_asked(fields: &mut Fields<'_>) -> Result<Self, DecodeError> {
-        name::read_asked(fields, "key_name").map(|(_, name)| Self((*name).into()))
-    }
-
     /// Reads a key of the daemon's.
     pub(super) fn read(fields: &mut Fields<'_>) -> Result<Self, DecodeError> {
         name::read(fields, "key_name").map(|name| Self(name.into()))
@@ -100,14 +92,30 @@ impl Prefix {
     pub fn as_str(&self) -> &str {
         &self.0
     }
+}
 
-    pub(super) fn write(&self, out: &mut impl BufMut) {
+/// A key that a client asks about. Which characters it may have is for the daemon to check.
+impl Field for Key {
+    const LEN: usize = name::LEN;
+
+    fn put(&self, out: &mut impl BufMut) {
         name::write(&self.0, out);
     }
 
-    /// Reads a prefix that a client asks about.
-    pub(super) fn read_asked(fields: &mut Fields<'_>) -> Result<Self, DecodeError> {
-        let (len, name) = name::read_asked(fields, "prefix")?;
+    fn take(fields: &mut Fields<'_>, field: &'static str) -> Result<Self, DecodeError> {
+        name::read_asked(fields, field).map(|(_, name)| Self((*name).into()))
+    }
+}
+
+impl Field for Prefix {
+    const LEN: usize = name::LEN;
+
+    fn put(&self, out: &mut impl BufMut) {
+        name::write(&self.0, out);
+    }
+
+    fn take(fields: &mut Fields<'_>, field: &'static str) -> Result<Self, DecodeError> {
+        let (len, name) = name::read_asked(fields, field)?;
         Ok(if len == 0 { Self::all() } else { Self((*name).into()) })
     }
 }
@@ -238,7 +246,7 @@ mod tests {
     #[test]
     fn a_name_ends_where_it_says() {
         let mut out = Vec::new();
-        Key::new("abc").unwrap().write(&mut out);
+        Key::new("abc").unwrap().put(&mut out);
         assert_eq!(out.len(), name::LEN);
         let read = |bytes: &[u8]| Key::read(&mut Fields::new("test", bytes));
         assert_eq!(read(&out).unwrap().as_str(), "abc");
@@ -254,13 +262,13 @@ mod tests {
         bytes[8..12].copy_from_slice(b"abc\0");
         for len in [0u16, 1, 3, 4, 256, u16::MAX] {
             bytes[..2].copy_from_slice(&len.to_ne_bytes());
-            let key = Key::read_asked(&mut Fields::new("test", &bytes)).unwrap();
+            let key = Key::take(&mut Fields::new("test", &bytes), "key_name").unwrap();
             assert_eq!(key.as_str(), "abc", "{len}");
-            let prefix = Prefix::read_asked(&mut Fields::new("test", &bytes)).unwrap();
+            let prefix = Prefix::take(&mut Fields::new("test", &bytes), "prefix").unwrap();
             assert_eq!(prefix.as_str(), if len == 0 { "" } else { "abc" }, "{len}");
         }
         bytes[11] = 0xaa;
-        let error = Key::read_asked(&mut Fields::new("test", &bytes)).unwrap_err();
+        let error = Key::take(&mut Fields::new("test", &bytes), "key_name").unwrap_err();
         assert_eq!(error.field(), "key_name");
     }
 }

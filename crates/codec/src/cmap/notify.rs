@@ -5,6 +5,7 @@ use bytes::BufMut;
 use super::value::{self, Value, ValueType};
 use super::{EventId, Key, name};
 use crate::qb::Message;
+use crate::qb::layout::Field;
 use crate::wire_enum::wire_enum;
 use crate::{DecodeError, Fields, Problem};
 
@@ -88,7 +89,7 @@ impl Message for Notify {
     fn write(&self, out: &mut impl BufMut) {
         let values = [self.new.as_ref(), self.old.as_ref()];
         out.put_u64_ne(self.instance);
-        self.key.write(out);
+        self.key.put(out);
         out.put_i32_ne(self.kind.code());
         out.put_u32_ne(0);
         for value in values {

@@ -5,6 +5,7 @@ use bytes::BufMut;
 use super::value::{Value, ValueType};
 use super::{Key, RequestId, ResponseId, name};
 use crate::qb::Message;
+use crate::qb::layout::Field;
 use crate::qb::message::plain;
 use crate::{DecodeError, Fields, Problem};
 
@@ -85,7 +86,7 @@ impl Message for Set {
     }
 
     fn write(&self, out: &mut impl BufMut) {
-        self.key.write(out);
+        self.key.put(out);
         out.put_u64_ne(self.value_len() as u64);
         out.put_u8(self.value.value_type().code());
         out.put_bytes(0, 7);
@@ -94,7 +95,7 @@ impl Message for Set {
     }
 
     fn read(fields: &mut Fields<'_>) -> Result<Self, DecodeError> {
-        let key = Key::read_asked(fields)?;
+        let key = Key::take(fields, "key_name")?;
         let offset = fields.offset();
         let len = fields.u64_ne("value_len")?;
         let value_type = ValueType::from(fields.u8("type")?);

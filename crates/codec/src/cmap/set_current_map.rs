@@ -1,12 +1,9 @@
 //! SET_CURRENT_MAP: selects the map that a connection uses.
 
-use bytes::BufMut;
-
 use super::{RequestId, ResponseId};
-use crate::qb::Message;
+use crate::qb::layout::{integer, layout};
 use crate::qb::message::plain;
 use crate::wire_enum::wire_enum;
-use crate::{DecodeError, Fields};
 
 wire_enum! {
     /// One of the daemon's two maps.
@@ -33,25 +30,9 @@ pub struct SetCurrentMap {
     pub map: Map,
 }
 
-impl Message for SetCurrentMap {
-    const ID: i32 = RequestId::SetCurrentMap.code();
-    const NAME: &'static str = "SET_CURRENT_MAP request";
+integer!(Map as i32, Self::code, Self::from);
 
-    fn body_len(&self) -> usize {
-        8
-    }
-
-    fn write(&self, out: &mut impl BufMut) {
-        out.put_i32_ne(self.map.code());
-        out.put_u32_ne(0);
-    }
-
-    fn read(fields: &mut Fields<'_>) -> Result<Self, DecodeError> {
-        let map = Map::from(fields.i32_ne("map")?);
-        fields.skip(4)?;
-        Ok(Self { map })
-    }
-}
+layout!(SetCurrentMap, RequestId::SetCurrentMap, "SET_CURRENT_MAP request" { map: "map" + 4 });
 
 plain! {
     /// SET_CURRENT_MAP, response id 10: header only.

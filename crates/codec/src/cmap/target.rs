@@ -1,6 +1,7 @@
 use bytes::BufMut;
 
 use super::{Key, Prefix, name};
+use crate::qb::layout::Field;
 use crate::{DecodeError, Fields};
 
 /// The key or keys to track.
@@ -62,8 +63,8 @@ impl Target {
 
     pub(super) fn write(&self, out: &mut impl BufMut) {
         match self {
-            Self::Key(key) => key.write(out),
-            Self::Prefix(prefix) => prefix.write(out),
+            Self::Key(key) => key.put(out),
+            Self::Prefix(prefix) => prefix.put(out),
         }
     }
 
@@ -71,7 +72,7 @@ impl Target {
     pub(super) fn read(fields: &mut Fields<'_>) -> Result<(Key, Prefix), DecodeError> {
         let mut again = fields.clone();
         let (len, _) = name::read_asked(&mut again.clone(), "key_name")?;
-        let key = Key::read_asked(fields)?;
-        Ok((if len == 0 { Key::none() } else { key }, Prefix::read_asked(&mut again)?))
+        let key = Key::take(fields, "key_name")?;
+        Ok((if len == 0 { Key::none() } else { key }, Prefix::take(&mut again, "prefix")?))
     }
 }

@@ -5,6 +5,7 @@ use bytes::BufMut;
 use super::target::PREFIX;
 use super::{ChangeKinds, RequestId, ResponseId, Target, Topic, name};
 use crate::qb::Message;
+use crate::qb::layout::{integer, layout};
 use crate::{DecodeError, Fields};
 
 /// TRACK_ADD, request id 7. The key need not exist.
@@ -97,53 +98,12 @@ impl Message for TrackAdd {
     }
 }
 
-impl Message for TrackAdded {
-    const ID: i32 = ResponseId::TrackAdd.code();
-    const NAME: &'static str = "TRACK_ADD response";
+integer!(TrackHandle as u64, |handle| handle.0, Self);
 
-    fn body_len(&self) -> usize {
-        8
-    }
+layout!(TrackAdded, ResponseId::TrackAdd, "TRACK_ADD response" { handle: "track_handle" });
 
-    fn write(&self, out: &mut impl BufMut) {
-        out.put_u64_ne(self.handle.0);
-    }
+layout!(TrackDelete, RequestId::TrackDelete, "TRACK_DELETE request" { handle: "track_handle" });
 
-    fn read(fields: &mut Fields<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { handle: TrackHandle(fields.u64_ne("track_handle")?) })
-    }
-}
-
-impl Message for TrackDelete {
-    const ID: i32 = RequestId::TrackDelete.code();
-    const NAME: &'static str = "TRACK_DELETE request";
-
-    fn body_len(&self) -> usize {
-        8
-    }
-
-    fn write(&self, out: &mut impl BufMut) {
-        out.put_u64_ne(self.handle.0);
-    }
-
-    fn read(fields: &mut Fields<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { handle: TrackHandle(fields.u64_ne("track_handle")?) })
-    }
-}
-
-impl Message for TrackDeleted {
-    const ID: i32 = ResponseId::TrackDelete.code();
-    const NAME: &'static str = "TRACK_DELETE response";
-
-    fn body_len(&self) -> usize {
-        8
-    }
-
-    fn write(&self, out: &mut impl BufMut) {
-        out.put_u64_ne(self.instance);
-    }
-
-    fn read(fields: &mut Fields<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { instance: fields.u64_ne("track_inst_handle")? })
-    }
-}
+layout!(TrackDeleted, ResponseId::TrackDelete, "TRACK_DELETE response" {
+    instance: "track_inst_handle",
+});

@@ -101,33 +101,4 @@ macro_rules! plain {
     };
 }
 
-/// Declares the body of a message that is one number of 32 bits, and padding.
-macro_rules! word {
-    ($Name:ident, $id:expr, $name:literal, $field:literal, $self:ident => $code:expr, $read:expr) => {
-        impl $crate::qb::Message for $Name {
-            const ID: i32 = $id.code();
-            const NAME: &'static str = $name;
-
-            #[inline]
-            fn body_len(&self) -> usize {
-                8
-            }
-
-            #[inline]
-            fn write(&$self, out: &mut impl bytes::BufMut) {
-                out.put_u32_ne($code);
-                out.put_u32_ne(0);
-            }
-
-            #[inline]
-            fn read(fields: &mut $crate::Fields<'_>) -> Result<Self, $crate::DecodeError> {
-                let word = fields.u32_ne($field)?;
-                fields.skip(4)?;
-                let read: fn(u32) -> Self = $read;
-                Ok(read(word))
-            }
-        }
-    };
-}
-
-pub(crate) use {plain, word};
+pub(crate) use plain;

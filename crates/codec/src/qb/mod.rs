@@ -10,6 +10,7 @@ pub mod auth;
 mod cs_error;
 pub mod errno;
 pub mod header;
+pub(crate) mod layout;
 pub(crate) mod message;
 mod response;
 #[doc(hidden)]

@@ -1,7 +1,8 @@
 //! GETQUORATE: whether the partition is quorate.
 
 use super::{RequestId, ResponseId};
-use crate::qb::message::{plain, word};
+use crate::qb::layout::layout;
+use crate::qb::message::plain;
 
 plain! {
     /// GETQUORATE, request id 0: header only.
@@ -21,5 +22,4 @@ pub struct Quorate {
     pub quorate: bool,
 }
 
-word!(Quorate, ResponseId::GetQuorate, "GETQUORATE response", "quorate",
-    self => self.quorate.into(), |word| Self { quorate: word != 0 });
+layout!(Quorate, ResponseId::GetQuorate, "GETQUORATE response" { quorate: "quorate" + 4 });

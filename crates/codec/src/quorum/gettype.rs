@@ -1,7 +1,8 @@
 //! GETTYPE: whether a quorum provider is configured.
 
 use super::{RequestId, ResponseId};
-use crate::qb::message::{plain, word};
+use crate::qb::layout::{integer, layout};
+use crate::qb::message::plain;
 use crate::wire_enum::wire_enum;
 
 wire_enum! {
@@ -32,5 +33,6 @@ pub struct TypeReply {
     pub quorum_type: QuorumType,
 }
 
-word!(TypeReply, ResponseId::GetType, "GETTYPE response", "quorum_type",
-    self => self.quorum_type.code(), |word| Self { quorum_type: QuorumType::from(word) });
+integer!(QuorumType as u32, Self::code, Self::from);
+
+layout!(TypeReply, ResponseId::GetType, "GETTYPE response" { quorum_type: "quorum_type" + 4 });

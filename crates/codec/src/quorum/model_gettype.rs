@@ -1,7 +1,7 @@
 //! MODEL_GETTYPE: chooses the form of a connection's events.
 
 use super::{QuorumType, RequestId, ResponseId};
-use crate::qb::message::word;
+use crate::qb::layout::{integer, layout};
 use crate::wire_enum::wire_enum;
 
 wire_enum! {
@@ -31,8 +31,9 @@ pub struct ModelGetType {
     pub model: Model,
 }
 
-word!(ModelGetType, RequestId::ModelGetType, "MODEL_GETTYPE request", "model",
-    self => self.model.code(), |word| Self { model: Model::from(word) });
+integer!(Model as u32, Self::code, Self::from);
+
+layout!(ModelGetType, RequestId::ModelGetType, "MODEL_GETTYPE request" { model: "model" + 4 });
 
 /// MODEL_GETTYPE, response id 5. Laid out as [GETTYPE's](super::gettype::TypeReply).
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -41,5 +42,6 @@ pub struct ModelTypeReply {
     pub quorum_type: QuorumType,
 }
 
-word!(ModelTypeReply, ResponseId::ModelGetType, "MODEL_GETTYPE response", "quorum_type",
-    self => self.quorum_type.code(), |word| Self { quorum_type: QuorumType::from(word) });
+layout!(ModelTypeReply, ResponseId::ModelGetType, "MODEL_GETTYPE response" {
+    quorum_type: "quorum_type" + 4,
+});

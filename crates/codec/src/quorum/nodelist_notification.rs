@@ -8,6 +8,7 @@ use super::EventId;
 use super::lists::{Count, TAIL, put_count, put_list};
 use crate::corosync::{NodeId, RingId};
 use crate::qb::Message;
+use crate::qb::layout::Field;
 use crate::{DecodeError, Fields};
 
 /// A membership change: the new members, and the nodes that joined and left.
@@ -69,9 +70,7 @@ impl Message for NodelistNotification {
     }
 
     fn write(&self, out: &mut impl BufMut) {
-        out.put_u32_ne(self.ring_id.node.get());
-        out.put_u32_ne(0);
-        out.put_u64_ne(self.ring_id.seq);
+        self.ring_id.put(out);
         put_count(&self.members, out);
         out.put_u32_ne(0);
         put_count(&self.joined, out);
@@ -84,9 +83,7 @@ impl Message for NodelistNotification {
     }
 
     fn read(fields: &mut Fields<'_>) -> Result<Self, DecodeError> {
-        let node = NodeId::new(fields.u32_ne("ring_id.nodeid")?);
-        fields.skip(4)?;
-        let seq = fields.u64_ne("ring_id.seq")?;
+        let ring_id = RingId::take(fields, "ring_id")?;
         let members = Count::read(fields, "member_list_entries")?;
         fields.skip(4)?;
         let joined = Count::read(fields, "joined_list_entries")?;
@@ -96,6 +93,6 @@ impl Message for NodelistNotification {
         let joined = joined.list(fields)?;
         let left = left.list(fields)?;
         fields.skip(TAIL)?;
-        Ok(Self { ring_id: RingId { node, seq }, members, joined, left })
+        Ok(Self { ring_id, members, joined, left })
     }
 }

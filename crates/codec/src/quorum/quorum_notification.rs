@@ -8,6 +8,7 @@ use super::EventId;
 use super::lists::{Count, TAIL, put_count, put_list};
 use crate::corosync::{NodeId, RingId};
 use crate::qb::Message;
+use crate::qb::layout::Field;
 use crate::{DecodeError, Fields};
 
 /// Whether the partition is quorate, and its members.
@@ -60,9 +61,7 @@ impl Message for QuorumNotification {
     fn write(&self, out: &mut impl BufMut) {
         out.put_u32_ne(self.quorate.into());
         out.put_u32_ne(0);
-        out.put_u32_ne(self.ring_id.node.get());
-        out.put_u32_ne(0);
-        out.put_u64_ne(self.ring_id.seq);
+        self.ring_id.put(out);
         put_count(&self.members, out);
         put_list(&self.members, out);
         out.put_bytes(0, TAIL);
@@ -71,11 +70,9 @@ impl Message for QuorumNotification {
     fn read(fields: &mut Fields<'_>) -> Result<Self, DecodeError> {
         let quorate = fields.u32_ne("quorate")? != 0;
         fields.skip(4)?;
-        let node = NodeId::new(fields.u32_ne("ring_id.nodeid")?);
-        fields.skip(4)?;
-        let seq = fields.u64_ne("ring_id.seq")?;
+        let ring_id = RingId::take(fields, "ring_id")?;
         let members = Count::read(fields, "view_list_entries")?.list(fields)?;
         fields.skip(TAIL)?;
-        Ok(Self { quorate, ring_id: RingId { node, seq }, members })
+        Ok(Self { quorate, ring_id, members })
     }
 }

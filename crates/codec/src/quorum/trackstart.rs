@@ -2,7 +2,8 @@
 
 use super::{RequestId, ResponseId};
 use crate::corosync::TrackFlags;
-use crate::qb::message::{plain, word};
+use crate::qb::layout::layout;
+use crate::qb::message::plain;
 
 /// TRACKSTART, request id 1. The current state is queued before the reply.
 ///
@@ -20,8 +21,7 @@ pub struct TrackStart {
     pub flags: TrackFlags,
 }
 
-word!(TrackStart, RequestId::TrackStart, "TRACKSTART request", "track_flags",
-    self => self.flags.bits(), |word| Self { flags: TrackFlags::from_bits_retain(word) });
+layout!(TrackStart, RequestId::TrackStart, "TRACKSTART request" { flags: "track_flags" + 4 });
 
 plain! {
     /// TRACKSTART, response id 1: header only.

@@ -5,6 +5,7 @@ use bytes::BufMut;
 use super::{NodeId, NodeInfoFlags, NodeState, QdeviceName};
 use super::{RequestId, ResponseId};
 use crate::qb::Message;
+use crate::qb::layout::{integer, layout};
 use crate::{DecodeError, Fields};
 
 /// Asks about a node.
@@ -25,31 +26,11 @@ pub struct GetInfo {
     pub node: Option<NodeId>,
 }
 
-impl Message for GetInfo {
-    const ID: i32 = RequestId::GetInfo.code();
-    const NAME: &'static str = "GETINFO request";
+integer!(Option<NodeId> as u32, |node| node.map_or(LOCAL, NodeId::get), |id| {
+    (id != LOCAL).then_some(NodeId::new(id))
+});
 
-    #[inline]
-    fn body_len(&self) -> usize {
-        8
-    }
-
-    #[inline]
-    fn write(&self, out: &mut impl BufMut) {
-        out.put_u32_ne(self.node.map_or(LOCAL, NodeId::get));
-        out.put_u32_ne(0);
-    }
-
-    #[inline]
-    fn read(fields: &mut Fields<'_>) -> Result<Self, DecodeError> {
-        let node = match fields.u32_ne("nodeid")? {
-            LOCAL => None,
-            id => Some(NodeId::new(id)),
-        };
-        fields.skip(4)?;
-        Ok(Self { node })
-    }
-}
+layout!(GetInfo, RequestId::GetInfo, "GETINFO request" { node: "nodeid" + 4 });
 
 /// What the request has in place of the id of the daemon's own node.
 const LOCAL: u32 = 0;

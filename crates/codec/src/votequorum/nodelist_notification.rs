@@ -7,6 +7,7 @@ use bytes::BufMut;
 use super::EventId;
 use super::{NodeId, RingId};
 use crate::qb::Message;
+use crate::qb::layout::Field;
 use crate::{DecodeError, Fields, Problem};
 
 /// A membership change, with the new members.
@@ -59,9 +60,7 @@ impl Message for NodelistNotification {
     #[inline]
     fn write(&self, out: &mut impl BufMut) {
         out.put_u64_ne(self.context);
-        out.put_u32_ne(self.ring_id.node.get());
-        out.put_u32_ne(0);
-        out.put_u64_ne(self.ring_id.seq);
+        self.ring_id.put(out);
         out.put_u32_ne(u32::try_from(self.nodes.len()).unwrap_or(u32::MAX));
         out.put_u32_ne(0);
         for node in &*self.nodes {
@@ -73,12 +72,10 @@ impl Message for NodelistNotification {
     fn read(fields: &mut Fields<'_>) -> Result<Self, DecodeError> {
         let mut body = fields.fixed::<32>("body")?;
         let context = body.u64_ne("context")?;
-        let node = NodeId::new(body.u32_ne("ring_id.nodeid")?);
-        body.skip(4)?;
-        let seq = body.u64_ne("ring_id.seq")?;
+        let ring_id = RingId::take(&mut body, "ring_id")?;
         let entries = Entries::announced(&mut body)?;
         let nodes = entries.read(fields, |&bytes| NodeId::new(u32::from_ne_bytes(bytes)))?;
-        Ok(Self { context, ring_id: RingId { node, seq }, nodes: nodes.collect() })
+        Ok(Self { context, ring_id, nodes: nodes.collect() })
     }
 }
 

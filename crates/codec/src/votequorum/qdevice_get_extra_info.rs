@@ -9,7 +9,7 @@ use super::NodeId;
 use super::qdevice_set_extra_info::read_extra_info;
 use super::{RequestId, ResponseId};
 use crate::qb::Message;
-use crate::qb::message::word;
+use crate::qb::layout::layout;
 use crate::{DecodeError, Fields};
 
 /// QDEVICE_GET_EXTRA_INFO, request id 11.
@@ -25,8 +25,9 @@ pub struct QdeviceGetExtraInfo {
     pub node: NodeId,
 }
 
-word!(QdeviceGetExtraInfo, RequestId::QdeviceGetExtraInfo, "QDEVICE_GET_EXTRA_INFO request", "nodeid",
-    self => self.node.get(), |word| Self { node: NodeId::new(word) });
+layout!(QdeviceGetExtraInfo, RequestId::QdeviceGetExtraInfo, "QDEVICE_GET_EXTRA_INFO request" {
+    node: "nodeid" + 4,
+});
 
 /// QDEVICE_GET_EXTRA_INFO, response id 6.
 ///

@@ -1,11 +1,8 @@
 //! QDEVICE_MASTER_WINS: whether a quorum device's vote decides alone.
 
-use bytes::BufMut;
-
 use super::RequestId;
 use super::{MasterWins, QdeviceName};
-use crate::qb::Message;
-use crate::{DecodeError, Fields};
+use crate::qb::layout::{integer, layout};
 
 /// QDEVICE_MASTER_WINS, request id 9. Answered by [STATUS](super::status).
 ///
@@ -24,35 +21,12 @@ pub struct QdeviceMasterWins {
     pub allow: MasterWins,
 }
 
-impl Message for QdeviceMasterWins {
-    const ID: i32 = RequestId::QdeviceMasterWins.code();
-    const NAME: &'static str = "QDEVICE_MASTER_WINS request";
+integer!(MasterWins as u32, |allow| (allow == Self::Allow).into(), |word| match word {
+    0 => Self::Deny,
+    _ => Self::Allow,
+});
 
-    #[inline]
-    fn body_len(&self) -> usize {
-        264
-    }
-
-    #[inline]
-    fn write(&self, out: &mut impl BufMut) {
-        QdeviceName::write(Some(&self.name), out);
-        out.put_u8(0);
-        out.put_u32_ne(match self.allow {
-            MasterWins::Deny => 0,
-            MasterWins::Allow => 1,
-        });
-        out.put_u32_ne(0);
-    }
-
-    #[inline]
-    fn read(fields: &mut Fields<'_>) -> Result<Self, DecodeError> {
-        let name = QdeviceName::read_required(fields, "name")?;
-        fields.skip(1)?;
-        let allow = match fields.u32_ne("allow")? {
-            0 => MasterWins::Deny,
-            _ => MasterWins::Allow,
-        };
-        fields.skip(4)?;
-        Ok(Self { name, allow })
-    }
-}
+layout!(QdeviceMasterWins, RequestId::QdeviceMasterWins, "QDEVICE_MASTER_WINS request" {
+    name: "name" + 1,
+    allow: "allow" + 4,
+});

@@ -4,6 +4,7 @@ use std::str::FromStr;
 use bytes::{BufMut, Bytes};
 
 use crate::limits::{MAX_QDEVICE_NAME, QDEVICE_NAME_LEN};
+use crate::qb::layout::Field;
 use crate::{DecodeError, Fields, Problem};
 
 /// The name of a quorum device: 1 to 254 bytes, none of them NUL.
@@ -63,24 +64,28 @@ impl QdeviceName {
         }
     }
 
-    /// Reads a name of 255 bytes that must not be empty.
-    #[inline]
-    pub(crate) fn read_required(
-        fields: &mut Fields<'_>,
-        field: &'static str,
-    ) -> Result<Self, DecodeError> {
-        let offset = fields.offset();
-        Self::read(fields, field)?.ok_or_else(|| {
-            fields.error_at(field, offset, Problem::Form { expected: "a name that is not empty" })
-        })
-    }
-
     /// Writes the name and the NULs after it.
     #[inline]
     pub(crate) fn write(name: Option<&Self>, out: &mut impl BufMut) {
         let name = name.map_or(&[][..], Self::as_bytes);
         out.put_slice(name);
         out.put_bytes(0, QDEVICE_NAME_LEN - name.len());
+    }
+}
+
+/// A name that must not be empty.
+impl Field for QdeviceName {
+    const LEN: usize = QDEVICE_NAME_LEN;
+
+    fn put(&self, out: &mut impl BufMut) {
+        Self::write(Some(self), out);
+    }
+
+    fn take(fields: &mut Fields<'_>, field: &'static str) -> Result<Self, DecodeError> {
+        let offset = fields.offset();
+        Self::read(fields, field)?.ok_or_else(|| {
+            fields.error_at(field, offset, Problem::Form { expected: "a name that is not empty" })
+        })
     }
 }
 

@@ -1,11 +1,8 @@
 //! QDEVICE_REGISTER: registers a quorum device.
 
-use bytes::BufMut;
-
 use super::QdeviceName;
 use super::RequestId;
-use crate::qb::Message;
-use crate::{DecodeError, Fields};
+use crate::qb::layout::layout;
 
 /// QDEVICE_REGISTER, request id 5.
 ///
@@ -24,25 +21,6 @@ pub struct QdeviceRegister {
     pub name: QdeviceName,
 }
 
-impl Message for QdeviceRegister {
-    const ID: i32 = RequestId::QdeviceRegister.code();
-    const NAME: &'static str = "QDEVICE_REGISTER request";
-
-    #[inline]
-    fn body_len(&self) -> usize {
-        256
-    }
-
-    #[inline]
-    fn write(&self, out: &mut impl BufMut) {
-        QdeviceName::write(Some(&self.name), out);
-        out.put_u8(0);
-    }
-
-    #[inline]
-    fn read(fields: &mut Fields<'_>) -> Result<Self, DecodeError> {
-        let name = QdeviceName::read_required(fields, "name")?;
-        fields.skip(1)?;
-        Ok(Self { name })
-    }
-}
+layout!(QdeviceRegister, RequestId::QdeviceRegister, "QDEVICE_REGISTER request" {
+    name: "name" + 1,
+});

@@ -1,7 +1,7 @@
 //! SETEXPECTED: how many votes a complete cluster has.
 
 use super::RequestId;
-use crate::qb::message::word;
+use crate::qb::layout::layout;
 
 /// SETEXPECTED, request id 1. Answered by [STATUS](super::status) before the change has propagated
 /// to all nodes.
@@ -17,5 +17,6 @@ pub struct SetExpected {
     pub expected_votes: u32,
 }
 
-word!(SetExpected, RequestId::SetExpected, "SETEXPECTED request", "expected_votes",
-    self => self.expected_votes, |word| Self { expected_votes: word });
+layout!(SetExpected, RequestId::SetExpected, "SETEXPECTED request" {
+    expected_votes: "expected_votes" + 4,
+});

@@ -1,11 +1,8 @@
 //! SETVOTES: how many votes a node has.
 
-use bytes::BufMut;
-
 use super::NodeId;
 use super::RequestId;
-use crate::qb::Message;
-use crate::{DecodeError, Fields};
+use crate::qb::layout::layout;
 
 /// SETVOTES, request id 2. Answered by [STATUS](super::status) before the change has propagated to
 /// all nodes.
@@ -25,25 +22,4 @@ pub struct SetVotes {
     pub votes: u32,
 }
 
-impl Message for SetVotes {
-    const ID: i32 = RequestId::SetVotes.code();
-    const NAME: &'static str = "SETVOTES request";
-
-    #[inline]
-    fn body_len(&self) -> usize {
-        8
-    }
-
-    #[inline]
-    fn write(&self, out: &mut impl BufMut) {
-        out.put_u32_ne(self.votes);
-        out.put_u32_ne(self.node.get());
-    }
-
-    #[inline]
-    fn read(fields: &mut Fields<'_>) -> Result<Self, DecodeError> {
-        let votes = fields.u32_ne("votes")?;
-        let node = NodeId::new(fields.u32_ne("nodeid")?);
-        Ok(Self { node, votes })
-    }
-}
+layout!(SetVotes, RequestId::SetVotes, "SETVOTES request" { votes: "votes", node: "nodeid" });

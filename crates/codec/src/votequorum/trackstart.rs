@@ -1,11 +1,8 @@
 //! TRACKSTART: asks for notifications.
 
-use bytes::BufMut;
-
 use super::RequestId;
 use super::TrackFlags;
-use crate::qb::Message;
-use crate::{DecodeError, Fields};
+use crate::qb::layout::layout;
 
 /// TRACKSTART, request id 3. Answered by [STATUS](super::status), which may come later than the
 /// first notifications.
@@ -27,27 +24,7 @@ pub struct TrackStart {
     pub flags: TrackFlags,
 }
 
-impl Message for TrackStart {
-    const ID: i32 = RequestId::TrackStart.code();
-    const NAME: &'static str = "TRACKSTART request";
-
-    #[inline]
-    fn body_len(&self) -> usize {
-        16
-    }
-
-    #[inline]
-    fn write(&self, out: &mut impl BufMut) {
-        out.put_u64_ne(self.context);
-        out.put_u32_ne(self.flags.bits());
-        out.put_u32_ne(0);
-    }
-
-    #[inline]
-    fn read(fields: &mut Fields<'_>) -> Result<Self, DecodeError> {
-        let context = fields.u64_ne("context")?;
-        let flags = TrackFlags::from_bits_retain(fields.u32_ne("track_flags")?);
-        fields.skip(4)?;
-        Ok(Self { context, flags })
-    }
-}
+layout!(TrackStart, RequestId::TrackStart, "TRACKSTART request" {
+    context: "context",
+    flags: "track_flags" + 4,
+});
