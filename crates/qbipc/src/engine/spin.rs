@@ -1,3 +1,4 @@
+use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
 /// How far looking is trusted at most.
@@ -30,9 +31,11 @@ pub(super) struct Spin {
 
 impl Spin {
     pub(super) fn new(at_most: Duration) -> Self {
-        // With one processor the daemon cannot answer while a call looks.
-        let single = std::thread::available_parallelism().is_ok_and(|cpus| cpus.get() == 1);
-        Self::for_at_most(if single { Duration::ZERO } else { at_most })
+        // With one processor the daemon cannot answer while a call looks. Asking reads several files.
+        static SINGLE: LazyLock<bool> = LazyLock::new(|| {
+            std::thread::available_parallelism().is_ok_and(|cpus| cpus.get() == 1)
+        });
+        Self::for_at_most(if *SINGLE { Duration::ZERO } else { at_most })
     }
 
     /// The same for readers, whose next event is usually far off.
