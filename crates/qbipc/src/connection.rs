@@ -1,15 +1,14 @@
 use std::future::poll_fn;
 use std::os::fd::{AsFd, BorrowedFd};
-use std::task::{Context, Poll};
 
 use bytes::BytesMut;
 use quorate_codec::qb::auth::ConnectionType;
 use tokio::net::UnixStream;
 
-use crate::engine::channels::{self, Channels, MAX_POLL_INTERVAL, MIN_POLL_INTERVAL};
+use crate::engine::{MAX_POLL_INTERVAL, MIN_POLL_INTERVAL};
 use crate::setup::is_at_end;
 use crate::transport::Transport;
-use crate::{ChannelError, PeerCredentials, Rung, Transmit, TransmitError};
+use crate::{ChannelError, PeerCredentials, Transmit, TransmitError};
 
 /// A connection to a libqb service, as a client: three channels, requests out, responses and events
 /// in.
@@ -157,15 +156,6 @@ impl Connection {
         self.transport.pop_response(out)
     }
 
-    /// Whether [`pop_response`](Self::pop_response) is worth its cost; this takes no system call.
-    #[inline(always)]
-    pub(crate) fn may_have_response(&self) -> bool {
-        match &self.transport {
-            Transport::Shm(_) => true,
-            Transport::Socket(sockets) => sockets.has_counted_response(),
-        }
-    }
-
     /// Receives the next event, as [`pop_response`](Self::pop_response) does a response.
     ///
     /// # Errors
@@ -233,6 +223,26 @@ impl Connection {
         }
     }
 
+    pub(crate) fn commit(&mut self) -> Result<(), ChannelError> {
+        match &mut self.transport {
+            Transport::Shm(shm) => shm.commit(self.setup.as_fd()),
+            Transport::Socket(_) => Ok(()),
+        }
+    }
+}
+
+/// Hints for the engine, which take no system call.
+#[cfg_attr(test, expect(dead_code, reason = "the engine runs on a script"))]
+impl Connection {
+    /// Whether [`pop_response`](Self::pop_response) is worth its cost.
+    #[inline(always)]
+    pub(crate) fn may_have_response(&self) -> bool {
+        match &self.transport {
+            Transport::Shm(_) => true,
+            Transport::Socket(sockets) => sockets.has_counted_response(),
+        }
+    }
+
     /// Whether the server has requests in the ring that it has not read yet.
     pub(crate) fn has_unread(&self) -> bool {
         match &self.transport {
@@ -241,11 +251,10 @@ impl Connection {
         }
     }
 
-    pub(crate) fn commit(&mut self) -> Result<(), ChannelError> {
-        match &mut self.transport {
-            Transport::Shm(shm) => shm.commit(self.setup.as_fd()),
-            Transport::Socket(_) => Ok(()),
-        }
+    /// Whether an event seems to be waiting.
+    #[inline]
+    pub(crate) fn has_event(&self) -> bool {
+        self.transport.has_event()
     }
 }
 
@@ -255,87 +264,5 @@ impl Drop for Connection {
         if is_at_end(self.setup.as_fd()) {
             self.remove_files();
         }
-    }
-}
-
-impl Channels for Connection {
-    type Transmit<'a> = Transmit<'a>;
-
-    fn connection_type(&self) -> ConnectionType {
-        Self::connection_type(self)
-    }
-
-    fn max_msg_size(&self) -> u32 {
-        Self::max_msg_size(self)
-    }
-
-    fn largest_request(&self) -> usize {
-        Self::largest_request(self)
-    }
-
-    #[inline(always)]
-    fn may_have_response(&self) -> bool {
-        Self::may_have_response(self)
-    }
-
-    fn has_event(&self) -> bool {
-        self.transport.has_event()
-    }
-
-    fn transmit(&mut self) -> Transmit<'_> {
-        Self::transmit(self)
-    }
-
-    fn stage(&mut self, head: &[u8], body: &[u8]) -> Result<(), TransmitError> {
-        Self::stage(self, head, body)
-    }
-
-    fn has_unread(&self) -> bool {
-        Self::has_unread(self)
-    }
-
-    // Every message comes this way: it is inlined down to the ring.
-    #[inline(always)]
-    fn pop_response(&mut self, out: &mut BytesMut) -> Result<bool, ChannelError> {
-        Self::pop_response(self, out)
-    }
-
-    #[inline(always)]
-    fn pop_event(&mut self, out: &mut BytesMut) -> Result<bool, ChannelError> {
-        Self::pop_event(self, out)
-    }
-
-    fn is_stopped(&self) -> bool {
-        Self::is_stopped(self)
-    }
-
-    fn poll_rung(&self, cx: &mut Context<'_>) -> Poll<Result<Rung, ChannelError>> {
-        Self::poll_rung(self, cx)
-    }
-
-    fn drain_wakeups(&mut self) -> Result<(), ChannelError> {
-        Self::drain_wakeups(self)
-    }
-
-    fn poll_fds(&self) -> impl Iterator<Item = BorrowedFd<'_>> {
-        Self::poll_fds(self)
-    }
-
-    fn has_to_linger(&self, owed: usize) -> bool {
-        Self::has_to_linger(self, owed)
-    }
-
-    fn remove_files(&mut self) {
-        Self::remove_files(self);
-    }
-}
-
-impl channels::Transmit for Transmit<'_> {
-    fn push(&mut self, head: &[u8], body: &[u8]) -> Result<(), TransmitError> {
-        Self::push(self, head, body)
-    }
-
-    fn finish(self) -> Result<(), ChannelError> {
-        Self::finish(self)
     }
 }

@@ -10,7 +10,6 @@ use tokio::task::yield_now;
 use tokio::time::{Sleep, sleep_until};
 
 use super::Error;
-use super::channels::Channels;
 use super::shared::Shared;
 use super::state::{Next, Operation, Submitted};
 
@@ -20,8 +19,8 @@ use super::state::{Next, Operation, Submitted};
 /// dropped after that, the reply is discarded when it arrives.
 #[derive(Debug)]
 #[must_use = "a call does nothing until it is awaited"]
-pub(super) struct Call<'a, S: Service, C: Channels> {
-    shared: &'a Shared<S, C>,
+pub(super) struct Call<'a, S: Service> {
+    shared: &'a Shared<S>,
     name: &'static str,
     timeout: Option<Duration>,
     /// When the time is up, once it is submitted.
@@ -43,11 +42,11 @@ enum Stage<S: Service> {
 }
 
 // Only the boxed timer is pinned.
-impl<S: Service, C: Channels> Unpin for Call<'_, S, C> {}
+impl<S: Service> Unpin for Call<'_, S> {}
 
-impl<'a, S: Service, C: Channels> Call<'a, S, C> {
+impl<'a, S: Service> Call<'a, S> {
     pub(super) fn new(
-        shared: &'a Shared<S, C>,
+        shared: &'a Shared<S>,
         operation: Operation<S>,
         timeout: Option<Duration>,
     ) -> Self {
@@ -154,7 +153,7 @@ impl<'a, S: Service, C: Channels> Call<'a, S, C> {
     }
 }
 
-impl<S: Service, C: Channels> Future for Call<'_, S, C> {
+impl<S: Service> Future for Call<'_, S> {
     type Output = Result<Outcome<S>, Error>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
@@ -177,9 +176,9 @@ impl<S: Service, C: Channels> Future for Call<'_, S, C> {
 /// A call whose reply is wanted. An async block in its place would move the reply once more.
 #[derive(Debug)]
 #[must_use = "a call does nothing until it is awaited"]
-pub(super) struct Asking<'a, S: Service, C: Channels>(pub(super) Call<'a, S, C>);
+pub(super) struct Asking<'a, S: Service>(pub(super) Call<'a, S>);
 
-impl<S: Service, C: Channels> Future for Asking<'_, S, C> {
+impl<S: Service> Future for Asking<'_, S> {
     type Output = Result<S::Reply, Error>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
@@ -192,7 +191,7 @@ impl<S: Service, C: Channels> Future for Asking<'_, S, C> {
 }
 
 /// The caller went away.
-impl<S: Service, C: Channels> Drop for Call<'_, S, C> {
+impl<S: Service> Drop for Call<'_, S> {
     fn drop(&mut self) {
         let (Stage::Yielded(ticket) | Stage::Parked(ticket)) = self.stage else { return };
         let mut state = self.shared.lock();

@@ -8,7 +8,6 @@ use quorate_codec::qb::session::{Begin, CallError, Capacity};
 use tokio::task::yield_now;
 
 use super::call::{Asking, Call};
-use super::channels::Channels;
 use super::lifecycle::WaitFor;
 use super::reader::Reader;
 use super::shared::Handle;
@@ -255,7 +254,7 @@ impl<S: Service> Client<S> {
     /// Returns the maximum request size in bytes, or `None` while disconnected.
     pub fn largest_request(&self) -> Option<usize> {
         let state = self.handle.shared().lock();
-        state.link().connection().map(Channels::largest_request)
+        state.link().connection().map(Connection::largest_request)
     }
 
     /// Returns a descriptor that is readable while events are pending, for event loops other than
@@ -333,7 +332,7 @@ impl<S: Service> Client<S> {
         self.handle.shared().lock().call_error(request.name(), None, CallError::Lost { sent: true })
     }
 
-    fn run(&self, operation: Operation<S>) -> Call<'_, S, Connection> {
+    fn run(&self, operation: Operation<S>) -> Call<'_, S> {
         Call::new(self.handle.shared(), operation, self.timeout)
     }
 }

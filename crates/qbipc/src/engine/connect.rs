@@ -1,6 +1,5 @@
 //! Making connections: the first, and those after a loss.
 
-use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,12 +10,6 @@ use super::error::is_retryable;
 use super::lifecycle::CloseReason;
 use crate::runtime::{self, Connection, Instant, sleep};
 use crate::{ConnectError, ConnectOptions};
-
-/// Makes the connections of a client, one after the other, with pauses between attempts. Fails when
-/// no further attempt is to be made.
-pub(crate) trait Connect<C>: Send + 'static {
-    fn connect(&mut self) -> impl Future<Output = Result<C, CloseReason>> + Send;
-}
 
 /// Connects to a daemon.
 #[derive(Debug)]
@@ -48,10 +41,9 @@ impl Connector {
     fn pause(&mut self) -> Option<Duration> {
         self.backoff.as_mut()?.pause()
     }
-}
 
-impl Connect<Connection> for Connector {
-    async fn connect(&mut self) -> Result<Connection, CloseReason> {
+    /// Makes the next connection, with backoff. Fails when no further attempt is to be made.
+    pub(super) async fn connect(&mut self) -> Result<Connection, CloseReason> {
         let is_first = self.since.is_none();
         let mut last = match self.since.take() {
             None => match self.attempt().await {

@@ -8,8 +8,7 @@ use std::time::{Duration, Instant};
 use quorate_codec::qb::service::Service;
 use tracing::info;
 
-use super::channels::Channels;
-use super::connect::Connect;
+use super::connect::Connector;
 use super::lifecycle::CloseReason;
 use super::shared::Shared;
 use super::state::Step;
@@ -19,25 +18,22 @@ use crate::runtime::{Arc, Sleep, sleep};
 const ROUNDS: usize = 16;
 
 /// Ends the client when the task is dropped: with its runtime, or before it was ever polled.
-pub(super) struct Guard<S: Service, C: Channels>(Arc<Shared<S, C>>);
+pub(super) struct Guard<S: Service>(Arc<Shared<S>>);
 
-impl<S: Service, C: Channels> Guard<S, C> {
-    pub(super) fn new(shared: Arc<Shared<S, C>>) -> Self {
+impl<S: Service> Guard<S> {
+    pub(super) fn new(shared: Arc<Shared<S>>) -> Self {
         Self(shared)
     }
 }
 
-impl<S: Service, C: Channels> Drop for Guard<S, C> {
+impl<S: Service> Drop for Guard<S> {
     fn drop(&mut self) {
         self.0.lock().terminate(CloseReason::DriverGone);
     }
 }
 
 /// Drives a client from its first connection to its end.
-pub(super) async fn drive<S: Service, C: Channels>(
-    guard: Guard<S, C>,
-    mut connect: impl Connect<C>,
-) {
+pub(super) async fn drive<S: Service>(guard: Guard<S>, mut connect: Connector) {
     let shared = &*guard.0;
     let mut driver = Driver { shared, armed: None };
     let mut timer = pin!(sleep(Duration::ZERO));
@@ -76,13 +72,13 @@ enum Until {
     Closed,
 }
 
-struct Driver<'a, S: Service, C: Channels> {
-    shared: &'a Shared<S, C>,
+struct Driver<'a, S: Service> {
+    shared: &'a Shared<S>,
     /// When the timer fires.
     armed: Option<Instant>,
 }
 
-impl<S: Service, C: Channels> Driver<'_, S, C> {
+impl<S: Service> Driver<'_, S> {
     fn poll(&mut self, mut timer: Pin<&mut Sleep>, cx: &mut Context<'_>, until: Until) -> Poll<()> {
         for round in 0..ROUNDS {
             // Declared before the lock, so that the waker it replaces is dropped after unlocking.

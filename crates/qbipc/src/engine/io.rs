@@ -2,17 +2,19 @@
 
 use std::collections::VecDeque;
 use std::io;
+use std::num::NonZeroU8;
 use std::task::{Context, Poll};
 use std::time::Instant;
 
 use bytes::BytesMut;
 use quorate_codec::limits::MAX_MSG_SIZE;
+use quorate_codec::qb::auth::ConnectionType;
 use quorate_codec::qb::service::{Request, Service};
-use quorate_codec::qb::session::Session;
+use quorate_codec::qb::session::{Limits, Session, Window};
 
-use super::channels::{Channels, Transmit};
 use super::lifecycle::CloseReason;
 use super::linger::Closing;
+use crate::runtime::Connection;
 use crate::{ChannelError, Rung, TransmitError};
 
 /// The most events received at a time, so that other tasks are not starved.
@@ -35,10 +37,29 @@ const BATCH_BYTES: usize = 64 * 1024;
 /// The least that a request counts towards [`BATCH_BYTES`], which bounds the length of a batch.
 const MIN_REQUEST_COST: usize = 2 * 1024;
 
+/// Most requests in flight over sockets: the replies to more could overflow the daemon's socket.
+const SOCKET_WINDOW: u32 = 64;
+
+/// Most requests in flight over sockets until the daemon has connected back, which it does to
+/// reply. For each reply to a client that is gone meanwhile, it blocks for a second.
+const SOCKET_FIRST_WINDOW: u32 = 1;
+
+/// Returns what the session may have in flight on `connection`.
+pub(super) fn limits(connection: &Connection, window: NonZeroU8) -> Limits {
+    let (requests, first) = match connection.connection_type() {
+        ConnectionType::Socket => {
+            (SOCKET_WINDOW.min(window.get().into()), Some(SOCKET_FIRST_WINDOW))
+        }
+        _ => (window.get().into(), None),
+    };
+    let window = Window { requests, reply_space: connection.max_msg_size(), first };
+    Limits { window, largest_request: connection.largest_request() }
+}
+
 /// The current connection, if any, and the buffers that messages pass through.
-#[derive(Debug)]
-pub(super) struct Link<C> {
-    connection: Option<C>,
+#[derive(Debug, Default)]
+pub(super) struct Link {
+    connection: Option<Connection>,
     /// There may be events even if the session expects none.
     events_announced: bool,
     request: BytesMut,
@@ -77,24 +98,8 @@ pub(super) enum Staged {
     BatchFull,
 }
 
-impl<C> Default for Link<C> {
-    fn default() -> Self {
-        Self {
-            connection: None,
-            events_announced: false,
-            request: BytesMut::new(),
-            response: BytesMut::new(),
-            event: BytesMut::new(),
-            pool: BufferPool::default(),
-            received: 0,
-            unpolled: 0,
-            batched: 0,
-        }
-    }
-}
-
-impl<C: Channels> Link<C> {
-    pub(super) fn connection(&self) -> Option<&C> {
+impl Link {
+    pub(super) fn connection(&self) -> Option<&Connection> {
         self.connection.as_ref()
     }
 
@@ -103,7 +108,7 @@ impl<C: Channels> Link<C> {
         self.received
     }
 
-    pub(super) fn open(&mut self, connection: C) {
+    pub(super) fn open(&mut self, connection: Connection) {
         self.connection = Some(connection);
     }
 
@@ -112,7 +117,7 @@ impl<C: Channels> Link<C> {
         &mut self,
         session: &Session<S>,
         daemon_is_gone: bool,
-    ) -> Option<Closing<C>> {
+    ) -> Option<Closing> {
         let mut connection = self.connection.take()?;
         // An error no longer matters.
         let _ = connection.transmit().finish();
@@ -142,7 +147,7 @@ impl<C: Channels> Link<C> {
     /// Replaces [`poll_ready`](Self::poll_ready) for callers that do not wait.
     pub(super) fn drain_wakeups(&mut self) -> Result<(), ChannelError> {
         self.events_announced = true;
-        self.connection.as_mut().map_or(Ok(()), C::drain_wakeups)
+        self.connection.as_mut().map_or(Ok(()), Connection::drain_wakeups)
     }
 
     /// Receives all responses, then events. Returns whether more may be received at once.
@@ -172,11 +177,12 @@ impl<C: Channels> Link<C> {
     }
 
     /// Returns whether an event seems to be waiting that a reader may receive. Makes no system call.
+    #[inline]
     pub(super) fn has_event(&self) -> bool {
-        self.unpolled < MAX_UNPOLLED && self.connection.as_ref().is_some_and(C::has_event)
+        self.unpolled < MAX_UNPOLLED && self.connection.as_ref().is_some_and(Connection::has_event)
     }
 
-    /// Returns whether there were any. Without `force` it trusts [`Channels::may_have_response`].
+    /// Returns whether there were any. Without `force` it trusts [`Connection::may_have_response`].
     fn receive_responses<S: Service>(
         &mut self,
         session: &mut Session<S>,

@@ -8,9 +8,8 @@ use std::time::{Duration, Instant};
 use bytes::BytesMut;
 use tracing::debug;
 
-use super::channels::{Channels, Transmit};
 use crate::TransmitError;
-use crate::runtime::spawn_thread;
+use crate::runtime::{Connection, spawn_thread};
 
 /// How long a connection stays open for answers that are owed. A daemon that takes longer is stopped.
 const LINGER: Duration = Duration::from_secs(1);
@@ -26,15 +25,15 @@ const MAX_EVENTS: usize = 256;
 /// The work is done in `Drop`, and so on every way out: a client that is closed, a runtime that is
 /// dropped, a panic. No task has to be waited for.
 #[derive(Debug)]
-pub(super) struct Closing<C: Channels> {
-    last: Option<Last<C>>,
+pub(super) struct Closing {
+    last: Option<Last>,
     daemon_is_gone: bool,
 }
 
 /// What is left of a connection.
 #[derive(Debug)]
-struct Last<C> {
-    connection: C,
+struct Last {
+    connection: Connection,
     owed: usize,
     /// Whether the daemon may not have read all requests, and would drop them with the connection.
     has_unread: bool,
@@ -43,9 +42,9 @@ struct Last<C> {
     until: Instant,
 }
 
-impl<C: Channels> Closing<C> {
+impl Closing {
     /// The end of a connection over which `owed` replies are outstanding.
-    pub(super) fn new(connection: C, owed: usize, daemon_is_gone: bool) -> Self {
+    pub(super) fn new(connection: Connection, owed: usize, daemon_is_gone: bool) -> Self {
         let until = Instant::now() + LINGER;
         let last = Last { connection, owed, has_unread: false, last_request: None, until };
         Self { last: Some(last), daemon_is_gone }
@@ -69,27 +68,18 @@ impl<C: Channels> Closing<C> {
     }
 }
 
-impl<C: Channels> Drop for Closing<C> {
+impl Drop for Closing {
     fn drop(&mut self) {
         let Some(mut last) = self.last.take() else { return };
         if self.daemon_is_gone {
             last.connection.remove_files();
         } else if last.look() {
-            linger(Box::new(last));
+            linger(last);
         }
     }
 }
 
-trait Linger: Send {
-    /// Takes in what has come. Returns whether the daemon still needs the sockets.
-    ///
-    /// When it first answers, and when it first sends an event, it connects to them. If they are gone
-    /// it tries for a second to reach them, and serves no other client meanwhile. Nor does it read
-    /// what was sent before the connection was closed.
-    fn look(&mut self) -> bool;
-}
-
-impl<C: Channels> Last<C> {
+impl Last {
     /// Sends what is to be sent still, requests and the bytes that announce them.
     fn transmit(&mut self) {
         let mut transmit = self.connection.transmit();
@@ -109,9 +99,12 @@ impl<C: Channels> Last<C> {
         let flushes = self.has_unread && (self.owed > 0 || self.last_request.is_some());
         flushes || self.connection.has_to_linger(self.owed)
     }
-}
 
-impl<C: Channels> Linger for Last<C> {
+    /// Takes in what has come. Returns whether the daemon still needs the sockets.
+    ///
+    /// When it first answers, and when it first sends an event, it connects to them. If they are gone
+    /// it tries for a second to reach them, and serves no other client meanwhile. Nor does it read
+    /// what was sent before the connection was closed.
     fn look(&mut self) -> bool {
         if self.has_unread {
             self.transmit();
@@ -144,7 +137,7 @@ static LINGERING: Mutex<Lingering> =
     Mutex::new(Lingering { connections: Vec::new(), watched: false });
 
 struct Lingering {
-    connections: Vec<Box<dyn Linger>>,
+    connections: Vec<Last>,
     /// Whether a thread looks after them.
     watched: bool,
 }
@@ -154,7 +147,7 @@ fn lingering() -> MutexGuard<'static, Lingering> {
 }
 
 /// Keeps a connection until the daemon does not need it any more. One thread does that for all.
-fn linger(connection: Box<dyn Linger>) {
+fn linger(connection: Last) {
     let mut lingering = lingering();
     lingering.connections.push(connection);
     if mem::replace(&mut lingering.watched, true) {
@@ -182,7 +175,7 @@ fn look_after() {
                 return;
             }
         }
-        connections.retain_mut(|connection| connection.look());
+        connections.retain_mut(Last::look);
         thread::sleep(LOOK_AGAIN);
     }
 }

@@ -8,7 +8,6 @@
 
 mod builder;
 mod call;
-pub(crate) mod channels;
 mod client;
 mod client_methods;
 mod connect;
@@ -25,6 +24,8 @@ mod spin;
 mod state;
 mod wake;
 
+use std::time::Duration;
+
 pub use self::builder::Builder;
 pub use self::client::{Client, Transport};
 pub use self::error::{Error, ErrorKind};
@@ -34,3 +35,9 @@ pub use self::reader::Reader;
 
 pub use quorate_codec::qb::service::{self, Epoch, Service};
 pub use quorate_codec::qb::session::{Begin, Capacity, Item, LossReason};
+
+/// The first delay before polling for what a server does not announce: a late reply, or the end of
+/// flow control. It doubles up to [`MAX_POLL_INTERVAL`].
+pub(crate) const MIN_POLL_INTERVAL: Duration = Duration::from_millis(1);
+
+pub(crate) const MAX_POLL_INTERVAL: Duration = Duration::from_millis(64);

@@ -8,17 +8,16 @@ use quorate_codec::qb::service::Service;
 use quorate_codec::qb::session::Capacity;
 use tokio::runtime::{Handle as Runtime, TryCurrentError};
 
-use super::channels::Channels;
-use super::connect::Connect;
+use super::connect::Connector;
 use super::driver::{Guard, drive};
 use super::lifecycle::{CloseReason, WaitFor};
 use super::state::{Settings, State};
 use crate::ConnectOptions;
-use crate::runtime::{self, Arc, Connection, Mutex, MutexGuard};
+use crate::runtime::{self, Arc, Mutex, MutexGuard};
 
 /// Keeps a client alive. All users share it; when the last of them has gone, the client closes.
 pub(super) struct Handle<S: Service> {
-    shared: Arc<Shared<S, Connection>>,
+    shared: Arc<Shared<S>>,
     /// How much may wait for a reader by default.
     pub(super) event_capacity: Capacity,
     pub(super) options: ConnectOptions,
@@ -26,14 +25,14 @@ pub(super) struct Handle<S: Service> {
 
 impl<S: Service> Handle<S> {
     pub(super) fn new(
-        shared: Arc<Shared<S, Connection>>,
+        shared: Arc<Shared<S>>,
         event_capacity: Capacity,
         options: ConnectOptions,
     ) -> Self {
         Self { shared, event_capacity, options }
     }
 
-    pub(super) fn shared(&self) -> &Shared<S, Connection> {
+    pub(super) fn shared(&self) -> &Shared<S> {
         &self.shared
     }
 }
@@ -46,17 +45,17 @@ impl<S: Service> Drop for Handle<S> {
 
 /// A client, as its handles, calls, readers and driver share it.
 #[derive(Debug)]
-pub(crate) struct Shared<S: Service, C: Channels> {
-    state: Mutex<State<S, C>>,
+pub(crate) struct Shared<S: Service> {
+    state: Mutex<State<S>>,
     /// The runtime the driver runs in. Calls that are polled in another one keep their own time.
     runtime: Runtime,
     driver_runs_by_itself: bool,
 }
 
-impl<S: Service, C: Channels> Shared<S, C> {
+impl<S: Service> Shared<S> {
     /// Starts a client, whose driver then makes the first connection.
     pub(super) fn start(
-        connect: impl Connect<C>,
+        connect: Connector,
         settings: &Settings,
     ) -> Result<Arc<Self>, TryCurrentError> {
         let runtime = Runtime::try_current()?;
@@ -70,7 +69,7 @@ impl<S: Service, C: Channels> Shared<S, C> {
     }
 
     /// The one way to the state. What is to be woken or dropped is, once the lock is released.
-    pub(super) fn lock(&self) -> Locked<'_, S, C> {
+    pub(super) fn lock(&self) -> Locked<'_, S> {
         // Nothing that panics with the lock held leaves the state half changed: the worst that can
         // happen is a message that is not handed on.
         let guard = self.state.lock().unwrap_or_else(PoisonError::into_inner);
@@ -102,7 +101,7 @@ impl<S: Service, C: Channels> Shared<S, C> {
         self.wait(|state| state.lifecycle().reason().cloned()).await
     }
 
-    async fn wait<T>(&self, mut condition: impl FnMut(&State<S, C>) -> Option<T>) -> T {
+    async fn wait<T>(&self, mut condition: impl FnMut(&State<S>) -> Option<T>) -> T {
         let mut waiter = Waiter { shared: self, key: None };
         poll_fn(|cx| {
             let mut waker = Some(cx.waker().clone());
@@ -150,12 +149,12 @@ impl<S: Service, C: Channels> Shared<S, C> {
 }
 
 /// The registration of a task that waits for the phase to change.
-struct Waiter<'a, S: Service, C: Channels> {
-    shared: &'a Shared<S, C>,
+struct Waiter<'a, S: Service> {
+    shared: &'a Shared<S>,
     key: Option<usize>,
 }
 
-impl<S: Service, C: Channels> Drop for Waiter<'_, S, C> {
+impl<S: Service> Drop for Waiter<'_, S> {
     fn drop(&mut self) {
         if let Some(key) = self.key {
             let waker = self.shared.lock().remove_waiter(key);
@@ -166,12 +165,12 @@ impl<S: Service, C: Channels> Drop for Waiter<'_, S, C> {
 }
 
 /// The state, locked. Dropping it unlocks first, and then wakes and drops what has gathered.
-pub(super) struct Locked<'a, S: Service, C: Channels> {
-    guard: Option<MutexGuard<'a, State<S, C>>>,
+pub(super) struct Locked<'a, S: Service> {
+    guard: Option<MutexGuard<'a, State<S>>>,
 }
 
-impl<S: Service, C: Channels> Deref for Locked<'_, S, C> {
-    type Target = State<S, C>;
+impl<S: Service> Deref for Locked<'_, S> {
+    type Target = State<S>;
 
     #[expect(clippy::expect_used, reason = "it is taken only when it is dropped")]
     fn deref(&self) -> &Self::Target {
@@ -179,14 +178,14 @@ impl<S: Service, C: Channels> Deref for Locked<'_, S, C> {
     }
 }
 
-impl<S: Service, C: Channels> DerefMut for Locked<'_, S, C> {
+impl<S: Service> DerefMut for Locked<'_, S> {
     #[expect(clippy::expect_used, reason = "it is taken only when it is dropped")]
     fn deref_mut(&mut self) -> &mut Self::Target {
         self.guard.as_mut().expect("the lock is held until this is dropped")
     }
 }
 
-impl<S: Service, C: Channels> Drop for Locked<'_, S, C> {
+impl<S: Service> Drop for Locked<'_, S> {
     #[inline]
     fn drop(&mut self) {
         if !self.is_settled() {
@@ -195,7 +194,7 @@ impl<S: Service, C: Channels> Drop for Locked<'_, S, C> {
     }
 }
 
-impl<S: Service, C: Channels> Locked<'_, S, C> {
+impl<S: Service> Locked<'_, S> {
     // Apart, so that the way without anything to do is short.
     #[inline(never)]
     fn settle_and_unlock(&mut self) {

@@ -9,7 +9,6 @@ use quorate_codec::qb::session::Key;
 use smallvec::SmallVec;
 use tracing::{debug, error, info};
 
-use super::channels::Channels;
 use super::lifecycle::CloseReason;
 use super::linger::Closing;
 
@@ -51,15 +50,15 @@ impl<K> Wakers<K> {
 /// Work that must not run under the lock: wakers, destructors of payloads and tracing subscribers
 /// are user code, and closing a connection makes system calls.
 #[derive(Debug)]
-pub(super) struct Deferred<S: Service, C: Channels> {
+pub(super) struct Deferred<S: Service> {
     wakers: SmallVec<[Waker; 8]>,
     payloads: Vec<S::Request>,
-    closing: Option<Closing<C>>,
+    closing: Option<Closing>,
     notes: Vec<Note>,
     empty: bool,
 }
 
-impl<S: Service, C: Channels> Default for Deferred<S, C> {
+impl<S: Service> Default for Deferred<S> {
     fn default() -> Self {
         Self {
             wakers: SmallVec::new(),
@@ -71,7 +70,7 @@ impl<S: Service, C: Channels> Default for Deferred<S, C> {
     }
 }
 
-impl<S: Service, C: Channels> Deferred<S, C> {
+impl<S: Service> Deferred<S> {
     pub(super) fn wake(&mut self, waker: Waker) {
         self.empty = false;
         self.wakers.push(waker);
@@ -84,7 +83,7 @@ impl<S: Service, C: Channels> Deferred<S, C> {
         }
     }
 
-    pub(super) fn close(&mut self, closing: Closing<C>) {
+    pub(super) fn close(&mut self, closing: Closing) {
         self.empty = false;
         self.closing = Some(closing);
     }

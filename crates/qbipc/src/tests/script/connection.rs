@@ -5,10 +5,9 @@ use bytes::BytesMut;
 use quorate_codec::qb::auth::ConnectionType;
 
 use super::Wire;
-use crate::engine::channels::{self, Channels};
 use crate::{ChannelError, Rung, TransmitError};
 
-/// The client's end of a wire.
+/// The client's end of a wire. It has the methods of the real `Connection` that the engine calls.
 #[derive(Debug)]
 pub(crate) struct Connection {
     wire: Wire,
@@ -23,32 +22,28 @@ impl Connection {
     fn commit(&mut self) -> Result<(), ChannelError> {
         self.wire.send(std::mem::take(&mut self.staged))
     }
-}
 
-impl Channels for Connection {
-    type Transmit<'a> = Transmit<'a>;
-
-    fn connection_type(&self) -> ConnectionType {
+    pub(crate) fn connection_type(&self) -> ConnectionType {
         self.wire.connection_type()
     }
 
-    fn max_msg_size(&self) -> u32 {
+    pub(crate) fn max_msg_size(&self) -> u32 {
         1 << 16
     }
 
-    fn largest_request(&self) -> usize {
+    pub(crate) fn largest_request(&self) -> usize {
         1 << 16
     }
 
-    fn is_stopped(&self) -> bool {
+    pub(crate) fn is_stopped(&self) -> bool {
         self.wire.is_stopped()
     }
 
-    fn transmit(&mut self) -> Transmit<'_> {
+    pub(crate) fn transmit(&mut self) -> Transmit<'_> {
         Transmit { connection: self, finished: false }
     }
 
-    fn stage(&mut self, head: &[u8], body: &[u8]) -> Result<(), TransmitError> {
+    pub(crate) fn stage(&mut self, head: &[u8], body: &[u8]) -> Result<(), TransmitError> {
         if self.staged.len() >= self.wire.room() {
             return Err(TransmitError::Busy);
         }
@@ -56,45 +51,45 @@ impl Channels for Connection {
         Ok(())
     }
 
-    fn has_unread(&self) -> bool {
+    pub(crate) fn has_unread(&self) -> bool {
         self.wire.with(|state| !state.requests.is_empty())
     }
 
-    fn pop_response(&mut self, out: &mut BytesMut) -> Result<bool, ChannelError> {
+    pub(crate) fn pop_response(&mut self, out: &mut BytesMut) -> Result<bool, ChannelError> {
         Ok(take(self.wire.with(|state| state.responses.pop_front()), out))
     }
 
-    fn pop_event(&mut self, out: &mut BytesMut) -> Result<bool, ChannelError> {
+    pub(crate) fn pop_event(&mut self, out: &mut BytesMut) -> Result<bool, ChannelError> {
         Ok(take(self.wire.with(|state| state.next_event()), out))
     }
 
-    fn poll_rung(&self, cx: &mut Context<'_>) -> Poll<Result<Rung, ChannelError>> {
+    pub(crate) fn poll_rung(&self, cx: &mut Context<'_>) -> Poll<Result<Rung, ChannelError>> {
         self.wire.poll_rung(cx)
     }
 
     /// Over sockets it is a daemon that does not count its responses.
-    fn may_have_response(&self) -> bool {
+    pub(crate) fn may_have_response(&self) -> bool {
         self.connection_type() == ConnectionType::Shm
     }
 
-    fn has_event(&self) -> bool {
+    pub(crate) fn has_event(&self) -> bool {
         self.wire.with(|state| !state.events.is_empty())
     }
 
-    fn drain_wakeups(&mut self) -> Result<(), ChannelError> {
+    pub(crate) fn drain_wakeups(&mut self) -> Result<(), ChannelError> {
         self.wire.with(|state| if state.ended { Err(ChannelError::Closed) } else { Ok(()) })
     }
 
     /// Nothing rings for a foreign event loop.
-    fn poll_fds(&self) -> impl Iterator<Item = BorrowedFd<'_>> {
+    pub(crate) fn poll_fds(&self) -> impl Iterator<Item = BorrowedFd<'_>> {
         std::iter::empty()
     }
 
-    fn has_to_linger(&self, owed: usize) -> bool {
+    pub(crate) fn has_to_linger(&self, owed: usize) -> bool {
         owed > 0 && self.connection_type() == ConnectionType::Socket
     }
 
-    fn remove_files(&mut self) {
+    pub(crate) fn remove_files(&mut self) {
         self.wire.with(|state| state.removals += 1);
     }
 }
@@ -118,12 +113,12 @@ pub(crate) struct Transmit<'a> {
     finished: bool,
 }
 
-impl channels::Transmit for Transmit<'_> {
-    fn push(&mut self, head: &[u8], body: &[u8]) -> Result<(), TransmitError> {
+impl Transmit<'_> {
+    pub(crate) fn push(&mut self, head: &[u8], body: &[u8]) -> Result<(), TransmitError> {
         self.connection.stage(head, body)
     }
 
-    fn finish(mut self) -> Result<(), ChannelError> {
+    pub(crate) fn finish(mut self) -> Result<(), ChannelError> {
         self.finished = true;
         self.connection.commit()
     }
