@@ -42,6 +42,10 @@ impl ConnectOptions {
         self
     }
 
+    pub(crate) fn has_default_daemon(&self) -> bool {
+        true
+    }
+
     pub(crate) fn service_name(&self) -> &str {
         &self.service
     }

@@ -1,9 +1,7 @@
 use std::num::NonZeroU32;
 use std::time::Duration;
 
-use qbipc::engine::{Builder as Engine, Client};
 use quorate_codec::cpg::Bounds;
-use quorate_codec::qb::service::Service;
 
 use super::round::Limits;
 use super::{Group, Replica, StateMachine};
@@ -45,7 +43,7 @@ impl Builder {
     /// `initial_ring`, `max_message` and `reconnect` do not apply.
     pub fn cpg(mut self, cpg: crate::Builder) -> Self {
         self.cpg = match &self.options {
-            Some(options) if inherits(&cpg.engine, options) => {
+            Some(options) if !cpg.engine.selects_daemon_over(options) => {
                 cpg.connect_options(sibling(options, "cpg"))
             }
             _ => cpg,
@@ -57,7 +55,7 @@ impl Builder {
     /// the deadline of the cpg connection.
     pub fn quorum(mut self, quorum: corosync_quorum::Builder) -> Self {
         self.quorum = match &self.options {
-            Some(options) if inherits(&quorum, options) => {
+            Some(options) if !quorum.selects_daemon_over(options) => {
                 quorum.connect_options(sibling(options, "quorum"))
             }
             _ => quorum,
@@ -174,18 +172,6 @@ pub(super) fn sibling(options: &ConnectOptions, service: &str) -> ConnectOptions
         (_, "votequorum") => options.clone().service(daemon),
         _ => options.clone().service(format!("{daemon}-{service}")),
     }
-}
-
-/// Whether `builder` has the default for everything in `options` that selects a daemon.
-fn inherits<S: Service, T: From<Client<S>>>(
-    builder: &Engine<S, T>,
-    options: &ConnectOptions,
-) -> bool {
-    let named = !options.service_name().is_empty();
-    let defaults = if named { ConnectOptions::new(S::NAME) } else { ConnectOptions::default() };
-    // A builder has no getters and is not comparable.
-    let text = |builder: Engine<S, T>| format!("{:?}", builder.connect_timeout(Duration::ZERO));
-    text(builder.clone()) == text(builder.clone().connect_options(defaults))
 }
 
 #[cfg(test)]

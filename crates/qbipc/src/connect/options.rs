@@ -57,6 +57,13 @@ impl ConnectOptions {
         Some(Address::candidates(&self.namespace, &service).0.to_string())
     }
 
+    /// Whether the namespace, the shared-memory root and the server's uids are the defaults.
+    pub(crate) fn has_default_daemon(&self) -> bool {
+        let Self { namespace, shm_root, server_uids, .. } = Self::default();
+        (&self.namespace, &self.shm_root, &self.server_uids)
+            == (&namespace, &shm_root, &server_uids)
+    }
+
     pub(super) fn requested_msg_size(&self) -> u32 {
         self.max_msg_size.unwrap_or(Self::DEFAULT_MAX_MSG_SIZE)
     }

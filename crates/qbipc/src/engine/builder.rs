@@ -79,6 +79,14 @@ impl<S: Service, T: From<Client<S>>> Builder<S, T> {
         self
     }
 
+    /// Returns whether a setting that selects the daemon differs from its default. The service name
+    /// counts only if `options` has one too.
+    #[doc(hidden)]
+    pub fn selects_daemon_over(&self, options: &ConnectOptions) -> bool {
+        let is_named = self.connect.service_name() != S::NAME && !options.service_name().is_empty();
+        is_named || !self.connect.has_default_daemon()
+    }
+
     /// Sets the name of the service's socket. Defaults to the service's own name.
     #[must_use]
     pub fn service(mut self, name: impl Into<String>) -> Self {
