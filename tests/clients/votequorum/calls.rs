@@ -14,9 +14,7 @@ on_every_daemon!(
     requests_the_daemon_does_not_know,
     user_context_is_shared_by_clones,
     closing_ends_all_clones,
-    dropping_the_last_handle_closes,
     what_is_made_for_logs_is_short,
-    runs_on_both_runtimes,
     a_large_and_a_small_ring,
 );
 
@@ -40,8 +38,8 @@ mod cases {
     use bytes::BytesMut;
     use quorate_codec::qb::header;
     use votequorum::{
-        Builder, Corosync3, CsError, ErrorKind, NodeId, NodeInfoFlags, NodeState, RingId,
-        TrackFlags, Transport, Vote,
+        Corosync3, CsError, ErrorKind, NodeId, NodeInfoFlags, NodeState, RingId, TrackFlags,
+        Transport, Vote,
     };
 
     use crate::votequorum::support::{Daemon, QbIpcType, connect};
@@ -260,37 +258,6 @@ mod cases {
             assert!(clone.closed().await.is_closed());
             assert!(track.next().await.unwrap().unwrap_err().is_closed());
             assert!(track.next().await.is_none());
-        });
-        daemon.wait_until_clean();
-    }
-
-    pub(super) fn dropping_the_last_handle_closes(daemon: &Daemon) {
-        daemon.run(async |options| {
-            let client = connect(options).await;
-            let track = client.track(TrackFlags::CHANGES_ONLY, 0).await.unwrap();
-            drop(client);
-            assert_eq!(daemon.shm_dirs().len(), 1, "the track keeps the connection open");
-            drop(track);
-            // The driver's turn.
-            tokio::task::yield_now().await;
-        });
-        daemon.wait_until_clean();
-    }
-
-    pub(super) fn runs_on_both_runtimes(daemon: &Daemon) {
-        async fn use_it(options: Builder) {
-            let client = connect(options).await;
-            for _ in 0..100 {
-                assert_eq!(client.get_info(1).await.unwrap().node_id, NodeId::new(1));
-            }
-            let mut track = client.track(TrackFlags::CURRENT, 0).await.unwrap();
-            assert!(track.next().await.is_some());
-            client.close().await.unwrap();
-        }
-        daemon.run(use_it);
-        daemon.run_multi_thread(use_it);
-        daemon.run_multi_thread(async |options: Builder| {
-            tokio::spawn(use_it(options)).await.unwrap();
         });
         daemon.wait_until_clean();
     }

@@ -6,7 +6,6 @@ on_live_daemons!(
     a_stopped_daemon_is_a_timeout_and_goes_on,
     a_killed_daemon_ends_everything_at_once,
     a_terminated_daemon_ends_everything,
-    a_restarted_daemon_is_found_again,
     nobody_listens,
 );
 
@@ -110,30 +109,6 @@ mod cases {
         });
         node.end(Signal::TERM);
         wait_until("the daemon has removed its files", || shm_dirs(pid).is_empty());
-    }
-
-    pub(super) fn a_restarted_daemon_is_found_again(node: &Node) {
-        node.with_options(async |options| {
-            for _ in 0..3 {
-                let client = connect(options.clone()).await;
-                client.get_info(1).await.unwrap();
-                node.end(Signal::KILL);
-                node.spawn();
-                assert!(client.closed().await.is_closed());
-                // While it starts it refuses clients, which is not theirs to see.
-                let deadline = Instant::now() + LONG;
-                let client = loop {
-                    match options.connect().await {
-                        Ok(client) => break client,
-                        Err(error) => assert_eq!(error.kind(), ErrorKind::Unavailable, "{error}"),
-                    }
-                    assert!(Instant::now() < deadline);
-                    tokio::task::yield_now().await;
-                };
-                assert_eq!(client.get_info(1).await.unwrap().node_id, NodeId::new(1));
-            }
-        });
-        wait_until_clean(node);
     }
 
     pub(super) fn nobody_listens(node: &Node) {

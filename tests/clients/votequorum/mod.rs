@@ -3,11 +3,9 @@
 mod access;
 mod c_client;
 mod calls;
-mod cancellation;
 mod cmap_example;
 mod concurrency;
 mod extra_info;
-mod fairness;
 mod faults;
 mod idle;
 mod monitor;

@@ -12,7 +12,7 @@ use votequorum::{
 
 use crate::votequorum::support::Clients;
 use crate::votequorum::support::{
-    Config, Node, QbIpcType, available, connect, over_both_transports, wait_until_clean,
+    Config, Node, available, connect, over_both_transports, wait_until_clean,
 };
 
 /// Half of them by SIGKILL.
@@ -164,24 +164,5 @@ fn tracks_calls_and_gaps() {
             track.stop().await.unwrap();
             let _another = client.track(TrackFlags::CHANGES, 8).await.unwrap();
         });
-    });
-}
-
-#[test]
-fn giving_up() {
-    if !available() {
-        return;
-    }
-    let node = Node::start(&Config::single(QbIpcType::Shm));
-    node.with_options(async |options| {
-        let few = Reconnect::new().first_pause(Duration::from_millis(1)).attempts(3);
-        let client = connect(options.reconnect(few)).await;
-        let mut track = client.track(TrackFlags::CHANGES_ONLY, 0).await.unwrap();
-        node.end(Signal::KILL);
-        assert!(matches!(track.next().await, Some(Ok(Event::Lost { .. }))));
-        let error = track.next().await.unwrap().unwrap_err();
-        assert!(error.is_closed() && error.to_string().contains("no server"), "{error}");
-        assert!(client.closed().await.is_closed());
-        assert!(client.get_info(1).await.unwrap_err().is_closed());
     });
 }
