@@ -38,6 +38,12 @@ pub(super) struct Process<A> {
     due: Option<Instant>,
 }
 
+impl<A> Process<A> {
+    pub(super) fn has_work(&self) -> bool {
+        self.is_awake || !self.inbox.is_empty()
+    }
+}
+
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Link {
     Down,
@@ -283,7 +289,7 @@ impl<A: App> Bus<A> {
         let can_run = |actor: &usize| match self.processes.get(*actor) {
             Some(it) => {
                 let is_due = it.due.is_some_and(|due| due <= now);
-                it.stopped.is_none() && (it.is_awake || is_due || !it.inbox.is_empty())
+                it.stopped.is_none() && (is_due || it.has_work())
             }
             None => !self.daemons[actor - processes].outgoing.is_empty(),
         };

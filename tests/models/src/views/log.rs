@@ -36,6 +36,9 @@ struct World {
     views: BTreeMap<(ViewId, Vec<Address>), Record>,
     /// The members named in stalls since time last passed.
     named: Vec<Address>,
+    /// When each member was stopped. One that is resumed and stopped again before it has caught up
+    /// keeps the earlier time.
+    stopped: BTreeMap<Address, Instant>,
     /// The last time at which each member had been stopped for a whole timeout.
     guilty: BTreeMap<Address, Instant>,
     messages: u64,
@@ -154,7 +157,13 @@ fn start(bus: &mut Bus<Member>) {
 /// Without loss, whoever is named has been stopped for the whole timeout, or is dead.
 fn check_names(bus: &mut Bus<Member>, lossy: bool) {
     for process in &bus.processes {
-        if process.stopped.is_some_and(|since| bus.now - since >= Duration::from_secs(2)) {
+        if let Some(since) = process.stopped {
+            bus.world.stopped.entry(process.address).or_insert(since);
+        } else if !process.has_work() {
+            bus.world.stopped.remove(&process.address);
+        }
+        let since = bus.world.stopped.get(&process.address);
+        if since.is_some_and(|since| bus.now - *since >= Duration::from_secs(2)) {
             bus.world.guilty.insert(process.address, bus.now);
         }
     }
