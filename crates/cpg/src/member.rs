@@ -105,9 +105,9 @@ impl Member {
     /// Sends a message to the group. Returns when the message is in the daemon's queue, and waits
     /// while the daemon asks for flow control or has no room.
     ///
-    /// On a multi-threaded runtime, wake-ups of a busy daemon are batched: one per 64 KiB, or when
-    /// the member's task runs. A `current_thread` runtime makes one system call per message, because
-    /// it may not run again.
+    /// On a multi-threaded runtime, wake-ups of a busy daemon are batched: one per 256 KiB or 32
+    /// messages, or when the member's task runs. A `current_thread` runtime makes one system call per
+    /// message, because it may not run again.
     ///
     /// Queued does not mean delivered: see [`send_confirmed`](Self::send_confirmed). If the
     /// [`Events`](crate::Events) are dropped right after, the connection lingers for up to a second

@@ -32,10 +32,10 @@ const MAX_UNPOLLED: usize = 4096;
 
 /// After this many bytes of one-way requests, the sender receives events and yields: a daemon that
 /// finds no room for an event delays it by tens of milliseconds.
-const BATCH_BYTES: usize = 64 * 1024;
+const BATCH_BYTES: usize = 256 * 1024;
 
 /// The least that a request counts towards [`BATCH_BYTES`], which bounds the length of a batch.
-const MIN_REQUEST_COST: usize = 2 * 1024;
+const MIN_REQUEST_COST: usize = BATCH_BYTES / 32;
 
 /// Most requests in flight over sockets: the replies to more could overflow the daemon's socket.
 const SOCKET_WINDOW: u32 = 64;
