@@ -30,3 +30,4 @@ mod reconnect;
 mod refused;
 mod released;
 mod target;
+mod top;

@@ -1,4 +1,10 @@
-//! `quorate top`: a refreshing table of nodes and links.
+//! `quorate top`: the quorum, nodes and links, on the full screen or as a series of tables.
+
+mod full_screen;
+mod line;
+mod summary;
+mod table;
+mod terminal;
 
 use std::io::{IsTerminal, stdout};
 use std::time::Duration;
@@ -14,14 +20,17 @@ use crate::embedded::Demo;
 use crate::ending::Ending;
 use crate::failure::Failure;
 use crate::nodes::json::{missing, nodes};
-use crate::nodes::table::{self, or_absent};
+use crate::nodes::table::or_absent;
 use crate::output::{BAD, now, stream, stream_styled};
 use crate::seconds;
 use crate::state::State;
 
-/// Shows the quorum, nodes and links in a refreshing table.
+/// Monitors the quorum, nodes and links on the full screen.
 ///
-/// It keeps running while corosync restarts. Unless the output is a terminal, tables follow each other.
+/// Faults come first. The arrow keys, PgUp, PgDn, Home and End scroll, and q quits. It keeps running
+/// while corosync restarts.
+///
+/// Without a terminal, and with --count or --json, it prints one table after another.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// The delay between refreshes.
@@ -39,13 +48,20 @@ const CLEAR_SCREEN: &str = "\x1b[H\x1b[J";
 pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
     let cluster = args.target.open()?;
     let mut ending = Ending::after(None)?;
+    let show = async {
+        if json || args.count.is_some() || !terminal::is_interactive() {
+            print_tables(args, &cluster, json).await
+        } else {
+            full_screen::run(&cluster, args.interval).await
+        }
+    };
     tokio::select! {
-        shown = ending.or(Box::pin(refresh(args, &cluster, json))) => shown.unwrap_or(Ok(())),
+        shown = ending.or(Box::pin(show)) => shown.unwrap_or(Ok(())),
         played = cluster.demonstrate(Demo::Repeated) => played,
     }
 }
 
-async fn refresh(args: &Args, cluster: &Cluster, json: bool) -> Result<(), Failure> {
+async fn print_tables(args: &Args, cluster: &Cluster, json: bool) -> Result<(), Failure> {
     for number in 1.. {
         let is_last = args.count == Some(number);
         let frame = match read(cluster).await {
@@ -98,6 +114,6 @@ fn as_text(state: &State) -> String {
         quorum.ring_id,
         quorum.quorate.as_str(),
         quorum.why_undecided().unwrap_or_else(|| quorum.votes()),
-        table::of(state),
+        crate::nodes::table::of(state),
     )
 }
