@@ -1,18 +1,63 @@
-//! Error messages whose advice names this command's flags instead of the clients' settings.
+//! The clients' errors in the words of this command: what happened comes first and protocol names
+//! last, and advice names flags instead of the clients' settings.
 
+use std::error::Error as _;
 use std::fmt::Display;
+use std::io;
 
-use qbipc::engine::{Error, Hint, Setting};
+use qbipc::ConnectError;
+use qbipc::engine::{Error, ErrorKind, Hint, Setting};
 
 /// The message of an error, followed by its advice.
 pub(crate) fn text(error: &Error) -> String {
-    advised(error.message(), error.hint().and_then(of))
+    let (message, advice) = (error.message().to_string(), error.hint().and_then(of));
+    let Some((name, rest)) = split_name(&message, error) else { return advised(message, advice) };
+    match (error.status(), advice) {
+        // The hint of a refusal is its reason.
+        (Some(status), reason) => {
+            let reason = reason.as_deref().unwrap_or("corosync refused the request");
+            let status = status.name().map_or_else(|| status.to_string(), Into::into);
+            format!("{reason} ({name}: {status})")
+        }
+        (None, advice) => format!("{} ({name})", advised(rest, advice)),
+    }
+}
+
+/// Like [`text`], for a connection that stands for corosync as a whole, not for one of its services.
+pub(crate) fn about_corosync(error: &Error) -> String {
+    use io::ErrorKind::{ConnectionRefused, NotFound};
+    let cause = error.source().and_then(|cause| cause.downcast_ref::<ConnectError>());
+    match cause {
+        Some(ConnectError::Unavailable { address, source, elsewhere })
+            if matches!(source.kind(), ConnectionRefused | NotFound) =>
+        {
+            let found = advised(format_args!("no server at {address}"), elsewhere.clone());
+            format!(
+                "corosync is not running, or its service cannot be reached from here ({found}); \
+                 `quorate doctor` shows why"
+            )
+        }
+        Some(cause) => {
+            advised(format_args!("cannot connect to corosync: {cause}"), error.hint().and_then(of))
+        }
+        None => text(error),
+    }
+}
+
+/// Splits off the request or the service that a message starts with.
+fn split_name<'a>(message: &'a str, error: &Error) -> Option<(&'a str, &'a str)> {
+    message.split_once(": ").filter(|(name, _)| match error.kind() {
+        ErrorKind::Closed => !name.contains(' '),
+        // It may start with a key.
+        ErrorKind::InvalidInput if error.hint().is_none() => false,
+        _ => name.bytes().all(|byte| byte.is_ascii_uppercase() || byte == b'_'),
+    })
 }
 
 /// The advice of a hint; `None` if it concerns a setting that has no flag.
 pub(crate) fn of(hint: Hint) -> Option<String> {
     let flag = match hint.setting() {
-        None => return Some(hint.text().to_owned()),
+        None => return Some(hint.text().replace("corosync-cfgtool -R", "quorate reload")),
         Some(Setting::ServerUids) => "--server-uid",
         Some(Setting::ShmRoot) => "--shm-root",
         Some(Setting::CallTimeout) => "--timeout",
@@ -24,4 +69,16 @@ pub(crate) fn of(hint: Hint) -> Option<String> {
 
 pub(crate) fn advised(message: impl Display, advice: Option<String>) -> String {
     advice.map_or_else(|| message.to_string(), |advice| format!("{message}; {advice}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_request_goes_last_and_a_key_stays_first() {
+        let timeout = text(&Error::not_answered("GETINFO", None));
+        assert!(timeout.starts_with("no reply") && timeout.ends_with(" (GETINFO)"), "{timeout}");
+        assert_eq!(text(&Error::invalid_input("not a u8").with_context("KEY")), "KEY: not a u8");
+    }
 }

@@ -124,7 +124,7 @@ impl From<Error> for Failure {
             ErrorKind::InvalidInput => Exit::Usage,
             _ => Exit::Failed,
         };
-        Self::new(exit, error.as_cs_error(), advice::text(&error))
+        Self::new(exit, error.as_cs_error(), advice::about_corosync(&error))
     }
 }
 

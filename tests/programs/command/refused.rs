@@ -2,6 +2,7 @@
 
 use serde_json::json;
 
+use crate::command::notify::Fake;
 use crate::command::process::{Running, complaint, json_lines, quorate, service};
 
 /// Nothing is invented: the only fake is that of `--embedded`.
@@ -44,7 +45,23 @@ fn errors_name_the_options_of_the_command() {
 }
 
 fn says_what_to_do(text: &str) {
-    assert!(text.contains("corosync is not running") && text.contains("--embedded"), "{text}");
+    assert!(text.trim_start_matches("quorate: ").starts_with("corosync is not running"), "{text}");
+    assert!(text.contains("`quorate doctor`") && text.contains("--embedded"), "{text}");
+}
+
+#[test]
+fn errors_lead_with_what_happened() {
+    let fake = Fake::start(&service("leading"));
+    for (words, start, end) in [
+        ("status --node 7", "the cluster ", " (GETINFO: CS_ERR_NOT_EXIST)"),
+        ("cmap inc a.b", "a.b: there is no such key", " (GET: CS_ERR_NOT_EXIST)"),
+        ("qdevice unregister D", "no device ", " (QDEVICE_UNREGISTER: CS_ERR_NOT_EXIST)"),
+        ("nodes --server-uid 12345", "cannot connect to corosync: ", " with --server-uid"),
+    ] {
+        let output = fake.output(&format!("{words} --timeout 1min"));
+        let text = complaint(&output).trim_start_matches("quorate: ").trim_end();
+        assert!(text.starts_with(start) && text.ends_with(end), "{words}: {text}");
+    }
 }
 
 /// With `--reconnect` it waits, says for what, and does not call that a success in the end.

@@ -37,7 +37,7 @@ pub(super) fn of(event: &Event, config: &Config) -> String {
             )
         }
         Event::Unknown(unknown) => format!("unknown notification {}", unknown.id),
-        Event::Lagged { missed } => format!("{missed} events missed: they came too fast"),
+        Event::Lagged { missed } => format!("events missed because they came too fast: {missed}"),
         Event::Lost { reason } => format!("connection lost: {}", loss(*reason)),
         Event::Restored => "connection restored".into(),
         other => format!("{other:?}"),

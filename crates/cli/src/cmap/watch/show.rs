@@ -48,7 +48,7 @@ fn as_text(event: &Event) -> String {
             format!("{}> {value}{old}", word(*kind))
         }
         Event::Lagged { missed, now } => {
-            format!("{missed} changes missed: they came too fast. Now:{}", lines(now))
+            format!("changes missed because they came too fast: {missed}. Now:{}", lines(now))
         }
         Event::Lost { reason } => format!("connection lost: {}", reconnect::word(*reason)),
         Event::Restored { now } => format!("connection restored. Now:{}", lines(now)),
