@@ -27,7 +27,7 @@ pub(crate) struct Cli {
     command: Command,
 }
 
-// The help lists them in this order: what people need first comes first.
+// `help::GROUPS` sets their order in the help.
 #[derive(Debug, Subcommand)]
 enum Command {
     Status(status::Args),
@@ -89,7 +89,7 @@ impl Command {
             Self::Fake(daemon) => crate::fake::run(daemon).await,
             Self::Bench(args) => bench::run(&args).await,
             Self::Completions(args) => completions::run(&args, Cli::command()),
-            Self::Man(args) => man::run(&args, Cli::command()),
+            Self::Man(args) => man::run(&args),
         }
     }
 }

@@ -5,9 +5,7 @@ use clap_complete::{Shell, generate};
 use crate::failure::Failure;
 use crate::output::print;
 
-/// Prints a script that makes a shell complete subcommands and options.
-///
-/// For bash: quorate completions bash > /etc/bash_completion.d/quorate
+/// Prints the completion script for a shell.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     shell: Shell,

@@ -23,6 +23,7 @@ mod failure;
 #[cfg(feature = "fake")]
 mod fake;
 mod guard;
+mod help;
 mod hook;
 mod input;
 mod log;
@@ -62,7 +63,8 @@ fn main() -> ExitCode {
         Err(error) if error.use_stderr() && std::env::args_os().any(|word| word == "--nagios") => {
             return end(doctor::nagios::unknown(in_one_line(&error)), false);
         }
-        Err(error) => error.exit(),
+        // Parsed again, because only the help needs the groups and the examples.
+        Err(error) => help::for_terminal().try_get_matches().err().unwrap_or(error).exit(),
     };
     let json = cli.json;
     let status = end(cli.run(), json);

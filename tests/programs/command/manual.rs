@@ -5,17 +5,26 @@ use std::process::{Command, Output};
 
 use crate::command::process::{complaint, quorate};
 
-/// What `--help` of a command names as its subcommands.
+fn help(command: &str) -> String {
+    String::from_utf8(quorate(command).arg("--help").output().unwrap().stdout).unwrap()
+}
+
+/// The headings of a help that list subcommands, and their names.
+fn groups_of(command: &str) -> Vec<(String, Vec<String>)> {
+    let group = |paragraph: &str| {
+        let (heading, list) = paragraph.split_once('\n')?;
+        // A line that is indented more continues a description.
+        let names = list.lines().filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
+        let names = names.filter(|name| !name.is_empty() && *name != "help").map(str::to_owned);
+        let is_group =
+            heading == "Commands:" || command.is_empty() && heading.ends_with("commands:");
+        is_group.then(|| (heading.to_owned(), names.collect()))
+    };
+    help(command).split("\n\n").filter_map(group).collect()
+}
+
 fn subcommands_of(command: &str) -> Vec<String> {
-    let output = quorate(command).arg("--help").output().unwrap();
-    let help = String::from_utf8(output.stdout).unwrap();
-    let lines = help.lines().skip_while(|line| *line != "Commands:").skip(1);
-    // A line that is indented more goes on with the description.
-    let names = lines.take_while(|line| !line.is_empty()).filter_map(|line| {
-        let line = line.strip_prefix("  ")?;
-        line.split(' ').next().filter(|name| !name.is_empty() && *name != "help")
-    });
-    names.map(str::to_owned).collect()
+    groups_of(command).into_iter().flat_map(|(_, names)| names).collect()
 }
 
 /// All commands that have subcommands, and these.
@@ -45,6 +54,22 @@ fn tool(command: &mut Command) -> Option<Output> {
 }
 
 #[test]
+fn the_help_has_groups_and_examples() {
+    let groups = groups_of("");
+    let heading =
+        |name| &groups.iter().find(|(_, names)| names.iter().any(|n| n == name)).unwrap().0;
+    let headings = ["status", "kill", "notify", "confd", "fake", "man"].map(heading);
+    assert_eq!(Vec::from_iter(groups.iter().map(|(heading, _)| heading)), headings);
+    assert_eq!(groups.last().unwrap().1, ["completions", "man"], "a subcommand has no group");
+    for command in ["", "cmap", "cmap get", "notify"] {
+        let help = help(command);
+        let (_, examples) = help.split_once("\n\nExamples:\n").expect(&help);
+        assert!(examples.contains(&format!("\n  quorate {command}")), "{help}");
+    }
+    assert!(help("notify").contains("MEMBER_NAMES") && help("status").contains("\nTesting:\n"));
+}
+
+#[test]
 fn every_subcommand_has_a_page_that_renders() {
     let dir = tempfile::tempdir().unwrap();
     let pages = dir.path().join("share/man1");
@@ -53,13 +78,23 @@ fn every_subcommand_has_a_page_that_renders() {
     for (command, subcommands) in families() {
         for name in subcommands {
             let page = format!("quorate{command} {name}.1").replace(' ', "-");
-            assert!(pages.join(&page).exists(), "there is no {page}");
+            let text = fs::read_to_string(pages.join(&page)).expect(&page);
+            assert!(text.contains("\n.SH EXAMPLES\n") && text.contains("SEE ALSO"), "{page}");
         }
     }
     let files = fs::read_dir(&pages).unwrap().map(|entry| entry.unwrap().path());
     let mut groff = Command::new("groff");
     if let Some(output) = tool(groff.args(["-man", "-ww", "-Tutf8", "-z"]).args(files)) {
         assert!(output.status.success() && complaint(&output).is_empty(), "{output:?}");
+    }
+    let mut groff = Command::new("groff");
+    groff.args(["-man", "-Tascii", "-P-cbou"]).arg(pages.join("quorate-notify.1"));
+    if let Some(output) = tool(&mut groff) {
+        let text = String::from_utf8(output.stdout).unwrap();
+        let text = Vec::from_iter(text.split_whitespace()).join(" ");
+        for part in ["[--timeout <DURATION>]", "ENVIRONMENT The environment of CMD: QUORATE yes"] {
+            assert!(text.contains(part), "{part}: {text}");
+        }
     }
     let file = dir.path().join("file");
     fs::write(&file, "").unwrap();
@@ -78,7 +113,9 @@ fn bash_completes_every_subcommand() {
     fs::write(&script, written.stdout).unwrap();
     let Some(read) = tool(Command::new("bash").arg("-n").arg(&script)) else { return };
     assert!(read.status.success() && complaint(&read).is_empty(), "{read:?}");
-    for (command, subcommands) in families() {
+    let values = [("cmap clear", "schedmiss"), ("cmap set app.weight", "u8")];
+    let values = values.map(|(command, value)| (command.to_owned(), vec![value.to_owned()]));
+    for (command, subcommands) in families().into_iter().chain(values) {
         let complete = format!(
             "source {}; COMP_WORDS=(quorate {command} ''); COMP_CWORD=$((${{#COMP_WORDS[@]}} - 1)); \
              _quorate quorate '' ''; echo ${{COMPREPLY[@]}}",

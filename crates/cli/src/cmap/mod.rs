@@ -10,6 +10,7 @@ mod text;
 mod types;
 mod watch;
 
+use clap::builder::{PossibleValuesParser, TypedValueParser};
 use corosync_cmap::Cleared;
 
 use crate::cluster::Target;
@@ -39,9 +40,10 @@ enum Command {
     Dec(change::Step),
     Delete(change::Delete),
     Load(load::Load),
-    /// Sets statistics to zero: knet, ipc, totem, schedmiss, or all.
+    /// Resets statistics to zero.
     Clear {
-        #[arg(value_parser = cleared)]
+        /// Which statistics.
+        #[arg(value_parser = cleared())]
         what: Cleared,
     },
 }
@@ -65,13 +67,22 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
     done(json)
 }
 
-fn cleared(name: &str) -> Result<Cleared, &'static str> {
-    Ok(match name {
-        "knet" => Cleared::Knet,
-        "ipc" => Cleared::Ipc,
-        "totem" => Cleared::Totem,
-        "schedmiss" => Cleared::SchedMiss,
-        "all" => Cleared::All,
-        _ => return Err("it is one of knet, ipc, totem, schedmiss, all"),
+fn cleared() -> impl TypedValueParser<Value = Cleared> {
+    one_of(&[
+        ("knet", Cleared::Knet),
+        ("ipc", Cleared::Ipc),
+        ("totem", Cleared::Totem),
+        ("schedmiss", Cleared::SchedMiss),
+        ("all", Cleared::All),
+    ])
+}
+
+/// Parses one of these names, which the help lists and shells complete.
+fn one_of<T: Copy + Send + Sync>(
+    choices: &'static [(&'static str, T)],
+) -> impl TypedValueParser<Value = T> {
+    PossibleValuesParser::new(choices.iter().map(|(name, _)| *name)).try_map(move |word| {
+        let choice = choices.iter().find(|(name, _)| *name == word);
+        choice.map(|(_, value)| *value).ok_or("not a possible value")
     })
 }

@@ -7,7 +7,7 @@ use std::str::FromStr;
 
 use corosync_cmap::{Client, CsError, Key, Value, ValueType};
 
-use super::types;
+use super::{one_of, types};
 use crate::bytes::quoted;
 use crate::failure::{Exit, Failure};
 use crate::input;
@@ -21,11 +21,12 @@ const MAX_VALUE: usize = 16 * 1024;
 #[derive(Debug, clap::Args)]
 #[command(allow_missing_positional = true)]
 pub(crate) struct Set {
+    /// The name of the key.
     key: Key,
-    /// i8, u8, i16, u16, i32, u32, i64, u64, flt, dbl, str, or bin.
-    #[arg(value_parser = types::named, allow_negative_numbers = true)]
+    /// Defaults to the type that the key has.
+    #[arg(value_parser = one_of(&types::TYPES), allow_negative_numbers = true)]
     r#type: Option<ValueType>,
-    /// For bin the name of a file, or - for standard input.
+    /// The value. For bin, the name of a file, or - for standard input.
     #[arg(allow_negative_numbers = true)]
     value: OsString,
 }

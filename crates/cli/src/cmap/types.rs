@@ -1,7 +1,7 @@
 use corosync_cmap::ValueType;
 
 /// The types, by the names that `corosync-cmapctl` has for them.
-const TYPES: [(&str, ValueType); 12] = [
+pub(super) const TYPES: [(&str, ValueType); 12] = [
     ("i8", ValueType::I8),
     ("u8", ValueType::U8),
     ("i16", ValueType::I16),
