@@ -266,7 +266,7 @@ fn clients_of_confd_that_say_too_little_or_too_much() {
     drop(stream);
     let (status, complaint) = replay.end();
     assert_eq!(status.code(), Some(1));
-    assert!(complaint.contains("message 3: the client has closed the connection"), "{complaint}");
+    assert!(complaint.contains("message 3: the client closed the connection"), "{complaint}");
 
     let replay = Replay::start(&file, &["--listen", "127.0.0.1:0"]);
     let place = replay.place.clone();
