@@ -97,7 +97,7 @@ fn refusals(cmap: &Target<'_>) {
     cmap.text(&["set", "test.string", "str", "text"]);
     cmap.text(&["set", "test.small", "u8", "1"]);
     for (arguments, status, name, words) in [
-        (&["get", "test.none"][..], 1, "CS_ERR_NOT_EXIST", "test.none: GET"),
+        (&["get", "test.none"][..], 1, "CS_ERR_NOT_EXIST", "test.none: there is no such key"),
         (&["inc", "test.none"], 1, "CS_ERR_NOT_EXIST", "test.none"),
         (&["delete", "test.none"], 1, "CS_ERR_NOT_EXIST", "no key test.none"),
         (&["delete", "--prefix", "test.none"], 1, "CS_ERR_NOT_EXIST", "begins with test.none"),
