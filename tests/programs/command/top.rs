@@ -24,8 +24,10 @@ impl Tmux {
         }
         let tmux = Self(tempdir().unwrap());
         let directory = tmux.0.path().to_str().unwrap();
-        let script =
-            format!("echo $$ >pid; exec '{}' top \"$@\"", quorate_tests::program("quorate"));
+        let script = format!(
+            "ulimit -c 0; echo $$ >pid; exec '{}' top \"$@\"",
+            quorate_tests::program("quorate")
+        );
         fs::write(tmux.0.path().join("top"), script).unwrap();
         let shell = ["env", "-u", "ENV", "-u", "NO_COLOR", "PS1=ready> ", "sh", "-i"];
         tmux.run(&[&["new-session", "-d", "-x80", "-y24", "-c", directory], &shell[..]].concat());
@@ -150,7 +152,9 @@ fn faults_come_first_and_the_table_scrolls() {
     tmux.run(&["resize-window", "-x40", "-y12"]);
     tmux.shows(&["Quorate: yes", "\n30 n30 dead ", "disconnected\n"]);
     tmux.run(&["resize-window", "-x1", "-y1"]);
-    tmux.shows(&["Q"]);
+    tmux.shows(&["~"]);
+    tmux.run(&["resize-window", "-x12", "-y1"]);
+    tmux.shows(&["Quorate: yes"]);
     tmux.run(&["resize-window", "-x100", "-y50"]);
     tmux.shows(&["Quorate: yes", "\n30 n30 dead ", "\n32 n32 ", "q quit updated "]);
     kill_process(tmux.pid(), Signal::TERM).unwrap();
@@ -171,10 +175,10 @@ fn the_terminal_is_restored() {
         tmux.press(key);
         tmux.assert_restored(0);
     }
-    for signal in [Signal::TERM, Signal::INT, Signal::QUIT, Signal::USR1] {
+    for signal in [Signal::TERM, Signal::INT, Signal::QUIT, Signal::USR1, Signal::ABORT] {
         start(&top(&service));
         kill_process(tmux.pid(), signal).unwrap();
-        tmux.assert_restored(0);
+        tmux.assert_restored(if signal == Signal::ABORT { 128 + signal.as_raw() } else { 0 });
     }
     start(&top(&service));
     tmux.press("C-z");

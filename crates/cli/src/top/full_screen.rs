@@ -34,6 +34,8 @@ pub(super) async fn run(cluster: &Cluster, interval: Duration) -> Result<(), Fai
         Some((Box::pin(Reading::take(cluster)).await, interval))
     }));
     let mut continued = signal(SignalKind::from_raw(Signal::CONT.as_raw()))?;
+    // `Ending` handles the signals that ask for a clean exit.
+    let mut aborted = signal(SignalKind::from_raw(Signal::ABORT.as_raw()))?;
     let mut terminal = Terminal::open()?;
     let mut events = terminal.events();
     let mut view = View {
@@ -60,6 +62,10 @@ pub(super) async fn run(cluster: &Cluster, interval: Duration) -> Result<(), Fai
                 _ => terminal.invalidate(),
             },
             _ = continued.recv() => terminal.enter()?,
+            _ = aborted.recv() => {
+                drop(terminal);
+                std::process::abort();
+            }
             () = sleep(TICK) => {}
         }
         terminal.draw(|size| view.layout(size))?;
