@@ -12,7 +12,7 @@ pub(crate) fn text(error: &Error) -> String {
 /// The advice of a hint; `None` if it concerns a setting that has no flag.
 pub(crate) fn of(hint: Hint) -> Option<String> {
     let flag = match hint.setting() {
-        None => return Some(hint.text().to_owned()),
+        None => return Some(hint.text().replace("corosync-cfgtool -R", "quorate reload")),
         Some(Setting::ServerUids) => "--server-uid",
         Some(Setting::ShmRoot) => "--shm-root",
         Some(Setting::CallTimeout) => "--timeout",

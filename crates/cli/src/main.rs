@@ -13,6 +13,7 @@ mod cluster;
 mod cmap;
 mod completions;
 mod confd;
+mod consent;
 mod cpg;
 mod doctor;
 mod embedded;

@@ -14,6 +14,7 @@ use serde_json::json;
 use crate::command::doctor::Report;
 use crate::command::exporter_process::Exporter;
 use crate::command::process::{Running, json_lines, quorate};
+use crate::command::remedies::{follow, shell};
 use quorate_tests::live::Node;
 
 /// Waits until `doctor` reports a problem.
@@ -27,17 +28,27 @@ pub(crate) fn measures(node: &Corosync, name: &str, labels: &[(&str, &str)], val
     node.wait_until(name, || exporter.scrape().value(name, labels) == Some(value));
 }
 
-fn is_healthy(node: &Corosync) {
+pub(crate) fn is_healthy(node: &Corosync) {
     node.wait_until("doctor finds no problem", || Report::of_node(node).exit == Some(0));
 }
 
-fn two_nodes(network: &Network, config: &Config, edits: &[(&str, &str)]) -> [Corosync; 2] {
+pub(crate) fn two_nodes(
+    network: &Network,
+    config: &Config,
+    edits: &[(&str, &str)],
+) -> [Corosync; 2] {
     [1, 2].map(|id| {
         let node = Corosync::new(config, Arc::clone(network.namespace(id)));
         edits.iter().for_each(|(from, to)| node.edit_config(from, to));
         node.start();
         node
     })
+}
+
+/// Two nodes without knet. A token loss on a loaded machine would end a jam of retransmits.
+pub(crate) fn udpu(network: &Network) -> [Corosync; 2] {
+    let config = Config::cluster(QbIpcType::Shm, 2).token(Duration::from_secs(3));
+    two_nodes(network, &config, &[("knet", "udpu"), ("aes256", "none"), ("sha256", "none")])
 }
 
 /// corosync-qdevice or corosync-qnetd with its own `/run`; killed on drop.
@@ -155,6 +166,10 @@ fn a_quorum_device_that_fails() {
     let node = &cluster.nodes[0];
     cluster.qnetd.signal(Signal::KILL);
     finds(node, "quorum_device", "does not vote on n1, n2");
+    let tool = Report::of_node(node).command("quorum_device", "corosync-qdevice-tool");
+    let shown =
+        shell(node, &format!("nsenter --mount --target {} {tool}", cluster.devices[0].0.id()));
+    assert!(String::from_utf8_lossy(&shown.stdout).contains("State:"), "{shown:?}");
     measures(node, "quorate_qdevice_state", &[("node", "n1"), ("state", "not_voting")], 1.0);
     cluster.devices[0].signal(Signal::KILL);
     finds(node, "quorum_device", "is not alive on n1");
@@ -162,35 +177,34 @@ fn a_quorum_device_that_fails() {
 
 #[test]
 fn a_small_mtu_and_then_an_interface_that_is_down() {
-    if !available(&["corosync"]) {
+    if !available(&["corosync", "ping"]) {
         return;
     }
     let network = Network::new(2);
-    // A token loss on a loaded machine would end the jam.
-    let config = Config::cluster(QbIpcType::Shm, 2).token(Duration::from_secs(3));
-    let [sender, receiver] =
-        &two_nodes(&network, &config, &[("knet", "udpu"), ("aes256", "none"), ("sha256", "none")]);
+    let [sender, receiver] = &udpu(&network);
     is_healthy(sender);
     network.set_mtu(2, 1200);
     sender.namespace().run(|| quorate("cpg send g").arg("x".repeat(8000)).output().unwrap());
-    finds(sender, "delivery", "retransmits keep growing");
+    let mut report = None;
+    sender.wait_until("the stall", || {
+        report.insert(Report::of_node(sender)).has_problem("delivery", "retransmits keep growing")
+    });
+    let report = report.unwrap();
+    follow(sender, &report, "delivery", "ping -c 1 ADDRESS");
+    let large = format!("{} -W 1", report.command("delivery", "ping -c 1 -M"));
+    assert_eq!(shell(sender, &large).status.code(), Some(1));
     receiver.wait_until("the receiver notices", || {
         let output = receiver.namespace().run(|| quorate("doctor --timeout 1s").output().unwrap());
         String::from_utf8_lossy(&output.stdout)
             .contains("problem  delivery       a test message was not")
     });
-    assert!(
-        sender
-            .namespace()
-            .command("ip")
-            .args(["link", "set", "eth0", "down"])
-            .status()
-            .unwrap()
-            .success()
-    );
+    network.set_mtu(2, 1500);
+    [sender, receiver].into_iter().for_each(is_healthy);
+    assert!(shell(sender, "ip link set eth0 down").status.success());
     measures(sender, "quorate_local_link_fault", &[("fault", "disabled")], 1.0);
     measures(sender, "ha_cluster_corosync_ring_errors", &[], 1.0);
     finds(sender, "links", "link 0 is disabled on this node");
+    follow(sender, &Report::of_node(sender), "links", "ip address");
 }
 
 #[test]
@@ -206,6 +220,16 @@ fn a_node_whose_name_resolves_to_loopback() {
     finds(&node, "nodes", "the fault is on this node");
     measures(&node, "quorate_local_link_fault", &[("fault", "loopback")], 1.0);
     measures(&node, "quorate_node_state", &[("node", "n2"), ("state", "not_seen")], 1.0);
+    assert!(shell(&node, "ip address add 10.9.8.1/32 dev lo").status.success());
+    node.edit_config("localhost", "10.9.8.1");
+    node.end(Signal::KILL);
+    node.start();
+    finds(&node, "nodes", "this node has no route to it");
+    let report = Report::of_node(&node);
+    assert!(!report.problems().contains(&"links"));
+    for command in ["ip link", "ip route"] {
+        follow(&node, &report, "nodes", command);
+    }
 }
 
 #[test]

@@ -143,7 +143,10 @@ fn a_corosync_without_extra_information() {
     let cluster = Cluster::new("device-old", &[]);
     assert_eq!(cluster.json("status", &["--corosync-3"])["extra_info"], Value::Null);
     let status = cluster.text("status", &["--corosync-3"]);
-    assert!(status.ends_with("not supported by this corosync; it came after 3.1.10\n"), "{status}");
+    assert!(
+        status.ends_with("not supported by this corosync; requires a version later than 3.1.10\n"),
+        "{status}"
+    );
     let refused = cluster.json("qdevice", &["--corosync-3", "get-extra-info", "1"]);
     assert_eq!(refused["name"], "CS_ERR_NOT_SUPPORTED", "{refused}");
 }

@@ -11,8 +11,10 @@ use quorate_fixtures::live::{
 };
 use serde_json::Value;
 
+use crate::command::harm::on_terminal;
 use crate::command::notify::Fake;
 use crate::command::process::{Running, json_lines, quorate, service};
+use crate::command::remedies::{follow, shell};
 use quorate_tests::live::Node;
 
 /// The report of `doctor --json`, and the exit status.
@@ -60,19 +62,35 @@ impl Report {
             && !self.findings.iter().any(|found| found.to_string().contains("overloaded"))
     }
 
-    fn with_verdict(&self, verdict: &str) -> Vec<&str> {
+    pub(crate) fn with_verdict(&self, verdict: &str) -> Vec<&str> {
         let found = self.findings.iter().filter(|finding| finding["verdict"] == verdict);
         found.map(|finding| finding["check"].as_str().unwrap()).collect()
     }
 
     /// What it says about a check, with the remedy.
-    fn text(&self, check: &str) -> String {
+    pub(crate) fn text(&self, check: &str) -> String {
         let finding = self.findings.iter().find(|finding| finding["check"] == check);
         let finding = finding.unwrap_or_else(|| panic!("no {check} in {:?}", self.findings));
         format!("{} -> {}", finding["what"], finding["remedy"])
     }
 
-    fn assert(&self, exit: i32, problems: &[&str]) {
+    /// Whether a finding of a check has these words.
+    pub(crate) fn says(&self, check: &str, words: &str) -> bool {
+        self.findings
+            .iter()
+            .any(|found| found["check"] == check && found.to_string().contains(words))
+    }
+
+    /// The command in a remedy of a check that starts with these words.
+    pub(crate) fn command(&self, check: &str, start: &str) -> String {
+        let findings = self.findings.iter().filter(|found| found["check"] == check);
+        let mut parts =
+            findings.flat_map(|found| found["remedy"].as_str().unwrap_or("").split('`'));
+        let command = parts.find(|part| part.starts_with(start));
+        command.unwrap_or_else(|| panic!("no `{start}` for {check}: {:?}", self.findings)).into()
+    }
+
+    pub(crate) fn assert(&self, exit: i32, problems: &[&str]) {
         assert_eq!(
             (self.exit, self.problems()),
             (Some(exit), problems.to_vec()),
@@ -88,7 +106,7 @@ fn a_fake_that_is_well() {
     let _fake = Running::serving(quorate("fake corosync").args(["--service", &service]));
     let report = Report::of_fake(&service);
     report.assert(0, &[]);
-    let all = ["user", "services", "quorum", "nodes", "links", "delivery", "pauses"];
+    let all = ["user", "services", "quorum", "nodes", "links", "delivery", "history", "pauses"];
     assert_eq!(report.with_verdict("ok"), all);
     // People see the same, a line for each.
     let output = quorate("doctor").args(["--service", &service]).output().unwrap();
@@ -109,6 +127,75 @@ fn a_fake_without_its_other_nodes() {
     let report = Report::of_fake(&service);
     report.assert(1, &["quorum", "nodes", "nodes"]);
     assert!(report.text("nodes").contains("node 2 (n2, 10.9.8.2)"), "{}", report.text("nodes"));
+}
+
+#[test]
+fn on_a_terminal() {
+    if !available(&["script"]) {
+        return;
+    }
+    let service = service("doctor-terminal");
+    let fake = Fake::with(&service, engine::Config::new(1..=32));
+    (18..=32).for_each(|node| fake.cluster.crash(node).unwrap());
+    let (exit, shown) = on_terminal(&format!("doctor --service {service}"), "");
+    assert_eq!(exit, Some(1), "{shown}");
+    assert!(shown.contains("\x1b[31mproblem") && shown.contains("\x1b[32mok"), "{shown}");
+    let mut parts = shown.split('\x1b');
+    let first = parts.next().into_iter();
+    let text: String = first.chain(parts.map(|part| part.split_once('m').unwrap().1)).collect();
+    assert!(text.lines().all(|line| line.len() <= 80), "{text}");
+    assert!(
+        text.contains("15 nodes are configured") && text.contains("`nft list ruleset`"),
+        "{text}"
+    );
+    assert_eq!(text.matches("possible causes").count(), 1, "{text}");
+    assert!(text.ends_with("\n\n1 problem (nodes); 0 notes, 7 ok\n"), "{text}");
+}
+
+#[test]
+fn nodes_that_are_off_on_purpose() {
+    let service = service("doctor-offline");
+    let fake = Fake::with(&service, engine::Config::new(1..=6).node_votes(6, 0));
+    fake.cluster.crash(6).unwrap();
+    Report::of_fake(&service).assert(0, &[]);
+    fake.cluster.crash(4).unwrap();
+    fake.cluster.crash(5).unwrap();
+    let report =
+        |nodes| Report::of(&fake.output(&format!("doctor --json --allow-offline {nodes}")));
+    report("n4").assert(1, &["nodes"]);
+    report("n4,5").assert(0, &[]);
+    // It does not excuse the loss of quorum.
+    fake.cluster.crash(3).unwrap();
+    report("n3,n4,n5").assert(1, &["quorum"]);
+    assert_eq!(fake.output("doctor --nagios --allow-offline n9").status.code(), Some(3));
+}
+
+#[test]
+fn a_node_that_came_back() {
+    let service = service("doctor-history");
+    let fake = Fake::start(&service);
+    for _ in 0..4 {
+        fake.cluster.crash(3).unwrap();
+        fake.cluster.join(3).unwrap();
+    }
+    let nagios = fake.text("doctor --nagios");
+    assert!(
+        nagios.starts_with("COROSYNC OK") && nagios.contains("rejoined: n3 4 times"),
+        "{nagios}"
+    );
+}
+
+#[test]
+fn what_an_old_corosync_cannot_tell_is_not_checked() {
+    let service = service("doctor-old");
+    let fake =
+        Fake::with(&service, engine::Config::new([1, 2, 3]).version(engine::Version::V3_0_3));
+    let report = Report::of_fake(&service);
+    report.assert(0, &[]);
+    for check in ["config", "links", "history", "pauses"] {
+        assert!(report.says(check, "not checked") && !report.with_verdict("ok").contains(&check));
+    }
+    assert!(fake.text("doctor --nagios").contains("not checked: config, links, history, pauses"));
 }
 
 #[test]
@@ -184,6 +271,11 @@ fn a_corosync_that_is_treated_badly() {
     let elsewhere = Report::of(&elsewhere);
     elsewhere.assert(3, &["network"]);
     assert!(elsewhere.text("network").contains(&pid), "{:?}", elsewhere.findings);
+    // The first process that it lists may belong to another test.
+    let nsenter = elsewhere.command("network", "nsenter");
+    let nsenter = nsenter.split(' ').map(|word| word.parse().map_or(word, |_: u32| &pid));
+    let nsenter = format!("unshare --net {}", nsenter.collect::<Vec<_>>().join(" "));
+    assert!(shell(node, &nsenter).status.success());
 
     let other_memory = "mount -t tmpfs none /dev/shm && exec \"$0\" doctor --json";
     let other_memory = node.namespace().run(|| {
@@ -192,10 +284,16 @@ fn a_corosync_that_is_treated_badly() {
         unshare.output().unwrap()
     });
     Report::of(&other_memory).assert(1, &["shared_memory"]);
+    let mounted =
+        "mount --bind /dev/shm /mnt && mount -t tmpfs none /dev/shm && quorate doctor --json";
+    Report::of(&shell(node, &format!("{mounted} --shm-root /mnt"))).assert(0, &[]);
 
     let as_nobody = as_another_user(node);
     as_nobody.assert(1, &["user"]);
     assert!(as_nobody.text("user").contains("uidgid"), "{:?}", as_nobody.findings);
+    node.edit_config("logging {", "uidgid {\nuid: 65534\n}\nlogging {");
+    follow(node, &as_nobody, "user", "quorate reload");
+    as_another_user(node).assert(0, &[]);
 
     node.signal(Signal::STOP);
     // The signal takes effect only when the process is scheduled.
@@ -204,9 +302,9 @@ fn a_corosync_that_is_treated_badly() {
     });
     let output = node.namespace().run(|| quorate("doctor --json --timeout 0.5").output().unwrap());
     let stopped = Report::of(&output);
-    node.signal(Signal::CONT);
     stopped.assert(3, &["process"]);
-    assert!(stopped.text("process").contains("kill -CONT"), "{:?}", stopped.findings);
+    follow(node, &stopped, "process", "kill -CONT");
+    Report::of_node(node).assert(0, &[]);
 
     node.end(Signal::KILL);
     let killed = Report::of_node(node);
@@ -216,6 +314,8 @@ fn a_corosync_that_is_treated_badly() {
     if namespace.to_str() == Some("pid:[4026531836]") {
         assert!(killed.text("leftovers").contains(&pid), "{:?}", killed.findings);
     }
+    node.start();
+    node.wait_until("it runs again", || Report::of_node(node).exit == Some(0));
 }
 
 /// The report that a user without rights gets.
@@ -244,6 +344,13 @@ fn a_corosync_without_a_provider() {
         let report = Report::of_node(&node);
         report.problems() == ["services"] && report.text("services").contains("quorum.provider")
     });
+    node.edit_config(
+        "quorum {",
+        &format!("quorum {{\n{}", Report::of_node(&node).command("services", "provider:")),
+    );
+    node.end(Signal::KILL);
+    node.start();
+    node.wait_until("votequorum answers", || Report::of_node(&node).exit == Some(0));
 }
 
 #[test]

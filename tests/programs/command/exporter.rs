@@ -43,6 +43,11 @@ fn a_cluster_over_both_transports() {
             ("quorate_node_state", &[("node", "n2"), ("state", "member")], 1.0),
             ("quorate_link_connected", &[("node", "n2"), ("link", "0")], 1.0),
             ("quorate_nodes_left_total", &[("node", "n2")], 0.0),
+            ("quorate_link_downs_total", &[("node", "n2")], 0.0),
+            ("quorate_node_rejoins_total", &[("node", "n2")], 0.0),
+            ("quorate_node_configured_votes", &[("node", "n2")], 1.0),
+            ("quorate_pauses_total", &[], 0.0),
+            ("quorate_quorum_too_low", &[], 0.0),
             ("ha_cluster_scrape_success", &[("collector", "corosync")], 1.0),
         ] {
             assert_eq!(metrics.value(name, labels), Some(value), "{name} {labels:?}");
@@ -106,6 +111,21 @@ fn corosync_2_gets_no_request_that_it_does_not_know() {
     assert!(metrics.types.contains_key("ha_cluster_corosync_member_votes"), "{metrics:?}");
     for name in ["quorate_link_connected", "quorate_retransmits_total", "quorate_memberships_total"]
     {
+        assert!(!metrics.types.contains_key(name), "{name}");
+    }
+    assert_eq!(metrics.value("ha_cluster_scrape_success", &[]), Some(1.0));
+}
+
+#[test]
+fn what_an_old_corosync_lacks_is_omitted_and_no_failure() {
+    let service = service("exporter-old");
+    let _fake = fake(&service, &["--old"]);
+    let metrics = Exporter::start(&format!("--service {service}")).scrape();
+    assert_eq!(metrics.value("ha_cluster_scrape_success", &[]), Some(1.0));
+    let ring = [("number", "0"), ("address", "10.9.8.1"), ("node_id", "1")];
+    assert_eq!(metrics.value("ha_cluster_corosync_rings", &ring), Some(1.0));
+    assert_eq!(metrics.value("ha_cluster_corosync_ring_errors", &[]), Some(0.0));
+    for name in ["quorate_link_connected", "quorate_pauses_total", "quorate_config_reload_failed"] {
         assert!(!metrics.types.contains_key(name), "{name}");
     }
 }

@@ -124,7 +124,13 @@ fn statistics(node: &Node) -> Vec<Sample> {
         };
         // corosync counts for a node's link to itself too.
         let is_own = labels.first().is_some_and(|(_, node)| node == "1");
-        Some((name, labels, value.parse().ok().filter(|_| !is_own)))
+        // knet counts enabling a link as a down.
+        let initial = if name == "quorate_link_downs_total" { 1.0 } else { 0.0 };
+        Some((
+            name,
+            labels,
+            value.parse().ok().filter(|_| !is_own).map(|count: f64| count - initial),
+        ))
     });
     let statistics: Vec<_> = statistics.collect();
     assert!(statistics.len() >= 4, "{printed}");

@@ -12,6 +12,7 @@ use crate::command::doctor::Report;
 use crate::command::exporter_process::Exporter;
 use crate::command::notify::{Fake, wait_for};
 use crate::command::process::{Running, json_lines, quorate, service};
+use crate::command::remedies::shell;
 
 fn every_command_reports_it(
     run: impl Fn(&str) -> Output,
@@ -83,4 +84,8 @@ fn behind_a_firewall_with_udpu() {
         &Exporter::start_in(namespace, ""),
         || assert!(namespace.command("nft").arg(rule).status().unwrap().success()),
     );
+    let rules = shell(&nodes[2], &Report::of_node(&nodes[2]).command("quorum", "nft"));
+    assert!(String::from_utf8_lossy(&rules.stdout).contains("udp drop"), "{rules:?}");
+    assert!(shell(&nodes[2], "nft insert rule inet f c udp dport 5405 accept").status.success());
+    nodes[2].wait_until("it has the token", || Report::of_node(&nodes[2]).exit == Some(0));
 }

@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use clap::value_parser;
-use corosync_cpg::{ErrorKind, Event, GroupName};
+use corosync_cpg::{ErrorKind, Event};
 
-use super::{group_name, show};
+use super::join::Join;
+use super::show;
 use crate::cluster::Cluster;
 use crate::ending::Ending;
 use crate::failure::Failure;
@@ -18,8 +19,8 @@ use crate::seconds;
 #[derive(Debug, clap::Args)]
 #[command(after_help = show::HELP)]
 pub(crate) struct Listen {
-    #[arg(value_parser = group_name())]
-    group: GroupName,
+    #[command(flatten)]
+    join: Join,
     /// Exits after N messages.
     #[arg(long, value_name = "N", value_parser = value_parser!(u64).range(1..))]
     count: Option<u64>,
@@ -36,6 +37,7 @@ pub(crate) struct Listen {
 
 impl Listen {
     pub(super) async fn run(&self, cluster: &Cluster, json: bool) -> Result<(), Failure> {
+        let group = self.join.confirmed()?;
         let mut ending = Ending::after(self.seconds)?;
         let join = async {
             let builder = cluster.cpg();
@@ -44,7 +46,7 @@ impl Listen {
                 None => builder,
             };
             let client = builder.connect().await.map_err(Failure::or_embedded)?;
-            Ok(client.join(self.group.as_bytes()).await?)
+            Ok(client.join(group).await?)
         };
         let (member, mut events) = ending.or_fail(join).await?;
         let shown = async {

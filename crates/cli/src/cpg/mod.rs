@@ -1,6 +1,7 @@
 //! `quorate cpg`: process groups, whose members get the same messages in the same order.
 
 mod groups;
+mod join;
 mod listen;
 mod send;
 mod show;
@@ -17,6 +18,7 @@ use crate::failure::Failure;
 /// Shows process groups, listens to their messages, and sends some.
 ///
 /// GROUP accepts the escapes that `groups` prints. Pacemaker's names end in NUL: 'crmd\x00'.
+/// `listen` and `send` join the group, which can stop cluster software that uses it.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(flatten)]

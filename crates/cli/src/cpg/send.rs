@@ -7,12 +7,12 @@ use std::path::Path;
 
 use bytes::Bytes;
 use clap::value_parser;
-use corosync_cpg::{Address, Error, Event, Events, GroupName};
+use corosync_cpg::{Address, Error, Event, Events};
 use serde_json::json;
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 
-use super::group_name;
+use super::join::Join;
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 use crate::input;
@@ -24,8 +24,8 @@ const MAX_MESSAGE: usize = 16 * 1024 * 1024;
 /// Joins a group, sends it messages, waits until they are delivered, and leaves.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Send {
-    #[arg(value_parser = group_name())]
-    group: GroupName,
+    #[command(flatten)]
+    join: Join,
     /// The message. Without it, or if it is -, each line of standard input is one.
     #[arg(default_value = "-", hide_default_value = true)]
     text: OsString,
@@ -39,8 +39,9 @@ pub(crate) struct Send {
 
 impl Send {
     pub(super) async fn run(&self, cluster: &Cluster, json: bool) -> Result<(), Failure> {
+        let group = self.join.confirmed()?;
         let client = cluster.cpg().connect().await.map_err(Failure::or_embedded)?;
-        let (member, events) = client.join(self.group.as_bytes()).await?;
+        let (member, events) = client.join(group).await?;
         let mut delivered = count(events, member.address());
         let mut messages = self.messages();
         let mut sent = 0;

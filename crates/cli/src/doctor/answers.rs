@@ -5,9 +5,8 @@ use std::time::Duration;
 use qbipc::engine::{Error, ErrorKind};
 
 use super::map::Map;
-use super::pauses::PAUSES;
 use crate::cluster::Cluster;
-use crate::state::{Config, Links, Quorum, on_new_connection};
+use crate::state::{Config, Links, Pause, Quorum, Totem, on_new_connection};
 
 /// Longer than an ordinary membership change takes.
 const PATIENCE: Duration = Duration::from_secs(1);
@@ -22,8 +21,8 @@ pub(crate) struct Answers {
     pub(crate) links: Result<Links, Error>,
     /// Whether the quorum was undecided while the services were asked.
     was_undecided: bool,
-    /// When corosync was not scheduled in time.
-    pub(crate) pauses: Result<Map, Error>,
+    pub(crate) totem: Result<Totem, Error>,
+    pub(crate) pauses: Result<Vec<Pause>, Error>,
 }
 
 impl Answers {
@@ -50,13 +49,20 @@ impl Answers {
                 }
             },
         );
-        let (links, pauses) = match (&cmap, &cfg) {
+        let (links, statistics) = match (&cmap, &cfg) {
             (Ok((_, config)), Ok(())) => {
-                tokio::join!(Links::fetch(cluster, config), pauses(cluster, config))
+                tokio::join!(Links::fetch(cluster, config), statistics(cluster, config))
             }
             (Err(error), _) | (_, Err(error)) => (Err(error.clone()), Err(error.clone())),
         };
-        Self { cmap, cfg, cpg, quorum, votequorum, links, was_undecided, pauses }
+        let totem = statistics.as_ref().map(|(totem, _)| *totem).map_err(Error::clone);
+        let pauses = statistics.map(|(_, pauses)| pauses);
+        Self { cmap, cfg, cpg, quorum, votequorum, links, was_undecided, totem, pauses }
+    }
+
+    /// Whether corosync is known to be 3.1.1 or later, the first version that it reveals to clients.
+    pub(crate) fn is_recent(&self) -> bool {
+        self.links.is_ok()
     }
 
     /// Whether corosync held a request back because the quorum was undecided.
@@ -84,10 +90,11 @@ impl Answers {
     }
 }
 
-async fn pauses(cluster: &Cluster, config: &Config) -> Result<Map, Error> {
+async fn statistics(cluster: &Cluster, config: &Config) -> Result<(Totem, Vec<Pause>), Error> {
     // It would abort.
     if config.nodes.may_be_corosync_2() {
-        return Err(Error::not_supported("SET_CURRENT_MAP", "it came with corosync 3"));
+        return Err(Error::not_supported("SET_CURRENT_MAP", "requires corosync 3.0 or later"));
     }
-    Ok(Map::new(cluster.stats().connect().await?.entries(PAUSES).await?))
+    let stats = cluster.stats().connect().await?;
+    tokio::try_join!(Totem::read(&stats), Pause::read(&stats))
 }

@@ -8,44 +8,65 @@ use std::time::Duration;
 use corosync_cpg::{Error, Event};
 use tokio::time::{sleep, timeout};
 
-use super::finding::{Check, Finding};
+use super::finding::{Check, Finding, counted};
+use super::nodes::MTU_TEST;
 use crate::cluster::Cluster;
+use crate::state::Totem;
 
-/// The delay between samples of the retransmit counter.
+/// The delay between samples of the counters.
 const INTERVAL: Duration = Duration::from_millis(300);
 
-const CAUSES: &str = "the path MTU is too small, the network loses packets, or a member is overloaded. \
-    If `ping -M do -s 1472 PEER` fails and `ping PEER` works, fix the MTU or lower `totem.netmtu`";
+const LOSS: &str = "look for a faulty or congested network (`ip -s link` on each node), or an \
+    overloaded member";
 
 pub(crate) async fn check(cluster: &Cluster) -> Finding {
-    match retransmits(cluster).await {
-        Ok((0, 0)) => Finding::ok(Check::Delivery, "messages are delivered without retransmits"),
-        Ok((0, count) | (count, 0)) => Finding::note(
-            Check::Delivery,
-            format!("messages are delivered, with {count} retransmits"),
-        )
-        .remedy(CAUSES),
-        Ok((first, second)) => Finding::problem(
-            Check::Delivery,
-            format!(
-                "a member does not receive messages: retransmits keep growing, by {} during this check",
-                first + second
-            ),
-            CAUSES,
-        ),
+    match intervals(cluster).await {
+        Ok(intervals) => judge(intervals),
         Err(error) if error.is_timeout() => Finding::problem(
             Check::Delivery,
             format!("a test message was not delivered within {:?}", cluster.timeout),
-            format!("unless a node has just failed, {CAUSES}"),
+            format!("unless a node has just failed, {}", stall_remedy()),
         ),
         Err(error) => Finding::not_looked_at(Check::Delivery, &error),
     }
 }
 
-/// The retransmits in two consecutive intervals.
-async fn retransmits(cluster: &Cluster) -> Result<(u64, u64), Error> {
+fn judge(intervals: [Totem; 2]) -> Finding {
+    let count: u64 = intervals.iter().map(|interval| interval.retransmits).sum();
+    let delivered = format!("messages are delivered, with {}", counted(count, "retransmit"));
+    if count == 0 {
+        Finding::ok(Check::Delivery, "messages are delivered without retransmits")
+    } else if intervals.iter().any(|interval| interval.retransmits == 0) {
+        Finding::note(Check::Delivery, delivered).remedy(LOSS)
+    } else if intervals.iter().all(is_stall) {
+        let what = format!(
+            "a member does not receive messages: retransmits keep growing, by {count} during this check"
+        );
+        Finding::problem(Check::Delivery, what, stall_remedy())
+    } else {
+        let what = format!("the network loses packets: {delivered} during this check");
+        Finding { is_survived: true, ..Finding::problem(Check::Delivery, what, LOSS) }
+    }
+}
+
+/// A message that never arrives is retransmitted with every token, and outnumbers all other traffic.
+/// One that is merely lost takes a retransmit or two.
+fn is_stall(interval: &Totem) -> bool {
+    let twice = interval.retransmits.saturating_mul(2);
+    twice >= interval.tokens && twice > interval.received
+}
+
+fn stall_remedy() -> String {
+    format!(
+        "the path MTU is too small, or a member is overloaded. If {MTU_TEST} fails and \
+         `ping -c 1 ADDRESS` works, fix the MTU of that network"
+    )
+}
+
+/// By how much the counters grow in two consecutive intervals.
+async fn intervals(cluster: &Cluster) -> Result<[Totem; 2], Error> {
     let stats = cluster.stats().connect().await?;
-    let mut samples = [0u64; 3];
+    let mut samples = [Totem::default(); 3];
     for (index, sample) in samples.iter_mut().enumerate() {
         // This also wakes the token of an idle ring, and retransmits happen only when it passes.
         let sent = timeout(cluster.timeout, Box::pin(round_trip(cluster, index))).await;
@@ -53,12 +74,13 @@ async fn retransmits(cluster: &Cluster) -> Result<(u64, u64), Error> {
         if index > 0 {
             sleep(INTERVAL).await;
         }
-        *sample = stats.get("stats.srp.mcast_retx").await?;
-        if *sample == 0 {
+        *sample = Totem::read(&stats).await?;
+        if sample.retransmits == 0 {
             break;
         }
     }
-    Ok((samples[1].saturating_sub(samples[0]), samples[2].saturating_sub(samples[1])))
+    let [first, second, third] = samples;
+    Ok([second.since(&first), third.since(&second)])
 }
 
 /// Joins a private group, which sends one small message. A large one could cause the very fault.
@@ -68,4 +90,23 @@ async fn round_trip(cluster: &Cluster, index: usize) -> Result<(), Error> {
         client.join(format!("quorate-doctor-{}-{index}", std::process::id())).await?;
     while !matches!(events.next().await.transpose()?, Some(Event::Configuration(_)) | None) {}
     member.leave().await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_endless_retransmits_are_a_stall() {
+        for (tokens, received, retransmits, is_survived) in [
+            (2000, 62, 2, true),
+            (400, 7000, 900, true),
+            (70, 5, 3, true),
+            (35, 37, 35, false),
+            (210, 270, 204, false),
+        ] {
+            let finding = judge([Totem { tokens, received, retransmits, token_losses: 0 }; 2]);
+            assert!(finding.is_problem() && finding.is_survived == is_survived, "{finding:?}");
+        }
+    }
 }

@@ -10,9 +10,13 @@ use crate::bytes::printable;
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Finding {
     pub(crate) check: Check,
-    verdict: Verdict,
+    pub(super) verdict: Verdict,
     pub(crate) what: String,
-    remedy: Option<String>,
+    pub(super) remedy: Option<String>,
+    /// The node, if all that it says is that this node is missing.
+    pub(super) missing: Option<String>,
+    /// Whether the cluster still works, although other problems of this check stop it.
+    pub(super) is_survived: bool,
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -20,6 +24,8 @@ pub(crate) enum Verdict {
     Ok,
     /// Nothing is wrong with it now, but it is good to know.
     Note,
+    /// A note that says what could not be checked.
+    Unchecked,
     Problem,
 }
 
@@ -40,13 +46,15 @@ pub(crate) enum Check {
     Nodes,
     Links,
     Delivery,
+    History,
     Pauses,
     Leftovers,
 }
 
 impl Finding {
     pub(crate) fn ok(check: Check, what: impl Into<String>) -> Self {
-        Self { check, verdict: Verdict::Ok, what: printable(what.into()), remedy: None }
+        let what = printable(what.into());
+        Self { check, verdict: Verdict::Ok, what, remedy: None, missing: None, is_survived: false }
     }
 
     pub(crate) fn note(check: Check, what: impl Into<String>) -> Self {
@@ -61,9 +69,24 @@ impl Finding {
         Self { verdict: Verdict::Problem, ..Self::ok(check, what) }.remedy(remedy)
     }
 
+    pub(crate) fn not_checked(check: Check, why: impl fmt::Display) -> Self {
+        Self { verdict: Verdict::Unchecked, ..Self::ok(check, format!("not checked: {why}")) }
+    }
+
     /// A check that corosync would not answer.
     pub(crate) fn not_looked_at(check: Check, error: &Error) -> Self {
-        Self::note(check, format!("not checked: {}", advice::text(error)))
+        Self::not_checked(check, advice::text(error))
+    }
+
+    /// Names the part of the check that was not made.
+    pub(crate) fn about(self, part: &str) -> Self {
+        Self { what: format!("{part} {}", self.what), ..self }
+    }
+
+    /// Whether one remedy covers both.
+    pub(super) fn has_cause_of(&self, other: &Self) -> bool {
+        (self.check, self.verdict, &self.remedy) == (other.check, other.verdict, &other.remedy)
+            && self.remedy.is_some()
     }
 
     /// Adds what can be done about it.
@@ -85,6 +108,11 @@ impl Finding {
     }
 }
 
+/// A number with its noun: "1 vote", "2 votes".
+pub(super) fn counted(count: u64, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
 impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (verdict, check) = (self.verdict.name(), self.check.name());
@@ -94,17 +122,17 @@ impl fmt::Display for Finding {
 }
 
 impl Verdict {
-    fn name(self) -> &'static str {
+    pub(super) fn name(self) -> &'static str {
         match self {
             Self::Ok => "ok",
-            Self::Note => "note",
+            Self::Note | Self::Unchecked => "note",
             Self::Problem => "problem",
         }
     }
 }
 
 impl Check {
-    fn name(self) -> &'static str {
+    pub(super) fn name(self) -> &'static str {
         match self {
             Self::Process => "process",
             Self::Network => "network",
@@ -120,6 +148,7 @@ impl Check {
             Self::Delivery => "delivery",
             Self::Nodes => "nodes",
             Self::Links => "links",
+            Self::History => "history",
             Self::Pauses => "pauses",
             Self::Leftovers => "leftovers",
         }

@@ -20,6 +20,10 @@ impl Map {
         number_of(self.0.get(key)?)
     }
 
+    pub(crate) fn is_set(&self, key: &str) -> bool {
+        self.number(key).is_some_and(|value| value != 0)
+    }
+
     pub(crate) fn text(&self, key: &str) -> Option<&str> {
         self.0.get(key)?.as_str()
     }

@@ -3,8 +3,10 @@
 mod answers;
 mod config;
 mod delivery;
+mod expected;
 mod finding;
 mod ghosts;
+mod history;
 mod leftovers;
 mod map;
 pub(crate) mod nagios;
@@ -13,22 +15,31 @@ mod pauses;
 mod place;
 mod process;
 mod services;
+mod terminal;
 mod version;
 mod votes;
 
+use std::io::{IsTerminal, stdout};
+
+use qbipc::engine::Error;
 use serde_json::json;
-use votequorum::Reason;
+use votequorum::{NodeId, Reason};
 
 use self::answers::Answers;
-use self::finding::{Check, Finding};
+use self::finding::{Check, Finding, Verdict};
 use self::map::Map;
 use self::process::Process;
 use crate::cluster::{Cluster, Target};
 use crate::failure::{Exit, Failure};
-use crate::output::print;
+use crate::node::NodeArg;
+use crate::output::{print, print_styled};
 use crate::state::{Config, Quorum};
 
 /// Diagnoses the local corosync and its cluster, and suggests fixes.
+///
+/// It checks corosync's process, access to it, the quorum and its device, expected votes, the
+/// configuration, nodes, links and message delivery. It also reports link downs, token losses, rejoins
+/// and pauses since corosync started.
 ///
 /// Exit status: 0 no problem, 1 problems, 3 corosync is unavailable or unresponsive. Any user may run it.
 /// To test delivery, it briefly joins a process group of its own.
@@ -38,6 +49,9 @@ pub(crate) struct Args {
     /// 3 UNKNOWN (no access).
     #[arg(long, conflicts_with = "json")]
     nagios: bool,
+    /// Accepts that these nodes are not members. Nodes without votes are always accepted.
+    #[arg(long, value_name = "NODE", value_delimiter = ',')]
+    allow_offline: Vec<NodeArg>,
     #[command(flatten)]
     target: Target,
 }
@@ -45,7 +59,16 @@ pub(crate) struct Args {
 pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
     let cluster = args.target.open()?;
     let answers = Box::pin(Answers::ask(&cluster)).await;
-    let findings = examine(&cluster, &answers).await;
+    let mut offline = Vec::new();
+    // Without cmap, nodes have no names and are not checked.
+    for node in args.allow_offline.iter().filter(|_| answers.cmap.is_ok()) {
+        match node.id(&cluster).await.map_err(|failure| failure.about("--allow-offline")) {
+            Ok(id) => offline.push(id),
+            Err(failure) if args.nagios => return nagios::unknown(failure),
+            Err(failure) => return Err(failure),
+        }
+    }
+    let findings = Box::pin(examine(&cluster, &answers, &offline)).await;
     if args.nagios {
         return nagios::report(&findings, &answers);
     }
@@ -53,6 +76,8 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
     if json {
         let findings: Vec<_> = findings.iter().map(Finding::to_json).collect();
         print(json!({ "ok": !has_problem, "findings": findings }))?;
+    } else if stdout().is_terminal() {
+        print_styled(terminal::report(&findings, textwrap::termwidth()))?;
     } else {
         findings.iter().try_for_each(print)?;
     }
@@ -64,7 +89,7 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
 }
 
 /// All that there is to say, in the order in which one would look.
-async fn examine(cluster: &Cluster, answers: &Answers) -> Vec<Finding> {
+async fn examine(cluster: &Cluster, answers: &Answers, offline: &[NodeId]) -> Vec<Finding> {
     let mut findings = Vec::new();
     // A fake has neither a process nor a program of that name, and removes its files.
     let is_corosync = cluster.is_corosync();
@@ -77,24 +102,29 @@ async fn examine(cluster: &Cluster, answers: &Answers) -> Vec<Finding> {
     findings.extend(services::user(answers));
     // What is wrong so far is the reason why they do not answer.
     if !findings.iter().any(Finding::is_problem) {
-        findings.extend(services::services(answers));
+        findings.extend(services::services(answers, is_here));
     }
     findings.extend(version::check().filter(|_| is_corosync));
     if let Ok(quorum) = &answers.votequorum {
-        let unknown = Config::default();
-        findings.push(votes::quorum(quorum));
-        findings.extend(votes::device(
-            quorum,
-            answers.cmap.as_ref().map_or(&unknown, |(_, config)| config),
-        ));
+        let unknown = Default::default();
+        let (map, config) = answers.cmap.as_ref().unwrap_or(&unknown);
+        findings.push(votes::quorum(quorum, map, config));
+        findings.extend(votes::ignored_options(map, quorum));
+        findings.extend(votes::device(quorum, config));
+        let expected = expected::check(map, config, quorum);
+        // What it says about two nodes does not hold if too few votes are expected.
+        let holds = !expected.as_ref().is_some_and(Finding::is_problem);
+        let two_nodes = votes::two_nodes(map, config, quorum);
+        findings.extend(two_nodes.filter(|finding| holds || finding.is_problem()));
+        findings.extend(expected);
     }
     match &answers.cmap {
         Ok((map, config)) => {
-            findings.extend(configured(cluster, answers, map, config, is_here).await);
+            findings.extend(configured(cluster, answers, map, config, offline, is_here).await);
         }
-        Err(_) => findings.push(Finding::note(
+        Err(_) => findings.push(Finding::not_checked(
             Check::Services,
-            "not checked, because cmap does not answer: settings, nodes, links, delivery, pauses",
+            "settings, nodes, links, delivery, history and pauses, because cmap does not answer",
         )),
     }
     findings.extend(leftovers::check(cluster.shm_root()).filter(|_| is_corosync));
@@ -107,46 +137,62 @@ async fn configured(
     answers: &Answers,
     map: &Map,
     config: &Config,
+    offline: &[NodeId],
     is_here: bool,
 ) -> Vec<Finding> {
-    let not_checked = |check, error| match answers.is_suspended(error) {
-        true => Finding::note(check, "not checked while the quorum is undecided"),
+    let not_checked = |check, error: &Error| match answers.is_suspended(error) {
+        true => Finding::not_checked(check, "the quorum is undecided"),
         false => Finding::not_looked_at(check, error),
     };
     let mut findings = Vec::new();
-    findings.extend(votes::two_nodes(map, config));
-    if let Ok(quorum) = &answers.votequorum {
-        findings.extend(votes::expected(map, &config.nodes, &quorum.local));
+    if config.nodes.may_be_corosync_2() {
+        let why = "this is corosync 2, or it has not formed its first ring";
+        let checks = [
+            Check::Config,
+            Check::Nodes,
+            Check::Links,
+            Check::Delivery,
+            Check::History,
+            Check::Pauses,
+        ];
+        return checks.map(|check| Finding::not_checked(check, why)).into();
     }
-    let is_corosync_3 = !config.nodes.may_be_corosync_2();
     let undecided = answers.votequorum.as_ref().ok().and_then(Quorum::undecided);
-    if is_corosync_3 {
-        findings.extend(config::check(config));
+    findings.extend(config::check(config));
+    if !answers.is_recent() && map.number("config.reload_status").is_none() {
+        findings.retain(|finding| finding.verdict != Verdict::Ok);
+        let why = "corosync records its outcome since 3.1.0, and this one may be older";
+        findings.push(Finding::not_checked(Check::Config, why).about("the last reload was"));
     }
     if undecided == Some(Reason::NoToken) {
         // Faults are current, but what looks healthy dates from the last membership.
         let links = answers.links.iter().flat_map(|links| nodes::links(config, links));
         findings.extend(links.filter(Finding::is_problem));
-        let stale = |check| Finding::note(check, "not confirmed while this node has no token");
+        let stale = |check| Finding::not_checked(check, "this node has no token");
         findings.extend([Check::Nodes, Check::Links, Check::Delivery].map(stale));
     } else {
-        if is_corosync_3 {
-            findings.extend(nodes::missing(config, answers.links.as_ref().ok(), is_here));
-        }
+        findings.extend(nodes::missing(config, answers.links.as_ref().ok(), offline, is_here));
         match &answers.links {
             Ok(links) => findings.extend(nodes::links(config, links)),
             Err(error) => findings.push(not_checked(Check::Links, error)),
         }
     }
     // corosync accepts no messages while the quorum is undecided.
-    if is_corosync_3 && undecided.is_none() {
+    if undecided.is_none() {
         let delivery = delivery::check(cluster).await;
-        if !delivery.is_problem() {
+        if !delivery.is_problem() || delivery.is_survived {
             findings.extend(ghosts::check(cluster).await);
         }
         findings.push(delivery);
+    } else if undecided != Some(Reason::NoToken) {
+        findings.push(Finding::not_checked(Check::Delivery, "the quorum is undecided"));
     }
+    findings.extend(history::check(config, answers, not_checked));
     findings.push(match &answers.pauses {
+        Ok(pauses) if pauses.is_empty() && !answers.is_recent() => Finding::not_checked(
+            Check::Pauses,
+            "corosync records them since 3.0.4, and this one may be older",
+        ),
         Ok(pauses) => pauses::check(pauses, map.number(Config::TOKEN)),
         Err(error) => not_checked(Check::Pauses, error),
     });

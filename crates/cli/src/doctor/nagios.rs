@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use super::answers::Answers;
-use super::finding::{Check, Finding};
+use super::finding::{Check, Finding, Verdict};
 use crate::failure::Failure;
 use crate::output::{join, print};
 
@@ -19,6 +19,7 @@ enum Status {
 pub(super) fn report(findings: &[Finding], answers: &Answers) -> Result<(), Failure> {
     let problems = || findings.iter().filter(|finding| finding.is_problem());
     let status = problems().map(|problem| match problem.check {
+        _ if problem.is_survived => Status::Warning,
         Check::User | Check::SharedMemory => Status::Unknown,
         Check::Process | Check::Network | Check::Services | Check::Quorum | Check::Delivery => {
             Status::Critical
@@ -27,18 +28,34 @@ pub(super) fn report(findings: &[Finding], answers: &Answers) -> Result<(), Fail
     });
     let status = status.max().unwrap_or(Status::Ok);
     let mut text = match status {
-        Status::Ok => "no problems found".into(),
+        Status::Ok => plain(without_problems(findings)),
         _ => plain(join(problems().map(|problem| &problem.what), "; ")),
     };
     if let Ok(quorum) = &answers.votequorum {
         let (members, info) = (quorum.members.len(), &quorum.local);
+        let needed = quorum.exception().map_or(info.quorum, |_| info.total_votes);
         text += &format!(
-            " | members={members} votes={};;{}:;0;{}",
-            info.total_votes, info.quorum, info.expected_votes
+            " | members={members} votes={};;{needed}:;0;{}",
+            info.total_votes, info.expected_votes
         );
     }
     text.extend(problems().map(|problem| format!("\n{}", plain(problem))));
     exit(status, &text)
+}
+
+/// The summary of a cluster that is well now: what has happened to it, and what is not known.
+fn without_problems(findings: &[Finding]) -> String {
+    let with = |verdict| findings.iter().filter(move |finding| finding.verdict == verdict);
+    let past =
+        with(Verdict::Note).filter(|note| matches!(note.check, Check::History | Check::Pauses));
+    let mut parts = vec!["no problems found".to_owned()];
+    parts.extend(past.map(|note| note.what.clone()));
+    let mut unchecked: Vec<_> = with(Verdict::Unchecked).map(|note| note.check.name()).collect();
+    unchecked.dedup();
+    if !unchecked.is_empty() {
+        parts.push(format!("not checked: {}", unchecked.join(", ")));
+    }
+    parts.join("; ")
 }
 
 /// Reports that the check could not run.

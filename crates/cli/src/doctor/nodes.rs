@@ -3,29 +3,49 @@
 use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
 
-use corosync_cmap::Node;
+use corosync_cmap::{Node, NodeId};
 
 use super::finding::{Check, Finding};
+use crate::bytes::printable;
 use crate::output::join;
 use crate::state::{Config, Links, LocalFault, is_loopback};
 
+/// How to find out whether full-sized packets reach a node.
+pub(super) const MTU_TEST: &str = "`ping -c 1 -M do -s 1472 ADDRESS` (-s 8972 with jumbo frames)";
+
 /// Which nodes are configured but not members. `is_here` says that corosync uses this process's routes.
-pub(crate) fn missing(config: &Config, links: Option<&Links>, is_here: bool) -> Vec<Finding> {
+pub(crate) fn missing(
+    config: &Config,
+    links: Option<&Links>,
+    offline: &[NodeId],
+    is_here: bool,
+) -> Vec<Finding> {
     let finding = |node: &Node| {
-        let names = join(node.name.iter().chain(node.addresses.values()), ", ");
-        let what = format!("node {} ({names}) is configured, but not a member", node.id);
-        if let Some(cause) = links.and_then(|links| local_cause(node, config, links, is_here)) {
-            return Finding::problem(Check::Nodes, what, cause);
+        let mut names: Vec<_> = node.name.iter().chain(node.addresses.values()).collect();
+        names.dedup();
+        let label = printable(format_args!("{} ({})", node.id, join(names, ", ")));
+        let what = format!("node {label} is configured, but not a member");
+        let is_accepted = offline.contains(&node.id);
+        if is_accepted || node.votes == Some(0) {
+            let why = if is_accepted { "accepted by --allow-offline" } else { "it has no votes" };
+            return Finding::note(Check::Nodes, format!("{what}; {why}"));
         }
-        let causes =
-            if links.is_some_and(|links| links.reaches(node.id)) { REACHABLE } else { UNREACHABLE };
+        let local = links.and_then(|links| local_cause(node, config, links, is_here));
+        let causes = local.map_or_else(|| remote_causes(node, config, links), Into::into);
         match (node.config_version, config.version) {
-            (Some(theirs @ 1..), Some(ours)) if theirs < ours => Finding::problem(
-                Check::Nodes,
-                format!("{what}; it last had config_version {theirs}, and this node has {ours}"),
-                "corosync exits when it joins with an older version: copy corosync.conf there, then start it",
-            ),
-            _ => Finding::problem(Check::Nodes, what, causes),
+            (Some(theirs @ 1..), Some(ours)) if theirs < ours && local.is_none() => {
+                Finding::problem(
+                    Check::Nodes,
+                    format!(
+                        "{what}; it last had config_version {theirs}, and this node has {ours}"
+                    ),
+                    format!(
+                        "corosync exits when it joins with an older version: copy corosync.conf there, then \
+                     start it. Other {causes}"
+                    ),
+                )
+            }
+            _ => Finding { missing: Some(label), ..Finding::problem(Check::Nodes, what, causes) },
         }
     };
     let missing: Vec<_> =
@@ -37,13 +57,24 @@ pub(crate) fn missing(config: &Config, links: Option<&Links>, is_here: bool) -> 
     missing
 }
 
-const REACHABLE: &str = "its corosync answers pings. Possible causes: the path MTU is too small \
-    (`ping -M do -s 1472 ADDRESS`); corosync.conf differs (`journalctl -u corosync` there)";
-
-const UNREACHABLE: &str = "possible causes: corosync is not running there (`quorate doctor` there); \
-    the network or a firewall blocks its UDP port (`tcpdump udp port 5405` on both nodes); \
-    the authkeys differ (`sha256sum /etc/corosync/authkey` on both); \
-    the path MTU is too small (`ping -M do -s 1472 ADDRESS`)";
+fn remote_causes(node: &Node, config: &Config, links: Option<&Links>) -> String {
+    let shared = format!(
+        "corosync.conf differs, as in its node list (`sha256sum /etc/corosync/corosync.conf` on both \
+         nodes); the path MTU is too small, if {MTU_TEST} fails"
+    );
+    // Only knet pings. The other transports call a link connected whatever the peer receives.
+    if config.transport.as_deref() == Some("knet")
+        && links.is_some_and(|links| links.reaches(node.id))
+    {
+        return format!("possible causes, as its corosync answers pings: {shared}");
+    }
+    format!(
+        "possible causes: corosync is not running there (`quorate doctor` there); the network or a \
+         firewall blocks its UDP port, if only in one direction (`nft list ruleset` on both); the \
+         authkeys differ (`sha256sum /etc/corosync/authkey` on both); {shared}. If it is off on purpose, \
+         use --allow-offline"
+    )
+}
 
 /// A fault on this node that explains why a peer is missing.
 fn local_cause(node: &Node, config: &Config, links: &Links, is_here: bool) -> Option<&'static str> {

@@ -8,6 +8,7 @@ use qbipc::engine::{Error, ErrorKind};
 use super::answers::Answers;
 use super::finding::{Check, Finding};
 use super::map::Map;
+use super::nodes::MTU_TEST;
 use crate::advice;
 
 /// Whether corosync lets this user in.
@@ -40,8 +41,8 @@ fn let_in(map: &Map) -> Vec<String> {
         .collect()
 }
 
-/// Which services answer.
-pub(crate) fn services(answers: &Answers) -> Vec<Finding> {
+/// Which services answer. `is_running` says that corosync was seen to run, and not to be stopped.
+pub(crate) fn services(answers: &Answers, is_running: bool) -> Vec<Finding> {
     let services = answers.services();
     let names = |failed: bool| {
         let names = services.iter().filter(|(_, error)| error.is_some() == failed);
@@ -55,7 +56,14 @@ pub(crate) fn services(answers: &Answers) -> Vec<Finding> {
     if names(false).is_empty() {
         // For one reason, which is shown once.
         let what = format!("{} do not answer: {}", names(true), reason(first));
-        return vec![Finding::problem(Check::Services, what, remedy(first))];
+        let remedy = match first.is_timeout() {
+            true if is_running => format!(
+                "corosync is overloaded, or blocked by a path MTU that is too small: try {MTU_TEST} \
+                 with each node"
+            ),
+            _ => remedy(first),
+        };
+        return vec![Finding::problem(Check::Services, what, remedy)];
     }
     failed.map(|(name, error)| one(name, error, answers)).collect()
 }

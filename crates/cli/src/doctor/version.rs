@@ -13,12 +13,5 @@ pub(crate) fn check() -> Option<Finding> {
         PROGRAMS.iter().filter_map(|program| Command::new(program).arg("-v").output().ok());
     let text = String::from_utf8(outputs.next()?.stdout).ok()?;
     let version = text.split('\'').nth(1)?;
-    // Development builds have a fourth number.
-    let numbers = version.split(['.', '-']).map_while(|number| number.parse::<u32>().ok());
-    let lacks = if numbers.gt([3, 1, 10, 0]) {
-        ""
-    } else {
-        "; it lacks the extra information of quorum devices, which came after 3.1.10"
-    };
-    Some(Finding::ok(Check::Version, format!("corosync {version} is installed{lacks}")))
+    Some(Finding::ok(Check::Version, format!("corosync {version} is installed")))
 }

@@ -1,21 +1,34 @@
 //! Whether the partition is quorate, and whether the settings fit the nodes.
 
-use corosync_cmap::{NodeId, Nodes};
-use votequorum::{NodeInfo, Reason};
+use corosync_cmap::NodeId;
+use votequorum::{NodeInfoFlags, Reason};
 
+use super::expected;
 use super::finding::{Check, Finding};
 use super::map::Map;
 use crate::output::join;
-use crate::state::{Config, Device, Node, Quorate, Quorum};
+use crate::state::{Ballot, Config, Device, Node, Quorate, Quorum, counted_device_votes};
 
 const NO_TOKEN: &str = "corosync cannot form a membership, even alone, and the others may be quorate \
     without it. The usual cause is the local firewall: allow corosync's UDP port (5405) in both \
     directions, also on `lo` (`nft list ruleset`)";
 
 /// Whether this partition has enough votes.
-pub(crate) fn quorum(quorum: &Quorum) -> Finding {
-    let votes = quorum.votes();
+pub(crate) fn quorum(quorum: &Quorum, map: &Map, config: &Config) -> Finding {
+    let (votes, info) = (quorum.votes(), &quorum.local);
+    let is_node_missing = Node::all(quorum, config).iter().any(Node::is_missing);
+    let is_device_missing = info.qdevice_votes > counted_device_votes(info);
     let remedy = match quorum.quorate {
+        Quorate::Yes if quorum.can_others_be_quorate(config, expected::setting(map)) => {
+            let configured = Ballot::configured(config, info.qdevice_votes).total();
+            let what = format!(
+                "this partition is quorate with {} of {configured} configured votes; the missing nodes \
+                 may be quorate too",
+                info.total_votes
+            );
+            let remedy = "keep the missing nodes off until they can join this partition";
+            return Finding::problem(Check::Quorum, what, remedy);
+        }
         Quorate::Yes => {
             let what = format!("this partition is quorate: {votes}");
             return match quorum.token_age {
@@ -39,10 +52,15 @@ pub(crate) fn quorum(quorum: &Quorum) -> Finding {
                 remedy,
             );
         }
-        Quorate::No if quorum.local.total_votes >= quorum.local.quorum => {
-            "start the other nodes: with `wait_for_all` or `two_node`, all must join once after a start"
+        Quorate::No if is_node_missing && info.flags.contains(NodeInfoFlags::WAIT_FOR_ALL) => {
+            "start all other nodes: with `wait_for_all`, which `two_node` implies, none may be missing"
         }
-        Quorate::No => "restore the missing nodes or the quorum device",
+        Quorate::No => match (is_node_missing, is_device_missing) {
+            (true, true) => "restore the missing nodes or the quorum device",
+            (true, false) => "restore the missing nodes",
+            (false, true) => "restore the quorum device",
+            (false, false) => "no node is missing: see `expected_votes`",
+        },
     };
     Finding::problem(Check::Quorum, format!("this partition is not quorate: {votes}"), remedy)
 }
@@ -51,11 +69,11 @@ pub(crate) fn quorum(quorum: &Quorum) -> Finding {
 pub(crate) fn device(quorum: &Quorum, config: &Config) -> Vec<Finding> {
     const CHECK: Check = Check::QuorumDevice;
     if quorum.undecided().is_some() && quorum.devices().next().is_some() {
-        let what = match quorum.is_synchronizing() {
-            true => "the quorum device has not voted on this membership yet",
-            false => "not checked while the quorum is undecided",
+        let finding = match quorum.is_synchronizing() {
+            true => Finding::note(CHECK, "the quorum device has not voted on this membership yet"),
+            false => Finding::not_checked(CHECK, "the quorum is undecided"),
         };
-        return vec![Finding::note(CHECK, what)];
+        return vec![finding];
     }
     // In a minority, withholding the vote is the device's job.
     let should_vote =
@@ -69,7 +87,7 @@ pub(crate) fn device(quorum: &Quorum, config: &Config) -> Vec<Finding> {
             Device::Unregistered => Finding::problem(
                 CHECK,
                 what("is configured but not registered"),
-                "start it there: `systemctl start corosync-qdevice`, or `quorate qdevice run`",
+                "start it there, as with `systemctl start corosync-qdevice`",
             ),
             Device::NotAlive => Finding::problem(
                 CHECK,
@@ -94,72 +112,84 @@ pub(crate) fn device(quorum: &Quorum, config: &Config) -> Vec<Finding> {
 }
 
 /// Two nodes have no majority without each other. What is to be done about it is a setting.
-pub(crate) fn two_nodes(map: &Map, config: &Config) -> Option<Finding> {
-    let count = config.nodes.len();
-    let is_set = |key: &str| map.number(key).map(|value| value != 0);
-    Some(match (is_set("quorum.two_node") == Some(true), count) {
-        (true, 2) if is_set("quorum.wait_for_all") == Some(false) => Finding::note(
-            Check::TwoNodes,
+pub(crate) fn two_nodes(map: &Map, config: &Config, quorum: &Quorum) -> Option<Finding> {
+    const CHECK: Check = Check::TwoNodes;
+    const REMOVE: &str =
+        "remove `two_node` from corosync.conf on all nodes, and run `quorate reload`";
+    let has = |flag| quorum.local.flags.contains(flag);
+    Some(match (has(NodeInfoFlags::TWONODE), config.nodes.len()) {
+        (false, _) if map.is_set("quorum.two_node") => {
+            let rival = match has(NodeInfoFlags::AUTO_TIE_BREAKER) {
+                true => "`auto_tie_breaker`",
+                false => "`auto_tie_breaker` and a quorum device",
+            };
+            let what = format!("corosync has turned `two_node` off: it conflicts with {rival}");
+            Finding::problem(CHECK, what, REMOVE)
+        }
+        (_, 0) => return None,
+        (true, 2) if !has(NodeInfoFlags::WAIT_FOR_ALL) => Finding::note(
+            CHECK,
             "`two_node` without `wait_for_all`: two nodes that start partitioned are both quorate",
         )
-        .remedy("remove `wait_for_all: 0`, and use fencing"),
-        (true, 2) => Finding::note(
-            Check::TwoNodes,
-            "`two_node`: two nodes that lose each other both stay quorate",
-        )
-        .remedy("what must not run twice needs fencing"),
-        (true, _) => Finding::problem(
-            Check::TwoNodes,
-            format!("`two_node` is set, but {count} nodes are configured"),
-            "remove it from `quorum` of corosync.conf",
+        .remedy("remove `wait_for_all: 0`, restart corosync on both nodes, and use fencing"),
+        (true, 2) => {
+            Finding::note(CHECK, "`two_node`: two nodes that lose each other both stay quorate")
+                .remedy("what must not run twice needs fencing")
+        }
+        (true, count) => Finding::problem(
+            CHECK,
+            format!("`two_node` is set, but the number of configured nodes is {count}"),
+            REMOVE,
         ),
-        (false, 2) if !has_device(map) => Finding::note(
-            Check::TwoNodes,
-            match survivor(map, &config.nodes) {
-                Some(id) => format!(
-                    "two nodes without `two_node`: only {} stays quorate alone",
-                    config.name(id)
-                ),
-                None => "two nodes without `two_node`: neither stays quorate alone".into(),
-            },
-        )
-        .remedy("add a quorum device, or set `two_node: 1` and use fencing"),
+        (false, 2) if quorum.local.qdevice_votes == 0 => {
+            let who = survivor(map, config, quorum).map(|id| format!("only {}", config.name(id)));
+            let who = who.unwrap_or_else(|| "neither".into());
+            Finding::note(CHECK, format!("two nodes without `two_node`: {who} stays quorate alone"))
+                .remedy(match has(NodeInfoFlags::AUTO_TIE_BREAKER) {
+                    true => "to survive the loss of either, replace `auto_tie_breaker` with a quorum device",
+                    false => "add a quorum device; or set `two_node: 1`, run `quorate reload`, and use fencing",
+                })
+        }
         (false, _) => return None,
     })
 }
 
 /// Which of two nodes keeps quorum without the other, by votes or by `auto_tie_breaker`.
-fn survivor(map: &Map, nodes: &Nodes) -> Option<NodeId> {
-    let mut votes = nodes.iter().map(|node| (node.votes.unwrap_or(1), node.id));
-    let (low, high) = (votes.next()?, votes.next()?);
-    if low.0 != high.0 {
-        return Some(low.max(high).1);
+fn survivor(map: &Map, config: &Config, quorum: &Quorum) -> Option<NodeId> {
+    let (info, nodes) = (&quorum.local, &config.nodes);
+    let votes = |id| quorum.node(id).map(|node| node.votes).or(nodes.get(id)?.votes).or(Some(1));
+    let mut ids = nodes.iter().map(|node| node.id);
+    let (low, high) = (ids.next()?, ids.next()?);
+    if let Some(id) = [low, high].into_iter().find(|id| votes(*id) >= Some(info.quorum)) {
+        return Some(id);
     }
-    map.number("quorum.auto_tie_breaker").filter(|is_set| *is_set != 0)?;
-    match map.text("quorum.auto_tie_breaker_node").unwrap_or("lowest") {
-        "lowest" => Some(low.1),
-        "highest" => Some(high.1),
-        ids => ids.split_whitespace().find_map(|id| Some(nodes.get(id.parse::<u32>().ok()?)?.id)),
-    }
-}
-
-/// Whether corosync expects the votes that the nodes have.
-pub(crate) fn expected(map: &Map, nodes: &Nodes, info: &NodeInfo) -> Option<Finding> {
-    let votes: u32 = nodes.iter().map(|node| node.votes.unwrap_or(1)).sum();
-    let expected = info.expected_votes;
-    // The votes of a device are expected too, and have no fixed default.
-    if votes == expected || votes == 0 || has_device(map) {
-        return None;
-    }
-    let what = format!("{expected} votes are expected, and the configured nodes have {votes}");
-    let remedy = if map.number("quorum.expected_votes").is_some() {
-        "remove `expected_votes` from `quorum` of corosync.conf: it defaults to the sum".to_owned()
-    } else {
-        format!("unless that is on purpose: `quorate votes set-expected {votes}`")
+    let winner = match map.text("quorum.auto_tie_breaker_node").unwrap_or("lowest") {
+        "lowest" => low,
+        "highest" => high,
+        ids => {
+            ids.split_whitespace().find_map(|id| Some(nodes.get(id.parse::<u32>().ok()?)?.id))?
+        }
     };
-    Some(Finding::note(Check::ExpectedVotes, what).remedy(remedy))
+    let is_tie = votes(winner) == Some(info.expected_votes / 2);
+    (is_tie && info.flags.contains(NodeInfoFlags::AUTO_TIE_BREAKER)).then_some(winner)
 }
 
-fn has_device(map: &Map) -> bool {
-    map.text("quorum.device.model").is_some()
+/// Options that corosync has turned off, and said so only in its log.
+pub(crate) fn ignored_options(map: &Map, quorum: &Quorum) -> Vec<Finding> {
+    let options = [
+        (
+            "auto_tie_breaker",
+            NodeInfoFlags::AUTO_TIE_BREAKER,
+            "`wait_for_all` if the sum of votes is odd, a valid `auto_tie_breaker_node`",
+        ),
+        ("last_man_standing", NodeInfoFlags::LAST_MAN_STANDING, "one vote for each node"),
+    ];
+    let ignored = options.into_iter().filter(|(option, flag, _)| {
+        map.is_set(&format!("quorum.{option}")) && !quorum.local.flags.contains(*flag)
+    });
+    let finding = |(option, _, needs)| {
+        let what = format!("`{option}` is set, but not in effect: it needs {needs}, and a restart");
+        Finding::note(Check::Quorum, what)
+    };
+    ignored.map(finding).collect()
 }

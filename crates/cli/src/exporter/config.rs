@@ -3,7 +3,8 @@ use std::fmt;
 use super::page::{Page, node_labels};
 use crate::state::Config;
 
-pub(super) fn encode(config: &Config, page: &mut Page<'_>) -> fmt::Result {
+/// `is_recent` says that corosync is known to record the outcome of reloads.
+pub(super) fn encode(config: &Config, is_recent: bool, page: &mut Page<'_>) -> fmt::Result {
     let labels = [("cluster_name", &config.cluster_name), ("transport", &config.transport)];
     page.gauge(
         "quorate_cluster_info",
@@ -27,6 +28,12 @@ pub(super) fn encode(config: &Config, page: &mut Page<'_>) -> fmt::Result {
     page.gauge(
         "quorate_config_reload_failed",
         "Whether this node rejected corosync.conf at the last reload.",
-        [([], u32::from(config.has_reload_failed))],
+        (is_recent || config.has_reload_failed)
+            .then_some(([], u32::from(config.has_reload_failed))),
+    )?;
+    page.gauge(
+        "quorate_node_configured_votes",
+        "The votes of a node in corosync.conf.",
+        config.nodes.iter().map(|node| (node_labels(node.id, config), node.votes.unwrap_or(1))),
     )
 }

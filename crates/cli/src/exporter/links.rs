@@ -1,9 +1,7 @@
 use std::fmt;
 
-use votequorum::NodeState;
-
 use super::page::{Page, node_labels};
-use crate::state::{Config, Links, LocalFault, Quorum};
+use crate::state::{Config, Links, LocalFault};
 
 pub(super) fn encode(links: &Links, config: &Config, page: &mut Page<'_>) -> fmt::Result {
     let remote = links.remote().map(|(node, number, link)| {
@@ -50,41 +48,5 @@ pub(super) fn encode(links: &Links, config: &Config, page: &mut Page<'_>) -> fmt
                 },
             )
         }),
-    )
-}
-
-/// Links with the same number are a ring.
-pub(super) fn encode_rings(
-    links: &Links,
-    config: &Config,
-    quorum: &Quorum,
-    page: &mut Page<'_>,
-) -> fmt::Result {
-    let is_member = |id| quorum.node(id).is_some_and(|node| node.state == NodeState::Member);
-    let reaches_members = |ring| {
-        links
-            .remote()
-            .all(|(node, number, link)| number != ring || link.is_connected || !is_member(node))
-    };
-    let faults = links.local_faults(config).into_iter();
-    let rings: Vec<_> =
-        faults.map(|(ring, fault)| (ring, fault.is_none() && reaches_members(ring))).collect();
-    page.gauge(
-        "ha_cluster_corosync_rings",
-        "Whether a ring reaches all members.",
-        rings.iter().map(|(number, is_healthy)| {
-            let labels = [
-                ("ring_id", quorum.ring_id.to_string()),
-                ("node_id", links.local.to_string()),
-                ("number", number.to_string()),
-                ("address", links.local_address(*number).unwrap_or_default().into()),
-            ];
-            (labels, u32::from(*is_healthy))
-        }),
-    )?;
-    page.gauge(
-        "ha_cluster_corosync_ring_errors",
-        "How many rings are faulty.",
-        [([], rings.iter().filter(|(_, is_healthy)| !is_healthy).count())],
     )
 }

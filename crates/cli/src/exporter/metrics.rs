@@ -13,6 +13,7 @@ use super::history::History;
 use super::reading::{Problem, Reading, by};
 use super::scrape::Scrape;
 use super::silence::Silence;
+use super::totem::Pauses;
 use crate::cluster::Cluster;
 use crate::log;
 use crate::state::{Quorate, Quorum};
@@ -26,6 +27,7 @@ pub(super) struct Metrics {
     /// Bounds the memory of concurrent scrapes.
     scrapes: Arc<Semaphore>,
     history: Arc<OnceLock<History>>,
+    pauses: Arc<Mutex<Pauses>>,
     /// How long corosync took to answer.
     answers: Histogram,
     pub(super) timeout: Duration,
@@ -51,6 +53,7 @@ impl Metrics {
             scrapes: Arc::new(Semaphore::new(4)),
             clients,
             history,
+            pauses: Arc::default(),
             answers,
             timeout,
             problem: Arc::default(),
@@ -84,7 +87,13 @@ impl Metrics {
             "How long corosync took to answer whether the partition is quorate",
             self.answers.clone(),
         );
-        registry.register_collector(Box::new(Scrape { quorate, reading, took: began.elapsed() }));
+        let pauses = reading.pauses.as_ref().map(|kept| {
+            let mut pauses = self.pauses.lock().unwrap_or_else(PoisonError::into_inner);
+            pauses.update(kept);
+            *pauses
+        });
+        let took = began.elapsed();
+        registry.register_collector(Box::new(Scrape { quorate, reading, pauses, took }));
         let mut text = String::new();
         encode(&mut text, &registry).expect("a string takes any text");
         text

@@ -10,6 +10,7 @@ mod links;
 mod metrics;
 mod page;
 mod reading;
+mod rings;
 mod scrape;
 mod silence;
 mod textfile;

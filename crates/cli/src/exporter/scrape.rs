@@ -7,19 +7,21 @@ use prometheus_client::encoding::DescriptorEncoder;
 use super::page::Page;
 use super::reading::Reading;
 use super::silence::Silence;
-use super::{config, links};
+use super::totem::Pauses;
+use super::{config, links, rings, totem};
 
 /// What one scrape has found.
 #[derive(Debug)]
 pub(super) struct Scrape {
     pub(super) quorate: Result<bool, Silence>,
     pub(super) reading: Reading,
+    pub(super) pauses: Option<Pauses>,
     pub(super) took: Duration,
 }
 
 impl Collector for Scrape {
     fn encode(&self, encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let Self { quorate, reading, took } = self;
+        let Self { quorate, reading, pauses, took } = self;
         let mut page = Page(encoder);
         page.gauge(
             "quorate_up",
@@ -37,19 +39,22 @@ impl Collector for Scrape {
             quorate.iter().map(|quorate| ([], u32::from(*quorate))),
         )?;
         if let Some(config) = &reading.config {
-            config::encode(config, &mut page)?;
+            config::encode(config, reading.links.is_some(), &mut page)?;
             if let Some(votes) = &reading.votes {
                 votes.encode(config, &mut page)?;
             }
             if let Some(links) = &reading.links {
                 links::encode(links, config, &mut page)?;
             }
-            if let (Some(links), Some(votes)) = (&reading.links, &reading.votes) {
-                links::encode_rings(links, config, &votes.0, &mut page)?;
+            if let (Some(rings), Some(votes)) = (&reading.rings, &reading.votes) {
+                rings::encode(rings, &votes.0, &mut page)?;
             }
         }
         if let Some(totem) = &reading.totem {
-            totem.encode(&mut page)?;
+            totem::encode(totem, &mut page)?;
+        }
+        if let Some(pauses) = pauses {
+            pauses.encode(&mut page)?;
         }
         if let Some(programs) = &reading.programs {
             programs.encode(&mut page)?;

@@ -4,7 +4,7 @@ use votequorum::{NodeInfoFlags, NodeState};
 
 use super::page::{Page, node_labels};
 use crate::bytes::printable;
-use crate::state::{Config, Device, Node, Presence, Quorum, counted_device_votes};
+use crate::state::{Config, Device, Node, Presence, Quorum, counted_device_votes, rejoins};
 
 /// The votes of the nodes, and their states.
 #[derive(Debug)]
@@ -45,6 +45,17 @@ impl Votes {
                 ("quorum", local.quorum),
             ]
             .map(|(kind, votes)| ([("type", kind.to_owned())], votes)),
+        )?;
+        page.gauge(
+            "quorate_quorum_too_low",
+            "Whether two partitions can both reach the current quorum.",
+            [([], u32::from(self.0.is_too_low(config)))],
+        )?;
+        let peers = config.nodes.iter().filter(|node| node.id != local.node_id);
+        page.counter(
+            "quorate_node_rejoins",
+            "How often a node has come back into the membership of this node.",
+            peers.filter_map(|node| Some((node_labels(node.id, config), rejoins(node)?))),
         )?;
         let members = self.0.members().map(|node| {
             let [id, name] = node_labels(node.node_id, config);

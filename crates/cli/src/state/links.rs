@@ -62,7 +62,8 @@ impl Links {
         check_version(config)?;
         let local = cfg.local_node().await?;
         let nodes = config.nodes.iter().map(|node| node.id).collect();
-        let links = pipelined(nodes, |node| links_to(node, local, cfg, stats)).await?;
+        let initial = initial_downs(local, stats).await?;
+        let links = pipelined(nodes, |node| links_to(node, local, initial, cfg, stats)).await?;
         Ok(Self { local, all: links.into_iter().flatten().collect() })
     }
 
@@ -124,14 +125,25 @@ pub(crate) fn is_loopback(address: &str) -> bool {
 /// corosync 2 aborts on requests for links and statistics.
 fn check_version(config: &Config) -> Result<(), Error> {
     if config.nodes.may_be_corosync_2() {
-        return Err(Error::not_supported("NODESTATUSGET", "it came with 3.1.1"));
+        return Err(Error::not_supported("NODESTATUSGET", "requires corosync 3.1.1 or later"));
     }
     Ok(())
+}
+
+/// knet counts enabling a link as a down. Clearing the statistics drops that count, along with the
+/// only time that the local node's link to itself came up.
+async fn initial_downs(local: NodeId, stats: &Stats) -> Result<u64, Error> {
+    match stats.get::<u64>(format!("stats.knet.node{local}.link0.up_count")).await {
+        Ok(ups) => Ok(ups.min(1)),
+        Err(error) if error.status().is_some() => Ok(1),
+        Err(error) => Err(error),
+    }
 }
 
 async fn links_to(
     node: NodeId,
     local: NodeId,
+    initial_downs: u64,
     cfg: &Client,
     stats: &Stats,
 ) -> Result<Vec<((NodeId, u8), Link)>, Error> {
@@ -144,7 +156,7 @@ async fn links_to(
                 address: printable(status.peer()),
                 is_connected: status.connected,
                 mtu: status.connected.then_some(status.mtu),
-                statistics: statistics(node, number, stats).await?,
+                statistics: statistics(node, number, initial_downs, stats).await?,
             };
             links.push(((node, number), link));
         }
@@ -152,17 +164,24 @@ async fn links_to(
     Ok(links)
 }
 
-async fn statistics(node: NodeId, link: u8, stats: &Stats) -> Result<Option<Statistics>, Error> {
+async fn statistics(
+    node: NodeId,
+    link: u8,
+    initial_downs: u64,
+    stats: &Stats,
+) -> Result<Option<Statistics>, Error> {
     let key = |name| format!("stats.knet.node{node}.link{link}.{name}");
     let values = tokio::try_join!(
         stats.get(key("latency_ave")),
         stats.get(key("tx_total_errors")),
-        stats.get(key("down_count")),
+        stats.get::<u64>(key("down_count")),
     );
     match values {
-        Ok((latency_us, send_errors, downs)) => {
-            Ok(Some(Statistics { latency_us, send_errors, downs }))
-        }
+        Ok((latency_us, send_errors, downs)) => Ok(Some(Statistics {
+            latency_us,
+            send_errors,
+            downs: downs.saturating_sub(initial_downs),
+        })),
         Err(error) if error.status().is_some() => Ok(None),
         Err(error) => Err(error),
     }

@@ -5,6 +5,8 @@ mod config;
 mod links;
 mod node;
 mod quorum;
+mod split;
+mod totem;
 
 use std::time::Duration;
 
@@ -14,8 +16,10 @@ use votequorum::{Client, Error, NodeId};
 
 pub(crate) use self::config::{Config, number_of, text_of};
 pub(crate) use self::links::{Link, Links, LocalFault, is_loopback};
-pub(crate) use self::node::{Node, Presence};
+pub(crate) use self::node::{Node, Presence, rejoins};
 pub(crate) use self::quorum::{Device, Quorate, Quorum, counted_device_votes, warn_of_unknown_age};
+pub(crate) use self::split::Ballot;
+pub(crate) use self::totem::{Pause, Totem};
 use crate::cluster::Cluster;
 use crate::{advice, log};
 

@@ -62,6 +62,11 @@ impl<'a> Node<'a> {
     }
 }
 
+/// How often a node came back since the local corosync started; `None` if it was never a member.
+pub(crate) fn rejoins(node: &corosync_cmap::Node) -> Option<u64> {
+    node.join_count?.checked_sub(1)
+}
+
 impl Presence {
     /// Of a node that votequorum has seen.
     pub(crate) fn of(id: NodeId, state: NodeState, config: &Config) -> Self {

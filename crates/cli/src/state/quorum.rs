@@ -150,7 +150,27 @@ impl Quorum {
     /// The votes, in words.
     pub(crate) fn votes(&self) -> String {
         let NodeInfo { total_votes, expected_votes, quorum, .. } = &self.local;
-        format!("{total_votes} of {expected_votes} votes are present, {quorum} are needed")
+        let verb = |count: &u32| if *count == 1 { "is" } else { "are" };
+        let votes = if *expected_votes == 1 { "vote" } else { "votes" };
+        let present =
+            format!("{total_votes} of {expected_votes} {votes} {} present", verb(total_votes));
+        match self.exception() {
+            Some(option) => format!("{present}, which suffices by `{option}`"),
+            None => format!("{present}, {quorum} {} needed", verb(quorum)),
+        }
+    }
+
+    /// The option that makes this partition quorate with fewer votes than the quorum.
+    pub(crate) fn exception(&self) -> Option<&'static str> {
+        let NodeInfo { total_votes, quorum, flags, .. } = &self.local;
+        let has_master = |node: &NodeInfo| node.flags.contains(NodeInfoFlags::QDEVICE_MASTER_WINS);
+        if self.quorate != Quorate::Yes || total_votes >= quorum {
+            None
+        } else if flags.contains(NodeInfoFlags::AUTO_TIE_BREAKER) {
+            Some("auto_tie_breaker")
+        } else {
+            self.members().any(has_master).then_some("master_wins")
+        }
     }
 
     pub(crate) fn node(&self, id: NodeId) -> Option<&NodeInfo> {

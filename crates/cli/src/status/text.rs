@@ -97,7 +97,7 @@ fn write_extra_info(extra_info: &ExtraInfo, out: &mut String) -> fmt::Result {
     match extra_info {
         ExtraInfo::NotAsked => Ok(()),
         ExtraInfo::NotSupported => {
-            writeln!(out, "not supported by this corosync; it came after 3.1.10")
+            writeln!(out, "not supported by this corosync; requires a version later than 3.1.10")
         }
         ExtraInfo::Known(known) if known.is_empty() => writeln!(out, "none"),
         ExtraInfo::Known(known) => known
