@@ -268,7 +268,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning", job: "c", instance: "a"}
             exp_annotations:
-              summary: "a keeps retransmitting, so a member may receive no messages"
+              summary: "a keeps retransmitting messages"
               description: "The path MTU is too small, the network loses packets, or a member is overloaded. `ping -M do -s 1472 PEER` tests the first two."
   - interval: 1m
     input_series:
@@ -298,3 +298,101 @@ tests:
             exp_annotations:
               summary: "Link 0 of a is bound to a loopback address"
               description: "Fix the node's name in /etc/hosts, then restart corosync."
+
+  # Link 1 to b flaps. The link to c went down with c, and the one to d long ago.
+  - interval: 1m
+    input_series:
+      - series: 'quorate_link_downs_total{job="c", instance="a", node_id="2", node="b", link="1"}'
+        values: 0x5 5x20
+      - series: 'quorate_link_downs_total{job="c", instance="a", node_id="3", node="c", link="1"}'
+        values: 0x5 1x20
+      - series: 'quorate_link_downs_total{job="c", instance="a", node_id="4", node="d", link="1"}'
+        values: 9x26
+      - series: 'quorate_nodes_left_total{job="c", instance="a", node_id="2", node="b"}'
+        values: 0x26
+      - series: 'quorate_nodes_left_total{job="c", instance="a", node_id="3", node="c"}'
+        values: 0x6 1x19
+    alert_rule_test:
+      - alertname: CorosyncLinkFlapping
+        eval_time: 5m
+      - alertname: CorosyncLinkFlapping
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: c, instance: a, node_id: "2", node: b, link: "1"}
+            exp_annotations:
+              summary: "Link 1 from a to b went down, if only for a moment"
+      - alertname: CorosyncLinkFlapping
+        eval_time: 20m
+
+  # Node c was cut off, and a was paused. The exporter on b has restarted.
+  - interval: 1m
+    input_series:
+      - series: 'quorate_node_rejoins_total{job="c", instance="a", node="c"}'
+        values: 0x5 1x20
+      - series: 'quorate_node_rejoins_total{job="c", instance="b", node="c"}'
+        values: 0x5 1x20
+      - series: 'quorate_node_rejoins_total{job="c", instance="b", node="a"}'
+        values: 0x26
+      - series: 'quorate_node_rejoins_total{job="c", instance="c", node="a"}'
+        values: 0x5 1x20
+      - series: 'quorate_pauses_total{job="c", instance="a"}'
+        values: 0x5 1x20
+      - series: 'quorate_last_pause_timestamp_seconds{job="c", instance="a"}'
+        values: 0x5 330x20
+      - series: 'quorate_pauses_total{job="c", instance="b"}'
+        values: 14x5 10x20
+      - series: 'quorate_last_pause_timestamp_seconds{job="c", instance="b"}'
+        values: 1x26
+    alert_rule_test:
+      - alertname: CorosyncNodeRejoined
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: c, node: c}
+            exp_annotations:
+              summary: "c has left c and come back"
+      - alertname: CorosyncPaused
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: c, instance: a}
+            exp_annotations:
+              summary: "corosync on a was not scheduled in time"
+              description: "Check for overload, swapping, and suspension or migration of the machine."
+      - alertname: CorosyncNodeRejoined
+        eval_time: 20m
+      - alertname: CorosyncPaused
+        eval_time: 20m
+
+  # Node a is stalled, and b only loses packets. The spare node has no votes.
+  - interval: 1m
+    input_series:
+      - series: 'quorate_retransmits_total{job="c", instance="a"}'
+        values: 0+600x15
+      - series: 'quorate_messages_received_total{job="c", instance="a"}'
+        values: 0+700x15
+      - series: 'quorate_retransmits_total{job="c", instance="b"}'
+        values: 0+600x15
+      - series: 'quorate_messages_received_total{job="c", instance="b"}'
+        values: 0+12000x15
+      - series: 'quorate_quorum_too_low{job="c", instance="a"}'
+        values: 1x15
+      - series: 'quorate_quorum_too_low{job="c", instance="b"}'
+        values: 0x15
+      - series: 'quorate_node_state{job="c", instance="a", node="spare", state="not_seen"}'
+        values: 1x15
+      - series: 'quorate_node_configured_votes{job="c", instance="a", node="spare"}'
+        values: 0x15
+    alert_rule_test:
+      - alertname: CorosyncDeliveryStalled
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: c, instance: a}
+            exp_annotations:
+              summary: "A member does not receive what a retransmits: check the path MTU"
+      - alertname: CorosyncQuorumTooLow
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: c, instance: a}
+            exp_annotations:
+              summary: "a expects so few votes that two partitions can be quorate"
+      - alertname: CorosyncNodeMissing
+        eval_time: 15m

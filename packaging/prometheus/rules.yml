@@ -34,8 +34,29 @@ groups:
         annotations:
           summary: "{{ $labels.job }} is split: its nodes are in {{ $value }} memberships"
 
+      - alert: CorosyncQuorumTooLow
+        expr: quorate_quorum_too_low == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} expects so few votes that two partitions can be quorate"
+
+      # A message that never arrives is retransmitted until it outnumbers all other traffic.
+      - alert: CorosyncDeliveryStalled
+        expr: |
+          rate(quorate_retransmits_total[2m]) > 0.1
+          and 2 * rate(quorate_retransmits_total[2m]) > rate(quorate_messages_received_total[2m])
+        for: 3m
+        labels:
+          severity: critical
+        annotations:
+          summary: "A member does not receive what {{ $labels.instance }} retransmits: check the path MTU"
+
       - alert: CorosyncNodeMissing
-        expr: max by (job, node) (quorate_node_state{state=~"dead|leaving|not_seen"}) == 1
+        expr: |
+          max by (job, node) (quorate_node_state{state=~"dead|leaving|not_seen"}) == 1
+          unless on (job, node) max by (job, node) (quorate_node_configured_votes) == 0
         for: 10m
         labels:
           severity: warning
@@ -57,6 +78,34 @@ groups:
           severity: warning
         annotations:
           summary: The cluster went on without {{ $labels.instance }}, which may not have noticed
+
+      # A node that was cut off sees all others rejoin, so most of its peers must agree.
+      - alert: CorosyncNodeRejoined
+        expr: avg by (job, node) (increase(quorate_node_rejoins_total[10m]) > bool 0) > 0.5
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.node }} has left {{ $labels.job }} and come back"
+
+      # The count drops to 10 when the exporter restarts, which is no new pause.
+      - alert: CorosyncPaused
+        expr: increase(quorate_pauses_total[10m]) > 0 and changes(quorate_last_pause_timestamp_seconds[10m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "corosync on {{ $labels.instance }} was not scheduled in time"
+          description: "Check for overload, swapping, and suspension or migration of the machine."
+
+      # All links go down when their node leaves.
+      - alert: CorosyncLinkFlapping
+        expr: |
+          increase(quorate_link_downs_total[10m]) > 0
+          unless on (job, instance, node_id) increase(quorate_nodes_left_total[15m]) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Link {{ $labels.link }} from {{ $labels.instance }} to {{ $labels.node }} went down, if only for a moment"
 
       - alert: CorosyncLinkDown
         expr: |
@@ -148,7 +197,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} keeps retransmitting, so a member may receive no messages"
+          summary: "{{ $labels.instance }} keeps retransmitting messages"
           description: "The path MTU is too small, the network loses packets, or a member is overloaded. `ping -M do -s 1472 PEER` tests the first two."
 
       - alert: CorosyncLocalLinkDisabled
