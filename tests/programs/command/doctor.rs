@@ -313,6 +313,9 @@ fn a_corosync_that_is_treated_badly() {
     let namespace = std::fs::read_link("/proc/self/ns/pid").unwrap();
     if namespace.to_str() == Some("pid:[4026531836]") {
         assert!(killed.text("leftovers").contains(&pid), "{:?}", killed.findings);
+        shell(node, &format!("rm -r /dev/shm/qb-{pid}-* /dev/shm/qb-corosync-{pid}-*"));
+        let left = Report::of_node(node).text("leftovers");
+        assert!(!left.split(|c: char| !c.is_ascii_digit()).any(|number| number == pid), "{left}");
     }
     node.start();
     node.wait_until("it runs again", || Report::of_node(node).exit == Some(0));
@@ -382,4 +385,8 @@ fn a_group_member_of_a_node_that_is_gone() {
     let ghost = corosync_cpg::Address::new(3.into(), 9);
     fake.cluster.add_cpg_member(&"g".try_into().unwrap(), ghost).unwrap();
     assert!(Report::of_fake(&service).has_problem("nodes", "3:9"));
+    fake.cluster.leave(1).unwrap();
+    fake.cluster.join(1).unwrap();
+    wait_until("the restart has removed it", || Report::of_fake(&service).problems() == ["nodes"]);
+    assert!(!Report::of_fake(&service).has_problem("nodes", "ghosts"));
 }

@@ -107,7 +107,7 @@ fn corosync_2_gets_no_request_that_it_does_not_know() {
             cmap.delete(&key).await.unwrap();
         }
     });
-    let metrics = Exporter::start(&format!("--service {service}")).scrape();
+    let metrics = Exporter::start(&format!("--service {service} --timeout 1min")).scrape();
     assert!(metrics.types.contains_key("ha_cluster_corosync_member_votes"), "{metrics:?}");
     for name in ["quorate_link_connected", "quorate_retransmits_total", "quorate_memberships_total"]
     {
@@ -120,7 +120,7 @@ fn corosync_2_gets_no_request_that_it_does_not_know() {
 fn what_an_old_corosync_lacks_is_omitted_and_no_failure() {
     let service = service("exporter-old");
     let _fake = fake(&service, &["--old"]);
-    let metrics = Exporter::start(&format!("--service {service}")).scrape();
+    let metrics = Exporter::start(&format!("--service {service} --timeout 1min")).scrape();
     assert_eq!(metrics.value("ha_cluster_scrape_success", &[]), Some(1.0));
     let ring = [("number", "0"), ("address", "10.9.8.1"), ("node_id", "1")];
     assert_eq!(metrics.value("ha_cluster_corosync_rings", &ring), Some(1.0));
@@ -159,7 +159,7 @@ fn pages_for_people_and_machines() {
 
 #[test]
 fn several_scrapes_at_once() {
-    let exporter = Exporter::start("--embedded");
+    let exporter = Exporter::start("--embedded --timeout 1min");
     std::thread::scope(|scope| {
         let scrapes: Vec<_> = (0..8).map(|_| scope.spawn(|| exporter.scrape())).collect();
         for scrape in scrapes {

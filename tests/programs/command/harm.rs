@@ -83,7 +83,7 @@ fn a_minority_that_is_forced_to_be_quorate() {
         assert_eq!(fake.output("doctor --nagios").status.code(), Some(2));
         if name == "expected" {
             assert!(Report::of_fake(&service).has_problem("expected_votes", "two partitions"));
-            let metrics = Exporter::start(&format!("--service {service}")).scrape();
+            let metrics = Exporter::start(&format!("--service {service} --timeout 1min")).scrape();
             assert_eq!(metrics.value("quorate_quorum_too_low", &[]), Some(1.0));
         }
         fake.cluster.merge();
@@ -97,6 +97,9 @@ fn expected_votes_in_the_configuration() {
         (Config::new([1, 2]).expected_votes(1), true),
         (Config::new([1, 2]).expected_votes(1).two_node(), true),
         (Config::new(1..=4).expected_votes(3), true),
+        // The quorum of 301 does not fit into 8 bits.
+        (Config::new([1, 2]).node_votes(1, 300).node_votes(2, 300), true),
+        (Config::new([1, 2]).node_votes(1, 254).node_votes(2, 255), false),
         (Config::new([1, 2]).expected_votes(2).two_node(), false),
         (Config::new(1..=3).expected_votes(2), false),
         (Config::new(1..=4).node_votes(1, 3), false),
@@ -129,6 +132,8 @@ fn last_man_standing_is_named_and_not_undone() {
         assert!(report.problems().starts_with(problems), "{:?}", report.problems());
         let text = report.text("expected_votes");
         assert!(text.contains("`last_man_standing`") && !text.contains("set-expected"), "{text}");
+        (3..=5).for_each(|node| fake.cluster.join(node).unwrap());
+        wait_until("the nodes have joined", || Report::of_fake(&service).exit == Some(0));
     }
 }
 

@@ -51,7 +51,7 @@ fn a_partition_a_forced_quorum_and_their_history() {
     let nodes = two_nodes(&network, &config, &[]);
     let node = &nodes[0];
     let edit = |from, to| nodes.iter().for_each(|node| node.edit_config(from, to));
-    let exporter = Exporter::start_in(node.namespace(), "");
+    let exporter = Exporter::start_in(node.namespace(), "--timeout 1min");
     let metric = |name: &str| exporter.scrape().value(name, &[]);
     is_healthy(node);
 
@@ -115,6 +115,42 @@ fn a_partition_a_forced_quorum_and_their_history() {
     edit("quorum {", "quorum {\ntwo_node: 1");
     follow(node, &report, "two_nodes", "quorate reload");
     says(node, "two_nodes", "both stay quorate");
+}
+
+#[test]
+fn a_spare_link_and_then_an_outdated_node() {
+    if !available(&["corosync", "nft"]) {
+        return;
+    }
+    let network = Network::new(2);
+    for id in [1, 2] {
+        let add = ["address", "add", &format!("10.9.9.{id}/24"), "dev", "eth0"];
+        assert!(network.namespace(id).command("ip").args(add).status().unwrap().success());
+    }
+    let edits = [
+        ("name: n1", "name: n1\nring1_addr: 10.9.9.1"),
+        ("name: n2", "name: n2\nring1_addr: 10.9.9.2"),
+        ("totem {", "totem {\nconfig_version: 1"),
+    ];
+    let config = Config::cluster(QbIpcType::Shm, 2).token(Duration::from_secs(2));
+    let [node, peer] = &two_nodes(&network, &config, &edits);
+    says(node, "links", "are up (2)");
+    let rule = "nft 'add table inet f { chain c { type filter hook input priority 0; \
+        ip saddr 10.9.9.2 drop; }; }'";
+    assert!(shell(node, rule).status.success());
+    finds(node, "links", "link 1 to node 2 is down");
+    assert!(shell(node, "nft flush ruleset").status.success());
+    is_healthy(node);
+    says(node, "history", "link 1 to n2");
+
+    peer.end(Signal::TERM);
+    says(node, "nodes", "not a member");
+    node.edit_config("config_version: 1", "config_version: 2");
+    assert!(shell(node, "quorate reload --timeout 1min").status.success());
+    says(node, "nodes", "copy corosync.conf there, then start it. Other possible causes");
+    peer.edit_config("config_version: 1", "config_version: 2");
+    peer.start();
+    is_healthy(node);
 }
 
 #[test]

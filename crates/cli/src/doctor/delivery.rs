@@ -35,7 +35,7 @@ fn judge(intervals: [Totem; 2]) -> Finding {
     let count: u64 = intervals.iter().map(|interval| interval.retransmits).sum();
     let delivered = format!("messages are delivered, with {}", counted(count, "retransmit"));
     if count == 0 {
-        Finding::ok(Check::Delivery, "messages are delivered without retransmits")
+        Finding::ok(Check::Delivery, "this node receives messages, and retransmits none")
     } else if intervals.iter().any(|interval| interval.retransmits == 0) {
         Finding::note(Check::Delivery, delivered).remedy(LOSS)
     } else if intervals.iter().all(is_stall) {
