@@ -3,6 +3,7 @@
 //! Seeds are generated from the captures and from lists of operations. What fuzzers have found is in
 //! `fuzz/packed/TARGET.hex`, one input a line.
 
+mod conf;
 mod confd;
 mod confd_content;
 mod confd_read_only;
@@ -23,6 +24,7 @@ pub(crate) fn corpus(packed: &Path) -> Result<Corpus, Box<dyn Error>> {
     let mut seeds = Seeds::default();
     corosync::add(&mut seeds)?;
     services::add(&mut seeds)?;
+    conf::add(&mut seeds);
     confd::add(&mut seeds)?;
     confd_read_only::add(&mut seeds);
     operations::add(&mut seeds);

@@ -10,6 +10,7 @@
     reason = "the crate is not published"
 )]
 
+pub mod conf;
 pub mod confd;
 pub mod cpg;
 mod expect;
@@ -35,6 +36,7 @@ pub const TARGETS: &[Target] = &[
     services::QUORUM,
     services::CMAP,
     services::CFG,
+    conf::FILE,
     cpg::MESSAGES,
     cpg::ASSEMBLER,
     cpg::SESSION,

@@ -18,6 +18,8 @@ mod target;
 mod value;
 
 pub mod adjust_int;
+#[doc(hidden)]
+pub mod conf;
 pub mod delete;
 pub mod get;
 pub mod iter;
