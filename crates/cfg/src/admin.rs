@@ -121,14 +121,15 @@ impl Admin {
 
     /// Asks every node to reload its configuration, and returns the **local** node's result.
     ///
-    /// Another node may reject its file although this succeeds. Check each node's log, or its cmap
-    /// keys `config.reload_status` and, from corosync 3.1.9, `config.reload_error_message`.
+    /// Success means that the local node accepted its file. If knet then fails to apply it, corosync
+    /// 3.1.9 and later set the cmap key `config.reload_error_message`; earlier versions only log it.
+    /// Other nodes report their results in that key and in `config.reload_status`.
     ///
     /// Sends `RELOAD_CONFIG` (request id 7).
     ///
     /// # Errors
     ///
-    /// [`Refused`](crate::ErrorKind::Refused) if the local node cannot parse or apply its file.
+    /// [`Refused`](crate::ErrorKind::Refused) if the local node cannot parse or validate its file.
     ///
     /// # Cancel safety
     ///

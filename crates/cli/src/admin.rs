@@ -10,13 +10,14 @@ use crate::failure::{Exit, Failure};
 use crate::node::NodeArg;
 use crate::output::done;
 use crate::state::{Config, number_of};
-use crate::{input, log};
+use crate::{advice, consent, doctor, log};
 
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum Command {
     /// Makes every member reload its own corosync.conf.
     ///
-    /// The exit status reflects the local node only. Run `quorate doctor` afterwards to compare versions.
+    /// Fails if the local node rejects its file or reports that it could not apply it, and warns of
+    /// changes that need a restart. Run `quorate doctor` afterwards to compare the members' versions.
     Reload(Target),
     /// Makes the local corosync reopen its log files, after log rotation.
     ReopenLogs(Target),
@@ -59,17 +60,12 @@ pub(crate) async fn run(command: &Command, json: bool) -> Result<(), Failure> {
     let cluster = target.open()?;
     let admin = Admin::connect(cluster.cfg()).await?;
     match command {
-        Command::Reload(_) => {
-            admin.reload_config().await.map_err(|error| match error.status() {
-                Some(_) => Failure::from(error)
-                    .advise("`journalctl -u corosync` names the rejected setting"),
-                None => error.into(),
-            })?;
-        }
+        Command::Reload(_) => Box::pin(reload(&cluster, &admin)).await?,
         Command::ReopenLogs(_) => {
             // corosync 2 aborts on this request.
             if cluster.cmap().connect().await?.nodes().await?.may_be_corosync_2() {
-                return Err(Error::not_supported("REOPEN_LOG_FILES", "it came with 3.0").into());
+                let reason = "it requires corosync 3.0 or later";
+                return Err(Error::not_supported("REOPEN_LOG_FILES", reason).into());
             }
             admin.reopen_log_files().await?;
         }
@@ -81,7 +77,12 @@ pub(crate) async fn run(command: &Command, json: bool) -> Result<(), Failure> {
             let name = Config::fetch(&cluster).await?.name(id);
             let name = if name == id.to_string() { String::new() } else { format!(" ({name})") };
             consent.ask(&format!("kill corosync on node {id}{name}"))?;
-            admin.kill_node(id, reason).await?;
+            admin.kill_node(id, reason).await.map_err(|error| match error.status() {
+                Some(status @ CsError::NotExist) => {
+                    Failure::new(Exit::Failed, status, format!("node {id}{name} is not a member"))
+                }
+                _ => error.into(),
+            })?;
         }
         Command::Shutdown { force, consent, .. } => {
             consent.ask("shut down corosync on this node")?;
@@ -89,6 +90,29 @@ pub(crate) async fn run(command: &Command, json: bool) -> Result<(), Failure> {
         }
     }
     done(json)
+}
+
+async fn reload(cluster: &Cluster, admin: &Admin) -> Result<(), Failure> {
+    const SEE_LOG: &str = "`journalctl -u corosync` names the rejected setting";
+    // Afterwards, cmap has some values that the daemon does not use.
+    let warnings = doctor::conf::before_reload(cluster).await.unwrap_or_default();
+    admin.reload_config().await.map_err(|error| match error.status() {
+        Some(_) => warnings.iter().fold(Failure::from(error), Failure::advise).advise(SEE_LOG),
+        None => error.into(),
+    })?;
+    warnings.iter().for_each(log::warn);
+    match Config::fetch(cluster).await.map(|config| config.reload_error) {
+        Ok(None) => {}
+        Ok(Some(message)) => {
+            let text = format!("corosync could not apply corosync.conf: {message}; {SEE_LOG}");
+            return Err(Failure::new(Exit::Failed, CsError::FailedOperation, text));
+        }
+        Err(error) => log::warn(format_args!(
+            "corosync accepted the file, but whether it could apply it is unknown: {}",
+            advice::text(&error)
+        )),
+    }
+    Ok(())
 }
 
 async fn shut_down(cluster: &Cluster, mut admin: Admin, force: bool) -> Result<(), Failure> {
@@ -113,11 +137,6 @@ impl Consent {
         if !stdin().is_terminal() {
             return Err(Failure::usage(format!("use --yes to {action}")));
         }
-        log::stderr(format!("Really {action}? [y/N] ").into_bytes());
-        let answer = input::lines(1024).next().transpose()?.unwrap_or_default();
-        match answer.to_ascii_lowercase().trim_ascii() {
-            b"y" | b"yes" => Ok(()),
-            _ => Err(Failure::new(Exit::Failed, CsError::Interrupt, "cancelled")),
-        }
+        consent::ask(action)
     }
 }

@@ -111,4 +111,10 @@ fn kill_names_the_node() {
             (Some(2), &*format!("quorate: {expected}\n"))
         );
     }
+    fake.cluster.leave(3).unwrap();
+    let output = fake.output("kill n3 --yes");
+    assert_eq!(
+        (output.status.code(), complaint(&output)),
+        (Some(1), "quorate: node 3 (n3) is not a member\n")
+    );
 }

@@ -9,9 +9,13 @@ use crate::state::Config;
 pub(crate) fn check(config: &Config) -> Vec<Finding> {
     let mut findings = Vec::new();
     if config.has_reload_failed {
+        let what = match &config.reload_error {
+            Some(message) => format!("the last reload could not be applied: {message}"),
+            None => "the last reload was refused".into(),
+        };
         findings.push(Finding::problem(
             Check::Config,
-            "the last reload was refused, so corosync.conf differs from the running configuration",
+            what,
             "`journalctl -u corosync` names the cause; fix the file and run `quorate reload` \
              before corosync restarts with it",
         ));

@@ -1,6 +1,7 @@
 //! `quorate doctor`: why corosync does not work, or is not reached.
 
 mod answers;
+pub(crate) mod conf;
 mod config;
 mod delivery;
 mod expected;
@@ -20,6 +21,7 @@ mod version;
 mod votes;
 
 use std::io::{IsTerminal, stdout};
+use std::path::{Path, PathBuf};
 
 use qbipc::engine::Error;
 use serde_json::json;
@@ -52,6 +54,9 @@ pub(crate) struct Args {
     /// Accepts that these nodes are not members. Nodes without votes are always accepted.
     #[arg(long, value_name = "NODE", value_delimiter = ',')]
     allow_offline: Vec<NodeArg>,
+    /// Checks this corosync.conf instead of the one that corosync uses.
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
     #[command(flatten)]
     target: Target,
 }
@@ -68,7 +73,7 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
             Err(failure) => return Err(failure),
         }
     }
-    let findings = Box::pin(examine(&cluster, &answers, &offline)).await;
+    let findings = Box::pin(examine(&cluster, &answers, &offline, args.config.as_deref())).await;
     if args.nagios {
         return nagios::report(&findings, &answers);
     }
@@ -89,7 +94,12 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
 }
 
 /// All that there is to say, in the order in which one would look.
-async fn examine(cluster: &Cluster, answers: &Answers, offline: &[NodeId]) -> Vec<Finding> {
+async fn examine(
+    cluster: &Cluster,
+    answers: &Answers,
+    offline: &[NodeId],
+    file: Option<&Path>,
+) -> Vec<Finding> {
     let mut findings = Vec::new();
     // A fake has neither a process nor a program of that name, and removes its files.
     let is_corosync = cluster.is_corosync();
@@ -127,6 +137,7 @@ async fn examine(cluster: &Cluster, answers: &Answers, offline: &[NodeId]) -> Ve
             "settings, nodes, links, delivery, history and pauses, because cmap does not answer",
         )),
     }
+    findings.extend(Box::pin(conf::check(cluster, file, answers)).await);
     findings.extend(leftovers::check(cluster.shm_root()).filter(|_| is_corosync));
     findings
 }

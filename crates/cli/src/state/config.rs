@@ -17,6 +17,8 @@ pub(crate) struct Config {
     /// `knet`, `udpu` or `udp`.
     pub(crate) transport: Option<String>,
     pub(crate) has_reload_failed: bool,
+    /// Why knet could not apply a file that corosync had accepted. Requires corosync 3.1.9 or later.
+    pub(crate) reload_error: Option<String>,
 }
 
 impl Config {
@@ -31,16 +33,18 @@ impl Config {
     pub(crate) async fn read(cmap: &Client) -> Result<Self, Error> {
         let nodes = cmap.configured_nodes().await?;
         let default_transport = (!nodes.may_be_corosync_2()).then(|| "knet".to_owned());
+        let reload_error = text(cmap, "config.reload_error_message").await?;
         // 1 is CS_OK. After a syntax error corosync keeps the old status, but leaves the second key set.
-        let has_reload_failed =
-            number(cmap, "config.reload_status").await?.is_some_and(|status| status != 1)
-                || number(cmap, "config.totemconfig_reload_in_progress").await? == Some(1);
+        let has_reload_failed = reload_error.is_some()
+            || number(cmap, "config.reload_status").await?.is_some_and(|status| status != 1)
+            || number(cmap, "config.totemconfig_reload_in_progress").await? == Some(1);
         Ok(Self {
             nodes,
             cluster_name: text(cmap, "totem.cluster_name").await?,
             version: number(cmap, "totem.config_version").await?,
             transport: text(cmap, "totem.transport").await?.or(default_transport),
             has_reload_failed,
+            reload_error,
         })
     }
 

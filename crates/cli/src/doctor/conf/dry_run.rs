@@ -1,0 +1,116 @@
+//! Runs `corosync -t`, which also checks addresses, the key and directories.
+
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::{PermissionsExt, symlink};
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::time::Duration;
+use std::{env, fs, io};
+
+use quorate_codec::cmap::conf::Conf;
+use tokio::process::Command;
+
+use super::file::File;
+
+pub(super) enum Outcome {
+    Accepted,
+    /// With corosync's message.
+    Rejected(String),
+    /// With the reason.
+    NotRun(String),
+}
+
+/// Returns the installed corosync. Its directory is not in every user's search path.
+pub(super) fn program() -> Option<PathBuf> {
+    let path = env::var_os("PATH").unwrap_or_default();
+    let directories = env::split_paths(&path).chain(["/usr/sbin".into()]);
+    let mut programs = directories.map(|directory| directory.join("corosync"));
+    programs.find(|program| program.is_absolute() && program.is_file())
+}
+
+pub(super) async fn run(file: &File, bytes: &[u8], conf: &Conf, timeout: Duration) -> Outcome {
+    let not_run = |reason: &str| Outcome::NotRun(format!("`corosync -t` {reason}"));
+    let Some(program) = program().filter(|_| file.is_native) else {
+        return not_run("has to run where corosync is installed");
+    };
+    // For another user, it fails on the key and the log.
+    let Some(root) = file.root.as_ref().filter(|_| rustix::process::geteuid().is_root()) else {
+        return not_run("needs root");
+    };
+    let copy = [bytes, &overrides(conf, root)].concat();
+    // If it is killed, it leaves shared memory behind.
+    match tokio::time::timeout(timeout.max(Duration::from_secs(5)), test(&program, file, &copy))
+        .await
+    {
+        Ok(Ok(None)) => Outcome::Accepted,
+        Ok(Ok(Some(message))) => {
+            let prefix = root.to_string_lossy();
+            Outcome::Rejected(if prefix == "/" { message } else { message.replace(&*prefix, "") })
+        }
+        Ok(Err(error)) => not_run(&format!("failed: {error}")),
+        Err(_) => not_run("timed out, perhaps while resolving a host name"),
+    }
+}
+
+/// Settings to append. They keep the test out of the daemon's logs, where it would look like an exit,
+/// and point it to the daemon's files.
+fn overrides(conf: &Conf, root: &Path) -> Vec<u8> {
+    let inside = |path: &str| root.join(path.trim_start_matches('/'));
+    let mut text = Vec::new();
+    let mut set = |section: &str, name: &str, value: &[u8]| {
+        text.extend([format!("\n{section} {{\n{name}: ").as_bytes(), value, b"\n}"].concat());
+    };
+    set("logging", "to_stderr", b"yes");
+    set("logging", "to_syslog", b"no");
+    // Without its directory, the log file is a reason to fail.
+    let log = conf.text("logging.logfile").map(inside);
+    if log.as_deref().and_then(Path::parent).is_some_and(Path::is_dir) {
+        set("logging", "to_logfile", b"no");
+    }
+    let default_key = conf.get("totem.key").is_none().then_some("/etc/corosync/authkey");
+    for (section, name, default) in
+        [("totem", "keyfile", default_key), ("system", "state_dir", None)]
+    {
+        let path = conf.text(&format!("{section}.{name}"));
+        // The default is a build option, so it is only a guess.
+        let path = path.or_else(|| default.filter(|default| inside(default).exists()));
+        if let Some(path) = path.filter(|path| path.starts_with('/')) {
+            set(section, name, inside(path).as_os_str().as_bytes());
+        }
+    }
+    text
+}
+
+/// Returns corosync's complaint about `copy`, if it has one.
+async fn test(program: &Path, file: &File, copy: &[u8]) -> io::Result<Option<String>> {
+    // The file may contain the key.
+    let directory =
+        tempfile::Builder::new().permissions(PermissionsExt::from_mode(0o700)).tempdir()?;
+    let [path, users, alias] =
+        ["corosync.conf", "uidgid.d", "conf-test"].map(|name| directory.path().join(name));
+    fs::write(&path, copy)?;
+    symlink(std::path::absolute(file.path.with_file_name("uidgid.d"))?, users)?;
+    // Under its own name, it would pass for a running daemon.
+    symlink(program, &alias)?;
+    let mut command = Command::new(alias);
+    command.args(["-t", "-c"]).arg(path).stdin(Stdio::null()).kill_on_drop(true);
+    let output = command.output().await?;
+    if output.status.success() {
+        return Ok(None);
+    }
+    let log = String::from_utf8_lossy(&output.stderr);
+    // Exit status 1 is for unknown options: `-c` requires corosync 3.
+    let message = complaint(&log).filter(|_| output.status.code().is_some_and(|code| code > 1));
+    let message = message.ok_or_else(|| io::Error::other(output.status.to_string()))?;
+    let original = file.name.parent().unwrap_or(&file.name).to_string_lossy();
+    Ok(Some(message.replace(&*directory.path().to_string_lossy(), &original)))
+}
+
+/// The last message before the notice of the exit, without its time, level and subsystem.
+fn complaint(log: &str) -> Option<&str> {
+    const EXIT: &str = "Corosync Cluster Engine exiting";
+    let messages = log.lines().map(|line| line.split_once("] ").map_or(line, |(_, text)| text));
+    let mut messages = messages.rev().map(str::trim);
+    let message = messages.find(|message| !message.is_empty() && !message.contains(EXIT))?;
+    Some(message.trim_start_matches("parse error in config: "))
+}

@@ -1,0 +1,110 @@
+//! Finds and reads the corosync.conf of the local daemon.
+
+use std::ffi::OsStr;
+use std::fs;
+use std::io::{self, Read};
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
+
+use quorate_codec::cmap::conf::MAX_LEN;
+use rustix::process::geteuid;
+
+use crate::cluster::Cluster;
+use crate::doctor::process::Process;
+
+const DEFAULT: &str = "/etc/corosync/corosync.conf";
+
+/// The location of a corosync.conf.
+#[derive(Debug)]
+pub(super) struct File {
+    /// The path to show.
+    pub(super) name: PathBuf,
+    /// The path by which this process reaches it.
+    pub(super) path: PathBuf,
+    /// The directory that corosync has as `/`. `None` if this process cannot reach it.
+    pub(super) root: Option<PathBuf>,
+    /// Whether corosync belongs to this host, rather than to a container or a fake.
+    pub(super) is_native: bool,
+}
+
+impl File {
+    /// Returns the file that corosync reads unless it is given another.
+    pub(super) fn standard() -> Self {
+        Self { name: DEFAULT.into(), path: DEFAULT.into(), root: Some("/".into()), is_native: true }
+    }
+
+    /// Returns the file of the corosync in this network namespace, if its process is visible.
+    pub(super) fn of_daemon(cluster: &Cluster) -> Option<Self> {
+        let own = Process::own(cluster.shm_root()).filter(|_| cluster.is_corosync())?;
+        let here = Process::corosyncs().into_iter().filter(|other| other.network == own.network);
+        // Any user can call a process `corosync`, and must not choose what root reads.
+        let process = here.map(|process| Path::new("/proc").join(process.pid)).find(|process| {
+            real_uid(process).is_some_and(|uid| [0, geteuid().as_raw()].contains(&uid))
+        })?;
+        let arguments = fs::read(process.join("cmdline")).ok()?;
+        let name = PathBuf::from(config_argument(&arguments).unwrap_or_else(|| DEFAULT.as_ref()));
+        let is_native = root_mount(&process) == root_mount(Path::new("/proc/self"));
+        let root = Some(process.join("root")).filter(|root| root.exists());
+        let path = match (name.strip_prefix("/"), &root) {
+            (Err(_), _) => process.join("cwd").join(&name),
+            (Ok(_), None) if is_native => name.clone(),
+            (Ok(relative), _) => process.join("root").join(relative),
+        };
+        Some(Self { name, path, root, is_native })
+    }
+
+    /// Reads at most one byte more than the parser accepts.
+    pub(super) fn read(&self) -> io::Result<Vec<u8>> {
+        let mut bytes = Vec::new();
+        fs::File::open(&self.path)?.take(MAX_LEN as u64 + 1).read_to_end(&mut bytes)?;
+        Ok(bytes)
+    }
+}
+
+/// The value of the last `-c` in `/proc/PID/cmdline`. No other option of corosync takes a value.
+fn config_argument(cmdline: &[u8]) -> Option<&OsStr> {
+    let (mut arguments, mut file) = (cmdline.split(|byte| *byte == 0).skip(1), None);
+    while let Some(argument) = arguments.next() {
+        let options = argument.strip_prefix(b"-").unwrap_or_default();
+        match options.splitn(2, |option| *option == b'c').nth(1) {
+            Some([]) => file = arguments.next(),
+            Some(attached) => file = Some(attached),
+            None => {}
+        }
+    }
+    file.map(OsStr::from_bytes)
+}
+
+fn real_uid(process: &Path) -> Option<u32> {
+    let status = fs::read_to_string(process.join("status")).ok()?;
+    let uids = status.lines().find_map(|line| line.strip_prefix("Uid:"))?;
+    uids.split_whitespace().next()?.parse().ok()
+}
+
+/// The device and directory that a process has mounted at `/`.
+fn root_mount(process: &Path) -> Option<String> {
+    let mounts = fs::read_to_string(process.join("mountinfo")).ok()?;
+    mounts.lines().rev().find_map(|line| match line.split(' ').collect::<Vec<_>>()[..] {
+        [_, _, device, directory, "/", ..] => Some(format!("{device} {directory}")),
+        _ => None,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_file_is_found_in_every_form_of_the_option() {
+        for (cmdline, file) in [
+            ("corosync -f", None),
+            ("corosync -f -c /a", Some("/a")),
+            ("corosync -fc /a", Some("/a")),
+            ("corosync -c/etc/c -f", Some("/etc/c")),
+            ("corosync -c /a -c /b", Some("/b")),
+        ] {
+            let cmdline = cmdline.replace(' ', "\0") + "\0";
+            assert_eq!(config_argument(cmdline.as_bytes()), file.map(OsStr::new), "{cmdline}");
+        }
+    }
+}
