@@ -1,7 +1,9 @@
-use std::io;
-use std::os::fd::{AsFd, BorrowedFd};
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::panic::RefUnwindSafe;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
+use std::{fmt, io};
 
 use quorate_codec::qb::auth::ConnectionType;
 use rustix::fs::{FileType, Mode, Stat, chmod, lstat, unlink};
@@ -28,6 +30,15 @@ pub struct ListenOptions {
     pub(super) shm_root: PathBuf,
     pub(super) min_msg_size: u32,
     pub(super) max_queued_bytes: usize,
+    source: Option<Arc<dyn SocketSource>>,
+}
+
+/// Creates a server's sockets. An abstract name belongs to the network namespace in which its socket
+/// was created, so a source can publish a service in another one.
+#[doc(hidden)]
+pub trait SocketSource: fmt::Debug + RefUnwindSafe + Send + Sync {
+    /// Returns a new Unix socket that is non-blocking and close-on-exec.
+    fn socket(&self, kind: SocketType) -> io::Result<OwnedFd>;
 }
 
 impl ListenOptions {
@@ -43,6 +54,7 @@ impl ListenOptions {
             shm_root: PathBuf::from("/dev/shm"),
             min_msg_size: 0,
             max_queued_bytes: Self::DEFAULT_MAX_QUEUED_BYTES,
+            source: None,
         }
     }
 
@@ -116,16 +128,36 @@ impl ListenOptions {
             return Err(ConnectError::NoRuntime { address: address.to_string() });
         }
         let to = address.to_socket_addr()?;
-        let (socket, file) = bind(&address, &to)
+        let (socket, file) = self
+            .socket(SocketType::STREAM)
+            .and_then(|socket| bind(socket, &address, &to))
             .map_err(|source| ConnectError::Listen { address: address.to_string(), source })?;
         let address = address.to_string();
         Ok(Listener { socket, service, options: self, address, _file: file })
     }
+
+    /// Takes the listening socket, and those of each connection, from `source`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn socket_source(mut self, source: Arc<dyn SocketSource>) -> Self {
+        self.source = Some(source);
+        self
+    }
+
+    pub(super) fn socket(&self, kind: SocketType) -> io::Result<OwnedFd> {
+        let flags = SocketFlags::NONBLOCK | SocketFlags::CLOEXEC;
+        match &self.source {
+            Some(source) => source.socket(kind),
+            None => Ok(net::socket_with(AddressFamily::UNIX, kind, flags, None)?),
+        }
+    }
 }
 
-fn bind(address: &Address, to: &SocketAddrUnix) -> io::Result<(UnixListener, Option<SocketFile>)> {
-    let flags = SocketFlags::NONBLOCK | SocketFlags::CLOEXEC;
-    let socket = net::socket_with(AddressFamily::UNIX, SocketType::STREAM, flags, None)?;
+fn bind(
+    socket: OwnedFd,
+    address: &Address,
+    to: &SocketAddrUnix,
+) -> io::Result<(UnixListener, Option<SocketFile>)> {
     let file = match address {
         Address::Abstract(_) => {
             net::bind(&socket, to)?;

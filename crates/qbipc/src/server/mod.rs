@@ -44,5 +44,7 @@ mod unmapped;
 
 pub use connection::{FlowControl, ServerConnection};
 pub use incoming::Incoming;
+#[doc(hidden)]
+pub use listener::SocketSource;
 pub use listener::{ListenOptions, Listener};
 pub use unmapped::{LeftBehind, Unmapped};

@@ -6,15 +6,16 @@ use std::sync::atomic::Ordering;
 use quorate_codec::qb::auth::{Accepted, ConnectionType};
 use quorate_codec::qb::header::REQUEST_LEN;
 use rustix::io::Errno;
-use rustix::net::{self, SocketAddrUnix};
+use rustix::net::{self, SocketAddrUnix, SocketType};
 use tokio::net::UnixDatagram;
 
 use super::files::ConnectionDir;
+use super::listener::ListenOptions;
 use crate::address::abstract_addr;
 use crate::ring::PushError;
 use crate::shm::{Control, Mapped};
+use crate::transport::bind_datagram;
 use crate::transport::datagram::{self, Received};
-use crate::transport::{bind_datagram, datagram_socket};
 use crate::{ChannelError, ServiceName};
 
 /// The server's side of a connection over datagrams.
@@ -41,6 +42,7 @@ impl ServerSocket {
     pub(super) fn create(
         mut dir: ConnectionDir,
         service: &ServiceName,
+        options: &ListenOptions,
         max_msg_size: u32,
     ) -> io::Result<(Self, Accepted)> {
         let control_name = format!("qb-control-{}", service.as_str());
@@ -57,7 +59,7 @@ impl ServerSocket {
             event: Vec::new(),
         };
         let counterpart = |ours: &str, theirs: &str| {
-            let socket = bind_datagram(datagram_socket()?, &base, ours, max_len)?;
+            let socket = bind_datagram(options.socket(SocketType::DGRAM)?, &base, ours, max_len)?;
             let client = abstract_addr(&[base.as_slice(), theirs.as_bytes()].concat())?;
             let largest = datagram::largest(&socket, max_len);
             io::Result::Ok(Counterpart { socket, client, connected: false, largest })

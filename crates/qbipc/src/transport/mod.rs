@@ -9,7 +9,7 @@ use bytes::BytesMut;
 use quorate_codec::qb::auth::ConnectionType;
 
 pub(crate) use shm::ShmTransport;
-pub(crate) use socket::{SocketTransport, bind_datagram, datagram_socket};
+pub(crate) use socket::{SocketTransport, bind_datagram};
 
 use crate::ChannelError;
 
