@@ -53,6 +53,10 @@ fn main() -> ExitCode {
     if let Some(status) = hook::supervisor::run_if_requested() {
         return status;
     }
+    #[cfg(feature = "fake")]
+    if let Some(status) = fake::holder::run_if_requested() {
+        return status;
+    }
     let cli = match Cli::try_parse() {
         Ok(cli) => cli,
         // Help is an "error" too, which goes to standard output.

@@ -1,0 +1,32 @@
+//! `quorate fake step`.
+
+use quorate_fixtures::commands::fake_corosync::SCRIPT_HELP;
+use quorate_fixtures::corosync::Step;
+
+use super::client::Fake;
+use crate::failure::Failure;
+
+/// Partitions, heals, crashes or pauses a fake corosync, and waits until its cluster has settled.
+///
+/// The cluster has settled when every failure has been detected and every ring has synchronized. Its
+/// clients may not have handled their notifications yet.
+#[derive(Debug, clap::Args)]
+#[command(after_help = SCRIPT_HELP)]
+pub(crate) struct Args {
+    /// Any step of a script except repeat, such as: partition 1,2 / 3
+    #[arg(value_name = "STEP", required = true)]
+    words: Vec<String>,
+    #[command(flatten)]
+    fake: Fake,
+}
+
+pub(super) fn run(args: &Args) -> Result<(), Failure> {
+    let text = args.words.join(" ");
+    let text = text.trim();
+    let problem = match text.parse() {
+        Ok(Step::Repeat) => "only a script can repeat",
+        Ok(_) => return args.fake.call(&format!("step {text}")).map(drop),
+        Err(problem) => problem,
+    };
+    Err(Failure::usage(format!("{text:?}: {problem}")).advise("--help lists the steps"))
+}
