@@ -8,5 +8,6 @@ mod fake_confd;
 mod fake_confd_cluster;
 mod fake_corosync;
 mod live;
+pub(crate) mod pacemaker;
 mod restarts;
 mod tools;

@@ -1,9 +1,8 @@
 //! Our client against a real Pacemaker, whose status for success is 0 and whose CIB replies late.
 
 use std::fs::File;
-use std::io::{BufRead, BufReader};
 use std::os::fd::AsFd;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
 use bytes::{BufMut, BytesMut};
@@ -15,7 +14,7 @@ use quorate_codec::qb::header::{RESPONSE_LEN, ResponseHeader};
 use quorate_codec::{DecodeError, Fields};
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
-use super::judge::skip;
+use crate::fakes::pacemaker::Cluster;
 
 const LONG: Duration = Duration::from_secs(60);
 
@@ -86,60 +85,15 @@ impl Request<Cib> for Operation {
     }
 }
 
-/// A one-node cluster in its own namespaces.
-struct Pacemaker(Child);
-
-impl Pacemaker {
-    fn missing() -> Option<&'static str> {
-        if std::env::var_os("QUORATE_LIVE").is_some_and(|value| value == "skip") {
-            return Some("QUORATE_LIVE=skip");
-        }
-        if !output_of(&["pacemakerd", "--version"])
-            .is_some_and(|text| text.contains("Pacemaker 2."))
-        {
-            return Some("Pacemaker 2 is not installed");
-        }
-        output_of(&["unshare", "--mount", "--net", "true"])
-            .is_none()
-            .then_some("namespaces need root")
-    }
-
-    fn start() -> Self {
-        let child = Command::new("unshare")
-            .args(["--net", "--uts", "--ipc", "--pid", "--mount-proc", "--kill-child"])
-            .args(["sh", "-c", include_str!("pacemaker.sh")])
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .spawn();
-        let mut pacemaker = Self(child.unwrap());
-        let mut lines = BufReader::new(pacemaker.0.stdout.take().unwrap()).lines();
-        assert_eq!(lines.next().expect("Pacemaker starts").unwrap(), "ready");
-        pacemaker
-    }
-
-    /// Moves the calling thread into the cluster's network namespace.
-    fn enter(&self) -> ConnectOptions {
-        let process = format!("/proc/{}", self.0.id());
-        let network = File::open(format!("{process}/ns/net")).unwrap();
-        move_into_link_name_space(network.as_fd(), Some(LinkNameSpaceType::Network)).unwrap();
-        let hacluster = output_of(&["id", "-u", "hacluster"]).unwrap().trim().parse().unwrap();
-        ConnectOptions::default()
-            .shm_root(format!("{process}/root/dev/shm"))
-            .server_uids([hacluster])
-            .timeout(LONG)
-    }
-}
-
-impl Drop for Pacemaker {
-    fn drop(&mut self) {
-        // Closes standard input first, which ends the script and all its processes.
-        let _ = self.0.wait();
-    }
-}
-
-fn output_of(command: &[&str]) -> Option<String> {
-    let output = Command::new(command[0]).args(&command[1..]).output().ok()?;
-    output.status.success().then(|| String::from_utf8_lossy(&output.stdout).into_owned())
+/// Moves the calling thread into the network namespace of `process`, a directory in `/proc`.
+fn enter(process: &str) -> ConnectOptions {
+    let network = File::open(format!("{process}/ns/net")).unwrap();
+    move_into_link_name_space(network.as_fd(), Some(LinkNameSpaceType::Network)).unwrap();
+    let hacluster = Command::new("id").args(["-u", "hacluster"]).output().unwrap().stdout;
+    ConnectOptions::default()
+        .shm_root(format!("{process}/root/dev/shm"))
+        .server_uids([String::from_utf8(hacluster).unwrap().trim().parse().unwrap()])
+        .timeout(LONG)
 }
 
 fn attribute(xml: &str, name: &str) -> i64 {
@@ -175,9 +129,7 @@ async fn query_and_update(options: ConnectOptions) {
 
 #[test]
 fn the_cib_is_queried_and_updated() {
-    if let Some(reason) = Pacemaker::missing() {
-        return skip(reason);
-    }
-    let pacemaker = Pacemaker::start();
-    std::thread::spawn(move || query_and_update(pacemaker.enter())).join().unwrap();
+    let Some(cluster) = Cluster::start(1) else { return };
+    let process = cluster.process(1);
+    std::thread::spawn(move || query_and_update(enter(&process))).join().unwrap();
 }
