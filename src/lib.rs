@@ -60,5 +60,6 @@ mod documents {
         Runtimes: "../docs/guide/runtimes.md",
         Sandboxes: "../docs/guide/sandboxes.md",
         LibqbService: "../docs/guide/libqb-service.md",
+        Migration: "../docs/migration.md",
     }
 }
