@@ -49,6 +49,8 @@ jobs:
           fetch-depth: 0
       - run: |
           git config --global --add safe.directory "$PWD"
+          # `quorate fake exec` is tested without root, for which Ubuntu restricts user namespaces.
+          echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
           rustup component add clippy rustfmt
       - uses: Swatinem/rust-cache@v2
         with:
@@ -75,6 +77,8 @@ jobs:
       - uses: actions/checkout@v4
       - run: |
           git config --global --add safe.directory "$PWD"
+          # `quorate fake exec` is tested without root, for which Ubuntu restricts user namespaces.
+          echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
           rustup target add "$CARGO_BUILD_TARGET"
       - uses: Swatinem/rust-cache@v2
         with:
