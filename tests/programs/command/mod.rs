@@ -6,6 +6,7 @@ mod bad_input;
 mod broken_clusters;
 mod changing;
 mod cmap;
+mod conf;
 mod confd;
 mod corosync;
 mod cpg;

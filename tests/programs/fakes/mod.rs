@@ -3,6 +3,7 @@
 mod capture_decode;
 mod capture_replay;
 mod confd_command;
+mod configured;
 mod engine_against_daemons;
 mod fake_confd;
 mod fake_confd_cluster;

@@ -15,6 +15,7 @@ use std::error::Error;
 
 use quorate_codec::qb::CsError;
 use quorate_fixtures::commands::{fake_confd, fake_corosync, with_causes};
+use quorate_fixtures::corosync::engine::FileError;
 
 use self::control::Control;
 use crate::failure::{Exit, Failure};
@@ -35,7 +36,10 @@ pub(crate) async fn run(daemon: Daemon) -> Result<(), Failure> {
         Daemon::Step(args) => return step::run(&args),
         Daemon::Confd(args) => fake_confd::run(args).await,
     };
-    served.map_err(|error| Failure::new(Exit::Failed, CsError::Library, with_causes(&*error)))
+    served.map_err(|error| match error.is::<FileError>() {
+        true => Failure::usage(error),
+        false => Failure::new(Exit::Failed, CsError::Library, with_causes(&*error)),
+    })
 }
 
 async fn corosync(args: &fake_corosync::Args) -> Result<(), Box<dyn Error>> {

@@ -1,0 +1,87 @@
+//! `doctor` and `reload` beside a real daemon whose file is edited.
+
+use std::fs;
+
+use quorate_fixtures::live::{Config, Namespace, QbIpcType, Signal, available};
+use quorate_tests::live::Node;
+
+use super::{edited, sample};
+use crate::command::corosync::{output, text};
+use crate::command::doctor::Report;
+use crate::command::process::{complaint, quorate};
+use crate::command::remedies::follow;
+
+fn finds(node: &Node, words: &str) {
+    assert!(Report::of_node(node).has_problem("config", words), "{:?}", output(node, "doctor"));
+}
+
+fn matches(node: &Node) {
+    let report = text(node, "doctor --timeout 1min");
+    assert!(report.contains("/run/node/corosync.conf matches the running"), "{report}");
+    assert!(!report.contains("corosync -t"), "{report}");
+}
+
+#[test]
+fn the_file_of_a_running_daemon() {
+    if !available(&["corosync", "corosync-quorumtool"]) {
+        return;
+    }
+    let node = Node::start(&Config::single(QbIpcType::Shm));
+    matches(&node);
+    for (good, bad, expected) in [
+        ("nodelist {", "}\nnodelist {", "line 11: unexpected closing brace"),
+        ("node/authkey", "node/lost", "Could not open /run/node/lost"),
+        ("node/state", "node/lost", "Cannot chdir to state directory /run/node/lost"),
+        ("to_syslog: no", "to_logfile: on\nlogfile: /run/lost/log", "/run/lost/log"),
+        ("127.0.0.1", "10.9.8.1", "No valid name found for local host"),
+    ] {
+        node.edit_config(good, bad);
+        let report = output(&node, "doctor --timeout 1min");
+        let report = String::from_utf8_lossy(&report.stdout);
+        assert!(report.contains("would not start") && report.contains(expected), "{report}");
+        node.edit_config(bad, good);
+    }
+
+    node.edit_config("token: 60000", "token: 50000");
+    finds(&node, "totem.token (line 8: 50000; running: 60000)");
+    follow(&node, &Report::of_node(&node), "config", "quorate reload");
+    matches(&node);
+
+    node.edit_config("transport: knet", "transport: udpu");
+    node.edit_config("aes256", "none");
+    node.edit_config("sha256", "none");
+    let reload = output(&node, "reload --timeout 1min");
+    assert!(reload.status.success(), "{reload:?}");
+    assert!(complaint(&reload).contains("a reload does not apply totem.transport"), "{reload:?}");
+    finds(&node, "needs a restart of all nodes");
+    node.end(Signal::TERM);
+    node.restart();
+    matches(&node);
+
+    // These reloads leave no trace of the running values in cmap.
+    node.edit_config("transport: udpu", "");
+    node.edit_config("quorum {", "quorum {\nwait_for_all: 1");
+    assert!(output(&node, "reload --timeout 1min").status.success());
+    finds(&node, "totem.transport (file: knet; running: udp or udpu)");
+    finds(&node, "quorum.wait_for_all");
+}
+
+#[test]
+fn the_file_of_a_daemon_that_does_not_start() {
+    if !available(&["corosync"]) {
+        return;
+    }
+    let (namespace, file) = (Namespace::new(), tempfile::NamedTempFile::new().unwrap());
+    let good = edited(&sample("two-nodes"), "10.9.8.1", "127.0.0.1");
+    for (text, expected) in [
+        (good.clone(), "`corosync -t` accepts"),
+        (edited(&good, "nodeid: 2", "nodeid: 1"), "line 34: Nodeid 1 appears twice"),
+        (edited(&good, "ttl: 1", "ttl: 2"), "Can only set ttl on multicast transport"),
+    ] {
+        fs::write(&file, text).unwrap();
+        let mut doctor = quorate("doctor --timeout 1min --config");
+        let output = namespace.run(|| doctor.arg(file.path()).output().unwrap());
+        assert_eq!(output.status.code(), Some(3));
+        assert!(String::from_utf8_lossy(&output.stdout).contains(expected), "{output:?}");
+    }
+}
