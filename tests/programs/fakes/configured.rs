@@ -157,9 +157,9 @@ fn several_links() {
     let Some(pair) = Pair::start("links") else { return };
     pair.are_alike("Total votes:      2", "r(1) ip(10.9.9.2) r(2) ip(fd00:9:8::2)");
     pair.agree("corosync-cfgtool -a 12", "10.9.9.2");
-    // knet needs a while to find the MTU.
+    // knet needs a while to find the MTU, and appends the interface to an IPv6 address.
     pair.agree(
-        "corosync-cfgtool -n | sed 's/mtu.*//'",
+        "corosync-cfgtool -n | sed 's/mtu.*//; s/%[0-9]*//g'",
         "(fd00:9:8::1->fd00:9:8::2) enabled connected",
     );
 }

@@ -155,7 +155,7 @@ fn doctor_says_what_a_difference_takes() {
     // A reload puts this into cmap, but only a restart applies it.
     fake.edit("_votequorum", "_votequorum\nwait_for_all: 1");
     assert!(fake.run("reload").status.success());
-    fake.finds(&["quorum.wait_for_all (line 39: 1; running: 0)", "needs a restart"]);
+    fake.finds(&["quorum.wait_for_all (line 40: 1; running: 0)", "needs a restart"]);
 }
 
 #[test]

@@ -42,6 +42,13 @@ fn the_file_of_a_running_daemon() {
         node.edit_config(bad, good);
     }
 
+    // The dry run leaves the daemon's log alone.
+    node.edit_config("to_syslog: no", "to_syslog: no\nto_logfile: yes\nlogfile: /run/node/log");
+    assert!(text(&node, "doctor --timeout 1min").contains("logging.logfile"));
+    assert!(
+        !fs::exists(format!("/proc/{}/root/run/node/log", node.pid().as_raw_nonzero())).unwrap()
+    );
+
     node.edit_config("token: 60000", "token: 50000");
     finds(&node, "totem.token (line 8: 50000; running: 60000)");
     follow(&node, &Report::of_node(&node), "config", "quorate reload");

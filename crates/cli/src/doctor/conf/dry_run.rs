@@ -65,7 +65,7 @@ fn overrides(conf: &Conf, root: &Path) -> Vec<u8> {
     // Without its directory, the log file is a reason to fail.
     let log = conf.text("logging.logfile").map(inside);
     if log.as_deref().and_then(Path::parent).is_some_and(Path::is_dir) {
-        set("logging", "to_logfile", b"no");
+        set("logging", "logfile", b"/dev/null");
     }
     let default_key = conf.get("totem.key").is_none().then_some("/etc/corosync/authkey");
     for (section, name, default) in
