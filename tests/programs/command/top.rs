@@ -208,8 +208,10 @@ fn a_reading_expires_while_corosync_hangs() {
     tmux.shows(&["Quorate: yes"]);
     fake.cluster.partition(&[vec![1], vec![2, 3]]).unwrap();
     tmux.shows(&["Quorate: no (1 of 3", "Missing nodes (2): n2, n3"]);
+    fake.text("votes set-expected 1 --timeout 1min");
+    tmux.shows(&["Quorate: yes (1 of 1", "\nExpected votes are too low"]);
     fake.cluster.merge();
-    tmux.shows(&["Quorate: yes"]);
+    tmux.shows(&["Quorate: yes (3 of 3"]);
     fake.cluster.pause(1).unwrap();
     tmux.wait_for("nothing is claimed", |screen| {
         screen.starts_with("Quorate: unknown\n") && !screen.contains("member")

@@ -25,6 +25,10 @@ pub(super) fn of(state: &State, width: usize) -> Vec<Line> {
     let verdict = format!("Quorate: {} ({why})", quorum.quorate.as_str());
     let style = if state.is_quorate() { GOOD } else { BAD };
     let mut lines = Line::new(verdict, style.bold()).wrapped(width);
+    if quorum.is_too_low(config) {
+        let risk = "Expected votes are too low: two partitions can both be quorate";
+        lines.extend(Line::new(risk, BAD).wrapped(width));
+    }
     lines.extend(faults(state));
     let missing = state.missing.iter().map(|missing| ("Links are unknown", &missing.error));
     let age = quorum.token_error.iter().map(|error| ("The quorum may be out of date", error));
