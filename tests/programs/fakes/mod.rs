@@ -3,10 +3,12 @@
 mod capture_decode;
 mod capture_replay;
 mod confd_command;
+mod configured;
 mod engine_against_daemons;
 mod fake_confd;
 mod fake_confd_cluster;
 mod fake_corosync;
 mod live;
+pub(crate) mod pacemaker;
 mod restarts;
 mod tools;
