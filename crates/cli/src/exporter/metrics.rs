@@ -92,9 +92,11 @@ impl Metrics {
             pauses.update(kept);
             *pauses
         });
+        // Growing it would copy the page, and leave the smaller buffers in the heap.
+        let nodes = reading.config.as_ref().map_or(0, |config| config.nodes.len());
+        let mut text = String::with_capacity((16 + nodes) * 1024);
         let took = began.elapsed();
         registry.register_collector(Box::new(Scrape { quorate, reading, pauses, took }));
-        let mut text = String::new();
         encode(&mut text, &registry).expect("a string takes any text");
         text
     }
