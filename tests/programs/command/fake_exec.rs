@@ -99,6 +99,17 @@ impl Lab {
     }
 }
 
+/// Returns a corosync.conf for `host1` and so on, in which a failure takes 2.2 s to detect.
+pub(crate) fn corosync_conf(count: u32) -> String {
+    let node =
+        |id| format!("node {{\nname: host{id}\nnodeid: {id}\nring0_addr: 192.0.2.{id}\n}}\n");
+    let nodes: String = (1..=count).map(node).collect();
+    format!(
+        "totem {{\nversion: 2\ncluster_name: lab\ntoken: 1000\ntoken_coefficient: 0\n}}\n\
+         quorum {{\nprovider: corosync_votequorum\n}}\nnodelist {{\n{nodes}}}\n"
+    )
+}
+
 #[track_caller]
 fn assert_fails(command: &mut Command, status: i32, expected: &str) {
     let output = command.output().unwrap();
@@ -250,6 +261,34 @@ fn a_step_waits_for_the_fake_to_start() {
     assert_eq!(step.wait(), Some(0));
     assert_eq!(lab.status("early")["quorate"], false);
     assert_eq!(lab.status("early-n2")["quorate"], true);
+}
+
+#[test]
+fn a_step_waits_until_the_failure_is_detected() {
+    let lab = Lab::new();
+    let file = lab.dir.path().join("corosync.conf");
+    fs::write(&file, corosync_conf(3)).unwrap();
+    let _fake = Running::serving(lab.fake("corosync").arg("--config").arg(&file));
+    for (step, votes) in [("pause 3", 2), ("resume 3", 3), ("partition 1 / 2,3", 1), ("merge", 3)] {
+        lab.step(step);
+        assert_eq!(lab.status("votequorum")["total_votes"], votes, "{step}");
+    }
+}
+
+#[test]
+fn a_program_runs_on_a_node_that_a_reload_added() {
+    if !available(&["corosync-cfgtool", "corosync-quorumtool"]) {
+        return;
+    }
+    let lab = Lab::new();
+    let file = lab.dir.path().join("corosync.conf");
+    fs::write(&file, corosync_conf(3)).unwrap();
+    let _fake = Running::serving(lab.fake("corosync").arg("--config").arg(&file));
+    fs::write(&file, corosync_conf(4)).unwrap();
+    lab.expect("host1", "corosync-cfgtool -R", "Done");
+    lab.expect("host4", "corosync-quorumtool -s", "Cannot initialize");
+    lab.step("join 4");
+    lab.expect("host4", "corosync-quorumtool -s", "Nodes: 4 Node ID: 4 ");
 }
 
 #[test]

@@ -18,7 +18,7 @@ mod exporter_live;
 mod exporter_packaging;
 mod exporter_process;
 mod fake_corosync;
-mod fake_exec;
+pub(crate) mod fake_exec;
 mod harm;
 mod incomplete;
 mod manual;

@@ -48,8 +48,14 @@ pub(super) struct Control<'a> {
     listener: UnixListener,
     /// Removes the socket's file on drop.
     _file: Listener,
-    /// The nodes on which a program has been started, with the tasks that serve their namespaces.
-    nodes: RefCell<BTreeMap<NodeId, (Arc<Holder>, JoinSet<()>)>>,
+    /// The nodes on which a program has been started.
+    nodes: RefCell<BTreeMap<NodeId, Namespace>>,
+}
+
+struct Namespace {
+    holder: Arc<Holder>,
+    /// The tasks that serve the node in this namespace.
+    _tasks: JoinSet<()>,
 }
 
 impl<'a> Control<'a> {
@@ -108,11 +114,12 @@ impl<'a> Control<'a> {
         let id = self.server.fake().find_node(node);
         let id = id.ok_or_else(|| format!("the fake has no node {node:?}"))?;
         match self.nodes.borrow_mut().entry(id) {
-            Entry::Occupied(entry) => Ok(Arc::clone(&entry.get().0)),
+            Entry::Occupied(entry) => Ok(Arc::clone(&entry.get().holder)),
             Entry::Vacant(entry) => {
                 let holder = Arc::new(Holder::start().map_err(|error| error.to_string())?);
                 let source: Arc<dyn SocketSource> = holder.clone();
-                entry.insert((Arc::clone(&holder), self.server.publish(id, &source)?));
+                let tasks = self.server.publish(id, &source)?;
+entry.insert(Namespace { holder: Arc::clone(&holder), _tasks: tasks });
                 Ok(holder)
             }
         }

@@ -11,6 +11,7 @@ use quorate_fixtures::live::{available, skip};
 use quorate_tests::program;
 use tempfile::TempDir;
 
+use crate::command::fake_exec::corosync_conf;
 use crate::command::process::{Running, quorate};
 
 pub(crate) struct Cluster {
@@ -41,12 +42,13 @@ impl Cluster {
         }
         let dir = tempfile::tempdir_in("/dev/shm").unwrap();
         fs::set_permissions(&dir, Permissions::from_mode(0o1777)).unwrap();
-        let fake = format!("corosync --nodes {count}");
-        let fake = Running::serving(&mut fake_with_shm(dir.path(), &fake));
+        fs::write(dir.path().join("corosync.conf"), corosync_conf(count)).unwrap();
+        let fake = "corosync --config /dev/shm/corosync.conf";
+        let fake = Running::serving(&mut fake_with_shm(dir.path(), fake));
         let start = |node| {
-            let mut exec = fake_with_shm(dir.path(), &format!("exec --node {node}"));
+            let mut exec = fake_with_shm(dir.path(), &format!("exec --node host{node}"));
             exec.args(["--", "unshare", "--uts", "--ipc", "--pid", "--mount-proc", "--kill-child"]);
-            exec.args(["sh", "-c", include_str!("node.sh"), "node.sh", &format!("n{node}")]);
+            exec.args(["sh", "-c", include_str!("node.sh"), "node.sh", &format!("host{node}")]);
             Running::start(exec.stdin(Stdio::piped()))
         };
         let mut cluster = Self { nodes: (1..=count).map(start).collect(), _fake: fake, dir };
@@ -90,7 +92,7 @@ impl Cluster {
 
     /// Waits until the nodes of `side` see exactly each other, and agree on one of them as coordinator.
     fn wait_for(&self, side: &[usize], has_quorum: bool) {
-        let names: Vec<_> = side.iter().map(|node| format!("n{node}")).collect();
+        let names: Vec<_> = side.iter().map(|node| format!("host{node}")).collect();
         let deadline = Instant::now() + Duration::from_secs(240);
         loop {
             let views: Vec<_> = side.iter().map(|node| self.view(*node)).collect();
