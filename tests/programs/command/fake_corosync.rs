@@ -56,6 +56,8 @@ fn a_script_of_nodes() {
         let fake = ["--transport", transport, "--service", &service, "--script", &script];
         let fake = start(&fake);
         let mut watch = Running::start(&mut watch(&["--service", &service, "--seconds", "60"]));
+        // Skips the initial state, which is `undecided` if a step overtakes it.
+        watch.wait_for("quorum", |event| event["event"] == "quorum");
         for nodes in [json!([1, 2]), json!([1]), json!([1, 2]), json!([1, 2, 3]), json!([1, 3])] {
             let what = format!("the members {nodes}");
             let found = watch
