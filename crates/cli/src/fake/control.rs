@@ -119,7 +119,7 @@ impl<'a> Control<'a> {
                 let holder = Arc::new(Holder::start().map_err(|error| error.to_string())?);
                 let source: Arc<dyn SocketSource> = holder.clone();
                 let tasks = self.server.publish(id, &source)?;
-entry.insert(Namespace { holder: Arc::clone(&holder), _tasks: tasks });
+                entry.insert(Namespace { holder: Arc::clone(&holder), _tasks: tasks });
                 Ok(holder)
             }
         }
