@@ -1,13 +1,13 @@
-//! Byte-exact codecs and sans-IO sessions for the two protocols quorate speaks.
+//! Byte-exact codecs and sans-IO sessions for corosync's libqb IPC and ConfD's HA API.
 //!
-//! Nothing here performs I/O, reads a clock or needs a runtime: bytes go in, typed messages come
-//! out, and the other way round. Time, where a session needs it, is an argument.
+//! Applications should use the client crates. Use this one to write a tool, a server, or a client
+//! for another runtime: it performs no I/O, and takes the time as an argument.
 //!
 //! - `qb` frames libqb IPC: the connection handshake, message headers, the index arithmetic of
 //!   the shared-memory rings, and `cs_error_t`.
-//! - `votequorum` holds the messages of corosync's votequorum service, one file per message.
-//! - `cpg`, `quorum`, `cmap` and `cfg` hold those of the services of these names, and `corosync` what
-//!   all services share.
+//! - `votequorum` has the messages of corosync's votequorum service.
+//! - `cpg`, `quorum`, `cmap` and `cfg` have those of the other services, and `corosync` the types
+//!   that they share.
 //! - `confd_ha` holds ConfD's HA commands, replies and notifications, and the sessions of its two
 //!   sockets.
 //! - [`Reconnect`] is the backoff policy of the clients.
@@ -21,11 +21,11 @@
 //! In place of `corosync`, `qb` compiles `qb`, `corosync` and `votequorum`; `cfg`, `cmap`, `cpg` and `quorum`
 //! each add that service.
 //!
-//! `serde` implements serde's traits for types that users log or store, for those of the client crates
-//! as well. Fields and variants are written under their names here, in lower case; what has a text form,
-//! such as a ring id or flags, is that text. These names are stable: they change only with a major
-//! version. Types of `confd_ha` can be written and not read, since the text of a node id does not show
-//! its type.
+//! `serde` implements serde's traits for types that users log or store, for those of the client
+//! crates as well. Fields and variants use their Rust names in lower case. Types with a text form,
+//! such as ring ids and flags, serialize as that text. These names are stable: they change only
+//! with a major version. Types of `confd_ha` can be serialized but not deserialized, since the text
+//! of a node id does not show its type.
 //!
 //! # Trust
 //!
@@ -36,8 +36,8 @@
 //!
 //! # Byte order
 //!
-//! libqb IPC never leaves the machine, so its integers are in the host's byte order. Inside this
-//! crate that is spelled `ne` (native endian). ConfD's protocol is big-endian throughout: `be`.
+//! libqb IPC never leaves the machine, so its integers are in the host's byte order. ConfD's
+//! protocol is big-endian throughout.
 
 #![cfg_attr(docsrs, feature(doc_cfg))]
 #![cfg_attr(

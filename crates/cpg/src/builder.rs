@@ -47,8 +47,8 @@ impl Builder {
 
     /// Sets the process id that members report to their groups. Defaults to that of this process.
     ///
-    /// Two members of one group on one node need different numbers. The daemon does not check that
-    /// they are process ids.
+    /// Two members of one group on one node need different ids. The daemon does not check that they
+    /// are real process ids.
     pub fn pid(mut self, pid: u32) -> Self {
         self.pid = pid;
         self
@@ -62,9 +62,9 @@ impl Builder {
         self
     }
 
-    /// Sets the longest message that is sent or received, in bytes. Defaults to 16 MiB.
+    /// Sets the maximum size of a sent or received message, in bytes. Defaults to 16 MiB.
     ///
-    /// A longer message of another member ends the membership: see [`Events`](crate::Events).
+    /// A larger message from another member ends the membership: see [`Events`](crate::Events).
     pub fn max_message(mut self, bytes: usize) -> Self {
         self.bounds.message = bytes;
         self
@@ -109,7 +109,8 @@ impl Builder {
         self
     }
 
-    /// Makes members ping the daemon when nothing has arrived for `interval`. Disabled by default.
+    /// Enables keep-alives: a member pings the daemon after `interval` of silence. Disabled by
+    /// default.
     ///
     /// Without a reply within another interval, the member gets
     /// [`Event::Unresponsive`](crate::Event::Unresponsive).
@@ -118,15 +119,16 @@ impl Builder {
         self
     }
 
-    /// Sets where and how to connect, with a value that clients of other services can share.
+    /// Sets the connection options, which can be shared with clients of other services.
     ///
-    /// Its message size is ignored: a member has to accept the largest message that others can send.
+    /// Their message size is ignored, because a member must accept the largest message that others
+    /// can send.
     pub fn connect_options(mut self, options: ConnectOptions) -> Self {
         self.engine = self.engine.connect_options(options).max_msg_size(Cpg::MAX_MSG_SIZE);
         self
     }
 
-    /// Sets how long one attempt to connect may take. Defaults to 5 s.
+    /// Sets the timeout of one connection attempt. Defaults to 5 s.
     pub fn connect_timeout(mut self, timeout: Duration) -> Self {
         self.engine = self.engine.connect_timeout(timeout);
         self
@@ -144,7 +146,7 @@ impl Builder {
         self
     }
 
-    /// Sets where the service's socket is. Defaults to [`SocketNamespace::Auto`].
+    /// Sets the namespace of the service's socket. Defaults to [`SocketNamespace::Auto`].
     pub fn namespace(mut self, namespace: SocketNamespace) -> Self {
         self.engine = self.engine.namespace(namespace);
         self
@@ -174,7 +176,7 @@ impl Builder {
     ///
     /// # Errors
     ///
-    /// Fails if the daemon is not running, denies access or is not trusted, or on timeout.
+    /// Fails if the daemon is not running, denies access or is not trusted, or on timeout. Returns
     /// [`Unavailable`](crate::ErrorKind::Unavailable) outside of a tokio runtime.
     ///
     /// # Cancel safety
@@ -183,7 +185,7 @@ impl Builder {
     ///
     /// # Panics
     ///
-    /// If the runtime was built without its I/O or time driver.
+    /// Panics if the runtime was built without its I/O or time driver.
     pub async fn connect(&self) -> Result<Client, Error> {
         // Its connection is in no group, and gets no messages.
         let mut engine = self.engine.clone().max_msg_size(64 * 1024);

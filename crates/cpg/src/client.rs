@@ -23,8 +23,7 @@ const MOST_ENTRIES: usize = 1 << 20;
 ///
 /// # Panics
 ///
-/// If a call with a deadline is polled in a runtime without timers, other than the one the client was
-/// made in. `enable_all` of tokio's builder enables them.
+/// Panics if a call with a deadline is polled in another runtime that does not have time enabled.
 ///
 /// ```
 /// use corosync_cpg::{Client, IterationType};
@@ -82,10 +81,10 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`InvalidInput`](crate::ErrorKind::InvalidInput) for an invalid name;
-    /// [`Refused`](crate::ErrorKind::Refused) with [`CsError::Exist`](crate::CsError::Exist) if a process of this node is in
-    /// the group under the same [`pid`](Builder::pid), and still is two seconds later;
-    /// [`Timeout`](crate::ErrorKind::Timeout), which is safe to retry; or as [`Builder::connect`].
+    /// Returns [`InvalidInput`](crate::ErrorKind::InvalidInput) for an invalid name, and
+    /// [`Refused`](crate::ErrorKind::Refused) with [`CsError::Exist`](crate::CsError::Exist) if a
+    /// local member with the same [`pid`](Builder::pid) is still in the group after two seconds. A
+    /// [`Timeout`](crate::ErrorKind::Timeout) is safe to retry. See also [`Builder::connect`].
     ///
     /// # Cancel safety
     ///
@@ -115,7 +114,7 @@ impl Client {
         }
     }
 
-    /// Returns the members of a group; none if there is no such group.
+    /// Returns the members of a group, or an empty list if it does not exist.
     ///
     /// MEMBERSHIP, request id 3.
     ///
@@ -136,8 +135,8 @@ impl Client {
         }
     }
 
-    /// Lists all groups and members, the members of one group, or the names of groups alone: a
-    /// snapshot, in no particular order.
+    /// Returns an unordered snapshot of all groups and members, one group's members, or only the
+    /// group names.
     ///
     /// # Errors
     ///
@@ -145,7 +144,7 @@ impl Client {
     ///
     /// # Cancel safety
     ///
-    /// If the future is dropped, the daemon drops the snapshot.
+    /// Dropping the future releases the snapshot in the daemon.
     #[doc(alias = "cpg_iteration_initialize")]
     #[doc(alias = "cpg_iteration_next")]
     #[doc(alias = "cpg_iteration_finalize")]
@@ -166,12 +165,12 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`Timeout`](crate::ErrorKind::Timeout) if calls are still not answered at the deadline. The
-    /// client is closed even on error.
+    /// Returns [`Timeout`](crate::ErrorKind::Timeout) if calls are still in flight at the deadline.
+    /// The client is closed even on error.
     ///
     /// # Cancel safety
     ///
-    /// The client closes even if the future is dropped, when the calls are answered.
+    /// If the future is dropped, the client still closes once those calls complete.
     #[doc(alias = "cpg_finalize")]
     pub async fn close(&self) -> Result<(), Error> {
         self.engine.close().await
@@ -186,13 +185,13 @@ impl Client {
     ///
     /// # Cancel safety
     ///
-    /// May be dropped and called again at any time.
+    /// This method is cancel safe.
     pub async fn closed(&self) -> Error {
         self.engine.closed().await
     }
 
     /// Returns a handle to the same connection whose calls use `timeout`; `None` disables the
-    /// deadline. Members have the deadline of the [`Builder`].
+    /// deadline. Members keep the [`Builder`]'s deadline.
     #[must_use]
     pub fn with_timeout(&self, timeout: impl Into<Option<Duration>>) -> Self {
         Self { engine: self.engine.with_timeout(timeout), builder: self.builder.clone() }

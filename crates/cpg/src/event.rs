@@ -16,20 +16,19 @@ use crate::Delivered;
 #[doc(alias = "cpg_model_t")]
 #[doc(alias = "CPG_MODEL_V1")]
 pub enum Event {
-    /// A member has sent a message.
+    /// A message from a member.
     #[doc(alias = "cpg_deliver_fn_t")]
     Message(Message),
     /// Processes have joined or left the group.
     #[doc(alias = "cpg_confchg_fn_t")]
     Configuration(Configuration),
-    /// The ring has changed, or this is the first. Arrives after the `Configuration` that the same change
-    /// caused.
+    /// The initial ring, or a ring change. Follows the `Configuration` caused by the same change.
     #[doc(alias = "cpg_totem_confchg_fn_t")]
     Ring(TotemConfchg),
-    /// An event this library does not know.
+    /// An unrecognized event.
     Unknown(UnknownEvent),
-    /// Other members receive a message at this point that this one cannot: its first fragment was
-    /// sent before this member joined, or before its partition merged with the sender's.
+    /// A message that other members receive at this point, but this one cannot: its first fragment
+    /// was sent before this member joined, or before its partition merged with the sender's.
     ///
     /// A state copied from another member at that configuration lacks the message too. The
     /// [`view`](crate::view) layer is not affected.
@@ -40,10 +39,11 @@ pub enum Event {
         /// The length of the message in bytes.
         len: usize,
     },
-    /// The daemon has not answered a [keep-alive](crate::Builder::keep_alive): it hangs, or is waiting
-    /// for a quorum device. The other members may be going on without this one.
+    /// The daemon has not answered a [keep-alive](crate::Builder::keep_alive): it hangs, or is
+    /// waiting for a quorum device. The other members may be continuing without this one.
     Unresponsive,
-    /// The daemon answers again. If the others went on without this member, configurations follow.
+    /// The daemon is responding again. If the others continued without this member, configurations
+    /// follow.
     Responsive,
 }
 
@@ -78,7 +78,7 @@ pub struct Message {
     pub from: Address,
     /// The message body.
     pub payload: Bytes,
-    /// Its position in the group's order. Other members count from when they joined.
+    /// The position in the group's order. Each member counts from its own join.
     pub at: Delivered,
 }
 
@@ -86,14 +86,14 @@ pub struct Message {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub struct Configuration {
-    /// How many configurations this member has seen, this one included: 1 is the first.
+    /// The sequence number of this configuration, counted by this member from 1.
     pub view: u64,
     /// The members, by node and process id.
     pub members: Arc<[Address]>,
-    /// Who joined, and why.
+    /// The members that joined, with the reason.
     pub joined: Arc<[(Address, Reason)]>,
-    /// Who left, and why. A process can be in both lists of two configurations in a row: its node, or
-    /// this one, was away for a moment.
+    /// The members that left, with the reason. A process can leave in one configuration and rejoin
+    /// in the next, if its node or this one was briefly cut off.
     pub left: Arc<[(Address, Reason)]>,
 }
 

@@ -18,8 +18,8 @@ use crate::{Builder, Configuration, Error, Event, Message};
 /// A [`Stream`] of a group's events, in the order that all members see. Created by
 /// [`Client::join`](crate::Client::join).
 ///
-/// It ends after an error with the reason why the membership has ended, or without one if this
-/// process has [left](crate::Member::leave). Dropping it leaves the group.
+/// When the membership ends, it yields the reason as an error, then `None`. After
+/// [`leave`](crate::Member::leave) it ends without an error. Dropping it leaves the group.
 ///
 /// # Gaps are reported
 ///
@@ -37,7 +37,7 @@ use crate::{Builder, Configuration, Error, Event, Message};
 /// reported as [`Event::Missed`].
 ///
 /// Every configuration contains this member, except the last one after it has left. If the daemon
-/// removes it unasked, the events end with [`Overflowed`](crate::ErrorKind::Overflowed) too.
+/// removes it unexpectedly, the stream ends with [`Overflowed`](crate::ErrorKind::Overflowed) too.
 #[derive(Debug)]
 #[doc(alias = "cpg_context_get")]
 #[doc(alias = "cpg_context_set")]
@@ -91,7 +91,7 @@ impl Events {
 
     /// Receives the next event, or `None` once the stream has ended.
     ///
-    /// Like `next` of a [`Stream`], without the need for another crate.
+    /// Equivalent to `StreamExt::next`.
     ///
     /// # Errors
     ///
@@ -99,7 +99,7 @@ impl Events {
     ///
     /// # Cancel safety
     ///
-    /// Nothing is lost if the future is dropped.
+    /// This method is cancel safe.
     #[doc(alias = "cpg_dispatch")]
     pub async fn next(&mut self) -> Option<Result<Event, Error>> {
         poll_fn(|cx| self.poll_event(cx)).await
@@ -136,8 +136,8 @@ impl Events {
         }
     }
 
-    /// Returns a descriptor that is readable while events wait, for event loops other than tokio's.
-    /// When it is, call [`try_next`](Self::try_next) until that returns `None`.
+    /// Returns a descriptor that is readable while events are pending, for event loops other than
+    /// tokio's. When it is readable, call [`try_next`](Self::try_next) until that returns `None`.
     ///
     /// # Errors
     ///
@@ -147,13 +147,13 @@ impl Events {
         self.client.event_fd()
     }
 
-    /// Returns the last ring.
+    /// Returns the most recently received ring.
     pub fn ring(&self) -> Option<&TotemConfchg> {
         self.ring.as_ref()
     }
 
-    /// Iterates over members of the last configuration whose node is not in the last ring. They never
-    /// answer: see [`Configuration::ghosts`].
+    /// Iterates over members of the last configuration whose node is not in the last ring. They
+    /// never respond; see [`Configuration::ghosts`].
     pub fn ghosts(&self) -> impl Iterator<Item = Address> {
         let last = self.configuration.iter().zip(&self.ring);
         last.flat_map(|(configuration, ring)| configuration.ghosts(ring))

@@ -1,7 +1,8 @@
 //! An async, pure-Rust client for corosync's cpg service (closed process groups).
 //!
 //! Processes join a group by name. All members, including the sender, receive its messages and
-//! membership changes in the same order.
+//! membership changes in the same order. Start with [`Client::join`] to exchange messages, or with
+//! [`view::Replica`] to replicate state.
 //!
 //! ```no_run
 //! use corosync_cpg::{Client, Event};
@@ -28,8 +29,8 @@
 //! - [`Events`] is a stream of configurations, messages and rings.
 //! - A message of more than [`MAX_PAYLOAD`] bytes is fragmented, as by libcpg, and reassembled within
 //!   limits ([`Builder::max_message`]). A member that joins in the middle of one gets [`Event::Missed`].
-//! - A member that reads too slowly, receives more than its limits allow, or loses its connection is
-//!   out of the group, and its events end with an error.
+//! - A member that reads too slowly, receives more than its limits allow, or loses its connection
+//!   leaves the group, and its event stream ends with an error.
 //! - Requests that would crash the daemon, or stop it from delivering events, cannot be sent.
 //!
 //! # Replicated state
@@ -54,8 +55,8 @@
 //!
 //! # Cancel safety
 //!
-//! Every future of this crate can be dropped at any time. A message is then delivered whole or not at
-//! all.
+//! Every future of this crate can be dropped at any time. A cancelled message is delivered whole or
+//! not at all.
 //!
 //! # Features
 //!

@@ -43,8 +43,8 @@ use crate::confirmations::{Confirmations, Delivered};
 ///
 /// # Order
 ///
-/// Messages of one member are delivered in the order in which their sends were first polled, to all
-/// members including itself.
+/// A member's messages are delivered to all members, including itself, in the order in which the
+/// sends were first polled.
 #[derive(Clone)]
 pub struct Member {
     client: qbipc::engine::Client<Cpg>,
@@ -59,7 +59,7 @@ pub struct Member {
 /// Bytes of an event before the payload, at most: a request has fewer.
 const EVENT_HEAD: usize = 200;
 
-/// Why [`Member::try_send`] did not send.
+/// The error returned by [`Member::try_send`].
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum TrySendError {
@@ -102,8 +102,8 @@ impl Member {
         Self { client: self.client.with_timeout(timeout), ..self.clone() }
     }
 
-    /// Sends a message to the group. Returns when the message is in the daemon's queue, and waits
-    /// while the daemon asks for flow control or has no room.
+    /// Sends a message to the group, waiting while the daemon applies flow control or its queue is
+    /// full. Returns once the message is queued.
     ///
     /// On a multi-threaded runtime, wake-ups of a busy daemon are batched: one per 64 KiB, or when
     /// the member's task runs. A `current_thread` runtime makes one system call per message, because
@@ -120,15 +120,16 @@ impl Member {
     ///
     /// # Errors
     ///
-    /// - [`Timeout`](crate::ErrorKind::Timeout): the daemon did not take it before the deadline.
-    /// - [`InvalidInput`](crate::ErrorKind::InvalidInput): it is longer than
+    /// - [`Timeout`](crate::ErrorKind::Timeout): the daemon did not accept the message before the
+    ///   deadline.
+    /// - [`InvalidInput`](crate::ErrorKind::InvalidInput): the message exceeds
     ///   [`Builder::max_message`](crate::Builder::max_message).
     /// - [`Closed`](crate::ErrorKind::Closed): the membership has ended.
     ///
     /// # Cancel safety
     ///
-    /// If the future is dropped, the message is delivered whole or not at all, and the order of
-    /// others is kept.
+    /// If the future is dropped, the message is delivered whole or not at all. Other messages keep
+    /// their order.
     #[doc(alias = "cpg_mcast_joined")]
     #[doc(alias = "cpg_zcb_mcast_joined")]
     #[doc(alias = "cpg_zcb_alloc")]
@@ -147,11 +148,11 @@ impl Member {
     ///
     /// # Errors
     ///
-    /// As [`send`](Self::send).
+    /// See [`send`](Self::send).
     ///
     /// # Cancel safety
     ///
-    /// As [`send`](Self::send).
+    /// See [`send`](Self::send).
     pub async fn send_slice(&self, payload: &[u8]) -> Result<(), Error> {
         self.send(Bytes::copy_from_slice(payload)).await
     }
@@ -202,19 +203,19 @@ impl Member {
     ///
     /// # Errors
     ///
-    /// As [`send`](Self::send), where the deadline is also that of the delivery: after
+    /// See [`send`](Self::send). The deadline also covers delivery. After
     /// [`Timeout`](crate::ErrorKind::Timeout) the message may still be delivered, so a retry can
-    /// duplicate it: see [`Error::may_have_executed`].
-    /// [`Protocol`](crate::ErrorKind::Protocol) if the daemon has delivered another message in its
-    /// place: it has dropped this one, or one before.
+    /// duplicate it: see [`Error::may_have_executed`]. Returns
+    /// [`Protocol`](crate::ErrorKind::Protocol) if the daemon delivers a different message in its
+    /// place, which means that it dropped this or an earlier one.
     ///
     /// # Cancel safety
     ///
-    /// As [`send`](Self::send).
+    /// See [`send`](Self::send).
     ///
     /// # Panics
     ///
-    /// Outside of a tokio runtime with time enabled, if there is a deadline.
+    /// With a deadline, panics outside of a tokio runtime with time enabled.
     pub async fn send_confirmed(&self, payload: impl Into<Bytes>) -> Result<Delivered, Error> {
         let payload = payload.into();
         let mut confirmation = self.confirmations.wait(payload.clone());
@@ -253,9 +254,9 @@ impl Member {
     ///
     /// # Cancel safety
     ///
-    /// If the future is dropped after it was polled, the member still leaves: its connection
-    /// is closed when the calls in flight are answered. Others may get
-    /// [`ProcDown`](crate::Reason::ProcDown) then.
+    /// If the future is dropped after it was polled, the member still leaves: its connection closes
+    /// once the calls in flight complete. Other members may then see
+    /// [`ProcDown`](crate::Reason::ProcDown).
     #[doc(alias = "cpg_leave")]
     pub async fn leave(self) -> Result<(), Error> {
         if !self.confirmations.leave() {
@@ -299,7 +300,7 @@ impl Member {
     ///
     /// # Cancel safety
     ///
-    /// May be dropped and called again at any time.
+    /// This method is cancel safe.
     pub async fn closed(&self) -> Error {
         self.client.closed().await
     }

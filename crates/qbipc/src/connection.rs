@@ -11,14 +11,14 @@ use crate::setup::is_at_end;
 use crate::transport::Transport;
 use crate::{ChannelError, PeerCredentials, Rung, Transmit, TransmitError};
 
-/// A connection to a libqb service, as a client: three channels, requests out, responses and events
-/// in.
+/// A client's connection to a libqb service: a request channel, a response channel and an event
+/// channel.
 ///
 /// [`recv_response`](Self::recv_response) and [`recv_event`](Self::recv_event) wait for a message.
-/// All other methods return at once.
+/// All other methods return immediately.
 ///
-/// When this is dropped, the server sees the end of the connection and removes its files. If the
-/// server is gone by then, the client removes them: see [`remove_files`](Self::remove_files).
+/// Dropping it closes the connection, and the server removes its files. If the server has exited,
+/// the client removes them; see [`remove_files`](Self::remove_files).
 ///
 /// ```no_run
 /// use bytes::BytesMut;
@@ -58,35 +58,34 @@ impl Connection {
         self.transport.connection_type()
     }
 
-    /// Returns the largest message the server granted, in bytes: what it may send.
+    /// Returns the negotiated maximum message size in bytes, which limits what the server sends.
     pub fn max_msg_size(&self) -> u32 {
         self.max_msg_size
     }
 
-    /// Returns the largest request that can ever be pushed, in bytes.
+    /// Returns the maximum request size in bytes.
     ///
-    /// At most [`max_msg_size`](Self::max_msg_size). Less if a ring holds less, or, over sockets,
-    /// if the system's limit on socket buffers (`net.core.wmem_max`) does not allow a datagram of
-    /// that size, and never more than 4 MiB there.
+    /// This is at most [`max_msg_size`](Self::max_msg_size). It is also limited by the ring's
+    /// capacity or, over sockets, by `net.core.wmem_max` and to 4 MiB.
     pub fn largest_request(&self) -> usize {
         usize::try_from(self.transport.largest_request()).unwrap_or(usize::MAX)
     }
 
-    /// Returns the server's process, as the kernel reports it.
+    /// Returns the server's credentials, as reported by the kernel.
     pub fn peer(&self) -> PeerCredentials {
         self.peer
     }
 
-    /// Returns whether the server's flow control asks clients to stop, in any way.
+    /// Returns `true` if the server applies any level of flow control.
     ///
-    /// Clients may send ordinary requests in some of these cases: [`Transmit::push`] refuses them
-    /// only when the server asks every client to stop. Requests that have to wait for flow control
-    /// must not be pushed. The server does not announce the end of it.
+    /// [`Transmit::push`] rejects requests only at the level that stops every client. At other
+    /// levels, the caller must hold back the requests that are subject to flow control. The server
+    /// does not announce when flow control ends.
     pub fn is_stopped(&self) -> bool {
         self.transport.flow_control() != 0
     }
 
-    /// Starts sending requests. They are sent, all at once, when the guard is dropped or
+    /// Starts a batch of requests, which is sent when the guard is dropped or
     /// [finished](Transmit::finish).
     pub fn transmit(&mut self) -> Transmit<'_> {
         Transmit::new(self)
@@ -94,20 +93,20 @@ impl Connection {
 
     /// Waits for the next response, which replaces the contents of `out`.
     ///
-    /// Over shared memory nothing announces a response that the server sends after its request
-    /// handler has returned, so this also polls, with a backoff from 1 ms to 64 ms.
+    /// Over shared memory there is no wake-up for a response that is sent after the request handler
+    /// has returned, so this also polls, with a backoff from 1 ms to 64 ms.
     ///
     /// # Errors
     ///
-    /// If the connection is unusable, or closed with no response left.
+    /// Fails if the connection is unusable, or closed with no response left.
     ///
     /// # Cancel safety
     ///
-    /// No message is lost if the future is dropped.
+    /// This method is cancel safe.
     ///
     /// # Panics
     ///
-    /// In a runtime without the time driver.
+    /// Panics if the runtime does not have time enabled.
     pub async fn recv_response(&mut self, out: &mut BytesMut) -> Result<(), ChannelError> {
         let mut interval = MIN_POLL_INTERVAL;
         while !self.pop_response(out)? {
@@ -124,11 +123,11 @@ impl Connection {
     ///
     /// # Errors
     ///
-    /// If the connection is unusable, or closed with no event left.
+    /// Fails if the connection is unusable, or closed with no event left.
     ///
     /// # Cancel safety
     ///
-    /// No message is lost if the future is dropped.
+    /// This method is cancel safe.
     pub async fn recv_event(&mut self, out: &mut BytesMut) -> Result<(), ChannelError> {
         while !self.pop_event(out)? {
             if let Err(error) = self.ready().await {
@@ -144,14 +143,14 @@ impl Connection {
         poll_fn(|cx| self.poll_rung(cx)).await.map(drop)
     }
 
-    /// Receives the next response, which replaces the contents of `out`.
+    /// Receives the next response without waiting, replacing the contents of `out`.
     ///
-    /// Returns `false`, and leaves `out` alone, if there is none. `out` needs no capacity: it may
+    /// Returns `false` and leaves `out` unchanged if there is none. `out` needs no capacity: it may
     /// have been [split off](BytesMut::split).
     ///
     /// # Errors
     ///
-    /// If the connection is unusable.
+    /// Fails if the connection is unusable.
     #[inline(always)]
     pub fn pop_response(&mut self, out: &mut BytesMut) -> Result<bool, ChannelError> {
         self.transport.pop_response(out)
@@ -166,11 +165,11 @@ impl Connection {
         }
     }
 
-    /// Receives the next event, as [`pop_response`](Self::pop_response) does a response.
+    /// Receives the next event without waiting, like [`pop_response`](Self::pop_response).
     ///
     /// # Errors
     ///
-    /// If the connection is unusable.
+    /// Fails if the connection is unusable.
     #[inline(always)]
     pub fn pop_event(&mut self, out: &mut BytesMut) -> Result<bool, ChannelError> {
         self.transport.pop_event(out)
@@ -189,39 +188,38 @@ impl Connection {
         std::iter::once(self.setup.as_fd()).chain(event)
     }
 
-    /// Reads bytes that announced events, for callers that do not wait with
+    /// Consumes event notification bytes, for callers that do not use
     /// [`poll_rung`](Self::poll_rung).
     ///
-    /// Reads at most 1 MiB, so a server that sends continuously cannot keep the caller here.
+    /// Reads at most 1 MiB, so a server that sends continuously cannot starve the caller.
     ///
     /// # Errors
     ///
-    /// [`ChannelError::Closed`] if the server has closed the connection. What it sent before that
-    /// may still be in the channels.
+    /// Returns [`ChannelError::Closed`] if the server has closed the connection. Earlier messages
+    /// may still be pending.
     pub fn drain_wakeups(&mut self) -> Result<(), ChannelError> {
         if is_at_end(self.setup.as_fd()) { Err(ChannelError::Closed) } else { Ok(()) }
     }
 
-    /// Removes what the server left of this connection in shared memory, files and directory.
+    /// Removes this connection's files and directory from shared memory.
     ///
-    /// For use once the server has closed the connection. A server that was killed leaves about
-    /// three times the largest message, in memory; one that lives removes its files itself, and that
-    /// they are removed twice is harmless. Whether the server lives is not asked: a process id of
-    /// another pid namespace, or of a process that was not waited for, would prove nothing.
+    /// Call this once the server has closed the connection. A killed server leaks about three times
+    /// the maximum message size. A live server removes its own files, and removing them twice is
+    /// harmless. This does not check whether the server is alive, because a pid from another
+    /// namespace or of a zombie would prove nothing.
     ///
-    /// The files are removed by the names under which they were opened. They are never truncated:
-    /// what is mapped stays usable, and what the server sent can still be received. Files that
-    /// cannot be removed are left.
+    /// The files are unlinked by the names they were opened with, and never truncated, so pending
+    /// messages can still be received. Errors are ignored.
     pub fn remove_files(&mut self) {
         self.transport.remove_files();
     }
 
-    /// Returns whether the connection should stay open for a while though the client is done with
-    /// it, given that the server owes `owed` responses.
+    /// Returns `true` if closing the connection should be delayed while `owed` responses are
+    /// outstanding.
     ///
-    /// Over sockets the server connects to the client's sockets when it first answers and when it
-    /// first sends an event. If they are gone, it tries for a second to reach them and serves no
-    /// client meanwhile. Once it has answered everything, that is over.
+    /// Over sockets, the server connects back to the client for its first response and its first
+    /// event. If the client's sockets are gone, it retries for a second and serves no other client
+    /// meanwhile. The risk ends once it has answered every request.
     pub fn has_to_linger(&self, owed: usize) -> bool {
         owed > 0 && self.connection_type() == ConnectionType::Socket
     }
@@ -249,7 +247,7 @@ impl Connection {
     }
 }
 
-/// A client that leaves may not have noticed that the server is gone.
+/// Cleans up after a server whose exit the client has not noticed yet.
 impl Drop for Connection {
     fn drop(&mut self) {
         if is_at_end(self.setup.as_fd()) {

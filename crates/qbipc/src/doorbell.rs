@@ -15,9 +15,9 @@ use crate::{ChannelError, Connection};
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[expect(clippy::exhaustive_enums, reason = "there is one thing to tell apart")]
 pub enum Rung {
-    /// A response, or room for a request, and no event.
+    /// A response or room for a request may be available, but no event.
     Response,
-    /// Anything.
+    /// Any channel may be ready.
     Any,
 }
 
@@ -33,8 +33,8 @@ impl Connection {
     ///
     /// # Errors
     ///
-    /// [`ChannelError::Closed`] if the server has closed the connection. What it sent before that
-    /// may still be in the channels.
+    /// Returns [`ChannelError::Closed`] if the server has closed the connection. Earlier messages
+    /// may still be pending.
     pub fn poll_rung(&self, cx: &mut Context<'_>) -> Poll<Result<Rung, ChannelError>> {
         let announced = poll_bytes(&self.setup, cx)?;
         let (any, response) = match &self.transport {
@@ -55,7 +55,8 @@ impl Connection {
     }
 }
 
-/// The socket that is readable when events wait, and over shared memory at the end too.
+/// Returns the socket that is readable while events are pending and, over shared memory, once the
+/// connection closes.
 impl AsFd for Connection {
     fn as_fd(&self) -> BorrowedFd<'_> {
         match &self.transport {

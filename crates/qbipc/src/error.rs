@@ -36,7 +36,7 @@ pub enum ConnectError {
         /// A problem at one of the other candidate addresses, if any.
         elsewhere: Option<String>,
     },
-    /// The kernel does not let this process connect to the server's socket.
+    /// The kernel denied access to the server's socket.
     #[error("connecting to {address} is not permitted: {source}")]
     Denied {
         /// The server's address.
@@ -44,7 +44,7 @@ pub enum ConnectError {
         /// The I/O error.
         source: io::Error,
     },
-    /// The server runs as a user that is not accepted. Nothing was sent.
+    /// The server runs as an untrusted user. Nothing was sent.
     #[error("the server at {address} runs as uid {uid}, which is not accepted")]
     Untrusted {
         /// The server's address.
@@ -95,9 +95,9 @@ pub enum ConnectError {
     MessageSize {
         /// The server's address.
         address: String,
-        /// The size that was asked for, in bytes.
+        /// The requested size in bytes.
         asked: u32,
-        /// The size that was granted, in bytes.
+        /// The granted size in bytes.
         granted: u32,
     },
     /// The server named a suspicious path, which was not opened.
@@ -108,7 +108,7 @@ pub enum ConnectError {
         /// The reason why it was rejected.
         problem: &'static str,
     },
-    /// A file the server names cannot be opened or mapped.
+    /// One of the server's files cannot be opened or mapped.
     #[error("{}: {source}", path.display())]
     File {
         /// The file.
@@ -124,7 +124,7 @@ pub enum ConnectError {
         /// The reason why it was rejected.
         problem: &'static str,
     },
-    /// The server's datagram sockets cannot be connected to.
+    /// Connecting to one of the server's datagram sockets failed.
     #[error("the server's datagram socket {address}: {source}")]
     Datagram {
         /// The address of the server's socket.
@@ -208,7 +208,7 @@ pub enum ChannelError {
     /// The peer corrupted a ring.
     #[error(transparent)]
     Ring(#[from] RingError),
-    /// A datagram is not a message of this connection.
+    /// A datagram is not a valid message for this connection.
     #[error("a datagram of {len} bytes is not a message of this connection")]
     Datagram {
         /// The length in bytes.

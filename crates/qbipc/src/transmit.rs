@@ -2,10 +2,9 @@ use crate::{ChannelError, Connection, TransmitError};
 
 /// A batch of outgoing requests.
 ///
-/// Over shared memory, a server that has received a request waits for the byte that announces it,
-/// and serves no client until it arrives. So requests become visible to the server, and their bytes
-/// are sent, in one step, which happens however this guard ends: by [`finish`](Self::finish), by
-/// being dropped, in a panic too.
+/// Over shared memory, a server that has read a request blocks until its notification byte arrives.
+/// So this guard commits the requests and sends their bytes in one step, on
+/// [`finish`](Self::finish) or on drop, even during a panic.
 #[derive(Debug)]
 #[must_use = "requests are sent when this is finished or dropped"]
 pub struct Transmit<'a> {
@@ -22,20 +21,20 @@ impl<'a> Transmit<'a> {
     ///
     /// # Errors
     ///
-    /// [`TransmitError::Busy`] if the request has to wait, [`TransmitError::TooLong`] if it is
-    /// longer than [`largest_request`](Connection::largest_request), [`TransmitError::Channel`] if
-    /// the connection is unusable. Nothing of this request is sent then; those added before it are.
+    /// Returns [`TransmitError::Busy`] if the request has to wait, [`TransmitError::TooLong`] if it
+    /// is longer than [`largest_request`](Connection::largest_request), [`TransmitError::Channel`]
+    /// if the connection is unusable. On error this request is not sent, but earlier ones are.
     pub fn push(&mut self, head: &[u8], body: &[u8]) -> Result<(), TransmitError> {
         self.connection.stage(head, body)
     }
 
     /// Sends the requests.
     ///
-    /// Bytes of earlier requests that the kernel would not accept are sent as well.
+    /// Also retries notification bytes that the kernel did not accept earlier.
     ///
     /// # Errors
     ///
-    /// If the connection is unusable.
+    /// Fails if the connection is unusable.
     pub fn finish(mut self) -> Result<(), ChannelError> {
         self.finished = true;
         self.connection.commit()

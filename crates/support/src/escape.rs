@@ -2,7 +2,7 @@
 
 use std::ffi::c_char;
 
-/// Reads a name as `corosync-cpgtool` and `quorate` print it, with `\\` and `\xNN`.
+/// Unescapes a name printed by `corosync-cpgtool` or `quorate`, which use `\\` and `\xNN`.
 ///
 /// Where C's `char` is signed, 0x80 is also `\xFFFFFF80`. A backslash that starts no escape stands for
 /// itself.

@@ -33,8 +33,8 @@ use crate::{Builder, Error};
 ///
 /// # Deadlines
 ///
-/// Every call has a deadline, set by [`Builder::call_timeout`] or [`with_timeout`](Self::with_timeout).
-/// A timeout leaves the connection usable.
+/// Every call has a deadline, set by [`Builder::call_timeout`] or
+/// [`with_timeout`](Self::with_timeout). A timeout leaves the connection usable.
 ///
 /// # Cancel safety
 ///
@@ -43,7 +43,7 @@ use crate::{Builder, Error};
 ///
 /// # Panics
 ///
-/// A call with a deadline panics if it is polled in another runtime that does not have time enabled.
+/// Panics if a call with a deadline is polled in another runtime that does not have time enabled.
 #[derive(Clone)]
 #[doc(alias = "votequorum_handle_t")]
 pub struct Client {

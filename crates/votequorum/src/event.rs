@@ -15,7 +15,7 @@ pub enum Event {
     /// The first event of every membership change.
     #[doc(alias = "votequorum_nodelist_notification_fn_t")]
     Nodelist(NodelistNotification),
-    /// Whether the partition is quorate, and all nodes ever seen (QUORUM_NOTIFICATION, id 3).
+    /// The quorum status, and the state of every known node (QUORUM_NOTIFICATION, id 3).
     ///
     /// Sent at the end of every membership change, and whenever the cluster gains or loses quorum
     /// for another reason.

@@ -53,8 +53,8 @@ impl Client {
 
     /// Sends a cheap request, and returns its round-trip time.
     ///
-    /// A daemon that is merely busy answers within milliseconds, during a membership change too; one
-    /// that does not answer is stopped or gone.
+    /// A busy daemon replies within milliseconds, even during a membership change. No reply means
+    /// that it is stopped or has exited.
     ///
     /// # Errors
     ///

@@ -19,14 +19,13 @@
 //!
 //! # Clients
 //!
-//! - [`Client`] is cheap to clone, and used through `&self` from any number of tasks. All its clones
-//!   share one connection. One task drives it; no thread is blocked, and an idle connection takes no
-//!   CPU time.
+//! - [`Client`] is cheap to clone and can be shared between tasks. Clones use one connection,
+//!   driven by a background task. An idle connection takes no CPU time.
 //! - Calls are pipelined: by default up to 64 are in flight
 //!   ([`Builder::window`]), and the daemon answers them in order.
 //! - Every call has a deadline, which defaults to 5 s ([`Builder::call_timeout`],
-//!   [`Client::with_timeout`]). A daemon that is stopped makes calls time out; when it resumes, so
-//!   does the client.
+//!   [`Client::with_timeout`]). Calls time out while the daemon is stopped, and succeed again once
+//!   it resumes.
 //! - A [`Track`] is a stream of notifications, and a [`Watch`] holds the current state. Any number of
 //!   both share the connection.
 //! - Notifications are received even if no task reads them. A slow reader gets [`Event::Lagged`] in
@@ -41,9 +40,9 @@
 //!
 //! # Cancel safety
 //!
-//! Every future of this crate can be dropped at any time, also by a runtime that shuts down. A call
-//! that was not sent yet has no effect then; one that was sent takes effect, and its reply is
-//! discarded when it arrives. Neither the daemon nor later calls are disturbed.
+//! Every future can be dropped at any time, including by runtime shutdown. A request that has not
+//! been sent has no effect. One that has been sent takes effect, and its reply is discarded. Later
+//! calls are not affected.
 //!
 //! # Errors
 //!
@@ -60,9 +59,8 @@
 //!
 //! # Versions
 //!
-//! corosync 2.4 and later; a [`Monitor`] needs 3.0 to check the token.
-//! [`Client::extra_info`] needs a release after 3.1.10; **corosync 2 aborts** on
-//! it, because it does not check the ids of requests.
+//! corosync 2.4 and later; a [`Monitor`] needs 3.0 to check the token. [`Client::extra_info`] needs
+//! a release after 3.1.10; **corosync 2 aborts** on it, because it does not validate request ids.
 //!
 //! # Security
 //!
@@ -73,8 +71,8 @@
 //!
 //! # Logging
 //!
-//! The client uses `tracing`: `debug` for connection attempts, and `info` when a connection is made or
-//! lost. A [`QuorumDevice`] also logs what it does. Raw data from the daemon is never logged.
+//! The client uses `tracing`: `debug` for connection attempts, and `info` when a connection is made
+//! or lost. A [`QuorumDevice`] also logs its actions. Raw data from the daemon is never logged.
 
 #![forbid(unsafe_code)]
 

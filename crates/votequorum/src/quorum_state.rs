@@ -22,10 +22,10 @@ pub struct QuorumView {
     pub ring_id: RingId,
     /// The members, sorted by id.
     pub members: Arc<[NodeId]>,
-    /// Every node the daemon has ever seen, with its state.
+    /// All known nodes, including former members, with their states.
     pub nodes: Vec<Node>,
-    /// The state of the local node's quorum device, if one is registered. Only reported together with
-    /// the nodes: registering a device is not announced by itself.
+    /// The state of the local quorum device, if one is registered. A registration becomes visible
+    /// only with the next quorum notification.
     pub device: Option<NodeState>,
     /// Whether the partition is quorate.
     ///
@@ -34,20 +34,19 @@ pub struct QuorumView {
     pub quorate: bool,
     /// The new membership, while its quorum is undecided. The other fields describe the previous one.
     pub forming: Option<RingId>,
-    /// How many memberships were formed without this node since the connection was made, as far as
-    /// sequence numbers show. It never decreases while the connection lasts, so a change of it is
-    /// seen even if states in between were skipped. See [`RingId::missed_since`] for what it cannot
-    /// show.
+    /// The number of memberships formed without this node since connecting, inferred from ring
+    /// sequence numbers. See [`RingId::missed_since`] for the limitations.
     ///
-    /// A node that was paused or cut off can come back without ever learning from the daemon that
-    /// it had lost its quorum; this shows it.
+    /// A node that was paused or cut off can rejoin without corosync ever reporting the loss of
+    /// quorum. This counter reveals that. It never decreases during a connection, so skipping
+    /// states cannot hide a change.
     pub missed_rings: u64,
     /// The local node's votes, expected votes and flags. The daemon does not
     /// announce a change of votes by `set_votes`, the registration of a device, or the end of a
     /// last-man-standing window; see [`Watch::refresh`](crate::Watch::refresh).
     ///
-    /// `None` if a notification has made it stale. [`Watch::changed`](crate::Watch::changed)
-    /// waits for the new one, unless quorum was lost or the request for it has failed.
+    /// `None` if a notification has made it stale. [`Watch::changed`](crate::Watch::changed) waits
+    /// for the new value, unless quorum was lost or fetching it has failed.
     pub info: Option<NodeInfo>,
 }
 

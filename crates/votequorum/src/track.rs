@@ -12,8 +12,8 @@ use crate::{Client, Error, Event};
 ///
 /// Created by [`Client::track`]. It ends, with `None`:
 ///
-/// - after the current state, if [`TrackFlags::CURRENT`] was all that was asked for;
-/// - after an error with the reason why the client is closed.
+/// - after the current state, if only [`TrackFlags::CURRENT`] is set;
+/// - after yielding an error, when the client closes.
 ///
 /// Dropping it stops the tracking. Any number of tracks, watches and quorum devices share one client.
 ///
@@ -62,8 +62,9 @@ impl Client {
     /// | [`CHANGES`](TrackFlags::CHANGES) | yes | yes |
     /// | [`CHANGES_ONLY`](TrackFlags::CHANGES_ONLY) | no | yes |
     ///
-    /// The current state is an [`Event::Nodelist`], then an [`Event::Quorum`]. It can be read when
-    /// this returns. `context` is a user-defined value that is copied into this track's events.
+    /// The current state is an [`Event::Nodelist`], then an [`Event::Quorum`]. It is available when
+    /// this method returns. `context` is a user-defined value that is copied into this track's
+    /// events.
     ///
     /// While corosync waits for a quorum device, that first state pairs the new members with the
     /// previous quorum. A [`Watch`](crate::Watch) corrects this; a track reports what was sent.
@@ -104,9 +105,9 @@ impl Track {
     ///
     /// # Errors
     ///
-    /// [`ErrorKind::Closed`](crate::ErrorKind::Closed), once, if the client is closed;
-    /// [`ErrorKind::Refused`](crate::ErrorKind::Refused), once, if the daemon refuses to track
-    /// after the connection was re-established.
+    /// Yields at most one error, then `None`: [`Closed`](crate::ErrorKind::Closed) if the client is
+    /// closed, or [`Refused`](crate::ErrorKind::Refused) if the daemon refuses to resume tracking
+    /// after a reconnection.
     ///
     /// # Cancel safety
     ///
@@ -123,7 +124,7 @@ impl Track {
     ///
     /// # Errors
     ///
-    /// As [`next`](Self::next).
+    /// See [`next`](Self::next).
     #[doc(alias = "CS_DISPATCH_ONE_NONBLOCKING")]
     pub fn try_next(&mut self) -> Result<Option<Event>, Error> {
         let context = self.context;
@@ -137,7 +138,7 @@ impl Track {
     ///
     /// # Errors
     ///
-    /// As [`next`](Self::next), when no events are left.
+    /// See [`next`](Self::next). An error is returned only after the last event.
     #[doc(alias = "CS_DISPATCH_ALL")]
     pub fn try_take_all(&mut self) -> Result<Vec<Event>, Error> {
         let items = self.reader.try_take_all()?;

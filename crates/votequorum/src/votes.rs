@@ -15,9 +15,10 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// - [`CsError::InvalidParam`](crate::CsError::InvalidParam): fewer than are present, or so
-    ///   many that a quorate cluster would lose its quorum.
-    /// - [`CsError::NoResources`](crate::CsError::NoResources): it could not be sent to the cluster.
+    /// - [`CsError::InvalidParam`](crate::CsError::InvalidParam): the value is below the votes
+    ///   present, or so high that a quorate cluster would lose quorum.
+    /// - [`CsError::NoResources`](crate::CsError::NoResources): the daemon could not send the
+    ///   change to the cluster.
     /// - [`ErrorKind::InvalidInput`](crate::ErrorKind::InvalidInput): `u32::MAX - 1` or more, which
     ///   overflows in the daemon.
     ///
@@ -48,7 +49,8 @@ impl Client {
     ///   node.
     /// - [`CsError::InvalidParam`](crate::CsError::InvalidParam): the resulting quorum would be
     ///   less than half of the votes present, or more than all of them.
-    /// - [`CsError::NoResources`](crate::CsError::NoResources): it could not be sent to the cluster.
+    /// - [`CsError::NoResources`](crate::CsError::NoResources): the daemon could not send the
+    ///   change to the cluster.
     /// - [`ErrorKind::InvalidInput`](crate::ErrorKind::InvalidInput): node 0, which is the
     ///   quorum device here; see [`set_qdevice_votes`](Self::set_qdevice_votes).
     ///
@@ -74,7 +76,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// As [`set_votes`](Self::set_votes), except that the device always exists.
+    /// See [`set_votes`](Self::set_votes). The device is never reported as unknown.
     ///
     /// # Cancel safety
     ///

@@ -3,9 +3,9 @@ use std::fmt;
 use crate::wire_enum::wire_enum;
 
 wire_enum! {
-    /// `cs_error_t`: what a corosync service answers.
+    /// The status code of a corosync response (`cs_error_t`).
     ///
-    /// The number travels in the `error` field of every response. Success is **1**, not 0.
+    /// It is sent in the `error` field of every response. Success is **1**, not 0.
     pub enum CsError(i32) {
         /// Success.
         Ok = 1 => "CS_OK",
@@ -17,23 +17,23 @@ wire_enum! {
         Init = 4 => "CS_ERR_INIT",
         /// Timed out.
         Timeout = 5 => "CS_ERR_TIMEOUT",
-        /// The service cannot answer now; ask again later.
+        /// The service is temporarily unavailable; retry later.
         TryAgain = 6 => "CS_ERR_TRY_AGAIN",
-        /// A parameter is not valid, or the request is not known to this daemon.
+        /// A parameter is invalid, or the daemon does not recognize the request.
         InvalidParam = 7 => "CS_ERR_INVALID_PARAM",
         /// Out of memory.
         NoMemory = 8 => "CS_ERR_NO_MEMORY",
         /// The handle is not valid.
         BadHandle = 9 => "CS_ERR_BAD_HANDLE",
-        /// Busy.
+        /// The resource is busy.
         Busy = 10 => "CS_ERR_BUSY",
         /// Access denied.
         Access = 11 => "CS_ERR_ACCESS",
-        /// There is no such thing.
+        /// The object does not exist.
         NotExist = 12 => "CS_ERR_NOT_EXIST",
         /// A name is too long.
         NameTooLong = 13 => "CS_ERR_NAME_TOO_LONG",
-        /// It is there already.
+        /// The object already exists.
         Exist = 14 => "CS_ERR_EXIST",
         /// Out of space.
         NoSpace = 15 => "CS_ERR_NO_SPACE",
@@ -45,11 +45,11 @@ wire_enum! {
         NoResources = 18 => "CS_ERR_NO_RESOURCES",
         /// Not supported.
         NotSupported = 19 => "CS_ERR_NOT_SUPPORTED",
-        /// The operation makes no sense here.
+        /// The operation is not valid in this context.
         BadOperation = 20 => "CS_ERR_BAD_OPERATION",
         /// The operation failed.
         FailedOperation = 21 => "CS_ERR_FAILED_OPERATION",
-        /// The message is wrong; for a quorum device poll: the ring id is not the current one.
+        /// The message is invalid. For a quorum device poll, the ring id is stale.
         MessageError = 22 => "CS_ERR_MESSAGE_ERROR",
         /// A queue is full.
         QueueFull = 23 => "CS_ERR_QUEUE_FULL",
@@ -57,7 +57,7 @@ wire_enum! {
         QueueNotAvailable = 24 => "CS_ERR_QUEUE_NOT_AVAILABLE",
         /// Flags are not valid.
         BadFlags = 25 => "CS_ERR_BAD_FLAGS",
-        /// Too big.
+        /// The message or value is too large.
         TooBig = 26 => "CS_ERR_TOO_BIG",
         /// No more sections.
         NoSections = 27 => "CS_ERR_NO_SECTIONS",
@@ -65,17 +65,17 @@ wire_enum! {
         ContextNotFound = 28 => "CS_ERR_CONTEXT_NOT_FOUND",
         /// Too many groups.
         TooManyGroups = 30 => "CS_ERR_TOO_MANY_GROUPS",
-        /// Security.
+        /// A security check failed.
         Security = 100 => "CS_ERR_SECURITY",
     }
 }
 
 impl CsError {
-    /// Splits success from everything else.
+    /// Converts the status into a `Result`.
     ///
     /// # Errors
     ///
-    /// The error itself, if it is not [`CsError::Ok`].
+    /// Returns `self` unless it is [`CsError::Ok`].
     pub fn into_result(self) -> Result<(), Self> {
         match self {
             Self::Ok => Ok(()),
@@ -84,7 +84,7 @@ impl CsError {
     }
 }
 
-/// The C name with the number, or the number alone.
+/// Formats the C name and the number, or only the number if it is unknown.
 impl fmt::Display for CsError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.name() {

@@ -1,4 +1,4 @@
-//! How libqb's negative `errno` numbers relate to corosync's errors.
+//! Maps libqb's `errno` values to corosync's error codes.
 
 use super::CsError;
 
@@ -33,7 +33,7 @@ mod linux {
 
 /// Returns the error corosync's C library returns for a (positive) `errno`.
 ///
-/// Several distinct failures become [`CsError::Library`]; keep the `errno` beside it.
+/// Several distinct failures become [`CsError::Library`]; keep the `errno` to distinguish them.
 pub fn to_cs_error(errno: i32) -> CsError {
     match errno {
         linux::EBADF => CsError::BadHandle,

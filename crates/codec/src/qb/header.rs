@@ -1,6 +1,6 @@
 //! Message headers.
 //!
-//! Every field is aligned to 8 bytes; what lies between is padding whose content means nothing.
+//! Every field is aligned to 8 bytes; the padding between fields is ignored.
 //!
 //! | request | | response, event | |
 //! |---|---|---|---|
@@ -15,10 +15,10 @@ use super::CsError;
 pub use crate::compat::corosync::finish;
 use crate::{DecodeError, Fields, Problem};
 
-/// Bytes before the first field of a request.
+/// The length of a request header in bytes.
 pub const REQUEST_LEN: usize = 16;
 
-/// Bytes before the first field of a response or event.
+/// The length of a response or event header in bytes.
 pub const RESPONSE_LEN: usize = 24;
 
 /// `QB_IPC_MSG_AUTHENTICATE`: the handshake.
@@ -30,19 +30,19 @@ pub const ID_NEW_EVENT_SOCK: i32 = -2;
 /// `QB_IPC_MSG_DISCONNECT`: the server drops the connection without a reply.
 pub const ID_DISCONNECT: i32 = -3;
 
-/// What a request starts with.
+/// The header of a request.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct RequestHeader {
-    /// Which request. Negative ids below -3 and unknown ones are answered with an error.
+    /// The request id. The daemon rejects unknown ids and those below -3.
     pub id: i32,
 }
 
 impl RequestHeader {
-    /// Reads the header and checks that the size it announces is the length of the message.
+    /// Decodes the header, and checks its size field against the message's length.
     ///
     /// # Errors
     ///
-    /// If the message is shorter than a header, or `size` is not its length.
+    /// Fails if the message is shorter than a header, or `size` does not match.
     #[inline(always)]
     pub fn decode(fields: &mut Fields<'_>) -> Result<Self, DecodeError> {
         let len = fields.offset() + fields.rest().len();
@@ -50,7 +50,7 @@ impl RequestHeader {
         Ok(Self { id })
     }
 
-    /// Returns the header of a message of `len` bytes, the header included.
+    /// Encodes the header of a message whose total length is `len` bytes.
     #[inline(always)]
     pub fn to_bytes(self, len: usize) -> [u8; REQUEST_LEN] {
         let mut bytes = [0; REQUEST_LEN];
@@ -59,21 +59,21 @@ impl RequestHeader {
     }
 }
 
-/// What a response or an event starts with.
+/// The header of a response or event.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct ResponseHeader {
-    /// Which response or event.
+    /// The response or event id.
     pub id: i32,
-    /// Whether the request succeeded. In an event it is always [`CsError::Ok`].
+    /// The status of the request. Always [`CsError::Ok`] in an event.
     pub error: CsError,
 }
 
 impl ResponseHeader {
-    /// Reads the header and checks that the size it announces is the length of the message.
+    /// Decodes the header, and checks its size field against the message's length.
     ///
     /// # Errors
     ///
-    /// If the message is shorter than a header, or `size` is not its length.
+    /// Fails if the message is shorter than a header, or `size` does not match.
     #[inline(always)]
     pub fn decode(fields: &mut Fields<'_>) -> Result<Self, DecodeError> {
         let len = fields.offset() + fields.rest().len();
@@ -84,7 +84,7 @@ impl ResponseHeader {
         Ok(Self { id, error })
     }
 
-    /// Returns the header of a message of `len` bytes, the header included.
+    /// Encodes the header of a message whose total length is `len` bytes.
     #[inline(always)]
     pub fn to_bytes(self, len: usize) -> [u8; RESPONSE_LEN] {
         let mut bytes = [0; RESPONSE_LEN];

@@ -6,26 +6,26 @@ use super::CsError;
 use super::header::{REQUEST_LEN, RESPONSE_LEN, RequestHeader, ResponseHeader};
 use crate::{DecodeError, Fields};
 
-/// What follows the header of a message, of one kind.
+/// The body of one kind of request, reply or event.
 ///
-/// Requests, replies and events alike: the function that encodes a message decides which of them it is.
+/// The function that encodes the message determines which header it gets.
 pub trait Message: Sized {
-    /// Its id, in the numbering of its channel.
+    /// The message id, which is unique within its channel.
     const ID: i32;
-    /// Its name in errors.
+    /// The name used in errors.
     const NAME: &'static str;
 
-    /// How many bytes [`write`](Self::write) writes.
+    /// Returns the number of bytes that [`write`](Self::write) writes.
     fn body_len(&self) -> usize;
 
-    /// Writes what follows the header.
+    /// Encodes the body.
     fn write(&self, out: &mut impl BufMut);
 
-    /// Reads what follows the header.
+    /// Decodes the body.
     ///
     /// # Errors
     ///
-    /// If it is cut short or a field is wrong.
+    /// Fails if the body is truncated or a field is invalid.
     fn read(fields: &mut Fields<'_>) -> Result<Self, DecodeError>;
 }
 

@@ -1,10 +1,9 @@
-//! libqb IPC: what a client and a server exchange, whatever the service.
+//! The parts of libqb IPC that are common to all services.
 //!
-//! - [`auth`]: the handshake on the setup socket.
-//! - [`header`]: what every message starts with.
-//! - [`service`]: the description of a service. [`session`]: the sans-IO state of its client.
-//! - [`errno`] and [`CsError`]: the two kinds of error numbers, and how corosync maps one to the
-//!   other.
+//! - [`auth`] is the handshake on the setup socket.
+//! - [`header`] has the message headers.
+//! - [`service`] describes a service, and [`session`] is a sans-IO client for one.
+//! - [`errno`] maps libqb's error numbers to corosync's [`CsError`].
 
 pub mod auth;
 mod cs_error;

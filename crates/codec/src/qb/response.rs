@@ -2,24 +2,24 @@ use super::CsError;
 use super::header::{RESPONSE_LEN, ResponseHeader};
 use crate::{DecodeError, Fields};
 
-/// Any message of a service's response channel: `I` is the service's ids, `R` its replies.
+/// A message on a service's response channel, with id type `I` and reply type `R`.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Response<I, R> {
-    /// Which response it is.
+    /// The response id.
     ///
-    /// An error may come under id 0 whatever the request.
+    /// An error can have id 0 for any request.
     pub id: I,
-    /// What the request led to.
+    /// The reply, or the error status.
     pub result: Result<R, CsError>,
 }
 
-/// What a successful response carries.
+/// The decodable body of a successful response.
 pub trait ReadReply<I>: Sized {
-    /// Reads what follows the header.
+    /// Decodes the body of the reply with this id.
     ///
     /// # Errors
     ///
-    /// If that is not exactly one reply with this id, or there is none.
+    /// Fails if the id is unknown, or the body is not exactly one such reply.
     fn read(id: I, fields: Fields<'_>) -> Result<Self, DecodeError>;
 }
 
@@ -35,12 +35,12 @@ pub(crate) fn read_reply<I: From<i32>, R: ReadReply<I>>(
 }
 
 impl<I: From<i32> + Copy, R: ReadReply<I>> Response<I, R> {
-    /// Reads a message. The body of an error response is not looked at: it holds whatever was in the
-    /// daemon's memory.
+    /// Decodes a response. The body of an error is ignored, because the daemon leaves it
+    /// uninitialised.
     ///
     /// # Errors
     ///
-    /// If it is not exactly one response, or announces success under an unknown id.
+    /// Fails if `bytes` is not exactly one response, or reports success with an unknown id.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut fields = Fields::new("response", bytes);
         let header = ResponseHeader::decode(&mut fields)?;

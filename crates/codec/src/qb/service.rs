@@ -1,5 +1,4 @@
-//! The description of a libqb service. Everything else is done by the [session](super::session)
-//! and by the engine in the `qbipc` crate, for every service alike.
+//! Traits that describe a libqb service to the [session](super::session) and to the `qbipc` engine.
 
 use std::fmt::Debug;
 use std::time::Instant;
@@ -10,43 +9,43 @@ use super::CsError;
 use super::header::ResponseHeader;
 use crate::DecodeError;
 
-/// One service: its messages, and how its subscriptions begin, are told apart, and end.
+/// A libqb service: its messages, and how its subscriptions are opened, routed and closed.
 ///
-/// All functions are pure: none waits, takes a lock, or reads a clock.
+/// Implementations must be pure: they must not block, lock or read a clock.
 ///
-/// The defaults are those of a service without subscriptions, which uses `()` for
-/// [`Topic`](Self::Topic), [`Handle`](Self::Handle) and [`View`](Self::View).
+/// The defaults suit a service without subscriptions, which uses `()` for [`Topic`](Self::Topic),
+/// [`Handle`](Self::Handle) and [`View`](Self::View).
 pub trait Service: Sized + Send + 'static {
-    /// The name of its socket.
+    /// The name of the service's socket.
     const NAME: &'static str;
 
     /// The message size to negotiate by default, in bytes. The daemon allocates three rings of this
     /// size.
     ///
-    /// An event that is larger than what was negotiated is never delivered, and neither is any event
-    /// after it. So this covers the service's largest event.
+    /// This must cover the service's largest event. An oversized event is never delivered, and
+    /// blocks all later ones.
     const MAX_MSG_SIZE: u32 = 64 * 1024;
 
-    /// How many subscriptions one connection can have.
+    /// The number of subscriptions that one connection supports.
     const SUBSCRIPTIONS: Multiplicity = Multiplicity::One;
 
-    /// How the session knows that the daemon has sent all of the current state.
+    /// How the daemon delivers a subscription's initial state.
     const SNAPSHOT: Snapshot = Snapshot::None;
 
-    /// What happens to a reader that is too slow.
+    /// The policy for readers that fall behind.
     const OVERFLOW: Overflow = Overflow::Lag;
 
-    /// Any request.
+    /// The request type.
     type Request: Request<Self>;
-    /// Any successful reply.
+    /// The type of a successful reply.
     type Reply: Debug + Send;
-    /// Any message of the event channel. Every reader gets a clone, so it should be cheap to clone.
+    /// The event type. It should be cheap to clone, because every reader gets a copy.
     type Event: Clone + Debug + Send;
-    /// What a reader subscribes to: flags, a key, a group.
+    /// The subject of a subscription, such as flags, a key or a group.
     type Topic: Clone + Debug + Send;
-    /// What the daemon calls an established subscription: a track handle, an address, or `()`.
+    /// The daemon's identifier for a subscription: a track handle, an address, or `()`.
     type Handle: Clone + Debug + Send;
-    /// The current state, as far as events show it.
+    /// The state accumulated from events.
     type View: View<Self>;
 
     /// Decides whether a response reports success.
@@ -58,103 +57,100 @@ pub trait Service: Sized + Send + 'static {
     ///
     /// # Errors
     ///
-    /// The status that the call fails with. The body is discarded.
+    /// Returns the status that the call fails with. The body is then discarded.
     #[inline]
     fn status(header: ResponseHeader) -> Result<(), CsError> {
         header.error.into_result()
     }
 
-    /// Decodes a successful reply. The header was checked; `id` is the one in it.
+    /// Decodes a successful reply. `id` is from its header, which has been validated.
     ///
     /// A payload that is kept can be split off `message` without a copy. Replies that
     /// [`status`](Self::status) rejects are never decoded: corosync leaves their body uninitialised.
     ///
     /// # Errors
     ///
-    /// If the message is malformed. The connection is unusable then.
+    /// Fails if the message is malformed, which makes the connection unusable.
     fn decode_reply(id: i32, message: &mut BytesMut) -> Result<Self::Reply, DecodeError>;
 
-    /// Decodes an event. An unknown id is an event too, not an error.
+    /// Decodes an event. An unknown id must decode successfully.
     ///
     /// # Errors
     ///
-    /// If the message is malformed. The connection is unusable then.
+    /// Fails if the message is malformed, which makes the connection unusable.
     fn decode_event(message: &mut BytesMut) -> Result<Self::Event, DecodeError>;
 
-    /// Which subscription an event belongs to.
+    /// Returns the subscription that an event belongs to.
     fn route(_event: &Self::Event) -> Route {
         Route::Any
     }
 
-    /// How many bytes of memory an event holds beside itself, if it can be many: what waits for a reader
-    /// is bounded by their sum too. An event this library does not know holds its body.
+    /// Returns the size of an event's heap payload, if it can be large. This counts towards the
+    /// byte limit of a reader's queue. For an unknown event it is the length of the body.
     fn held_by(_event: &Self::Event) -> usize {
         0
     }
 
-    /// The next step of starting a subscription, given the answers to the steps before.
+    /// Returns the next step in opening a subscription, given the replies to earlier steps.
     ///
-    /// `instance` is unique to this start. Where events can carry a value of the client, it is put
-    /// there, so that [`route`](Self::route) can tell the events of this start from older ones.
+    /// `instance` is unique to this attempt. If events can carry a client-defined value, pass it
+    /// there, so that [`route`](Self::route) can recognize events of earlier subscriptions.
     ///
-    /// Every step is a request with a reply. Only the last one may start something at the daemon: if
-    /// the readers go between two steps, nothing is ended.
+    /// Every step must be a request with a reply. Only the last may create state in the daemon,
+    /// because nothing is cleaned up if the readers are dropped between steps.
     fn open(_topic: &Self::Topic, _instance: u64, _answers: &[Answered<Self>]) -> Open<Self> {
         Open::Refused(CsError::NotSupported)
     }
 
-    /// The request that ends an established subscription; `None` if only closing the connection
-    /// ends it. It has a reply; to "try again" it is sent again after a pause.
+    /// Returns the request that closes a subscription, or `None` if only disconnecting does. The
+    /// request must have a reply, and is retried after a delay on [`CsError::TryAgain`].
     fn close(_topic: &Self::Topic, _handle: &Self::Handle) -> Option<Self::Request> {
         None
     }
 
-    /// Whether a topic is complete with the current state, and follows no changes.
+    /// Returns `true` if a topic asks only for the current state, not for changes.
     ///
-    /// If another reader follows the changes, such a reader shares its subscription: it gets what
-    /// events have shown so far, and nothing is sent. What the daemon does not announce can be
-    /// older than what it would answer.
+    /// If another reader is tracking changes, such a reader is served from that subscription's
+    /// view, without a request. State that the daemon does not announce can then be stale.
     fn is_once(_topic: &Self::Topic) -> bool {
         false
     }
 
-    /// Merges the topics of two readers that share one subscription: what the daemon is asked for
-    /// has to serve both.
+    /// Merges the topics of two readers that share a subscription into one that covers both.
     fn merge(a: Self::Topic, b: &Self::Topic) -> Self::Topic {
         if Self::is_once(&a) { b.clone() } else { a }
     }
 
-    /// A request that any daemon answers at once and that changes nothing, for keep-alives; `None`
-    /// if the service has none.
+    /// Returns a request without side effects that every daemon answers immediately, for
+    /// keep-alives; `None` if there is none.
     fn ping() -> Option<Self::Request> {
         None
     }
 
-    /// The last request of a connection with a subscription, for a daemon that would otherwise count
-    /// the client until it notices that the connection is closed. No caller waits for its answer.
-    /// Defaults to none.
+    /// Returns a request to send before closing a connection with a subscription, for a daemon that
+    /// would otherwise count the client until it notices the disconnection. Its reply is not
+    /// awaited. Defaults to `None`.
     fn farewell() -> Option<Self::Request> {
         None
     }
 
-    /// Notes in an event when it was taken from the daemon, and from which connection, for a service
-    /// where that matters. Defaults to nothing.
+    /// Stamps an event with its connection and time of receipt. Does nothing by default.
     fn received(_event: &mut Self::Event, _epoch: Epoch, _now: Instant) {}
 
-    /// The request that undoes what a call has done whose caller went away before the reply came, if
-    /// the daemon keeps something for it. Defaults to none.
+    /// Returns a request that releases what the daemon allocated for a cancelled call, given that
+    /// call's reply. Defaults to `None`.
     fn undo(_reply: &Self::Reply) -> Option<Self::Request> {
         None
     }
 
-    /// What the user can do about a refused request, as a clause of an error's text. For
-    /// [`CsError::Timeout`] it is the likely reason why a request that was sent has no reply.
+    /// Returns a hint for a refused request, as a clause of the error message. For
+    /// [`CsError::Timeout`], it is the likely reason for the missing reply.
     fn remedy(_request: &'static str, _status: CsError) -> Option<&'static str> {
         None
     }
 }
 
-/// Which connection of a client, counted from 1.
+/// The sequence number of a client's connection, starting at 1.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Epoch(u64);
 
@@ -164,74 +160,75 @@ impl Epoch {
     }
 }
 
-/// The answer to one step of starting a subscription.
+/// The result of one step in opening a subscription.
 pub type Answered<S> = Result<<S as Service>::Reply, CsError>;
 
-/// A request: its bytes, and what may follow it.
+/// A request of a [`Service`].
 pub trait Request<S: Service>: Debug + Send {
-    /// Its name in errors and traces, as in the daemon's sources: `GETINFO`.
+    /// Returns the name used in errors and traces, as in the daemon's source: `GETINFO`.
     fn name(&self) -> &'static str;
 
-    /// Whether, when and how it is answered.
+    /// Returns whether and when the daemon replies.
     fn class(&self) -> Class;
 
     /// Appends the request, without its [body](Self::body). The size in its header covers both.
     fn encode(&self, out: &mut BytesMut);
 
-    /// A payload that follows what [`encode`](Self::encode) appended. It is copied once, from here
-    /// into the ring.
+    /// Returns the payload that follows the [encoded](Self::encode) head. It is copied once,
+    /// directly into the ring.
     fn body(&self) -> &[u8] {
         &[]
     }
 
-    /// Whether it holds a value of the user's, whose `Drop` may run the user's code. The session
-    /// hands such requests out to be dropped where no lock is held.
+    /// Returns `true` if dropping the request can run user code. The session hands such requests
+    /// back, to be dropped outside of any lock.
     fn is_users(&self) -> bool {
         false
     }
 
-    /// Whether it waits while the daemon asks for flow control (libcpg does so for messages to a
-    /// group).
+    /// Returns `true` if the request is held back during flow control, as libcpg's messages are.
     fn is_gated(&self) -> bool {
         false
     }
 
-    /// Called when the daemon has it, in the order in which it receives the requests of one client.
+    /// Called once the request has been sent, in transmission order.
     ///
-    /// The client is locked meanwhile, so nothing of the user's may run.
+    /// The client is locked during the call, so it must not run user code.
     fn sent(&self) {}
 
-    /// What follows an answer. One call can be many requests, as the fragments of a CPG message are.
-    /// Between two of them, the call counts as not sent.
+    /// Decides how to proceed after a reply.
+    ///
+    /// One call can consist of many requests, such as the fragments of a cpg message. Between two
+    /// of them, the call counts as not sent.
     fn advance(&mut self, _answer: &Answered<S>) -> Advance {
         Advance::Done
     }
 }
 
-/// How a request is answered.
+/// The way in which the daemon replies to a request.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Class {
-    /// In the order of the requests.
+    /// The reply arrives in request order.
     Ordinary(Answer),
-    /// Later than requests that follow it. The session sends nothing that has a reply after it until
-    /// it is answered.
+    /// Replies to later requests can overtake the reply. Until it arrives, the session sends only
+    /// one-way requests.
     Late(Answer),
-    /// Never.
+    /// There is no reply.
     OneWay,
 }
 
-/// What a reply is.
+/// The description of an expected reply.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Answer {
-    /// Its id.
+    /// The reply's id.
     pub id: i32,
-    /// Its largest length in bytes. The session reserves this much room in the response channel: a
-    /// reply without room is dropped by the daemon.
+    /// The maximum length in bytes. The session reserves this much room in the response channel,
+    /// because the daemon drops a reply that does not fit.
     pub max_len: u32,
 }
 
 impl Class {
-    /// Returns what the reply is, if there is one.
+    /// Returns the expected reply, if any.
     pub fn answer(self) -> Option<Answer> {
         match self {
             Self::Ordinary(answer) | Self::Late(answer) => Some(answer),
@@ -239,92 +236,90 @@ impl Class {
         }
     }
 
-    /// Returns whether nothing that has a reply may follow it.
+    /// Returns `true` if this is [`Late`](Self::Late).
     pub fn is_late(self) -> bool {
         matches!(self, Self::Late(_))
     }
 }
 
-/// What follows an answer.
+/// The action to take after a reply. Returned by [`Request::advance`].
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Advance {
-    /// The answer is the outcome of the call.
+    /// Complete the call with this reply.
     Done,
-    /// The request has become its next step, which goes out next.
+    /// Send the request, which has advanced to its next step.
     Send,
-    /// The request goes out again after a pause.
+    /// Resend the request after a delay.
     Pause,
 }
 
-/// The next step of starting a subscription.
+/// The next step in opening a subscription.
 #[derive(Debug)]
 pub enum Open<S: Service> {
     /// Send this request.
     Send(S::Request),
-    /// Forget the last answer, and send the request of its step again after a pause. Only if there is
-    /// an answer.
+    /// Discard the last reply, and repeat its request after a delay. Valid only after a reply.
     Pause,
-    /// The subscription is established, and this is its handle.
+    /// The subscription is established, with this handle.
     Stands(S::Handle),
-    /// The daemon refuses it.
+    /// The daemon refused the subscription.
     Refused(CsError),
 }
 
-/// Which subscription an event belongs to.
+/// The subscription that an event belongs to.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Route {
-    /// The only one there is. A daemon that answers while events still wait for room in their
-    /// channel can send events of an ended subscription after the next was started, and these
-    /// cannot be told apart.
+    /// The only subscription. If the daemon replies while events are still queued, events of a
+    /// closed subscription can arrive after the next has opened, and cannot be told from its own.
     Any,
-    /// The one that was started with this instance. If that has ended, the event is dropped.
+    /// The subscription opened with this instance. If it has ended, the event is dropped.
     Instance(u64),
 }
 
-/// How many subscriptions one connection can have.
+/// The number of subscriptions that one connection supports.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Multiplicity {
-    /// One. All readers share it.
+    /// One subscription, shared by all readers.
     One,
-    /// Many. Every reader has its own.
+    /// One subscription per reader.
     Many,
 }
 
-/// How the session knows that the daemon has sent all of the current state.
+/// The way in which the daemon delivers a subscription's initial state.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Snapshot {
-    /// The daemon sends no current state: a subscription is complete when it is established.
+    /// There is no initial state. A subscription is ready once it is established.
     None,
-    /// The daemon queues it before the reply: complete when the reply was received, the event
-    /// channel was found empty after that, and the view is complete. (With a full ring the daemon
-    /// answers before it gets its events out.)
+    /// The state is queued before the reply. A subscription is ready once the reply has arrived,
+    /// the event channel has then been drained, and the view is complete. (With a full ring, the
+    /// reply can overtake the events.)
     BeforeReply,
-    /// It comes some time after the reply: complete when the view is.
+    /// The state follows the reply. A subscription is ready once the view is complete.
     AfterReply,
 }
 
-/// What happens to a reader that is too slow.
+/// The policy for a reader that falls behind.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Overflow {
-    /// The oldest events are dropped. The reader gets their number, then the state they led to.
+    /// Drop the oldest events. The reader gets their count, then the resulting state.
     Lag,
-    /// The reader gets what waits for it, and then ends: it has missed something.
+    /// End the stream with an error, after the queued events.
     End,
 }
 
-/// The current state, folded from events. Late readers and readers that lagged get it as events.
+/// The current state, accumulated from events. It is replayed to readers that join late or lag.
 pub trait View<S: Service>: Clone + Debug + Default + Send {
-    /// Folds an event into the state.
+    /// Applies an event to the state.
     fn fold(&mut self, event: &S::Event);
 
-    /// The fewest events that describe the state to a new reader.
+    /// Returns the shortest sequence of events that describes the state to a new reader.
     fn replay(&self) -> Vec<S::Event>;
 
-    /// Whether nothing of the first state is missing.
+    /// Returns `true` once the whole initial state has been received.
     fn is_complete(&self, handle: &S::Handle) -> bool;
 }
 
-/// The view of a service without a state.
+/// The view of a stateless service.
 impl<S: Service> View<S> for () {
     fn fold(&mut self, _event: &S::Event) {}
 

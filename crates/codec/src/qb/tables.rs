@@ -15,12 +15,12 @@ macro_rules! requests {
         $(#[$meta])*
         pub enum $Request {
             $( $(#[$doc])* $Message($Message), )+
-            /// A request this library does not know.
+            /// An unrecognized request.
             Unknown($crate::qb::UnknownRequest),
         }
 
         impl $Request {
-            /// Returns which request it is.
+            /// Returns the request id.
             #[inline]
             pub fn id(&self) -> super::RequestId {
                 match self {
@@ -29,8 +29,7 @@ macro_rules! requests {
                 }
             }
 
-            /// Returns the response a daemon sends if all is well; the one with id 0 if the request is
-            /// unknown.
+            /// Returns the id of a successful response, or id 0 for an unknown request.
             #[inline]
             pub fn expects(&self) -> super::ResponseId {
                 match self {
@@ -47,11 +46,12 @@ macro_rules! requests {
                 }
             }
 
-            /// Reads a message, as a daemon does: what follows its last field is not looked at.
+            /// Decodes a request. Trailing bytes are ignored, as by the daemon.
             ///
             /// # Errors
             ///
-            /// If it is cut short, or a field is malformed. An unknown id is no error.
+            /// Fails if the request is truncated or a field is malformed. An unknown id is not an
+            /// error.
             pub fn decode(bytes: &[u8]) -> Result<Self, $crate::DecodeError> {
                 let mut fields = $crate::Fields::new("request", bytes);
                 let header = $crate::qb::header::RequestHeader::decode(&mut fields)?;
@@ -81,7 +81,7 @@ macro_rules! replies {
             $( $(#[$doc])* $Id($Message), )+
         }
 
-        /// Any message of the response channel.
+        /// A message on the response channel.
         pub type Response = $crate::qb::Response<super::ResponseId, $Reply>;
 
         impl $crate::qb::ReadReply<super::ResponseId> for $Reply {
@@ -104,7 +104,7 @@ macro_rules! replies {
         }
 
         impl $Reply {
-            /// Appends the successful response that carries this to `out`.
+            /// Appends a successful response with this reply to `out`.
             pub fn encode(&self, out: &mut bytes::BytesMut) {
                 match self {
                     $( Self::$Id(message) => $crate::qb::message::encode_response(message, out), )+
@@ -125,12 +125,12 @@ macro_rules! events {
         $(#[$meta])*
         pub enum $Event {
             $( $(#[$doc])* $Id($Message), )+
-            /// An event this library does not know.
+            /// An unrecognized event.
             Unknown($crate::qb::UnknownEvent),
         }
 
         impl $Event {
-            /// Returns which event it is.
+            /// Returns the event id.
             pub fn id(&self) -> super::$EventId {
                 match self {
                     $( Self::$Id(_) => super::$EventId::$Id, )+
@@ -146,11 +146,11 @@ macro_rules! events {
                 }
             }
 
-            /// Reads a message.
+            /// Decodes an event.
             ///
             /// # Errors
             ///
-            /// If it is not exactly one event. An unknown id is no error.
+            /// Fails if `bytes` is not exactly one event. An unknown id is not an error.
             pub fn decode(bytes: &[u8]) -> Result<Self, $crate::DecodeError> {
                 let mut fields = $crate::Fields::new("event", bytes);
                 let header = $crate::qb::header::ResponseHeader::decode(&mut fields)?;

@@ -4,12 +4,12 @@ use super::CsError;
 use super::header::{REQUEST_LEN, RESPONSE_LEN, RequestHeader, ResponseHeader};
 use crate::Fields;
 
-/// A request this library does not know, as it came.
+/// An unrecognized request, preserved as received.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct UnknownRequest {
-    /// Its id.
+    /// The request id.
     pub id: i32,
-    /// What follows the header.
+    /// The bytes after the header.
     pub body: Bytes,
 }
 
@@ -27,20 +27,20 @@ impl UnknownRequest {
     }
 }
 
-/// An event this library does not know, as it came.
+/// An unrecognized event, preserved as received.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub struct UnknownEvent {
-    /// Its id.
+    /// The event id.
     pub id: i32,
-    /// Its error field.
+    /// The header's `error` field.
     pub error: CsError,
-    /// What follows the header.
+    /// The bytes after the header.
     pub body: Bytes,
 }
 
 impl UnknownEvent {
-    /// Returns an event, as a daemon sends it.
+    /// Creates an event from its parts.
     pub fn new(id: i32, error: CsError, body: impl Into<Bytes>) -> Self {
         Self { id, error, body: body.into() }
     }

@@ -65,7 +65,7 @@ impl Builder {
         self
     }
 
-    /// Sets where and how all connections are made.
+    /// Sets the options of all connections.
     ///
     /// A service name in `options` selects the daemon: it can be that of any of its services, and the
     /// others are named to match. So this call alone points a group at a fake corosync.
@@ -86,7 +86,7 @@ impl Builder {
         self
     }
 
-    /// Sets the longest state or message that is sent or accepted, in bytes. Defaults to 256 MiB.
+    /// Sets the maximum size of a sent or received state or message, in bytes. Defaults to 256 MiB.
     ///
     /// One payload per member is held in memory while it arrives. A view uses the lowest limit of its
     /// members, but a newcomer whose limit is below their states fails instead of them. A [`Replica`]
@@ -102,7 +102,7 @@ impl Builder {
         self
     }
 
-    /// Sets on how many nodes a [`Replica`] runs. By default it has to run on every node that has votes.
+    /// Sets the number of nodes that run a [`Replica`]. Defaults to every node that has votes.
     ///
     /// Set it if only some nodes run one, or if corosync has no quorum provider. Any `nodes` nodes can
     /// start a new history, so running on more than that voids the guarantee.
@@ -115,15 +115,15 @@ impl Builder {
     ///
     /// # Errors
     ///
-    /// As [`join`](Self::join).
+    /// See [`join`](Self::join).
     ///
     /// # Cancel safety
     ///
-    /// As [`join`](Self::join).
+    /// See [`join`](Self::join).
     ///
     /// # Panics
     ///
-    /// As [`join`](Self::join).
+    /// See [`join`](Self::join).
     pub async fn replica<M: StateMachine>(
         &self,
         group: impl AsRef<[u8]>,
@@ -138,16 +138,16 @@ impl Builder {
     ///
     /// # Errors
     ///
-    /// As [`Client::join`](crate::Client::join). The first join is attempted once, unless
+    /// See [`Client::join`](crate::Client::join). The first join is attempted once, unless
     /// [`Reconnect::including_first`] is set.
     ///
     /// # Cancel safety
     ///
-    /// As [`Client::join`](crate::Client::join).
+    /// See [`Client::join`](crate::Client::join).
     ///
     /// # Panics
     ///
-    /// If the runtime was built without its I/O or time driver.
+    /// Panics if the runtime was built without its I/O or time driver.
     pub async fn join(&self, group: impl AsRef<[u8]>) -> Result<Group, Error> {
         let cpg = self.cpg.clone().initial_ring(true).max_message(Bounds::default().message);
         let cpg = cpg.keep_alive(self.cpg.keep_alive.unwrap_or(KEEP_ALIVE));

@@ -5,15 +5,15 @@ use std::sync::Arc;
 
 use crate::{Address, Bytes, Error, RingId};
 
-/// What a [`Group`](super::Group) yields.
+/// An event yielded by a [`Group`](super::Group).
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Event {
-    /// A view begins. It goes no further until every member has [shared](super::Group::share) a state.
+    /// A view has begun. It proceeds once every member has [shared](super::Group::share) a state.
     View(View),
     /// The state of every member, including this one. Messages can be sent from now on.
     States(View, BTreeMap<Address, Bytes>),
-    /// A message of a member, possibly this one. It is tentative until it is
+    /// A message from a member, possibly this one. It is tentative until it is
     /// [stable](super::Group::stable).
     Message(Message),
     /// Every member has received the oldest unconfirmed message of this member, and the same messages
@@ -23,13 +23,13 @@ pub enum Event {
         /// The message's [`position`](Message::position).
         position: u64,
     },
-    /// The view is over: the members, the ring or the quorum status changed, a message was lost, or the
-    /// daemon is unresponsive or gone. An unconfirmed message may have reached all, some or none of the
-    /// members.
+    /// The view has ended: the members, the ring or the quorum status changed, a message was lost,
+    /// or the daemon is unresponsive or gone. An unconfirmed message may have reached all, some or
+    /// none of the members.
     Ended,
-    /// There has been no progress for two seconds or more, for lack of a message from these members.
-    /// While the ring is broken, that includes this one. [`Group::stalled`](super::Group::stalled) tells
-    /// when the stall is over.
+    /// The view has been waiting for these members for two seconds or more. While the ring is
+    /// broken, that includes this one. [`Group::stalled`](super::Group::stalled) reports when the
+    /// stall ends.
     Stalled(Vec<Address>),
     /// The membership was lost, or an attempt to rejoin failed. Another attempt follows.
     Disconnected(Error),
@@ -44,8 +44,8 @@ pub struct View {
     /// The members in ascending order, including this one and without
     /// [ghosts](crate::Configuration::ghosts).
     pub members: Arc<[Address]>,
-    /// Whether the daemon of every member reported quorum for the ring of this view. Without a quorum
-    /// provider that is always so, on both sides of a partition.
+    /// Whether the daemon of every member reported quorum for the ring of this view. Always `true`
+    /// without a quorum provider, even on both sides of a partition.
     pub quorate: bool,
 }
 
@@ -64,9 +64,9 @@ impl View {
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 #[non_exhaustive]
 pub struct ViewId {
-    /// Greater than that of any earlier view of any member. Numbers are skipped.
+    /// The sequence number, greater than that of any member's earlier views. It can have gaps.
     pub number: u64,
-    /// The ring, which tells the views of different partitions apart.
+    /// The ring, which distinguishes the views of different partitions.
     pub ring: RingId,
 }
 
@@ -90,7 +90,7 @@ impl PartialOrd for ViewId {
     }
 }
 
-/// `NUMBER@RING`.
+/// Formats the id as `NUMBER@RING`.
 impl fmt::Display for ViewId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}@{}", self.number, self.ring)
@@ -103,7 +103,7 @@ impl fmt::Display for ViewId {
 pub struct Message {
     /// The sender.
     pub from: Address,
-    /// What it sent.
+    /// The message body.
     pub payload: Bytes,
     /// The number of messages before it in this view.
     pub position: u64,
@@ -116,7 +116,7 @@ impl Message {
     }
 }
 
-/// Why a state or message was not queued.
+/// The error returned when a state or message cannot be queued.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum SendError {
@@ -132,7 +132,7 @@ pub enum SendError {
     /// The payload is longer than the lowest [`max_payload`](super::Builder::max_payload) in the view.
     #[error("a payload of {len} bytes exceeds `max_payload`, {limit} bytes")]
     TooLong {
-        /// Its length in bytes.
+        /// The payload's length in bytes.
         len: usize,
         /// The limit in bytes.
         limit: usize,

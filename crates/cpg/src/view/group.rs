@@ -100,7 +100,8 @@ impl Group {
         self.protocol.stable()
     }
 
-    /// Returns the members of the last [`Event::Stalled`]; none once the stall is over.
+    /// Returns the members of the last [`Event::Stalled`], or an empty list once the stall has
+    /// ended.
     pub fn stalled(&self) -> &[Address] {
         self.protocol.stalled()
     }
@@ -111,17 +112,17 @@ impl Group {
     ///
     /// # Errors
     ///
-    /// [`SendError::TooLong`] or [`SendError::AlreadyShared`].
+    /// Returns [`SendError::TooLong`] or [`SendError::AlreadyShared`].
     pub fn share(&mut self, view: ViewId, state: impl Into<Bytes>) -> Result<(), SendError> {
         self.protocol.share(view, state.into()).map(|()| self.wake())
     }
 
-    /// Queues a message for the members of the current view, without waiting. It goes out as this
+    /// Queues a message for the members of the current view, without waiting. It is sent as this
     /// group is polled, and either [`Event::Confirmed`] or [`Event::Ended`] follows.
     ///
     /// # Errors
     ///
-    /// [`SendError::NotReady`], [`SendError::Full`] or [`SendError::TooLong`].
+    /// Returns [`SendError::NotReady`], [`SendError::Full`] or [`SendError::TooLong`].
     pub fn send(&mut self, payload: impl Into<Bytes>) -> Result<(), SendError> {
         self.protocol.send(payload.into())?;
         self.unconfirmed += 1;
@@ -135,9 +136,9 @@ impl Group {
     ///
     /// # Errors
     ///
-    /// If the view ends or the [deadline](crate::Builder::call_timeout) passes first, which leaves the
-    /// outcome of the unconfirmed messages unknown; or as [`Member::leave`](crate::Member::leave). The member leaves even on
-    /// error.
+    /// Fails if the view ends or the [deadline](crate::Builder::call_timeout) passes first, which
+    /// leaves the outcome of the unconfirmed messages unknown. See also
+    /// [`Member::leave`](crate::Member::leave). The member leaves even on error.
     ///
     /// # Cancel safety
     ///
@@ -172,12 +173,13 @@ impl Group {
     ///
     /// # Errors
     ///
-    /// If the attempts to [rejoin](Builder::rejoin) are used up, or a state of the group that this
-    /// member is joining exceeds its [`max_payload`](Builder::max_payload). After that it returns `None`.
+    /// Fails if the attempts to [rejoin](Builder::rejoin) are exhausted, or a state of the group
+    /// that this member is joining exceeds its [`max_payload`](Builder::max_payload). After that it
+    /// returns `None`.
     ///
     /// # Cancel safety
     ///
-    /// Nothing is lost if the future is dropped.
+    /// This method is cancel safe.
     pub async fn next(&mut self) -> Option<Result<Event, Error>> {
         poll_fn(|cx| Pin::new(&mut *self).poll_next(cx)).await
     }

@@ -78,16 +78,16 @@ impl ConnectOptions {
     /// Sets the directory where this process finds the server's shared memory. Defaults to
     /// `/dev/shm`.
     ///
-    /// It may differ from the path by which the server knows it, in a container for instance: only
-    /// the last two components of the paths the server names are used.
+    /// It can differ from the server's own path, for example in a container. Only the last two
+    /// components of the server's paths are used.
     #[must_use]
     pub fn shm_root(mut self, root: impl AsRef<Path>) -> Self {
         self.shm_root = root.as_ref().to_owned();
         self
     }
 
-    /// Sets the largest message to exchange, in bytes: 12328 to 8 MiB; values outside are clamped.
-    /// Defaults to 64 KiB.
+    /// Sets the maximum message size in bytes, clamped to between 12328 and 8 MiB. Defaults to 64
+    /// KiB.
     ///
     /// The server allocates three rings of this size for the connection.
     #[must_use]
@@ -135,7 +135,7 @@ impl ConnectOptions {
     }
 }
 
-/// Options without a service name, for
+/// Creates options without a service name, for
 /// [`Builder::connect_options`](crate::engine::Builder::connect_options).
 impl Default for ConnectOptions {
     fn default() -> Self {

@@ -49,8 +49,7 @@ impl<S: Service, T: From<Client<S>>> Builder<S, T> {
     /// The default of [`spin`](Self::spin).
     pub const DEFAULT_SPIN: Duration = Duration::from_micros(20);
 
-    /// Returns the default settings: the daemon of this machine, run by root, over the transport it
-    /// chooses.
+    /// Creates a builder for the local daemon, running as root, with the default settings.
     pub fn new() -> Self {
         let settings = Settings {
             window: Self::DEFAULT_WINDOW,
@@ -86,22 +85,21 @@ impl<S: Service, T: From<Client<S>>> Builder<S, T> {
         self
     }
 
-    /// Sets where the service's socket is. Defaults to [`SocketNamespace::Auto`].
+    /// Sets the namespace of the service's socket. Defaults to [`SocketNamespace::Auto`].
     #[must_use]
     pub fn namespace(mut self, namespace: SocketNamespace) -> Self {
         self.connect = self.connect.namespace(namespace);
         self
     }
 
-    /// Sets the directory through which this process sees the daemon's shared memory. Defaults to
-    /// `/dev/shm`.
+    /// Sets the directory where the daemon's shared memory is mounted. Defaults to `/dev/shm`.
     #[must_use]
     pub fn shm_root(mut self, root: impl AsRef<Path>) -> Self {
         self.connect = self.connect.shm_root(root);
         self
     }
 
-    /// Sets the largest message to exchange, in bytes: 12328 to 8 MiB. Defaults to
+    /// Sets the maximum message size in bytes, between 12328 and 8 MiB. Defaults to
     /// [`Service::MAX_MSG_SIZE`].
     ///
     /// The daemon allocates three rings of this size. Room beyond the service's largest message lets
@@ -112,34 +110,34 @@ impl<S: Service, T: From<Client<S>>> Builder<S, T> {
         self
     }
 
-    /// Sets the users as which the daemon may run. Defaults to root alone.
+    /// Sets the user ids that the daemon is allowed to run as. Defaults to root only.
     #[must_use]
     pub fn server_uids(mut self, uids: impl IntoIterator<Item = u32>) -> Self {
         self.connect = self.connect.server_uids(uids);
         self
     }
 
-    /// Sets how long one attempt to connect may take. Defaults to 5 s. A daemon that is starting is
-    /// asked again until then.
+    /// Sets the timeout of one connection attempt, during which a starting daemon is retried.
+    /// Defaults to 5 s.
     #[must_use]
     pub fn connect_timeout(mut self, timeout: Duration) -> Self {
         self.connect = self.connect.timeout(timeout);
         self
     }
 
-    /// Sets how long a call may take; `None` for no deadline. Defaults to 5 s.
+    /// Sets the timeout of each call; `None` disables it. Defaults to 5 s.
     ///
-    /// A single call can have another deadline: see [`Client::with_timeout`].
+    /// [`Client::with_timeout`] overrides it for individual calls.
     #[must_use]
     pub fn call_timeout(mut self, timeout: impl Into<Option<Duration>>) -> Self {
         self.call_timeout = timeout.into();
         self
     }
 
-    /// Sets how many requests may be in flight at a time. Defaults to 64.
+    /// Sets the maximum number of requests in flight. Defaults to 64.
     ///
-    /// More calls than that wait for their turn. The daemon's room for replies is an upper limit too;
-    /// over sockets the limit is 64, and 1 until the first reply has arrived.
+    /// Further calls are queued. The capacity of the response channel also limits the window. Over
+    /// sockets it is at most 64, and 1 until the first reply has arrived.
     #[must_use]
     pub fn window(mut self, requests: NonZeroU8) -> Self {
         self.settings.window = requests;
@@ -148,7 +146,8 @@ impl<S: Service, T: From<Client<S>>> Builder<S, T> {
 
     /// Sets the capacity of each reader's queue, in events: at least 1. Defaults to 1024.
     ///
-    /// From 256 on, a full queue holds further events back for up to 200 ms before any is dropped.
+    /// With a capacity of 256 or more, a full queue applies backpressure for up to 200 ms before
+    /// events are dropped.
     #[must_use]
     pub fn event_capacity(mut self, events: usize) -> Self {
         self.event_capacity.events = events.max(1);
@@ -165,14 +164,14 @@ impl<S: Service, T: From<Client<S>>> Builder<S, T> {
         self
     }
 
-    /// Sets how long a call may busy-poll for its reply before it parks; 0 for not at all. Defaults to
-    /// 20 us.
+    /// Sets how long a call may busy-poll for its reply before it parks; zero disables spinning.
+    /// Defaults to 20 us.
     ///
-    /// A reply typically comes within 5 us; parking and waking a task takes several times that. The
-    /// time is spent only by a call that is alone on its connection, less often when that does
-    /// not pay off, and never on a machine with a single processor.
+    /// A reply typically arrives within 5 us, and parking and waking a task takes several times
+    /// that. A call spins only if no other is in flight, backs off when spinning does not pay, and
+    /// never spins on a single processor.
     ///
-    /// A reader spins for up to 4 us of this time, while its events arrive that fast.
+    /// A reader spins for up to 4 us of this time, as long as its events arrive that fast.
     #[must_use]
     pub fn spin(mut self, at_most: Duration) -> Self {
         self.settings.spin = at_most;
@@ -181,9 +180,8 @@ impl<S: Service, T: From<Client<S>>> Builder<S, T> {
 
     /// Enables automatic reconnection. By default, losing the connection closes the client.
     ///
-    /// - Calls in flight fail with [`Lost`](super::ErrorKind::Lost); none is sent a second
-    ///   time.
-    /// - Calls made while there is no connection wait for one, until their deadline.
+    /// - Calls in flight fail with [`Lost`](super::ErrorKind::Lost); they are never resent.
+    /// - Calls made while disconnected wait for a connection, until their deadline.
     /// - Readers get [`Item::Lost`](super::Item::Lost), then the state of the new connection, then
     ///   [`Item::Restored`](super::Item::Restored).
     ///
@@ -195,12 +193,12 @@ impl<S: Service, T: From<Client<S>>> Builder<S, T> {
         self
     }
 
-    /// Sends the daemon a keep-alive request when it has been silent for `interval`: at least 1
-    /// ms. Disabled by default.
+    /// Enables keep-alives: the client pings the daemon after `interval` (at least 1 ms) of
+    /// silence. Disabled by default.
     ///
-    /// If it does not answer within another interval, the current state is not known any more: see
-    /// [`Reader::view`](super::Reader::view). So a daemon that stops is noticed within two intervals.
-    /// The state is known again when the daemon answers. Calls and events are not affected.
+    /// Without a reply within another interval, the [state](super::Reader::view) is unknown until
+    /// the daemon responds. So a stopped daemon is detected within two intervals. Calls and events
+    /// are not affected.
     #[must_use]
     pub fn keep_alive(mut self, interval: impl Into<Option<Duration>>) -> Self {
         self.settings.keep_alive = interval.into();
@@ -209,22 +207,22 @@ impl<S: Service, T: From<Client<S>>> Builder<S, T> {
 
     /// Connects to the daemon.
     ///
-    /// A task of the runtime this is called in drives the client.
+    /// Spawns a task on the current runtime to drive the client.
     ///
     /// # Errors
     ///
-    /// If no daemon listens, it refuses this user, it is not trusted, or the deadline passes. The
-    /// text of the error includes what can be done.
+    /// Fails if the daemon is not running, denies access or is not trusted, or on timeout. The
+    /// error includes a hint.
     ///
-    /// [`Unavailable`](super::ErrorKind::Unavailable) outside of a tokio runtime.
+    /// Returns [`Unavailable`](super::ErrorKind::Unavailable) outside of a tokio runtime.
     ///
     /// # Cancel safety
     ///
-    /// Dropping the future closes what was opened.
+    /// Dropping the future closes the connection.
     ///
     /// # Panics
     ///
-    /// If the runtime was built without its I/O or time driver (`enable_all` builds both).
+    /// Panics if the runtime was built without its I/O or time driver; `enable_all` enables both.
     pub async fn connect(&self) -> Result<T, Error> {
         let connector = Connector::new(self.connect.clone(), self.reconnect);
         let shared = Shared::start(connector, &self.settings).map_err(Error::no_runtime)?;

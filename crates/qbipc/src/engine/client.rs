@@ -23,14 +23,15 @@ use crate::runtime::{Arc, Connection};
 /// pipelined in the order in which their futures are first polled.
 ///
 /// When the last clone and the last [`Reader`] are dropped, the connection is closed, without
-/// blocking. If one-way requests were sent, that happens in the background once the daemon
-/// has read them, within a second; if the process ends before, they may be lost.
+/// blocking. If one-way requests were sent, that happens in the background once the daemon has read
+/// them, within a second; if the process exits earlier, they may be lost.
 ///
 /// # Deadlines
 ///
-/// Every call has one: [`Builder::call_timeout`](super::Builder::call_timeout), or that of [`with_timeout`](Self::with_timeout). It
-/// also holds where the runtime that drives the client does not run, if another runtime polls the
-/// call. Outside of any runtime, deadlines are kept by the driver alone.
+/// Every call has a deadline, set by [`Builder::call_timeout`](super::Builder::call_timeout) or
+/// [`with_timeout`](Self::with_timeout). A call polled in another runtime times out even if the
+/// client's own runtime is not running. Outside of any runtime, only the driver task enforces
+/// deadlines.
 ///
 /// # Cancel safety
 ///
@@ -40,8 +41,7 @@ use crate::runtime::{Arc, Connection};
 ///
 /// # Panics
 ///
-/// If a call with a deadline is polled in a runtime without timers, other than the one the client was
-/// made in. `enable_all` of tokio's builder enables them.
+/// Panics if a call with a deadline is polled in another runtime that does not have time enabled.
 pub struct Client<S: Service> {
     handle: Arc<Handle<S>>,
     timeout: Option<Duration>,
@@ -64,22 +64,22 @@ impl<S: Service> Client<S> {
         Self { handle: Arc::clone(&self.handle), timeout: timeout.into() }
     }
 
-    /// Returns the time limit of calls made through this handle.
+    /// Returns the call timeout of this handle.
     pub fn timeout(&self) -> Option<Duration> {
         self.timeout
     }
 
-    /// Sends a request and returns the reply. Without a connection it waits for one.
+    /// Sends a request and returns the reply. While disconnected, it waits for a connection.
     ///
     /// # Errors
     ///
     /// - [`Refused`](super::ErrorKind::Refused): the daemon answered with an error.
     /// - [`Timeout`](super::ErrorKind::Timeout): the deadline passed.
-    /// - [`Lost`](super::ErrorKind::Lost): the connection was lost, and the client connects again.
+    /// - [`Lost`](super::ErrorKind::Lost): the connection was lost, and the client is reconnecting.
     /// - [`Closed`](super::ErrorKind::Closed): the client is closed.
-    /// - [`InvalidInput`](super::ErrorKind::InvalidInput): the request, or its reply, is larger than
-    ///   the connection carries.
-    /// - [`Protocol`](super::ErrorKind::Protocol): the request is one without a reply; use
+    /// - [`InvalidInput`](super::ErrorKind::InvalidInput): the request or its reply exceeds the
+    ///   maximum message size.
+    /// - [`Protocol`](super::ErrorKind::Protocol): the request is one-way; use
     ///   [`send`](Self::send).
     ///
     /// # Cancel safety
@@ -102,7 +102,7 @@ impl<S: Service> Client<S> {
     ///
     /// # Errors
     ///
-    /// As [`call`](Self::call).
+    /// See [`call`](Self::call).
     ///
     /// # Cancel safety
     ///
@@ -130,7 +130,8 @@ impl<S: Service> Client<S> {
     ///
     /// # Errors
     ///
-    /// As [`call`](Self::call); [`Protocol`](super::ErrorKind::Protocol) if the request has a reply.
+    /// See [`call`](Self::call). Returns [`Protocol`](super::ErrorKind::Protocol) if the request
+    /// has a reply.
     pub fn try_send(&self, request: S::Request) -> Result<bool, Error> {
         if request.class() != Class::OneWay {
             return Err(Error::unexpected_reply(request.name()).with_may_have_executed(false));
@@ -147,7 +148,7 @@ impl<S: Service> Client<S> {
     ///
     /// # Errors
     ///
-    /// As [`call`](Self::call).
+    /// See [`call`](Self::call).
     ///
     /// # Cancel safety
     ///
@@ -165,7 +166,7 @@ impl<S: Service> Client<S> {
     ///
     /// # Errors
     ///
-    /// As [`call`](Self::call).
+    /// See [`call`](Self::call).
     ///
     /// # Cancel safety
     ///
@@ -187,13 +188,13 @@ impl<S: Service> Client<S> {
         self.handle.shared().lock().session().epoch()
     }
 
-    /// Subscribes to a topic. Returns when the first state can be read.
+    /// Subscribes to a topic. Returns once the initial state is available.
     ///
     /// Readers share one subscription where the service allows only one per connection.
     ///
     /// # Errors
     ///
-    /// As [`call`](Self::call).
+    /// See [`call`](Self::call).
     ///
     /// # Cancel safety
     ///
@@ -210,7 +211,7 @@ impl<S: Service> Client<S> {
     ///
     /// # Errors
     ///
-    /// As [`call`](Self::call).
+    /// See [`call`](Self::call).
     ///
     /// # Cancel safety
     ///
@@ -270,17 +271,17 @@ impl<S: Service> Client<S> {
 
     /// Waits for the calls in flight to complete, then closes the client.
     ///
-    /// No more calls are accepted, whichever clone makes them; those that wait for a connection fail.
-    /// Readers end with an error.
+    /// New calls on any clone fail, and so do calls that are waiting for a connection. Readers end
+    /// with an error.
     ///
     /// # Errors
     ///
-    /// [`Timeout`](super::ErrorKind::Timeout) if calls are still not answered at the deadline. The
-    /// client is closed even then.
+    /// Returns [`Timeout`](super::ErrorKind::Timeout) if calls are still in flight at the deadline.
+    /// The client is closed even on error.
     ///
     /// # Cancel safety
     ///
-    /// The client closes even if the future is dropped, when the calls are answered.
+    /// If the future is dropped, the client still closes once those calls complete.
     ///
     /// # Panics
     ///
@@ -292,14 +293,14 @@ impl<S: Service> Client<S> {
         }
     }
 
-    /// As [`close`](Self::close), without a deadline and without waiting.
+    /// Starts to [`close`](Self::close) the client, without a deadline and without waiting.
     pub fn begin_close(&self) {
         self.handle.shared().begin_close();
     }
 
-    /// As [`begin_close`](Self::begin_close), because of an error. Later errors have kind
-    /// [`Closed`](super::ErrorKind::Closed), include the message and the hint of `cause`, and return
-    /// it as their source. A client that is already closing keeps its first reason.
+    /// Like [`begin_close`](Self::begin_close), but records an error as the reason. Later errors
+    /// have kind [`Closed`](super::ErrorKind::Closed), include the message and the hint of `cause`,
+    /// and return it as their source. A client that is already closing keeps its first reason.
     pub fn close_with(&self, cause: Error) {
         self.handle.shared().lock().drain(WaitFor::AllCalls, Some(&cause));
     }
@@ -318,7 +319,7 @@ impl<S: Service> Client<S> {
     ///
     /// # Cancel safety
     ///
-    /// May be dropped and called again at any time.
+    /// This method is cancel safe.
     pub async fn closed(&self) -> Error {
         Error::closed::<S>(self.handle.shared().closed().await)
     }
@@ -362,7 +363,7 @@ pub enum Transport {
     Socket,
 }
 
-/// `shm` or `socket`, as in `system.qb_ipc_type`.
+/// Formats the transport as `shm` or `socket`, as in `system.qb_ipc_type`.
 impl fmt::Display for Transport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {

@@ -42,17 +42,16 @@ macro_rules! client_methods {
 
             /// Waits for the calls in flight to complete, then closes the client.
             ///
-            /// No more calls are accepted, whichever clone makes them, and streams of events end with an
-            /// error.
+            /// New calls on any clone fail, and event streams end with an error.
             ///
             /// # Errors
             ///
-            /// [`Timeout`]($crate::engine::ErrorKind::Timeout) if calls are still not answered at the
-            /// deadline. The client is closed even then.
+            /// Returns [`Timeout`]($crate::engine::ErrorKind::Timeout) if calls are still in flight
+            /// at the deadline. The client is closed even on error.
             ///
             /// # Cancel safety
             ///
-            /// The client closes even if the future is dropped, when the calls are answered.
+            /// If the future is dropped, the client still closes once those calls complete.
             ///
             /// # Panics
             ///
@@ -71,7 +70,7 @@ macro_rules! client_methods {
             ///
             /// # Cancel safety
             ///
-            /// May be dropped and called again at any time.
+            /// This method is cancel safe.
             pub async fn closed(&self) -> $crate::engine::Error {
                 self.inner.closed().await
             }

@@ -30,30 +30,30 @@ pub struct Error(Arc<Inner>);
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub enum ErrorKind {
-    /// No connection: no daemon listens, or it is starting or stopping.
+    /// Connecting failed because the daemon is not running, or is starting or stopping.
     Unavailable,
-    /// No connection: the daemon or the system refuses this user.
+    /// Connecting failed because the daemon or the system denied access.
     AccessDenied,
-    /// No connection: the process that listens runs as a user that is not accepted.
+    /// Connecting failed because the server runs as an untrusted user.
     Untrusted,
-    /// No connection: the daemon's shared memory cannot be used.
+    /// Connecting failed because the daemon's shared memory is unusable.
     SharedMemory,
-    /// No connection: an operating-system call failed for another reason.
+    /// Connecting failed with another operating-system error.
     System,
     /// The daemon answered with an error: see [`Error::status`].
     Refused,
     /// The deadline passed.
     Timeout,
-    /// The connection was lost during the call, and the client connects again.
+    /// The connection was lost during the call, and the client is reconnecting.
     Lost,
     /// The client is closed.
     Closed,
-    /// The reader has missed something of a service where nothing may be missed: it was too slow, or
-    /// an event exceeds its bounds.
+    /// A reader missed events of a service that allows no gaps: it was too slow, or an event
+    /// exceeded a limit.
     Overflowed,
-    /// An argument is not valid; nothing was sent.
+    /// An argument is invalid. Nothing was sent.
     InvalidInput,
-    /// The daemon's version does not have this.
+    /// The daemon's version does not support the request.
     NotSupported,
     /// The daemon violated the protocol.
     Protocol,
@@ -213,8 +213,7 @@ impl Error {
         self.kind() == ErrorKind::Closed
     }
 
-    /// Returns whether the same call on the same client may succeed later by itself; for an error
-    /// of `connect`, whether connecting may.
+    /// Returns `true` if retrying the call on this client, or retrying `connect`, may succeed.
     ///
     /// Always `false` once the client is closed: connect a new one. Check
     /// [`may_have_executed`](Self::may_have_executed) before retrying a call that is not idempotent.
@@ -230,7 +229,7 @@ impl Error {
         self.0.may_have_executed
     }
 
-    /// Returns the error the daemon answered with, if it did.
+    /// Returns the daemon's error code, if it refused the request.
     pub fn status(&self) -> Option<CsError> {
         match &self.0.cause {
             Cause::Refused { status } => Some(*status),
@@ -267,32 +266,32 @@ impl Error {
     }
 }
 
-/// For crates that make a client of one service.
+/// Constructors for crates that implement a service's client.
 impl Error {
-    /// Returns an error for an argument that is not valid, when nothing was sent.
+    /// Creates an error for an invalid argument, when nothing was sent.
     pub fn invalid_input(problem: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Self {
         Self::new(Cause::InvalidInput(problem.into().into()), None)
     }
 
-    /// Returns an error for a request that the daemon's version does not have; `since` is the version
-    /// that does.
+    /// Creates an error for a request that the daemon's version does not support. `since` names the
+    /// version that does.
     pub fn not_supported(request: &'static str, since: &'static str) -> Self {
         Self::new(Cause::NotSupported { since }, None).with_request(request)
     }
 
-    /// Returns an error for a request that was sent, and whose effect was not observed in time.
+    /// Creates an error for a request that was sent, and whose effect was not observed in time.
     pub fn not_answered(request: &'static str, within: Option<Duration>) -> Self {
         Self::timeout(request, within, true, None, false)
     }
 
-    /// Returns an error for a reply that the request cannot have.
+    /// Creates an error for a reply that does not match its request.
     pub fn unexpected_reply(request: &'static str) -> Self {
         Self::new(Cause::UnexpectedReply, Some(Hint::new("see its version and log")))
             .with_request(request)
             .with_may_have_executed(true)
     }
 
-    /// Returns an error for a reader that has missed something where nothing may be missed.
+    /// Creates an error for a reader that missed events of a service that allows no gaps.
     pub fn missed(reason: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Self {
         Self::new(Cause::Missed(reason.into().into()), None)
     }
@@ -426,7 +425,7 @@ impl fmt::Display for Error {
     }
 }
 
-/// The text, because that is what a program prints whose `main` returns the error. `{:#?}` prints the
+/// Prints the same text as `Display`, because `main` shows errors with `Debug`. `{:#?}` prints the
 /// fields.
 impl fmt::Debug for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

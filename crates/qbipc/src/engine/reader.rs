@@ -23,24 +23,25 @@ use crate::runtime::Arc;
 /// Created by [`Client::subscribe`](super::Client::subscribe). It ends, with `None`:
 ///
 /// - after the snapshot, if the topic does not track changes;
-/// - after an error with the reason: the client is closed, the daemon refuses to start the
-///   subscription again, or the reader was too slow for a service where nothing may be missed.
+/// - after an error: the client is closed, the daemon refuses to resubscribe, or the reader was too
+///   slow for a service that allows no gaps.
 ///
 /// Dropping it ends the subscription, unless other readers share it.
 ///
 /// # Slow readers
 ///
-/// Up to [`event_capacity`](super::Builder::event_capacity) events are queued for a reader. When the
-/// queue is full, the client stops receiving events until the reader takes it, so a reader that keeps
-/// up misses nothing. Calls go on meanwhile; other readers of the client wait.
+/// Up to [`event_capacity`](super::Builder::event_capacity) events are queued for a reader. When
+/// the queue is full, the client stops receiving events until the reader drains it, so a reader
+/// that keeps up misses nothing. Calls continue meanwhile; other readers of the client wait.
 ///
 /// The daemon buffers undelivered events without limit, so these pauses may add up to only 200 ms.
 /// Then the client receives regardless, until the reader has caught up. The oldest events are
 /// replaced by [`Item::Lagged`], or the stream ends with
 /// [`Overflowed`](super::ErrorKind::Overflowed), depending on the service.
 ///
-/// A capacity below 256 events never pauses the client. The methods that do not wait receive even
-/// during a pause, and so does the end of the connection; a queue can then grow to twice its capacity.
+/// A capacity below 256 events never pauses the client. Events are still received during a pause by
+/// the non-blocking methods, and when the connection closes. A queue can then grow to twice its
+/// capacity.
 ///
 /// Each item consumes the task's [cooperative budget](tokio::task::coop), as with tokio's channels.
 #[must_use = "the subscription ends when this is dropped"]
@@ -76,7 +77,7 @@ impl<S: Service> Reader<S> {
 
     /// Receives the next item, or `None` if the stream has ended.
     ///
-    /// Like `next` of a [`Stream`], without the need for another crate.
+    /// Equivalent to `StreamExt::next`.
     ///
     /// # Errors
     ///
@@ -84,7 +85,7 @@ impl<S: Service> Reader<S> {
     ///
     /// # Cancel safety
     ///
-    /// Nothing is lost if the future is dropped.
+    /// This method is cancel safe.
     pub async fn next(&mut self) -> Option<Result<Item<S::Event>, Error>> {
         poll_fn(|cx| self.poll_item(cx)).await
     }
@@ -159,18 +160,17 @@ impl<S: Service> Reader<S> {
         self.handle.shared().lock().snooze(self.id, is_waiting);
     }
 
-    /// Returns the daemon's handle of the subscription, while it is established.
+    /// Returns the daemon's handle for the subscription, while it is established.
     pub fn handle(&self) -> Option<S::Handle> {
         self.handle.shared().lock().session().handle(self.id).cloned()
     }
 
-    /// Ends the subscription, and waits until the daemon has ended it. If other readers share it,
-    /// only this one ends.
+    /// Unsubscribes, and waits for the daemon's confirmation. Other readers that share the
+    /// subscription continue.
     ///
     /// # Errors
     ///
-    /// If the daemon does not answer before the deadline, or the client is closed; the subscription
-    /// ends even then.
+    /// Fails on timeout, or if the client is closed. The subscription ends even on error.
     ///
     /// # Cancel safety
     ///
@@ -178,7 +178,7 @@ impl<S: Service> Reader<S> {
     ///
     /// # Panics
     ///
-    /// As calls: see [`Client`](super::Client).
+    /// See [`Client`](super::Client).
     pub async fn stop(self) -> Result<(), Error> {
         let operation = Operation::Unsubscribe(self.id);
         Call::new(self.handle.shared(), operation, self.timeout).await.map(drop)

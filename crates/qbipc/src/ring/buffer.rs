@@ -1,10 +1,10 @@
 use bytes::{BufMut, BytesMut};
 
-/// What a message can be received into: a [`Vec`] or a [`BytesMut`].
+/// A buffer that can receive a message: a [`Vec`] or a [`BytesMut`].
 ///
-/// A [`BytesMut`] may have been [split off](BytesMut::split), capacity and all.
+/// A [`BytesMut`] needs no capacity, so its contents may have been [split off](BytesMut::split).
 pub trait Buffer: BufMut {
-    /// Empties it, and makes room for `len` bytes in one piece.
+    /// Clears the buffer, and reserves `len` contiguous bytes.
     fn make_room(&mut self, len: usize);
 }
 

@@ -2,52 +2,52 @@
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum RingError {
-    /// Its pointer lies outside the ring.
+    /// The peer's pointer is out of bounds.
     #[error("{pointer} is {found}, beyond the ring's {words} words")]
     Pointer {
         /// `read_pt` or `write_pt`.
         pointer: &'static str,
-        /// Its value.
+        /// The pointer's value.
         found: u32,
-        /// Length of the ring, in words.
+        /// The length of the ring in words.
         words: u32,
     },
-    /// A chunk that is announced is not committed.
+    /// An announced chunk is not committed.
     #[error("the chunk at word {word} has magic {found:#010x}, not that of a committed chunk")]
     Magic {
-        /// Where the chunk starts.
+        /// The index of the chunk's first word.
         word: u32,
-        /// What was found.
+        /// The chunk's magic.
         found: u32,
     },
-    /// A chunk is longer than what was written, or than any message may be.
+    /// A chunk's length exceeds the data written, or the maximum message size.
     #[error("the chunk at word {word} announces {found} bytes where at most {most} can be")]
     Length {
-        /// Where the chunk starts.
+        /// The index of the chunk's first word.
         word: u32,
-        /// What was found.
+        /// The announced length in bytes.
         found: u32,
-        /// The most that is possible, in bytes.
+        /// The maximum length in bytes.
         most: u32,
     },
 }
 
-/// Why a message was not put into the ring.
+/// The error returned when a message cannot be staged.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum PushError {
-    /// The ring has no room for it now.
+    /// The ring is currently full.
     #[error("the ring is full")]
     Full,
-    /// The ring never has room for it.
+    /// The message exceeds the ring's maximum message size.
     #[error("a message of {len} bytes is more than this connection carries: {most}")]
     TooLong {
-        /// Its length, in bytes.
+        /// The message's length in bytes.
         len: usize,
-        /// The length of the largest, in bytes.
+        /// The maximum length in bytes.
         most: u32,
     },
-    /// The ring is broken.
+    /// The ring is corrupt.
     #[error(transparent)]
     Ring(#[from] RingError),
 }

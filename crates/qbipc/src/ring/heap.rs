@@ -4,7 +4,7 @@ use quorate_codec::qb::ring::RingSize;
 
 use super::RingMemory;
 
-/// A ring in plain memory, for both sides in one process.
+/// A heap-allocated ring, for a reader and a writer in one process.
 #[derive(Debug)]
 pub struct HeapRing {
     write_pt: AtomicU32,
@@ -16,7 +16,7 @@ pub struct HeapRing {
 }
 
 impl HeapRing {
-    /// Returns an empty ring.
+    /// Creates an empty ring.
     pub fn new(size: RingSize) -> Self {
         Self {
             write_pt: AtomicU32::new(0),
@@ -57,6 +57,6 @@ impl RingMemory for HeapRing {
         &self.data
     }
 
-    /// No thread of this process sleeps on a ring.
+    /// Does nothing, because no thread of this process blocks on a ring.
     fn wake(&self, _count: u32) {}
 }

@@ -17,8 +17,8 @@ pub trait Word: Sized {
     /// Adds to the word, wrapping, and returns its previous value.
     fn fetch_add(&self, value: u32, ordering: Ordering) -> u32;
 
-    /// Appends the first `len` bytes of the words to `out`, or all of them if they are fewer. Each word
-    /// is read once, relaxed.
+    /// Appends up to `len` bytes of `words` to `out`. Each word is read once, with relaxed
+    /// ordering.
     fn copy_out(words: &[Self], len: usize, out: &mut impl BufMut) {
         let words = words.get(..len.div_ceil(WORD)).unwrap_or(words);
         let mut left = len;
@@ -33,8 +33,8 @@ pub trait Word: Sized {
         }
     }
 
-    /// Copies bytes in, relaxed, until the words or the bytes end. What becomes of the rest of the last
-    /// word is not specified.
+    /// Copies as much of `bytes` as fits into `words`, with relaxed ordering. The rest of the last
+    /// word is unspecified.
     fn copy_in(words: &[Self], bytes: &[u8]) {
         for (word, bytes) in words.iter().zip(bytes.chunks(WORD)) {
             let mut padded = [0; WORD];
@@ -54,24 +54,25 @@ pub trait DoubleWord {
 
 /// The memory of one ring.
 ///
-/// Only atomics: there is no way from here to a reference to the bytes in it.
+/// It is exposed only as atomics, never as a reference to plain bytes.
 pub trait RingMemory {
-    /// How its words are accessed.
+    /// The type of a 32-bit word.
     type Word: Word;
-    /// How its semaphore is accessed.
+    /// The type of the semaphore.
     type DoubleWord: DoubleWord;
 
-    /// Where the writer puts its next chunk.
+    /// Returns the write pointer: the index of the writer's next chunk.
     fn write_pt(&self) -> &Self::Word;
-    /// Where the reader's next chunk is.
+    /// Returns the read pointer: the index of the reader's next chunk.
     fn read_pt(&self) -> &Self::Word;
-    /// The number of sides that use the ring: 2 while both are connected.
+    /// Returns the reference count, which is 2 while both sides are connected.
     fn ref_count(&self) -> &Self::Word;
-    /// The server's flow control, in a request ring: 0 while it accepts requests.
+    /// Returns the flow-control word of a request ring, which is 0 while the server accepts
+    /// requests.
     fn flow_control(&self) -> &Self::Word;
-    /// glibc's `sem_t`: tokens in the low half, waiters in the high half.
+    /// Returns glibc's `sem_t`: tokens in the low half, waiters in the high half.
     fn semaphore(&self) -> &Self::DoubleWord;
-    /// The ring itself.
+    /// Returns the ring's data.
     fn data(&self) -> &[Self::Word];
     /// Wakes up to `count` waiters of the semaphore.
     fn wake(&self, count: u32);

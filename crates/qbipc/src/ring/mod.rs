@@ -1,4 +1,4 @@
-//! The shared-memory ring: one writer, one reader, in different processes.
+//! A single-producer, single-consumer ring buffer in shared memory.
 //!
 //! Users of a connection need only [`Buffer`] and [`RingError`]. The reader and the writer are safe
 //! code, generic over the memory so that they can be fuzzed and model-checked.
@@ -17,15 +17,15 @@
 //! | | length 0, magic *reclaimed* (release) |
 //! | read pointer (acquire) | read pointer (release) |
 //!
-//! A chunk is there when there is a semaphore token for it, never because the pointers differ: the
-//! write pointer is published before the magic. And no chunk is consumed without its token: a ring
-//! whose pointers meet while tokens are left looks full to the writer, forever.
+//! Only a semaphore token shows that a chunk is ready. Differing pointers do not, because the write
+//! pointer is published before the magic. Consuming a chunk must also consume its token: a ring
+//! with equal pointers and leftover tokens looks permanently full to the writer.
 //!
 //! # Trust
 //!
-//! The other side can write anything anywhere at any time. A side's own pointer is kept in private
-//! memory and only published; the other's is checked each time it is read; a length is read once
-//! and checked; the payload is copied out before it is looked at.
+//! The peer can overwrite any part of the ring at any time. So each side keeps its own pointer in
+//! private memory and only publishes it, validates the peer's pointer on every read, reads each
+//! length once and validates it, and copies a payload out before parsing it.
 
 mod buffer;
 mod chunk;

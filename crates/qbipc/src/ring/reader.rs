@@ -18,7 +18,7 @@ pub struct RingReader<M> {
 }
 
 impl<M: RingMemory> RingReader<M> {
-    /// Returns the reading side of an empty ring, for messages of up to `max_len` bytes.
+    /// Creates the reader of an empty ring, for messages of up to `max_len` bytes.
     pub fn new(memory: M, size: RingSize, max_len: u32) -> Self {
         let max_len = max_len.min(size.max_payload());
         Self { memory, size, read: Index::ZERO, tokens: 0, max_len }
@@ -29,19 +29,18 @@ impl<M: RingMemory> RingReader<M> {
         &self.memory
     }
 
-    /// Returns whether there is a message.
+    /// Returns `true` if a message is available.
     pub fn is_ready(&self) -> bool {
         self.tokens > 0 || semaphore::count(&self.memory) > 0
     }
 
     /// Receives the next message, which replaces the contents of `out`.
     ///
-    /// Returns `false`, and leaves `out` alone, if there is none.
+    /// Returns `false` and leaves `out` unchanged if there is none.
     ///
     /// # Errors
     ///
-    /// If the ring does not hold what a writer leaves there. What is in `out` is not specified
-    /// then.
+    /// Fails if the ring is corrupt. The contents of `out` are then unspecified.
     #[inline(always)]
     pub fn pop(&mut self, out: &mut impl Buffer) -> Result<bool, RingError> {
         if self.tokens == 0 {

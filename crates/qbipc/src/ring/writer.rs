@@ -20,7 +20,7 @@ pub struct RingWriter<M> {
 }
 
 impl<M: RingMemory> RingWriter<M> {
-    /// Returns the writing side of an empty ring, for messages of up to `max_len` bytes.
+    /// Creates the writer of an empty ring, for messages of up to `max_len` bytes.
     pub fn new(memory: M, size: RingSize, max_len: u32) -> Self {
         let max_len = max_len.min(size.max_payload());
         Self { memory, size, write: Index::ZERO, staged: 0, max_len }
@@ -31,27 +31,27 @@ impl<M: RingMemory> RingWriter<M> {
         &self.memory
     }
 
-    /// Returns the largest message that fits, in bytes, when the ring is empty.
+    /// Returns the maximum message size in bytes.
     pub fn max_len(&self) -> u32 {
         self.max_len
     }
 
-    /// Puts a message into the ring, where the reader does not see it yet.
+    /// Writes a message to the ring without making it visible to the reader.
     ///
     /// # Errors
     ///
-    /// [`PushError::Full`] if the ring has no room for it now, [`PushError::TooLong`] if it never
-    /// has, [`PushError::Ring`] if the reader's pointer is not one of this ring. The ring is
-    /// unchanged then.
+    /// Returns [`PushError::Full`] if there is currently no room, [`PushError::TooLong`] if the
+    /// message can never fit, and [`PushError::Ring`] if the read pointer is out of bounds. On
+    /// error the ring is unchanged.
     pub fn stage(&mut self, message: &[u8]) -> Result<(), PushError> {
         self.stage_parts(message, &[])
     }
 
-    /// As [`stage`](Self::stage), for a message that is `head` followed by `body`.
+    /// Like [`stage`](Self::stage), for a message that consists of `head` followed by `body`.
     ///
     /// # Errors
     ///
-    /// As [`stage`](Self::stage).
+    /// See [`stage`](Self::stage).
     pub fn stage_parts(&mut self, head: &[u8], body: &[u8]) -> Result<(), PushError> {
         let bytes = head.len().saturating_add(body.len());
         let len = match u32::try_from(bytes) {
@@ -83,12 +83,12 @@ impl<M: RingMemory> RingWriter<M> {
         self.staged
     }
 
-    /// Returns whether the reader has not taken all of what was committed.
+    /// Returns `true` if the reader has not consumed all committed messages.
     pub fn has_unread(&self) -> bool {
         semaphore::count(&self.memory) > 0
     }
 
-    /// Makes what is staged visible to the reader, and returns how many messages that are.
+    /// Makes the staged messages visible to the reader, and returns their number.
     pub fn commit(&mut self) -> u32 {
         let count = std::mem::take(&mut self.staged);
         if count > 0 {

@@ -26,10 +26,9 @@ const RETRY_EVENTS: Duration = Duration::from_millis(2);
 /// How often a client is looked at again before other tasks get their turn, however much it sends.
 const ROUNDS: usize = 32;
 
-/// A client that was accepted.
+/// The server's side of an accepted connection.
 ///
-/// When this is dropped, by itself or with the task that serves the client, the client sees the end
-/// of the connection, and its files are removed.
+/// Dropping it closes the connection and removes its files.
 #[derive(Debug)]
 pub struct ServerConnection {
     setup: UnixStream,
@@ -55,16 +54,17 @@ pub(super) struct Limits {
     pub(super) max_queued: usize,
 }
 
-/// Which requests a server accepts.
+/// The level of flow control that a server applies.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum FlowControl {
-    /// All.
+    /// Requests are accepted.
     #[default]
     Open,
-    /// None. Every client is asked to stop.
+    /// No requests are accepted, and every client is asked to stop sending.
     Stop,
-    /// None. Only clients that opted in are asked to stop; the others queue their requests.
+    /// No requests are accepted. Only clients that opted in stop sending; the others queue their
+    /// requests.
     SoftStop,
 }
 
@@ -86,12 +86,12 @@ impl ServerConnection {
         }
     }
 
-    /// Returns the client's process, as the kernel reports it.
+    /// Returns the client's credentials, as reported by the kernel.
     pub fn peer(&self) -> PeerCredentials {
         self.peer
     }
 
-    /// Returns how messages travel.
+    /// Returns the transport.
     pub fn connection_type(&self) -> ConnectionType {
         match self.transport {
             ServerTransport::Shm(_) => ConnectionType::Shm,
@@ -99,12 +99,12 @@ impl ServerConnection {
         }
     }
 
-    /// Returns the largest message, in bytes.
+    /// Returns the maximum message size in bytes.
     pub fn max_msg_size(&self) -> u32 {
         self.max_msg_size
     }
 
-    /// Returns where the connection's files are.
+    /// Returns the directory that holds the connection's files.
     pub fn dir(&mut self) -> &Path {
         match &mut self.transport {
             ServerTransport::Shm(shm) => shm.dir().path(),
@@ -112,25 +112,26 @@ impl ServerConnection {
         }
     }
 
-    /// Waits for the next request, which replaces the contents of `out`; meanwhile, sends queued
-    /// events.
+    /// Waits for the next request, which replaces the contents of `out`. Sends queued events
+    /// meanwhile.
     ///
     /// # Errors
     ///
-    /// [`ChannelError::Closed`] if the client is gone, another if it has broken the transport.
+    /// Returns [`ChannelError::Closed`] if the client has disconnected, or another error if it has
+    /// corrupted the transport.
     ///
     /// # Cancel safety
     ///
-    /// No request is lost if the future is dropped.
+    /// This method is cancel safe.
     pub async fn recv(&mut self, out: &mut Vec<u8>) -> Result<(), ChannelError> {
         std::future::poll_fn(|cx| self.poll_recv(cx, out)).await
     }
 
-    /// As [`recv`](Self::recv).
+    /// Polls for the next request, like [`recv`](Self::recv).
     ///
     /// # Errors
     ///
-    /// As [`recv`](Self::recv).
+    /// See [`recv`](Self::recv).
     pub fn poll_recv(
         &mut self,
         cx: &mut Context<'_>,
@@ -155,17 +156,17 @@ impl ServerConnection {
         Poll::Pending
     }
 
-    /// Waits until the client is gone, and returns the reason; meanwhile, sends queued events.
-    /// Requests stay where they are.
+    /// Waits until the connection closes, and returns the reason. Sends queued events meanwhile,
+    /// but receives no requests.
     ///
     /// # Cancel safety
     ///
-    /// Nothing is lost if the future is dropped.
+    /// This method is cancel safe.
     pub async fn closed(&mut self) -> ChannelError {
         std::future::poll_fn(|cx| self.poll_closed(cx)).await
     }
 
-    /// As [`closed`](Self::closed).
+    /// Polls for the connection to close, like [`closed`](Self::closed).
     pub fn poll_closed(&mut self, cx: &mut Context<'_>) -> Poll<ChannelError> {
         for _ in 0..ROUNDS {
             match self.flush_events().and_then(|()| self.poll_woken(cx)) {
@@ -178,12 +179,12 @@ impl ServerConnection {
         Poll::Pending
     }
 
-    /// Answers a request.
+    /// Sends a response.
     ///
     /// # Errors
     ///
-    /// [`TransmitError::Busy`] if the client has left no room for it: libqb's servers drop the
-    /// response then. [`TransmitError::TooLong`] if it can never be sent, and
+    /// Returns [`TransmitError::Busy`] if the response channel is full; libqb's servers drop the
+    /// response in that case. Returns [`TransmitError::TooLong`] if it can never fit, and
     /// [`TransmitError::Channel`] if the connection is unusable.
     pub fn respond(&mut self, message: &[u8]) -> Result<(), TransmitError> {
         match &mut self.transport {
@@ -204,9 +205,10 @@ impl ServerConnection {
     ///
     /// # Errors
     ///
-    /// [`TransmitError::Busy`] if the queue is full: see
-    /// [`max_queued_bytes`](super::ListenOptions::max_queued_bytes). [`TransmitError::TooLong`] if
-    /// the event can never be sent, and [`TransmitError::Channel`] if the connection is unusable.
+    /// Returns [`TransmitError::Busy`] if the queue is full; see
+    /// [`max_queued_bytes`](super::ListenOptions::max_queued_bytes). Returns
+    /// [`TransmitError::TooLong`] if the event can never fit, and [`TransmitError::Channel`] if the
+    /// connection is unusable.
     pub fn send_event(&mut self, message: &[u8]) -> Result<(), TransmitError> {
         self.send_events([message])
     }
@@ -215,8 +217,8 @@ impl ServerConnection {
     ///
     /// # Errors
     ///
-    /// As [`send_event`](Self::send_event). The events before the one that failed are sent or
-    /// queued, those after it are not.
+    /// See [`send_event`](Self::send_event). Events before the failed one are sent or queued; later
+    /// ones are not.
     pub fn send_events<'a>(
         &mut self,
         messages: impl IntoIterator<Item = &'a [u8]>,
@@ -249,13 +251,13 @@ impl ServerConnection {
         }
     }
 
-    /// Returns the number of queued events: those for which there was no room yet.
+    /// Returns the number of events waiting for room in the event channel.
     pub fn queued_events(&self) -> usize {
         self.queued.len()
     }
 
-    /// Sets which requests are accepted from now on. While that is not all, [`recv`](Self::recv)
-    /// returns none; those that come stay where they are.
+    /// Sets the level of flow control. Unless it is [`Open`](FlowControl::Open),
+    /// [`recv`](Self::recv) leaves requests in the channel.
     pub fn set_flow_control(&mut self, flow_control: FlowControl) {
         self.flow_control = flow_control;
         let value = match flow_control {
@@ -269,16 +271,15 @@ impl ServerConnection {
         }
     }
 
-    /// Ends the connection and leaves its files as and where they are, as a server does that dies,
-    /// for as long as the returned value lives.
+    /// Closes the connection as a crashed server would, leaving its files in place until the
+    /// returned value is dropped.
     pub fn leave_behind(self) -> LeftBehind {
         self.take_apart().2
     }
 
-    /// Leaves the connection's files as and where they are and does not touch them any more, while
-    /// the client still sees the connection open.
+    /// Unmaps the connection's files, leaving them in place and the connection open.
     ///
-    /// For tests, which may truncate the files then without hitting the server as well.
+    /// Tests can then truncate the files without crashing the server.
     pub fn unmap(self) -> Unmapped {
         let (setup, datagrams, files) = self.take_apart();
         Unmapped::new(setup, datagrams, files)

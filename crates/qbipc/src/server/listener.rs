@@ -34,7 +34,8 @@ impl ListenOptions {
     /// The default of [`max_queued_bytes`](Self::max_queued_bytes).
     pub const DEFAULT_MAX_QUEUED_BYTES: usize = 64 * 1024 * 1024;
 
-    /// Publishes a service under this name in the abstract namespace, over shared memory.
+    /// Creates options for a service with this name, in the abstract namespace and over shared
+    /// memory.
     pub fn new(service: impl Into<String>) -> Self {
         Self {
             service: service.into(),
@@ -46,46 +47,45 @@ impl ListenOptions {
         }
     }
 
-    /// Sets where the service's socket is; [`SocketNamespace::Auto`] is as
+    /// Sets the namespace of the service's socket. [`SocketNamespace::Auto`] means
     /// [`SocketNamespace::Abstract`].
     ///
-    /// A socket in a directory replaces one that is there, can be used by every user, and is
-    /// removed with the [`Listener`]. Anything else that is in the way is left alone, and is an
-    /// error.
+    /// A socket in a directory replaces an existing socket, is accessible to every user, and is
+    /// removed when the [`Listener`] is dropped. Any other file at that path is left in place and
+    /// causes an error.
     #[must_use]
     pub fn namespace(mut self, namespace: SocketNamespace) -> Self {
         self.namespace = namespace;
         self
     }
 
-    /// Sets how messages travel: [`ConnectionType::Shm`] or [`ConnectionType::Socket`].
+    /// Sets the transport: [`ConnectionType::Shm`] or [`ConnectionType::Socket`].
     #[must_use]
     pub fn connection_type(mut self, connection_type: ConnectionType) -> Self {
         self.connection_type = connection_type;
         self
     }
 
-    /// Sets the directory under which shared memory is made.
+    /// Sets the directory in which shared-memory files are created.
     #[must_use]
     pub fn shm_root(mut self, root: impl AsRef<Path>) -> Self {
         self.shm_root = root.as_ref().to_owned();
         self
     }
 
-    /// Grants every client messages of at least this size, in bytes, whatever it asks for. Defaults
-    /// to 0.
+    /// Sets the minimum message size granted to a client, in bytes, even if it requests less.
+    /// Defaults to 0.
     #[must_use]
     pub fn min_msg_size(mut self, bytes: u32) -> Self {
         self.min_msg_size = bytes;
         self
     }
 
-    /// Sets how much memory the events queued for one client may take, in bytes: those for which
-    /// its channel had no room. Defaults to 64 MiB.
+    /// Sets the memory limit of each client's event queue, in bytes. Defaults to 64 MiB.
     ///
-    /// An event that would exceed it is refused with [`TransmitError::Busy`], and those queued
-    /// before stay queued. The client then has a gap in its events, of which it does not know: end
-    /// the connection, unless it does not matter.
+    /// Events are queued while the event channel is full. One that would exceed the limit is
+    /// rejected with [`TransmitError::Busy`], and earlier ones stay queued. The client cannot
+    /// detect the gap, so close the connection if it matters.
     ///
     /// [`TransmitError::Busy`]: crate::TransmitError::Busy
     #[must_use]
@@ -94,16 +94,16 @@ impl ListenOptions {
         self
     }
 
-    /// Starts to listen.
+    /// Starts listening.
     ///
     /// # Errors
     ///
-    /// If the name cannot be that of a socket, another server listens there already, or something
-    /// that is not a socket is in the way; [`ConnectError::NoRuntime`] outside of a tokio runtime.
+    /// Fails if the name is invalid, another server is listening, or a file that is not a socket
+    /// exists at the path. Returns [`ConnectError::NoRuntime`] outside of a tokio runtime.
     ///
     /// # Panics
     ///
-    /// In a tokio runtime without the I/O driver.
+    /// Panics if the runtime does not have I/O enabled.
     pub fn listen(self) -> Result<Listener, ConnectError> {
         let service = ServiceName::new(self.service.as_str())?;
         let address = match &self.namespace {
@@ -185,7 +185,7 @@ impl Drop for SocketFile {
     }
 }
 
-/// A published service.
+/// A libqb service that is listening for clients. Created by [`ListenOptions::listen`].
 #[derive(Debug)]
 pub struct Listener {
     socket: UnixListener,
@@ -204,18 +204,18 @@ impl AsFd for Listener {
 }
 
 impl Listener {
-    /// Waits for a client.
+    /// Waits for the next client.
     ///
-    /// A client that has left again is passed over. While the system has no descriptor or no memory
-    /// for one, this tries again at growing intervals, up to a second, and logs it.
+    /// Clients that have already disconnected are skipped. While the system is out of descriptors
+    /// or memory, this logs a warning and retries with a backoff of up to a second.
     ///
     /// # Errors
     ///
-    /// If no client can ever be accepted again: stop then.
+    /// Fails only if the listener is permanently unusable.
     ///
     /// # Cancel safety
     ///
-    /// No client is lost if the future is dropped.
+    /// This method is cancel safe.
     pub async fn accept(&mut self) -> io::Result<Incoming> {
         const LONGEST: Duration = Duration::from_secs(1);
         let mut pause = Duration::from_millis(10);
@@ -228,7 +228,7 @@ impl Listener {
                         return Ok(Incoming::new(setup, peer, service, options, address));
                     }
                     Err(error) => {
-                        debug!(%error, "a client without credentials is not accepted");
+                        debug!(%error, "ignoring a client without credentials");
                         continue;
                     }
                 },
@@ -236,10 +236,10 @@ impl Listener {
             };
             match Errno::from_io_error(&error) {
                 Some(Errno::CONNABORTED | Errno::INTR | Errno::PERM | Errno::PROTO) => {
-                    debug!(%error, "a client has left before it was accepted");
+                    debug!(%error, "a client disconnected before it was accepted");
                 }
                 Some(Errno::MFILE | Errno::NFILE | Errno::NOBUFS | Errno::NOMEM) => {
-                    warn!(%error, ?pause, "no client can be accepted for now");
+                    warn!(%error, ?pause, "cannot accept clients; retrying");
                     sleep(pause).await;
                     pause = (2 * pause).min(LONGEST);
                 }

@@ -1,4 +1,4 @@
-//! The server's side: how to make a libqb service that libqb's own clients can use.
+//! A libqb server, compatible with libqb's own clients. Start with [`ListenOptions`].
 //!
 //! ```no_run
 //! use qbipc::server::{Incoming, ListenOptions};
@@ -30,8 +30,8 @@
 //! stops reading are queued, up to [a limit](ListenOptions::max_queued_bytes), and block no other
 //! client either.
 //!
-//! But an accepted client can end the whole server, by truncating the connection's files: see
-//! `SECURITY.md`. The same holds for libqb's servers. So look at [`Incoming::peer`] first.
+//! An accepted client can crash the server by truncating the connection's files, as with libqb's
+//! servers; see `SECURITY.md`. So check [`Incoming::peer`] before accepting.
 
 mod connection;
 mod event_queue;

@@ -7,11 +7,10 @@ use tokio::net::{UnixDatagram, UnixStream};
 use super::files::ConnectionDir;
 use crate::setup::poll_bytes;
 
-/// A connection whose files the server does not have mapped any more, while the client still sees
-/// it open.
+/// An open connection whose files the server has unmapped.
 ///
-/// Made by [`ServerConnection::unmap`](super::ServerConnection::unmap). When it is dropped, the
-/// client sees the end of the connection, and the files are removed.
+/// Created by [`ServerConnection::unmap`](super::ServerConnection::unmap). Dropping it closes the
+/// connection and removes the files.
 #[derive(Debug)]
 pub struct Unmapped {
     setup: UnixStream,
@@ -20,10 +19,10 @@ pub struct Unmapped {
     _files: LeftBehind,
 }
 
-/// The files of a connection that has ended as if its server had died.
+/// The files of a connection that was closed as if its server had crashed.
 ///
-/// Made by [`ServerConnection::leave_behind`](super::ServerConnection::leave_behind). The files are
-/// removed when this is dropped, unless the client has removed them before.
+/// Created by [`ServerConnection::leave_behind`](super::ServerConnection::leave_behind). Dropping
+/// it removes any files that the client has not removed.
 #[derive(Debug)]
 #[must_use = "the files are removed when this is dropped"]
 pub struct LeftBehind {
@@ -35,7 +34,7 @@ impl LeftBehind {
         Self { dir }
     }
 
-    /// Returns where the files are, or were.
+    /// Returns the directory of the files.
     pub fn dir(&self) -> &Path {
         self.dir.path()
     }
@@ -46,11 +45,11 @@ impl Unmapped {
         Self { setup, _datagrams: datagrams, _files: files }
     }
 
-    /// Waits until the client is gone.
+    /// Waits until the client disconnects.
     ///
     /// # Cancel safety
     ///
-    /// Nothing is lost if the future is dropped.
+    /// This method is cancel safe.
     pub async fn closed(&mut self) {
         poll_fn(|cx| {
             while let Ok(woken) = poll_bytes(&self.setup, cx) {

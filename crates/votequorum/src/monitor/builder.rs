@@ -20,7 +20,7 @@ impl MonitorBuilder {
         Self { client: Client::builder().spin(Duration::ZERO), limits: Limits::default() }
     }
 
-    /// Sets where corosync is, and which users it may run as.
+    /// Sets corosync's socket address and trusted users.
     ///
     /// With a custom service name `NAME`, the monitor also uses `NAME-cmap` and `NAME-quorum`.
     pub fn connect_options(mut self, options: ConnectOptions) -> Self {
@@ -46,7 +46,7 @@ impl MonitorBuilder {
         self
     }
 
-    /// Sets how old the evidence for a verdict may be.
+    /// Sets the maximum age of the evidence for a verdict.
     ///
     /// It limits the token's age, which by default may reach the token timeout plus the consensus
     /// timeout plus 1.5 s. It also caps the defaults of [`max_silence`](Self::max_silence) and
@@ -74,19 +74,21 @@ impl MonitorBuilder {
     /// Defaults to the token timeout, at least 1 s, plus `quorum.device.sync_timeout` if there is a
     /// quorum device.
     ///
-    /// The default never interrupts the partition that wins, but the loser may hold its yes beyond the
-    /// winner's decision. A partition that lacks quorum even with the device's votes waits only 0.1 s.
+    /// The default never interrupts the partition that wins, but the loser may still report `Yes`
+    /// after the winner has decided. A partition that lacks quorum even with the device's votes
+    /// waits only 0.1 s.
     pub fn max_undecided(mut self, limit: impl Into<Option<Duration>>) -> Self {
         self.limits.undecided = limit.into();
         self
     }
 
-    /// Accepts the word of a daemon that has no statistics: corosync 2, or a fake without cmap.
+    /// Trusts the quorum reported by a daemon without statistics: corosync 2, or a fake without
+    /// cmap.
     ///
     /// By default its verdict is [`TokenUnreadable`](crate::Reason::TokenUnreadable). With this
-    /// option, such a node can report yes for as long as it has no token. [`Monitor::token_age`] is
-    /// then `None`, and [`Monitor::last_error`] says why. Statistics that exist but cannot be read
-    /// still make the verdict unknown.
+    /// option, such a node can report `Yes` for as long as it has no token. [`Monitor::token_age`]
+    /// is then `None`, and [`Monitor::last_error`] says why. Statistics that exist but cannot be
+    /// read still make the verdict unknown.
     pub fn allow_unknown_age(mut self, allow: bool) -> Self {
         self.limits.allow_unknown_age = allow;
         self
@@ -98,8 +100,8 @@ impl MonitorBuilder {
     ///
     /// # Errors
     ///
-    /// Fails if waiting would not help: corosync refuses this user, is not trusted, or its shared
-    /// memory is unusable.
+    /// Fails on a permanent error: corosync denies access, is not trusted, or its shared memory is
+    /// unusable.
     ///
     /// # Cancel safety
     ///

@@ -21,7 +21,7 @@ use self::source::{Shared, VerdictSource};
 pub use self::verdict::{Reason, Verdict};
 use crate::{Builder, Error};
 
-/// Answers whether this partition is quorate: yes, no, or unknown with a reason.
+/// Monitors whether this partition is quorate: yes, no, or unknown with a reason.
 ///
 /// corosync keeps reporting its last quorum when it is cut off and cannot form a new membership. A
 /// monitor therefore also checks that the daemon answers and still receives the token. It waits for
@@ -111,9 +111,10 @@ impl Monitor {
         self.inner.source().shared()
     }
 
-    /// Returns the current verdict. It neither calls the daemon nor allocates.
+    /// Returns the current verdict, without calling the daemon or allocating.
     ///
-    /// A change shows once the monitor's task has run. If it does not run, the verdict expires.
+    /// Changes become visible once the monitor's task has run. If it does not run, the verdict
+    /// expires.
     pub fn now(&self) -> Verdict {
         self.shared().verdict().0
     }
@@ -151,8 +152,8 @@ impl Monitor {
         self.inner.wait_for(wanted).await.cloned()
     }
 
-    /// Returns an upper bound on the time since this node received the token, or `None` if there is no
-    /// evidence of one. It is up to 1.5 s too high.
+    /// Returns an upper bound on the time since this node received the token, or `None` if there is
+    /// no evidence of one. It overestimates by up to 1.5 s.
     pub fn token_age(&self) -> Option<Duration> {
         let shared = self.shared();
         shared.evidence().token_age(shared.clock.now())
@@ -163,7 +164,7 @@ impl Monitor {
         self.shared().evidence().max_age()
     }
 
-    /// Returns why there is no connection, or why the token's age cannot be read; `None` if all is well.
+    /// Returns the error that prevents connecting or reading the token's age, if any.
     pub fn last_error(&self) -> Option<Error> {
         self.shared().evidence().error().cloned()
     }

@@ -18,14 +18,14 @@ pub enum Verdict {
     Unknown(Reason),
 }
 
-/// Why a [`Verdict`] is unknown.
+/// The reason why a [`Verdict`] is unknown.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub enum Reason {
     /// There is no connection to corosync. [`Monitor::last_error`](crate::Monitor::last_error) has the
     /// cause.
     Disconnected,
-    /// corosync has not answered recently: it is stopped or overloaded, or this process was.
+    /// corosync has not replied recently: it is stopped or overloaded, or this process was paused.
     Silent,
     /// corosync answers, but has not received the token recently, so its membership is out of date.
     NoToken,

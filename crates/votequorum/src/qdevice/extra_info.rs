@@ -9,9 +9,8 @@ use crate::{Client, Error};
 
 /// The caller's assertion that the daemon is corosync 3.0 or later.
 ///
-/// corosync 2.x does not check the ids of requests: one it does not know makes it abort, and its
-/// node leaves the cluster. votequorum has no request for the version; `corosync -v` and the
-/// package manager show it.
+/// corosync 2.x does not validate request ids: it aborts on an unknown one, and its node leaves the
+/// cluster. votequorum cannot report the version; check it with `corosync -v`.
 #[derive(Clone, Copy, Debug)]
 #[expect(clippy::exhaustive_structs, reason = "callers construct it")]
 pub struct Corosync3;
@@ -52,7 +51,8 @@ impl Client {
 }
 
 impl ExtraInfo<'_> {
-    /// Sets the extra information of this node's quorum device: up to 4096 bytes. Empty removes it.
+    /// Sets the extra information of this node's quorum device: up to 4096 bytes. An empty value
+    /// removes it.
     ///
     /// **corosync 3.0 or later**: 2.x aborts. See [`Corosync3`].
     ///
@@ -73,7 +73,7 @@ impl ExtraInfo<'_> {
         let info = info.into();
         if info.len() > MAX_EXTRA_INFO {
             return Err(Error::invalid_input(
-                "the extra information of a quorum device has at most 4096 bytes",
+                "the extra information of a quorum device is limited to 4096 bytes",
             ));
         }
         self.call(Request::QdeviceSetExtraInfo(QdeviceSetExtraInfo { info })).await.map(drop)

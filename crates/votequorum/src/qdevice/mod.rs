@@ -20,19 +20,20 @@ use crate::{Client, Error};
 /// Low-level quorum device calls. [`QuorumDevice`] wraps them.
 ///
 /// A device is registered with the daemon, not with the connection: it stays registered when the
-/// connection closes, and any connection may poll in its name. Names have 1 to 254 bytes, none of
-/// them NUL; others are refused before anything is sent.
+/// connection closes, and any connection may poll in its name. A name must be 1 to 254 bytes long,
+/// without NUL. Invalid names are rejected before anything is sent.
 impl Client {
     /// Registers a quorum device.
     ///
-    /// Returns when the registration has propagated to all nodes. Other calls of this connection
-    /// wait until then: their replies would overtake this one's, and nothing tells them apart.
+    /// Returns when the registration has propagated to all nodes. Other calls on this connection
+    /// wait until then, because their replies would overtake this one and could not be told from
+    /// it.
     ///
     /// QDEVICE_REGISTER, request id 5.
     ///
     /// # Errors
     ///
-    /// - [`CsError::Exist`]: a device of another name is registered, here or on another node.
+    /// - [`CsError::Exist`]: a device with a different name is registered, here or on another node.
     /// - [`CsError::TryAgain`]: another registration is in progress on this node.
     /// - [`CsError::Access`]: the daemon's device configuration is not valid.
     ///
@@ -52,7 +53,7 @@ impl Client {
     /// # Errors
     ///
     /// - [`CsError::NotExist`]: no device is registered.
-    /// - [`CsError::InvalidParam`]: the registered device has another name.
+    /// - [`CsError::InvalidParam`]: the registered device has a different name.
     ///
     /// # Cancel safety
     ///
@@ -85,7 +86,7 @@ impl Client {
 
     /// Reports that the quorum device is alive, and casts its vote.
     ///
-    /// Has to be repeated within `quorum.device.timeout`, which defaults to 10 s. After a membership
+    /// Must be repeated within `quorum.device.timeout`, which defaults to 10 s. After a membership
     /// change the daemon waits for a poll with the new ring id, which arrives in an
     /// [`Event::Nodelist`](crate::Event::Nodelist), before it decides on quorum: at most for
     /// `quorum.device.sync_timeout`, which defaults to 30 s.
@@ -96,7 +97,7 @@ impl Client {
     ///
     /// - [`CsError::NotExist`]: no device is registered.
     /// - [`CsError::MessageError`]: `ring_id` is not the current one.
-    /// - [`CsError::InvalidParam`]: the registered device has another name.
+    /// - [`CsError::InvalidParam`]: the registered device has a different name.
     /// - [`CsError::Access`]: the daemon's device configuration is not valid.
     ///
     /// # Cancel safety
@@ -115,7 +116,7 @@ impl Client {
     /// # Errors
     ///
     /// - [`CsError::NotExist`]: no device is registered.
-    /// - [`CsError::InvalidParam`]: the registered device has another name.
+    /// - [`CsError::InvalidParam`]: the registered device has a different name.
     /// - [`CsError::Access`]: the daemon's device configuration is not valid.
     ///
     /// # Cancel safety

@@ -36,10 +36,9 @@ const CAPACITY: usize = 64;
 /// # }
 /// ```
 ///
-/// The daemon needs a `quorum.device` section. It stops counting the device's vote when it has not
-/// heard from it for `quorum.device.timeout`, and delays its decision on quorum, by at most
-/// `quorum.device.sync_timeout`, until it has heard from it in a new membership. So the device votes
-/// as soon as the membership changes, and three times within the timeout.
+/// The daemon needs a `quorum.device` section. A vote expires after `quorum.device.timeout`. In a
+/// new membership, the daemon waits up to `quorum.device.sync_timeout` for a vote before it decides
+/// on quorum. So the device votes as soon as the membership changes, and three times per timeout.
 #[derive(Clone, Debug)]
 #[doc(alias = "VOTEQUORUM_QDEVICE_DEFAULT_SYNC_TIMEOUT")]
 pub struct QuorumDevice {
@@ -47,7 +46,7 @@ pub struct QuorumDevice {
     timeout: Duration,
 }
 
-/// The membership a quorum device is asked to vote in.
+/// The membership in which a quorum device is to vote.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct Membership {
@@ -55,7 +54,7 @@ pub struct Membership {
     pub ring_id: RingId,
     /// The members, sorted by id.
     pub members: Vec<NodeId>,
-    /// Every node the daemon has ever seen, with its state as of the last quorum notification.
+    /// All known nodes, with their states as of the last quorum notification.
     pub nodes: Vec<Node>,
 }
 
@@ -69,28 +68,29 @@ impl QuorumDevice {
         Self { name: name.into(), timeout: Self::DEFAULT_TIMEOUT }
     }
 
-    /// Sets the `quorum.device.timeout` that the daemon is configured with. Defaults to 10 s. The
-    /// device votes three times as often, but not more often than every 50 ms.
+    /// Sets the daemon's configured `quorum.device.timeout`. Defaults to 10 s.
+    ///
+    /// The device votes three times per timeout, at most once every 50 ms.
     #[must_use]
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.timeout = timeout;
         self
     }
 
-    /// Registers, and votes with the result of `decide`, until `shutdown` resolves; then unregisters.
+    /// Registers the device, votes with the result of `decide` until `shutdown` resolves, then
+    /// unregisters.
     ///
-    /// `decide` is asked whenever the membership changes and three times within the timeout. If the
-    /// membership changes while `decide` is pending, its future is dropped and it is asked again;
-    /// if it takes longer than the timeout, the daemon stops counting the device's vote until it
-    /// has decided. If the future of this function is dropped, the device stays registered, and its
-    /// vote lapses with the timeout.
+    /// `decide` is called on every membership change, and three times per timeout. If the
+    /// membership changes while its future is pending, the future is dropped and `decide` is called
+    /// again. If it takes longer than the timeout, the daemon stops counting the device's vote
+    /// until it completes.
     ///
-    /// With [`Builder::reconnect`](crate::Builder::reconnect) the device survives restarts of the
-    /// daemon; without, it ends with the connection.
+    /// With [`Builder::reconnect`](crate::Builder::reconnect) the device survives daemon restarts.
+    /// Otherwise it stops when the connection is lost.
     ///
     /// # Errors
     ///
-    /// - [`CsError::Exist`]: a device of another name is registered.
+    /// - [`CsError::Exist`]: a device with a different name is registered.
     /// - [`CsError::Access`]: the daemon has no valid device configuration.
     /// - [`ErrorKind::InvalidInput`](crate::ErrorKind::InvalidInput): the name is invalid.
     /// - [`ErrorKind::Closed`](crate::ErrorKind::Closed): the client is closed.

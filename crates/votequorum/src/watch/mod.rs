@@ -21,8 +21,8 @@ use crate::{Client, Error, QuorumState};
 /// A watch reports what corosync announces, even if the daemon has lost the token and cannot know. To
 /// decide whether to serve, use a [`Monitor`](crate::Monitor).
 ///
-/// As a stream it yields every state that [`changed`](Self::changed) would, and ends after an error
-/// with the reason why the client is closed.
+/// As a stream it yields the states of [`changed`](Self::changed). When the client closes, it
+/// yields the reason as an error, then `None`.
 ///
 /// Clones are independent: each one sees every change after the last state seen before cloning.
 ///
@@ -89,9 +89,9 @@ impl Client {
 impl Watch {
     /// Returns the current state.
     ///
-    /// It first receives what the daemon has sent, which takes a system call or a few, so the state is
-    /// current even if the runtime has not run for a while. In that case only this method sends
-    /// keep-alives, so detecting a stopped daemon takes two calls, one interval apart.
+    /// It first receives pending notifications, which takes a few system calls at most, so the
+    /// state is current even if the runtime has not run for a while. In that case only this method
+    /// sends keep-alives, so detecting a stopped daemon takes two calls, one interval apart.
     pub fn now(&self) -> QuorumState {
         self.inner.source().now()
     }

@@ -3,7 +3,7 @@ use std::fmt;
 use crate::DecodeError;
 use crate::qb::CsError;
 
-/// Why a call failed.
+/// The error of a failed call.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum CallError {
@@ -14,65 +14,65 @@ pub enum CallError {
         /// Whether the request was sent, so that the daemon may still act on it.
         sent: bool,
     },
-    /// The connection was lost, and there may be another.
+    /// The connection was lost. The session can continue on a new one.
     Lost {
         /// Whether the request was sent, so that the daemon may have acted on it.
         sent: bool,
     },
-    /// No message of this size, or no reply of its size, fits this connection. Nothing was sent.
+    /// The request or its reply exceeds the connection's size limit. Nothing was sent.
     TooLarge,
     /// The client is closed.
     Closed,
 }
 
-/// What the daemon sent is not what the protocol allows. The connection is unusable.
+/// A protocol violation by the daemon. The connection is unusable.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ProtocolError {
     /// A message is malformed.
     #[error(transparent)]
     Decode(#[from] DecodeError),
-    /// A response came though none was owed.
+    /// A response arrived with no request in flight.
     #[error("response {found} answers no request")]
     NothingOwed {
-        /// Its id.
+        /// The response's id.
         found: i32,
     },
-    /// Another response came than the one that was owed.
+    /// A response has an unexpected id.
     #[error("response {found} came where {expected} was expected")]
     Unexpected {
-        /// Its id.
+        /// The response's id.
         found: i32,
-        /// The id that was owed.
+        /// The expected id.
         expected: i32,
     },
-    /// A response is longer than any of its kind.
+    /// A response exceeds the maximum length for its kind.
     #[error("response {id} has {len} bytes, at most {most} are possible")]
     TooLong {
-        /// Its id.
+        /// The response's id.
         id: i32,
-        /// Its length in bytes.
+        /// The length in bytes.
         len: usize,
-        /// The most bytes it can have.
+        /// The maximum length in bytes.
         most: u32,
     },
     /// The daemon answered only some requests of a batch, and the replies do not say which.
     #[error("a reply is missing: {received} came for {sent} requests")]
     Missing {
-        /// The requests in flight.
+        /// The number of requests in flight.
         sent: usize,
-        /// The replies to them.
+        /// The number of replies received.
         received: usize,
     },
 }
 
-/// Why a connection was lost.
+/// The reason why a connection was lost.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub enum LossReason {
-    /// The daemon closed it: it exited, died, or was restarted.
+    /// The daemon closed the connection: it exited, crashed or was restarted.
     Disconnected,
-    /// The daemon broke the protocol.
+    /// The daemon violated the protocol.
     Protocol,
 }
 

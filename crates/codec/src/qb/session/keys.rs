@@ -10,11 +10,11 @@ pub enum CallKey {}
 #[doc(hidden)]
 pub enum ReaderKey {}
 
-/// A call: to [take](super::Session::take) its outcome by, or to [abandon](super::Session::abandon)
-/// it.
+/// Identifies a call, to [take](super::Session::take) its outcome or
+/// [abandon](super::Session::abandon) it.
 pub type Ticket = Key<CallKey>;
 
-/// A reader of a subscription.
+/// Identifies a reader of a subscription.
 pub type ReaderId = Key<ReaderKey>;
 
 /// Which subscription. Where a service allows only one per connection, that has number 0.

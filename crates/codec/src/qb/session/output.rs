@@ -1,12 +1,12 @@
 use super::keys::{ReaderId, Ticket};
 
-/// A call or a reader that something happened to.
+/// A readiness notification for a call or reader.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Output {
-    /// The outcome of this call can be taken.
+    /// The call has completed, and its outcome can be taken.
     Completed(Ticket),
-    /// This reader has something to take, or the state of the connection changed for it.
+    /// The reader has items to take, or its connection state has changed.
     Readable(ReaderId),
-    /// The last reader has gone of a subscription that only the end of the connection ends.
+    /// The last reader was removed from a subscription that can only be closed by disconnecting.
     Leave,
 }

@@ -12,15 +12,13 @@ use crate::DecodeError;
 use crate::qb::service::Service;
 
 impl<S: Service> Session<S> {
-    /// Adds a reader. The call is complete when the reader's first state is there to be taken; the
-    /// reader ends if the call fails or is abandoned before. In any case it is kept until it is
-    /// [removed](Self::unsubscribe).
+    /// Adds a reader. The call completes once its initial state is available.
     ///
-    /// Without a connection it waits for one. A loss before the call is complete is not reported:
-    /// the call waits for the next connection.
+    /// If the call fails or is abandoned earlier, the reader ends. It must be
+    /// [removed](Self::unsubscribe) in either case. The call waits while disconnected, and does not
+    /// report a connection that is lost before it completes.
     ///
-    /// At most `capacity` waits for the reader; see
-    /// [`Overflow`](crate::qb::service::Overflow).
+    /// `capacity` limits the reader's queue; see [`Overflow`](crate::qb::service::Overflow).
     pub fn subscribe(
         &mut self,
         topic: S::Topic,
@@ -31,23 +29,23 @@ impl<S: Service> Session<S> {
         self.subscriptions.subscribe(topic, begin, capacity.into(), deadline, &mut self.calls)
     }
 
-    /// Removes a reader. The last one ends the subscription.
+    /// Removes a reader. Removing the last one closes the subscription.
     pub fn unsubscribe(&mut self, reader: ReaderId) {
         self.subscriptions.unsubscribe(reader, &mut self.calls);
     }
 
-    /// As [`unsubscribe`](Self::unsubscribe). The call is complete when the subscription has ended:
-    /// the daemon has ended it or the connection is lost; or at once if other readers keep it or
-    /// there is nothing to end.
+    /// Like [`unsubscribe`](Self::unsubscribe), but returns a call that completes when the daemon
+    /// confirms or the connection is lost. It completes immediately if other readers remain or
+    /// there is nothing to close.
     pub fn unsubscribe_call(&mut self, reader: ReaderId, deadline: Option<Instant>) -> Ticket {
         self.subscriptions.unsubscribe_call(reader, deadline, &mut self.calls)
     }
 
-    /// Moves what waits for a reader to the end of `batch`, and nothing is copied if that is empty.
-    /// Returns the end that follows, if there is one.
+    /// Appends a reader's queued items to `batch`, without copying if `batch` is empty. Returns the
+    /// reason if the reader ends after them.
     ///
-    /// Call it once the reader's first state is there: what came before is forgotten if the
-    /// connection is lost.
+    /// Call this only once the initial state is available, because a partial state is discarded if
+    /// the connection is lost.
     pub fn take_items(
         &mut self,
         reader: ReaderId,
@@ -95,23 +93,23 @@ impl<S: Service> Session<S> {
         self.subscriptions.any_exceeded()
     }
 
-    /// Returns the current state, as far as events show it; `None` if it is not known: there is no
-    /// connection, it has not come in full yet, or the daemon [is silent](Self::is_silent). It may
-    /// be ahead of what the reader has taken.
+    /// Returns the state after all received events, including those that the reader has not taken.
+    /// Returns `None` while disconnected, before the initial state is complete, or while the daemon
+    /// [is silent](Self::is_silent).
     pub fn view(&self, reader: ReaderId) -> Option<&S::View> {
         self.subscriptions.view(reader).filter(|_| !self.is_silent())
     }
 
-    /// Returns what the daemon calls the subscription of a reader, while it is established.
+    /// Returns the daemon's handle for a reader's subscription, while it is established.
     pub fn handle(&self, reader: ReaderId) -> Option<&S::Handle> {
         self.subscriptions.handle(reader)
     }
 
-    /// Handles a message of the event channel, which was received at this time.
+    /// Handles a message from the event channel, received at `now`.
     ///
     /// # Errors
     ///
-    /// If it is malformed. The connection is unusable then.
+    /// Fails if the message is malformed, which makes the connection unusable.
     pub fn handle_event(
         &mut self,
         message: &mut BytesMut,
@@ -121,7 +119,7 @@ impl<S: Service> Session<S> {
         self.subscriptions.handle_event(message, now, &mut self.calls)
     }
 
-    /// The event channel was found empty, after every response at hand had been handled.
+    /// Reports that the event channel was found empty after all received responses were handled.
     pub fn events_drained(&mut self) {
         self.subscriptions.events_drained(&mut self.calls);
     }

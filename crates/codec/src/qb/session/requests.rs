@@ -11,18 +11,18 @@ use super::keys::Ticket;
 use crate::qb::service::{Epoch, Service};
 
 impl<S: Service> Session<S> {
-    /// Queues a request. Without a connection it waits for one, up to its deadline: a call that is
-    /// made during an outage goes out over the next connection.
+    /// Queues a request. While disconnected, it waits for the next connection until its deadline.
     pub fn call(&mut self, request: S::Request, deadline: Option<Instant>) -> Ticket {
         self.calls.call(request, deadline)
     }
 
-    /// As [`call`](Self::call), for what means something on one connection only: an iteration, a
-    /// message of a group's member.
+    /// Like [`call`](Self::call), but bound to the connection of `epoch`, as an iteration or a
+    /// group message is.
     ///
     /// # Errors
     ///
-    /// [`CallError::Lost`] if that connection is lost, [`CallError::Closed`] if the client is closed.
+    /// Returns [`CallError::Lost`] if that connection is lost, and [`CallError::Closed`] if the
+    /// session is closed.
     pub fn call_in(
         &mut self,
         epoch: Epoch,
@@ -32,13 +32,13 @@ impl<S: Service> Session<S> {
         self.calls.call_in(epoch, request, deadline)
     }
 
-    /// Queues a request behind those of other calls, on a certain connection. Its reply is discarded;
-    /// it is forgotten if that connection is lost.
+    /// Queues a request on the connection of `epoch`, behind other calls, and discards its reply.
+    /// The request is dropped if that connection is lost.
     pub fn call_detached(&mut self, epoch: Epoch, request: S::Request) {
         self.calls.call_detached(epoch, request);
     }
 
-    /// Returns the outcome of a call, if it is complete. The ticket is void after that.
+    /// Takes the outcome of a call if it has completed, which invalidates the ticket.
     pub fn take(&mut self, ticket: Ticket) -> Option<Result<Outcome<S>, CallError>> {
         self.calls.take(ticket)
     }
@@ -50,8 +50,8 @@ impl<S: Service> Session<S> {
         self.calls.is_complete(ticket)
     }
 
-    /// The caller went away. A request that was not sent never is; the reply to one that was is
-    /// discarded, and [undone](Service::undo).
+    /// Cancels a call. An unsent request is dropped. The reply to a sent one is discarded, and its
+    /// effect [undone](Service::undo).
     pub fn abandon(&mut self, ticket: Ticket) {
         let awaited = self.calls.awaited(ticket);
         self.calls.abandon(ticket);
@@ -60,25 +60,25 @@ impl<S: Service> Session<S> {
         }
     }
 
-    /// Sets whether the daemon asks for flow control. Call it before [`transmit`](Self::transmit).
+    /// Sets whether the daemon applies flow control. Call this before [`transmit`](Self::transmit).
     pub fn set_stopped(&mut self, stopped: bool) {
         self.calls.set_stopped(stopped);
     }
 
-    /// Returns whether a request waits until the daemon no longer asks for flow control. The daemon
-    /// does not announce that, so the flow-control word has to be polled meanwhile.
+    /// Returns `true` if a request is held back by flow control. The daemon does not announce when
+    /// that ends, so poll the flow-control word meanwhile.
     pub fn waits_for_flow(&self) -> bool {
         self.calls.waits_for_flow()
     }
 
-    /// Hands the next request that may go out to `send`: its head, which replaces the contents of
-    /// `head`, and its body, which follows the head on the wire. Returns whether there was one.
+    /// Passes the head and body of the next ready request to `send`, and returns whether there was
+    /// one. The head is encoded into `head`, replacing its contents.
     ///
-    /// A request that can never be sent, or never be answered, fails with [`CallError::TooLarge`] here.
+    /// A call whose request or reply can never fit fails here with [`CallError::TooLarge`].
     ///
     /// # Errors
     ///
-    /// That of `send`. The same request is the next one then.
+    /// Returns the error of `send`. The request then stays at the front of the queue.
     pub fn transmit<E>(
         &mut self,
         head: &mut BytesMut,
@@ -108,7 +108,7 @@ impl<S: Service> Session<S> {
         self.calls.passed();
     }
 
-    /// Receives a message of the response channel, and leaves unspecified bytes in `message`.
+    /// Handles a message from the response channel, and leaves unspecified bytes in `message`.
     ///
     /// The reply is held while it could also belong to a later request in flight, so a dropped reply
     /// never gives a call the outcome of another. While any are [`held`](Self::held), call
@@ -116,7 +116,7 @@ impl<S: Service> Session<S> {
     ///
     /// # Errors
     ///
-    /// If a reply is malformed or out of order. The connection is unusable then.
+    /// Fails if a reply is malformed or out of order, which makes the connection unusable.
     #[inline(always)]
     pub fn receive_response(
         &mut self,
@@ -150,12 +150,12 @@ impl<S: Service> Session<S> {
         self.calls.held()
     }
 
-    /// Checks on held replies. If they have waited 250 ms for the next, queues a
+    /// Checks the held replies. After 250 ms without a further reply, queues a
     /// [ping](Service::ping), whose reply would reveal a gap.
     ///
     /// # Errors
     ///
-    /// If they have waited 30 s. The connection is unusable then.
+    /// Fails after 30 s, which makes the connection unusable.
     pub fn check_held(&mut self, now: Instant) -> Result<(), ProtocolError> {
         // A late reply may take any time.
         if self.held() == 0 || self.owes_late() {
@@ -170,12 +170,12 @@ impl<S: Service> Session<S> {
         Ok(())
     }
 
-    /// Gives a response to the oldest request in flight, trusting that the daemon has dropped none.
-    /// Prefer [`receive_response`](Self::receive_response), and do not mix the two.
+    /// Matches a response to the oldest request in flight, assuming that the daemon has dropped
+    /// none. Prefer [`receive_response`](Self::receive_response), and do not mix the two.
     ///
     /// # Errors
     ///
-    /// If it is malformed or not the reply that is owed. The connection is unusable then.
+    /// Fails if the response is malformed or unexpected, which makes the connection unusable.
     pub fn handle_response(
         &mut self,
         message: &mut BytesMut,
@@ -197,17 +197,17 @@ impl<S: Service> Session<S> {
         Ok(())
     }
 
-    /// Returns how many requests are in progress, sent or not.
+    /// Returns the number of pending requests, sent or not.
     pub fn under_way(&self) -> usize {
         self.owed() + self.queued()
     }
 
-    /// Returns how many replies the daemon owes.
+    /// Returns the number of outstanding replies.
     pub fn owed(&self) -> usize {
         self.calls.owed()
     }
 
-    /// Returns how many requests wait to go out.
+    /// Returns the number of requests waiting to be sent.
     pub fn queued(&self) -> usize {
         self.calls.queued()
     }
@@ -227,8 +227,8 @@ impl<S: Service> Session<S> {
         self.calls.ends_one_way()
     }
 
-    /// Returns whether the daemon owes a late reply. Until it has answered it holds a pointer to
-    /// the connection, so that should not be closed.
+    /// Returns `true` if a late reply is outstanding. Keep the connection open until it arrives,
+    /// because the daemon holds a pointer to it.
     pub fn owes_late(&self) -> bool {
         self.calls.owes_late()
     }

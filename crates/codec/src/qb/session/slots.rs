@@ -1,7 +1,7 @@
 use std::fmt;
 use std::marker::PhantomData;
 
-/// Names a call or a reader. It is void once that was removed.
+/// Identifies a call or a reader, until that is removed.
 pub struct Key<T> {
     index: usize,
     generation: u64,
@@ -9,7 +9,7 @@ pub struct Key<T> {
 }
 
 impl<T> Key<T> {
-    /// Returns a small number that no other entry has at the same time. Wakers are stored by it.
+    /// Returns a small index that is unique among live entries, for example to store wakers by.
     pub fn slot(self) -> usize {
         self.index
     }

@@ -24,14 +24,14 @@ use crate::Error;
 /// The methods run in the replica's task, and the whole group waits while one of them does. If one
 /// panics, the replica stops.
 pub trait StateMachine: Send + 'static {
-    /// The result of a command, which only its submitter gets.
+    /// The result of a command, returned only to its submitter.
     type Output: Send + 'static;
 
     /// Applies a command.
     ///
-    /// The new state must depend only on the old one and the command: not on clocks, random numbers or
-    /// the order of a `HashMap`. Do not act on the outside world here, since a command that was never
-    /// confirmed can be undone by [`restore`](Self::restore).
+    /// The new state must depend only on the old one and the command: not on clocks, random numbers
+    /// or the order of a `HashMap`. Avoid side effects, since a command that was never confirmed
+    /// can be undone by [`restore`](Self::restore).
     fn apply(&mut self, command: &[u8]) -> Self::Output;
 
     /// Serializes the whole state, for a replica that lacks it.
@@ -41,15 +41,16 @@ pub trait StateMachine: Send + 'static {
     ///
     /// # Errors
     ///
-    /// If the snapshot is invalid. The replica then [stops](Status::Stopped), and the others go on.
+    /// Return an error if the snapshot is invalid. The replica then [stops](Status::Stopped), and
+    /// the others continue.
     fn restore(&mut self, snapshot: &[u8]) -> Result<(), Box<dyn std::error::Error + Send + Sync>>;
 }
 
 /// A handle to one replica of a [`StateMachine`], which runs in a task of its own.
 ///
-/// Run one on every node. They start serving when all nodes have one, from the initial state of one of
-/// them, and go on while a quorate majority of the nodes have one that is in sync. Clones share the
-/// replica, which leaves the group when the last is dropped.
+/// Run one on every node. They start serving when all nodes have one, from the initial state of one
+/// of them, and continue while a quorate majority of the nodes have one that is in sync. Clones
+/// share the replica, which leaves the group when the last is dropped.
 ///
 /// ```
 /// use corosync_cpg::view::{Group, StateMachine};
@@ -125,7 +126,7 @@ impl<M: StateMachine> Replica<M> {
     ///
     /// It waits for room in the [send buffer](Builder::send_buffer), and for a change of members to
     /// finish, within the [deadline](Self::with_timeout). It fails at once if this replica is
-    /// disconnected or its side must not answer.
+    /// disconnected or its partition is not allowed to serve.
     ///
     /// # Errors
     ///
@@ -142,17 +143,18 @@ impl<M: StateMachine> Replica<M> {
         }
     }
 
-    /// Reads a state that has every command confirmed so far, and no other that could be undone.
+    /// Performs a linearizable read: the state includes every command confirmed so far, and none
+    /// that could be undone.
     ///
     /// It takes a round trip through the group, like [`submit`](Self::submit).
     ///
     /// # Errors
     ///
-    /// As [`submit`](Self::submit), but always [`SubmitError::NotApplied`].
+    /// See [`submit`](Self::submit). The error is always [`SubmitError::NotApplied`].
     ///
     /// # Cancel safety
     ///
-    /// The future may be dropped at any time.
+    /// This method is cancel safe.
     pub async fn read<T: Send + 'static>(
         &self,
         read: impl FnOnce(&M) -> T + Send + 'static,
@@ -170,11 +172,11 @@ impl<M: StateMachine> Replica<M> {
     ///
     /// # Errors
     ///
-    /// If the replica has stopped.
+    /// Fails if the replica has stopped.
     ///
     /// # Cancel safety
     ///
-    /// The future may be dropped at any time.
+    /// This method is cancel safe.
     pub async fn read_local<T: Send + 'static>(
         &self,
         read: impl FnOnce(&M) -> T + Send + 'static,
@@ -184,7 +186,7 @@ impl<M: StateMachine> Replica<M> {
         value.await.ok_or_else(|| SubmitError::NotApplied(self.stopped()))
     }
 
-    /// Returns a watch of whether this replica is serving, and if not, why.
+    /// Returns a receiver of this replica's [`Status`].
     ///
     /// The status is not a lock: a replica that is cut off reports [`Status::Serving`] until it notices.
     pub fn watch(&self) -> watch::Receiver<Status> {

@@ -14,7 +14,7 @@ pub enum Status {
     /// The members are agreeing on a view.
     #[error("the members are agreeing on a view")]
     Joining,
-    /// The replicas are being brought to the same state.
+    /// The replicas are synchronizing their state.
     #[error("the replicas are synchronizing")]
     Syncing,
     /// These members have not responded for two seconds or more.
@@ -30,10 +30,11 @@ pub enum Status {
         /// The votes of the nodes that have a replica; with [`nodes`](crate::view::Builder::nodes), their
         /// number.
         present: u32,
-        /// The same for all nodes.
+        /// The same count for all nodes.
         expected: u32,
     },
-    /// No replica here has served yet, and votequorum cannot be asked how many nodes there are.
+    /// No replica here has served yet, and votequorum is not available to report the number of
+    /// nodes.
     #[error("the number of nodes is unknown; without votequorum, set `Builder::nodes`")]
     UnknownNodes,
     /// Too few nodes have a replica that is in sync, so the latest commands may be missing. It ends when
@@ -46,7 +47,7 @@ pub enum Status {
     /// The connection to corosync was lost, for this reason. The replica keeps its state and rejoins.
     #[error("disconnected from corosync: {0}")]
     Disconnected(String),
-    /// The replica has left the group for good, for this reason.
+    /// The replica has left the group permanently, for this reason.
     #[error("the replica has stopped: {0}")]
     Stopped(String),
 }
@@ -77,7 +78,7 @@ impl SubmitError {
     }
 }
 
-/// Why a call to a [`Replica`](super::Replica) failed.
+/// The reason why a call to a [`Replica`](super::Replica) failed.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Cause {
@@ -93,9 +94,9 @@ pub enum Cause {
     /// The command exceeds the lowest [`max_payload`](crate::view::Builder::max_payload) in the view.
     #[error("a command of {len} bytes exceeds the limit of {limit} bytes; raise `max_payload`")]
     TooLong {
-        /// Its length in bytes.
+        /// The command's length in bytes.
         len: usize,
-        /// The longest command in bytes.
+        /// The maximum length in bytes.
         limit: usize,
     },
 }

@@ -10,11 +10,11 @@ use crate::qb::session::keys::{ReaderId, SubscriptionId};
 pub enum Outcome<S: Service> {
     /// The reply.
     Reply(S::Reply),
-    /// The daemon has a request that is never answered.
+    /// A one-way request has been sent.
     Sent,
-    /// The reader's first state can be read.
+    /// The reader's initial state is available.
     Subscribed,
-    /// The reader is gone, and the subscription has ended unless other readers keep it.
+    /// The reader was removed. The subscription has ended, unless other readers share it.
     Unsubscribed,
 }
 

@@ -1,20 +1,21 @@
-/// What a new connection allows.
+/// The limits of a new connection.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Limits {
-    /// How much the daemon may owe.
+    /// The limit on outstanding replies.
     pub window: Window,
-    /// The largest request, in bytes.
+    /// The maximum request size in bytes.
     pub largest_request: usize,
 }
 
-/// How much the daemon may owe at a time.
+/// The limit on outstanding replies.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Window {
-    /// How many replies.
+    /// The maximum number of requests in flight.
     pub requests: u32,
-    /// How many bytes they may take of the response channel.
+    /// The capacity of the response channel in bytes.
     pub reply_space: u32,
-    /// How many replies until the first has come. Over sockets the daemon connects back when it
-    /// first answers; for every reply to a client that is gone meanwhile, it blocks for a second.
+    /// The maximum number of requests in flight until the first reply arrives. Over sockets the
+    /// daemon connects back for its first reply, and blocks for a second per reply if the client
+    /// has gone.
     pub first: Option<u32>,
 }

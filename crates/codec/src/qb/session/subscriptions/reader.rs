@@ -6,48 +6,48 @@ use crate::qb::service::{Overflow, Service, View};
 use crate::qb::session::error::LossReason;
 use crate::qb::session::keys::{SubscriptionId, Ticket};
 
-/// What a reader gets.
+/// An item of a reader's stream.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum Item<E> {
     /// An event.
     Event(E),
-    /// `missed` events were dropped because the reader fell behind. The state they led to follows,
-    /// in the fewest events.
+    /// `missed` events were dropped because the reader fell behind. Events that describe the
+    /// resulting state follow.
     Lagged {
-        /// How many.
+        /// The number of dropped events.
         missed: u64,
     },
-    /// The connection was lost. What was known is out of date, and the state follows from the start.
-    /// It comes again if the next connection is lost when only part of the state had come.
+    /// The connection was lost, so the previous state is stale. The full state follows after
+    /// reconnecting. This item repeats if the next connection is lost partway through that state.
     Lost {
-        /// Why.
+        /// The cause.
         reason: LossReason,
     },
-    /// There is a connection again, and all of the current state has come.
+    /// The client has reconnected, and the current state has been delivered.
     Restored,
 }
 
-/// Why a reader gets nothing more.
+/// The reason why a reader's stream has ended.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum End {
-    /// Everything that was asked for has come.
+    /// Everything requested has been delivered.
     Complete,
-    /// The daemon refuses the subscription.
+    /// The daemon refused the subscription.
     Refused(CsError),
-    /// The reader was too slow for a service where nothing may be missed.
+    /// The reader was too slow for a service that allows no gaps.
     Overflowed,
     /// The client is closed.
     Closed,
 }
 
-/// What a reader begins with. After a lost connection, every reader gets the current state.
+/// The starting point of a reader. After a reconnection, every reader gets the current state.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Begin {
-    /// The current state.
+    /// Start with the current state.
     Snapshot,
-    /// What happens next.
+    /// Start with the next event.
     Now,
 }
 
@@ -82,12 +82,12 @@ pub(super) struct Reader<S: Service> {
     dropped: Option<Dropped<S>>,
 }
 
-/// How much may wait for a reader: at least one event.
+/// The limits of a reader's queue. One event always fits.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Capacity {
-    /// How many events.
+    /// The maximum number of events.
     pub events: usize,
-    /// How much memory they may [hold](Service::held_by), in bytes.
+    /// The maximum total [payload size](Service::held_by) in bytes.
     pub bytes: usize,
 }
 
@@ -100,7 +100,7 @@ pub enum QueueLimit {
     Bytes,
 }
 
-/// This many events, however large they are.
+/// Limits the number of events, but not their size.
 impl From<usize> for Capacity {
     fn from(events: usize) -> Self {
         Self { events, bytes: usize::MAX }
