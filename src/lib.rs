@@ -14,13 +14,25 @@
 //!
 //! # Examples
 //!
-//! ```no_run
-//! use quorate::votequorum::Client;
+//! ```
+//! use quorate::votequorum::Monitor;
 //!
-//! # async fn example() -> Result<(), quorate::votequorum::Error> {
-//! let mut quorum = Client::connect().await?.watch().await?;
-//! println!("quorate: {}", quorum.now().is_quorate());
-//! quorum.changed().await?;
+//! # use quorate_fixtures::corosync::FakeCorosync;
+//! # #[tokio::main(flavor = "current_thread")]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! # let fake = FakeCorosync::start([1, 2, 3])?;
+//! # let builder = Monitor::builder().service(fake.service()).server_uids([fake.uid()]);
+//! # /*
+//! let mut quorum = Monitor::connect().await?;
+//! # */
+//! # let mut quorum = builder.connect().await?;
+//! println!("{}", quorum.now());
+//! # fake.partition(&[vec![1], vec![2, 3]])?;
+//! loop {
+//!     // "quorate", "not quorate", or "unknown" with the reason
+//!     println!("{}", quorum.changed().await?);
+//! #   break;
+//! }
 //! # Ok(())
 //! # }
 //! ```

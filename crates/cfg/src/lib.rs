@@ -5,11 +5,18 @@
 //!
 //! # Examples
 //!
-//! ```no_run
+//! ```
 //! use corosync_cfg::Client;
 //!
-//! # async fn example() -> Result<(), corosync_cfg::Error> {
+//! # use quorate_fixtures::corosync::{FakeCorosync, engine::ServiceName};
+//! # #[tokio::main(flavor = "current_thread")]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! # let fake = FakeCorosync::start([1, 2, 3])?;
+//! # let builder = Client::builder().service(fake.name_of(ServiceName::Cfg)).server_uids([fake.uid()]);
+//! # /*
 //! let client = Client::connect().await?;
+//! # */
+//! # let client = builder.connect().await?;
 //! println!("this is node {}", client.local_node().await?);
 //! let status = client.node_status(2).await?;
 //! println!("node 2 is reachable: {}", status.reachable);

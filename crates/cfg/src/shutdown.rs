@@ -40,15 +40,26 @@ pub enum Event {
 ///
 /// # Examples
 ///
-/// ```no_run
-/// # async fn example(client: corosync_cfg::Client) -> Result<(), corosync_cfg::Error> {
+/// ```
 /// use corosync_cfg::Event;
 ///
+/// # use corosync_cfg::{Client, ShutdownKind};
+/// # use quorate_fixtures::corosync::{FakeCorosync, engine::ServiceName};
+/// # #[cfg(not(feature = "admin"))] fn main() {}
+/// # #[cfg(feature = "admin")]
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// # let fake = FakeCorosync::start([1, 2, 3])?;
+/// # let builder = Client::builder().service(fake.name_of(ServiceName::Cfg)).server_uids([fake.uid()]);
+/// # let client = builder.connect().await?;
 /// let mut requests = client.shutdown_requests().await?;
+/// # let admin = corosync_cfg::Admin::connect(builder).await?;
+/// # tokio::spawn(async move { admin.shut_down(ShutdownKind::Request).await });
 /// while let Some(event) = requests.next().await {
 ///     if let Event::Requested(request) = event? {
 ///         println!("stepping down before {:?}", request.deadline());
 ///         request.allow().await?;
+///         break;
 ///     }
 /// }
 /// # Ok(())

@@ -7,13 +7,20 @@
 //!
 //! # Examples
 //!
-//! ```no_run
+//! ```
 //! use corosync_cmap::Client;
 //!
-//! # async fn example() -> Result<(), corosync_cmap::Error> {
+//! # use quorate_fixtures::corosync::{FakeCorosync, engine::ServiceName};
+//! # #[tokio::main(flavor = "current_thread")]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! # let fake = FakeCorosync::start([1, 2, 3])?;
+//! # let builder = Client::builder().service(fake.name_of(ServiceName::Cmap)).server_uids([fake.uid()]);
+//! # /*
 //! let client = Client::connect().await?;
-//! let name: String = client.get("totem.cluster_name").await?;
-//! println!("{name}");
+//! # */
+//! # let client = builder.connect().await?;
+//! let name: Option<String> = client.find("totem.cluster_name").await?;
+//! println!("cluster {name:?}");
 //! for entry in client.entries("runtime.config.").await? {
 //!     println!("{} = {:?}", entry.key, entry.value);
 //! }

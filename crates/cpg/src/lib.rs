@@ -4,13 +4,21 @@
 //! membership changes in the same order. Start with [`Client::join`] to exchange messages, or with
 //! [`view::Replica`] to replicate state.
 //!
-//! ```no_run
+//! ```
 //! use corosync_cpg::{Client, Event};
 //!
-//! # async fn example() -> Result<(), corosync_cpg::Error> {
+//! # use quorate_fixtures::corosync::{FakeCorosync, engine::ServiceName};
+//! # #[tokio::main(flavor = "current_thread")]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! # let fake = FakeCorosync::start([1, 2, 3])?;
+//! # let builder = Client::builder().service(fake.name_of(ServiceName::Cpg)).server_uids([fake.uid()]);
+//! # /*
 //! let client = Client::connect().await?;
+//! # */
+//! # let client = builder.connect().await?;
 //! let (member, mut events) = client.join("example").await?;
 //! member.send("hello").await?;
+//! # member.leave().await?;
 //! while let Some(event) = events.next().await {
 //!     match event? {
 //!         Event::Message(message) => println!("{}: {:?}", message.from, message.payload),

@@ -187,16 +187,22 @@ impl Member {
     /// them. The daemon delivers as soon as the message is ordered: this does not prove that other
     /// members have it yet.
     ///
-    /// ```no_run
-    /// # async fn example() -> Result<(), corosync_cpg::Error> {
-    /// let (member, mut events) = corosync_cpg::Client::connect().await?.join("example").await?;
+    /// ```
+    /// # use corosync_cpg::Client;
+    /// # use quorate_fixtures::corosync::{FakeCorosync, engine::ServiceName};
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let fake = FakeCorosync::start([1, 2, 3])?;
+    /// # let builder = Client::builder().service(fake.name_of(ServiceName::Cpg));
+    /// # let client = builder.server_uids([fake.uid()]).connect().await?;
+    /// let (member, mut events) = client.join("example").await?;
     /// tokio::spawn(async move {
     ///     while let Some(Ok(event)) = events.next().await {
     ///         println!("{event:?}");
     ///     }
     /// });
     /// let delivered = member.send_confirmed("hello").await?;
-    /// println!("{} messages came before it", delivered.position);
+    /// assert_eq!(delivered.position, 0);
     /// # Ok(())
     /// # }
     /// ```

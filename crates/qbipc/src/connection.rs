@@ -20,16 +20,29 @@ use crate::{ChannelError, PeerCredentials, Rung, Transmit, TransmitError};
 /// Dropping it closes the connection, and the server removes its files. If the server has exited,
 /// the client removes them; see [`remove_files`](Self::remove_files).
 ///
-/// ```no_run
+/// ```
 /// use bytes::BytesMut;
+/// use quorate_codec::qb::header::{REQUEST_LEN, RequestHeader};
 ///
-/// # async fn example(request: &[u8]) -> Result<(), Box<dyn std::error::Error>> {
-/// let mut connection = qbipc::ConnectOptions::new("votequorum").connect().await?;
+/// # use quorate_codec::qb::{CsError, header::{RESPONSE_LEN, ResponseHeader}};
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// # let name = format!("qbipc-example-{}", std::process::id());
+/// # let mut listener = qbipc::server::ListenOptions::new(&name).listen()?;
+/// # tokio::spawn(async move {
+/// #     let mut server = listener.accept().await.unwrap().accept().await.unwrap();
+/// #     server.recv(&mut Vec::new()).await.unwrap();
+/// #     server.respond(&ResponseHeader { id: 1, error: CsError::Ok }.to_bytes(RESPONSE_LEN)).unwrap();
+/// #     server.closed().await;
+/// # });
+/// # let options = qbipc::ConnectOptions::new(name).server_uids([rustix::process::geteuid().as_raw()]);
+/// let mut connection = options.connect().await?;
 /// let mut transmit = connection.transmit();
-/// transmit.push(request, &[])?;
+/// transmit.push(&RequestHeader { id: 1 }.to_bytes(REQUEST_LEN), &[])?;
 /// transmit.finish()?;
 /// let mut response = BytesMut::new();
 /// connection.recv_response(&mut response).await?;
+/// # assert_eq!(response.len(), RESPONSE_LEN);
 /// # Ok(())
 /// # }
 /// ```

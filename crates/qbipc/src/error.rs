@@ -13,7 +13,7 @@ use crate::ring::{PushError, RingError};
 #[non_exhaustive]
 pub enum ConnectError {
     /// The service name is not a valid socket name.
-    #[error("a service name has 1 to {most} bytes, none of them NUL or '/': {name:?}")]
+    #[error("a service name must be 1 to {most} bytes long, without NUL or '/': {name:?}")]
     ServiceName {
         /// The name.
         name: String,
@@ -21,7 +21,7 @@ pub enum ConnectError {
         most: usize,
     },
     /// The caller is not in a tokio runtime.
-    #[error("{address}: the caller does not run in a tokio runtime")]
+    #[error("{address}: no tokio runtime is running")]
     NoRuntime {
         /// The service's address.
         address: String,
@@ -83,7 +83,7 @@ pub enum ConnectError {
         problem: &'static str,
     },
     /// The server offered an unknown transport.
-    #[error("the server at {address} offers transport {code}, which is not known")]
+    #[error("the server at {address} offers unknown transport {code}")]
     Transport {
         /// The server's address.
         address: String,
@@ -91,7 +91,7 @@ pub enum ConnectError {
         code: i32,
     },
     /// The server granted a message size that is smaller than requested, or unreasonably large.
-    #[error("the server at {address} grants messages of {granted} bytes, {asked} were asked for")]
+    #[error("the server at {address} granted a message size of {granted} bytes, but {asked} were requested")]
     MessageSize {
         /// The server's address.
         address: String,
@@ -101,7 +101,7 @@ pub enum ConnectError {
         granted: u32,
     },
     /// The server named a suspicious path, which was not opened.
-    #[error("the server names the file {path:?}: {problem}")]
+    #[error("the server sent an unsafe path {path:?}: {problem}")]
     Path {
         /// The name.
         path: String,
@@ -176,7 +176,7 @@ pub enum TransmitError {
     #[error("the server is not accepting requests right now")]
     Busy,
     /// The message exceeds the connection's size limit.
-    #[error("a message of {len} bytes is more than this connection carries: {most}")]
+    #[error("message too long: {len} bytes, the limit is {most}")]
     TooLong {
         /// The length in bytes.
         len: usize,
@@ -209,7 +209,7 @@ pub enum ChannelError {
     #[error(transparent)]
     Ring(#[from] RingError),
     /// A datagram is not a valid message for this connection.
-    #[error("a datagram of {len} bytes is not a message of this connection")]
+    #[error("invalid datagram of {len} bytes")]
     Datagram {
         /// The length in bytes.
         len: usize,

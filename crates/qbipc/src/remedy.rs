@@ -12,7 +12,7 @@ use crate::engine::{Hint, Setting};
 const OVERFLOW_UID: u32 = 65534;
 
 /// The servers that this library supports.
-const SUPPORTED: &str = "supported are 64-bit servers with libqb 1.0.4 or later";
+const SUPPORTED: &str = "the server must be 64-bit, with libqb 1.0.4 or later";
 
 impl ConnectError {
     /// Returns the likely cause or a fix, if one is known.
@@ -77,7 +77,7 @@ impl ConnectError {
             Self::File { source, .. } => return for_file(source),
             Self::UnusableFile { .. } => {
                 "another process has changed the daemon's shared memory, or the daemon is not \
-                 supported: supported are 64-bit servers with libqb 1.0.4 or later"
+                 supported: the server must be 64-bit, with libqb 1.0.4 or later"
             }
             Self::Datagram { source, .. } => for_datagram(source, service)?,
             Self::Timeout { source: Some(source), .. } => return source.hint_for(service),
@@ -121,12 +121,12 @@ fn for_refusal(error: &io::Error, service: &str) -> Option<&'static str> {
     }
     Some(match Errno::from_raw_os_error(number) {
         Errno::NOSPC => {
-            "/dev/shm of the daemon is full: remove what dead processes left there, or enlarge it"
+            "/dev/shm of the daemon is full: remove the files of dead processes, or enlarge it"
         }
-        Errno::NOMEM => "the daemon has no memory left for another connection",
-        Errno::MFILE | Errno::NFILE => "the daemon has no descriptors left: raise its limit",
+        Errno::NOMEM => "the daemon is out of memory",
+        Errno::MFILE | Errno::NFILE => "the daemon is out of file descriptors: raise its limit",
         Errno::ROFS | Errno::NOENT => {
-            "the daemon cannot write to its /dev/shm: see how it is mounted"
+            "the daemon cannot write to its /dev/shm: check its mount options"
         }
         Errno::NOSYS => "the daemon does not provide the service",
         _ => return None,
@@ -147,8 +147,8 @@ fn for_file(error: &io::Error) -> Option<Hint> {
              a security module (SELinux, AppArmor) forbid it?"
         }
         Errno::ROFS => "/dev/shm is mounted read-only here: mount it writable",
-        Errno::MFILE | Errno::NFILE => "this process has no descriptors left: raise its limit",
-        Errno::NOMEM => "there is no memory left to map it",
+        Errno::MFILE | Errno::NFILE => "this process is out of file descriptors: raise its limit",
+        Errno::NOMEM => "not enough memory to map it",
         Errno::LOOP => "another process has changed the daemon's shared memory",
         _ => return None,
     }))
@@ -169,10 +169,10 @@ fn for_datagram(error: &io::Error, service: &str) -> Option<&'static str> {
 
 fn for_listening(error: &io::Error) -> Option<&'static str> {
     match Errno::from_io_error(error)? {
-        Errno::ADDRINUSE => Some("another server listens there"),
-        Errno::EXIST => Some("what is in the way is not a socket: remove it, if it is not needed"),
-        Errno::ACCESS | Errno::PERM => Some("this process may not make a socket there"),
-        Errno::NOENT | Errno::NOTDIR => Some("the directory has to exist"),
+        Errno::ADDRINUSE => Some("another server is listening there"),
+        Errno::EXIST => Some("the existing file is not a socket: remove it if it is not needed"),
+        Errno::ACCESS | Errno::PERM => Some("this process may not create a socket there"),
+        Errno::NOENT | Errno::NOTDIR => Some("the directory does not exist"),
         Errno::ROFS => Some("the directory is mounted read-only"),
         _ => for_system(error),
     }
@@ -187,9 +187,9 @@ fn for_system(error: &io::Error) -> Option<&'static str> {
         Errno::ACCESS | Errno::PERM => {
             "a security module (SELinux, AppArmor) or sandbox forbids it: see the audit log"
         }
-        Errno::MFILE | Errno::NFILE => "this process has no descriptors left: raise its limit",
-        Errno::NOBUFS | Errno::NOMEM => "the system has no memory left",
-        Errno::NAMETOOLONG => "the path of a socket has at most 107 bytes",
+        Errno::MFILE | Errno::NFILE => "this process is out of file descriptors: raise its limit",
+        Errno::NOBUFS | Errno::NOMEM => "the system is out of memory",
+        Errno::NAMETOOLONG => "a socket path is limited to 107 bytes",
         _ => return None,
     })
 }

@@ -6,18 +6,27 @@
 //!
 //! # Examples
 //!
-//! ```no_run
+//! ```
 //! use corosync_quorum::Client;
 //!
-//! # async fn example() -> Result<(), corosync_quorum::Error> {
+//! # use quorate_fixtures::corosync::{FakeCorosync, engine::ServiceName};
+//! # #[tokio::main(flavor = "current_thread")]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! # let fake = FakeCorosync::start([1, 2, 3])?;
+//! # let builder = Client::builder().service(fake.name_of(ServiceName::Quorum)).server_uids([fake.uid()]);
+//! # /*
 //! let client = Client::connect().await?;
+//! # */
+//! # let client = builder.connect().await?;
 //! let mut watch = client.watch().await?;
+//! # fake.partition(&[vec![1], vec![2, 3]])?;
 //! loop {
-//!     if let Some(view) = watch.now().known() {
+//!     if let Some(view) = watch.changed().await?.known() {
 //!         println!("quorate: {}, members: {:?}, left: {:?}", view.quorate, view.members, view.left);
+//! #       break;
 //!     }
-//!     watch.changed().await?;
 //! }
+//! # Ok(())
 //! # }
 //! ```
 //!

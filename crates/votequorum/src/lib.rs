@@ -6,14 +6,26 @@
 //! | read or change votes, or receive every notification | [`Client`], [`Track`] |
 //! | implement a quorum device | [`QuorumDevice`] |
 //!
-//! ```no_run
-//! # async fn example() -> Result<(), votequorum::Error> {
-//! let mut quorum = votequorum::Monitor::connect().await?;
+//! ```
+//! use votequorum::Monitor;
+//!
+//! # use quorate_fixtures::corosync::FakeCorosync;
+//! # #[tokio::main(flavor = "current_thread")]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! # let fake = FakeCorosync::start([1, 2, 3])?;
+//! # let builder = Monitor::builder().service(fake.service()).server_uids([fake.uid()]);
+//! # /*
+//! let mut quorum = Monitor::connect().await?;
+//! # */
+//! # let mut quorum = builder.connect().await?;
 //! println!("{}", quorum.now());
+//! # fake.partition(&[vec![1], vec![2, 3]])?;
 //! loop {
 //!     // "quorate", "not quorate", or "unknown" with the reason
 //!     println!("{}", quorum.changed().await?);
+//! #   break;
 //! }
+//! # Ok(())
 //! # }
 //! ```
 //!

@@ -16,17 +16,25 @@
 //!    it they can differ, so the next view has to exchange states even if the members are the same.
 //! 4. [`Event::Ended`], at any point. No message is delivered outside the view it was sent in.
 //!
-//! ```no_run
+//! ```
 //! use corosync_cpg::view::{Event, Group};
 //!
-//! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
+//! # use quorate_fixtures::corosync::{FakeCorosync, engine::{Config, ServiceName}};
+//! # #[tokio::main(flavor = "current_thread")]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! # let fake = FakeCorosync::builder(Config::new([1])).unique_name().services(ServiceName::ALL).start()?;
+//! # let builder = Group::builder().connect_options(fake.node(1).connect_options());
+//! # /*
 //! let mut group = Group::join("example").await?;
+//! # */
+//! # let mut group = builder.join("example").await?;
 //! while let Some(event) = group.next().await {
 //!     match event? {
 //!         Event::View(view) => group.share(view.id, "my state")?,
 //!         Event::States(view, _states) if view.quorate => group.send("hello")?,
 //!         Event::Message(message) => println!("{}: {:?}", message.from, message.payload),
-//!         Event::Confirmed { .. } => println!("every member has my message"),
+//!         // Every member has received the message.
+//!         Event::Confirmed { .. } => break,
 //!         _ => {}
 //!     }
 //! }

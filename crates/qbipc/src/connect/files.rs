@@ -56,7 +56,7 @@ impl ServerDir {
         if below.and_then(|below| below.strip_prefix(b"/")) == Some(file.as_bytes()) {
             return Ok(());
         }
-        let problem = "not the file expected in the directory of the others";
+        let problem = "not in the same directory as the connection's other files";
         Err(ConnectError::Path { path: lossy(path), problem })
     }
 
@@ -120,13 +120,13 @@ fn split<'a>(path: &'a [u8], file: &[u8]) -> Result<(&'a [u8], &'a [u8]), &'stat
         return Err("not in a directory of its own");
     };
     if name != file {
-        return Err("not the file name this service has");
+        return Err("unexpected file name for this service");
     }
     if !dir.starts_with(DIR_PREFIX) {
-        return Err("its directory is not called qb-...");
+        return Err("its directory is not named qb-...");
     }
     if root.split(|&byte| byte == b'/').any(|component| component == b"..") {
-        return Err("it leads back through '..'");
+        return Err("it contains '..'");
     }
     let named = path.len() - name.len() - 1;
     Ok((path.get(..named).unwrap_or(path), dir))

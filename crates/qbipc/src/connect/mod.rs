@@ -63,7 +63,7 @@ async fn connect_to(
             Err(error) if is_worth_a_retry(&error) => error,
             Err(error) => return Err(error),
         };
-        debug!(%error, "the server accepts no clients yet");
+        debug!(%error, "the server is not accepting clients yet");
         last = Some(Box::new(error));
         let now = Instant::now();
         if now >= deadline {
@@ -197,7 +197,7 @@ async fn authenticate(
     }
     match AuthResponse::decode(&response) {
         Ok(AuthResponse::Accepted(accepted)) if !accepted.request.starts_with(b"/") => {
-            let problem = "it names no absolute path, as libqb before 1.0.4 does";
+            let problem = "it sent a relative path, as libqb before 1.0.4 does";
             Err(ConnectError::Unsupported { address: address(), problem })
         }
         Ok(AuthResponse::Accepted(accepted)) => Ok(accepted),

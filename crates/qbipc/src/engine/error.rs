@@ -108,7 +108,7 @@ impl Error {
     }
 
     pub(super) fn no_runtime(error: TryCurrentError) -> Self {
-        Self::new(Cause::NoRuntime(Arc::new(error)), Some(Hint::new("connect from within one")))
+        Self::new(Cause::NoRuntime(Arc::new(error)), Some(Hint::new("connect from within a runtime")))
     }
 
     /// `closed`: the client accepts no more calls.
@@ -155,7 +155,7 @@ impl Error {
 
     pub(super) fn closed<S: Service>(reason: CloseReason) -> Self {
         let hint = match &reason {
-            CloseReason::DriverGone => Some(Hint::new("connect again in another one")),
+            CloseReason::DriverGone => Some(Hint::new("reconnect from a running runtime")),
             CloseReason::Server => Some(Hint::new("connect again")),
             CloseReason::NoConnection(error) => error.hint_for(S::NAME),
             CloseReason::Failed(cause) => cause.hint(),
@@ -286,7 +286,7 @@ impl Error {
 
     /// Creates an error for a reply that does not match its request.
     pub fn unexpected_reply(request: &'static str) -> Self {
-        Self::new(Cause::UnexpectedReply, Some(Hint::new("see its version and log")))
+        Self::new(Cause::UnexpectedReply, Some(Hint::new("check its version and log")))
             .with_request(request)
             .with_may_have_executed(true)
     }
@@ -381,7 +381,7 @@ impl fmt::Display for Inner {
         self.request.map_or(Ok(()), |request| write!(f, "{request}: "))?;
         match &self.cause {
             Cause::Connect { service, error } => write!(f, "cannot connect to {service}: {error}"),
-            Cause::NoRuntime(_) => f.write_str("there is no tokio runtime here"),
+            Cause::NoRuntime(_) => f.write_str("no tokio runtime is running"),
             Cause::Refused { status } => write!(f, "the daemon answered {status}"),
             Cause::Timeout { within } => {
                 f.write_str("no reply")?;

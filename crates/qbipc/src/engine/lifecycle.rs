@@ -195,7 +195,7 @@ impl fmt::Display for CloseReason {
         match self {
             Self::Local => f.write_str("the client was closed"),
             Self::Failed(cause) => write!(f, "the client was closed: {}", cause.message()),
-            Self::DriverGone => f.write_str("the runtime that drove the connection was shut down"),
+            Self::DriverGone => f.write_str("the client's runtime was shut down"),
             Self::Server => f.write_str("the daemon closed the connection"),
             Self::Channel(error) => write!(f, "the connection is unusable: {error}"),
             Self::Protocol(error) => write!(f, "the daemon broke the protocol: {error}"),

@@ -133,7 +133,7 @@ impl<C: Channels> Linger for Last<C> {
         }
         let is_in_time = Instant::now() < self.until;
         if !is_in_time {
-            debug!("the daemon does not answer; the connection is closed all the same");
+            debug!("the daemon did not reply; closing the connection anyway");
         }
         is_in_time
     }

@@ -123,7 +123,7 @@ impl Note {
             Self::Lost(reason) => info!(service, %reason, "connection lost"),
             Self::Closed(reason) => debug!(service, %reason, "closed"),
             Self::NotWatched(error) => {
-                debug!(service, %error, "the event descriptor does not see the new connection");
+                debug!(service, %error, "cannot add the new connection to the event descriptor");
             }
         }
     }
@@ -132,6 +132,6 @@ impl Note {
 fn guarded(run: impl FnOnce()) {
     // What it leaves half done is its owner's.
     if catch_unwind(AssertUnwindSafe(run)).is_err() {
-        error!("a waker or a payload of this client's user panicked");
+        error!("a user's waker or payload panicked");
     }
 }

@@ -13,7 +13,7 @@ pub enum RingError {
         words: u32,
     },
     /// An announced chunk is not committed.
-    #[error("the chunk at word {word} has magic {found:#010x}, not that of a committed chunk")]
+    #[error("the chunk at word {word} is not committed: magic {found:#010x}")]
     Magic {
         /// The index of the chunk's first word.
         word: u32,
@@ -21,7 +21,7 @@ pub enum RingError {
         found: u32,
     },
     /// A chunk's length exceeds the data written, or the maximum message size.
-    #[error("the chunk at word {word} announces {found} bytes where at most {most} can be")]
+    #[error("the chunk at word {word} is too long: {found} bytes, the limit is {most}")]
     Length {
         /// The index of the chunk's first word.
         word: u32,
@@ -40,7 +40,7 @@ pub enum PushError {
     #[error("the ring is full")]
     Full,
     /// The message exceeds the ring's maximum message size.
-    #[error("a message of {len} bytes is more than this connection carries: {most}")]
+    #[error("message too long: {len} bytes, the limit is {most}")]
     TooLong {
         /// The message's length in bytes.
         len: usize,

@@ -65,7 +65,7 @@ impl SocketTransport {
                 service = service.as_str(),
                 largest_request,
                 max_len,
-                "longer messages are lost: raise net.core.wmem_max to the longest, and connect again"
+                "larger messages will be lost: raise net.core.wmem_max, and reconnect"
             );
         }
         let (responses, events) = (Inbox::new(max_len), Inbox::new(max_len));

@@ -178,7 +178,7 @@ impl Follower<'_> {
                     match counters {
                         Some(counters) => evidence.sampled(Sample { asked, ring, counters }),
                         None => evidence.unreadable(
-                            Error::not_supported("statistics", "they need corosync 3"),
+                            Error::not_supported("statistics", "requires corosync 3"),
                             true,
                         ),
                     }

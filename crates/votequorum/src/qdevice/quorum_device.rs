@@ -21,18 +21,25 @@ const CAPACITY: usize = 64;
 
 /// A quorum device that registers, votes in every membership, and renews its vote.
 ///
-/// ```no_run
+/// ```
 /// use votequorum::{Client, QuorumDevice, Reconnect, Vote};
 ///
+/// # use quorate_fixtures::corosync::{FakeCorosync, engine::{Config, Device}};
 /// # async fn reachable() -> bool { true }
-/// # async fn example() -> Result<(), votequorum::Error> {
-/// let client = Client::builder().reconnect(Reconnect::new()).connect().await?;
-/// let shutdown = async { /* a signal, for example */ };
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// # let fake = FakeCorosync::builder(Config::new([1, 2]).device(Device::new())).unique_name().start()?;
+/// let builder = Client::builder().reconnect(Reconnect::new());
+/// # let builder = builder.service(fake.service()).server_uids([fake.uid()]);
+/// let client = builder.connect().await?;
+/// // Usually a signal.
+/// let shutdown = tokio::time::sleep(std::time::Duration::from_millis(100));
 /// QuorumDevice::new("Example")
 ///     .run(&client, shutdown, |_membership| async {
 ///         if reachable().await { Vote::Yes } else { Vote::No }
 ///     })
-///     .await
+///     .await?;
+/// # Ok(())
 /// # }
 /// ```
 ///

@@ -33,13 +33,13 @@ pub enum ProtocolError {
     #[error(transparent)]
     Decode(#[from] DecodeError),
     /// A response arrived with no request in flight.
-    #[error("response {found} answers no request")]
+    #[error("received response {found} with no request in flight")]
     NothingOwed {
         /// The response's id.
         found: i32,
     },
     /// A response has an unexpected id.
-    #[error("response {found} came where {expected} was expected")]
+    #[error("expected response {expected}, received {found}")]
     Unexpected {
         /// The response's id.
         found: i32,
@@ -47,7 +47,7 @@ pub enum ProtocolError {
         expected: i32,
     },
     /// A response exceeds the maximum length for its kind.
-    #[error("response {id} has {len} bytes, at most {most} are possible")]
+    #[error("response {id} is too long: {len} bytes, the limit is {most}")]
     TooLong {
         /// The response's id.
         id: i32,
@@ -57,7 +57,7 @@ pub enum ProtocolError {
         most: u32,
     },
     /// The daemon answered only some requests of a batch, and the replies do not say which.
-    #[error("a reply is missing: {received} came for {sent} requests")]
+    #[error("a reply is missing: received {received} for {sent} requests")]
     Missing {
         /// The number of requests in flight.
         sent: usize,
