@@ -67,9 +67,9 @@ api:
 fuzzing:
     .ci/run fuzzing
 
-# How much of the code the tests run through: docs/verification.md
+# How much of the code the tests run through
 coverage:
-    .ci/coverage --into docs/verification.md
+    .ci/coverage
 
 # Our clients beside the C libraries: docs/benchmarks.md
 benchmarks:
