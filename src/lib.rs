@@ -1,7 +1,7 @@
 //! Async, pure-Rust clients for corosync, and for the high-availability API of ConfD and Cisco NSO.
 //!
 //! This crate re-exports the clients below, each of which is also a standalone crate. To find out
-//! whether a node is quorate, start with [`votequorum`].
+//! whether a node is quorate, start with [`votequorum::Monitor`].
 //!
 //! | module | crate | purpose |
 //! |---|---|---|

@@ -37,10 +37,8 @@ use crate::{Builder, Error};
 ///
 /// # Timeouts
 ///
-/// Every call has a timeout, set by [`Builder::call_timeout`] or SReturns a handle to the same
-/// connection with a different call timeout.
-///
-/// `None` disables the timeout..
+/// Every call has a timeout, set by [`Builder::call_timeout`] or
+/// [`with_timeout`](Self::with_timeout).
 ///
 /// # Cancel safety
 ///

@@ -83,7 +83,7 @@ impl Keys {
     ///
     /// # Errors
     ///
-    /// Returns the same errors as SReceives the next event, or `None` if the stream has ended..
+    /// Returns the same errors as [`next`](Self::next).
     ///
     /// # Cancel safety
     ///

@@ -2,12 +2,10 @@ use bytes::{Buf, TryGetError};
 
 use crate::{DecodeError, Problem};
 
-/// The fields of one message, read in order.
+/// A cursor over the fields of one message.
 ///
-/// A label on a [`Buf`]: the cursor is the slice of bytes that are left, and every read is one of
-/// its `try_get` functions. What this adds is the name of the message, the name of the field and
-/// the offset, with which a failed read becomes a [`DecodeError`]. A read that fails consumes
-/// nothing.
+/// It wraps the `try_get` functions of [`Buf`], and turns a failed read into a [`DecodeError`] with
+/// the message's name, the field's name and the offset. A read that fails consumes nothing.
 ///
 /// ```
 /// use bytes::Buf;
@@ -45,9 +43,9 @@ impl<'a> Fields<'a> {
         self.rest
     }
 
-    /// Calls the message by another name in errors from here on.
+    /// Changes the message name used in later errors.
     ///
-    /// For when the first fields show which message it is.
+    /// Use this once the first fields have identified the message.
     #[inline]
     pub fn rename(&mut self, message: &'static str) {
         self.message = message;
@@ -57,7 +55,7 @@ impl<'a> Fields<'a> {
     ///
     /// # Errors
     ///
-    /// [`Problem::Truncated`] if `get` fails.
+    /// Returns [`Problem::Truncated`] if `get` fails.
     #[inline(always)]
     pub fn get<T>(
         &mut self,
@@ -76,7 +74,7 @@ impl<'a> Fields<'a> {
     ///
     /// # Errors
     ///
-    /// [`Problem::Truncated`] at the end.
+    /// Returns [`Problem::Truncated`] at the end of the message.
     #[inline(always)]
     pub fn u8(&mut self, field: &'static str) -> Result<u8, DecodeError> {
         self.get(field, Buf::try_get_u8)
@@ -86,7 +84,7 @@ impl<'a> Fields<'a> {
     ///
     /// # Errors
     ///
-    /// [`Problem::Truncated`] if fewer than four bytes are left.
+    /// Returns [`Problem::Truncated`] if fewer than four bytes are left.
     #[inline(always)]
     pub fn u32_ne(&mut self, field: &'static str) -> Result<u32, DecodeError> {
         self.get(field, Buf::try_get_u32_ne)
@@ -96,7 +94,7 @@ impl<'a> Fields<'a> {
     ///
     /// # Errors
     ///
-    /// [`Problem::Truncated`] if fewer than four bytes are left.
+    /// Returns [`Problem::Truncated`] if fewer than four bytes are left.
     #[inline(always)]
     pub fn i32_ne(&mut self, field: &'static str) -> Result<i32, DecodeError> {
         self.get(field, Buf::try_get_i32_ne)
@@ -106,7 +104,7 @@ impl<'a> Fields<'a> {
     ///
     /// # Errors
     ///
-    /// [`Problem::Truncated`] if fewer than eight bytes are left.
+    /// Returns [`Problem::Truncated`] if fewer than eight bytes are left.
     #[inline(always)]
     pub fn u64_ne(&mut self, field: &'static str) -> Result<u64, DecodeError> {
         self.get(field, Buf::try_get_u64_ne)
@@ -116,7 +114,7 @@ impl<'a> Fields<'a> {
     ///
     /// # Errors
     ///
-    /// [`Problem::Truncated`] if fewer are left.
+    /// Returns [`Problem::Truncated`] if fewer are left.
     #[inline(always)]
     pub fn bytes(&mut self, field: &'static str, len: usize) -> Result<&'a [u8], DecodeError> {
         let Some((bytes, rest)) = self.rest.split_at_checked(len) else {
@@ -130,7 +128,7 @@ impl<'a> Fields<'a> {
     ///
     /// # Errors
     ///
-    /// [`Problem::Truncated`] if fewer are left.
+    /// Returns [`Problem::Truncated`] if fewer are left.
     #[inline(always)]
     pub fn array<const N: usize>(&mut self, field: &'static str) -> Result<[u8; N], DecodeError> {
         let Some((&array, rest)) = self.rest.split_first_chunk() else {
@@ -140,25 +138,24 @@ impl<'a> Fields<'a> {
         Ok(array)
     }
 
-    /// Passes over `len` bytes whose content means nothing.
+    /// Skips `len` bytes of padding.
     ///
     /// # Errors
     ///
-    /// [`Problem::Truncated`] if fewer are left.
+    /// Returns [`Problem::Truncated`] if fewer are left.
     #[inline(always)]
     pub fn skip(&mut self, len: usize) -> Result<(), DecodeError> {
         self.bytes("padding", len).map(drop)
     }
 
-    /// Takes the next `LEN` bytes with one bounds check, to be read by themselves.
+    /// Splits off the next `LEN` bytes with one bounds check.
     ///
-    /// The compiler knows how many bytes are in what this returns, so that reading fields of fixed
-    /// lengths from it needs no further checks and becomes plain loads. `field` is what the error
-    /// calls all of them.
+    /// The result's length is known at compile time, so reading fixed-size fields from it needs no
+    /// further checks. `field` names the whole block in errors.
     ///
     /// # Errors
     ///
-    /// [`Problem::Truncated`] if fewer are left.
+    /// Returns [`Problem::Truncated`] if fewer are left.
     #[inline(always)]
     pub fn fixed<const LEN: usize>(&mut self, field: &'static str) -> Result<Self, DecodeError> {
         let Some((part, rest)) = self.rest.split_first_chunk::<LEN>() else {
@@ -168,11 +165,11 @@ impl<'a> Fields<'a> {
         Ok(Self { message: self.message, rest: part, end: self.end - rest.len() })
     }
 
-    /// Ends the message.
+    /// Checks that the whole message has been read.
     ///
     /// # Errors
     ///
-    /// [`Problem::Trailing`] if bytes are left.
+    /// Returns [`Problem::Trailing`] if bytes are left.
     #[inline(always)]
     pub fn finish(self) -> Result<(), DecodeError> {
         if self.rest.is_empty() {
@@ -181,13 +178,13 @@ impl<'a> Fields<'a> {
         Err(self.error("end of message", Problem::Trailing { bytes: self.rest.len() }))
     }
 
-    /// Returns an error about the field that comes next.
+    /// Creates an error about the next field.
     #[inline(always)]
     pub fn error(&self, field: &'static str, problem: Problem) -> DecodeError {
         self.error_at(field, self.offset(), problem)
     }
 
-    /// An error about a field that was read already and starts at `offset`.
+    /// Creates an error about an earlier field, which starts at `offset`.
     // Inlined like all that has `self`: what goes to a function of its own is kept in memory, and
     // then the compiler no longer knows how many bytes are left.
     #[inline(always)]

@@ -3,8 +3,8 @@
 /// Largest ring this library maps, in bytes.
 ///
 /// corosync grants any message size a client asks for and sizes the rings by it; the largest a
-/// client of this library asks for is [`MAX_MSG_SIZE`]. A ring beyond this did not come from such a
-/// request, and mapping it would let the peer choose how much address space goes.
+/// client of this library asks for is [`MAX_MSG_SIZE`]. Mapping a larger ring would let the peer
+/// decide how much address space is used.
 pub const MAX_RING_BYTES: u32 = 16 * 1024 * 1024;
 
 /// Smallest ring, in 4-byte words.
@@ -19,8 +19,8 @@ pub const MAX_MSG_SIZE: u32 = 8 * 1024 * 1024;
 
 /// Smallest message size to ask a server for, in bytes: the length of the handshake response.
 ///
-/// A libqb server receives with a buffer of the size the client asked for; below this it cuts its
-/// own handshake short on the socket transport.
+/// A libqb server receives with a buffer of the size the client asked for; below this it truncates
+/// its own handshake on the socket transport.
 pub const MIN_MSG_SIZE: u32 = 12328;
 
 /// Room for one path in the handshake response, including its terminating NUL: `PATH_MAX`.
@@ -31,7 +31,7 @@ pub const PATH_LEN: usize = 4096;
 pub const MAX_SERVICE_NAME: usize = 235;
 
 /// Longest service name with a socket in the abstract namespace, in bytes: libqb formats it into
-/// 107 bytes with a NUL and would cut a longer one.
+/// 107 bytes with a NUL and would truncate a longer one.
 pub const MAX_ABSTRACT_NAME: usize = 106;
 
 /// Room for a quorum device name, including its terminating NUL:
@@ -45,7 +45,7 @@ pub const MAX_QDEVICE_NAME: usize = QDEVICE_NAME_LEN - 1;
 /// `VOTEQUORUM_QDEVICE_EXTRA_NODEINFO_MAXSIZE`.
 pub const MAX_EXTRA_INFO: usize = 4096;
 
-/// Most nodes one notification lists.
+/// The maximum number of nodes in a notification.
 ///
 /// corosync's `PROCESSOR_COUNT_MAX` is 384 and a quorum notification adds the quorum device; the
 /// daemon reserves two places beyond the processors.
@@ -59,14 +59,14 @@ pub const MAX_FRAME: usize = 1024 * 1024;
 
 /// Deepest nesting of tuples and lists in one Erlang term.
 ///
-/// HA terms need 5 to 6 levels. A decoder without a bound can be made to run out of stack.
+/// HA terms need 5 to 6 levels. The limit prevents stack overflow.
 pub const MAX_TERM_DEPTH: usize = 16;
 
 /// Longest Erlang atom, in characters: the limit of the Erlang runtime itself.
 pub const MAX_ATOM_CHARS: usize = 255;
 
-/// Most bytes of an access-check secret file that are looked at: what libconfd reads of it.
+/// The maximum number of bytes read from an access-check secret file, as in libconfd.
 pub const MAX_SECRET_FILE: usize = 1023;
 
-/// Most bytes of an access-check secret that count: what libconfd puts into the digest.
+/// The maximum number of secret bytes included in the digest, as in libconfd.
 pub const MAX_SECRET: usize = 1007;

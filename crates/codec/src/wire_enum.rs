@@ -14,15 +14,15 @@ macro_rules! wire_enum {
         #[non_exhaustive]
         $vis enum $Enum {
             $( $(#[$variant_meta])* #[doc(alias = $name)] $Variant, )+
-            /// A number this library has no name for.
+            /// An unrecognized value.
             Unknown($Int),
         }
 
         impl $Enum {
-            /// Every value that has a name.
+            /// All recognized values.
             $vis const KNOWN: &'static [Self] = &[$( Self::$Variant, )+];
 
-            /// The number on the wire.
+            /// Returns the wire value.
             #[inline]
             $vis const fn code(self) -> $Int {
                 match self {
@@ -31,7 +31,7 @@ macro_rules! wire_enum {
                 }
             }
 
-            /// The protocol's name for it, or `None` for an unknown number.
+            /// Returns the protocol's name for the value, or `None` for an unknown number.
             $vis const fn name(self) -> Option<&'static str> {
                 match self {
                     $( Self::$Variant => Some($name), )+

@@ -90,8 +90,9 @@ impl Builder {
         self
     }
 
-    /// Sets the memory limit of a member's event queue, in bytes. Defaults to 64 MiB: over 100 000
-    /// short messages, including its own. Exceeding it ends the membership, but one event always fits.
+    /// Sets the memory limit of a member's event queue, in bytes. Defaults to 64 MiB, or over 100
+    /// 000 short messages. The member's own messages count too. Exceeding the limit ends the
+    /// membership, but one event always fits.
     ///
     /// [`Events`](crate::Events) can buffer the same amount again, since it drains the queue in batches.
     pub fn event_bytes(mut self, bytes: usize) -> Self {

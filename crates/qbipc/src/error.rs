@@ -91,7 +91,9 @@ pub enum ConnectError {
         code: i32,
     },
     /// The server granted a message size that is smaller than requested, or unreasonably large.
-    #[error("the server at {address} granted a message size of {granted} bytes, but {asked} were requested")]
+    #[error(
+        "the server at {address} granted a message size of {granted} bytes, but {asked} were requested"
+    )]
     MessageSize {
         /// The server's address.
         address: String,

@@ -111,7 +111,7 @@ impl Track {
     ///
     /// # Errors
     ///
-    /// Returns the same errors as SReceives the next event, or `None` if the stream has ended..
+    /// Returns the same errors as [`next`](Self::next).
     pub fn try_next(&mut self) -> Result<Option<Event>, Error> {
         Ok(self.reader.try_next()?.map(Event::from))
     }
@@ -122,8 +122,7 @@ impl Track {
     ///
     /// # Errors
     ///
-    /// Returns the same errors as SReceives the next event, or `None` if the stream has ended.,
-    /// once no events remain.
+    /// Returns the same errors as [`next`](Self::next), once no events remain.
     pub fn try_take_all(&mut self) -> Result<Vec<Event>, Error> {
         Ok(self.reader.try_take_all()?.into_iter().map(Event::from).collect())
     }

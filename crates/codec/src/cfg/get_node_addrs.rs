@@ -28,7 +28,7 @@ word!(GetNodeAddrs, RequestId::GetNodeAddrs, "GET_NODE_ADDRS request", "nodeid",
 ///
 /// # Wire format
 ///
-/// GET_NODE_ADDRS, response id 11. It is as long as if no address were left out.
+/// GET_NODE_ADDRS, response id 11. Omitted addresses still count towards its length.
 ///
 /// | offset | field |
 /// |---|---|

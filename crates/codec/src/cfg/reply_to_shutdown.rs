@@ -3,7 +3,7 @@
 use super::{RequestId, ResponseId};
 use crate::qb::message::{plain, word};
 
-/// REPLYTOSHUTDOWN, request id 4: `response` u32 at offset 16; 1 is yes, as anything but 0.
+/// REPLYTOSHUTDOWN, request id 4: `response` u32 at offset 16; any value but 0 allows the shutdown.
 ///
 /// Answered with [`Access`](crate::qb::CsError::Access) when no shutdown is pending.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]

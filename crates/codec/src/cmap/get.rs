@@ -77,7 +77,7 @@ impl Message for Get {
 /// | 33 | padding |
 /// | 40 | the value, then as many bytes as were offered beyond it |
 ///
-/// The last are ignored, and not written.
+/// Unused buffer bytes are ignored when decoding, and omitted when encoding.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Got {
     /// The value.

@@ -51,8 +51,8 @@ impl Topic {
 
 impl Service for Cmap {
     const NAME: &'static str = SERVICE_NAME;
-    /// The largest message, a change of a value of 16 385 bytes, has 33 106 bytes. The rest is room for
-    /// replies, which are as long as what is offered for a value.
+    /// The largest message, a change of a value of 16 385 bytes, has 33 106 bytes. The rest is room
+    /// for replies, which are as long as the buffer offered for the value.
     const MAX_MSG_SIZE: u32 = 256 * 1024;
     const SUBSCRIPTIONS: Multiplicity = Multiplicity::Many;
     const SNAPSHOT: Snapshot = Snapshot::None;
@@ -122,7 +122,7 @@ impl Service for Cmap {
         }
     }
 
-    /// The next key of an iteration that does not exist: the daemon answers at once.
+    /// Advances a nonexistent iteration, which the daemon rejects immediately.
     fn ping() -> Option<Request> {
         Some(Request::IterNext(IterNext { handle: IterHandle(0) }))
     }

@@ -1,4 +1,4 @@
-//! SET: gives a key a value.
+//! SET: sets the value of a key.
 
 use bytes::BufMut;
 

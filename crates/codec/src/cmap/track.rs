@@ -56,7 +56,7 @@ pub struct TrackAdded {
     pub handle: TrackHandle,
 }
 
-/// TRACK_DELETE, request id 8: `track_handle` u64 at offset 16. Notifications that are queued may come
+/// TRACK_DELETE, request id 8: `track_handle` u64 at offset 16. Queued notifications may arrive
 /// after the response.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct TrackDelete {

@@ -28,7 +28,7 @@ pub enum AccessCheck {
     Sha256,
 }
 
-/// The daemon's challenge: the byte 11 and 16 or 32 more.
+/// The daemon's challenge: the tag byte 11, then 16 or 32 bytes.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum AccessChallenge {
@@ -48,7 +48,7 @@ pub enum AccessResponse {
     Sha256([u8; SHA256_LEN]),
 }
 
-/// The daemon's verdict: the byte 0, or any other.
+/// The daemon's verdict: one byte, where 0 grants access.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum AccessVerdict {

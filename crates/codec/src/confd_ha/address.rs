@@ -114,7 +114,7 @@ impl From<Ipv6Addr> for Address {
     }
 }
 
-/// An IP address if the text is one; [`Address::Text`] for any other text.
+/// Parses an IP address, falling back to [`Address::Text`].
 impl From<&str> for Address {
     fn from(text: &str) -> Self {
         IpAddr::from_str(text)

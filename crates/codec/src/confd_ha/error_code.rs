@@ -161,7 +161,7 @@ wire_enum! {
     }
 }
 
-/// The C name with the number, or the number alone.
+/// Formats the C name and the number, or only the number if it is unknown.
 impl fmt::Display for ErrorCode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.name() {

@@ -1,4 +1,4 @@
-//! Frames: a length of four bytes, big-endian, and as many bytes.
+//! Frames: a big-endian `u32` length, followed by that many bytes.
 
 use std::io;
 
@@ -15,8 +15,8 @@ const PREFIX: usize = 4;
 
 /// A codec for length-prefixed frames.
 ///
-/// A frame that was decoded shares the memory of the buffer it arrived in. No memory is reserved
-/// for what a prefix announces: the buffer grows with what arrives.
+/// A decoded frame shares the receive buffer's memory. The buffer grows only with received data,
+/// never by an announced length.
 ///
 /// ```
 /// use bytes::{Bytes, BytesMut};

@@ -5,14 +5,13 @@
 //!
 //! - On an **HA socket** the client sends its [`token`], then [`Order`]s; each is answered by one
 //!   [`Reply`] (status by a [`StatusReply`]), in order, except one that is [not
-//!   answered](Order::answer). A daemon has one HA socket: a new one closes the one before.
+//!   answered](Order::answer). A daemon has one HA socket: a new one closes the previous one.
 //! - On an **event socket** it sends a [`Subscription`], gets a [`Reply`], and from then on
-//!   [`Notification`]s; some want a [`SyncAnswer`].
+//!   [`Notification`]s; some require a [`SyncAnswer`].
 //!
-//! Every message has a file named after it. The names are the newer ones of the C library; the
-//! older ones (master, slave) stand in the docs. [`session`] keeps the order of messages on each
-//! socket, as [`Decoder`](tokio_util::codec::Decoder)s and
-//! [`Encoder`](tokio_util::codec::Encoder)s.
+//! Names follow the current C library; the documentation also gives the former ones (master,
+//! slave). [`session`] implements each socket's state machine, as
+//! [`Decoder`](tokio_util::codec::Decoder)s and [`Encoder`](tokio_util::codec::Encoder)s.
 
 mod address;
 mod error_code;

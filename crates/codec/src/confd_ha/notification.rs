@@ -5,7 +5,7 @@ use super::term::{Dialect, RawTerm, TermReader, TermWriter, VersionByte};
 use super::{EventMask, HaEvent};
 use crate::DecodeError;
 
-/// A message of the daemon on an event socket, after the reply to the subscription.
+/// A message from the daemon on an event socket, after the reply to the subscription.
 ///
 /// Every notification is a tuple whose first element is the bit of the [`EventMask`] that asked for
 /// it.

@@ -84,7 +84,7 @@ impl Refusal {
         }
     }
 
-    /// Reads a refusal. If the term is anything else, the reader stays where it is.
+    /// Reads a refusal. Any other term is left unconsumed.
     ///
     /// # Errors
     ///

@@ -1,4 +1,4 @@
-//! The answer of a subscriber to a notification that blocks the daemon's HA.
+//! A subscriber's acknowledgement of a notification that blocks the daemon.
 
 use bytes::{Bytes, BytesMut};
 

@@ -5,7 +5,7 @@ use super::InvalidText;
 
 /// The id of a cluster node.
 ///
-/// Ids of nodes are 1 and up. 0 stands for the quorum device ([`NodeId::QDEVICE`]) in the list of a
+/// Node ids start at 1. 0 is the quorum device ([`NodeId::QDEVICE`]) in the list of a
 /// [`QuorumNotification`](crate::votequorum::QuorumNotification) and in SETVOTES.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
@@ -15,8 +15,8 @@ pub struct NodeId(u32);
 impl NodeId {
     /// The quorum device (`VOTEQUORUM_QDEVICE_NODEID`).
     ///
-    /// Only where a notification lists it and where votes are set. GETINFO has the same number for
-    /// the daemon's own node; [`GetInfo::node`](crate::votequorum::getinfo::GetInfo::node) spells that `None`.
+    /// Valid only in notifications and when setting votes. In GETINFO, 0 means the local node;
+    /// [`GetInfo::node`](crate::votequorum::getinfo::GetInfo::node) uses `None` for that.
     #[doc(alias = "VOTEQUORUM_QDEVICE_NODEID")]
     pub const QDEVICE: Self = Self(0);
 
@@ -89,22 +89,21 @@ impl RingId {
         Self { node, seq }
     }
 
-    /// Returns how many rings were formed between `previous` and this one: memberships that a
-    /// program has missed if it saw these two in a row. 0 if this one is the next after `previous`,
-    /// or not newer.
+    /// Returns the number of rings formed between `previous` and this one. Returns 0 if this one
+    /// directly follows `previous`, or is not newer.
     ///
-    /// corosync numbers a new ring 4 above the highest number that any of its members has seen, so a
-    /// jump by more shows that there were rings in between. A node that was frozen while the others
-    /// went on without it receives no notification that it was out; this is how it can tell.
+    /// corosync numbers a new ring 4 above the highest number that any of its members has seen, so
+    /// a larger jump reveals intermediate rings. This lets a paused node detect that the others
+    /// continued without it, which corosync does not report.
     ///
     /// It is a hint, not a proof:
     /// - The rings in between may have been those of other nodes: when a partition heals, one side
     ///   sees a jump if the other formed more rings than it did.
     /// - 0 does not prove that nothing was missed: if both sides of a partition formed as many rings,
     ///   neither sees a jump when they merge.
-    /// - A ring that did not last until it was announced counts.
-    /// - A daemon that restarts adds 1 of its own, which this rounds down. Where the numbers start
-    ///   again, because corosync's state directory was removed, the result is 0.
+    /// - A ring counts even if it was superseded before being announced.
+    /// - A restarting daemon adds 1, which is rounded down. If the numbering restarts because
+    ///   corosync's state directory was removed, the result is 0.
     ///
     /// ```
     /// # use quorate_codec::corosync::RingId;

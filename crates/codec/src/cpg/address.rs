@@ -16,19 +16,19 @@ wire_enum! {
         /// No reason: the process remains a member.
         #[doc(alias = "CPG_REASON_UNDEFINED")]
         Undefined = 0 => "undefined",
-        /// It joined.
+        /// The process joined.
         #[doc(alias = "CPG_REASON_JOIN")]
         Join = 1 => "join",
-        /// It left.
+        /// The process left.
         #[doc(alias = "CPG_REASON_LEAVE")]
         Leave = 2 => "leave",
-        /// Its node left the ring.
+        /// The process's node left the ring.
         #[doc(alias = "CPG_REASON_NODEDOWN")]
         NodeDown = 3 => "nodedown",
-        /// Its node joined the ring: it started, or a partition has merged with this one.
+        /// The process's node joined the ring: it started, or its partition merged with this one.
         #[doc(alias = "CPG_REASON_NODEUP")]
         NodeUp = 4 => "nodeup",
-        /// Its connection ended without leaving: it exited or was killed, or its node's corosync was
+        /// The process disconnected without leaving: it exited or was killed, or its corosync
         /// stopped.
         #[doc(alias = "CPG_REASON_PROCDOWN")]
         ProcDown = 5 => "procdown",
@@ -55,7 +55,7 @@ impl Address {
     }
 }
 
-/// `NODE:PID`.
+/// Formats the address as `NODE:PID`.
 impl fmt::Display for Address {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}:{}", self.node, self.pid)

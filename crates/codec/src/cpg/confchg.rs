@@ -9,7 +9,7 @@ use crate::{DecodeError, Fields, Problem};
 
 /// CONFCHG_CALLBACK, event id 4: processes have joined or left the group.
 ///
-/// The lists come in another order than their counts.
+/// The lists are not in the same order as their counts.
 ///
 /// | offset | field |
 /// |---|---|

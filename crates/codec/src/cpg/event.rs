@@ -61,7 +61,7 @@ impl Event {
         })
     }
 
-    /// As [`decode`](Self::decode), for a process that knows which group it is in: the `group` of a
+    /// Like [`decode`](Self::decode), for a process that knows its group: the `group` of a
     /// [`Deliver`] is left empty.
     ///
     /// Its payload is the only part of the message that is kept.

@@ -3,7 +3,7 @@ use bytes::{BufMut, BytesMut};
 use super::message::{EventId, put_response};
 use crate::{DecodeError, Fields};
 
-/// FLOW_CONTROL_STATE_SET, event id 6: whether members are to send less. corosync 3 announces it in
+/// FLOW_CONTROL_STATE_SET, event id 6: enables or disables flow control. corosync 3 announces it in
 /// shared memory instead, and never sends this.
 ///
 /// | offset | field |

@@ -11,8 +11,7 @@ use bytes::Bytes;
 ///
 /// The empty name is rejected because the daemon never removes the members of that group.
 ///
-/// In a request of another client that was [decoded](super::Request::decode) it is what that client has
-/// sent: 0 to 128 bytes.
+/// A name in a [decoded](super::Request::decode) request is not validated, and has 0 to 128 bytes.
 #[derive(Clone, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 #[doc(alias = "cpg_name")]
 pub struct GroupName(Bytes);
@@ -31,7 +30,8 @@ impl GroupName {
     ///
     /// # Errors
     ///
-    /// If, apart from one trailing NUL, it is empty, longer than 127 bytes, or contains a NUL.
+    /// Fails if, apart from one trailing NUL, the name is empty, longer than 127 bytes, or contains
+    /// a NUL.
     pub fn new(name: impl Into<Bytes>) -> Result<Self, InvalidGroupName> {
         let name = name.into();
         let stem = name.strip_suffix(b"\0").unwrap_or(&name);
@@ -74,7 +74,7 @@ impl FromStr for GroupName {
     }
 }
 
-/// The name as text; what is not UTF-8 is replaced.
+/// Formats the name, replacing invalid UTF-8.
 impl fmt::Display for GroupName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         String::from_utf8_lossy(&self.0).fmt(f)

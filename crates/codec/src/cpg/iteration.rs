@@ -17,7 +17,7 @@ pub enum IterationType {
     All,
 }
 
-/// ITERATIONINITIALIZE, request id 5. Answered by a handle, which stands for a snapshot.
+/// ITERATIONINITIALIZE, request id 5. The reply is a handle to a snapshot.
 ///
 /// | offset | field |
 /// |---|---|
@@ -49,7 +49,7 @@ pub struct IterationInitialize {
 pub struct Iterated {
     /// The group's name, 0 to 128 bytes.
     pub group: Bytes,
-    /// The member; both numbers are 0 where only names are asked for.
+    /// The member, or node 0 and pid 0 if only names were requested.
     pub member: Address,
 }
 

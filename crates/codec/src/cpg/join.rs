@@ -14,8 +14,8 @@ bitflags! {
     }
 }
 
-/// JOIN, request id 0. Answered at once; the process is a member when the configuration change comes
-/// that lists it.
+/// JOIN, request id 0. The reply is immediate, but the process is a member only once a
+/// configuration change lists it.
 ///
 /// | offset | field |
 /// |---|---|

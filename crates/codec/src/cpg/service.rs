@@ -28,9 +28,9 @@ const BESIDE: usize = 2 * size_of::<Event>() + 184;
 
 /// corosync's CPG service.
 ///
-/// A connection is in one group, and the one subscription is its membership: it starts with JOIN, and
-/// only closing the connection ends it, since a connection that has left a group still gets its
-/// messages and can join none again.
+/// A connection has one subscription, its membership of a group. It starts with JOIN and ends only
+/// when the connection closes, because a connection that has left still receives the group's
+/// messages and cannot join again.
 #[derive(Debug)]
 pub enum Cpg {}
 
@@ -85,8 +85,8 @@ impl Call {
 
 impl Service for Cpg {
     const NAME: &'static str = SERVICE_NAME;
-    /// What libcpg asks for. With less, a member could not be sent the largest messages, and the
-    /// daemon would keep them and all that follow in its memory.
+    /// The same as libcpg's. With less, the daemon could not deliver the largest messages, and
+    /// would buffer them and all later ones.
     const MAX_MSG_SIZE: u32 = 1024 * 1024;
     const SUBSCRIPTIONS: Multiplicity = Multiplicity::One;
     const SNAPSHOT: Snapshot = Snapshot::AfterReply;
@@ -139,7 +139,7 @@ impl Service for Cpg {
         BESIDE + more
     }
 
-    /// Asks which node this is, then joins.
+    /// Queries the local node id, then joins.
     fn open(topic: &Topic, _instance: u64, answers: &[Answered<Self>]) -> Open<Self> {
         let Topic { group, pid, flags } = topic;
         match answers {
@@ -159,8 +159,8 @@ impl Service for Cpg {
         Some(Call::Request(Request::LocalGet))
     }
 
-    /// Without it, a process that joins again at once is refused: the daemon takes the old connection
-    /// for another process with the same number.
+    /// Frees the pid. Otherwise an immediate rejoin is refused, because the old connection still
+    /// holds it.
     fn farewell() -> Option<Call> {
         Some(Call::Request(Request::Finalize))
     }
@@ -220,7 +220,7 @@ impl crate::qb::service::Request<Cpg> for Call {
         }
     }
 
-    /// A payload may be memory of the user's.
+    /// Dropping a payload can run user code.
     fn is_users(&self) -> bool {
         true
     }

@@ -6,10 +6,10 @@ use super::message::{self, EventId, put_response, put_u32};
 use crate::corosync::{NodeId, RingId};
 use crate::{DecodeError, Fields, Problem};
 
-/// The ring, corosync's own membership, has changed.
+/// A change of the ring, which is corosync's node membership.
 ///
-/// Arrives after the configuration changes of groups that the same change caused, at members and at
-/// processes that are in no group.
+/// It follows the group configuration changes that it caused, and is also sent to connections that
+/// have not joined a group.
 ///
 /// # Wire format
 ///

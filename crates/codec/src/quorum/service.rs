@@ -12,7 +12,7 @@ use crate::qb::{CsError, read_reply};
 
 /// corosync's quorum service.
 ///
-/// A subscription asks for model 1, and is of model 0 where the daemon does not support it.
+/// A subscription uses model 1, and falls back to model 0 on older daemons.
 #[derive(Debug)]
 pub enum Quorum {}
 

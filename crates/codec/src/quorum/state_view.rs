@@ -83,7 +83,7 @@ impl View<Quorum> for StateView {
         }
     }
 
-    /// As the daemon sends the current state: no node has joined or left.
+    /// Replays the state as the daemon's snapshot would, with no nodes joined or left.
     fn replay(&self) -> Vec<Event> {
         let current = |nodelist: &NodelistNotification| {
             let (joined, left) = (Arc::default(), Arc::default());

@@ -7,7 +7,7 @@ use super::{RequestId, ResponseId};
 use crate::qb::Message;
 use crate::{DecodeError, Fields};
 
-/// Asks about a node.
+/// Queries a node's votes and quorum state.
 ///
 /// GETINFO, request id 0.
 ///

@@ -8,7 +8,7 @@ use crate::{DecodeError, Fields, Problem};
 
 /// The name of a quorum device: 1 to 254 bytes, none of them NUL.
 ///
-/// Cheap to clone. Mostly it is text, and compares with text:
+/// It is cheap to clone, and can be compared with strings:
 ///
 /// ```
 /// # use quorate_codec::votequorum::QdeviceName;
@@ -20,8 +20,8 @@ use crate::{DecodeError, Fields, Problem};
 /// # }
 /// ```
 ///
-/// On the wire it takes 255 bytes and is padded with NULs. The daemon does not check that the last
-/// byte is one; this type makes sure of it.
+/// On the wire it takes 255 bytes and is padded with NULs. The daemon does not check for the
+/// terminating NUL; this type guarantees it.
 #[derive(Clone, Eq, Hash, PartialEq)]
 #[doc(alias = "VOTEQUORUM_QDEVICE_MAX_NAME_LEN")]
 pub struct QdeviceName(Bytes);

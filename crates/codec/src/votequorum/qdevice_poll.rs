@@ -24,7 +24,7 @@ use crate::{DecodeError, Fields};
 pub struct QdevicePoll {
     /// The name of the device.
     pub name: QdeviceName,
-    /// How it votes.
+    /// The device's vote.
     pub vote: Vote,
     /// The membership the vote is for.
     pub ring_id: RingId,

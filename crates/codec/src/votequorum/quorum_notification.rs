@@ -45,7 +45,7 @@ pub struct QuorumNotification {
     pub context: u64,
     /// Whether the partition is quorate.
     pub quorate: bool,
-    /// The list as the daemon sent it: every node it has ever seen, in an order of its own, then
+    /// The list as the daemon sent it: every node it has ever seen, in no particular order, then
     /// the quorum device as node 0, if the local node has one registered.
     pub node_list: NodeList,
 }
@@ -82,8 +82,8 @@ impl QuorumNotification {
 
     /// Returns the state of the quorum device, or `None` if the local node has none registered.
     ///
-    /// corosync 3.1.7 always sends state 0, which is no state of a node: that the device is listed
-    /// means that it is registered, and nothing about its vote.
+    /// corosync 3.1.7 always sends state 0, which is not a valid node state. The entry shows only
+    /// that the device is registered, not how it votes.
     pub fn device(&self) -> Option<NodeState> {
         self.node_list.iter().rfind(|node| node.id == NodeId::QDEVICE).map(|device| device.state)
     }

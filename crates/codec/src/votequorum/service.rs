@@ -10,9 +10,9 @@ use crate::qb::{CsError, read_reply};
 
 /// corosync's votequorum service.
 ///
-/// A connection tracks once. The session asks for the current state and for changes whenever a reader
-/// follows changes, and sorts out locally which reader gets which; the context on the wire is the
-/// session's, to tell the notifications of one TRACKSTART from those of the next.
+/// A connection has one subscription. If any reader tracks changes, the session requests both the
+/// current state and changes, and filters them per reader. The context on the wire belongs to the
+/// session, which uses it to distinguish successive subscriptions.
 #[derive(Debug)]
 pub enum Votequorum {}
 

@@ -10,7 +10,7 @@ use crate::{DecodeError, Fields};
 /// SETVOTES, request id 2. Answered by [STATUS](super::status) before the change has propagated to
 /// all nodes.
 ///
-/// Mind the order of the fields.
+/// The votes precede the node.
 ///
 /// | offset | field |
 /// |---|---|
@@ -21,7 +21,7 @@ use crate::{DecodeError, Fields};
 pub struct SetVotes {
     /// The node, or [`NodeId::QDEVICE`].
     pub node: NodeId,
-    /// Its votes from now on.
+    /// The node's new votes.
     pub votes: u32,
 }
 

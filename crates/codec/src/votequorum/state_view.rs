@@ -71,7 +71,7 @@ impl View<Votequorum> for StateView {
         }
     }
 
-    /// In the order in which the daemon sends them.
+    /// Replays the notifications in the daemon's order.
     fn replay(&self) -> Vec<Event> {
         let mut events = Vec::new();
         events.extend(self.nodelist().cloned().map(Event::Nodelist));

@@ -108,7 +108,10 @@ impl Error {
     }
 
     pub(super) fn no_runtime(error: TryCurrentError) -> Self {
-        Self::new(Cause::NoRuntime(Arc::new(error)), Some(Hint::new("connect from within a runtime")))
+        Self::new(
+            Cause::NoRuntime(Arc::new(error)),
+            Some(Hint::new("connect from within a runtime")),
+        )
     }
 
     /// `closed`: the client accepts no more calls.

@@ -52,10 +52,10 @@ impl MonitorBuilder {
     /// timeout plus 1.5 s. It also caps the defaults of [`max_silence`](Self::max_silence) and
     /// [`max_undecided`](Self::max_undecided).
     ///
-    /// When any node fails, the token stops on all nodes for the token plus the consensus timeout, so a
-    /// limit below the default interrupts healthy nodes too. One below about a third of the token
-    /// timeout interrupts an idle cluster, whose token pauses. No limit rules out that two partitions
-    /// are quorate at once.
+    /// When any node fails, the token stops on all nodes for the token plus the consensus timeout,
+    /// so a limit below the default interrupts healthy nodes too. A limit below about a third of
+    /// the token timeout also interrupts an idle cluster, whose token pauses. No limit can prevent
+    /// two partitions from being quorate at once.
     pub fn max_age(mut self, limit: impl Into<Option<Duration>>) -> Self {
         self.limits.age = limit.into();
         self

@@ -109,7 +109,9 @@ impl ExtraInfo<'_> {
     async fn call(&self, request: Request) -> Result<Reply, Error> {
         let name = request.id().name().unwrap_or("extra info");
         self.client.inner.call(request).await.map_err(|error| match error.status() {
-            Some(CsError::InvalidParam) => Error::not_supported(name, "requires a release after 3.1.10"),
+            Some(CsError::InvalidParam) => {
+                Error::not_supported(name, "requires a release after 3.1.10")
+            }
             _ => error,
         })
     }

@@ -18,8 +18,8 @@ use crate::{Client, Error, QuorumState};
 /// Created by [`Client::watch`]. [`now`](Self::now) is current however rarely it is called, and
 /// [`changed`](Self::changed) does its work in the caller's task.
 ///
-/// A watch reports what corosync announces, even if the daemon has lost the token and cannot know. To
-/// decide whether to serve, use a [`Monitor`](crate::Monitor).
+/// A watch reports what corosync announces, even if the daemon has lost the token and its state is
+/// stale. To decide whether to serve, use a [`Monitor`](crate::Monitor).
 ///
 /// As a stream it yields the states of [`changed`](Self::changed). When the client closes, it
 /// yields the reason as an error, then `None`.
@@ -28,13 +28,14 @@ use crate::{Client, Error, QuorumState};
 ///
 /// # While a membership is undecided
 ///
-/// Until corosync has decided the quorum of a new membership, which takes as long as its quorum device
-/// does, the state is that of the previous membership with [`forming`](crate::QuorumView::forming) set.
+/// Until corosync has decided the quorum of a new membership, which can mean waiting for a quorum
+/// device, the state is that of the previous membership with
+/// [`forming`](crate::QuorumView::forming) set.
 ///
-/// votequorum gives a client that connects during this time the new members with the old quorum. In a
-/// cluster with a quorum device the watch therefore asks the quorum service, over a short second
-/// connection, which membership was decided last. With a custom service name `NAME` that is
-/// `NAME-quorum`, and the check is skipped if no such service exists. After a reconnection the state is
+/// votequorum gives a client that connects during this time the new members with the old quorum. In
+/// a cluster with a quorum device the watch therefore asks the quorum service, over a short second
+/// connection, which membership was decided last. With a custom service name `NAME` it connects to
+/// `NAME-quorum`, and skips the check if that does not exist. After a reconnection the state is
 /// unknown until a background task has repeated the check.
 ///
 /// ```

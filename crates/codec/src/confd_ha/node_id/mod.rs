@@ -1,7 +1,7 @@
 //! Node ids: any value of ConfD's type `confd_value_t`.
 //!
-//! In practice an id is a string; every other type exists and is written byte for byte as libconfd
-//! writes it. Reading is more tolerant: any integer tag, any atom tag, both floats.
+//! In practice an id is a string, but every type is supported and encoded exactly as by libconfd.
+//! Decoding accepts any integer, atom or float tag.
 
 mod calendar;
 mod decode;
@@ -20,10 +20,10 @@ use crate::wire_enum::wire_enum;
 
 /// The id of an HA node.
 ///
-/// Made from a string in most cases: `NodeId::from("node1")`.
+/// Usually created from a string: `NodeId::from("node1")`.
 ///
-/// Bytes in an id that was decoded share the memory of the frame it came in, and keep all of it
-/// alive: copy what is kept for long.
+/// A decoded id shares its frame's memory and keeps the whole frame alive, so copy ids that you
+/// store for long.
 ///
 /// | variant | C type | term |
 /// |---|---|---|
@@ -46,7 +46,7 @@ pub enum NodeId {
     Int8(i8),
     /// A signed 16-bit integer.
     Int16(i16),
-    /// 32 bits, signed: the one integer type whose term carries no type.
+    /// A signed 32-bit integer, the only integer type that is encoded without a type tag.
     Int32(i32),
     /// A signed 64-bit integer.
     Int64(i64),
@@ -141,15 +141,15 @@ pub struct Qname {
 }
 
 wire_enum! {
-    /// `enum confd_vtype`: the number in the pair a value of that type is written as.
+    /// The type tag of an encoded value (`enum confd_vtype`).
     pub enum ValueType(i64) {
-        /// Only read: libconfd writes a string as a bare binary.
+        /// Decoded only: libconfd writes a string as a bare binary.
         Buf = 5 => "C_BUF",
         /// A signed 8-bit integer.
         Int8 = 6 => "C_INT8",
         /// A signed 16-bit integer.
         Int16 = 7 => "C_INT16",
-        /// Only read: libconfd writes it as a bare integer.
+        /// Decoded only: libconfd writes it as a bare integer.
         Int32 = 8 => "C_INT32",
         /// A signed 64-bit integer.
         Int64 = 9 => "C_INT64",

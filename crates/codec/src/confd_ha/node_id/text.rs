@@ -9,7 +9,7 @@ use super::super::term::{Dialect, RawTerm, TermWriter};
 use super::NodeId;
 
 impl NodeId {
-    /// Returns the id as text, if it is a string of UTF-8.
+    /// Returns the id as text, if it is a UTF-8 string.
     pub fn as_str(&self) -> Option<&str> {
         match self {
             Self::Buf(bytes) => std::str::from_utf8(bytes).ok(),
@@ -18,7 +18,8 @@ impl NodeId {
     }
 }
 
-/// A string as it is, with U+FFFD in place of what is not UTF-8; any other type in Erlang's notation.
+/// Formats a string verbatim, replacing invalid UTF-8 with U+FFFD, and any other type in Erlang
+/// notation.
 impl fmt::Display for NodeId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

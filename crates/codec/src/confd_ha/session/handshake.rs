@@ -11,10 +11,10 @@ use super::super::handshake::{
 };
 use crate::DecodeError;
 
-/// The client's side of a handshake, with the access check in its middle.
+/// The client's side of a handshake, including the access check.
 ///
-/// Encode the request; then each decoded [`Progress`] is the next step. What follows the daemon's
-/// reply is left in the buffer.
+/// Encode the request; then each decoded [`Progress`] is the next step. Bytes after the daemon's
+/// reply stay in the buffer.
 #[derive(Debug, Default)]
 pub struct Handshake {
     step: Step,

@@ -1,10 +1,10 @@
-//! The order of messages on a connection, without any I/O.
+//! Sans-IO state machines for a connection.
 //!
-//! [`Handshake`] comes first on both kinds of socket, then [`HaSession`] or [`EventSession`]. Each is
-//! a [`Decoder`](tokio_util::codec::Decoder) of what arrives and an
+//! [`Handshake`] comes first on both kinds of socket, then [`HaSession`] or [`EventSession`]. Each
+//! is a [`Decoder`](tokio_util::codec::Decoder) of what arrives and an
 //! [`Encoder`](tokio_util::codec::Encoder) of what is sent, to be used with
-//! [`Framed`](tokio_util::codec::Framed): `Framed::map_codec` leads from the handshake to a session
-//! and keeps the bytes that have arrived. Time is an argument.
+//! [`Framed`](tokio_util::codec::Framed): `Framed::map_codec` switches from the handshake to a
+//! session without losing buffered bytes. Time is an argument.
 
 mod events;
 mod ha;

@@ -1,12 +1,12 @@
-//! The part of Erlang's external term format that the protocol uses, bounded.
+//! The subset of Erlang's external term format that the protocol uses.
 //!
-//! [`TermReader`] takes a term apart step by step, without building anything; [`TermWriter`] puts
-//! one together, in the [`Dialect`] of libconfd or of Erlang. [`RawTerm`] keeps a term that this
-//! library has no type for, and [`Term`] is such a term as a tree, to look into it.
+//! [`TermReader`] decodes a term incrementally, without building a tree; [`TermWriter`] encodes
+//! one, in the [`Dialect`] of libconfd or of Erlang. [`RawTerm`] holds a term that has no dedicated
+//! type, and [`Term`] is its decoded tree.
 //!
-//! No nesting deeper than [`MAX_TERM_DEPTH`](crate::limits::MAX_TERM_DEPTH), nothing allocated by
-//! an announced count, no integer beyond 128 bits. Compressed terms, funs, maps and
-//! bit strings are refused by name.
+//! Nesting is limited to [`MAX_TERM_DEPTH`](crate::limits::MAX_TERM_DEPTH) and integers to 128
+//! bits. Nothing is allocated from an announced count. Compressed terms, funs, maps and bit strings
+//! are rejected.
 
 mod identifier;
 mod number;

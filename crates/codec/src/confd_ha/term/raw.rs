@@ -27,7 +27,7 @@ impl RawTerm {
         Ok(raw)
     }
 
-    /// Returns the bytes, which share the memory of the frame they came in.
+    /// Returns the bytes, which share their frame's memory.
     pub fn as_bytes(&self) -> &Bytes {
         &self.0
     }
@@ -36,7 +36,7 @@ impl RawTerm {
     ///
     /// # Panics
     ///
-    /// Never: the bytes were read as a term when this was made.
+    /// Does not panic, because the bytes were validated on construction.
     pub fn term(&self) -> Term {
         Term::read(&mut TermReader::bare("term", &self.0), "term", 0)
             .expect("the bytes were read as a term when this was made")

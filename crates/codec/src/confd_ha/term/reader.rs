@@ -81,7 +81,7 @@ impl<'a> TermReader<'a> {
         self.fields.offset()
     }
 
-    /// Returns how many bytes are left: no term has more elements than that.
+    /// Returns the number of remaining bytes, an upper bound on a term's element count.
     pub fn left(&self) -> usize {
         self.fields.rest().len()
     }
@@ -207,7 +207,7 @@ impl<'a> TermReader<'a> {
         }
     }
 
-    /// Reads an integer, if it is one that fits.
+    /// Reads an integer, and converts it to the requested type.
     ///
     /// # Errors
     ///
@@ -226,7 +226,7 @@ impl<'a> TermReader<'a> {
             .map_err(|_| self.fields.error_at(field, offset, Problem::Number { found, expected }))
     }
 
-    /// Reads an integer from 0 to 255, whichever tag it comes with.
+    /// Reads an integer from 0 to 255, with any tag.
     ///
     /// # Errors
     ///

@@ -13,7 +13,7 @@ use crate::DecodeError;
 pub enum Term {
     /// An integer.
     Integer(i128),
-    /// A float; finite, if it was read.
+    /// A float. Decoded values are finite.
     Float(f64),
     /// An atom.
     Atom(String),
@@ -25,7 +25,7 @@ pub enum Term {
     List(Vec<Self>),
     /// A list whose tail is not nil.
     ImproperList(Vec<Self>, Box<Self>),
-    /// A pid, a port or a reference, as its bytes: only Erlang has a use for it.
+    /// A pid, a port or a reference, as opaque bytes.
     Identifier(Vec<u8>),
 }
 

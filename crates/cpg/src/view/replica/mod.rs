@@ -48,9 +48,9 @@ pub trait StateMachine: Send + 'static {
 
 /// A handle to one replica of a [`StateMachine`], which runs in a task of its own.
 ///
-/// Run one on every node. They start serving when all nodes have one, from the initial state of one
-/// of them, and continue while a quorate majority of the nodes have one that is in sync. Clones
-/// share the replica, which leaves the group when the last is dropped.
+/// Run a replica on every node. Once all are present, they adopt one replica's initial state and
+/// start serving. They continue while a quorate majority of the nodes have a replica that is in
+/// sync. Clones share the replica, which leaves the group when the last is dropped.
 ///
 /// ```
 /// use corosync_cpg::view::{Group, StateMachine};
