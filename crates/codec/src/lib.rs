@@ -15,11 +15,11 @@
 //! corosync's messages are encoded into [`bytes::BytesMut`] and decoded from slices. Decoded data is cheap
 //! to clone: payloads are [`bytes::Bytes`], lists of nodes are `Arc<[_]>`.
 //!
-//! # Features
+//! # Feature flags
 //!
-//! `corosync` compiles `qb` and corosync's services, `confd` compiles `confd_ha`. Both are on by default.
-//! In place of `corosync`, `qb` compiles `qb`, `corosync` and `votequorum`; `cfg`, `cmap`, `cpg` and `quorum`
-//! each add that service.
+//! `corosync` compiles `qb` and corosync's services, `confd` compiles `confd_ha`. Both are on by
+//! default. For a smaller build, `qb` enables only libqb IPC and votequorum, and `cfg`, `cmap`,
+//! `cpg` and `quorum` each add one service.
 //!
 //! `serde` implements serde's traits for types that users log or store, for those of the client
 //! crates as well. Fields and variants use their Rust names in lower case. Types with a text form,

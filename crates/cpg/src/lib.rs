@@ -4,6 +4,8 @@
 //! membership changes in the same order. Start with [`Client::join`] to exchange messages, or with
 //! [`view::Replica`] to replicate state.
 //!
+//! # Examples
+//!
 //! ```
 //! use corosync_cpg::{Client, Event};
 //!
@@ -66,7 +68,7 @@
 //! Every future of this crate can be dropped at any time. A cancelled message is delivered whole or
 //! not at all.
 //!
-//! # Features
+//! # Feature flags
 //!
 //! `serde`: [`Address`] and [`Delivered`] can be serialized and deserialized. Field names are stable.
 //!

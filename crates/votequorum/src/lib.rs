@@ -1,10 +1,12 @@
-//! An async client for corosync's votequorum service, in pure Rust.
+//! An async, pure-Rust client for corosync's votequorum service: quorum, votes and quorum devices.
 //!
 //! | To | Use |
 //! |---|---|
 //! | decide whether this node may serve | [`Monitor`] |
 //! | read or change votes, or receive every notification | [`Client`], [`Track`] |
 //! | implement a quorum device | [`QuorumDevice`] |
+//!
+//! # Examples
 //!
 //! ```
 //! use votequorum::Monitor;
@@ -29,7 +31,7 @@
 //! # }
 //! ```
 //!
-//! # Clients
+//! # Behaviour
 //!
 //! - [`Client`] is cheap to clone and can be shared between tasks. Clones use one connection,
 //!   driven by a background task. An idle connection takes no CPU time.
@@ -64,12 +66,12 @@
 //!
 //! States, flags, codes and notifications that this version does not know are preserved.
 //!
-//! # Features
+//! # Feature flags
 //!
 //! `serde`: [`QuorumView`], [`NodeInfo`] and their fields can be serialized and deserialized. Field
 //! names are stable.
 //!
-//! # Versions
+//! # Supported versions
 //!
 //! corosync 2.4 and later; a [`Monitor`] needs 3.0 to check the token. [`Client::extra_info`] needs
 //! a release after 3.1.10; **corosync 2 aborts** on it, because it does not validate request ids.
