@@ -72,5 +72,6 @@ mod documents {
         Runtimes: "../docs/guide/runtimes.md",
         Sandboxes: "../docs/guide/sandboxes.md",
         LibqbService: "../docs/guide/libqb-service.md",
+        Migration: "../docs/migration.md",
     }
 }

@@ -13,6 +13,7 @@ mod cluster;
 mod cmap;
 mod completions;
 mod confd;
+mod consent;
 mod cpg;
 mod doctor;
 mod embedded;
@@ -23,6 +24,7 @@ mod failure;
 #[cfg(feature = "fake")]
 mod fake;
 mod guard;
+mod help;
 mod hook;
 mod input;
 mod log;
@@ -53,6 +55,10 @@ fn main() -> ExitCode {
     if let Some(status) = hook::supervisor::run_if_requested() {
         return status;
     }
+    #[cfg(feature = "fake")]
+    if let Some(status) = fake::holder::run_if_requested() {
+        return status;
+    }
     let cli = match Cli::try_parse() {
         Ok(cli) => cli,
         // Help is an "error" too, which goes to standard output.
@@ -62,7 +68,8 @@ fn main() -> ExitCode {
         Err(error) if error.use_stderr() && std::env::args_os().any(|word| word == "--nagios") => {
             return end(doctor::nagios::unknown(in_one_line(&error)), false);
         }
-        Err(error) => error.exit(),
+        // Parsed again, because only the help needs the groups and the examples.
+        Err(error) => help::for_terminal().try_get_matches().err().unwrap_or(error).exit(),
     };
     let json = cli.json;
     let status = end(cli.run(), json);

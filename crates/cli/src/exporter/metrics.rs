@@ -13,6 +13,7 @@ use super::history::History;
 use super::reading::{Problem, Reading, by};
 use super::scrape::Scrape;
 use super::silence::Silence;
+use super::totem::Pauses;
 use crate::cluster::Cluster;
 use crate::log;
 use crate::state::{Quorate, Quorum};
@@ -26,6 +27,7 @@ pub(super) struct Metrics {
     /// Bounds the memory of concurrent scrapes.
     scrapes: Arc<Semaphore>,
     history: Arc<OnceLock<History>>,
+    pauses: Arc<Mutex<Pauses>>,
     /// How long corosync took to answer.
     answers: Histogram,
     pub(super) timeout: Duration,
@@ -51,6 +53,7 @@ impl Metrics {
             scrapes: Arc::new(Semaphore::new(4)),
             clients,
             history,
+            pauses: Arc::default(),
             answers,
             timeout,
             problem: Arc::default(),
@@ -84,8 +87,16 @@ impl Metrics {
             "How long corosync took to answer whether the partition is quorate",
             self.answers.clone(),
         );
-        registry.register_collector(Box::new(Scrape { quorate, reading, took: began.elapsed() }));
-        let mut text = String::new();
+        let pauses = reading.pauses.as_ref().map(|kept| {
+            let mut pauses = self.pauses.lock().unwrap_or_else(PoisonError::into_inner);
+            pauses.update(kept);
+            *pauses
+        });
+        // Growing it would copy the page, and leave the smaller buffers in the heap.
+        let nodes = reading.config.as_ref().map_or(0, |config| config.nodes.len());
+        let mut text = String::with_capacity((16 + nodes) * 1024);
+        let took = began.elapsed();
+        registry.register_collector(Box::new(Scrape { quorate, reading, pauses, took }));
         encode(&mut text, &registry).expect("a string takes any text");
         text
     }
