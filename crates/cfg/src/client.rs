@@ -37,10 +37,8 @@ use crate::{Builder, Error};
 ///
 /// # Timeouts
 ///
-/// Every call has a timeout, set by [`Builder::call_timeout`] or SReturns a handle to the same
-/// connection with a different call timeout.
-///
-/// `None` disables the timeout..
+/// Every call has a timeout, set by [`Builder::call_timeout`] or
+/// [`with_timeout`](Self::with_timeout).
 ///
 /// # Cancel safety
 ///
@@ -202,7 +200,7 @@ const LOCAL: NodeId = NodeId::new(0);
 /// valid.
 pub(crate) fn since_3_1_1(error: Error, request: &'static str) -> Error {
     match error.status() {
-        Some(CsError::InvalidParam) => Error::not_supported(request, "it came with 3.1.1"),
+        Some(CsError::InvalidParam) => Error::not_supported(request, "requires 3.1.1 or later"),
         _ => error,
     }
 }

@@ -13,7 +13,7 @@ use crate::ring::{PushError, RingError};
 #[non_exhaustive]
 pub enum ConnectError {
     /// The service name is not a valid socket name.
-    #[error("a service name has 1 to {most} bytes, none of them NUL or '/': {name:?}")]
+    #[error("a service name must be 1 to {most} bytes long, without NUL or '/': {name:?}")]
     ServiceName {
         /// The name.
         name: String,
@@ -21,7 +21,7 @@ pub enum ConnectError {
         most: usize,
     },
     /// The caller is not in a tokio runtime.
-    #[error("{address}: the caller does not run in a tokio runtime")]
+    #[error("{address}: no tokio runtime is running")]
     NoRuntime {
         /// The service's address.
         address: String,
@@ -36,7 +36,7 @@ pub enum ConnectError {
         /// A problem at one of the other candidate addresses, if any.
         elsewhere: Option<String>,
     },
-    /// The kernel does not let this process connect to the server's socket.
+    /// The kernel denied access to the server's socket.
     #[error("connecting to {address} is not permitted: {source}")]
     Denied {
         /// The server's address.
@@ -44,7 +44,7 @@ pub enum ConnectError {
         /// The I/O error.
         source: io::Error,
     },
-    /// The server runs as a user that is not accepted. Nothing was sent.
+    /// The server runs as an untrusted user. Nothing was sent.
     #[error("the server at {address} runs as uid {uid}, which is not accepted")]
     Untrusted {
         /// The server's address.
@@ -83,7 +83,7 @@ pub enum ConnectError {
         problem: &'static str,
     },
     /// The server offered an unknown transport.
-    #[error("the server at {address} offers transport {code}, which is not known")]
+    #[error("the server at {address} offers unknown transport {code}")]
     Transport {
         /// The server's address.
         address: String,
@@ -91,24 +91,26 @@ pub enum ConnectError {
         code: i32,
     },
     /// The server granted a message size that is smaller than requested, or unreasonably large.
-    #[error("the server at {address} grants messages of {granted} bytes, {asked} were asked for")]
+    #[error(
+        "the server at {address} granted a message size of {granted} bytes, but {asked} were requested"
+    )]
     MessageSize {
         /// The server's address.
         address: String,
-        /// The size that was asked for, in bytes.
+        /// The requested size in bytes.
         asked: u32,
-        /// The size that was granted, in bytes.
+        /// The granted size in bytes.
         granted: u32,
     },
     /// The server named a suspicious path, which was not opened.
-    #[error("the server names the file {path:?}: {problem}")]
+    #[error("the server sent an unsafe path {path:?}: {problem}")]
     Path {
         /// The name.
         path: String,
         /// The reason why it was rejected.
         problem: &'static str,
     },
-    /// A file the server names cannot be opened or mapped.
+    /// One of the server's files cannot be opened or mapped.
     #[error("{}: {source}", path.display())]
     File {
         /// The file.
@@ -124,7 +126,7 @@ pub enum ConnectError {
         /// The reason why it was rejected.
         problem: &'static str,
     },
-    /// The server's datagram sockets cannot be connected to.
+    /// Connecting to one of the server's datagram sockets failed.
     #[error("the server's datagram socket {address}: {source}")]
     Datagram {
         /// The address of the server's socket.
@@ -176,7 +178,7 @@ pub enum TransmitError {
     #[error("the server is not accepting requests right now")]
     Busy,
     /// The message exceeds the connection's size limit.
-    #[error("a message of {len} bytes is more than this connection carries: {most}")]
+    #[error("message too long: {len} bytes, the limit is {most}")]
     TooLong {
         /// The length in bytes.
         len: usize,
@@ -208,8 +210,8 @@ pub enum ChannelError {
     /// The peer corrupted a ring.
     #[error(transparent)]
     Ring(#[from] RingError),
-    /// A datagram is not a message of this connection.
-    #[error("a datagram of {len} bytes is not a message of this connection")]
+    /// A datagram is not a valid message for this connection.
+    #[error("invalid datagram of {len} bytes")]
     Datagram {
         /// The length in bytes.
         len: usize,

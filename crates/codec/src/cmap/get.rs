@@ -64,7 +64,7 @@ layout!(Get, RequestId::Get, "GET request" { key: "key_name", room: "value_len" 
 /// | 33 | padding |
 /// | 40 | the value, then as many bytes as were offered beyond it |
 ///
-/// The last are ignored, and not written.
+/// Unused buffer bytes are ignored when decoding, and omitted when encoding.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Got {
     /// The value.

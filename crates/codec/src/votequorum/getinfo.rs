@@ -8,7 +8,7 @@ use crate::qb::Message;
 use crate::qb::layout::{integer, layout};
 use crate::{DecodeError, Fields};
 
-/// Asks about a node.
+/// Queries a node's votes and quorum state.
 ///
 /// GETINFO, request id 0.
 ///

@@ -126,7 +126,7 @@ impl Last {
         }
         let is_in_time = Instant::now() < self.until;
         if !is_in_time {
-            debug!("the daemon does not answer; the connection is closed all the same");
+            debug!("the daemon did not reply; closing the connection anyway");
         }
         is_in_time
     }
