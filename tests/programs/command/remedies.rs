@@ -191,7 +191,7 @@ fn loss_that_is_survived_is_a_warning() {
     let [sender, receiver] = &udpu(&network);
     is_healthy(sender);
     let rule = "nft 'add table inet f { chain c { type filter hook input priority 0; \
-        iif eth0 meta l4proto udp meta length > 600 numgen inc mod 10 0 drop; }; }'";
+        iifname eth0 meta l4proto udp meta length > 600 numgen inc mod 10 0 drop; }; }'";
     assert!(shell(receiver, rule).status.success());
     let mut send = sender.namespace().run(|| {
         Running::start(quorate("cpg send g --timeout 1min").stdin(std::process::Stdio::piped()))
