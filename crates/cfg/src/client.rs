@@ -200,7 +200,9 @@ const LOCAL: NodeId = NodeId::new(0);
 /// valid.
 pub(crate) fn since_3_1_1(error: Error, request: &'static str) -> Error {
     match error.status() {
-        Some(CsError::InvalidParam) => Error::not_supported(request, "requires 3.1.1 or later"),
+        Some(CsError::InvalidParam) => {
+            Error::not_supported(request, "requires corosync 3.1.1 or later")
+        }
         _ => error,
     }
 }

@@ -17,8 +17,14 @@ async fn what_corosync_3_0_3_lacks_is_not_supported() {
         let admin = connect(fake).await;
         let client = admin.client();
         for (error, why) in [
-            (client.node_status(1).await.map(drop).unwrap_err(), "requires 3.1.1 or later"),
-            (client.shutdown_requests().await.map(drop).unwrap_err(), "requires 3.1.1 or later"),
+            (
+                client.node_status(1).await.map(drop).unwrap_err(),
+                "requires corosync 3.1.1 or later",
+            ),
+            (
+                client.shutdown_requests().await.map(drop).unwrap_err(),
+                "requires corosync 3.1.1 or later",
+            ),
             (admin.reopen_log_files().await.unwrap_err(), "a libqb older than 1.9"),
         ] {
             assert_eq!(error.kind(), ErrorKind::NotSupported, "{error}");

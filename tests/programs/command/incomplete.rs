@@ -34,7 +34,7 @@ fn without_links() {
         "resolved_address": null, "mtu": null, "latency_us": null }]);
     assert_eq!((&nodes["nodes"][2]["name"], &nodes["nodes"][2]["links"]), (&json!("n3"), &link));
     let why = nodes["missing"]["cfg"].as_str().unwrap();
-    assert!(why.contains("requires 3.1.1 or later"), "{nodes}");
+    assert!(why.contains("requires corosync 3.1.1 or later"), "{nodes}");
     let output = output(directory.path(), "nodes");
     assert_eq!(complaint(&output), format!("quorate: the states of links are missing: {why}\n"));
 }

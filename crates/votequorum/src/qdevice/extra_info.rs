@@ -110,7 +110,7 @@ impl ExtraInfo<'_> {
         let name = request.id().name().unwrap_or("extra info");
         self.client.inner.call(request).await.map_err(|error| match error.status() {
             Some(CsError::InvalidParam) => {
-                Error::not_supported(name, "requires a release after 3.1.10")
+                Error::not_supported(name, "requires a version later than 3.1.10")
             }
             _ => error,
         })
