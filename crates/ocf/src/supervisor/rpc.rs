@@ -23,7 +23,7 @@ use crate::process::Process;
 const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), "+3");
 
 /// Those of the supervisors that may still run right after an upgrade, newest first.
-const PREVIOUS_VERSIONS: [&str; 2] = ["0.1.0+2", "0.1.0"];
+const PREVIOUS_VERSIONS: [&str; 3] = ["0.1.0+3", "0.1.0+2", "0.1.0"];
 
 const LINE_LIMIT: u64 = 64 << 10;
 
