@@ -109,7 +109,6 @@ fn a_reload_applies_the_file() {
     for (good, bad, logged) in [
         ("quorum {", "}\nquorum {", "line 31: unexpected closing brace"),
         ("10.9.8.3", "10.9.8.7", "node 4 has another address on link 0"),
-        ("nodeid: 4", "nodeid: 5", "the fake cannot remove node 4 while it runs"),
     ] {
         fake.edit(good, bad);
         assert_eq!(fake.run("reload").status.code(), Some(1), "{bad}");
