@@ -8,6 +8,7 @@
 
 pub mod event_loop;
 pub mod fake;
+pub mod history;
 pub mod live;
 pub mod loopback;
 mod programs;

@@ -1,0 +1,436 @@
+//! Runs a history on a cluster that real clients connect to: the fake, or corosync.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::process::Command;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use corosync_cfg::Admin;
+use corosync_cmap::{Cleared, Stats};
+use corosync_quorum::{QuorumView, Watch};
+use qbipc::ConnectOptions;
+use qbipc::server::ListenOptions;
+use quorate_codec::corosync::{NodeId, RingId};
+use quorate_fixtures::corosync::FakeCorosync;
+use quorate_fixtures::corosync::engine::{Cluster, ServiceName};
+use quorate_fixtures::live::Signal;
+use tokio::task::{JoinHandle, JoinSet};
+use tokio::time::{Instant, sleep};
+use votequorum::{Error, Event, NodeInfoFlags, NodelistNotification, TrackFlags, Vote};
+
+use super::conf::{Conf, Files, WINDOW};
+use super::live::Hosts;
+use super::simulation::{self, DEVICE_NAME, Simulation, has_device, has_member, is_up, running};
+use super::{HOSTS, Outcome, Step};
+
+/// How long real daemons may take to form their rings, on a busy machine.
+const PATIENCE: Duration = Duration::from_secs(20);
+
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+/// A cluster with sockets, its files, its quorum device and an operator.
+///
+/// Make every connection inside [`spawn`](Self::spawn), with [`options`](Self::options).
+pub struct Lab {
+    /// The quorum device's process on each node where it runs.
+    devices: BTreeMap<u32, Device>,
+    /// The node for whose ring the quorum device votes.
+    favoured: Arc<Mutex<Option<u32>>>,
+    backend: Backend,
+}
+
+enum Backend {
+    Fake { fake: FakeCorosync, files: Files, _ports: Vec<JoinSet<()>> },
+    Live(Box<Live>),
+}
+
+struct Live {
+    /// Each running node's quorum, and its last settled ring in the model and in corosync.
+    watches: BTreeMap<u32, Watch>,
+    rings: BTreeMap<u32, (RingId, u64)>,
+    hosts: Hosts,
+    /// Says which rings to wait for. It also owns the files.
+    model: Simulation,
+}
+
+impl Lab {
+    /// Creates a fake in the current runtime, whose clock may be paused. Its daemons are stopped.
+    ///
+    /// A zero `token` detects failures at once.
+    pub fn fake(conf: &Conf, token: Duration) -> Self {
+        let files = Files::new(conf, token);
+        let first = *conf.nodes.keys().next().expect("there is a node");
+        let builder = FakeCorosync::builder(files.engine_config()).node(first).unique_name();
+        let fake = builder.services(ServiceName::ALL).start().expect("the name is free");
+        fake.with_cluster(|cluster| {
+            *cluster = Cluster::new(files.engine_config()).expect("the configuration is valid");
+            HOSTS.into_iter().for_each(|host| cluster.set_file(host, files.path(host)));
+        });
+        let publish = |host: u32| {
+            let options = |service| ListenOptions::new(fake.node(host).name_of(service));
+            fake.publish(host.into(), options).expect("the names are free")
+        };
+        let ports = HOSTS.into_iter().filter(|host| *host != first).map(publish).collect();
+        Self::new(Backend::Fake { fake, files, _ports: ports })
+    }
+
+    /// Creates hosts for real daemons. Check [`has_corosync`](crate::live::has_corosync) first.
+    pub fn live(conf: &Conf, token: Duration) -> Self {
+        let model = Simulation::new(conf, token);
+        let hosts = Hosts::new(|host| model.path(host));
+        let live = Live { watches: BTreeMap::new(), rings: BTreeMap::new(), hosts, model };
+        Self::new(Backend::Live(Box::new(live)))
+    }
+
+    fn new(backend: Backend) -> Self {
+        Self { devices: BTreeMap::new(), favoured: Arc::new(Mutex::new(Some(1))), backend }
+    }
+
+    /// Returns the options for a client of `node`. Every builder has `connect_options`.
+    pub fn options(&self, node: u32, service: ServiceName) -> ConnectOptions {
+        match &self.backend {
+            Backend::Fake { fake, .. } => {
+                ConnectOptions::new(fake.node(node).name_of(service)).server_uids([fake.uid()])
+            }
+            Backend::Live(_) => ConnectOptions::new(service.as_str()),
+        }
+    }
+
+    /// Runs a task on `node`: with real daemons, in the node's network namespace.
+    pub fn spawn<T: Send + 'static>(
+        &self,
+        node: u32,
+        task: impl Future<Output = T> + Send + 'static,
+    ) -> JoinHandle<T> {
+        match &self.backend {
+            Backend::Fake { .. } => tokio::spawn(task),
+            Backend::Live(live) => live.hosts.runtime(node).spawn(task),
+        }
+    }
+
+    /// Returns a command that runs on `node`. On the fake it needs the node's socket names.
+    pub fn command(&self, node: u32, program: &str) -> Command {
+        match &self.backend {
+            Backend::Fake { .. } => Command::new(program),
+            Backend::Live(live) => live.hosts.daemon(node).namespace().command(program),
+        }
+    }
+
+    /// Returns the path of a host's corosync.conf.
+    pub fn path(&self, host: u32) -> PathBuf {
+        match &self.backend {
+            Backend::Fake { files, .. } => files.path(host),
+            Backend::Live(live) => live.model.path(host),
+        }
+    }
+
+    /// Returns the file that `host` has now, which its daemon may not have read.
+    pub fn file(&self, host: u32) -> &Conf {
+        match &self.backend {
+            Backend::Fake { files, .. } => files.conf(host),
+            Backend::Live(live) => live.model.file(host),
+        }
+    }
+
+    /// Returns what the real daemon of `host` has logged since its last start.
+    pub fn log(&self, host: u32) -> String {
+        match &self.backend {
+            Backend::Fake { .. } => String::new(),
+            Backend::Live(live) => live.hosts.daemon(host).stderr(),
+        }
+    }
+
+    /// Calls `read` with the fake's engine. With real daemons, that is a model of them.
+    pub fn inspect<T>(&self, read: impl FnOnce(&Cluster) -> T) -> T {
+        match &self.backend {
+            Backend::Fake { fake, .. } => fake.with_cluster(|cluster| read(cluster)),
+            Backend::Live(live) => read(live.model.cluster()),
+        }
+    }
+
+    /// Returns the nodes whose daemons run and are not paused.
+    pub fn running(&self) -> Vec<u32> {
+        self.inspect(running)
+    }
+
+    /// Applies a step, and waits until the cluster has [settled](Self::settle).
+    pub async fn run(&mut self, step: &Step) -> Outcome {
+        let outcome = self.apply(step).await;
+        if let Err(difference) = self.settle().await {
+            panic!("after `{step}`: {difference}");
+        }
+        outcome
+    }
+
+    /// Applies a step, without waiting for its effects. Real daemons must settle after each step.
+    pub async fn apply(&mut self, step: &Step) -> Outcome {
+        if !self.inspect(|cluster| simulation::applies(cluster, step)) {
+            return Outcome::Skipped;
+        }
+        if let Step::Start(node) = step {
+            self.devices.remove(node);
+        }
+        match (&mut self.backend, step) {
+            (Backend::Live(live), _) => live.apply(step),
+            (Backend::Fake { files, .. }, Step::Write(hosts, conf)) => files.write(hosts, conf),
+            (Backend::Fake { fake, .. }, _) if is_fault(step) => {
+                fake.with_cluster(|cluster| simulation::apply_fault(cluster, step));
+            }
+            (Backend::Fake { .. }, _) => {}
+        }
+        match *step {
+            Step::Device(favoured) => {
+                self.move_device_vote(favoured).await;
+                Outcome::Done
+            }
+            Step::Reform(_) if matches!(self.backend, Backend::Fake { .. }) => Outcome::Done,
+            Step::Reload(at)
+            | Step::Reform(at)
+            | Step::ClearStats(at)
+            | Step::Kill { at, .. }
+            | Step::SetExpected { at, .. }
+            | Step::SetVotes { at, .. } => self.administer(at, step).await,
+            _ => Outcome::Done,
+        }
+    }
+
+    /// Waits until every failure is detected, `last_man_standing` has acted, and the quorum device
+    /// runs wherever cmap has one.
+    ///
+    /// # Errors
+    ///
+    /// Fails if real daemons do not form the rings that the fake would.
+    pub async fn settle(&mut self) -> Result<(), String> {
+        match &mut self.backend {
+            Backend::Fake { fake, .. } => fake.settled().await,
+            Backend::Live(live) => live.wait_for_rings().await?,
+        }
+        if self.inspect(has_last_man_standing) {
+            sleep(WINDOW + WINDOW / 2).await;
+        }
+        self.reconcile_devices().await;
+        // Lets the daemons deliver the last announcements.
+        sleep(POLL_INTERVAL).await;
+        Ok(())
+    }
+
+    async fn administer(&self, at: u32, step: &Step) -> Outcome {
+        let cfg =
+            corosync_cfg::Client::builder().connect_options(self.options(at, ServiceName::Cfg));
+        let cmap = self.options(at, ServiceName::Cmap);
+        let votequorum = self.votequorum(at);
+        let step = step.clone();
+        let request = async move {
+            match step {
+                Step::Reload(_) => Admin::connect(cfg).await?.reload_config().await,
+                Step::Kill { node, .. } => {
+                    Admin::connect(cfg).await?.kill_node(node, "history").await
+                }
+                Step::SetExpected { votes, .. } => {
+                    votequorum.connect().await?.set_expected(votes).await
+                }
+                Step::SetVotes { node, votes, .. } => {
+                    votequorum.connect().await?.set_votes(node, votes).await
+                }
+                Step::ClearStats(_) => {
+                    let stats = Stats::builder().connect_options(cmap).connect().await?;
+                    stats.clear(Cleared::All).await
+                }
+                Step::Reform(_) => {
+                    let cmap =
+                        corosync_cmap::Client::builder().connect_options(cmap).connect().await?;
+                    let key = "runtime.force_gather";
+                    // corosync acts on a change of the value.
+                    let value: String = cmap.get(key).await?;
+                    cmap.set(key, value + "!").await
+                }
+                _ => unreachable!("{step} is not a request"),
+            }
+        };
+        match self.spawn(at, request).await.expect("the request does not panic") {
+            Ok(()) => Outcome::Done,
+            Err(error) => error.status().map_or(Outcome::Unanswered, Outcome::Refused),
+        }
+    }
+
+    fn votequorum(&self, node: u32) -> votequorum::Builder {
+        votequorum::Client::builder().connect_options(self.options(node, ServiceName::Votequorum))
+    }
+
+    async fn reconcile_devices(&mut self) {
+        for node in self.running() {
+            let is_configured = self.inspect(|cluster| has_device(cluster, node));
+            if is_configured && !self.devices.contains_key(&node) {
+                let start = Device::start(self.votequorum(node), Arc::clone(&self.favoured));
+                let device = self.spawn(node, start).await.expect("the device does not panic");
+                // A daemon behind a firewall cannot register it. The next call tries again.
+                self.devices.extend(device.ok().map(|device| (node, device)));
+            } else if let Some(device) = self.devices.get(&node).filter(|_| !is_configured) {
+                // This fails if the daemon never let it register.
+                let _ = device.voter.client.qdevice_unregister(DEVICE_NAME).await;
+                self.devices.remove(&node);
+            }
+        }
+    }
+
+    /// Withdraws the vote from the other rings before the favoured one gets it.
+    async fn move_device_vote(&self, favoured: Option<u32>) {
+        *self.favoured.lock().expect("no holder panics") = favoured;
+        let mut nodes = self.running();
+        nodes.sort_by_key(|node| self.inspect(|cluster| has_member(cluster, *node, favoured)));
+        for device in nodes.iter().filter_map(|node| self.devices.get(node)) {
+            device.voter.poll().await;
+        }
+    }
+}
+
+fn is_fault(step: &Step) -> bool {
+    let is_of_process = matches!(
+        step,
+        Step::Start(_) | Step::Stop(_) | Step::Crash(_) | Step::Pause(_) | Step::Resume(_)
+    );
+    is_of_process
+        || matches!(step, Step::Partition(_) | Step::Firewall(..) | Step::Merge | Step::Reform(_))
+}
+
+fn has_last_man_standing(cluster: &Cluster) -> bool {
+    let mut infos = HOSTS.into_iter().filter_map(|host| cluster.local_info(host));
+    infos.any(|info| info.flags.contains(NodeInfoFlags::LAST_MAN_STANDING))
+}
+
+impl Live {
+    /// Applies a step to the model, and what it does to processes and the network to the hosts.
+    fn apply(&mut self, step: &Step) {
+        self.model.apply(step);
+        match *step {
+            Step::Start(node) => {
+                self.watches.remove(&node);
+                self.rings.remove(&node);
+                self.hosts.start(node);
+            }
+            Step::Stop(node) => self.hosts.end(node, Signal::TERM),
+            Step::Crash(node) => self.hosts.end(node, Signal::KILL),
+            Step::Pause(node) => self.hosts.signal(node, Signal::STOP),
+            Step::Resume(node) => self.hosts.signal(node, Signal::CONT),
+            Step::Partition(ref sides) => self.hosts.partition(&simulation::all_sides(sides)),
+            Step::Merge => self.hosts.partition(&[HOSTS.to_vec()]),
+            Step::Firewall(..) => panic!("only the fake has firewalls"),
+            _ => {}
+        }
+    }
+
+    async fn wait_for_rings(&mut self) -> Result<(), String> {
+        self.model.settle();
+        let deadline = Instant::now() + PATIENCE;
+        loop {
+            match self.settled_rings().await {
+                Ok(rings) => {
+                    self.rings.extend(rings);
+                    return Ok(());
+                }
+                Err(difference) if Instant::now() > deadline => return Err(difference),
+                Err(_) => sleep(POLL_INTERVAL).await,
+            }
+        }
+    }
+
+    /// Returns each running node's ring, or how corosync still differs from the model.
+    async fn settled_rings(&mut self) -> Result<BTreeMap<u32, (RingId, u64)>, String> {
+        for host in HOSTS {
+            match (is_up(self.model.cluster(), host), self.hosts.is_running(host)) {
+                (true, false) => return Err(format!("corosync has exited on node {host}")),
+                (false, true) => return Err(format!("corosync still runs on node {host}")),
+                _ => {}
+            }
+        }
+        let mut rings = BTreeMap::new();
+        for node in running(self.model.cluster()) {
+            let view =
+                self.view(node).await.ok_or_else(|| format!("node {node} does not answer"))?;
+            let (ring, members) = self.model.cluster().membership(node).expect("the node runs");
+            if view.forming.is_some() || *view.members != *members {
+                return Err(format!(
+                    "node {node} has {view:?}, and the fake the members {members:?}"
+                ));
+            }
+            let is_stale = |(model, real): &(RingId, u64)| *model != ring && *real == view.ring_seq;
+            if self.rings.get(&node).is_some_and(is_stale) {
+                return Err(format!("node {node} has not formed a new ring"));
+            }
+            rings.insert(node, (ring, view.ring_seq));
+        }
+        // A node that was paused still reports the ring that the others have left.
+        for (node, (ring, real)) in &rings {
+            if rings.values().any(|(other, other_real)| other == ring && other_real != real) {
+                return Err(format!("node {node} is in another ring than its members"));
+            }
+        }
+        Ok(rings)
+    }
+
+    async fn view(&mut self, node: u32) -> Option<QuorumView> {
+        if !self.watches.contains_key(&node) {
+            let connect = async { corosync_quorum::Client::connect().await?.watch().await };
+            let watch = self.hosts.runtime(node).spawn(connect).await.expect("it does not panic");
+            self.watches.insert(node, watch.ok()?);
+        }
+        self.watches[&node].now().known().cloned()
+    }
+}
+
+/// The process of a quorum device on one node. It stops when this is dropped.
+struct Device {
+    voter: Arc<Voter>,
+    _task: JoinSet<()>,
+}
+
+struct Voter {
+    client: votequorum::Client,
+    ring: Mutex<NodelistNotification>,
+    favoured: Arc<Mutex<Option<u32>>>,
+}
+
+impl Device {
+    /// Registers, votes in the current ring, and then in each new one.
+    async fn start(
+        builder: votequorum::Builder,
+        favoured: Arc<Mutex<Option<u32>>>,
+    ) -> Result<Self, Error> {
+        let client = builder.connect().await?;
+        match client.qdevice_register(DEVICE_NAME).await {
+            // A daemon that has forbidden the device refuses it, and later its polls.
+            Err(error) if error.status().is_none() => return Err(error),
+            _ => {}
+        }
+        let mut track = client.track(TrackFlags::CHANGES, 0).await?;
+        let Some(Event::Nodelist(ring)) = track.next().await.transpose()? else {
+            panic!("a track starts with the node list");
+        };
+        let voter = Arc::new(Voter { client, ring: Mutex::new(ring), favoured });
+        voter.poll().await;
+
+        let mut task = JoinSet::new();
+        let follower = Arc::clone(&voter);
+        task.spawn(async move {
+            while let Some(Ok(event)) = track.next().await {
+                if let Event::Nodelist(ring) = event {
+                    *follower.ring.lock().expect("no holder panics") = ring;
+                    follower.poll().await;
+                }
+            }
+        });
+        Ok(Self { voter, _task: task })
+    }
+}
+
+impl Voter {
+    async fn poll(&self) {
+        let ring = self.ring.lock().expect("no holder panics").clone();
+        let favoured = self.favoured.lock().expect("no holder panics").map(NodeId::new);
+        let is_favoured = favoured.is_some_and(|node| ring.nodes.contains(&node));
+        let vote = if is_favoured { Vote::Yes } else { Vote::No };
+        // This fails if the next ring has formed, which is then polled in turn.
+        let _ = self.client.qdevice_poll(DEVICE_NAME, vote, ring.ring_id).await;
+    }
+}
