@@ -227,11 +227,10 @@ async fn connect(service: &str) -> Client {
 #[tokio::test]
 async fn recorded_trackers() {
     let mut trackers = 0;
-    for mut capture in corosync::all().unwrap() {
+    for capture in corosync::all().unwrap() {
         if !capture.name.contains("tracker") {
             continue;
         }
-        replace_contexts(&mut capture);
         trackers += 1;
         println!("{}", capture.name);
         let service = service_name();
@@ -249,32 +248,7 @@ async fn recorded_trackers() {
             .collect();
         assert_eq!(events, recorded, "{}", capture.name);
     }
-    assert!(trackers >= 5, "{trackers} trackers");
-}
-
-/// The context the client gives the first of its tracks on the wire; those of readers stay with it.
-const FIRST: u64 = 1;
-
-/// Has a recording use the client's context on the wire, with everything else as it was.
-fn replace_contexts(capture: &mut Capture) {
-    for message in &mut capture.messages {
-        let mut bytes = BytesMut::new();
-        match message.channel {
-            Channel::Event => {
-                let notification = Wire::decode(&message.bytes).unwrap();
-                notification.with_context(FIRST).encode(&mut bytes);
-            }
-            Channel::Request => match Request::decode(&message.bytes).unwrap() {
-                Request::TrackStart(mut start) => {
-                    start.context = FIRST;
-                    Request::TrackStart(start).encode(&mut bytes);
-                }
-                _ => continue,
-            },
-            _ => continue,
-        }
-        message.bytes = bytes.to_vec();
-    }
+    assert_eq!(trackers, 6);
 }
 
 /// Tracks until everything that was recorded has come or the daemon is gone.
