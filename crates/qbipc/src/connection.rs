@@ -201,6 +201,10 @@ impl Connection {
     /// Returns [`ChannelError::Closed`] if the server has closed the connection. Earlier messages
     /// may still be pending.
     pub fn drain_wakeups(&mut self) -> Result<(), ChannelError> {
+        if let Transport::Socket(sockets) = &self.transport {
+            // Such a caller does not learn which socket is readable.
+            sockets.announce_response();
+        }
         if is_at_end(self.setup.as_fd()) { Err(ChannelError::Closed) } else { Ok(()) }
     }
 
@@ -250,7 +254,7 @@ impl Connection {
     pub(crate) fn may_have_response(&self) -> bool {
         match &self.transport {
             Transport::Shm(_) => true,
-            Transport::Socket(sockets) => sockets.has_counted_response(),
+            Transport::Socket(sockets) => sockets.may_have_response(),
         }
     }
 

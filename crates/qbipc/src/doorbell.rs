@@ -40,11 +40,13 @@ impl Connection {
         let (any, response) = match &self.transport {
             Transport::Shm(_) => (announced | stream_writable(&self.setup, cx)?, false),
             Transport::Socket(sockets) => {
-                let (response, event) = (sockets.response_socket(), sockets.event_socket());
-                (
-                    announced | datagram_readable(event, cx)?,
-                    datagram_readable(response, cx)? | datagram_writable(response, cx)?,
-                )
+                let event = datagram_readable(sockets.event_socket(), cx)?;
+                let response = datagram_readable(sockets.response_socket(), cx)?;
+                if response {
+                    sockets.announce_response();
+                }
+                let room = datagram_writable(sockets.response_socket(), cx)?;
+                (announced | event, response | room)
             }
         };
         match (any, response) {

@@ -160,7 +160,10 @@ impl Link {
         events: Limit,
         now: Instant,
     ) -> Result<bool, CloseReason> {
-        self.receive_responses(session, true, now)?;
+        // An outstanding reply must be received before the events, even if nothing has announced it
+        // yet. Without one there is no order to keep, and an event need not cost an empty receive.
+        let force = session.owed() > 0;
+        self.receive_responses(session, force, now)?;
         Ok(self.may_have_events(session) && self.receive_events(session, events, now)?)
     }
 

@@ -11,6 +11,28 @@ use tokio::time::timeout;
 use super::*;
 
 #[tokio::test(start_paused = true)]
+async fn event_reads_the_response_socket_only_while_a_reply_is_outstanding() {
+    let wire = Wire::idle_sockets();
+    wire.with(|state| state.serves = true);
+    let client = connect::<Tracked>(&wire).await;
+    let mut reader = client.subscribe(Topic::Follow, Begin::Snapshot).await.unwrap();
+    reader.try_take_all().unwrap();
+    let mut response_receives_for_event = async |value| {
+        settle().await;
+        wire.with(|state| state.response_receives = 0);
+        wire.tell(1, value);
+        assert!(matches!(reader.next().await, Some(Ok(Item::Event(_)))));
+        settle().await;
+        wire.with(|state| state.response_receives)
+    };
+    assert_eq!(response_receives_for_event(43).await, 0);
+
+    wire.with(|state| state.serves = false);
+    let _call = spawn(get(&client, 1));
+    assert_ne!(response_receives_for_event(44).await, 0);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_reader_is_woken_by_an_event() {
     let wire = Wire::served();
     let client = connect::<Tracked>(&wire).await;

@@ -1,6 +1,6 @@
 use std::io;
 use std::os::fd::{AsFd, OwnedFd};
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::BytesMut;
 use quorate_codec::qb::auth::Accepted;
@@ -31,6 +31,9 @@ pub(crate) struct SocketTransport {
     control: Mapped<Control>,
     largest_request: u32,
     responses: Inbox,
+    /// The response socket may be readable: it has not been found empty since its last wake-up.
+    /// Atomic, because waiting takes a shared reference.
+    response_announced: AtomicBool,
     events: Inbox,
     dir: ServerDir,
     control_name: String,
@@ -68,8 +71,17 @@ impl SocketTransport {
                 "larger messages will be lost: raise net.core.wmem_max, and reconnect"
             );
         }
-        let (responses, events) = (Inbox::new(max_len), Inbox::new(max_len));
-        Ok(Self { response, event, control, largest_request, responses, events, dir, control_name })
+        Ok(Self {
+            response,
+            event,
+            control,
+            largest_request,
+            responses: Inbox::new(max_len),
+            response_announced: AtomicBool::new(false),
+            events: Inbox::new(max_len),
+            dir,
+            control_name,
+        })
     }
 
     pub(crate) fn response_socket(&self) -> &UnixDatagram {
@@ -98,9 +110,15 @@ impl SocketTransport {
         }
     }
 
-    /// Whether the server has counted a response that was not received yet.
-    pub(crate) fn has_counted_response(&self) -> bool {
-        self.control.response.has_messages()
+    /// Records a wake-up of the response socket. The server counts a message after sending it, so the
+    /// wake-up can arrive while the counter is still zero.
+    pub(crate) fn announce_response(&self) {
+        self.response_announced.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether a response was announced or counted, and may not have been received yet.
+    pub(crate) fn may_have_response(&self) -> bool {
+        self.response_announced.load(Ordering::Relaxed) || self.control.response.has_messages()
     }
 
     /// Whether the server has counted an event that was not received yet.
@@ -112,6 +130,8 @@ impl SocketTransport {
         let came = self.responses.pop(self.response.as_fd(), out)?;
         if came {
             self.control.response.received();
+        } else {
+            *self.response_announced.get_mut() = false;
         }
         Ok(came)
     }
@@ -187,4 +207,43 @@ pub(crate) fn bind_datagram(
         sockopt::set_socket_recv_buffer_size(&socket, max_len)?;
     }
     UnixDatagram::from_std(socket.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::poll_fn;
+
+    use quorate_codec::qb::CsError;
+    use quorate_codec::qb::auth::ConnectionType;
+    use quorate_codec::qb::header::{RESPONSE_LEN, ResponseHeader};
+
+    use super::*;
+    use crate::server::ListenOptions;
+    use crate::transport::Transport;
+
+    #[tokio::test]
+    async fn wake_up_reveals_a_response_that_is_not_counted_yet() {
+        let name = format!("qbipc-uncounted-{}", std::process::id());
+        let listen = ListenOptions::new(&name).connection_type(ConnectionType::Socket);
+        let mut listener = listen.listen().unwrap();
+        let options = ConnectOptions::new(name).server_uids([rustix::process::geteuid().as_raw()]);
+        let accept = async { listener.accept().await.unwrap().accept().await.unwrap() };
+        let (client, mut server) = tokio::join!(options.connect(), accept);
+        let mut client = client.unwrap();
+
+        let response = ResponseHeader { id: 1, error: CsError::Ok }.to_bytes(RESPONSE_LEN);
+        server.respond(&response).unwrap();
+        let Transport::Socket(sockets) = &client.transport else { panic!("not over sockets") };
+        // Takes back the server's count.
+        sockets.control.response.received();
+        assert!(!client.may_have_response());
+
+        while !client.may_have_response() {
+            poll_fn(|cx| client.poll_rung(cx)).await.unwrap();
+        }
+        let mut out = BytesMut::new();
+        assert!(client.pop_response(&mut out).unwrap());
+        assert!(!client.pop_response(&mut out).unwrap());
+        assert!(!client.may_have_response());
+    }
 }

@@ -56,7 +56,11 @@ impl Connection {
     }
 
     pub(crate) fn pop_response(&mut self, out: &mut BytesMut) -> Result<bool, ChannelError> {
-        Ok(take(self.wire.with(|state| state.responses.pop_front()), out))
+        let response = self.wire.with(|state| {
+            state.response_receives += 1;
+            state.responses.pop_front()
+        });
+        Ok(take(response, out))
     }
 
     pub(crate) fn pop_event(&mut self, out: &mut BytesMut) -> Result<bool, ChannelError> {

@@ -43,6 +43,8 @@ pub(crate) struct State {
     pub(crate) removals: usize,
     /// How often the client has polled for readiness.
     pub(crate) polls: usize,
+    /// How often the client has tried to receive a response.
+    pub(crate) response_receives: usize,
     rung: bool,
     client: Option<Waker>,
     daemon: Option<Waker>,
@@ -62,6 +64,7 @@ impl Wire {
             writes: Vec::new(),
             removals: 0,
             polls: 0,
+            response_receives: 0,
             rung: false,
             client: None,
             daemon: None,
