@@ -107,8 +107,10 @@ static void pace(uint64_t n, uint64_t interval) {
         int taken = sent < n;
         for (uint64_t i = 0; taken && i < BATCH_SHORT && sent < n; i++) {
             payload[0] = now(CLOCK_MONOTONIC);
-            if (payload[0] < start + sent * interval) {
-                nanosleep(&(struct timespec){.tv_nsec = (long)interval}, NULL);
+            uint64_t due = start + sent * interval;
+            if (payload[0] < due) {
+                struct timespec until = {.tv_sec = due / 1000000000u, .tv_nsec = due % 1000000000u};
+                clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &until, NULL);
                 break;
             }
             taken = send_one(handle, &message);

@@ -2,11 +2,11 @@
 
 use serde_json::{Map, Value};
 
-use crate::Outcome;
 use crate::contender::{Contender, Programs, Sample};
 use crate::host::Host;
 use crate::row::{Metric, Row};
 use crate::workloads::DOCUMENTED;
+use crate::{Outcome, load};
 
 /// The first argument of `ours`, in the order of the table's columns.
 const RUNTIMES: [&str; 2] = ["multi", "current"];
@@ -23,6 +23,7 @@ pub(crate) struct Bench<'a> {
 /// Which workloads run.
 pub(crate) enum Selection {
     All,
+    /// Those that are published. The machine must be idle after each.
     Documented,
     /// Those whose heading or title contains the text.
     Only(String),
@@ -101,6 +102,9 @@ impl<'a> Bench<'a> {
                 self.samples.insert(key, samples.iter().map(Sample::json).collect());
             }
             runtimes.push(samples);
+        }
+        if matches!(self.selection, Selection::Documented) {
+            load::require_idle()?;
         }
         let comparison = Comparison { title: title.into(), runtimes };
         metrics.iter().for_each(|metric| self.add(&comparison, metric));

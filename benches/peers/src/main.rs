@@ -2,19 +2,22 @@
 //! `peers [--rounds N] [--connections N] [--only TEXT | --update FILE]`.
 //!
 //! Prints tables. `--update` runs the documented workloads, and puts their tables between the markers
-//! of a file. `--only` selects the workloads whose title contains the text; `--only instructions`
-//! selects the instruction counts. Every sample goes to `results.json`, beside the programs.
+//! of a file, unless the machine is busy before or after any of them. `--only` selects the workloads
+//! whose title contains the text; `--only instructions` selects the instruction counts. Every sample
+//! goes to `results.json`, beside the programs.
 
 mod bench;
 mod contender;
 mod costs;
 mod host;
+mod load;
 mod row;
 mod setting;
 mod workloads;
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::ExitCode;
 
 use serde_json::json;
 
@@ -26,7 +29,17 @@ pub(crate) type Outcome<T> = Result<T, Box<dyn std::error::Error>>;
 
 pub(crate) const TRANSPORTS: [&str; 2] = ["shm", "socket"];
 
-fn main() -> Outcome<()> {
+fn main() -> ExitCode {
+    match run() {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            eprintln!("peers: {error}");
+            ExitCode::FAILURE
+        }
+    }
+}
+
+fn run() -> Outcome<()> {
     let mut rounds = 5;
     let mut connections = 1000;
     let mut only = None;
@@ -45,8 +58,13 @@ fn main() -> Outcome<()> {
     if rounds == 0 || (only.is_some() && update.is_some()) {
         return Err(USAGE.into());
     }
+    if let Some(file) = &update {
+        // Fails now, not after the measurement.
+        around_markers(file)?;
+        load::require_idle()?;
+    }
     let programs = Programs::find()?;
-    let setting = setting::describe(rounds);
+    let setting = setting::describe(rounds, load::busy_cores()?);
     eprintln!("{setting}");
     let selection = match (&only, &update) {
         (Some(text), _) => Selection::Only(text.clone()),
@@ -89,8 +107,16 @@ const END: &str = "<!-- printed by benches/peers/run: end -->";
 
 /// Replaces what the last run has put into a file.
 fn put_between_markers(file: &Path, tables: &str) -> Outcome<()> {
-    let text = fs::read_to_string(file)?;
-    let (before, rest) = text.split_once(BEGIN).ok_or("the file has no marker to begin at")?;
-    let (_, after) = rest.split_once(END).ok_or("the file has no marker to end at")?;
+    let (before, after) = around_markers(file)?;
     Ok(fs::write(file, format!("{before}{BEGIN}\n{}\n\n{END}{after}", tables.trim()))?)
+}
+
+/// Returns the text of a file before its first marker, and after its second.
+fn around_markers(file: &Path) -> Outcome<(String, String)> {
+    let name = file.display();
+    let text = fs::read_to_string(file).map_err(|error| format!("cannot read {name}: {error}"))?;
+    let missing = |marker: &str| format!("{name} lacks the line {}", marker.trim_end());
+    let (before, rest) = text.split_once(BEGIN).ok_or_else(|| missing(BEGIN))?;
+    let (_, after) = rest.split_once(END).ok_or_else(|| missing(END))?;
+    Ok((before.into(), after.into()))
 }

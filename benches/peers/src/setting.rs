@@ -3,21 +3,19 @@
 use std::fs;
 use std::process::Command;
 
-/// The machine, and the versions of everything.
-pub(crate) fn describe(rounds: usize) -> String {
+/// Describes the machine, its load and the versions of everything.
+pub(crate) fn describe(rounds: usize, busy_cores: f64) -> String {
     let cpuinfo = fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
     let model =
         cpuinfo.lines().find_map(|line| line.strip_prefix("model name")?.split(": ").nth(1));
     let cpus = std::thread::available_parallelism().map_or(0, usize::from);
-    let load = fs::read_to_string("/proc/loadavg").unwrap_or_default();
-    let load = load.split_whitespace().next().unwrap_or("?").to_owned();
     let packages = ["corosync", "libqb100"].map(|package| {
         let version = first_line("dpkg-query", &["-W", "-f", "${Version}", package]);
         format!("{package} {version}")
     });
     format!(
-        "- Machine: {cpus} cores, {}, Linux {}; load average at the start: {load}\n- Versions: {}; \
-         {}; {}\n- Rounds: {rounds}\n",
+        "- Machine: {cpus} cores, {}, Linux {}; cores busy at the start: {busy_cores:.2}\n\
+         - Versions: {}; {}; {}\n- Rounds: {rounds}\n",
         model.unwrap_or("unknown"),
         first_line("uname", &["-r"]),
         packages.join(", "),

@@ -11,7 +11,11 @@ use crate::row::{CPU, Metric, TIME, median};
 const NODES: usize = 3;
 
 /// The workloads that `--update` runs and documents.
-pub(crate) const DOCUMENTED: [&str; 11] = [
+pub(crate) const DOCUMENTED: [&str; 15] = [
+    "shared memory",
+    "shared memory vs `AsyncFd`",
+    "sockets",
+    "sockets vs `AsyncFd`",
     "one call",
     "128 calls in flight",
     "all of cmap",
@@ -25,12 +29,17 @@ pub(crate) const DOCUMENTED: [&str; 11] = [
     "1000 connections",
 ];
 
-const LATENCY: [Metric; 2] = [
-    Metric { label: ", median", of: |sample| sample.get("p50_ns") / 1e3, ..TIME },
-    Metric { label: ", 99th percentile", of: |sample| sample.get("p99_ns") / 1e3, ..CPU },
-];
+/// The time from sending a message to receiving it.
+const MEDIAN: Metric =
+    Metric { label: ", median delay", of: |sample| sample.get("p50_ns") / 1e3, ..TIME };
+const P99: Metric =
+    Metric { label: ", 99th percentile", of: |sample| sample.get("p99_ns") / 1e3, ..CPU };
 
 pub(crate) fn all(bench: &mut Bench<'_>, connections: u32) -> Outcome<()> {
+    bench.section("One message every millisecond");
+    for (transport, title) in [("shm", "shared memory"), ("socket", "sockets")] {
+        every_millisecond(bench, &Host::corosync(transport, 1)?, title)?;
+    }
     for (transport, heading) in [("shm", "Shared memory"), ("socket", "Sockets")] {
         bench.section(heading);
         let corosync = Host::corosync(transport, 1)?;
@@ -52,6 +61,22 @@ pub(crate) fn all(bench: &mut Bench<'_>, connections: u32) -> Outcome<()> {
     let (confd, address) = Host::server(&bench.programs().path("server"), &["confd"])?;
     let lines = ["blocking-confd", "confd-rtt"].map(|line| format!("{line} 20000 {address}"));
     bench.versus(&confd, "ConfD status vs a blocking call", [&lines[0], &lines[1]], &[TIME])
+}
+
+/// Messages from a C sender, so far apart that the receiver goes to sleep after each.
+fn every_millisecond(bench: &mut Bench<'_>, host: &Host, title: &str) -> Outcome<()> {
+    const N: u32 = 1000;
+    const INTERVAL_NS: u32 = 1_000_000;
+    let metrics = [MEDIAN, P99, CPU];
+    let paced = |receiver: &str| {
+        let sender = format!("group pace {N} {INTERVAL_NS}");
+        Contender::new(format!("{receiver} latency {N}")).and(0, sender)
+    };
+    let against_c = |runtime: &str| [paced("group"), paced(&format!("ours {runtime}"))];
+    bench.compare(host, title, against_c, &metrics)?;
+    let against_async_fd =
+        |runtime: &str| ["async-fd", "ours"].map(|program| paced(&format!("{program} {runtime}")));
+    bench.compare(host, &format!("{title} vs `AsyncFd`"), against_async_fd, &metrics).map(drop)
 }
 
 fn calls(bench: &mut Bench<'_>, host: &Host) -> Outcome<()> {
@@ -156,7 +181,7 @@ fn delivery(bench: &mut Bench<'_>, host: &Host, node: usize) -> Outcome<()> {
         let pair = |runtime: &str| {
             [program, &format!("ours {runtime}")].map(|receiver| paced(receiver, interval_ns))
         };
-        bench.compare(host, title, pair, &LATENCY)?;
+        bench.compare(host, title, pair, &[MEDIAN, P99])?;
     }
     Ok(())
 }
