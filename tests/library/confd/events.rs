@@ -1,15 +1,19 @@
 //! Every event, over every transport.
 
 use std::net::Ipv6Addr;
+use std::time::Duration;
 
 use bytes::BytesMut;
 use confd_ha::events::SubscriptionForm;
-use confd_ha::{CdbInitialized, ErrorCode, ErrorKind, Event, EventMask, HaEvent, Node};
+use confd_ha::{CdbInitialized, Client, ErrorCode, ErrorKind, Event, EventMask, HaEvent, Node};
 use futures::StreamExt;
-use quorate_codec::confd_ha::Notification;
 use quorate_codec::confd_ha::term::{Dialect, Term};
+use quorate_codec::confd_ha::{Notification, Subscription};
 use quorate_fixtures::confd::{Delivery, FakeConfd};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
 
+use crate::confd::common::script::Script;
 use crate::confd::common::{Daemon, next, next_ha, node0, on_both_runtimes, on_every_transport};
 
 fn all_events() -> Vec<HaEvent> {
@@ -121,6 +125,42 @@ async fn a_daemon_that_is_about_to_stop_says_so() {
     }
     daemon.notify(&other(1 << 30));
     assert!(matches!(next(&mut events).await, Event::Compaction(_)));
+}
+
+#[tokio::test]
+async fn going_down_is_requested_with_a_positive_mask() {
+    let script = Script::start().await;
+    let builder = Client::builder().tcp(script.address()).events().unwrap();
+    let subscribe = builder.heartbeat(Duration::from_secs(10)).system_going_down().subscribe();
+    let daemon = async { script.accept().await.frame().await };
+    let (_, frame) = tokio::join!(subscribe, daemon);
+    // 2147491904, which is 0x80002040.
+    assert_eq!(&frame[3..10], b"n\x04\0\x40\x20\0\x80");
+}
+
+#[tokio::test]
+async fn fake_sends_a_high_notification_only_to_those_who_request_it() {
+    let daemon = Daemon::start(FakeConfd::builder()).await;
+    let mut narrow =
+        daemon.builder().events().unwrap().system_going_down().subscribe().await.unwrap();
+    let mut wide = TcpStream::connect(daemon.tcp_addr().unwrap()).await.unwrap();
+    let mut subscription = Subscription::new(EventMask::HA_INFO);
+    subscription.high_mask = 1;
+    // The handshake of an event socket of NSO 6.8.
+    let mut request = BytesMut::from(&[11, 0, 88, 8, 8, 0, 0, 0, 0][..]);
+    subscription.encode(Dialect::Erlang, &mut request);
+    wide.write_all(&request).await.unwrap();
+    // Its reply, and `ok`.
+    wide.read_exact(&mut [0; 9 + 10]).await.unwrap();
+    assert_eq!(daemon.subscriptions()[1], subscription);
+
+    let restconf = other(1 << 32);
+    daemon.notify_subscribed(&restconf);
+    daemon.emit(HaEvent::IsNone);
+    let mut frame = vec![0; wide.read_u32().await.unwrap().try_into().unwrap()];
+    wide.read_exact(&mut frame).await.unwrap();
+    assert_eq!(Notification::decode(&frame.into()), Ok(restconf));
+    assert!(matches!(next(&mut narrow).await, Event::Ha { event: HaEvent::IsNone, .. }));
 }
 
 #[tokio::test]

@@ -1,10 +1,10 @@
-use super::term::Dialect;
-
 bitflags::bitflags! {
     /// The notifications that a subscription requests (`enum confd_notification_type`).
     ///
     /// Unrecognized bits are preserved. `COMMIT_DIFF`, `AUDIT_SYNC`, `AUDIT_NETWORK_SYNC` and
     /// `HA_INFO_SYNC` make the daemon wait for an acknowledgement.
+    ///
+    /// These are the low 32 bits. NSO 6.8 widens the mask to 64, and uses bit 32 for its RESTCONF log.
     #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
     pub struct EventMask: u32 {
         /// Audit log entries.
@@ -79,19 +79,13 @@ bitflags::bitflags! {
 }
 
 impl EventMask {
-    /// The mask as it stands on the wire. One with bit 31 comes as a negative number from clients
-    /// that keep it in a C `int`, as libconfd does.
-    pub(super) fn from_wire(mask: i64) -> Option<Self> {
-        let bits = u32::try_from(mask)
-            .or_else(|_| i32::try_from(mask).map(|mask| u32::from_ne_bytes(mask.to_ne_bytes())));
-        bits.ok().map(Self::from_bits_retain)
-    }
-
-    /// The mask as a client of this dialect writes it.
-    pub(super) fn to_wire(self, dialect: Dialect) -> i64 {
-        match dialect {
-            Dialect::Libconfd => i32::from_ne_bytes(self.bits().to_ne_bytes()).into(),
-            Dialect::Erlang => self.bits().into(),
-        }
+    /// Splits a mask from the wire into its low and high 32 bits. Returns `None` if it is wider.
+    ///
+    /// A peer that keeps the mask in a C `int`, as libconfd 7.8 does, sends bit 31 as a negative
+    /// number. That sets no high bit.
+    pub(super) fn from_wire(mask: i128) -> Option<(Self, u32)> {
+        let low = u32::try_from(mask & i128::from(u32::MAX)).ok()?;
+        let high = if i32::try_from(mask).is_ok() { 0 } else { u32::try_from(mask >> 32).ok()? };
+        Some((Self::from_bits_retain(low), high))
     }
 }

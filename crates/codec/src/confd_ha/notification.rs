@@ -32,18 +32,20 @@ pub enum Notification {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub struct OtherNotification {
-    /// The first element of the tuple.
+    /// The first element of the tuple: the bit that requested it, such as `1 << 32` for NSO's RESTCONF
+    /// log.
     pub flag: i64,
     /// The complete term.
     pub term: RawTerm,
 }
 
 impl OtherNotification {
-    /// Returns the mask bit that requested this notification, if the flag is one.
+    /// Returns the mask bit that requested this notification, if the flag is one of the low 32.
     ///
     /// Daemons that keep the mask in a C `int` may send bit 31 as a negative number.
     pub fn mask(&self) -> Option<EventMask> {
-        EventMask::from_wire(self.flag).filter(|mask| mask.bits().count_ones() == 1)
+        let (mask, high) = EventMask::from_wire(self.flag.into())?;
+        (high == 0 && mask.bits().is_power_of_two()).then_some(mask)
     }
 }
 
@@ -247,6 +249,8 @@ mod tests {
         assert_eq!(mask(b"\x83h\x01n\x04\0\0\0\0\x80"), Some(EventMask::SYSTEM_GOING_DOWN));
         assert_eq!(mask(b"\x83h\x01b\x80\0\0\0"), Some(EventMask::SYSTEM_GOING_DOWN));
         assert_eq!(mask(b"\x83h\x01a\x03"), None);
+        assert_eq!(mask(b"\x83h\x01n\x05\0\0\0\0\0\x01"), None);
+        assert_eq!(mask(b"\x83h\x01n\x05\0\0\0\0\x80\x01"), None);
         assert_eq!(decode(b"\x83d\0\x02ok").unwrap_err().field(), "notification");
     }
 }

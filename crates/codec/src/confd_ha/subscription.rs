@@ -15,6 +15,8 @@ use crate::DecodeError;
 pub struct Subscription {
     /// The requested notifications.
     pub mask: EventMask,
+    /// Bits 32 to 63 of the mask, shifted down by 32. NSO 6.8 uses the lowest for its RESTCONF log.
+    pub high_mask: u32,
     /// Interval of heartbeats in milliseconds; the daemon raises it to 1000 at least. 0 without
     /// [`EventMask::HEARTBEAT`].
     pub heartbeat_ms: i32,
@@ -48,18 +50,34 @@ pub struct StreamSubscription {
 impl Subscription {
     /// Creates a five-element subscription to notifications that need no parameters.
     pub fn new(mask: EventMask) -> Self {
-        Self { mask, heartbeat_ms: 0, health_check_ms: 0, stream: None, verbosity: Some(0) }
+        Self {
+            mask,
+            high_mask: 0,
+            heartbeat_ms: 0,
+            health_check_ms: 0,
+            stream: None,
+            verbosity: Some(0),
+        }
+    }
+
+    /// Returns all 64 bits of the mask.
+    pub fn mask_bits(&self) -> u64 {
+        (u64::from(self.high_mask) << 32) | u64::from(self.mask.bits())
     }
 
     /// Appends the subscription as a frame to `out`.
     ///
-    /// libconfd keeps the mask in a C `int`: in its dialect, a mask with bit 31 is a negative number.
+    /// The mask is never negative. Erlang's negative integers have every higher bit set, so one would
+    /// request all notifications above bit 31.
     pub fn encode(&self, dialect: Dialect, out: &mut BytesMut) {
         put_frame(out, |out| {
             let mut writer = TermWriter::new(out, dialect);
             writer.version();
             writer.tuple(if self.verbosity.is_some() { 5 } else { 4 });
-            writer.subscription_integer(self.mask.to_wire(dialect));
+            match i64::try_from(self.mask_bits()) {
+                Ok(mask) => writer.subscription_integer(mask),
+                Err(_) => writer.unsigned64(self.mask_bits()),
+            }
             writer.subscription_integer(self.heartbeat_ms.into());
             writer.subscription_integer(self.health_check_ms.into());
             match &self.stream {
@@ -80,7 +98,7 @@ impl Subscription {
     pub fn decode(frame: &Bytes) -> Result<Self, DecodeError> {
         let mut reader = TermReader::new("subscription", frame, VersionByte::Optional)?;
         let more = reader.tuple_of("subscription", 4)?;
-        let mask = read_mask(&mut reader)?;
+        let (mask, high_mask) = read_mask(&mut reader)?;
         let heartbeat_ms = reader.integer("heartbeat", MILLISECONDS)?;
         let health_check_ms = reader.integer("health check", MILLISECONDS)?;
         let stream = StreamSubscription::read(&mut reader)?;
@@ -89,7 +107,7 @@ impl Subscription {
             _ => Some(reader.integer("verbosity", "an integer of 32 bits")?),
         };
         reader.skip_elements("subscription", more.saturating_sub(1), 1)?;
-        Ok(Self { mask, heartbeat_ms, health_check_ms, stream, verbosity })
+        Ok(Self { mask, high_mask, heartbeat_ms, health_check_ms, stream, verbosity })
     }
 }
 
@@ -144,11 +162,11 @@ impl StreamSubscription {
     }
 }
 
-fn read_mask(reader: &mut TermReader<'_>) -> Result<EventMask, DecodeError> {
+fn read_mask(reader: &mut TermReader<'_>) -> Result<(EventMask, u32), DecodeError> {
     let offset = reader.offset();
-    let expected = "a mask of 32 bits";
-    let mask: i64 = reader.integer("mask", expected)?;
-    EventMask::from_wire(mask).ok_or_else(|| reader.number("mask", offset, mask.into(), expected))
+    let expected = "a mask of 64 bits";
+    let mask: i128 = reader.integer("mask", expected)?;
+    EventMask::from_wire(mask).ok_or_else(|| reader.number("mask", offset, mask, expected))
 }
 
 fn read_defined(
@@ -233,22 +251,45 @@ mod tests {
     }
 
     #[test]
-    fn bit_31_is_negative_from_libconfd() {
+    fn bit_31_is_positive_in_both_dialects() {
         let subscription = Subscription::new(EventMask::SYSTEM_GOING_DOWN);
-        for (dialect, mask) in
-            [(Dialect::Libconfd, b"n\x04\x01\0\0\0\x80"), (Dialect::Erlang, b"n\x04\0\0\0\0\x80")]
-        {
+        for dialect in [Dialect::Libconfd, Dialect::Erlang] {
             let frame = encoded(&subscription, dialect);
-            assert_eq!(&frame[3..10], mask);
+            assert_eq!(&frame[3..10], b"n\x04\0\0\0\0\x80");
             assert_eq!(decode(&frame).as_ref(), Ok(&subscription));
         }
     }
 
     #[test]
-    fn a_negative_mask_is_bit_31() {
-        let frame = b"\x83h\x04b\x80\0\0\x40a\0a\0d\0\x09undefined";
-        let subscription = decode(frame).unwrap();
-        assert_eq!(subscription.mask, EventMask::SYSTEM_GOING_DOWN | EventMask::HA_INFO);
-        assert!(decode(b"\x83h\x04n\x05\0\0\0\0\0\x01a\0a\0jj").is_err());
+    fn negative_mask_sets_bit_31_and_no_higher_one() {
+        for frame in [
+            &b"\x83h\x04b\x80\0\0\x40a\0a\0d\0\x09undefined"[..],
+            b"\x83h\x04n\x04\x01\xc0\xff\xff\x7fa\0a\0d\0\x09undefined",
+        ] {
+            assert_eq!(decode(frame).unwrap().mask_bits(), (1 << 31) | (1 << 6));
+        }
+    }
+
+    #[test]
+    fn high_bits_round_trip() {
+        let restconf = decode(b"\x83h\x04n\x05\0\x40\0\0\0\x01a\0a\0d\0\x09undefined").unwrap();
+        assert_eq!((restconf.mask, restconf.high_mask), (EventMask::HA_INFO, 1));
+        assert_eq!(restconf.mask_bits(), (1 << 32) | (1 << 6));
+        for high_mask in [1, 1 << 31, u32::MAX] {
+            let subscription = Subscription { high_mask, ..Subscription::new(EventMask::all()) };
+            for dialect in [Dialect::Libconfd, Dialect::Erlang] {
+                assert_eq!(decode(&encoded(&subscription, dialect)).as_ref(), Ok(&subscription));
+            }
+        }
+    }
+
+    #[test]
+    fn mask_out_of_range_is_rejected() {
+        let bit_64 = &b"n\x09\0\0\0\0\0\0\0\0\0\x01"[..];
+        let below_int = b"n\x04\x01\x01\0\0\x80";
+        for mask in [bit_64, below_int] {
+            let frame = [b"\x83h\x04", mask, b"a\0a\0d\0\x09undefined"].concat();
+            assert_eq!(decode(&frame).unwrap_err().field(), "mask");
+        }
     }
 }

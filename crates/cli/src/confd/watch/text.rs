@@ -11,7 +11,9 @@ pub(crate) fn of(event: &Result<Event, Error>) -> String {
         Ok(Event::Lost { reason }) => format!("connection lost: {}", failure::text(reason)),
         Ok(Event::Restored) => "connection restored".into(),
         Ok(Event::SystemGoingDown(_)) => "the daemon is about to stop".into(),
-        Ok(other) => format!("{other:?}"),
+        Ok(Event::Compaction(_)) => "the database was compacted".into(),
+        Ok(Event::Other(other)) => format!("notification with flag {}: {}", other.flag, other.term),
+        Ok(_) => "unknown event".into(),
         Err(error) => failure::text(error),
     }
 }
@@ -31,6 +33,29 @@ fn ha(event: &HaEvent) -> String {
         HaEvent::BeSecondaryResult(Err(error)) => {
             format!("be-secondary failed: {error}")
         }
-        other => format!("{other:?}"),
+        HaEvent::Unknown { kind, info } => format!("HA event of unknown type {kind}: {info}"),
+        _ => "unknown HA event".into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use confd_ha::term::{Dialect, Term};
+    use quorate_codec::confd_ha::Notification;
+
+    use super::*;
+
+    #[test]
+    fn notification_without_a_name_shows_its_flag_and_term() {
+        let frame = b"\x83h\x02n\x05\0\0\0\0\0\x01m\0\0\0\x03GET"[..].into();
+        let Ok(Notification::Other(other)) = Notification::decode(&frame) else { panic!("known") };
+        let expected = r#"notification with flag 4294967296: {4294967296,<<"GET">>}"#;
+        assert_eq!(of(&Ok(Event::Other(other))), expected);
+    }
+
+    #[test]
+    fn ha_event_without_a_name_shows_its_type_and_term() {
+        let info = Term::Atom("data".into()).to_raw(Dialect::Erlang).unwrap();
+        assert_eq!(ha(&HaEvent::Unknown { kind: 8, info }), "HA event of unknown type 8: data");
     }
 }
