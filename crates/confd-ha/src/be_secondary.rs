@@ -40,6 +40,7 @@ impl Client {
         primary: Node,
     ) -> Result<(), Error> {
         let timeout = self.timeout().unwrap_or(self.options().sync_timeout);
+        let address = primary.address.clone();
         let mut submitted = false;
         let joined = async {
             let mut events = self.events().once().subscribe().await?;
@@ -47,7 +48,7 @@ impl Client {
             self.be_secondary(node, primary, Wait::No).await?;
             result(&mut events).await.map_err(|error| {
                 if !error.is_closed() {
-                    return error.sent();
+                    return error.sent().with_primary(&address);
                 }
                 // Only this stream is certainly over; whether the client is depends on its connecting again.
                 let lost = Error::from(Cause::ResultLost(error)).sent();

@@ -193,7 +193,9 @@ impl Client {
         primary: Node,
         wait: Wait,
     ) -> Result<(), Error> {
-        self.expect_ok(Order::BeSecondary(BeSecondary { node: node.into(), primary, wait })).await
+        let address = primary.address.clone();
+        let order = Order::BeSecondary(BeSecondary { node: node.into(), primary, wait });
+        self.expect_ok(order).await.map_err(|error| error.with_primary(&address))
     }
 
     /// Clears the node's role, so that it is neither primary nor secondary.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use confd_ha::{CdbInitialized, ErrorCode, ErrorKind, HaEvent, HaState, Node, Reconnect};
+use confd_ha::{CdbInitialized, ErrorCode, ErrorKind, HaEvent, HaState, Node, Reconnect, Wait};
 use quorate_codec::confd_ha::{OrderNumber, Refusal};
 use quorate_fixtures::confd::{FakeConfd, Reaction};
 
@@ -57,6 +57,26 @@ async fn its_failure_is_that_of_the_event() {
     let error = client.be_secondary_joined("node1", node0()).await.unwrap_err();
     assert_eq!(error.status(), Some(ErrorCode::HaBadToken));
     client.status().await.unwrap();
+}
+
+#[tokio::test]
+async fn hint_names_a_primary_address_that_is_not_an_ip_address() {
+    let daemon = Daemon::start(FakeConfd::builder().peer(node0())).await;
+    let client = daemon.client().await;
+    for (address, expected) in [
+        ("10.0.0.1:4569", "no port"),
+        ("[::1]:4569", "no port"),
+        ("primary.example", "no host name"),
+        ("10.9.9.9", "cannot be reached"),
+    ] {
+        let primary = Node::new("node9", address);
+        let waited = client.be_secondary("node1", primary.clone(), Wait::ForSync).await;
+        let joined = client.be_secondary_joined("node1", primary).await;
+        for error in [waited.unwrap_err(), joined.unwrap_err()] {
+            assert_eq!(error.status(), Some(ErrorCode::HaConnect));
+            assert!(error.hint().unwrap().text().contains(expected), "{address}: {error}");
+        }
+    }
 }
 
 #[tokio::test(start_paused = true)]

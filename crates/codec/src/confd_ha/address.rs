@@ -114,7 +114,8 @@ impl From<Ipv6Addr> for Address {
     }
 }
 
-/// Parses an IP address, falling back to [`Address::Text`].
+/// Parses an IP address. Anything else, including a host name or an address with a port, becomes
+/// [`Address::Text`].
 impl From<&str> for Address {
     fn from(text: &str) -> Self {
         IpAddr::from_str(text)

@@ -2,7 +2,7 @@ use super::term::{TermReader, TermWriter};
 use super::{Address, NodeId};
 use crate::DecodeError;
 
-/// An HA node's id and address (`{NodeId, Addr}`).
+/// An HA node's id and address.
 #[doc(alias = "confd_ha_node")]
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
@@ -15,6 +15,9 @@ pub struct Node {
 
 impl Node {
     /// Creates a node from its id and address.
+    ///
+    /// Give an IP address without a port. Any other string, such as a host name or `10.0.0.1:4569`,
+    /// becomes an [`Address::Text`], which only a daemon with an external IPC driver can reach.
     pub fn new(id: impl Into<NodeId>, address: impl Into<Address>) -> Self {
         Self { id: id.into(), address: address.into() }
     }

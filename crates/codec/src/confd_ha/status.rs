@@ -38,7 +38,7 @@ impl fmt::Display for HaState {
     }
 }
 
-/// The state of a node: `{State, Nodes}`.
+/// A node's role, and the nodes that it is connected to.
 #[doc(alias = "confd_ha_status")]
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use quorate_codec::confd_ha::handshake::HandshakeReply;
 use quorate_codec::confd_ha::session::HandshakeFailure;
-use quorate_codec::confd_ha::{ErrorCode, Refusal};
+use quorate_codec::confd_ha::{Address, ErrorCode, Refusal};
 
 pub(crate) use cause::{Cause, SecretProblem};
 pub use hint::{Hint, Setting};
@@ -33,6 +33,8 @@ pub struct Error {
     over: bool,
     /// The order was sent and its outcome is unknown.
     sent: bool,
+    /// The order named its primary by text, not by an IP address.
+    primary_is_text: bool,
 }
 
 /// The category of an [`Error`].
@@ -125,6 +127,9 @@ impl Error {
         if self.over && self.cause.kind() == ErrorKind::Lost {
             return Some(Hint::RECONNECT);
         }
+        if self.primary_is_text && self.status() == Some(ErrorCode::HaConnect) {
+            return Some(Hint::USE_IP_ADDRESS);
+        }
         hint::for_cause(&self.cause).or_else(|| self.sent.then_some(Hint::CHECK_STATUS))
     }
 
@@ -168,6 +173,11 @@ impl Error {
     pub(crate) fn sent(self) -> Self {
         Self { sent: self.refusal().is_none(), ..self }
     }
+
+    /// Records the address of the primary that the order named, for the hint.
+    pub(crate) fn with_primary(self, address: &Address) -> Self {
+        Self { primary_is_text: matches!(address, Address::Text(_)), ..self }
+    }
 }
 
 struct Message<'a>(&'a Error);
@@ -194,11 +204,12 @@ impl fmt::Display for Error {
 impl fmt::Debug for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if f.alternate() {
-            let Self { cause, over, sent } = self;
+            let Self { cause, over, sent, primary_is_text } = self;
             f.debug_struct("Error")
                 .field("cause", cause)
                 .field("sent", sent)
                 .field("over", over)
+                .field("primary_is_text", primary_is_text)
                 .finish()
         } else {
             fmt::Display::fmt(self, f)
@@ -214,6 +225,6 @@ impl std::error::Error for Error {
 
 impl From<Cause> for Error {
     fn from(cause: Cause) -> Self {
-        Self { cause: Arc::new(cause), over: false, sent: false }
+        Self { cause: Arc::new(cause), over: false, sent: false, primary_is_text: false }
     }
 }
