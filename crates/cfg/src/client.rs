@@ -51,6 +51,7 @@ use crate::{Builder, Error};
 /// runtime that created the client. Use `enable_all` on tokio's runtime builder.
 #[derive(Clone)]
 #[doc(alias = "corosync_cfg_handle_t")]
+#[doc(alias = "Handle")]
 pub struct Client {
     pub(crate) inner: qbipc::engine::Client<Cfg>,
 }

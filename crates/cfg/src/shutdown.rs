@@ -149,6 +149,7 @@ impl ShutdownRequests {
     ///
     /// This method is cancel safe. No event is lost if the future is dropped.
     #[doc(alias = "corosync_cfg_dispatch")]
+    #[doc(alias = "dispatch")]
     pub async fn next(&mut self) -> Option<Result<Event, Error>> {
         poll_fn(|cx| self.poll_event(cx)).await
     }

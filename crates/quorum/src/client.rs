@@ -43,6 +43,7 @@ use crate::{Builder, Error};
 /// runtime that created the client. Use `enable_all` on tokio's runtime builder.
 #[derive(Clone)]
 #[doc(alias = "quorum_handle_t")]
+#[doc(alias = "Handle")]
 #[doc(alias = "quorum_context_get")]
 #[doc(alias = "quorum_context_set")]
 pub struct Client {

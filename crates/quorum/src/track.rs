@@ -101,6 +101,7 @@ impl Track {
     ///
     /// This method is cancel safe. No event is lost if the future is dropped.
     #[doc(alias = "quorum_dispatch")]
+    #[doc(alias = "dispatch")]
     pub async fn next(&mut self) -> Option<Result<Event, Error>> {
         Some(self.reader.next().await?.map(Event::from))
     }

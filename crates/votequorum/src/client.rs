@@ -46,6 +46,7 @@ use crate::{Builder, Error};
 /// Panics if a call with a deadline is polled in another runtime that does not have time enabled.
 #[derive(Clone)]
 #[doc(alias = "votequorum_handle_t")]
+#[doc(alias = "Handle")]
 pub struct Client {
     pub(crate) inner: qbipc::engine::Client<Votequorum>,
     context: Arc<AtomicU64>,

@@ -113,6 +113,7 @@ impl Track {
     ///
     /// This method is cancel safe.
     #[doc(alias = "votequorum_dispatch")]
+    #[doc(alias = "dispatch")]
     pub async fn next(&mut self) -> Option<Result<Event, Error>> {
         poll_fn(|cx| Pin::new(&mut *self).poll_next(cx)).await
     }
