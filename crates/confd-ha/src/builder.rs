@@ -158,6 +158,12 @@ impl Builder {
         self
     }
 
+    /// Returns the endpoint to connect to.
+    #[doc(hidden)]
+    pub fn selected_endpoint(&self) -> &Endpoint {
+        &self.options.endpoint
+    }
+
     /// Sets the cluster's shared token, which [`connect`](Self::connect) requires.
     ///
     /// The bytes are used verbatim, even if empty. Use [`Token`] to validate user input.
