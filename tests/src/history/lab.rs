@@ -50,6 +50,7 @@ struct Live {
     watches: BTreeMap<u32, Watch>,
     rings: BTreeMap<u32, (RingId, u64)>,
     hosts: Hosts,
+    token: Duration,
     /// Says which rings to wait for. It also owns the files.
     model: Simulation,
 }
@@ -79,7 +80,7 @@ impl Lab {
     pub fn live(conf: &Conf, token: Duration) -> Self {
         let model = Simulation::new(conf, token);
         let hosts = Hosts::new(|host| model.path(host));
-        let live = Live { watches: BTreeMap::new(), rings: BTreeMap::new(), hosts, model };
+        let live = Live { watches: BTreeMap::new(), rings: BTreeMap::new(), hosts, token, model };
         Self::new(Backend::Live(Box::new(live)))
     }
 
@@ -180,6 +181,13 @@ impl Lab {
             (Backend::Fake { .. }, _) => {}
         }
         match *step {
+            Step::Pause(_) => {
+                // The fake's pause lasts until it settles. No other node would wait for a lone one.
+                if let Backend::Live(live) = &self.backend {
+                    sleep(2 * live.token).await;
+                }
+                Outcome::Done
+            }
             Step::Device(favoured) => {
                 self.move_device_vote(favoured).await;
                 Outcome::Done
