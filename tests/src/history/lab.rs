@@ -27,6 +27,9 @@ use super::{HOSTS, Outcome, Step};
 /// How long real daemons may take to form their rings, on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(20);
 
+/// Many rotations of the token.
+const DELIVERY_TIME: Duration = Duration::from_millis(40);
+
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// A cluster with sockets, its files, its quorum device and an operator.
@@ -217,9 +220,8 @@ impl Lab {
         if self.inspect(has_last_man_standing) {
             sleep(WINDOW + WINDOW / 2).await;
         }
+        self.let_messages_pass().await;
         self.reconcile_devices().await;
-        // Lets the daemons deliver the last announcements.
-        sleep(POLL_INTERVAL).await;
         Ok(())
     }
 
@@ -269,17 +271,29 @@ impl Lab {
     async fn reconcile_devices(&mut self) {
         for node in self.running() {
             let is_configured = self.inspect(|cluster| has_device(cluster, node));
-            if is_configured && !self.devices.contains_key(&node) {
-                let start = Device::start(self.votequorum(node), Arc::clone(&self.favoured));
-                let device = self.spawn(node, start).await.expect("the device does not panic");
-                // A daemon behind a firewall cannot register it. The next call tries again.
-                self.devices.extend(device.ok().map(|device| (node, device)));
-            } else if let Some(device) = self.devices.get(&node).filter(|_| !is_configured) {
-                // This fails if the daemon never let it register.
-                let _ = device.voter.client.qdevice_unregister(DEVICE_NAME).await;
-                self.devices.remove(&node);
+            match (is_configured, self.devices.get(&node)) {
+                (true, None) => {
+                    let start = Device::start(self.votequorum(node), Arc::clone(&self.favoured));
+                    let device = self.spawn(node, start).await.expect("the device does not panic");
+                    // A daemon behind a firewall cannot register it. The next call tries again.
+                    self.devices.extend(device.ok().map(|device| (node, device)));
+                }
+                (false, Some(device)) => {
+                    // This fails if the daemon never let it register.
+                    let _ = device.voter.client.qdevice_unregister(DEVICE_NAME).await;
+                    self.devices.remove(&node);
+                }
+                (true, Some(device)) => device.voter.poll().await,
+                (false, None) => continue,
             }
+            self.let_messages_pass().await;
         }
+    }
+
+    /// Gives the daemons time to deliver their announcements, which no client can wait for.
+    async fn let_messages_pass(&self) {
+        let is_live = matches!(self.backend, Backend::Live(_));
+        sleep(if is_live { DELIVERY_TIME } else { Duration::from_millis(1) }).await;
     }
 
     /// Withdraws the vote from the other rings before the favoured one gets it.
@@ -289,6 +303,7 @@ impl Lab {
         nodes.sort_by_key(|node| self.inspect(|cluster| has_member(cluster, *node, favoured)));
         for device in nodes.iter().filter_map(|node| self.devices.get(node)) {
             device.voter.poll().await;
+            self.let_messages_pass().await;
         }
     }
 }

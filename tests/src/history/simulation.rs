@@ -75,7 +75,8 @@ impl Simulation {
         self.files.conf(host)
     }
 
-    pub(super) fn path(&self, host: u32) -> PathBuf {
+    /// Returns the path of that file.
+    pub fn path(&self, host: u32) -> PathBuf {
         self.files.path(host)
     }
 
@@ -121,7 +122,7 @@ impl Simulation {
         outcome
     }
 
-    /// Lets time pass. Then starts or stops the quorum device wherever cmap says so.
+    /// Lets time pass. Then the quorum device polls, and starts or stops wherever cmap says so.
     pub fn advance(&mut self, time: Duration) {
         self.run_for(time);
         self.reconcile_devices();
@@ -193,7 +194,10 @@ impl Simulation {
                     self.cluster.disconnect(client);
                     self.devices.remove(&node);
                 }
-                _ => continue,
+                // A real device polls periodically. That corrects a vote which an old announcement
+                // has overwritten.
+                (true, Some(_)) => self.poll_device(node),
+                (false, None) => continue,
             }
             self.run_for(Duration::ZERO);
         }
