@@ -2,6 +2,8 @@
 
 mod core;
 mod decision;
+#[cfg(test)]
+mod released;
 mod status;
 mod task;
 
