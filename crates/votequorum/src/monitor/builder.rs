@@ -1,4 +1,7 @@
+use std::sync::Once;
 use std::time::Duration;
+
+use tracing::warn;
 
 use super::Monitor;
 use super::evidence::{Evidence, Limits};
@@ -96,6 +99,10 @@ impl MonitorBuilder {
 
     /// Starts a monitor, and waits until corosync runs and answers.
     ///
+    /// It also waits while corosync runs without `provider: corosync_votequorum`, because the socket is
+    /// missing just as during a start. If it has to wait, it logs the reason once, as a `tracing` warning.
+    /// To show the reason yourself, use [`start`](Self::start) and [`Monitor::last_error`].
+    ///
     /// The first verdict can be unknown, for example during a membership change or on corosync 2.
     ///
     /// # Errors
@@ -117,7 +124,14 @@ impl MonitorBuilder {
             let is_transient = matches!(error.kind(), Unavailable | Timeout | Lost | Closed);
             (!is_transient && !evidence.is_connected()).then(|| error.clone())
         };
-        let is_over = |evidence: &Evidence| evidence.is_connected() || failure(evidence).is_some();
+        let warned = Once::new();
+        let is_over = |evidence: &Evidence| {
+            let is_over = evidence.is_connected() || failure(evidence).is_some();
+            if let Some(error) = evidence.error().filter(|_| !is_over) {
+                warned.call_once(|| warn!(%error, "waiting for corosync's votequorum service"));
+            }
+            is_over
+        };
         let monitor = Monitor::spawn(self.client.clone(), self.limits, is_over).await;
         let failure = failure(&monitor.shared().evidence());
         failure.map_or(Ok(monitor), Err)
