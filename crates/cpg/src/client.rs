@@ -44,6 +44,7 @@ const MOST_ENTRIES: usize = 1 << 20;
 /// ```
 #[derive(Clone, Debug)]
 #[doc(alias = "cpg_handle_t")]
+#[doc(alias = "Handle")]
 pub struct Client {
     pub(crate) engine: qbipc::engine::Client<Cpg>,
     pub(crate) builder: Builder,

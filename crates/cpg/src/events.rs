@@ -101,6 +101,7 @@ impl Events {
     ///
     /// This method is cancel safe.
     #[doc(alias = "cpg_dispatch")]
+    #[doc(alias = "dispatch")]
     pub async fn next(&mut self) -> Option<Result<Event, Error>> {
         poll_fn(|cx| self.poll_event(cx)).await
     }
