@@ -10,7 +10,7 @@ use std::mem;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::frame::Frame;
+use super::frame::{Body, Frame};
 use super::membership::Membership;
 use super::round::{Agreed, Limits, Round};
 use super::{Event, SendError, View, ViewId};
@@ -51,7 +51,7 @@ pub struct Protocol {
     announce: Vec<Address>,
     /// Ghosts of this node that a member keeps proposing.
     evict: Vec<Address>,
-    /// How many configurations, rings and views there have been.
+    /// How many configurations, rings, views and chunks of awaited payloads there have been.
     changes: u64,
     stall: Option<Stall>,
     /// The members that have kept this one waiting since the stall timer was set.
@@ -231,6 +231,11 @@ impl Protocol {
             (Some(Frame::InView { view, seq, body }), Phase::InView(round)) if view == self.id => {
                 if from == self.us && !round.awaits_payload_of(from) {
                     self.silent.retain(|member| *member != from);
+                }
+                // A long payload takes many chunks. Its sender is not stalled while they arrive.
+                if matches!(body, Body::Chunks(_)) && round.is_receiving_from(from) {
+                    self.changes += 1;
+                    self.stalled.retain(|member| *member != from);
                 }
                 if round.handle_frame(from, seq, body, &mut self.events).is_err() {
                     self.propose_next();
@@ -509,6 +514,36 @@ mod tests {
             members.iter_mut().for_each(|member| member.handle_timeout(now));
         }
         assert_eq!(members.each_ref().map(Protocol::stalled), [[c], [c], [b]]);
+    }
+
+    #[test]
+    fn a_stalled_donor_is_no_longer_named_once_a_piece_arrives() {
+        /// Delivers a lone member's frames to itself.
+        fn echo(member: &mut Protocol) {
+            while let Some(frame) = member.poll_transmit() {
+                let message = Message::new(member.us, frame, Delivered { view: 1, position: 0 });
+                member.handle_event(crate::Event::Message(message));
+            }
+        }
+        let donor = Address::new(NodeId::new(1), 7);
+        let mut member = Protocol::new(10, 10);
+        member.joined(donor, false);
+        member.handle_event(crate::Event::Configuration(Configuration::new([donor])));
+        member.handle_event(crate::Event::Ring(TotemConfchg::new(RingId::default(), [donor.node])));
+        echo(&mut member);
+        member.share(member.id, Bytes::new()).unwrap();
+        echo(&mut member);
+        member.expect(vec![donor]);
+
+        let due = member.poll_timeout(Instant::now()).unwrap();
+        member.handle_timeout(due);
+        echo(&mut member);
+        member.poll_timeout(due);
+        assert_eq!(member.stalled(), [donor], "answering a probe is no progress");
+        member.send("a piece".into()).unwrap();
+        echo(&mut member);
+        assert_eq!(member.poll_timeout(due), Some(due + MIN_STALL));
+        assert_eq!(member.stalled(), []);
     }
 
     #[test]

@@ -346,6 +346,11 @@ impl Round {
         })
     }
 
+    /// Whether a chunk from `member` brings an awaited payload closer.
+    pub(super) fn is_receiving_from(&self, member: Address) -> bool {
+        self.refused.is_none() && self.awaits_payload_of(member)
+    }
+
     pub(super) fn awaits_payload_of(&self, member: Address) -> bool {
         self.lacks_state_of(member) || self.expected.contains(&member)
     }
