@@ -9,7 +9,10 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("quorate-support", &[]),
     ("qbipc", &["quorate-codec"]),
     ("votequorum", &["qbipc", "quorate-codec", "quorate-support"]),
-    ("corosync-cpg", &["corosync-quorum", "qbipc", "quorate-codec"]),
+    (
+        "corosync-cpg",
+        &["corosync-cmap", "corosync-quorum", "qbipc", "quorate-codec", "quorate-support"],
+    ),
     ("corosync-quorum", &["qbipc", "quorate-codec", "quorate-support"]),
     ("corosync-cmap", &["qbipc", "quorate-codec", "quorate-support"]),
     ("corosync-cfg", &["qbipc", "quorate-codec"]),

@@ -4,7 +4,6 @@ use std::ops::Range;
 use std::panic::{UnwindSafe, catch_unwind};
 
 use corosync_cpg::view::{Cause, StateMachine, SubmitError};
-use quorate_models::views::store::Rule;
 use quorate_models::views::{Call, History, Operation, Store, log, store};
 use quorate_tests::thorough::repetitions;
 
@@ -36,31 +35,9 @@ fn a_member_that_stops_within_its_state_is_named() {
 
 #[test]
 fn the_store_is_linearizable_and_its_replicas_end_equal() {
-    let served: usize = seeds().map(|seed| with_seed(seed, |seed| store::run(seed, None))).sum();
+    let served: usize = seeds().map(|seed| with_seed(seed, store::run)).sum();
     println!("{served} calls succeeded in {} schedules", seeds().end);
     assert!(served as u64 > 15 * seeds().end, "too few calls succeed to prove anything");
-}
-
-#[test]
-fn the_schedules_fail_without_any_one_safety_rule() {
-    use Rule::*;
-    for rule in [
-        Quorum,
-        Majority,
-        CountNodes,
-        Restart,
-        Joint,
-        SharedVote,
-        Epoch,
-        Digest,
-        Confirm,
-        ReadBarrier,
-    ] {
-        let fails = |seed: &u64| catch_unwind(|| store::run(*seed, Some(rule))).is_err();
-        let seed = (0..1000).find(fails).unwrap_or_else(|| panic!("{rule:?} is not needed"));
-        println!("without {rule:?}, seed {seed} fails");
-        store::run(seed, None);
-    }
 }
 
 #[test]

@@ -64,11 +64,11 @@ mod round;
 pub use builder::Builder;
 pub use event::{Event, Message, SendError, View, ViewId};
 pub use group::Group;
-pub use replica::{Cause, Replica, StateMachine, Status, SubmitError};
+pub use replica::{Cause, Replica, ReplicaState, Reset, StateMachine, Status, SubmitError, Watch};
 
 /// The logic without I/O, for the project's simulations. Not a stable interface.
 #[doc(hidden)]
 pub mod sans_io {
     pub use super::protocol::Protocol;
-    pub use super::replica::{Answer, Core, Request, Rule, Votes};
+    pub use super::replica::{Answer, Core, Deadlines, Request, Votes};
 }

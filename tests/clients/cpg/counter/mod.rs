@@ -12,7 +12,7 @@ use crate::cpg::support::on_clusters;
 
 #[path = "../../../../crates/cpg/examples/counter/main.rs"]
 #[expect(dead_code, reason = "its main function is not called")]
-mod example;
+pub(super) mod example;
 mod faults;
 
 /// How many answers are waited for before something else happens.

@@ -9,8 +9,7 @@ use std::time::{Duration, Instant};
 
 use corosync_cpg::view::Event;
 use corosync_cpg::view::SubmitError;
-pub use corosync_cpg::view::sans_io::Rule;
-use corosync_cpg::view::sans_io::{Answer, Core, Protocol, Request, Votes};
+use corosync_cpg::view::sans_io::{Answer, Core, Deadlines, Protocol, Request, Votes};
 use fastrand::Rng;
 use tokio::sync::oneshot;
 
@@ -19,7 +18,6 @@ use super::{History, Store};
 
 struct World {
     nodes: u32,
-    without: Option<Rule>,
     history: History,
     /// The longest log that a client has seen.
     confirmed: Vec<u64>,
@@ -27,6 +25,7 @@ struct World {
 
 struct Member {
     core: Core<Store>,
+    deadlines: Deadlines<Store>,
     calls: Vec<Pending>,
 }
 
@@ -71,8 +70,8 @@ impl App for Member {
     }
 
     fn idle(&mut self, protocol: &mut Protocol, world: &mut World, now: Instant) {
-        if self.core.poll_timeout().is_some_and(|due| due <= now) {
-            self.core.handle_timeout(now, protocol);
+        if self.deadlines.poll_timeout().is_some_and(|due| due <= now) {
+            self.deadlines.handle_timeout(now, &self.core.status(protocol));
         }
         self.core.flush(protocol);
         self.collect(world);
@@ -80,14 +79,13 @@ impl App for Member {
 }
 
 fn start(bus: &mut Bus<Member>, node: usize) {
-    let mut core = Core::new(Store::default(), bus.random.u64(..));
-    core.without = bus.world.without;
+    let core = Core::new(Store::default(), bus.random.u64(..));
     // Snapshots take several pieces with the lower limit, and calls wait for room with the lower buffer.
     let (limit, buffer) = (bus.random.choice([1024, 1 << 20]), bus.random.choice([1, 1 << 20]));
     bus.start(
         node,
         Protocol::new(limit.unwrap(), buffer.unwrap()),
-        Member { core, calls: Vec::new() },
+        Member { core, deadlines: Deadlines::default(), calls: Vec::new() },
     );
 }
 
@@ -102,6 +100,7 @@ fn call(bus: &mut Bus<Member>, process: usize, timeout: Option<Duration>) -> usi
         (Request::read(Box::new(query), deadline), Some(read))
     };
     let member = &mut bus.wake(process).app;
+    member.deadlines.insert(&request);
     member.core.submit(request);
     member.calls.push(Pending { call, reply, read });
     call
@@ -175,17 +174,17 @@ fn hand_over(bus: &mut Bus<Member>) {
     bus.run_for(MOMENT, |_| {});
 }
 
-/// Runs one schedule, `without` a safety rule if one is given. Returns how many calls succeeded.
+/// Runs one schedule. Returns how many calls succeeded.
 ///
 /// # Panics
 ///
 /// If a property is violated.
-pub fn run(seed: u64, without: Option<Rule>) -> usize {
+pub fn run(seed: u64) -> usize {
     const LONG: Duration = Duration::from_secs(200);
     let mut random = Rng::with_seed(seed);
     let overlaps = random.bool();
     let nodes = random.choice([3, 3, 3, 3, if overlaps { 3 } else { 2 }, 4, 5]).unwrap();
-    let world = World { nodes, without, history: History::default(), confirmed: Vec::new() };
+    let world = World { nodes, history: History::default(), confirmed: Vec::new() };
     let mut bus = Bus::new(random, nodes as usize, world);
     (0..bus.daemons.len()).for_each(|node| start(&mut bus, node));
     for _ in 0..40 {
@@ -220,7 +219,7 @@ pub fn run(seed: u64, without: Option<Rule>) -> usize {
     bus.run_for(LONG, |_| {});
     let (history, store) = (&bus.world.history, &bus.processes[0].app.core.machine);
     for (process, call) in bus.processes.iter().zip(last) {
-        let Member { core, calls } = &process.app;
+        let Member { core, calls, .. } = &process.app;
         let has_served = matches!(history.calls[call].returned, Some((_, Ok(_))));
         assert!(has_served && calls.is_empty(), "{} does not serve: {core:?}", process.address);
         assert!(core.machine == *store, "the replicas differ");

@@ -5,101 +5,43 @@
 //! answered when it is confirmed. What is applied beyond that can differ, and the next view settles it.
 
 use std::collections::VecDeque;
-use std::time::Instant;
+use std::sync::Arc;
 use std::{fmt, mem};
 
-use tokio::sync::oneshot;
-
-use super::decision::{Plan, Report, Rule, Votes, decide};
-use super::{Cause, StateMachine, Status, SubmitError};
+use super::decision::{Plan, decide};
+use super::lineage::Lineage;
+use super::message::{Payload, Report, Votes};
+use super::{Cause, ReplicaState, Request, Reset, StateMachine, Status};
 use crate::view::protocol::Protocol;
 use crate::view::{Event, Message, SendError};
 use crate::{Address, Bytes};
 
-// The first byte of each message.
-const COMMAND: u8 = 0;
-const READ: u8 = 1;
-const PIECE: u8 = 2;
-const LAST_PIECE: u8 = 3;
-const IN_SYNC: u8 = 4;
-
 /// The longest piece of a snapshot. Pieces keep it independent of `max_payload`.
 const PIECE_LEN: usize = 60 * 1024;
-
-pub(super) type Query<M> = Box<dyn FnOnce(&M) + Send>;
-pub(super) type Outcome<M> = Result<Answer<<M as StateMachine>::Output>, SubmitError>;
-pub(super) type Reply<M> = oneshot::Receiver<Outcome<M>>;
-
-#[doc(hidden)]
-#[derive(Debug)]
-#[expect(clippy::exhaustive_enums, reason = "not a stable interface")]
-pub enum Answer<T> {
-    Output(T),
-    /// What the query saw is confirmed.
-    Read,
-}
-
-/// A command or a read, from the call until its answer.
-#[doc(hidden)]
-pub struct Request<M: StateMachine> {
-    message: Bytes,
-    query: Option<Query<M>>,
-    deadline: Option<Instant>,
-    /// Held back until the message is confirmed.
-    answer: Option<Answer<M::Output>>,
-    reply: Option<oneshot::Sender<Outcome<M>>>,
-}
-
-#[doc(hidden)]
-impl<M: StateMachine> Request<M> {
-    pub fn command(command: &[u8], deadline: Option<Instant>) -> (Self, Reply<M>) {
-        Self::new([&[COMMAND][..], command].concat().into(), None, deadline)
-    }
-
-    pub fn read(query: Query<M>, deadline: Option<Instant>) -> (Self, Reply<M>) {
-        Self::new(Bytes::from_static(&[READ]), Some(query), deadline)
-    }
-
-    fn new(message: Bytes, query: Option<Query<M>>, deadline: Option<Instant>) -> (Self, Reply<M>) {
-        let (reply, receiver) = oneshot::channel();
-        (Self { message, query, deadline, answer: None, reply: Some(reply) }, receiver)
-    }
-
-    fn finish(&mut self, outcome: Outcome<M>) {
-        if let Some(reply) = self.reply.take() {
-            drop(reply.send(outcome));
-        }
-    }
-
-    pub(super) fn refuse(mut self, cause: Cause) {
-        self.finish(Err(SubmitError::NotApplied(cause)));
-    }
-
-    fn is_awaited(&self) -> bool {
-        self.reply.as_ref().is_some_and(|reply| !reply.is_closed())
-    }
-}
 
 #[doc(hidden)]
 pub struct Core<M: StateMachine> {
     pub machine: M,
-    pub without: Option<Rule>,
     report: Report,
+    lineage: Lineage,
     /// Whether another replica on this node may be a voter too.
     shares_vote: bool,
     status: Status,
+    /// Empty while there is no view.
+    members: Arc<[Address]>,
     /// The view waits for this replica's report.
     must_share: bool,
     sync: Option<Syncing>,
     /// Requests that have not been sent.
     waiting: VecDeque<Request<M>>,
-    /// Those sent in this view and not confirmed. The first `delivered` have come back.
+    /// Those sent in this view and not confirmed. The first `applied_in_flight` are applied.
     in_flight: VecDeque<Request<M>>,
-    delivered: usize,
+    applied_in_flight: usize,
+    /// Messages that are delivered and not applied, because the first is an unconfirmed read of this
+    /// replica. A query can run only once, so it waits until the state that it sees is confirmed.
+    backlog: VecDeque<Message>,
     /// Messages of the synchronization that are not confirmed. They precede `in_flight`.
-    unconfirmed: usize,
-    /// No request's deadline is earlier.
-    next_deadline: Option<Instant>,
+    unconfirmed_sync: usize,
 }
 
 /// The progress of a view from its decision until it serves.
@@ -108,6 +50,10 @@ struct Syncing {
     /// What the donor has yet to send of its snapshot.
     outgoing: Option<Bytes>,
     incoming: Vec<u8>,
+    /// The checkpoints of the incoming snapshot.
+    checkpoints: Vec<u64>,
+    /// The reset that the plan or another member has announced.
+    reset: Option<Reset>,
     must_announce: bool,
     /// The members that have not said that they are in sync.
     pending: Vec<Address>,
@@ -119,17 +65,18 @@ impl<M: StateMachine> Core<M> {
     pub fn new(machine: M, id: u64) -> Self {
         Self {
             machine,
-            without: None,
             report: Report { id, digest: id, ..Report::default() },
+            lineage: Lineage::default(),
             shares_vote: false,
             status: Status::Joining,
+            members: Arc::default(),
             must_share: false,
             sync: None,
             waiting: VecDeque::new(),
             in_flight: VecDeque::new(),
-            delivered: 0,
-            unconfirmed: 0,
-            next_deadline: None,
+            applied_in_flight: 0,
+            backlog: VecDeque::new(),
+            unconfirmed_sync: 0,
         }
     }
 
@@ -140,21 +87,42 @@ impl<M: StateMachine> Core<M> {
         }
     }
 
-    pub fn submit(&mut self, mut request: Request<M>) {
+    /// Counts the commands that have become stable, and returns what a watch shows.
+    pub fn state(&mut self, protocol: &Protocol) -> ReplicaState {
+        self.lineage.stable(protocol.stable());
+        ReplicaState {
+            status: self.status(protocol),
+            members: Arc::clone(&self.members),
+            confirmed: self.lineage.confirmed(),
+            resets: self.lineage.resets(),
+            last_reset: self.lineage.last_reset(),
+        }
+    }
+
+    pub fn submit(&mut self, request: Request<M>) {
         if self.refuses() {
             return request.refuse(Cause::NotServing(self.status.clone()));
-        }
-        if let Some(query) = request.query.take_if(|_| self.without == Some(Rule::ReadBarrier)) {
-            query(&self.machine);
-            return request.finish(Ok(Answer::Read));
         }
         // Cancelled calls must not pile up during a stall.
         if self.waiting.len() == self.waiting.capacity() {
             self.waiting.retain(Request::is_awaited);
             self.waiting.reserve(self.waiting.len());
         }
-        self.next_deadline = self.next_deadline.into_iter().chain(request.deadline).min();
         self.waiting.push_back(request);
+    }
+
+    /// Returns whether handling `event` may call the state machine or a query.
+    pub(super) fn may_block(&self, event: &Event) -> bool {
+        match event {
+            Event::States(..) | Event::Message(_) => true,
+            Event::Confirmed { .. } | Event::Ended => !self.backlog.is_empty(),
+            Event::View(_) | Event::Stalled(_) | Event::Disconnected(_) => false,
+        }
+    }
+
+    /// Returns whether the protocol may go on before `event` is handled, since handling does not use it.
+    pub(super) fn may_defer(&self, event: &Event) -> bool {
+        self.status.is_serving() && matches!(event, Event::Message(_) | Event::Confirmed { .. })
     }
 
     /// Call [`handle_votes`](Self::handle_votes) after [`Event::View`].
@@ -163,30 +131,27 @@ impl<M: StateMachine> Core<M> {
         match event {
             _ if self.is_stopped() => {}
             Event::View(view) => {
-                self.shares_vote |= view.members.iter().any(|it| it.node == us.node && *it != us);
-                (self.status, self.must_share) = (Status::Joining, true);
+                let is_sibling = |member: &Address| member.node == us.node && *member != us;
+                self.shares_vote |= view.members.iter().any(is_sibling);
+                self.members = view.members;
+                self.status = Status::Joining;
+                self.must_share = true;
             }
-            Event::States(view, states) => match decide(&view, states, self.without) {
-                Ok(plan) => self.begin(plan, &view.members, protocol),
+            Event::States(view, states) => match decide(&view, states) {
+                Ok(plan) => self.begin_sync(plan, protocol),
                 Err(status) => self.refuse(status),
             },
-            Event::Message(message) if self.status.is_serving() => self.apply(&message, us),
+            Event::Message(message) if self.status.is_serving() => {
+                self.backlog.push_back(message);
+                self.apply_backlog(us);
+            }
             Event::Message(message) => self.synchronize(&message, protocol),
-            Event::Confirmed { .. } if self.unconfirmed > 0 => self.unconfirmed -= 1,
-            Event::Confirmed { .. } => {
-                self.delivered = self.delivered.saturating_sub(1);
-                if let Some(mut request) = self.in_flight.pop_front() {
-                    let answer = request.answer.take();
-                    request.finish(answer.ok_or(SubmitError::OutcomeUnknown(Cause::ViewEnded)));
-                }
-            }
-            Event::Ended => {
-                self.abandon(&Cause::ViewEnded);
-                self.status = Status::Joining;
-            }
+            Event::Confirmed { .. } if self.unconfirmed_sync > 0 => self.unconfirmed_sync -= 1,
+            Event::Confirmed { position } => self.confirm(position, us),
+            Event::Ended => self.end_view(),
             Event::Disconnected(error) => {
                 // The other replica may now use the node's vote in views that this one misses.
-                if mem::take(&mut self.shares_vote) && self.without != Some(Rule::SharedVote) {
+                if mem::take(&mut self.shares_vote) {
                     self.report.id = mix(self.report.id, 1);
                 }
                 self.refuse(Status::Disconnected(error.to_string()));
@@ -215,53 +180,18 @@ impl<M: StateMachine> Core<M> {
 
     /// Queues what there is room for. Returns whether there was anything.
     pub fn flush(&mut self, protocol: &mut Protocol) -> bool {
-        let before = self.unconfirmed + self.in_flight.len();
+        let before = self.unconfirmed_sync + self.in_flight.len();
         if let Some(sync) = &mut self.sync {
-            while let Some(message) = sync.next_message(protocol) {
-                self.unconfirmed += usize::from(protocol.send(message).is_ok());
+            while let Some(message) = sync.next_message(&self.lineage, protocol) {
+                self.unconfirmed_sync += usize::from(protocol.send(message).is_ok());
             }
         }
         // What is held back during a stall can still fail as not applied.
         while self.status.is_serving() && protocol.stalled().is_empty() {
-            let fits =
-                |it: &Request<M>| protocol.round().is_some_and(|r| r.has_room(it.message.len()));
-            if !self.waiting.front().is_some_and(fits) {
-                break;
-            }
-            let Some(mut request) = self.waiting.pop_front().filter(Request::is_awaited) else {
-                continue;
-            };
-            let cause = match protocol.send(mem::take(&mut request.message)) {
-                Ok(()) => {
-                    self.in_flight.push_back(request);
-                    continue;
-                }
-                Err(SendError::TooLong { len, limit }) => {
-                    Cause::TooLong { len: len - 1, limit: limit.saturating_sub(1) }
-                }
-                Err(_) => Cause::ViewEnded,
-            };
-            request.refuse(cause);
+            let Some(request) = self.next_request(protocol) else { break };
+            self.send(request, protocol);
         }
-        self.unconfirmed + self.in_flight.len() > before
-    }
-
-    pub fn poll_timeout(&self) -> Option<Instant> {
-        self.next_deadline
-    }
-
-    pub fn handle_timeout(&mut self, now: Instant, protocol: &Protocol) {
-        let cause = Cause::Timeout(self.status(protocol));
-        let is_due = |it: &&mut Request<M>| it.deadline.is_some_and(|deadline| deadline <= now);
-        for request in self.waiting.iter_mut().filter(is_due) {
-            request.finish(Err(SubmitError::NotApplied(cause.clone())));
-        }
-        for request in self.in_flight.iter_mut().filter(is_due) {
-            request.finish(Err(SubmitError::OutcomeUnknown(cause.clone())));
-        }
-        self.waiting.retain(Request::is_awaited);
-        let awaited = self.waiting.iter().chain(&self.in_flight).filter(|it| it.is_awaited());
-        self.next_deadline = awaited.filter_map(|request| request.deadline).min();
+        self.unconfirmed_sync + self.in_flight.len() > before
     }
 
     pub(super) fn is_idle(&self) -> bool {
@@ -269,12 +199,15 @@ impl<M: StateMachine> Core<M> {
     }
 
     pub(super) fn is_stopped(&self) -> bool {
-        matches!(self.status, Status::Stopped(_))
+        self.status.is_stopped()
     }
 
     pub(super) fn stop(&mut self, reason: String) {
         self.refuse(Status::Stopped(reason));
-        self.abandon(&Cause::NotServing(self.status.clone()));
+        for request in self.in_flight.drain(..) {
+            request.fail(Cause::NotServing(self.status.clone()));
+        }
+        self.forget_view();
     }
 
     fn refuses(&self) -> bool {
@@ -282,107 +215,202 @@ impl<M: StateMachine> Core<M> {
     }
 
     fn refuse(&mut self, status: Status) {
-        self.waiting
-            .drain(..)
-            .for_each(|request| request.refuse(Cause::NotServing(status.clone())));
+        for request in self.waiting.drain(..) {
+            request.refuse(Cause::NotServing(status.clone()));
+        }
         self.status = status;
     }
 
-    /// Gives up on everything of the current view.
-    fn abandon(&mut self, cause: &Cause) {
-        for mut request in self.in_flight.drain(..) {
-            request.finish(Err(SubmitError::OutcomeUnknown(cause.clone())));
-        }
-        (self.sync, self.must_share, self.delivered, self.unconfirmed) = (None, false, 0, 0);
+    /// Takes the oldest waiting request, if the send buffer has room for it.
+    fn next_request(&mut self, protocol: &Protocol) -> Option<Request<M>> {
+        let has_room = protocol.round()?.has_room(self.waiting.front()?.message.len());
+        if has_room { self.waiting.pop_front() } else { None }
     }
 
-    fn begin(&mut self, plan: Plan, members: &[Address], protocol: &mut Protocol) {
-        let (us, transfers) = (protocol.address(), !plan.behind.is_empty());
-        protocol.expect(if transfers { vec![plan.donor] } else { members.to_vec() });
-        let outgoing = (transfers && plan.donor == us).then(|| self.machine.snapshot().into());
-        let (incoming, pending) = (Vec::new(), members.to_vec());
-        let mut sync = Syncing { plan, outgoing, incoming, must_announce: false, pending };
-        if !sync.plan.behind.contains(&us) {
-            sync.adopt(&mut self.report);
+    fn send(&mut self, mut request: Request<M>, protocol: &mut Protocol) {
+        if !request.begin_send() {
+            return;
         }
-        (self.sync, self.status) = (Some(sync), Status::Syncing);
+        let message = if request.is_read() {
+            request.message.clone()
+        } else {
+            mem::take(&mut request.message)
+        };
+        match protocol.send(message) {
+            Ok(()) => self.in_flight.push_back(request),
+            // The caller does not count the byte that gives the message's kind.
+            Err(SendError::TooLong { len, limit }) => {
+                request.refuse(Cause::TooLong { len: len - 1, limit: limit.saturating_sub(1) });
+            }
+            Err(_) => request.refuse(Cause::ViewEnded),
+        }
+    }
+
+    /// Applies the delivered commands, up to this replica's next read.
+    fn apply_backlog(&mut self, us: Address) {
+        while let Some(message) = self.backlog.pop_front() {
+            let is_ours = message.from == us;
+            if is_ours && self.in_flight.get(self.applied_in_flight).is_some_and(Request::is_read) {
+                return self.backlog.push_front(message);
+            }
+            let output = self.apply(&message);
+            if let Some(request) =
+                self.in_flight.get_mut(self.applied_in_flight).filter(|_| is_ours)
+            {
+                request.output = output;
+                self.applied_in_flight += 1;
+            }
+        }
+    }
+
+    /// Returns the output, if the message is a command.
+    fn apply(&mut self, message: &Message) -> Option<M::Output> {
+        let Some(Payload::Command(command)) = Payload::decode(&message.payload) else {
+            return None;
+        };
+        // Each sender's messages arrive in order and without gaps, so the senders identify them.
+        let sender = u64::from(message.from.node.get()) << 32 | u64::from(message.from.pid);
+        let digest = mix(mix(self.report.digest, self.report.epoch), sender);
+        self.lineage.applied(message.position, self.report.digest, digest);
+        self.report.digest = digest;
+        self.report.applied = self.report.applied.wrapping_add(1);
+        Some(self.machine.apply(command))
+    }
+
+    /// Answers the oldest request in flight, which every member has received at `position`.
+    fn confirm(&mut self, position: u64, us: Address) {
+        self.lineage.stable(position + 1);
+        let Some(request) = self.in_flight.pop_front() else { return };
+        if request.is_read() {
+            self.backlog.pop_front();
+            request.complete(&self.machine);
+            self.apply_backlog(us);
+        } else {
+            self.applied_in_flight = self.applied_in_flight.saturating_sub(1);
+            request.complete(&self.machine);
+        }
+    }
+
+    fn end_view(&mut self) {
+        // This replica has acknowledged these, so their senders may have confirmed them.
+        while let Some(message) = self.backlog.pop_front() {
+            self.apply(&message);
+        }
+        while let Some(request) = self.in_flight.pop_back() {
+            if request.is_read() {
+                self.waiting.push_front(request);
+            } else {
+                request.fail(Cause::ViewEnded);
+            }
+        }
+        self.forget_view();
+        self.status = Status::Joining;
+    }
+
+    fn forget_view(&mut self) {
+        self.lineage.view_ended();
+        self.members = Arc::default();
+        self.must_share = false;
+        self.sync = None;
+        self.applied_in_flight = 0;
+        self.unconfirmed_sync = 0;
+    }
+
+    fn begin_sync(&mut self, plan: Plan, protocol: &mut Protocol) {
+        let us = protocol.address();
+        let transfers = !plan.behind.is_empty();
+        protocol.expect(if transfers { vec![plan.donor] } else { self.members.to_vec() });
+        let mut sync = Syncing {
+            outgoing: (transfers && plan.donor == us).then(|| self.machine.snapshot().into()),
+            incoming: Vec::new(),
+            checkpoints: Vec::new(),
+            reset: plan.reset,
+            must_announce: false,
+            pending: self.members.to_vec(),
+            plan,
+        };
+        if !sync.plan.behind.contains(&us) {
+            sync.adopt(&mut self.report, &mut self.lineage);
+        }
+        self.sync = Some(sync);
+        self.status = Status::Syncing;
     }
 
     fn synchronize(&mut self, message: &Message, protocol: &mut Protocol) {
         let Some(sync) = &mut self.sync else { return };
-        let (us, from) = (protocol.address(), message.from);
-        match message.payload.split_first() {
-            Some((&kind @ (PIECE | LAST_PIECE), piece)) if from == sync.plan.donor => {
-                let is_behind = sync.plan.behind.contains(&us);
+        let us = protocol.address();
+        let from = message.from;
+        let is_behind = sync.plan.behind.contains(&us);
+        match Payload::decode(&message.payload) {
+            Some(Payload::Piece { bytes, is_last }) if from == sync.plan.donor => {
                 if is_behind {
-                    sync.incoming.extend_from_slice(piece);
+                    sync.incoming.extend_from_slice(bytes);
                 }
-                if kind == PIECE {
-                    return;
-                }
-                if is_behind {
+                if is_behind && is_last {
                     if let Err(error) = self.machine.restore(&mem::take(&mut sync.incoming)) {
                         return self.stop(format!("the snapshot of {from} was rejected: {error}"));
                     }
-                    sync.adopt(&mut self.report);
+                    self.lineage
+                        .restored(sync.plan.target.digest, mem::take(&mut sync.checkpoints));
+                    sync.adopt(&mut self.report, &mut self.lineage);
                 }
-                sync.plan.behind.clear();
+                if is_last {
+                    sync.plan.behind.clear();
+                }
             }
-            Some((&IN_SYNC, _)) => sync.pending.retain(|member| *member != from),
+            Some(Payload::InSync { reset, checkpoints }) => {
+                sync.pending.retain(|member| *member != from);
+                sync.reset = sync.reset.or(reset);
+                if from == sync.plan.donor {
+                    sync.checkpoints = checkpoints;
+                }
+            }
             // Its sender is serving, so this member has lost a frame.
             _ => return protocol.propose_next(),
         }
         if sync.plan.behind.is_empty() {
             protocol.expect(sync.pending.clone());
             if sync.pending.is_empty() {
-                let voters = &mut self.report.voters;
-                voters.drain(..voters.len().saturating_sub(1));
-                self.shares_vote = voters.iter().flatten().filter(|it| it.0 == us.node).count() > 1;
-                (self.sync, self.status) = (None, Status::Serving);
+                self.lineage.note(sync.reset);
+                self.begin_serving(us);
             }
         }
     }
 
-    fn apply(&mut self, message: &Message, us: Address) {
-        let mut request = self.in_flight.get_mut(self.delivered).filter(|_| message.from == us);
-        let answer = if let Some((&COMMAND, command)) = message.payload.split_first() {
-            // Each sender's messages arrive in order and without gaps, so the senders identify them.
-            let sender = u64::from(message.from.node.get()) << 32 | u64::from(message.from.pid);
-            self.report.digest = mix(mix(self.report.digest, self.report.epoch), sender);
-            self.report.applied = self.report.applied.wrapping_add(1);
-            Answer::Output(self.machine.apply(command))
-        } else {
-            if let Some(query) = request.as_mut().and_then(|request| request.query.take()) {
-                query(&self.machine);
-            }
-            Answer::Read
-        };
-        let Some(request) = request else { return };
-        self.delivered += 1;
-        if self.without == Some(Rule::Confirm) {
-            return request.finish(Ok(answer));
-        }
-        request.answer = Some(answer);
+    fn begin_serving(&mut self, us: Address) {
+        // Every member has the newest set of voters, so the older ones are no longer needed.
+        let sets = &mut self.report.voters;
+        sets.drain(..sets.len().saturating_sub(1));
+        self.shares_vote = sets.iter().flatten().filter(|(node, _)| *node == us.node).count() > 1;
+        self.lineage.serving(self.report.applied, self.report.digest);
+        self.sync = None;
+        self.status = Status::Serving;
     }
 }
 
 impl Syncing {
     /// Records that this replica has the winning state.
-    fn adopt(&mut self, report: &mut Report) {
+    fn adopt(&mut self, report: &mut Report, lineage: &mut Lineage) {
         *report = Report { id: report.id, votes: report.votes, ..self.plan.target.clone() };
+        lineage.note(self.reset);
         self.must_announce = true;
     }
 
-    fn next_message(&mut self, protocol: &Protocol) -> Option<Bytes> {
+    fn next_message(&mut self, lineage: &Lineage, protocol: &Protocol) -> Option<Bytes> {
         let round = protocol.round().filter(|round| round.has_room(1 + PIECE_LEN))?;
-        let Some(rest) = &mut self.outgoing else {
-            return mem::take(&mut self.must_announce).then(|| Bytes::from_static(&[IN_SYNC]));
-        };
-        let piece =
-            rest.split_to(rest.len().min(PIECE_LEN).min(round.max_payload().saturating_sub(1)));
-        let kind = if rest.is_empty() { LAST_PIECE } else { PIECE };
-        self.outgoing.take_if(|rest| rest.is_empty());
-        Some([&[kind][..], &piece].concat().into())
+        // A donor announces first, so that its checkpoints are known when its snapshot is restored.
+        if mem::take(&mut self.must_announce) {
+            let checkpoints = match self.outgoing {
+                Some(_) => lineage.checkpoints(Payload::checkpoints_within(round.max_payload())),
+                None => Vec::new(),
+            };
+            return Some(Payload::InSync { reset: lineage.unreported(), checkpoints }.encode());
+        }
+        let rest = self.outgoing.as_mut()?;
+        let len = rest.len().min(PIECE_LEN).min(round.max_payload().saturating_sub(1));
+        let piece = rest.split_to(len);
+        let is_last = self.outgoing.take_if(|rest| rest.is_empty()).is_some();
+        Some(Payload::Piece { bytes: &piece, is_last }.encode())
     }
 }
 
@@ -397,11 +425,5 @@ fn mix(digest: u64, word: u64) -> u64 {
 impl<M: StateMachine> fmt::Debug for Core<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Core").field(&self.status).field(&self.report).finish()
-    }
-}
-
-impl<M: StateMachine> fmt::Debug for Request<M> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Request").field(&self.message).finish()
     }
 }

@@ -5,73 +5,21 @@
 //! confirmed command over. A restarted replica has a new id, and is no voter until a view admits it.
 //! That changes the set of voters, so as in Raft's joint consensus both sets are needed until every
 //! member of that view is known to have the new one.
+//!
+//! A view without most voters serves only if it has all nodes, because then nobody is left to wait for.
+//! Confirmed commands may be missing, so that is a [`Reset`].
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use bytes::{Buf, BufMut, Bytes};
+use bytes::Bytes;
 
-use super::Status;
+use super::message::{Report, Voters};
+use super::{Reset, Status};
 use crate::view::View;
 use crate::{Address, NodeId};
 
-/// Names the protocol and its version.
-const MAGIC: u32 = u32::from_be_bytes(*b"QRP1");
-
-/// The node and id of each voter.
-pub(super) type Voters = BTreeSet<(NodeId, u64)>;
-
-/// A safety rule, which the simulations remove to show that they would notice.
-#[doc(hidden)]
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-#[non_exhaustive]
-pub enum Rule {
-    /// Only a quorate view serves.
-    Quorum,
-    /// A view needs most voters, or all nodes.
-    Majority,
-    /// Replicas on one node count once.
-    CountNodes,
-    /// A restarted replica is not a voter.
-    Restart,
-    /// The old voters are needed until all members have the new ones.
-    Joint,
-    /// A replica that shares its node's vote gives it up when it is disconnected.
-    SharedVote,
-    /// The history of the latest serving view wins.
-    Epoch,
-    /// Histories are compared by their digests.
-    Digest,
-    /// A command is answered when it is confirmed.
-    Confirm,
-    /// A read goes through the group.
-    ReadBarrier,
-}
-
-/// The votes of a replica's node, and of all nodes. `expected` is 0 if they are unknown.
-#[doc(hidden)]
-#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-#[expect(clippy::exhaustive_structs, reason = "not a stable interface")]
-pub struct Votes {
-    pub own: u32,
-    pub expected: u32,
-}
-
-/// The state that a replica shares in each view.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Report {
-    /// Random, and new with each start.
-    pub(super) id: u64,
-    /// The number of the last view that brought it in sync; 0 if none has.
-    pub(super) epoch: u64,
-    /// How many commands its state has had.
-    pub(super) applied: u64,
-    /// Identifies those commands and the initial state.
-    pub(super) digest: u64,
-    pub(super) votes: Votes,
-    /// The sets of voters, oldest first. A view needs a majority of each.
-    pub(super) voters: Vec<Voters>,
-}
+type Reports = BTreeMap<Address, Report>;
 
 /// How a view gets to serve.
 #[derive(Debug)]
@@ -82,99 +30,102 @@ pub(super) struct Plan {
     pub(super) target: Report,
     /// The members that need its snapshot.
     pub(super) behind: Vec<Address>,
+    /// Why that history may lack confirmed commands.
+    pub(super) reset: Option<Reset>,
 }
 
-pub(super) fn decide(
-    view: &View,
-    states: BTreeMap<Address, Bytes>,
-    without: Option<Rule>,
-) -> Result<Plan, Status> {
-    let keeps = |rule| without != Some(rule);
-    let decode = |(member, state)| Some((member, Report::decode(state)?));
-    let reports: BTreeMap<_, _> = states.into_iter().filter_map(decode).collect();
-    let rank = |(member, report): &(&Address, &Report)| {
-        let epoch = if keeps(Rule::Epoch) { report.epoch } else { report.epoch.min(1) };
-        (epoch, report.applied, Reverse(report.voters.len()), Reverse(**member))
-    };
-    let winner = reports.iter().max_by_key(rank).filter(|_| reports.len() == view.members.len());
-    let Some((&donor, winner)) = winner else {
-        let foreign = view.members.iter().filter(|member| !reports.contains_key(member));
-        return Err(Status::Incompatible(foreign.copied().collect()));
-    };
-    if !view.quorate && keeps(Rule::Quorum) {
+pub(super) fn decide(view: &View, states: BTreeMap<Address, Bytes>) -> Result<Plan, Status> {
+    let reports = decode_reports(states)?;
+    let (donor, latest) = pick_donor(&reports).ok_or(Status::Joining)?;
+    if !view.quorate {
         return Err(Status::NoQuorum);
     }
-
-    let pid = |member: &Address| if keeps(Rule::CountNodes) { 0 } else { member.pid };
-    let votes = reports.iter().map(|(member, it)| ((member.node, pid(member)), it.votes.own));
-    let votes = votes.collect::<BTreeMap<_, _>>().into_values().fold(0, u32::saturating_add);
-    let expected = reports.values().map(|report| report.votes.expected).max().unwrap_or(0);
-    let has_all_nodes = expected > 0 && votes >= expected;
-
-    let present: Voters = reports.iter().map(|(member, report)| (member.node, report.id)).collect();
-    let has_node = |node| present.iter().any(|(present, _)| *present == node);
-    let counts = |voter: &(NodeId, u64)| {
-        if keeps(Rule::Restart) { present.contains(voter) } else { has_node(voter.0) }
+    let present = voters_of(reports.iter());
+    let all_nodes = check_all_nodes(&reports);
+    let has_all_nodes = all_nodes.is_ok();
+    let reset = match check_voters(&latest.voters, &present) {
+        Ok(()) if latest.voters.is_empty() => all_nodes.map(|()| Some(Reset::Initial))?,
+        Ok(()) => None,
+        Err(_) if has_all_nodes => Some(Reset::Recovered),
+        Err(missing) => return Err(Status::NoMajority(missing)),
     };
-    let mut voters = winner.voters.clone();
-    if has_all_nodes || !keeps(Rule::Majority) {
-        // Nobody else is left to wait for.
-        voters.retain(|voters| majority(voters, counts).is_ok());
-    } else if voters.is_empty() && expected == 0 {
-        return Err(Status::UnknownNodes);
-    } else if voters.is_empty() {
-        return Err(Status::WaitingForNodes { present: votes, expected });
-    }
-    voters.iter().try_for_each(|voters| majority(voters, counts)).map_err(Status::NoMajority)?;
-
-    let absent = voters.last().into_iter().flatten().filter(|it| !has_all_nodes && !has_node(it.0));
-    let next: Voters = present.iter().chain(absent).copied().collect();
-    voters.retain(|voters| *voters != next && keeps(Rule::Joint));
-    voters.push(next);
-    let history =
-        |it: &Report| (it.applied, if keeps(Rule::Digest) { it.digest } else { it.epoch });
-    let behind = reports.iter().filter(|(_, report)| history(report) != history(winner));
-    let behind = behind.map(|(member, _)| *member).collect();
-    Ok(Plan { donor, target: Report { epoch: view.id.number, voters, ..winner.clone() }, behind })
+    let voters = next_voters(&latest.voters, &present, has_all_nodes);
+    let target = Report { epoch: view.id.number, voters, ..latest.clone() };
+    Ok(Plan { donor, target, behind: members_behind(&reports, latest), reset })
 }
 
-/// Checks that most nodes of `voters` have one that `counts`, or half with the lowest among them. If not,
-/// returns the others.
-fn majority(voters: &Voters, counts: impl Fn(&(NodeId, u64)) -> bool) -> Result<(), Vec<NodeId>> {
+/// Fails if a member is not a replica: it would not apply the commands that it acknowledges.
+fn decode_reports(states: BTreeMap<Address, Bytes>) -> Result<Reports, Status> {
+    let mut reports = Reports::new();
+    let mut foreign = Vec::new();
+    for (member, state) in states {
+        match Report::decode(state) {
+            Some(report) => _ = reports.insert(member, report),
+            None => foreign.push(member),
+        }
+    }
+    if foreign.is_empty() { Ok(reports) } else { Err(Status::Incompatible(foreign)) }
+}
+
+/// Returns the member with the latest history.
+///
+/// Members of the same epoch all have its confirmed commands. Of those, the longest history undoes the
+/// fewest others, and a member with fewer sets of voters has seen that the older sets are obsolete.
+fn pick_donor(reports: &Reports) -> Option<(Address, &Report)> {
+    let rank = |(member, report): &(Address, &Report)| {
+        (report.epoch, report.applied, Reverse(report.voters.len()), Reverse(*member))
+    };
+    reports.iter().map(|(member, report)| (*member, report)).max_by_key(rank)
+}
+
+fn voters_of<'a>(reports: impl Iterator<Item = (&'a Address, &'a Report)>) -> Voters {
+    reports.map(|(member, report)| (member.node, report.id)).collect()
+}
+
+/// Checks that the nodes with a replica have the votes that every member expects.
+fn check_all_nodes(reports: &Reports) -> Result<(), Status> {
+    let by_node = reports.iter().map(|(member, report)| (member.node, report.votes.own));
+    let present = BTreeMap::from_iter(by_node).into_values().fold(0, u32::saturating_add);
+    match reports.values().map(|report| report.votes.expected).max().unwrap_or(0) {
+        0 => Err(Status::UnknownNodes),
+        expected if present < expected => Err(Status::WaitingForNodes { present, expected }),
+        _ => Ok(()),
+    }
+}
+
+/// Checks that `present` is a majority of each set. If not, returns the nodes that a set lacks.
+fn check_voters(sets: &[Voters], present: &Voters) -> Result<(), Vec<NodeId>> {
+    sets.iter().try_for_each(|voters| check_majority(voters, present))
+}
+
+/// Checks that most nodes of `voters` have one in `present`, or half with the lowest among them.
+///
+/// Nodes are counted, because the replicas on one node fail together.
+fn check_majority(voters: &Voters, present: &Voters) -> Result<(), Vec<NodeId>> {
     let all: BTreeSet<_> = voters.iter().map(|(node, _)| *node).collect();
-    let here: BTreeSet<_> = voters.iter().filter(|it| counts(it)).map(|(node, _)| *node).collect();
+    let here: BTreeSet<_> = voters.intersection(present).map(|(node, _)| *node).collect();
     let weight = 2 * here.len() + usize::from(here.first() == all.first());
     if weight > all.len() { Ok(()) } else { Err(all.difference(&here).copied().collect()) }
 }
 
-impl Report {
-    pub(super) fn encode(&self) -> Bytes {
-        let mut out = Vec::new();
-        out.put_u32(MAGIC);
-        [self.id, self.epoch, self.applied, self.digest].into_iter().for_each(|it| out.put_u64(it));
-        [self.votes.own, self.votes.expected].into_iter().for_each(|it| out.put_u32(it));
-        for voters in &self.voters {
-            out.put_uint(voters.len() as u64, 4);
-            for (node, id) in voters {
-                out.put_u32(node.get());
-                out.put_u64(*id);
-            }
-        }
-        out.into()
+/// Returns the sets of voters that a member has once it is in sync, oldest first.
+fn next_voters(sets: &[Voters], present: &Voters, has_all_nodes: bool) -> Vec<Voters> {
+    let mut next = present.clone();
+    // A voter on an absent node may return. With all nodes here, any other node is gone for good.
+    if !has_all_nodes {
+        let is_absent = |(node, _): &&(NodeId, u64)| present.iter().all(|(here, _)| here != node);
+        next.extend(sets.last().into_iter().flatten().filter(is_absent));
     }
+    // A member that misses the end of this view still goes by the old sets.
+    let is_needed = |voters: &&Voters| **voters != next && check_majority(voters, present).is_ok();
+    let mut sets: Vec<_> = sets.iter().filter(is_needed).cloned().collect();
+    sets.push(next);
+    sets
+}
 
-    fn decode(mut bytes: Bytes) -> Option<Self> {
-        bytes.try_get_u32().ok().filter(|magic| *magic == MAGIC)?;
-        let mut word = || bytes.try_get_u64().ok();
-        let (id, epoch, applied, digest) = (word()?, word()?, word()?, word()?);
-        let votes = Votes { own: bytes.try_get_u32().ok()?, expected: bytes.try_get_u32().ok()? };
-        let mut voters = Vec::new();
-        while bytes.has_remaining() {
-            let count = bytes.try_get_u32().ok().filter(|count| *count > 0)?;
-            let voter =
-                |_| Some((NodeId::new(bytes.try_get_u32().ok()?), bytes.try_get_u64().ok()?));
-            voters.push((0..count).map(voter).collect::<Option<_>>()?);
-        }
-        Some(Self { id, epoch, applied, digest, votes, voters })
-    }
+/// Returns the members whose history differs. Histories of equal length can, so this compares digests.
+fn members_behind(reports: &Reports, latest: &Report) -> Vec<Address> {
+    let history = |report: &Report| (report.applied, report.digest);
+    let behind = reports.iter().filter(|(_, report)| history(report) != history(latest));
+    behind.map(|(member, _)| *member).collect()
 }

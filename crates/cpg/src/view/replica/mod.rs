@@ -2,29 +2,39 @@
 
 mod core;
 mod decision;
+mod lineage;
+mod message;
 #[cfg(test)]
 mod released;
+mod request;
 mod status;
 mod task;
+mod watch;
 
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
-pub use self::core::{Answer, Core, Request};
-pub use self::decision::{Rule, Votes};
-pub use self::status::{Cause, Status, SubmitError};
+pub use self::core::Core;
+pub use self::message::Votes;
+pub use self::request::{Answer, Deadlines, Request};
+use self::request::{Outcome, Query, Reply};
+pub use self::status::{Cause, ReplicaState, Reset, Status, SubmitError};
 use self::task::{Order, Task};
+pub use self::watch::Watch;
+use self::watch::{Publisher, Shared};
 use super::{Builder, Group};
 use crate::Error;
 
 /// The state that a [`Replica`] keeps equal on all nodes.
 ///
-/// The methods run in the replica's task, and the whole group waits while one of them does. If one
-/// panics, the replica stops.
+/// The methods run one at a time on the runtime's blocking threads. A slow one delays no other task, but
+/// the whole group waits for it. If one panics, the replica stops: a command that makes `apply` panic
+/// stops **every** replica, and the state is lost.
 pub trait StateMachine: Send + 'static {
     /// The result of a command, returned only to its submitter.
     type Output: Send + 'static;
@@ -83,7 +93,7 @@ pub trait StateMachine: Send + 'static {
 /// # let fake = FakeCorosync::builder(Config::new([1])).unique_name().services(ServiceName::ALL).start()?;
 /// # let builder = Group::builder().connect_options(fake.node(1).connect_options());
 /// let log = builder.replica("log", Log(Vec::new())).await?;
-/// log.watch().wait_for(|status| status.is_serving()).await?;
+/// log.watch_state().wait_for(|state| state.status.is_serving()).await?;
 /// assert_eq!(log.submit("hello").await?, 5);
 /// assert_eq!(log.read(|log| log.0.clone()).await?, b"hello");
 /// # Ok(())
@@ -96,9 +106,10 @@ pub trait StateMachine: Send + 'static {
 /// memory only: once every node has a replica in the group, they serve the latest state that one of
 /// them has. So a confirmed command is lost if all replicas that had it are gone by then. Lowering the
 /// expected votes makes fewer nodes count as all, and can lose commands in the same way.
+/// [`ReplicaState::resets`] grows whenever that may have happened.
 pub struct Replica<M: StateMachine> {
     orders: mpsc::UnboundedSender<Order<M>>,
-    status: watch::Receiver<Status>,
+    shared: Arc<Shared>,
     timeout: Option<Duration>,
 }
 
@@ -119,9 +130,10 @@ impl<M: StateMachine> Replica<M> {
     pub(super) fn spawn(group: Group, machine: M, builder: &Builder) -> Self {
         // Each order belongs to a caller that waits for it, which bounds the queue.
         let (orders, inbox) = mpsc::unbounded_channel();
-        let (publisher, status) = watch::channel(Status::Joining);
-        tokio::spawn(Task::new(group, machine, builder.nodes, inbox, publisher).run());
-        Self { orders, status, timeout: builder.cpg.member_timeout }
+        let shared = Arc::default();
+        let task = Task::new(builder.nodes, inbox, Publisher(Arc::clone(&shared)));
+        tokio::spawn(task.run(group, machine));
+        Self { orders, shared, timeout: builder.cpg.member_timeout }
     }
 
     /// Applies a command on all replicas, and returns its result once every replica in the view has it.
@@ -139,7 +151,8 @@ impl<M: StateMachine> Replica<M> {
     ///
     /// If the future is dropped, the command is applied once or not at all.
     pub async fn submit(&self, command: impl AsRef<[u8]>) -> Result<M::Output, SubmitError> {
-        match self.call(Request::command(command.as_ref(), self.deadline())).await? {
+        let (request, reply) = Request::command(command.as_ref(), self.deadline());
+        match self.call(Order::Request(request), reply).await? {
             Answer::Output(output) => Ok(output),
             Answer::Read => unreachable!("a command is answered with its output"),
         }
@@ -148,7 +161,8 @@ impl<M: StateMachine> Replica<M> {
     /// Performs a linearizable read: the state includes every command confirmed so far, and none
     /// that could be undone.
     ///
-    /// It takes a round trip through the group, like [`submit`](Self::submit).
+    /// It takes a round trip through the group, like [`submit`](Self::submit). If the view ends
+    /// first, it is retried in the next one, within the deadline.
     ///
     /// # Errors
     ///
@@ -161,11 +175,7 @@ impl<M: StateMachine> Replica<M> {
         &self,
         read: impl FnOnce(&M) -> T + Send + 'static,
     ) -> Result<T, SubmitError> {
-        let (query, value) = query(read);
-        match self.call(Request::read(query, self.deadline())).await {
-            Ok(_) => value.await.ok_or_else(|| SubmitError::NotApplied(self.stopped())),
-            Err(error) => Err(SubmitError::NotApplied(error.cause().clone())),
-        }
+        self.query(Order::Request, read).await
     }
 
     /// Reads this replica's state without asking the others, whether or not it is serving.
@@ -174,7 +184,8 @@ impl<M: StateMachine> Replica<M> {
     ///
     /// # Errors
     ///
-    /// Fails if the replica has stopped.
+    /// Fails if the replica has stopped, or the [deadline](Self::with_timeout) passes while the state
+    /// machine is busy.
     ///
     /// # Cancel safety
     ///
@@ -183,16 +194,22 @@ impl<M: StateMachine> Replica<M> {
         &self,
         read: impl FnOnce(&M) -> T + Send + 'static,
     ) -> Result<T, SubmitError> {
-        let (query, value) = query(read);
-        drop(self.orders.send(Order::ReadLocal(query)));
-        value.await.ok_or_else(|| SubmitError::NotApplied(self.stopped()))
+        self.query(Order::ReadLocal, read).await
     }
 
-    /// Returns a receiver of this replica's [`Status`].
+    /// Returns a watch of this replica's status, its members, its confirmed commands and its resets.
     ///
     /// The status is not a lock: a replica that is cut off reports [`Status::Serving`] until it notices.
-    pub fn watch(&self) -> watch::Receiver<Status> {
-        self.status.clone()
+    pub fn watch_state(&self) -> Watch {
+        Watch::new(Arc::clone(&self.shared))
+    }
+
+    /// Returns a tokio receiver of this replica's [`Status`]. Prefer [`watch_state`](Self::watch_state).
+    ///
+    /// The results of the receiver's `borrow` and `wait_for` are read locks. While one is held, that
+    /// receiver and its clones get no new status. The replica and other receivers go on.
+    pub fn watch(&self) -> tokio::sync::watch::Receiver<Status> {
+        self.shared.subscribe()
     }
 
     /// Returns a handle to the same replica whose calls use `timeout`; `None` disables the deadline.
@@ -214,26 +231,35 @@ impl<M: StateMachine> Replica<M> {
         self.orders.closed().await;
     }
 
-    async fn call(&self, (request, reply): (Request<M>, core::Reply<M>)) -> core::Outcome<M> {
-        if self.orders.send(Order::Request(request)).is_err() {
-            return Err(SubmitError::NotApplied(self.stopped()));
+    async fn call(&self, order: Order<M>, reply: Reply<M>) -> Outcome<M> {
+        if self.orders.send(order).is_err() {
+            return Err(SubmitError::NotApplied(self.shared.stop_cause()));
         }
-        reply.await.unwrap_or_else(|_| Err(SubmitError::OutcomeUnknown(self.stopped())))
+        reply.await.unwrap_or_else(|_| Err(SubmitError::OutcomeUnknown(self.shared.stop_cause())))
+    }
+
+    async fn query<T: Send + 'static>(
+        &self,
+        order: fn(Request<M>) -> Order<M>,
+        read: impl FnOnce(&M) -> T + Send + 'static,
+    ) -> Result<T, SubmitError> {
+        let (query, value) = wrap_read(read);
+        let (request, reply) = Request::read(query, self.deadline());
+        match self.call(order(request), reply).await {
+            Ok(_) => value.await.ok_or_else(|| SubmitError::NotApplied(self.shared.stop_cause())),
+            Err(error) => Err(SubmitError::NotApplied(error.cause().clone())),
+        }
     }
 
     fn deadline(&self) -> Option<std::time::Instant> {
         Instant::now().into_std().checked_add(self.timeout?)
     }
-
-    fn stopped(&self) -> Cause {
-        Cause::NotServing(self.status.borrow().clone())
-    }
 }
 
 /// Wraps a read, so that its value or its panic reaches the caller and not the replica's task.
-fn query<M, T: Send + 'static>(
+fn wrap_read<M, T: Send + 'static>(
     read: impl FnOnce(&M) -> T + Send + 'static,
-) -> (core::Query<M>, impl Future<Output = Option<T>>) {
+) -> (Query<M>, impl Future<Output = Option<T>>) {
     let (sender, value) = oneshot::channel();
     let query =
         move |machine: &M| drop(sender.send(catch_unwind(AssertUnwindSafe(|| read(machine)))));
@@ -244,12 +270,16 @@ fn query<M, T: Send + 'static>(
 
 impl<M: StateMachine> Clone for Replica<M> {
     fn clone(&self) -> Self {
-        Self { orders: self.orders.clone(), status: self.status.clone(), timeout: self.timeout }
+        Self {
+            orders: self.orders.clone(),
+            shared: Arc::clone(&self.shared),
+            timeout: self.timeout,
+        }
     }
 }
 
 impl<M: StateMachine> fmt::Debug for Replica<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Replica").field("status", &*self.status.borrow()).finish_non_exhaustive()
+        f.debug_struct("Replica").field("status", &self.shared.status()).finish_non_exhaustive()
     }
 }

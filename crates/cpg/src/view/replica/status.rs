@@ -1,6 +1,56 @@
 use std::fmt::Display;
+use std::sync::Arc;
 
 use crate::{Address, NodeId};
+
+/// What a [`Watch`](super::Watch) shows of a [`Replica`](super::Replica).
+#[derive(Clone, Debug, Eq, PartialEq)]
+#[non_exhaustive]
+pub struct ReplicaState {
+    /// Whether the replica is serving, and if not, why.
+    pub status: Status,
+    /// The members of the current view in ascending order, including this replica. Empty while there is
+    /// no view. Only while the replica is serving are they the members that have the state.
+    pub members: Arc<[Address]>,
+    /// How many confirmed commands the state has had, from any node.
+    ///
+    /// It is the same on all replicas that are in sync, and goes back only with a reset.
+    pub confirmed: u64,
+    /// How often confirmed commands may have been lost since this replica started.
+    ///
+    /// When it grows, rebuild whatever was derived from the state. Catching up after a partition, and
+    /// undoing commands that were never confirmed, are not resets.
+    pub resets: u64,
+    /// The kind of the last reset.
+    pub last_reset: Option<Reset>,
+}
+
+/// The state of a replica that has just started.
+impl Default for ReplicaState {
+    fn default() -> Self {
+        Self {
+            status: Status::Joining,
+            members: Arc::default(),
+            confirmed: 0,
+            resets: 0,
+            last_reset: None,
+        }
+    }
+}
+
+/// Why a replica's state may lack commands that were confirmed.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+#[non_exhaustive]
+pub enum Reset {
+    /// No replica had served before, so the group starts from the initial state of one. Replicas cannot
+    /// tell the first start from the loss of every copy.
+    Initial,
+    /// Too few replicas were in sync, and the group serves the latest state that is left: all nodes had a
+    /// replica again, or an operator made fewer nodes count as all.
+    Recovered,
+    /// This replica's state was replaced by one that is not known to contain its confirmed commands.
+    Replaced,
+}
 
 /// Whether a [`Replica`](super::Replica) is serving, and if not, why.
 ///
@@ -57,6 +107,10 @@ impl Status {
     pub fn is_serving(&self) -> bool {
         *self == Self::Serving
     }
+
+    pub(super) fn is_stopped(&self) -> bool {
+        matches!(self, Self::Stopped(_))
+    }
 }
 
 /// The error of a call to a [`Replica`](super::Replica).
@@ -72,7 +126,8 @@ pub enum SubmitError {
 }
 
 impl SubmitError {
-    pub(super) fn cause(&self) -> &Cause {
+    /// Returns why the call failed.
+    pub fn cause(&self) -> &Cause {
         let (Self::NotApplied(cause) | Self::OutcomeUnknown(cause)) = self;
         cause
     }

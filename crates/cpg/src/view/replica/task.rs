@@ -1,8 +1,13 @@
 //! The task that connects a replica's [`Core`] to its group, its handles, votequorum and the clock.
+//!
+//! The program's own code may take any time, so it runs on a blocking thread, in batches. The group is
+//! not polled during a batch, which is the backpressure for a slow state machine. Deadlines still fire.
 
+use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::hash::{BuildHasher, RandomState};
 use std::num::NonZeroU32;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -12,11 +17,12 @@ use qbipc::engine::Client;
 use quorate_codec::qb::service::Service;
 use quorate_codec::votequorum::getinfo::GetInfo;
 use quorate_codec::votequorum::{self, Votequorum};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::mpsc;
+use tokio::task::spawn_blocking;
 use tokio::time::{Instant, Sleep, sleep};
 
-use super::core::Query;
-use super::{Cause, Core, Request, StateMachine, Status, Votes};
+use super::watch::{Delivery, Publisher};
+use super::{Cause, Core, Deadlines, Request, StateMachine, Status, Votes};
 use crate::view::builder::sibling;
 use crate::view::connection::Pending;
 use crate::view::{Event, Group};
@@ -25,59 +31,111 @@ use crate::{ConnectOptions, Error};
 /// How many events or orders are handled before other tasks get their turn.
 const BUDGET: usize = 256;
 
+/// How long local reads run before the group gets its turn.
+const READ_SLICE: Duration = Duration::from_millis(1);
+
 /// How often a view that lacks nodes checks whether the expected votes were lowered.
 const VOTES_INTERVAL: Duration = Duration::from_secs(1);
 
+const LEFT: &str = "it has left the group";
+const PANICKED: &str = "the state machine panicked";
+
 pub(super) enum Order<M: StateMachine> {
     Request(Request<M>),
-    ReadLocal(Query<M>),
+    ReadLocal(Request<M>),
     Leave,
 }
 
 pub(super) struct Task<M: StateMachine> {
-    /// Dropped first, so that the callers of a task that panics find the reason.
-    status: Publisher,
-    group: Group,
-    core: Core<M>,
+    publisher: Publisher,
+    inbox: Inbox<M>,
+    is_leaving: bool,
     nodes: Option<NonZeroU32>,
     votes: Option<Pending<Votes>>,
-    timer: Pin<Box<Sleep>>,
-    leaving: bool,
+}
+
+/// Everything that moves to a blocking thread for a batch, and back.
+struct Worker<M: StateMachine> {
+    group: Group,
+    core: Core<M>,
+    /// The events of the next batch.
+    events: Vec<Event>,
+    local_reads: VecDeque<Request<M>>,
+}
+
+/// The orders of the handles, and their deadlines.
+struct Inbox<M: StateMachine> {
+    receiver: mpsc::UnboundedReceiver<Order<M>>,
+    /// Received, and not yet given to the worker.
     orders: Vec<Order<M>>,
-    inbox: mpsc::UnboundedReceiver<Order<M>>,
+    /// Whether the last handle has been dropped.
+    is_closed: bool,
+    deadlines: Deadlines<M>,
+    timer: Pin<Box<Sleep>>,
 }
 
 impl<M: StateMachine> Task<M> {
     pub(super) fn new(
-        group: Group,
-        machine: M,
         nodes: Option<NonZeroU32>,
-        inbox: mpsc::UnboundedReceiver<Order<M>>,
-        status: watch::Sender<Status>,
+        receiver: mpsc::UnboundedReceiver<Order<M>>,
+        publisher: Publisher,
     ) -> Self {
-        let core = Core::new(machine, RandomState::new().hash_one(group.address()));
-        let (timer, status) = (Box::pin(sleep(Duration::ZERO)), Publisher(status));
-        Self {
-            group,
-            core,
-            nodes,
-            votes: None,
-            timer,
-            leaving: false,
+        let inbox = Inbox {
+            receiver,
             orders: Vec::new(),
-            inbox,
-            status,
+            is_closed: false,
+            deadlines: Deadlines::default(),
+            timer: Box::pin(sleep(Duration::ZERO)),
+        };
+        Self { publisher, inbox, is_leaving: false, nodes, votes: None }
+    }
+
+    pub(super) async fn run(mut self, group: Group, machine: M) {
+        let core = Core::new(machine, RandomState::new().hash_one(group.address()));
+        let mut worker =
+            Box::new(Worker { group, core, events: Vec::new(), local_reads: VecDeque::new() });
+        loop {
+            if let Some(delivery) = poll_fn(|cx| self.poll(&mut worker, cx)).await {
+                self.run_blocking(move || delivery.wait()).await;
+            }
+            if worker.core.is_stopped() {
+                return self.leave(worker).await;
+            }
+            if worker.has_batch() {
+                let Some(returned) = self.run_blocking(move || worker.run_batch()).await else {
+                    return;
+                };
+                worker = returned;
+            }
         }
     }
 
-    pub(super) async fn run(mut self) {
-        poll_fn(|cx| self.poll(cx)).await;
-        let Self { group, mut core, mut inbox, .. } = self;
-        let mut leave = Box::pin(group.leave());
-        // It leaves even on error. Meanwhile the stopped core refuses each call.
+    /// Runs `job` on a blocking thread, and keeps the deadlines meanwhile. Returns `None` if the runtime
+    /// shuts down.
+    async fn run_blocking<T: Send + 'static>(
+        &mut self,
+        job: impl FnOnce() -> T + Send + 'static,
+    ) -> Option<T> {
+        let mut job = spawn_blocking(job);
         poll_fn(|cx| {
-            while let Poll::Ready(Some(order)) = inbox.poll_recv(cx) {
-                if let Order::Request(request) = order {
+            let finished = Pin::new(&mut job).poll(cx);
+            if finished.is_pending() {
+                self.inbox.poll(&self.publisher, cx);
+            }
+            finished.map(Result::ok)
+        })
+        .await
+    }
+
+    /// Leaves the group, even on error. Meanwhile the stopped core refuses each call.
+    async fn leave(mut self, worker: Box<Worker<M>>) {
+        let Worker { group, mut core, local_reads, .. } = *worker;
+        local_reads.into_iter().for_each(|request| core.submit(request));
+        let mut leave = Box::pin(group.leave());
+        poll_fn(move |cx| {
+            self.inbox.poll(&self.publisher, cx);
+            for order in self.inbox.orders.drain(..) {
+                if let Order::Request(request) | Order::ReadLocal(request) = order {
                     core.submit(request);
                 }
             }
@@ -86,76 +144,90 @@ impl<M: StateMachine> Task<M> {
         .await;
     }
 
-    fn poll(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        self.take_orders(cx);
-        if (0..BUDGET).all(|_| self.step(cx)) {
+    /// Does all that cannot block. Ready if there is a batch or a delivery, or the replica has stopped.
+    fn poll(&mut self, worker: &mut Worker<M>, cx: &mut Context<'_>) -> Poll<Option<Delivery>> {
+        self.take_orders(worker, cx);
+        if (0..BUDGET).all(|_| self.step(worker, cx)) {
             cx.waker().wake_by_ref();
         }
-        if self.leaving && self.core.is_idle() && !self.core.is_stopped() {
-            self.core.stop(LEFT.into());
+        let is_idle = || worker.local_reads.is_empty() && worker.core.is_idle();
+        if self.is_leaving && !worker.core.is_stopped() && is_idle() {
+            worker.core.stop(LEFT.into());
         }
-        self.status.set(self.core.status(&self.group.protocol));
-        if self.core.is_stopped() { Poll::Ready(()) } else { Poll::Pending }
+        let delivery = self.publisher.publish(worker.core.state(&worker.group.protocol));
+        if delivery.is_some() || worker.has_batch() || worker.core.is_stopped() {
+            Poll::Ready(delivery)
+        } else {
+            Poll::Pending
+        }
     }
 
-    /// Takes all orders before anything is sent, so that their commands share frames.
-    fn take_orders(&mut self, cx: &mut Context<'_>) {
-        while let Poll::Ready(count) = self.inbox.poll_recv_many(cx, &mut self.orders, BUDGET) {
-            if count == 0 {
-                self.leaving = true;
-                return;
-            }
-            for order in self.orders.drain(..) {
-                match order {
-                    Order::Request(request) if self.leaving => {
-                        request.refuse(Cause::NotServing(Status::Stopped(LEFT.into())));
-                    }
-                    Order::Request(request) => self.core.submit(request),
-                    Order::ReadLocal(query) => query(&self.core.machine),
-                    Order::Leave => self.leaving = true,
+    /// Takes the orders before anything is sent, so that their commands share frames.
+    fn take_orders(&mut self, worker: &mut Worker<M>, cx: &mut Context<'_>) {
+        self.inbox.poll(&self.publisher, cx);
+        for order in self.inbox.orders.drain(..) {
+            match order {
+                Order::Request(request) | Order::ReadLocal(request) if self.is_leaving => {
+                    request.refuse(Cause::NotServing(Status::Stopped(LEFT.into())));
                 }
+                Order::Request(request) => worker.core.submit(request),
+                Order::ReadLocal(request) => worker.local_reads.push_back(request),
+                Order::Leave => self.is_leaving = true,
             }
         }
+        self.is_leaving |= self.inbox.is_closed;
     }
 
-    /// Handles one input. Returns whether there may be more.
-    fn step(&mut self, cx: &mut Context<'_>) -> bool {
-        if self.core.is_stopped() {
+    /// Handles one input. Returns whether there may be more before the next batch.
+    fn step(&mut self, worker: &mut Worker<M>, cx: &mut Context<'_>) -> bool {
+        if worker.core.is_stopped() {
             return false;
         }
-        self.core.flush(&mut self.group.protocol);
-        match Pin::new(&mut self.group).poll_next(cx) {
-            Poll::Ready(Some(Ok(event))) => self.handle_event(event),
-            Poll::Ready(Some(Err(error))) => self.core.stop(error.to_string()),
-            Poll::Ready(None) => self.core.stop(LEFT.into()),
+        worker.core.flush(&mut worker.group.protocol);
+        match Pin::new(&mut worker.group).poll_next(cx) {
+            Poll::Ready(Some(Ok(event))) => self.handle_event(worker, event),
+            Poll::Ready(Some(Err(error))) => {
+                worker.core.stop(error.to_string());
+                self.publisher.set_error(error);
+                false
+            }
+            Poll::Ready(None) => {
+                worker.core.stop(LEFT.into());
+                false
+            }
             Poll::Pending => {
-                return self.poll_votes(cx)
-                    || self.poll_deadline(cx)
-                    || self.core.flush(&mut self.group.protocol);
+                self.poll_votes(worker, cx) || worker.core.flush(&mut worker.group.protocol)
             }
         }
-        true
     }
 
-    fn handle_event(&mut self, event: Event) {
-        let begins = matches!(event, Event::View(_));
-        if matches!(event, Event::Ended) {
-            self.votes = None;
+    /// Handles an event, or adds it to the batch. Returns whether the group may be polled again first.
+    fn handle_event(&mut self, worker: &mut Worker<M>, event: Event) -> bool {
+        match &event {
+            Event::View(_) => {
+                let known = self.nodes.map(|nodes| Votes { own: 1, expected: nodes.get() });
+                self.votes = Some(match worker.group.voting_daemon().filter(|_| known.is_none()) {
+                    Some(daemon) => Pending::new(read_votes(daemon, None)),
+                    None => Pending::new(async move { Ok(known.unwrap_or_default()) }),
+                });
+            }
+            Event::Ended => self.votes = None,
+            Event::Disconnected(error) => self.publisher.set_error(error.clone()),
+            _ => {}
         }
-        self.core.handle_event(event, &mut self.group.protocol);
-        if begins {
-            let known = self.nodes.map(|nodes| Votes { own: 1, expected: nodes.get() });
-            self.votes = Some(match self.group.voting_daemon().filter(|_| known.is_none()) {
-                Some(daemon) => Pending::new(read_votes(daemon, None)),
-                None => Pending::new(async move { Ok(known.unwrap_or_default()) }),
-            });
+        if worker.events.is_empty() && !worker.core.may_block(&event) {
+            worker.core.handle_event(event, &mut worker.group.protocol);
+            return true;
         }
+        let may_defer = worker.core.may_defer(&event);
+        worker.events.push(event);
+        may_defer
     }
 
-    fn poll_votes(&mut self, cx: &mut Context<'_>) -> bool {
-        let blocking = self.core.blocking_votes();
+    fn poll_votes(&mut self, worker: &mut Worker<M>, cx: &mut Context<'_>) -> bool {
+        let blocking = worker.core.blocking_votes();
         if blocking.is_some() && self.votes.is_none() && self.nodes.is_none() {
-            self.votes = self.group.voting_daemon().map(|daemon| {
+            self.votes = worker.group.voting_daemon().map(|daemon| {
                 Pending::new(async move {
                     sleep(VOTES_INTERVAL).await;
                     read_votes(daemon, blocking).await
@@ -168,24 +240,80 @@ impl<M: StateMachine> Task<M> {
         self.votes = None;
         // A majority of voters can serve without knowing the votes.
         let votes = votes.ok().or(blocking).unwrap_or_default();
-        self.core.handle_votes(votes, &mut self.group.protocol);
+        worker.core.handle_votes(votes, &mut worker.group.protocol);
         true
-    }
-
-    fn poll_deadline(&mut self, cx: &mut Context<'_>) -> bool {
-        let Some(deadline) = self.core.poll_timeout() else { return false };
-        if self.timer.deadline() != deadline.into() {
-            self.timer.as_mut().reset(deadline.into());
-        }
-        let is_due = self.timer.as_mut().poll(cx).is_ready();
-        if is_due {
-            self.core.handle_timeout(Instant::now().into_std(), &self.group.protocol);
-        }
-        is_due
     }
 }
 
-const LEFT: &str = "it has left the group";
+impl<M: StateMachine> Worker<M> {
+    fn has_batch(&self) -> bool {
+        !self.events.is_empty() || !self.local_reads.is_empty()
+    }
+
+    /// Runs the program's code: for all deferred events, and then for some local reads.
+    fn run_batch(mut self: Box<Self>) -> Box<Self> {
+        let handle_events = AssertUnwindSafe(|| {
+            for event in self.events.drain(..) {
+                self.core.handle_event(event, &mut self.group.protocol);
+            }
+        });
+        if catch_unwind(handle_events).is_err() {
+            self.core.stop(PANICKED.into());
+        }
+        let start = std::time::Instant::now();
+        while !self.core.is_stopped() {
+            let Some(request) = self.local_reads.pop_front() else { break };
+            request.complete(&self.core.machine);
+            if start.elapsed() >= READ_SLICE {
+                break;
+            }
+        }
+        self
+    }
+}
+
+impl<M: StateMachine> Inbox<M> {
+    /// Receives a limited number of orders, and fails those whose deadlines have passed.
+    fn poll(&mut self, publisher: &Publisher, cx: &mut Context<'_>) {
+        // Draining the channel could spend the task's whole budget, and leave none for the group. The
+        // second attempt usually finds it empty, and registers the task.
+        if self.receive(cx) && self.receive(cx) {
+            cx.waker().wake_by_ref();
+        }
+        while let Some(deadline) = self.deadlines.poll_timeout() {
+            if self.timer.deadline() != deadline.into() {
+                self.timer.as_mut().reset(deadline.into());
+            }
+            if self.timer.as_mut().poll(cx).is_pending() {
+                return;
+            }
+            self.deadlines.handle_timeout(Instant::now().into_std(), &publisher.status());
+            // Calls that time out during a long batch must not pile up.
+            self.orders.retain(|order| order.request().is_none_or(Request::is_awaited));
+        }
+    }
+
+    /// Returns whether there were any orders.
+    fn receive(&mut self, cx: &mut Context<'_>) -> bool {
+        let Poll::Ready(count) = self.receiver.poll_recv_many(cx, &mut self.orders, BUDGET) else {
+            return false;
+        };
+        for request in self.orders.iter().rev().take(count).filter_map(Order::request) {
+            self.deadlines.insert(request);
+        }
+        self.is_closed = count == 0;
+        count > 0
+    }
+}
+
+impl<M: StateMachine> Order<M> {
+    fn request(&self) -> Option<&Request<M>> {
+        match self {
+            Self::Request(request) | Self::ReadLocal(request) => Some(request),
+            Self::Leave => None,
+        }
+    }
+}
 
 /// Reads the votes of the node and of all nodes, as soon as they differ from `known`.
 async fn read_votes(cpg: ConnectOptions, known: Option<Votes>) -> Result<Votes, Error> {
@@ -202,26 +330,5 @@ async fn read_votes(cpg: ConnectOptions, known: Option<Votes>) -> Result<Votes, 
             return Ok(votes);
         }
         sleep(VOTES_INTERVAL).await;
-    }
-}
-
-/// Publishes the status, and leaves [`Status::Stopped`] however the task ends.
-struct Publisher(watch::Sender<Status>);
-
-impl Publisher {
-    fn set(&self, status: Status) {
-        if *self.0.borrow() != status {
-            self.0.send_replace(status);
-        }
-    }
-}
-
-impl Drop for Publisher {
-    fn drop(&mut self) {
-        if !matches!(*self.0.borrow(), Status::Stopped(_)) {
-            self.set(Status::Stopped(
-                "the state machine panicked, or the runtime shut down".into(),
-            ));
-        }
     }
 }

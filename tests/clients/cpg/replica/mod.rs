@@ -1,5 +1,8 @@
 //! `Replica` with its task and connections, on the fake and on real clusters.
 
+mod callers;
+mod watch;
+
 use std::num::NonZeroU32;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
