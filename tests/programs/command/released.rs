@@ -1,7 +1,7 @@
 //! Scripts written against a release keep working.
 //!
-//! The files in `released/` come from the binaries of b95c2f1 and, where named so, 232b1cbe;
-//! `options.txt` has both. Add to them at a release; never change or remove a line.
+//! The files in `released/` come from the binaries of b95c2f1 and, where named so, of a later release;
+//! `options.txt` has all. Add to them at a release; never change or remove a line.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,12 @@ use quorate_fixtures::live::wait_until;
 use serde_json::Value;
 
 use crate::command::exporter_process::{Exporter, Metrics};
+use crate::command::fake_exec::corosync_conf;
 use crate::command::process::{Running, complaint, json_lines, quorate, service};
+
+/// The keys whose values scripts branch on.
+const WORDS: [&str; 8] =
+    [".check", ".event", ".flags[]", ".kind", ".order", ".state", ".type", ".undecided_reason"];
 
 #[test]
 fn subcommands_and_options() {
@@ -24,8 +29,7 @@ fn subcommands_and_options() {
 
 /// Collects the path and type of every value, and the words that scripts branch on.
 fn shape(path: &str, value: &Value, facts: &mut BTreeSet<String>) {
-    let is_word = [".check", ".event", ".flags[]", ".kind", ".order", ".state", ".type"];
-    let is_word = is_word.iter().any(|key| path.ends_with(key));
+    let is_word = WORDS.iter().any(|key| path.ends_with(key));
     facts.insert(path.into());
     match value {
         Value::Null => {}
@@ -65,10 +69,21 @@ fn json_keys_and_exit_statuses_of_232b1cbe() {
     replay("232b1cbe", include_str!("released/session-232b1cbe.txt"));
 }
 
+#[test]
+fn json_keys_and_exit_statuses_of_ee8ed0c9() {
+    replay("ee8ed0c9", include_str!("released/session-ee8ed0c9.txt"));
+}
+
+/// Runs the commands of a session. SERVICE is a fake corosync with a quorum device, DIR the directory
+/// of one with a corosync.conf, and SOCKET a fake ConfD.
 fn replay(release: &str, session: &str) {
     let (service, directory) = (service(release), tempfile::tempdir().unwrap());
     let socket = directory.path().join("confd");
     let _corosync = fake_corosync(&service);
+    let file = directory.path().join("corosync.conf");
+    std::fs::write(&file, corosync_conf(3)).unwrap();
+    let mut configured = quorate("fake corosync --socket-dir");
+    let _configured = Running::serving(configured.arg(directory.path()).arg("--config").arg(file));
     let mut confd = Running::start(quorate("fake confd --peer p=127.0.0.1 --unix").arg(&socket));
     confd.line().expect("it says where it listens");
 
@@ -78,7 +93,10 @@ fn replay(release: &str, session: &str) {
         let mut lines = step.lines();
         let (words, end) = (lines.next().unwrap(), lines.next().unwrap());
         let expected = shapes(lines.map(json));
-        let words = words.replace("SERVICE", &service).replace("SOCKET", socket.to_str().unwrap());
+        let words = words
+            .replace("DIR", directory.path().to_str().unwrap())
+            .replace("SERVICE", &service)
+            .replace("SOCKET", socket.to_str().unwrap());
         let mut command = quorate(&words);
         command.arg("--json").env_clear().env("CONFD_HA_TOKEN", "t");
         let Some(status) = end.strip_prefix("exit ") else {
@@ -105,10 +123,13 @@ fn replay(release: &str, session: &str) {
 
 #[test]
 fn metric_names_types_and_labels() {
-    let released =
-        [include_str!("released/metrics.txt"), include_str!("released/metrics-232b1cbe.txt")];
+    let released = [
+        include_str!("released/metrics.txt"),
+        include_str!("released/metrics-232b1cbe.txt"),
+        include_str!("released/metrics-ee8ed0c9.txt"),
+    ];
     let released = released.map(Metrics::parse);
-    assert_eq!(released.each_ref().map(|metrics| metrics.types.len()), [23, 31]);
+    assert_eq!(released.each_ref().map(|metrics| metrics.types.len()), [23, 31, 40]);
     let service = service("released-metrics");
     let _corosync = fake_corosync(&service);
     let exporter = Exporter::start(&format!("--service {service}"));
