@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use super::{edited, sample};
 use crate::command::doctor::Report;
 use crate::command::exporter_process::Exporter;
+use crate::command::fake_exec::corosync_conf;
 use crate::command::process::{Running, complaint, json_lines, quorate, service};
 
 struct Fake {
@@ -127,6 +128,7 @@ fn a_reload_applies_the_file() {
 fn doctor_says_what_a_difference_takes() {
     let text = sample("links");
     let fake = Fake::start("conf-takes", &text, "");
+    let with_key = format!("secauth: on\nkey: {}", "secret".repeat(30));
     for (from, to, expected) in [
         ("10.9.9.2", "10.9.9.7", ["ring1_addr of node 12 (line 31: 10.9.9.7;", "all nodes"]),
         (
@@ -136,7 +138,7 @@ fn doctor_says_what_a_difference_takes() {
         ),
         ("nodeid: 11", "nodeid: 13", ["node 11 (missing from the file)", "one node after"]),
         ("    secauth: on\n", "", ["totem.secauth (file: not set; running: on)", "a reload"]),
-        ("secauth: on", "secauth: on\nkey: c2VjcmV0", ["totem.key (line 6: a secret;", "a reload"]),
+        ("secauth: on", &with_key, ["totem.key (line 6: a secret;", "a reload"]),
         ("nodeid: 12", "nodeid: 11", ["would not start", "line 29: Nodeid 11 appears twice"]),
         (
             "_votequorum",
@@ -182,11 +184,29 @@ fn corosync_3_0_records_no_outcome_of_a_reload() {
     assert_eq!(fake.run("cmap get config.reload_status").status.code(), Some(1));
 }
 
+fn cipher_without_hash() -> String {
+    edited(&corosync_conf(2), "version: 2", "version: 2\ncrypto_cipher: aes128\nip_dscp: af41")
+}
+
+#[test]
+fn development_branch_has_its_own_rules_and_types() {
+    let fake = Fake::start("conf-head", &cipher_without_hash(), "--head");
+    let class = json_lines(&fake.run("cmap get totem.ip_dscp --json")).remove(0);
+    assert_eq!((&class["type"], &class["value"]), (&json!("u8"), &json!(34)));
+    fake.edit("af41", "af99");
+    assert_eq!(fake.run("reload").status.code(), Some(1));
+}
+
 #[test]
 fn files_that_the_fake_refuses() {
     let file = tempfile::NamedTempFile::new().unwrap();
     for (text, expected) in [
         (edited(&sample("pcs"), "nodeid: 3", "nodeid: x"), "line 26: nodeid must be an integer"),
+        (
+            edited(&sample("two-nodes"), "token: 5000", "token: 100"),
+            "line 7: a token timeout of 100",
+        ),
+        (cipher_without_hash(), "totem.crypto_hash must not be none"),
         (edited(&sample("pcs"), "provider", "#"), "the fake needs `provider: corosync_votequorum`"),
         (
             edited(&sample("two-nodes"), "10.9.8.2\n\t\tnodeid: 2", "b"),

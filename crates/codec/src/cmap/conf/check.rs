@@ -1,17 +1,50 @@
 //! The rules that a daemon applies to its configuration when it starts.
 
-use std::collections::BTreeMap;
-
-use super::{Conf, Error, MAX_LINKS, Node, node_key, quoted};
-
-/// `PROCESSOR_COUNT_MAX`.
-const MAX_NODES: usize = 384;
+use super::{Conf, Error, Node, dscp};
 
 /// The shortest timeout of totem, in milliseconds.
 const MIN_TIMEOUT: u32 = 30;
 
+/// The shortest `hold`, in milliseconds.
+const MIN_HOLD: u32 = 14;
+
+/// `KNET_MIN_KEY_LEN`, less the NUL that ends a string in cmap.
+const MIN_KEY_LEN: usize = 127;
+
+/// `LOGSYS_MAX_SUBSYS_NAMELEN`, less the NUL.
+const MAX_SUBSYSTEM_LEN: usize = 63;
+
+const FACILITIES: [&str; 20] = [
+    "auth", "authpriv", "cron", "daemon", "ftp", "kern", "lpr", "mail", "news", "syslog", "user",
+    "uucp", "local0", "local1", "local2", "local3", "local4", "local5", "local6", "local7",
+];
+
+const PRIORITIES: [&str; 9] =
+    ["emerg", "alert", "crit", "err", "error", "warning", "notice", "info", "debug"];
+
+/// Settings of corosync 2 that have no effect, but that older parsers still convert to integers.
+const REDUNDANT_RING: [&str; 5] = [
+    "totem.rrp_autorecovery_check_timeout",
+    "totem.rrp_problem_count_mcast_threshold",
+    "totem.rrp_problem_count_threshold",
+    "totem.rrp_problem_count_timeout",
+    "totem.rrp_token_expired_timeout",
+];
+
+/// Versions of corosync that differ in the files they accept.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Release {
+    /// corosync 3.0.
+    V3_0,
+    /// corosync 3.1.7.
+    V3_1,
+    /// The development branch after 3.1.10, with any of its build options.
+    Development,
+}
+
 impl Conf {
-    /// Checks the rules that do not depend on the host: its addresses, names and files.
+    /// Checks the rules that depend neither on the host (its addresses, names, users and files) nor
+    /// on the version.
     ///
     /// This includes the rules of votequorum, which `corosync -t` does not check.
     ///
@@ -19,16 +52,61 @@ impl Conf {
     ///
     /// Fails if no daemon would start with this file.
     pub fn check(&self) -> Result<(), Error> {
-        let nodes = self.nodes();
+        in_any_release(|release| self.check_for(release))
+    }
+
+    /// Like [`check`](Self::check), for one version.
+    ///
+    /// # Errors
+    ///
+    /// Fails if no daemon of that version would start with this file.
+    pub fn check_for(&self, release: Release) -> Result<(), Error> {
+        self.check_without_quorum(release)?;
+        self.check_quorum()
+    }
+
+    /// Like [`check_for`](Self::check_for), without [`check_quorum`](Self::check_quorum).
+    ///
+    /// # Errors
+    ///
+    /// Fails if a daemon of that version would exit before it starts its services.
+    pub fn check_without_quorum(&self, release: Release) -> Result<(), Error> {
         if self.settings.is_empty() {
             return Err(Error::new(None, "the file has no settings"));
         }
         self.check_logging()?;
-        self.check_totem()?;
-        self.check_nodes(&nodes)?;
-        self.check_timeouts()?;
+        self.check_system()?;
+        self.check_totem(release)?;
+        self.check_crypto(release)?;
+        self.check_links()?;
+        self.check_links_at_start()?;
+        self.check_timeouts(release)
+    }
+
+    /// Checks only the rules for which a daemon that runs with `transport` refuses a reload.
+    ///
+    /// # Errors
+    ///
+    /// Fails if no such daemon would reload this file, whatever its addresses are.
+    pub fn check_reload(&self, transport: &str) -> Result<(), Error> {
+        const KEY: &str = "totem.transport";
+        let mut running = self.clone();
+        running.insert(KEY, transport.into(), self.line(KEY).unwrap_or(1));
+        running.check_links()?;
+        in_any_release(|release| {
+            running.check_crypto(release)?;
+            running.check_timeouts(release)
+        })
+    }
+
+    /// Checks only the rules of the quorum provider, which `corosync -t` does not check.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the provider would not start.
+    pub fn check_quorum(&self) -> Result<(), Error> {
         match self.text("quorum.provider") {
-            Some("corosync_votequorum") => self.check_votes(&nodes),
+            Some("corosync_votequorum") => self.check_votes(&self.nodes()),
             None | Some("corosync_ykd") => Ok(()),
             Some(_) => self.refuse("quorum.provider", "must be corosync_votequorum"),
         }
@@ -39,29 +117,66 @@ impl Conf {
     /// `default` is 3000 since corosync 3.1, and 1000 before.
     pub fn token_timeout(&self, default: u32) -> u32 {
         let on_link_0 = self.nodes().iter().filter(|node| node.address(0).is_some()).count();
-        let beyond_two = u32::try_from(on_link_0.saturating_sub(2)).unwrap_or(u32::MAX);
+        self.token_timeout_of(on_link_0, default)
+    }
+
+    fn token_timeout_of(&self, members: usize, default: u32) -> u32 {
+        let beyond_two = u32::try_from(members.saturating_sub(2)).unwrap_or(u32::MAX);
         let coefficient = self.number("totem.token_coefficient").unwrap_or(650);
-        let token = self.number("totem.token").filter(|token| *token != 0).unwrap_or(default);
+        let token = self.nonzero("totem.token").unwrap_or(default);
         token.wrapping_add(beyond_two.wrapping_mul(coefficient))
     }
 
     fn check_logging(&self) -> Result<(), Error> {
-        for (names, values) in [
-            ("to_logfile to_stderr to_syslog", &["yes", "no", "on", "off"][..]),
-            ("blackbox fileline function_name", &["on", "off"]),
-            ("debug", &["on", "off", "trace"]),
-            ("timestamp", &["on", "off", "hires"]),
-        ] {
-            for key in names.split(' ').map(|name| format!("logging.{name}")) {
-                if self.text(&key).is_some_and(|value| !values.contains(&value)) {
-                    return self.refuse(&key, &format!("must be one of {}", values.join(", ")));
-                }
+        for key in ["logging.blackbox", "logging.fileline", "logging.function_name"] {
+            self.check_one_of(key, &["on", "off"])?;
+        }
+        self.check_one_of("logging.timestamp", &["on", "off", "hires"])?;
+        self.check_logger("logging")?;
+        for (key, _) in self.settings() {
+            let Some(section) = key.as_str().strip_suffix(".subsys") else { continue };
+            let name = section.strip_prefix("logging.logger_subsys.").unwrap_or_default();
+            // corosync skips a name that it cannot split off the key.
+            if name.is_empty() || name.contains('.') {
+                continue;
+            }
+            if name.len() > MAX_SUBSYSTEM_LEN {
+                let rule = format!("is longer than {MAX_SUBSYSTEM_LEN} bytes");
+                return self.refuse(key.as_str(), &rule);
+            }
+            self.check_logger(section)?;
+        }
+        Ok(())
+    }
+
+    /// Checks the settings that `logging` and each of its subsystems have.
+    fn check_logger(&self, section: &str) -> Result<(), Error> {
+        let key = |name: &str| format!("{section}.{name}");
+        for name in ["to_file", "to_logfile", "to_stderr", "to_syslog"] {
+            self.check_one_of(&key(name), &["yes", "no", "on", "off"])?;
+        }
+        self.check_not_empty(&key("logfile"))?;
+        self.check_one_of(&key("debug"), &["on", "off", "trace"])?;
+        self.check_one_of(&key("syslog_facility"), &FACILITIES)?;
+        for key in ["logfile_priority", "syslog_level", "syslog_priority"].map(key) {
+            let priority = self.text(&key).map(str::to_ascii_lowercase);
+            if priority.is_some_and(|priority| !PRIORITIES.contains(&priority.as_str())) {
+                return self.refuse(&key, &one_of(&PRIORITIES));
             }
         }
         Ok(())
     }
 
-    fn check_totem(&self) -> Result<(), Error> {
+    fn check_system(&self) -> Result<(), Error> {
+        self.check_not_empty("system.state_dir")?;
+        match self.text("system.priority") {
+            None | Some("" | "max" | "min") => Ok(()),
+            Some(number) if number.parse::<i32>().is_ok() => Ok(()),
+            Some(_) => self.refuse("system.priority", "must be max, min or an integer"),
+        }
+    }
+
+    fn check_totem(&self, release: Release) -> Result<(), Error> {
         if self.number("totem.version") != Some(2) {
             return self.refuse("totem.version", "must be 2");
         }
@@ -71,81 +186,108 @@ impl Conf {
         if !matches!(self.text("totem.link_mode"), None | Some("passive" | "active" | "rr")) {
             return self.refuse("totem.link_mode", "must be passive, active or rr");
         }
-        let is_secure = self.text("totem.secauth") == Some("on");
-        let [cipher, hash] = ["totem.crypto_cipher", "totem.crypto_hash"]
-            .map(|key| self.text(key).map_or(is_secure, |name| name != "none"));
-        if cipher && !hash {
+        if release == Release::Development {
+            if self.text("totem.ip_dscp").is_some_and(|class| dscp(class).is_none()) {
+                return self.refuse("totem.ip_dscp", "must be 0 to 63, or a class such as af41");
+            }
+            return Ok(());
+        }
+        for key in REDUNDANT_RING {
+            if self.text(key).is_some_and(|text| text.parse::<u32>().is_err()) {
+                return self.refuse(key, "must be an integer");
+            }
+        }
+        Ok(())
+    }
+
+    fn check_crypto(&self, release: Release) -> Result<(), Error> {
+        let secauth = self.text("totem.secauth");
+        let cipher = self.text("totem.crypto_cipher");
+        let hash = self.text("totem.crypto_hash");
+        if release != Release::Development && cipher.is_some_and(|name| name.ends_with("-ctr")) {
+            return self.refuse("totem.crypto_cipher", "must be none, aes256, aes192 or aes128");
+        }
+        let is_on = |name: Option<&str>| name.map_or(secauth == Some("on"), |name| name != "none");
+        // Unless `secauth` resets it, the development branch defaults to sha256.
+        let has_default = release == Release::Development && secauth.is_none() && hash.is_none();
+        if is_on(cipher) && !is_on(hash) && !has_default {
             return self.refuse("totem.crypto_hash", "must not be none with a crypto_cipher");
         }
-        if hash && self.transport() != "knet" {
+        if !is_on(cipher) && !is_on(hash) {
+            return Ok(());
+        }
+        if self.transport() != "knet" {
             return self.refuse("totem.transport", "must be knet with crypto_hash or secauth");
         }
-        Ok(())
-    }
-
-    fn check_nodes(&self, nodes: &[Node<'_>]) -> Result<(), Error> {
-        let first = nodes.first().ok_or_else(|| Error::new(None, "nodelist has no node"))?;
-        if let Some(extra) = nodes.get(MAX_NODES) {
-            return Err(Error::new(extra.line, format!("there are more than {MAX_NODES} nodes")));
+        if self.get("totem.keyfile").is_some() {
+            return self.check_not_empty("totem.keyfile");
         }
-        for (key, _) in self.settings() {
-            let link = node_key(key.as_str()).and_then(|(_, name)| {
-                name.strip_prefix("ring")?.strip_suffix("_addr")?.parse::<u32>().ok()
-            });
-            if link.is_some_and(|link| link >= MAX_LINKS.into()) {
-                return self.refuse(key.as_str(), "is beyond the last link, which is 7");
-            }
-        }
-        let is_knet = self.transport() == "knet";
-        // corosync counts the addresses on each link, and so tolerates a node that has none.
-        let links = nodes.iter().map(Node::links).find(|links| !links.is_empty());
-        let links = links.ok_or_else(|| Error::new(first.line, "the node has no ring0_addr"))?;
-        if links.len() > 1 && !is_knet {
-            return self.refuse("totem.transport", "must be knet with several links");
-        }
-        let mut ids = BTreeMap::new();
-        for node in nodes {
-            let refuse = |reason: &str| Err(Error::new(node.line, reason));
-            let (own, id) = (node.links(), node.id());
-            let line = self.line(&node.key("nodeid")).unwrap_or(node.line);
-            if let Some((id, other)) = id.and_then(|id| Some((id, ids.insert(id, line)?))) {
-                let reason = format!("Nodeid {id} appears twice, also in line {other}");
-                return Err(Error::new(line, reason));
-            }
-            if own.is_empty() {
-                continue;
-            }
-            if is_knet && id.is_none_or(|id| id > u16::MAX.into()) {
-                return refuse("with knet, the node needs a nodeid from 1 to 65535");
-            }
-            if own != links {
-                return refuse(&format!("the node has the links {own:?}, but others {links:?}"));
-            }
-            if links.len() > 1 && self.get(&node.key("name")).is_none() {
-                return refuse("with several links, the node needs a name");
-            }
-            for address in own.iter().map(|link| node.key(&format!("ring{link}_addr"))) {
-                let text = self.text(&address).unwrap_or_default();
-                if text.contains(['#', '"', ';', ',']) {
-                    let text = quoted(text.as_bytes());
-                    return self.refuse(&address, &format!("is no address or host name: {text}"));
-                }
-            }
+        if self.text("totem.key").is_some_and(|key| key.len() < MIN_KEY_LEN) {
+            return self.refuse("totem.key", &format!("must have at least {MIN_KEY_LEN} bytes"));
         }
         Ok(())
     }
 
-    fn check_timeouts(&self) -> Result<(), Error> {
-        for name in ["consensus", "downcheck", "join", "max_network_delay", "merge"] {
+    fn check_timeouts(&self, release: Release) -> Result<(), Error> {
+        let too_short =
+            |key: &str, min: u32| self.refuse(key, &format!("must be at least {min} ms"));
+        for name in
+            ["consensus", "downcheck", "join", "max_network_delay", "merge", "token_retransmit"]
+        {
             let key = format!("totem.{name}");
-            if self.number(&key).is_some_and(|ms| (1..MIN_TIMEOUT).contains(&ms)) {
-                return self.refuse(&key, &format!("must be at least {MIN_TIMEOUT} ms"));
+            if self.nonzero(&key).is_some_and(|ms| ms < MIN_TIMEOUT) {
+                return too_short(&key, MIN_TIMEOUT);
             }
         }
-        if self.token_timeout(3000) < MIN_TIMEOUT {
-            return self.refuse("totem.token", &format!("must be at least {MIN_TIMEOUT} ms"));
+        if self.nonzero("totem.hold").is_some_and(|ms| ms < MIN_HOLD) {
+            return too_short("totem.hold", MIN_HOLD);
         }
-        Ok(())
+        if self.number("totem.token_warning").is_some_and(|percent| percent > 100) {
+            return self.refuse("totem.token_warning", "must be a percentage from 0 to 100");
+        }
+        let default = if release == Release::V3_0 { 1000 } else { 3000 };
+        let token = self.token_timeout_of(self.counted_members(), default);
+        if token < MIN_TIMEOUT {
+            return too_short("totem.token", MIN_TIMEOUT);
+        }
+        self.check_derived_retransmit(token)?;
+        self.check_consensus(token)
+    }
+
+    /// Returns the number of members from which corosync derives the token timeout. It counts a node
+    /// twice if it has to generate its id.
+    fn counted_members(&self) -> usize {
+        let count = |node: &Node<'_>| if self.is_on(&node.key("nodeid")) { 1 } else { 2 };
+        self.nodes().iter().filter(|node| node.address(0).is_some()).map(count).sum()
+    }
+
+    fn check_derived_retransmit(&self, token: u32) -> Result<(), Error> {
+        const RETRANSMITS: &str = "totem.token_retransmits_before_loss_const";
+        let retransmits = self.nonzero(RETRANSMITS).unwrap_or(4);
+        // In floating point, as in corosync: 66 / 2.2 is less than 30.
+        let derived = f64::from(token) / (f64::from(retransmits) + 0.2);
+        if self.is_on("totem.token_retransmit") || derived >= f64::from(MIN_TIMEOUT) {
+            return Ok(());
+        }
+        let reason = format!(
+            "a token timeout of {token} ms is too short for {retransmits} retransmits that are at \
+             least {MIN_TIMEOUT} ms apart; raise totem.token, or lower {RETRANSMITS}"
+        );
+        Err(Error::new(self.line("totem.token").or_else(|| self.line(RETRANSMITS)), reason))
+    }
+
+    fn check_consensus(&self, token: u32) -> Result<(), Error> {
+        let derived = token.saturating_add(token / 5);
+        let consensus = self.nonzero("totem.consensus").unwrap_or(derived);
+        let join = self.nonzero("totem.join").unwrap_or(50);
+        if consensus >= join {
+            return Ok(());
+        }
+        let keys = ["totem.consensus", "totem.join", "totem.token"];
+        let reason = format!(
+            "totem.consensus ({consensus} ms) must not be less than totem.join ({join} ms)"
+        );
+        Err(Error::new(keys.into_iter().find_map(|key| self.line(key)), reason))
     }
 
     fn check_votes(&self, nodes: &[Node<'_>]) -> Result<(), Error> {
@@ -168,7 +310,7 @@ impl Conf {
                 return self.refuse(&format!("quorum.{name}"), rule);
             }
         }
-        let expected = self.number("quorum.expected_votes").filter(|votes| *votes != 0);
+        let expected = self.nonzero("quorum.expected_votes");
         let needs_votes = |rule| Err(Error::new(self.line("quorum.device.model"), rule));
         match (self.number("quorum.device.votes"), expected) {
             (None, Some(_)) => needs_votes("the device needs `votes` with expected_votes"),
@@ -182,7 +324,32 @@ impl Conf {
         }
     }
 
-    fn refuse(&self, key: &str, rule: &str) -> Result<(), Error> {
+    /// Returns a number for which 0 selects the default.
+    fn nonzero(&self, key: &str) -> Option<u32> {
+        self.number(key).filter(|number| *number != 0)
+    }
+
+    pub(super) fn check_one_of(&self, key: &str, words: &[&str]) -> Result<(), Error> {
+        let is_listed = self.text(key).is_some_and(|word| words.contains(&word));
+        if is_listed || self.get(key).is_none() { Ok(()) } else { self.refuse(key, &one_of(words)) }
+    }
+
+    fn check_not_empty(&self, key: &str) -> Result<(), Error> {
+        if self.text(key) == Some("") { self.refuse(key, "must not be empty") } else { Ok(()) }
+    }
+
+    pub(super) fn refuse<T>(&self, key: &str, rule: &str) -> Result<T, Error> {
         Err(Error::new(self.line(key), format!("{key} {rule}")))
     }
+}
+
+/// Returns the error of 3.1, unless another version passes `check`.
+fn in_any_release(check: impl Fn(Release) -> Result<(), Error>) -> Result<(), Error> {
+    check(Release::V3_1).or_else(|error| {
+        check(Release::V3_0).or_else(|_| check(Release::Development)).map_err(|_| error)
+    })
+}
+
+fn one_of(words: &[&str]) -> String {
+    format!("must be one of {}", words.join(", "))
 }

@@ -4,7 +4,7 @@ use std::mem::take;
 
 use bytes::Bytes;
 
-use super::{Conf, Error, Setting, quoted};
+use super::{Conf, Error, NamedUser, Setting, quoted};
 use crate::cmap::{Key, Value};
 
 #[derive(Clone, Copy)]
@@ -114,13 +114,7 @@ impl Keys {
             (SUBSYSTEM | DAEMON, _) => self.pending.push((name, setting)),
             (MEMBER, "memberaddr") => self.members.push(setting),
             (MEMBER, _) => return Err(Error::new(line, "`member` can have only memberaddr")),
-            ("uidgid", "uid" | "gid") => match integer(text).map(u32::try_from) {
-                Some(Ok(id)) => {
-                    let setting = Setting { value: Value::U8(1), line };
-                    self.set(&format!("uidgid.config.{name}.{id}"), setting)?;
-                }
-                _ => self.conf.named_users.push(line),
-            },
+            ("uidgid", "uid" | "gid") => self.user(name, text, line)?,
             ("uidgid", _) => return Err(Error::new(line, "`uidgid` can have only uid and gid")),
             _ => match path.strip_prefix("nodelist.node.").filter(|_| is_in(section, NODE)) {
                 Some(name) => self.set(&format!("{NODE}.{}.{name}", self.node), setting)?,
@@ -173,6 +167,22 @@ impl Keys {
         self.conf
     }
 
+    /// Adds an entry of `uidgid`.
+    fn user(&mut self, kind: String, text: &[u8], line: usize) -> Result<(), Error> {
+        let name = String::from_utf8_lossy(text).into_owned();
+        // No host can have such a name, and corosync mistakes the largest id for an error.
+        let is_name = !name.is_empty() && !name.contains([':', '"']) && !name.contains(" #");
+        match integer(text).map(u32::try_from) {
+            Some(Ok(id)) if id != u32::MAX => self.conf.admit(&kind, id, line),
+            None if is_name => self.conf.named_users.push(NamedUser { kind, name, line }),
+            _ => {
+                let reason = format!("{kind} must be a name or an id, not {}", quoted(text));
+                return Err(Error::new(line, reason));
+            }
+        }
+        Ok(())
+    }
+
     fn pending(&self, name: &str) -> Option<String> {
         match &self.pending.iter().rfind(|(other, _)| other == name)?.1.value {
             Value::String(text) => Some(latin1(text)),
@@ -189,6 +199,32 @@ impl Keys {
         self.conf.settings.insert(key, setting);
         Ok(())
     }
+}
+
+/// Converts a value of `totem.ip_dscp` as corosync does since 3.1.10. Older versions store the text.
+///
+/// Returns `None` unless it is the name of a class, or a number up to 63.
+pub fn dscp(text: &str) -> Option<u8> {
+    let number = match text.as_bytes() {
+        b"" => 0,
+        b"ef" => 46,
+        [b'c', b's', class @ b'0'..=b'7'] => u32::from(class - b'0') * 8,
+        [b'a', b'f', class @ b'1'..=b'4', drop @ b'1'..=b'3'] => {
+            u32::from(class - b'0') * 8 + u32::from(drop - b'0') * 2
+        }
+        _ => c_literal(text.strip_prefix('+').unwrap_or(text))?,
+    };
+    u8::try_from(number).ok().filter(|number| *number <= 63)
+}
+
+/// Parses a decimal, octal or hexadecimal number in the notation of C, without a sign.
+pub(super) fn c_literal(text: &str) -> Option<u32> {
+    let (digits, radix) = match text.strip_prefix("0x").or_else(|| text.strip_prefix("0X")) {
+        Some(digits) => (digits, 16),
+        None if text.starts_with('0') => (text, 8),
+        None => (text, 10),
+    };
+    u32::from_str_radix(digits, radix).ok().filter(|_| !digits.starts_with('+'))
 }
 
 /// Converts a value. The error describes what was expected.

@@ -8,6 +8,7 @@
 
 mod check;
 mod keys;
+mod links;
 mod syntax;
 
 use std::collections::BTreeMap;
@@ -15,6 +16,9 @@ use std::fmt::{self, Display};
 use std::net::Ipv4Addr;
 
 use super::{Key, Value};
+
+pub use self::check::Release;
+pub use self::keys::dscp;
 
 /// The maximum size of a file, in bytes. 384 nodes with eight links take about a tenth of it.
 pub const MAX_LEN: usize = 1 << 20;
@@ -26,7 +30,7 @@ pub const MAX_LINKS: u8 = 8;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Conf {
     settings: BTreeMap<Key, Setting>,
-    named_users: Vec<usize>,
+    named_users: Vec<NamedUser>,
 }
 
 // No setting is a float.
@@ -37,6 +41,17 @@ impl Eq for Conf {}
 pub struct Setting {
     /// The value, with the type that corosync gives it.
     pub value: Value,
+    /// The line number, counted from 1.
+    pub line: usize,
+}
+
+/// An entry of `uidgid` that gives a name instead of a number.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct NamedUser {
+    /// `uid` or `gid`.
+    pub kind: String,
+    /// The name of the user or group.
+    pub name: String,
     /// The line number, counted from 1.
     pub line: usize,
 }
@@ -78,10 +93,47 @@ impl Conf {
         self.settings.iter()
     }
 
-    /// Returns the lines of `uidgid` that give a name instead of a number. Their keys depend on the
-    /// host, so they are missing from the [`settings`](Self::settings).
-    pub fn named_users(&self) -> &[usize] {
+    /// Returns the names in `uidgid`. Their keys depend on the host, so they are missing from the
+    /// [`settings`](Self::settings) until they are [resolved](Self::resolve_users).
+    pub fn named_users(&self) -> &[NamedUser] {
         &self.named_users
+    }
+
+    /// Turns the [`named_users`](Self::named_users) for which `lookup` returns an id into settings.
+    pub fn resolve_users(&mut self, lookup: impl Fn(&NamedUser) -> Option<u32>) {
+        for user in std::mem::take(&mut self.named_users) {
+            match lookup(&user) {
+                Some(id) => self.admit(&user.kind, id, user.line),
+                None => self.named_users.push(user),
+            }
+        }
+    }
+
+    /// Adds the users and groups of a file in `uidgid.d`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if that file is malformed, or has any other setting.
+    pub fn include_users(&mut self, bytes: &[u8]) -> Result<(), Error> {
+        let file = Self::parse(bytes)?;
+        for (key, setting) in file.settings {
+            if !key.as_str().starts_with("uidgid.config.") {
+                return Err(Error::new(setting.line, "the file can have only `uidgid` sections"));
+            }
+            self.settings.insert(key, setting);
+        }
+        self.named_users.extend(file.named_users);
+        Ok(())
+    }
+
+    /// `kind` is `uid` or `gid`.
+    fn admit(&mut self, kind: &str, id: u32, line: usize) {
+        self.insert(&format!("uidgid.config.{kind}.{id}"), Value::U8(1), line);
+    }
+
+    /// Sets a key that is known to be valid.
+    fn insert(&mut self, key: &str, value: Value, line: usize) {
+        self.settings.extend(Key::new(key).map(|key| (key, Setting { value, line })));
     }
 
     /// Returns the setting of `key`.
