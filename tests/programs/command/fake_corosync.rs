@@ -1,3 +1,5 @@
+mod faults;
+
 use std::path::Path;
 use std::process::Command;
 
@@ -96,6 +98,24 @@ fn a_script_of_faults() {
 }
 
 #[test]
+fn script_warns_once_of_a_fault_that_reaches_nobody() {
+    let dir = tempfile::tempdir().unwrap();
+    let text = "fault die\nfault die\nfault congest\nfault 2 flood 1\nwait 10ms\nrepeat";
+    let mut command = quorate("fake corosync --service");
+    command.args([&service("nobody"), "--script", &script(dir.path(), text)]);
+    let mut fake = Running::start_with_complaints(&mut command);
+    let expected = [
+        "the fault Die reached nobody: node 1 has no connected client",
+        "the fault Flood(1) reached nobody: node 2 has no client that is subscribed to votequorum",
+    ];
+    for warning in expected {
+        assert_eq!(fake.complaint(), Some(format!("fake corosync: {warning}")));
+    }
+    fake.terminate();
+    assert_eq!(fake.complaint(), None);
+}
+
+#[test]
 fn a_daemon_that_dies() {
     let dir = tempfile::tempdir().unwrap();
     let service = service("dies");
@@ -122,11 +142,12 @@ fn scripts_that_make_no_sense() {
         ("fault headache", "line 1 of the script: not a fault: \"fault headache\""),
         ("wait soon", &format!("line 1 of the script: {no_duration}: \"wait soon\"")),
         // Each line is a step, but not one for these nodes.
-        ("merge\n\nleave 9", "line 3 of the script: the daemon of node 9 does not run"),
+        ("merge\n\nleave 9", "line 3 of the script: node 9 is not configured"),
         ("partition 1 / 4", "line 1 of the script: node 4 is not configured"),
-        ("wait 1h\ncrash 9", "line 2 of the script: the daemon of node 9 does not run"),
+        ("wait 1h\ncrash 9", "line 2 of the script: node 9 is not configured"),
         ("wait 1h\ncrash 2\nrepeat", "line 2 of the script: the daemon of node 2 does not run"),
         ("wait 1h\njoin 4", "line 2 of the script: node 4 is not configured"),
+        ("fault 4 congest", "line 1 of the script: node 4 is not configured"),
         ("join 2", "line 1 of the script: the daemon of node 2 runs already"),
     ] {
         let script = script(dir.path(), text);
@@ -144,5 +165,5 @@ fn scripts_that_make_no_sense() {
     let output =
         quorate("fake corosync").args(["--socket-dir", "/nonexistent/dir"]).output().unwrap();
     assert_eq!(output.status.code(), Some(1));
-    assert!(complaint(&output).contains("No such file or directory"), "{output:?}");
+    assert_eq!(complaint(&output).matches("No such file or directory").count(), 1, "{output:?}");
 }

@@ -155,17 +155,32 @@ fn corosyncs_tools_run_on_each_node_without_root() {
     }
 }
 
+/// Returns a block of the guide, counted among those of its language.
+fn guide_block(language: &str, index: usize) -> String {
+    let page = fs::read_to_string(root().join("docs/guide/other-languages.md")).unwrap();
+    let rest = page.split(&format!("```{language}\n")).nth(index + 1).unwrap();
+    rest.split_once("```").unwrap().0.to_owned()
+}
+
 #[test]
 fn the_script_of_the_guide_passes_as_printed() {
     let Some(lab) = Lab::unprivileged(&["python3", "corosync-quorumtool"]) else { return };
-    let page = fs::read_to_string(root().join("docs/guide/other-languages.md")).unwrap();
-    let block = |language: &str| {
-        let (_, rest) = page.split_once(&format!("```{language}\n")).unwrap();
-        rest.split_once("```").unwrap().0
-    };
-    let output = lab.command("sh").args(["-c", block("sh")]).output().unwrap();
+    let output = lab.command("sh").args(["-c", &guide_block("sh", 0)]).output().unwrap();
     assert!(output.status.success() && output.stderr.is_empty(), "{output:?}");
-    assert_eq!(String::from_utf8(output.stdout).unwrap(), block("text"));
+    assert_eq!(String::from_utf8(output.stdout).unwrap(), guide_block("text", 0));
+}
+
+#[test]
+fn relay_of_the_guide_connects_nodes_to_qnetd() {
+    let tools = ["corosync-qdevice", "corosync-qnetd", "corosync-quorumtool", "socat"];
+    let Some(lab) = Lab::unprivileged(&tools) else { return };
+    // A network of its own keeps qnetd's port free.
+    let script = format!("ip link set lo up\n{}", guide_block("sh", 1));
+    let mut private = lab.command("timeout");
+    let output =
+        private.args(["120", "unshare", "-r", "--net", "sh", "-c", &script]).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    assert_eq!(String::from_utf8(output.stdout).unwrap(), guide_block("text", 1));
 }
 
 #[test]
@@ -238,7 +253,7 @@ fn what_is_missing_for_a_namespace_is_named() {
         exec setpriv --bounding-set=-all quorate fake corosync --socket-dir "$0""#;
     let mut limited = lab.command("unshare");
     let fake = Running::serving(limited.args(["-r", "sh", "-c", script]).arg(lab.dir.path()));
-    assert_fails(&mut lab.exec("1", "echo started"), 125, "unprivileged user namespaces");
+    assert_fails(&mut lab.exec("1", "echo started"), 125, "CAP_NET_ADMIN, or unprivileged user");
     drop(fake);
 
     let mut bare = lab.command("sh");
@@ -292,6 +307,112 @@ fn a_program_runs_on_a_node_that_a_reload_added() {
 }
 
 #[test]
+fn lasting_faults_reach_a_later_program() {
+    if !available(&["corosync-cmapctl"]) {
+        return;
+    }
+    let lab = Lab::new();
+    let _fake = Running::serving(&mut lab.fake("corosync"));
+    let ask = "corosync-cmapctl -g totem.version";
+    for (fault, end) in [("congest", "relieve"), ("delay-replies 1h", "delay-replies 0")] {
+        lab.step(&format!("fault 2 {fault}"));
+        lab.expect("1", ask, "(u32) = 2");
+        lab.expect("2", &format!("timeout 1 {ask}; echo exit $?"), "exit 124");
+        lab.step(&format!("fault 2 {end}"));
+        lab.expect("2", ask, "(u32) = 2");
+    }
+}
+
+/// Returns a shell command that reads a cmap key as a user and a group.
+fn read_as(uid: u32, gid: u32) -> String {
+    format!("setpriv --reuid {uid} --regid {gid} --clear-groups corosync-cmapctl -g totem.version")
+}
+
+#[test]
+fn uidgid_admits_only_listed_users_and_groups() {
+    if !available(&["corosync-cmapctl", "setpriv"]) {
+        return;
+    }
+    const DENIED: &str = "CS_ERR_ACCESS";
+    const ADMITTED: &str = "totem.version (u32) = 2";
+    let lab = Lab::new();
+    let file = lab.dir.path().join("corosync.conf");
+    fs::write(&file, corosync_conf(2) + "uidgid {\nuid: 1001\nuid: nobody\n}\n").unwrap();
+    let included = lab.dir.path().join("uidgid.d");
+    fs::create_dir(&included).unwrap();
+    fs::write(included.join("service"), "uidgid {\ngid: 2002\n}\n").unwrap();
+    let mut fake = Running::start_with_complaints(lab.fake("corosync").arg("--config").arg(&file));
+
+    lab.expect("1", &read_as(1000, 2000), DENIED);
+    let logged = "fake corosync: node 1: denied a client of user 1000 and group 2000";
+    assert_eq!(fake.complaint().unwrap(), logged);
+    for (uid, gid) in [(0, 2000), (1000, 0), (1001, 2000), (NOBODY, 2000), (1000, 2002)] {
+        lab.expect("1", &read_as(uid, gid), ADMITTED);
+    }
+    // A key that is set at run time counts on its own node, and only as a `u8` of 1.
+    for (setting, expected) in [("u32 1", DENIED), ("u8 2", DENIED), ("u8 1", ADMITTED)] {
+        assert_eq!(lab.prints("1", &format!("corosync-cmapctl -s uidgid.uid.1000 {setting}")), "");
+        lab.expect("1", &read_as(1000, 2000), expected);
+    }
+    lab.expect("2", &read_as(1000, 2000), DENIED);
+
+    fs::remove_dir_all(included).unwrap();
+    lab.expect("1", "corosync-cfgtool -R", "Done");
+    lab.expect("2", &read_as(1000, 2002), DENIED);
+}
+
+#[test]
+fn root_without_net_admin_is_warned_of_the_user_namespace() {
+    if !available(&["setpriv"]) || Lab::unprivileged(&[]).is_none() {
+        return;
+    }
+    let lab = Lab::new();
+    let mut limited = lab.command("setpriv");
+    limited.args(["--bounding-set=-net_admin", "quorate", "fake", "corosync", "--socket-dir"]);
+    let mut fake = Running::start_with_complaints(limited.arg(lab.dir.path()));
+    lab.expect("1", "quorate status", "Quorate: Yes");
+    let warning = fake.complaint().unwrap();
+    assert!(warning.contains("cannot switch users: without both CAP_SYS_ADMIN and CAP_NET_ADMIN"));
+}
+
+#[test]
+fn full_shared_memory_is_logged() {
+    if !available(&["unshare"]) {
+        return;
+    }
+    let lab = Lab::new();
+    let script = r#"mount -t tmpfs -o size=64k none /dev/shm &&
+        exec quorate fake corosync --socket-dir "$0""#;
+    let mut small = lab.command("unshare");
+    small.args(["--mount", "sh", "-c", script]).arg(lab.dir.path());
+    let mut fake = Running::start_with_complaints(&mut small);
+    lab.expect("1", "quorate status", "No space left");
+    let logged = fake.complaint().unwrap();
+    assert!(logged.contains("cannot accept a client") && logged.contains("--shm-size"), "{logged}");
+}
+
+#[test]
+fn requests_to_a_stopped_fake_time_out() {
+    let lab = Lab::new();
+    let fake = Running::serving(&mut lab.fake("corosync"));
+    fake.signal(Signal::STOP);
+    let step = lab.fake("step --timeout 1s merge").output();
+    let exec = lab.fake("exec --timeout 1s --node 9").arg("true").output();
+    fake.signal(Signal::CONT);
+    for (output, status) in [(step.unwrap(), 3), (exec.unwrap(), 125)] {
+        assert_eq!(output.status.code(), Some(status), "{output:?}");
+        assert!(complaint(&output).contains("the fake did not reply within 1s"), "{output:?}");
+    }
+}
+
+#[test]
+fn max_wait_limits_a_step() {
+    let lab = Lab::new();
+    let _fake = Running::serving(&mut lab.fake("corosync"));
+    assert_fails(&mut lab.fake("step --max-wait 10ms wait 1h"), 1, "has not settled within 10ms");
+}
+
+#[test]
 fn bad_requests_change_nothing() {
     let lab = Lab::new();
     assert_fails(&mut lab.fake("step --timeout 10ms merge"), 3, "start `quorate fake corosync`");
@@ -303,6 +424,10 @@ fn bad_requests_change_nothing() {
         ("crash two", 2, "not the number of a node"),
         ("repeat", 2, "only a script can repeat"),
         ("partition 1 / 4", 1, "node 4 is not configured"),
+        ("crash 9", 1, "node 9 is not configured"),
+        ("fault 9 congest", 1, "node 9 is not configured"),
+        ("fault congest 2", 2, "a node comes before its name"),
+        ("fault drop-replies 1", 1, "reached nobody: node 1 has no connected client"),
         ("join 2", 1, "node 2 runs already"),
     ] {
         assert_fails(&mut lab.fake(&format!("step {step}")), status, expected);

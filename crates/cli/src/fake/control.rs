@@ -1,7 +1,7 @@
 //! The control socket of `quorate fake corosync --socket-dir`.
 //!
-//! A connection carries one request, `exec NODE` or `step STEP`. The reply is `ok`, with the node's
-//! namespaces for `exec`, or else the text of an error.
+//! A connection carries one request, `exec NODE`, `step STEP` or `ping`. The reply is `ok`, with the
+//! node's namespaces for `exec`, or else the text of an error.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -31,6 +31,9 @@ use super::message;
 
 /// The reply to a request that succeeded.
 pub(super) const OK: &str = "ok";
+
+/// The request that only shows that the fake is responsive.
+pub(super) const PING: &str = "ping";
 
 /// The longest request, in bytes.
 pub(super) const MAX_REQUEST: usize = 64 * 1024;
@@ -100,10 +103,15 @@ impl<'a> Control<'a> {
             Some(("exec", node)) => message::send(&*stream, OK, &self.holder(node)?.namespaces())?,
             Some(("step", step)) => {
                 let fake = self.server.fake();
-                step.parse::<Step>()?.apply(fake).await?;
+                match step.parse()? {
+                    Step::Fault(fault) => fake.try_inject(fault)?,
+                    Step::FaultOn(node, fault) => fake.node(node).try_inject(fault)?,
+                    step => step.apply(fake).await?,
+                }
                 fake.settled().await;
                 message::send(&*stream, OK, &[])?;
             }
+            None if request == PING => message::send(&*stream, OK, &[])?,
             _ => return Err("unknown request; the fake may be of another version".into()),
         }
         Ok(())

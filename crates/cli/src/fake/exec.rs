@@ -26,7 +26,8 @@ const SOCKET_DIRS: [&str; 3] = ["/run", "/var/run", "/tmp"];
 ///
 /// The program finds that node under corosync's standard socket names. It runs in the node's network
 /// namespace, which has only a loopback interface. Without root, it also runs in a user namespace, as
-/// user 0.
+/// user 0. As on a real node, corosync accepts root and the users and groups of `uidgid`; it also accepts
+/// the fake's own user.
 ///
 /// The program replaces this process, so signals and the exit status are its own. If it is not started,
 /// the exit status is 127 (not found), 126 (not executable) or 125 (any other failure).
@@ -65,7 +66,7 @@ fn enter_node(args: &Args) -> Result<(), Failure> {
             path.display()
         )));
     }
-    let namespaces = args.fake.call(&format!("exec {}", args.node))?;
+    let namespaces = args.fake.call(&format!("exec {}", args.node), None)?;
     enter(namespaces).map_err(|error| {
         refuse(format!("cannot enter the namespace of node {}: {error}", args.node))
     })

@@ -14,12 +14,16 @@ use std::{env, fmt};
 
 use qbipc::server::SocketSource;
 use rustix::net::{self, AddressFamily, RecvFlags, SendFlags, SocketFlags, SocketType};
+use rustix::process::geteuid;
 
 use super::message;
 use crate::log;
 
 /// The only argument of a holder.
 const MARKER: &str = "--internal-hold-namespace";
+
+/// What it takes to create a network namespace, and to enable its loopback interface.
+const CAPABILITIES: &str = "both CAP_SYS_ADMIN and CAP_NET_ADMIN";
 
 /// A running holder, which is killed on drop.
 #[derive(Debug)]
@@ -43,10 +47,19 @@ impl Holder {
     /// Starts a holder. It gets a user namespace only if it needs one, since that has a single user,
     /// and programs such as Pacemaker switch to another.
     pub(super) fn start() -> Result<Self, StartError> {
-        match Self::start_with(&["--net"]) {
-            Err(StartError::Refused(_)) => Self::start_with(&["--map-root-user", "--net"]),
-            started => started,
+        let refusal = match Self::start_with(&["--net"]) {
+            Err(StartError::Refused(refusal)) => refusal,
+            started => return started,
+        };
+        let holder = Self::start_with(&["--map-root-user", "--net"])?;
+        // Root expects to be able to switch users, but lacks a capability in most containers.
+        if geteuid().is_root() {
+            log::warn(format_args!(
+                "programs on this node cannot switch users: without {CAPABILITIES}, they run in a \
+                 user namespace ({refusal})"
+            ));
         }
+        Ok(holder)
     }
 
     fn start_with(options: &[&str]) -> Result<Self, StartError> {
@@ -113,8 +126,8 @@ impl fmt::Display for StartError {
         match self {
             Self::Refused(text) => write!(
                 f,
-                "{text}; it needs CAP_SYS_ADMIN or unprivileged user namespaces. Check the sysctls \
-                 user.max_user_namespaces, kernel.unprivileged_userns_clone and \
+                "{text}; it needs {CAPABILITIES}, or unprivileged user namespaces. Check the \
+                 sysctls user.max_user_namespaces, kernel.unprivileged_userns_clone and \
                  kernel.apparmor_restrict_unprivileged_userns, and a container's seccomp profile"
             ),
             Self::NoUnshare => f.write_str("unshare is not in its PATH; install util-linux"),
@@ -137,7 +150,9 @@ pub(crate) fn run_if_requested() -> Option<ExitCode> {
 
 fn hold(channel: BorrowedFd<'_>) -> io::Result<()> {
     let (user, network) = (File::open("/proc/self/ns/user")?, File::open("/proc/self/ns/net")?);
-    enable_loopback()?;
+    enable_loopback().map_err(|error| {
+        io::Error::other(format!("cannot enable the loopback interface: {error}"))
+    })?;
     message::send(channel, "namespaces", &[user.as_fd(), network.as_fd()])?;
     loop {
         let (request, _) = message::receive(channel)?;

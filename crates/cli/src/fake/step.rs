@@ -1,10 +1,13 @@
 //! `quorate fake step`.
 
+use std::time::Duration;
+
 use quorate_fixtures::commands::fake_corosync::SCRIPT_HELP;
 use quorate_fixtures::corosync::Step;
 
 use super::client::Fake;
 use crate::failure::Failure;
+use crate::seconds;
 
 /// Partitions, heals, crashes or pauses a fake corosync, and waits until its cluster has settled.
 ///
@@ -16,6 +19,9 @@ pub(crate) struct Args {
     /// Any step of a script except repeat, such as: partition 1,2 / 3
     #[arg(value_name = "STEP", required = true)]
     words: Vec<String>,
+    /// Fails if the cluster has not settled after this time. By default, there is no limit.
+    #[arg(long, value_name = "DURATION", value_parser = seconds::positive)]
+    max_wait: Option<Duration>,
     #[command(flatten)]
     fake: Fake,
 }
@@ -25,7 +31,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     let text = text.trim();
     let problem = match text.parse() {
         Ok(Step::Repeat) => "only a script can repeat",
-        Ok(_) => return args.fake.call(&format!("step {text}")).map(drop),
+        Ok(_) => return args.fake.call(&format!("step {text}"), args.max_wait).map(drop),
         Err(problem) => problem,
     };
     Err(Failure::usage(format!("{text:?}: {problem}")).advise("--help lists the steps"))
