@@ -4,14 +4,14 @@ use confd_ha::{ErrorCode, HaEvent};
 
 use super::confd::Role;
 use super::faults::Kind::{self, *};
-use super::faults::{Schedule, Setup};
+use super::faults::{NoQuorum, Schedule, Setup};
 use super::world::{Time, World};
 use crate::outcome::{Code, Outcome};
 use crate::parameters::Gate;
 use crate::supervisor::protocol::{Event, Request};
 
 /// Each fault is followed by so much time.
-fn after(setup: Setup, faults: &[(Kind, usize, Time)]) -> World {
+pub(super) fn after(setup: Setup, faults: &[(Kind, usize, Time)]) -> World {
     let mut world = World::new(setup, 1);
     for (kind, node, time) in faults {
         world.inject((*kind, *node));
@@ -24,13 +24,13 @@ fn after(setup: Setup, faults: &[(Kind, usize, Time)]) -> World {
 
 impl World {
     #[track_caller]
-    fn expect(&mut self, node: usize, request: Request, code: Code, text: &str) {
+    pub(super) fn expect(&mut self, node: usize, request: Request, code: Code, text: &str) {
         let Outcome { code: found, reason } = self.ask(node, request).unwrap();
         assert!(found == code && reason.contains(text), "{found:?} {reason}");
     }
 
     /// For how long within the next `time` no writes are taken.
-    fn outage(&mut self, time: Time) -> Time {
+    pub(super) fn outage(&mut self, time: Time) -> Time {
         let step = |_| {
             self.run(100);
             if self.takes_writes() { 0 } else { 100 }
@@ -39,7 +39,7 @@ impl World {
     }
 
     #[track_caller]
-    fn expect_no_loss(mut self) {
+    pub(super) fn expect_no_loss(mut self) {
         self.finish();
         assert_eq!((self.lost().count(), &self.violation), (0, &None));
     }
@@ -353,10 +353,11 @@ fn nodes_in_sync_say_that_none_is_promoted() {
 
 #[test]
 fn a_disk_that_went_back_does_not_win() {
-    for (kind, keeps_running) in [(RollBack, true), (RollBack, false), (LoseTail, true)] {
+    use NoQuorum::{Demote, Stop};
+    for (kind, no_quorum) in [(RollBack, Demote), (RollBack, Stop), (LoseTail, Demote)] {
         for setup in [Setup::NORMAL, Setup::STRICT] {
             let faults = [(Snapshot, 1, 3000), (Unplug, 0, 0), (kind, 1, 0), (Move, 1, 11_000)];
-            let mut world = after(Setup { keeps_running, ..setup }, &faults);
+            let mut world = after(Setup { no_quorum, ..setup }, &faults);
             world.inject((PowerOn, 1));
             world.run(30_000);
             assert!(world.takes_writes(), "{kind:?} {setup:?}");

@@ -110,10 +110,14 @@ impl World {
 
     pub(super) fn launch(&mut self, node: usize) {
         self.kill_daemon(node);
+        if !self.setup.managed {
+            // A unit's ExecStartPre.
+            self.hosts[node].firewall_closed = true;
+            self.with_files(node, |store, _| store.inspect().unwrap());
+        }
         let host = &mut self.hosts[node];
+        host.disk.files.has_data_file = true;
         host.daemon = Some(Daemon { phase2: !self.setup.managed, ..Daemon::default() });
-        // A unit's ExecStartPre.
-        host.firewall_closed |= !self.setup.managed;
     }
 
     pub(super) fn kill_daemon(&mut self, node: usize) {

@@ -5,6 +5,7 @@ use std::time::Duration;
 use fastrand::Rng;
 
 use super::confd::Role;
+use super::database::Layout;
 use super::host::{Disk, Outside};
 use super::world::{Mask, Time, World, members, name};
 use crate::daemon::Mark;
@@ -19,14 +20,31 @@ pub(super) struct Setup {
     pub(super) managed: bool,
     pub(super) gate: Gate,
     pub(super) stays_open: bool,
-    /// `no-quorum-policy=demote`.
-    pub(super) keeps_running: bool,
+    pub(super) layout: Layout,
+    pub(super) no_quorum: NoQuorum,
+    /// `batch-limit=1`: no monitor begins while an action runs on any node.
+    pub(super) one_at_a_time: bool,
     pub(super) min_in_sync: usize,
     pub(super) tick: Time,
     pub(super) detection: Time,
     pub(super) fencing: Time,
     pub(super) launch: Time,
     pub(super) copy: Time,
+}
+
+/// Pacemaker's `no-quorum-policy`.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum NoQuorum {
+    Stop,
+    Demote,
+    Freeze,
+}
+
+impl NoQuorum {
+    pub(super) fn random(rng: &mut Rng) -> Self {
+        rng.choice([Self::Stop, Self::Stop, Self::Stop, Self::Demote, Self::Demote, Self::Freeze])
+            .unwrap()
+    }
 }
 
 impl Setup {
@@ -37,7 +55,9 @@ impl Setup {
         managed: true,
         gate: Gate::Firewall,
         stays_open: false,
-        keeps_running: false,
+        layout: Layout::InMemory,
+        no_quorum: NoQuorum::Stop,
+        one_at_a_time: false,
         min_in_sync: 0,
         tick: 5000,
         detection: 8000,
@@ -56,7 +76,9 @@ impl Setup {
             managed: gate == Gate::Process || rng.u8(..5) > 0,
             gate,
             stays_open: false,
-            keeps_running: rng.u8(..4) == 0,
+            layout: rng.choice(Layout::ALL).unwrap(),
+            no_quorum: NoQuorum::random(rng),
+            one_at_a_time: rng.u8(..8) == 0,
             min_in_sync: usize::from(gate == Gate::Firewall && rng.u8(..8) == 0),
             tick: if strict { 0 } else { rng.choice([1000, 5000]).unwrap() },
             detection: rng.choice([3600, 8000]).unwrap(),
@@ -109,7 +131,10 @@ pub(super) enum Kind {
     Isolate,
     Heal,
     SlowDisk,
+    /// Deletes the database directory.
     WipeDatabase,
+    /// Truncates the data file, and leaves the rest of the directory.
+    EmptyDatabase,
     Reinstall,
     /// Copies the machine's disk. Each has a copy from before the first fault.
     Snapshot,
@@ -131,7 +156,12 @@ pub(super) enum Kind {
     RefuseEvents,
     /// A firewall is loaded that was saved while the node was closed.
     LoadFirewall,
+    /// A constraint prefers the node as primary.
     Move,
+    /// A constraint forbids its promotion.
+    Ban,
+    /// Removes the constraints for the node.
+    Clear,
     Standby,
     Online,
     /// Restores the CIB of the healthy cluster.
@@ -166,6 +196,8 @@ impl Schedule {
             3 => &[(Unplug, a), (Standby, 0), (Standby, b), (RestoreCib, 0), (PowerOn, a)],
             4 | 5 => &[(Isolate, 0)],
             6 => &[(Reset, b), (PowerLoss, 0), (RollBack, a), (Move, a)],
+            7 => &[(Ban, b), (Blackout, a), (RollBack, 0), (Move, 0)],
+            8 => &[(Move, 0), (Blackout, 0), (WipeDatabase, 0)],
             _ => &[],
         };
         for fault in opening {
@@ -182,7 +214,7 @@ impl Schedule {
                 CutCorosync(to, from), CutReplication(to, from), CutReplication(from, to), Isolate,
                 Heal, SlowDisk, WipeDatabase, Reinstall, Move, Move, Standby, Online, RestoreCib,
                 SwitchByHand, Disaster, Snapshot, RollBack, LoseTail, EraseAttributes, EraseFromCib,
-                DropOrder, ShrinkMtu, BreakOpening, LoadFirewall,
+                DropOrder, ShrinkMtu, BreakOpening, LoadFirewall, EmptyDatabase, Ban, Ban, Clear,
             ];
             faults.push((at, (rng.choice(kinds).unwrap(), rng.usize(..setup.nodes))));
             let longest = rng.choice([50, 600, 5000, 20_000]).unwrap();
@@ -213,7 +245,7 @@ impl Schedule {
 impl World {
     pub(super) fn inject(&mut self, (kind, node): Fault) {
         self.note(format_args!("=== {kind:?} n{node}"));
-        self.checker.had_fault |= kind != Kind::Move;
+        self.checker.had_fault |= !matches!(kind, Kind::Move | Kind::Ban | Kind::Clear);
         if self.checker.backup.is_none() {
             self.hosts.iter_mut().for_each(|host| host.disk.take_snapshot());
         }
@@ -260,7 +292,7 @@ impl World {
                 }
             }
             Kind::SlowDisk => host.outside.slow_disk = true,
-            Kind::WipeDatabase | Kind::Reinstall => self.wipe(node, kind),
+            Kind::WipeDatabase | Kind::EmptyDatabase | Kind::Reinstall => self.wipe(node, kind),
             Kind::Snapshot => host.disk.take_snapshot(),
             Kind::RollBack | Kind::LoseTail => self.roll_back(node, kind),
             Kind::EraseAttributes => (host.resource.attrd, host.resource.score) = (None, None),
@@ -271,6 +303,11 @@ impl World {
             Kind::RefuseEvents => host.outside.refuses_events = true,
             Kind::LoadFirewall => host.firewall_closed |= self.setup.gate == Gate::Firewall,
             Kind::Move => self.preferred = Some(node),
+            Kind::Ban => host.outside.banned = true,
+            Kind::Clear => {
+                host.outside.banned = false;
+                self.preferred.take_if(|preferred| *preferred == node);
+            }
             Kind::Standby | Kind::Online => host.outside.standby = kind == Kind::Standby,
             Kind::RestoreCib => {
                 self.checker.cib_went_back = true;
@@ -301,7 +338,9 @@ impl World {
         } else {
             self.kill_daemon(node);
             self.hosts[node].disk.data.clear();
-            self.hosts[node].disk.tampered = true;
+        }
+        if kind == Kind::WipeDatabase {
+            self.hosts[node].disk.files.delete_database_directory();
         }
     }
 
@@ -341,7 +380,7 @@ impl World {
         let is_refreshed = self.rng.bool();
         for (other, host) in self.hosts.iter_mut().enumerate() {
             host.marks.remove(&Mark::Open);
-            host.resource.monitor_at = 0;
+            host.resource.monitor_at = Some(0);
             if is_refreshed {
                 host.resource.promoted = other == node;
             }

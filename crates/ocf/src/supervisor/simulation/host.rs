@@ -8,9 +8,11 @@ use corosync_cpg::Address;
 
 use super::confd::{Daemon, Data, Role};
 use super::corosync::Corosync;
+use super::database::Files;
 use super::pacemaker::Resource;
 use super::world::{Mask, Time, World, members, name, number};
 use crate::daemon::{DaemonState, Mark};
+use crate::database::Moment;
 use crate::error::Error;
 use crate::ledger::Ledger;
 use crate::outcome::Outcome;
@@ -40,8 +42,7 @@ pub(super) struct Disk {
     pub(super) stored: Stored,
     pub(super) position: Position,
     pub(super) data: Data,
-    /// The next check of the database's identity fails.
-    pub(super) tampered: bool,
+    pub(super) files: Files,
     pub(super) cib: (u64, Option<Ledger>),
     /// For the checker: when the daemon last ran without a working supervisor.
     pub(super) unsupervised_at: Option<Time>,
@@ -65,6 +66,8 @@ pub(super) struct Outside {
     /// Pacemaker expects it to leave the ring.
     pub(super) fenced: bool,
     pub(super) standby: bool,
+    /// A constraint keeps it from being promoted.
+    pub(super) banned: bool,
     pub(super) slow_disk: bool,
     pub(super) small_mtu: bool,
     pub(super) drops_order: bool,
@@ -271,8 +274,9 @@ impl World {
             (Task::Stop | Task::Kill, _) => self.kill_daemon(node),
             (Task::Poll, _) => return Ok(self.status(node)),
             (Task::Store(stored), _) => host.disk.stored = stored,
-            (Task::CheckDatabase { .. }, _) => {
-                return Ok(Output::Database { intact: self.check_database(node) });
+            (Task::CheckDatabase { before_launch }, _) => {
+                let moment = if before_launch { Moment::BeforeLaunch } else { Moment::Running };
+                return Ok(Output::Database { intact: self.check_database(node, moment) });
             }
             (Task::ReadCib { with_status }, _) => {
                 let ledger = host.disk.cib.1.clone();
@@ -310,13 +314,6 @@ impl World {
             (Task::SecondaryDead(secondary), _) => self.disconnect(node, number(&secondary)),
         }
         Ok(Output::Done)
-    }
-
-    pub(super) fn check_database(&mut self, node: usize) -> bool {
-        let disk = &mut self.hosts[node].disk;
-        let is_intact = !mem::take(&mut disk.tampered) || disk.stored.ledger.is_none();
-        disk.stored.outdated |= !is_intact;
-        is_intact
     }
 
     /// A write reaches the node's own partition, quorate or not.

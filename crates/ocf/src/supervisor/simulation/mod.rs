@@ -3,10 +3,12 @@
 //! `QUORATE_SCHEDULES=N` sets the number of schedules, and `QUORATE_SEED=N` the first seed. A
 //! schedule that fails is shrunk, and printed with the supervisors' log.
 
+mod administration;
 mod cases;
 mod checker;
 mod confd;
 mod corosync;
+mod database;
 mod faults;
 mod host;
 mod pacemaker;

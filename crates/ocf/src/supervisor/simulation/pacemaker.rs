@@ -3,8 +3,10 @@
 use std::cmp::Reverse;
 
 use super::confd::Role;
+use super::faults::NoQuorum;
 use super::world::{Mask, Time, World, members, name};
 use crate::daemon::Mark;
+use crate::database::Moment;
 use crate::outcome::{Code, Outcome};
 use crate::pacemaker::{ClusterStatus, Score};
 use crate::report::Report;
@@ -25,7 +27,8 @@ pub(super) struct Resource {
     pub(super) attrd: Option<Score>,
     /// What `crm_mon` shows of the last monitor's reason.
     pub(super) shown: String,
-    pub(super) monitor_at: Time,
+    /// `None` from a change of role until the end of that transition, which starts a new monitor.
+    pub(super) monitor_at: Option<Time>,
     /// The request of the action in flight, its id and its deadline.
     pub(super) action: Option<(Request, u64, Time)>,
     /// The node that this one is fencing, and when that is done.
@@ -74,14 +77,23 @@ impl World {
             }
             self.collect_result(node);
             let Some(ring) = self.ring(node).filter(|_| !self.maintenance) else { continue };
-            let resource = &self.hosts[node].resource;
-            let due = resource.monitor_at.max(self.hosts[node].outside.busy_until);
-            if resource.started && resource.action.is_none() && due <= self.now {
+            if self.is_monitor_due(node, ring) {
                 self.begin(node, Request::Grace);
             } else if members(ring).next() == Some(node) {
                 self.transition(node, ring);
             }
         }
+    }
+
+    /// A node runs one action at a time.
+    fn is_monitor_due(&self, node: usize, ring: Mask) -> bool {
+        let host = &self.hosts[node];
+        let is_busy = |node: usize| self.hosts[node].resource.action.is_some();
+        host.resource.started
+            && host.resource.monitor_at.is_some_and(|at| at <= self.now)
+            && host.outside.busy_until <= self.now
+            && !is_busy(node)
+            && !(self.setup.one_at_a_time && members(ring).any(is_busy))
     }
 
     fn transition(&mut self, coordinator: usize, ring: Mask) {
@@ -92,26 +104,24 @@ impl World {
             self.hosts[coordinator].resource.fencing.get_or_insert((victim, done));
             return;
         }
-        // A recovery cancels the recurring monitor.
-        for node in members(ring) {
-            let Resource { action, failed, .. } = &mut self.hosts[node].resource;
-            if let Some((_, id, _)) = action.take_if(|it| *failed && it.0 == Request::Grace) {
-                self.handle(node, Event::Cancelled(id), 0);
-            }
-        }
         let resource = |node: &usize| &self.hosts[*node].resource;
+        // A notification goes to every node, and waits there behind a monitor that is running.
         if members(ring).any(|node| resource(&node).action.is_some()) {
             return;
         }
         let is_banned = |node: &usize| {
-            !(corosync.quorate || (self.setup.keeps_running && resource(node).started))
-                || self.hosts[*node].outside.standby
+            let keeps_running = self.setup.no_quorum != NoQuorum::Stop && resource(node).started;
+            !(corosync.quorate || keeps_running) || self.hosts[*node].outside.standby
         };
         let must_stop =
             |node: &usize| resource(node).started && (is_banned(node) || resource(node).failed);
         let candidates = members(ring).filter(|node| {
             let is_running = resource(node).started && !must_stop(node);
-            is_running && corosync.quorate && resource(node).score > Some(Score::Never)
+            let is_frozen = self.setup.no_quorum == NoQuorum::Freeze && resource(node).promoted;
+            is_running
+                && (corosync.quorate || is_frozen)
+                && resource(node).score > Some(Score::Never)
+                && !self.hosts[*node].outside.banned
         });
         // Ties go to the node with the least data.
         let best = candidates.max_by_key(|node| {
@@ -129,6 +139,10 @@ impl World {
         if let Some((request, nodes)) = stages.into_iter().find(|(_, nodes)| !nodes.is_empty()) {
             members(ring).for_each(|node| self.revive(node));
             nodes.into_iter().for_each(|node| self.begin(node, request.clone()));
+        } else {
+            for node in members(ring) {
+                self.hosts[node].resource.monitor_at.get_or_insert(self.now);
+            }
         }
     }
 
@@ -194,7 +208,8 @@ impl World {
                 _ => Code::Failed.into(),
             };
         let resource = &mut host.resource;
-        (resource.action, resource.monitor_at) = (None, self.now + 10_000);
+        resource.action = None;
+        resource.monitor_at = (request == Request::Monitor).then_some(self.now + 10_000);
         match request {
             Request::Monitor => {
                 let is_promoted =
@@ -240,8 +255,10 @@ impl World {
     fn stop(&mut self, node: usize) {
         self.shut_down(node);
         if self.setup.managed {
-            self.check_database(node);
+            self.check_database(node, Moment::Stopped);
             self.hosts[node].firewall_closed = false;
+        } else {
+            self.check_database(node, Moment::Running);
         }
         let host = &mut self.hosts[node];
         host.marks.retain(|mark| *mark == Mark::CannotOpen);

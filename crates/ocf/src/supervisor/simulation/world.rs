@@ -5,9 +5,12 @@ use std::fmt::Display;
 use std::ops::Range;
 use std::time::Duration;
 
+use tempfile::TempDir;
+
 use super::checker::Checker;
 use super::confd::Connection;
-use super::faults::{Schedule, Setup};
+use super::database::scratch_directory;
+use super::faults::{Fault, Schedule, Setup};
 use super::host::Host;
 use crate::supervisor::timers::Now;
 
@@ -37,6 +40,7 @@ pub(super) struct World {
     pub(super) preferred: Option<usize>,
     pub(super) log: Vec<String>,
     pub(super) violation: Option<String>,
+    pub(super) scratch: TempDir,
     steps: BTreeMap<(Time, u64), Step>,
     last_id: u64,
 }
@@ -54,7 +58,7 @@ pub(super) fn members(mask: Mask) -> impl Iterator<Item = usize> + Clone {
 }
 
 impl World {
-    /// A healthy cluster whose primary is node 0.
+    /// A healthy cluster whose primary is node 0. All databases have begun empty.
     pub(super) fn new(setup: Setup, seed: u64) -> Self {
         let mut world = Self {
             setup,
@@ -68,6 +72,7 @@ impl World {
             preferred: None,
             log: Vec::new(),
             violation: None,
+            scratch: scratch_directory(),
             steps: BTreeMap::new(),
             last_id: 0,
         };
@@ -81,15 +86,20 @@ impl World {
 
     pub(super) fn play(schedule: &Schedule) -> Self {
         let mut world = Self::new(schedule.setup, schedule.seed);
-        let start = world.now;
-        for (at, fault) in &schedule.faults {
-            world.run((start + at).saturating_sub(world.now));
-            world.inject(*fault);
-        }
+        world.inject_all(&schedule.faults);
         world.run(schedule.aftermath);
         world.check_liveness();
         world.finish();
         world
+    }
+
+    /// The time of each fault counts from now.
+    pub(super) fn inject_all(&mut self, faults: &[(Time, Fault)]) {
+        let start = self.now;
+        for (at, fault) in faults {
+            self.run((start + at).saturating_sub(self.now));
+            self.inject(*fault);
+        }
     }
 
     /// Ends all faults. The cluster has to recover, with every write that it promised to keep.
