@@ -160,10 +160,12 @@ mod tests {
     }
 
     #[test]
-    fn so_do_those_of_the_next_release() {
+    fn parameters_and_actions_of_later_releases_remain() {
         for (flavour, released) in [
             (Flavour::Confd, include_str!("released/232b1cbe/confd.xml")),
             (Flavour::Nso, include_str!("released/232b1cbe/nso.xml")),
+            (Flavour::Confd, include_str!("released/ee8ed0c9/confd.xml")),
+            (Flavour::Nso, include_str!("released/ee8ed0c9/nso.xml")),
         ] {
             let (now, mut lost) = (facts(&meta_data(flavour)), facts(released));
             assert!(lost.contains(&"durability default=normal".to_owned()));
