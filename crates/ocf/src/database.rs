@@ -83,6 +83,15 @@ impl Identity {
     pub(crate) fn is_empty(&self) -> bool {
         self.stamp.is_none()
     }
+
+    /// No data have been seen, so their loss would go unnoticed.
+    pub(crate) fn is_blank(&self) -> bool {
+        self.files.values().all(|size| *size == 0)
+    }
+
+    pub(crate) fn is_unused(&self) -> bool {
+        self.unused
+    }
 }
 
 impl Database {
@@ -132,7 +141,7 @@ impl Usage {
             })
         };
         let open = named.clone().chain(last).chain(parents).find(is_open);
-        open.or_else(|| only(named.filter(|directory| directory.has_data())))
+        open.or_else(|| only(named.filter(|directory| directory.has_files())))
     }
 }
 
@@ -144,8 +153,13 @@ fn only<'a>(mut directories: impl Iterator<Item = Directory<'a>>) -> Option<Dire
 }
 
 impl Directory<'_> {
-    pub(crate) fn has_data(self) -> bool {
+    /// Whether it has data files, which may be empty.
+    pub(crate) fn has_files(self) -> bool {
         self.files().is_ok_and(|files| !files.is_empty())
+    }
+
+    pub(crate) fn has_data(self) -> bool {
+        self.files().is_ok_and(|files| files.values().any(|size| *size > 0))
     }
 
     fn has(self, identity: &Identity) -> bool {
@@ -157,6 +171,12 @@ impl Directory<'_> {
         let (files, is_down) = (self.files()?, at != Moment::Running);
         if is_down && files.is_empty() {
             return Ok(known.is_some_and(|known| known.unused));
+        }
+        // Earlier agents have recorded nothing of an empty `A/`, nor of the data that came later.
+        let is_recorded = known.is_some_and(|known| known.files.contains_key(ON_DEMAND));
+        let is_emptied = files.get(ON_DEMAND) == Some(&0);
+        if is_down && is_emptied && !is_recorded {
+            return Ok(false);
         }
         let Some(known) = known else { return Ok(true) };
         let found = self.read_stamp()?;
@@ -174,7 +194,8 @@ impl Directory<'_> {
             _ if name == CONFIGURATION && is_converted_to(ON_DEMAND) => true,
             _ if name == ON_DEMAND && is_converted_to(CONFIGURATION) => true,
             _ if DIRECTORIES.contains(&name.as_str()) => {
-                name != "A" || files.contains_key(ON_DEMAND) || is_converted_to(CONFIGURATION)
+                let has_data = files.contains_key(ON_DEMAND) && !is_emptied;
+                name != "A" || has_data || is_converted_to(CONFIGURATION)
             }
             Some(now) if known.stopped && is_down => now == size,
             Some(now) => *now > 0 || *size == 0,
@@ -240,7 +261,10 @@ impl Directory<'_> {
         if on_demand.is_dir() {
             let leaves = leaves(&on_demand, DEPTH).map_err(Error::file(&on_demand))?;
             let size = leaves.iter().map(|(_, size)| size).sum();
-            files.extend((size > 0).then(|| (ON_DEMAND.to_owned(), size)));
+            // Beside `A.cdb`, an empty one is not the database.
+            if size > 0 || files.is_empty() {
+                files.insert(ON_DEMAND.to_owned(), size);
+            }
         }
         Ok(files)
     }

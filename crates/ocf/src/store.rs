@@ -17,6 +17,10 @@ const ROOT: &str = "/var/lib/quorate-ocf";
 /// Exists from an inspection that has failed until the next check.
 const MISMATCH: &str = "mismatch";
 
+/// Exists from before a launch until the next check, if the directory had no data files and was
+/// taken to be unused. Files that the daemon then creates there are a new database.
+const EMPTY: &str = "empty";
+
 /// The content of the file `ledger`: the ledger's line, and perhaps the line `outdated`. The other
 /// flags are words after the ledger, which older agents skip.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -32,6 +36,8 @@ pub(crate) struct Stored {
     pub(crate) learner: bool,
     /// The database has writes of another history, and only an operator may let it be overwritten.
     pub(crate) diverged: bool,
+    /// An in-sync node whose database was seen to be newer. That holds while the node is absent.
+    pub(crate) behind: Option<String>,
 }
 
 impl fmt::Display for Stored {
@@ -39,13 +45,28 @@ impl fmt::Display for Stored {
         let word = |is_set: bool, word: &'static str| if is_set { word } else { "" };
         if let Some(ledger) = &self.ledger {
             let (sole, learner) = (word(self.sole, " sole"), word(self.learner, " learner"));
-            writeln!(f, "{ledger}{sole}{learner}{}", word(self.diverged, " diverged"))?;
+            write!(f, "{ledger}{sole}{learner}{}", word(self.diverged, " diverged"))?;
+            if let Some(node) = &self.behind {
+                write!(f, " behind={node}")?;
+            }
+            writeln!(f)?;
         }
         f.write_str(word(self.outdated, "outdated\n"))
     }
 }
 
 impl Stored {
+    /// The position of a node that is stopped in order, if its daemon has run ever since it was
+    /// last in sync. The last primary then has every write of its epoch.
+    pub(crate) fn final_position(&self, node: &str, position: Position) -> Position {
+        match &self.ledger {
+            Some(ledger) if ledger.is_led_by(node) && position.is_of(Some(ledger)) => {
+                Position::end_of(ledger.epoch)
+            }
+            _ => position,
+        }
+    }
+
     /// The report of a node on which the resource is stopped.
     pub(crate) fn report(self, node: &str, followed: Position) -> Option<Report> {
         let Self { ledger, outdated, learner, .. } = self;
@@ -95,6 +116,8 @@ impl Store {
                 let has = |flag: &str| line.split(' ').any(|word| word == flag);
                 (stored.sole, stored.learner) = (has("sole"), has("learner"));
                 stored.diverged = has("diverged");
+                let behind = line.split(' ').find_map(|word| word.strip_prefix("behind="));
+                stored.behind = behind.map(str::to_owned);
                 stored.ledger =
                     Some(line.parse().map_err(|error: Error| self.damaged(&path, error))?);
             }
@@ -163,7 +186,7 @@ impl Store {
     /// Whether the directory with the daemon's data is known. Otherwise nothing is checked.
     pub(crate) fn locates(&self, database: &Database) -> bool {
         let known = self.identity().ok().flatten();
-        database.locate(known.as_ref()).is_some_and(Directory::has_data)
+        database.locate(known.as_ref()).is_some_and(Directory::has_files)
     }
 
     /// Looks at the database before a service manager starts the daemon, which recreates missing
@@ -175,8 +198,24 @@ impl Store {
             Some(directory) if !directory.is_intact(known.as_ref(), Moment::BeforeLaunch)? => {
                 files::replace(&self.0.join(MISMATCH), b"", 0o644)
             }
+            Some(directory) if !directory.has_files() => {
+                files::replace(&self.0.join(EMPTY), b"", 0o644)
+            }
             _ => Ok(()),
         }
+    }
+
+    /// Whether the identity was recorded before the database had data, or was found.
+    pub(crate) fn is_blank(&self) -> bool {
+        self.identity().is_ok_and(|known| known.as_ref().is_none_or(Identity::is_blank))
+    }
+
+    /// Repeats the check of a running daemon's database if that has got its first data. Otherwise
+    /// it writes nothing, and returns `true`.
+    pub(crate) fn update(&self, database: &Database) -> Result<bool, Error> {
+        let known = self.identity()?;
+        let has_data = database.locate(known.as_ref()).is_some_and(Directory::has_data);
+        if has_data && self.is_blank() { self.check(database, Moment::Running) } else { Ok(true) }
     }
 
     /// Returns `false` if the database is not the one that was last seen, and stores that it is
@@ -186,10 +225,12 @@ impl Store {
         let directory = database.locate(known.as_ref());
         let mismatch = self.0.join(MISMATCH);
         let had_mismatch = mismatch.exists();
+        let empty = self.0.join(EMPTY);
         let is_intact = match directory {
             // Without a ledger, any database needs an operator's decision anyway.
             _ if stored.ledger.is_none() => true,
             _ if had_mismatch || (database.volatile && moment != Moment::Running) => false,
+            Some(directory) if empty.exists() && directory.has_files() => false,
             Some(directory) => directory.is_intact(known.as_ref(), moment)?,
             // Only a database that was never found gets by without a check. The monitor reports it.
             None => known.as_ref().is_none_or(Identity::is_empty),
@@ -201,8 +242,13 @@ impl Store {
             let blank = Identity::default();
             let previous = is_intact.then(|| known.as_ref().unwrap_or(&blank));
             let identity = directory.map(|it| it.stamp(previous, moment)).transpose()?;
-            let text = serde_json::json!(identity.unwrap_or_default()).to_string();
-            files::replace(&self.0.join("database"), text.as_bytes(), 0o644)
+            let identity = identity.unwrap_or_default();
+            files::write_json(&self.0.join("database"), &identity)?;
+            if moment == Moment::BeforeLaunch && identity.is_unused() {
+                return files::replace(&empty, b"", 0o644);
+            }
+            let _missing = fs::remove_file(&empty);
+            Ok(())
         });
         if had_mismatch && renewed.is_ok() {
             fs::remove_file(&mismatch).map_err(Error::file(&mismatch))?;
@@ -271,6 +317,7 @@ mod tests {
     fn what_is_saved_is_loaded() {
         let Node { store, root: _root, .. } = Node::new(OUTDATED);
         let stored = Stored { sole: true, learner: true, diverged: true, ..store.load().unwrap() };
+        let stored = Stored { behind: Some("n2".to_owned()), ..stored };
         store.save(&stored).unwrap();
         assert_eq!(store.load().unwrap(), stored);
         for position in [Position::end_of(u64::MAX), Position::at(1, Position::TOLERANCE)] {
@@ -327,7 +374,7 @@ mod tests {
         let node = Node::new(IN_SYNC);
         node.shell("rm -r cdb");
         assert!(
-            [Moment::Running, Moment::Stopped, Moment::BeforeLaunch]
+            [Moment::Running, Moment::Stopped, Moment::BeforeLaunch, Moment::Running]
                 .iter()
                 .all(|it| node.check(*it))
         );
@@ -335,6 +382,24 @@ mod tests {
         assert!(node.check(Moment::Running));
         node.shell("rm -r cdb");
         assert!(!node.check(Moment::Running) && !node.check(Moment::BeforeLaunch));
+    }
+
+    #[test]
+    fn data_that_arrive_after_the_first_check_are_missed_later() {
+        // The last daemon creates its file with the first write.
+        for (file, start) in [("A.cdb", "touch"), ("A/data", "touch"), ("A.cdb", "true")] {
+            for damage in ["true", "rm -r cdb", ": >cdb/$file", "rm cdb/$file"] {
+                let node = Node::new(IN_SYNC);
+                let run = |script: &str| node.shell(&format!("file={file}; {script}"));
+                run(&format!("rm -r cdb; mkdir -p $(dirname cdb/$file); {start} cdb/$file"));
+                assert!(node.check(Moment::Running));
+                assert!(node.store.update(&node.database).unwrap() && node.store.is_blank());
+                run("echo data >cdb/$file");
+                assert!(node.store.update(&node.database).unwrap() && !node.store.is_blank());
+                run(damage);
+                assert_eq!(node.check(Moment::BeforeLaunch), damage == "true", "{file}: {damage}");
+            }
+        }
     }
 
     #[test]

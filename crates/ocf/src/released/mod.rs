@@ -1,16 +1,22 @@
-//! What the agent of commit 232b1cbe has printed and written in a cluster of three nodes.
+//! What released agents have printed and written in a cluster of three nodes.
 //!
-//! `state` and `cdb` are those of `n3` after a stop, and `run` is that of the open primary `n1`.
+//! `state`, `cdb` and `attribute` are those of `n3` after a stop. In `232b1cbe`, `run` is that of the
+//! open primary `n1`.
+//!
+//! In `ee8ed0c9`, the database has the format `on-demand-v1`, and `unused` is the state of a primary
+//! that began with an empty one. `run`, `beside` and `status.json` are those of a secondary that has
+//! crashed and cannot open. Its `endpoint` and `protocol` are from a probe of a fake NSO.
 
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use quorate_fixtures::confd::FakeConfd;
+use confd_ha::ProtocolVersion;
+use quorate_fixtures::confd::{FakeConfd, Greeting};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::daemon::{Daemon, Mark};
+use crate::daemon::{Daemon, Mark, Marks, Note};
 use crate::database::{Database, Moment};
 use crate::environment::Environment;
 use crate::flavour::Flavour;
@@ -19,10 +25,12 @@ use crate::process::Process;
 use crate::report::{Report, Role};
 use crate::store::Store;
 
-const FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/released/232b1cbe");
+const FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/released");
 
-fn released(path: &str) -> String {
-    fs::read_to_string(Path::new(FILES).join(path)).unwrap()
+const RELEASES: [&str; 2] = ["232b1cbe", "ee8ed0c9"];
+
+pub(crate) fn released(release: &str, path: &str) -> String {
+    fs::read_to_string(Path::new(FILES).join(release).join(path)).unwrap()
 }
 
 fn parse(text: &str) -> Value {
@@ -30,58 +38,167 @@ fn parse(text: &str) -> Value {
 }
 
 /// Copies each directory to its new name.
-fn copy(directories: &[(&str, &str)]) -> TempDir {
+fn copy(release: &str, directories: &[(&str, &str)]) -> TempDir {
     let root = tempfile::tempdir().unwrap();
     for (from, to) in directories {
-        fs::create_dir(root.path().join(to)).unwrap();
-        for file in fs::read_dir(Path::new(FILES).join(from)).unwrap().map(Result::unwrap) {
-            fs::copy(file.path(), root.path().join(to).join(file.file_name())).unwrap();
-        }
+        copy_tree(&Path::new(FILES).join(release).join(from), &root.path().join(to));
     }
     root
 }
 
+fn copy_tree(from: &Path, to: &Path) {
+    if from.is_dir() {
+        fs::create_dir(to).unwrap();
+        for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {
+            copy_tree(&entry.path(), &to.join(entry.file_name()));
+        }
+    } else {
+        fs::copy(from, to).unwrap();
+    }
+}
+
+/// The state and the database of a copy.
+fn open(root: &TempDir) -> (Store, Database) {
+    let database = Database { configured: vec![root.path().join("cdb")], ..Database::default() };
+    (Store::at(root.path().join("state")), database)
+}
+
+/// An NSO whose run directory is in `root`. NSO's defaults differ from what the files say.
+fn nso(root: &TempDir, address: Option<String>) -> Daemon {
+    let variable = |name: &str| match name {
+        "OCF_RESOURCE_INSTANCE" => Some("app".to_owned()),
+        "HA_RSCTMP" | "OCF_RESKEY_ncs_dir" => root.path().to_str().map(str::to_owned),
+        "OCF_RESKEY_addr" => address.clone(),
+        _ => None,
+    };
+    let parameters = Parameters::read(Flavour::Nso, variable, WrongValues::Refused).unwrap();
+    Daemon::new(parameters, &Environment::read(variable).unwrap())
+}
+
 #[test]
 fn the_state_opens_whole() {
-    let root = copy(&[("state", "state")]);
-    let store = Store::at(root.path().join("state"));
-    let stored = store.load().unwrap();
-    assert_eq!(stored.to_string(), released("state/ledger"));
-    assert_eq!(json!(store.position()), parse(&released("state/position")));
-    let report = stored.report("n3", store.position()).unwrap();
-    assert_eq!(Report::parse(released("attribute").trim()), Some(report));
+    for release in RELEASES {
+        let root = copy(release, &[("state", "state")]);
+        let (store, _) = open(&root);
+        let stored = store.load().unwrap();
+        assert_eq!(stored.to_string(), released(release, "state/ledger"));
+        assert_eq!(json!(store.position()), parse(&released(release, "state/position")));
+        let report = stored.report("n3", store.position()).unwrap();
+        assert_eq!(Report::parse(released(release, "attribute").trim()), Some(report));
+    }
 }
 
 #[test]
 fn the_identity_still_tells_the_database_from_others() {
-    for (file, text, is_intact) in [
-        ("O.xml", "", true),
-        ("database", "another size", false),
-        ("quorate-identity", "1 1\n", false),
-    ] {
-        let root = copy(&[("state", "state"), ("cdb", "cdb")]);
-        let directory = root.path().join("cdb");
-        fs::write(directory.join(file), text).unwrap();
-        let database = Database { configured: vec![directory], ..Database::default() };
-        let store = Store::at(root.path().join("state"));
-        assert_eq!(store.check(&database, Moment::BeforeLaunch).unwrap(), is_intact, "{file}");
+    for (release, data_file) in [("232b1cbe", "database"), ("ee8ed0c9", "A/data")] {
+        for (file, text, is_intact) in [
+            ("O.xml", "", true),
+            (data_file, "another size", false),
+            (data_file, "", false),
+            ("quorate-identity", "1 1\n", false),
+        ] {
+            let root = copy(release, &[("state", "state"), ("cdb", "cdb")]);
+            fs::write(root.path().join("cdb").join(file), text).unwrap();
+            let (store, database) = open(&root);
+            let found = store.check(&database, Moment::BeforeLaunch).unwrap();
+            assert_eq!(found, is_intact, "{release}: {file}");
+        }
     }
+}
+
+/// A database with data, whose identity says that its directory is unused.
+fn recorded_as_unused() -> TempDir {
+    let root = copy("ee8ed0c9", &[("unused", "state"), ("cdb", "cdb")]);
+    fs::remove_file(root.path().join("cdb/quorate-identity")).unwrap();
+    root
+}
+
+#[test]
+fn a_database_that_was_recorded_as_unused_gets_an_identity() {
+    for moment in [Moment::Running, Moment::BeforeLaunch] {
+        let root = recorded_as_unused();
+        let (store, database) = open(&root);
+        assert!(store.check(&database, moment).unwrap());
+        fs::remove_dir_all(root.path().join("cdb")).unwrap();
+        assert!(!store.check(&database, Moment::BeforeLaunch).unwrap());
+    }
+}
+
+#[test]
+fn a_database_that_was_recorded_as_unused_and_lost_before_the_upgrade_is_outdated() {
+    // A real daemon may put initial data into a new database.
+    for (removed, recreated) in [("cdb", ""), ("cdb", "initial"), ("cdb/A", ""), ("cdb/A/data", "")]
+    {
+        for is_managed in [true, false] {
+            let root = recorded_as_unused();
+            let (store, database) = open(&root);
+            // The identity names the directory, which `inspect` relies on.
+            let path = root.path().join("state/database");
+            let directory = root.path().join("cdb").display().to_string();
+            let identity = fs::read_to_string(&path).unwrap().replace("/var/lib/confd", &directory);
+            fs::write(path, identity).unwrap();
+
+            let path = root.path().join(removed);
+            fs::remove_dir_all(&path).or_else(|_| fs::remove_file(&path)).unwrap();
+            if is_managed {
+                store.check(&database, Moment::BeforeLaunch).unwrap();
+            } else {
+                store.inspect().unwrap();
+            }
+            fs::create_dir_all(root.path().join("cdb/A")).unwrap();
+            fs::write(root.path().join("cdb/A/data"), recreated).unwrap();
+            store.check(&database, Moment::Running).unwrap();
+            assert!(store.load().unwrap().outdated, "{removed}, managed: {is_managed}");
+        }
+    }
+}
+
+#[test]
+fn notes_and_marks_beside_the_run_directory_open_whole() {
+    let root = copy(
+        "ee8ed0c9",
+        &[
+            ("run", "quorate-app"),
+            ("beside/failure", "quorate-app:failure"),
+            ("beside/cannot-open", "quorate-app:cannot-open"),
+        ],
+    );
+    let marks = Marks::new(&root.path().join("quorate-app"));
+    use Mark::{Active, CannotOpen, Current, Opening, Phase2};
+    assert_eq!(marks.all(), [Active, Opening, Phase2, Current, CannotOpen].into());
+    assert_eq!(marks.noted(Note::Failure), Some(released("ee8ed0c9", "beside/failure")));
+    assert_eq!(marks.noted(Note::Warning), Some(released("ee8ed0c9", "run/warning")));
+}
+
+#[tokio::test]
+async fn the_last_endpoint_and_protocol_are_read_and_written_alike() {
+    let protocol = released("ee8ed0c9", "run/protocol");
+    let version = ProtocolVersion(protocol.parse().unwrap());
+    let fake = FakeConfd::builder().tcp("127.0.0.1:0").protocol(version);
+    let fake = fake.greeting(Greeting::SameVersion).start().await.unwrap();
+    let other = FakeConfd::builder().tcp("127.0.0.1:0").start().await.unwrap();
+    let recorded = |daemon: &FakeConfd| {
+        let address = daemon.tcp_addr().unwrap().to_string();
+        released("ee8ed0c9", "run/endpoint").replace("127.0.0.1:4569", &address)
+    };
+    let root = copy("ee8ed0c9", &[("run", "quorate-app")]);
+    let directory = root.path().join("quorate-app");
+    let endpoints = format!("[{},{}]", recorded(&other), recorded(&fake));
+    fs::write(directory.join("endpoints"), endpoints).unwrap();
+    fs::write(directory.join("endpoint"), recorded(&fake)).unwrap();
+
+    assert!(nso(&root, None).status().await.is_ok());
+    assert_eq!(other.connections(), 0, "the last endpoint is tried first");
+    fs::remove_file(directory.join("protocol")).unwrap();
+    assert!(nso(&root, None).status().await.is_ok());
+    assert_eq!(fs::read_to_string(directory.join("protocol")).unwrap(), protocol);
 }
 
 #[tokio::test]
 async fn the_run_directory_opens_whole() {
-    let root = copy(&[("run", "quorate-app")]);
-    let daemon = |address: Option<String>| {
-        let variable = |name: &str| match name {
-            "OCF_RESOURCE_INSTANCE" => Some("app".to_owned()),
-            "HA_RSCTMP" | "OCF_RESKEY_ncs_dir" => root.path().to_str().map(str::to_owned),
-            "OCF_RESKEY_addr" => address.clone(),
-            _ => None,
-        };
-        // NSO's defaults differ from what the files say.
-        let parameters = Parameters::read(Flavour::Nso, variable, WrongValues::Refused).unwrap();
-        Daemon::new(parameters, &Environment::read(variable).unwrap())
-    };
+    let released = |path: &str| released("232b1cbe", path);
+    let root = copy("232b1cbe", &[("run", "quorate-app")]);
+    let daemon = |address| nso(&root, address);
     let (marks, directory) = (daemon(None).marks, root.path().join("quorate-app"));
     use Mark::{Active, Current, Open, Opening, Paused, Phase2, RawToken, Suspended};
     assert_eq!(marks.all(), [Active, Opening, Phase2, Open, Current].into());
@@ -105,8 +222,8 @@ async fn the_run_directory_opens_whole() {
 }
 
 #[test]
-fn the_reports_of_a_switchover_open_whole() {
-    let text = released("reports");
+fn the_reports_open_whole() {
+    let text = RELEASES.map(|release| released(release, "reports")).concat();
     let reports: Vec<_> = text.lines().map(|line| Report::parse(line).unwrap()).collect();
     // The order of JSON's keys depends on a feature of `serde_json`.
     let parts =
@@ -114,6 +231,7 @@ fn the_reports_of_a_switchover_open_whole() {
     assert!(reports.iter().map(|it| parts(&it.to_string())).eq(text.lines().map(parts)));
     assert!(reports.iter().any(|it| it.leads().is_some() && it.says(|it| it.yielding)));
     assert!(reports.iter().any(|it| it.role == Role::None && it.says(|it| it.ticket.is_some())));
+    assert!(reports.iter().any(|report| report.says(|details| details.cannot_open)));
 }
 
 #[tokio::test]
@@ -123,13 +241,15 @@ async fn the_commands_remain() {
         let usages = lines.filter_map(|line| line.split("  ").next());
         usages.filter(|usage| !usage.is_empty()).map(str::to_owned).collect()
     };
-    let (before, now) = (usages(&released("help")), usages(crate::operator::HELP));
-    assert_eq!(before.len(), 8);
+    let before = RELEASES.map(|release| usages(&released(release, "help"))).concat();
+    let now = usages(crate::operator::HELP);
+    assert_eq!(before.len(), 8 + 9);
     for usage in before {
         assert!(now.iter().any(|it| it.starts_with(&usage)), "{usage}");
     }
     // Without its arguments, a command that exists prints the usage and does nothing.
-    for command in ["force-primary", "bless", "discard", "pause", "check", "close"] {
+    for command in ["force-primary", "bless", "discard", "pause", "check", "close", "installation"]
+    {
         assert!(crate::operator::run(&[command.to_owned()]).await.is_some(), "{command}");
     }
 }
