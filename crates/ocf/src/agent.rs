@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use crate::daemon::{Daemon, DaemonState, Mark, Note, is_starting};
+use crate::daemon::{Daemon, DaemonState, Mark, is_starting};
 use crate::database::Moment;
 use crate::environment::Environment;
 use crate::error::{Error, NoAnswer};
@@ -14,15 +14,11 @@ use crate::log::Log;
 use crate::notification::Duty;
 use crate::outcome::{Code, Outcome};
 use crate::pacemaker::{self, Pacemaker};
-use crate::remark::{cluster_remark, firewall_remark, remark};
 use crate::store::Store;
 use crate::supervisor::{Request, SupervisorClient, topology};
 
 /// A supervisor that takes longer over what it answers at once is hung.
 const PING_LIMIT: Duration = Duration::from_secs(3);
-
-/// The supervisor answers a monitor within this time.
-const MONITOR_TIME: Duration = Duration::from_secs(6);
 
 /// How often a daemon that is starting or stopping is ordered to drop its role.
 const BACKOFF: Duration = Duration::from_millis(100);
@@ -59,7 +55,7 @@ impl Agent {
             "monitor" | "status" => return self.monitor().await,
             "promote" => return self.ask(&Request::Promote, self.remaining()).await,
             "stop" => self.stop().await?,
-            "demote" => self.demote().await?,
+            "demote" => return self.demote().await,
             "notify" => self.warn(self.notify().await),
             "reload-agent" if !self.has(Mark::Active) => return Ok(Code::NotRunning.into()),
             "reload-agent" => self.replace_supervisor().await?,
@@ -71,7 +67,7 @@ impl Agent {
     /// Waits for the node's role, but not for a copy that outlasts the action.
     async fn start(&self) -> Result<Outcome, Error> {
         self.daemon.marks.set_start_limit(self.environment.timeout);
-        let running = self.supervisor.ask(&Request::Monitor, self.remaining() / 2).await;
+        let running = self.supervisor.ask(&Request::Probe, self.remaining() / 2).await;
         if !running.is_ok_and(|outcome| outcome.code.is_running()) {
             self.prepare().await?;
         }
@@ -125,6 +121,8 @@ impl Agent {
                 self.poll().await,
                 DaemonState::Primary(_) | DaemonState::Secondary(_) | DaemonState::Silent
             );
+        let has_kept_running = self.has(Mark::Current)
+            && (self.has(Mark::Starting) || matches!(self.daemon.process().await, Ok(Some(_))));
         if !is_untouched {
             self.shut_down(self.remaining() * 2 / 3).await?;
         }
@@ -138,21 +136,41 @@ impl Agent {
             let moment = if parameters.rules.managed { Moment::Stopped } else { Moment::Running };
             self.warn(self.store.check(&parameters.installation.database, moment));
         }
-        self.warn(self.publish().await);
+        if has_kept_running {
+            self.warn(self.record_final_position());
+        }
+        let (published, cleared) = tokio::join!(self.publish(), self.clear_warning());
+        self.warn(published.and(cleared));
         let _missing = fs::remove_dir_all(&self.environment.run_directory);
         Ok(())
     }
 
-    async fn demote(&self) -> Result<(), Error> {
+    fn record_final_position(&self) -> Result<(), Error> {
+        let stored = self.store.load()?;
+        let position = stored.final_position(&self.environment.node, self.store.position());
+        self.store.save_position(position);
+        Ok(())
+    }
+
+    async fn clear_warning(&self) -> Result<(), Error> {
+        if self.has(Mark::Active) { self.pacemaker.set_warning("").await } else { Ok(()) }
+    }
+
+    async fn demote(&self) -> Result<Outcome, Error> {
         if self.has(Mark::Active) || self.adopt().await? {
             match self.ask(&Request::Demote, self.remaining() * 2 / 3).await {
-                Ok(outcome) if outcome.code == Code::Success => return Ok(()),
+                Ok(outcome) if outcome.code == Code::Success => return Ok(outcome),
+                // With another code, Pacemaker would skip the stop.
+                Ok(outcome) if outcome.code == Code::NotRunning => {
+                    return Ok(Code::Failed.because(outcome.reason));
+                }
                 Ok(outcome) => self.log.error(outcome.reason),
                 Err(error) => self.log.error(error),
             }
         }
         self.supervisor.kill().await?;
-        self.shut_down(self.remaining() / 2).await
+        self.shut_down(self.remaining() / 2).await?;
+        Ok(Code::Success.into())
     }
 
     /// Ends the daemon, or with `mode=roles` its role, without the supervisor.
@@ -196,6 +214,8 @@ impl Agent {
         }
     }
 
+    /// Pacemaker runs one action at a time on a node, so a failover waits for a recurring monitor.
+    /// It asks the supervisor, and leaves every warning to it.
     async fn monitor(&self) -> Result<Outcome, Error> {
         if !self.environment.is_recurring {
             return Ok(self.probe().await);
@@ -203,29 +223,12 @@ impl Agent {
         if self.is_paused().await || !(self.has(Mark::Active) || self.adopt().await?) {
             return Ok(self.observe().await);
         }
-        self.revive().await?;
-        let grace = self.remaining().saturating_sub(MONITOR_TIME);
-        let _over = self.supervisor.ask(&Request::Grace, grace).await;
-        let outcome = self.ask(&Request::Monitor, self.remaining()).await?;
-        if self.has(Mark::Starting) {
-            return Ok(outcome);
+        if self.environment.is_notified {
+            self.daemon.marks.clear(Mark::Unnotified);
+        } else {
+            self.warn(self.daemon.marks.set(Mark::Unnotified));
         }
-        let parameters = &self.daemon.parameters;
-        let mut remark = remark(&self.environment, parameters, &self.store);
-        if outcome.code.is_running() && remark.is_none() {
-            remark = firewall_remark(&self.environment.resource, &self.daemon).await;
-        }
-        if outcome.code == Code::Promoted && remark.is_none() {
-            let has_started =
-                self.has(Mark::Open) && self.has(Mark::Phase2) == parameters.rules.managed;
-            remark = match has_started && self.daemon.has_rule_based_ha(self.remaining() / 2).await
-            {
-                true => Some(Error::RuleBasedHa.to_string()),
-                false => cluster_remark(parameters).await,
-            };
-        }
-        self.daemon.marks.note(Note::Warning, remark.as_deref());
-        Ok(outcome.with_remark(remark))
+        self.ask(&Request::Monitor, self.remaining()).await
     }
 
     /// A monitor that is not recurring starts nothing.
@@ -237,7 +240,7 @@ impl Agent {
                 self.warn(pacemaker::refresh().await);
             }
         }
-        match self.supervisor.ask(&Request::Monitor, self.remaining() / 2).await {
+        match self.supervisor.ask(&Request::Probe, self.remaining() / 2).await {
             Ok(outcome) => outcome,
             Err(_) => self.observe().await,
         }

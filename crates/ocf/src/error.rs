@@ -60,9 +60,10 @@ pub(crate) enum Error {
 /// Why the supervisor has not answered a request.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub(crate) enum NoAnswer {
-    /// There is no supervisor, or one of another version.
     #[error("the supervisor is not running: see the log")]
     Missing,
+    #[error("the supervisor is of another version: try again after the next monitor")]
+    OtherVersion,
     #[error("the supervisor did not finish in time: see the log")]
     Late,
 }

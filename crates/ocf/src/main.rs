@@ -84,6 +84,7 @@ async fn act(flavour: Flavour, action: &str) -> Result<Outcome, Outcome> {
     // A node whose resource cannot be stopped is fenced, and a wrong parameter is no reason for that.
     let wrong_values = match action {
         "stop" | "demote" | "notify" | "hold" => WrongValues::Ignored,
+        remark::INSPECT | remark::INSPECT_PRIMARY => WrongValues::Ignored,
         _ => WrongValues::Refused,
     };
     let environment = Environment::read(variable)?;
@@ -116,6 +117,12 @@ async fn act(flavour: Flavour, action: &str) -> Result<Outcome, Outcome> {
     let daemon = Daemon::new(parameters, &environment);
     let outcome = match action {
         "hold" => supervise(&environment, &daemon, &log).await,
+        remark::INSPECT | remark::INSPECT_PRIMARY => {
+            let as_primary = action == remark::INSPECT_PRIMARY;
+            let remark = remark::inspect(environment, &daemon, as_primary).await;
+            print!("{}", remark.unwrap_or_default());
+            Ok(Code::Success.into())
+        }
         _ => Agent::new(environment, daemon, log.clone()).run(action).await,
     };
     let outcome = outcome.inspect_err(|error| log.error(format_args!("{action}: {error}")));

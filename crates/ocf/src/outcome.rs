@@ -89,6 +89,15 @@ impl Outcome {
         remark.map_or(self, |remark| degraded.because(remark))
     }
 
+    /// Undoes [`with_remark`](Self::with_remark).
+    pub(crate) fn without_remark(self) -> Self {
+        match self.code {
+            Code::Degraded => Code::Success.into(),
+            Code::DegradedPromoted => Code::Promoted.into(),
+            _ => self,
+        }
+    }
+
     /// Shows the reason where Pacemaker looks for it, and returns the code.
     pub(crate) fn exit(&self) -> ExitCode {
         if !self.reason.is_empty() {

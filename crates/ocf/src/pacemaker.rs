@@ -17,6 +17,9 @@ const LIMIT: Duration = Duration::from_secs(10);
 /// The limit for what an action can do without.
 const SHORT_LIMIT: Duration = Duration::from_secs(2);
 
+/// How many characters of a warning are shown. It may quote the output of any command.
+const WARNING_LIMIT: usize = 400;
+
 /// What `crm_attribute` exits with if there is no such attribute, in Pacemaker 2 and before.
 const NOT_FOUND: [Option<i32>; 2] = [Some(105), Some(6)];
 
@@ -95,6 +98,8 @@ impl Pacemaker {
     }
 
     /// Reports the resource as failed on this node, so that Pacemaker recovers it at once.
+    ///
+    /// Pacemaker records this in two entries of the node's history, and may count both.
     pub(crate) async fn report_failure(&self) -> Result<(), Error> {
         let words = ["crm_resource", "--fail", "-r", &self.resource, "-N", &self.node];
         run(&words, LIMIT).await.map(drop)
@@ -105,6 +110,16 @@ impl Pacemaker {
         let change = report.map_or_else(|| "--delete".to_owned(), |it| format!("--update={it}"));
         let words = ["attrd_updater", "-N", &self.node, "-n", &self.attribute(), &change];
         run(&words, SHORT_LIMIT).await.map(drop)
+    }
+
+    /// Shows a warning among this node's attributes, or removes it if `text` is empty.
+    pub(crate) async fn set_warning(&self, text: &str) -> Result<(), Error> {
+        let change = match attribute_value(text) {
+            value if value.is_empty() => "--delete".to_owned(),
+            value => format!("--update={value}"),
+        };
+        let name = format!("{}-warning", self.resource);
+        run(&["attrd_updater", "-N", &self.node, "-n", &name, &change], SHORT_LIMIT).await.map(drop)
     }
 
     fn attribute(&self) -> String {
@@ -139,6 +154,15 @@ impl Pacemaker {
     }
 }
 
+/// Makes foreign text fit for the CIB, which is XML, and for the terminal of `crm_mon`.
+fn attribute_value(text: &str) -> String {
+    let printable = |character: char| match character {
+        ' '..='~' => character,
+        _ => '?',
+    };
+    text.chars().take(WARNING_LIMIT).map(printable).collect()
+}
+
 /// Has all node attributes written to the CIB. Setting one to the value that it has does not.
 pub(crate) async fn refresh() -> Result<(), Error> {
     run(&["attrd_updater", "--refresh"], SHORT_LIMIT).await.map(drop)
@@ -170,6 +194,12 @@ async fn run(words: &[&str], limit: Duration) -> Result<String, Error> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_warning_is_cut_and_has_no_control_characters() {
+        assert_eq!(attribute_value("a\u{1b}[2J\0<b>"), "a?[2J?<b>");
+        assert_eq!(attribute_value(&"x".repeat(10_000)).len(), WARNING_LIMIT);
+    }
 
     #[test]
     fn a_node_that_awaits_fencing_counts_as_active() {

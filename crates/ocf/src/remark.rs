@@ -1,23 +1,73 @@
-//! Settings that an operator should fix although the daemon runs. A monitor reports them.
+//! Settings that an operator should fix although the daemon runs.
+//!
+//! The supervisor checks them in a process of its own, which reads the files as they are now and
+//! can be slow without holding anything up.
 
 use std::path::Path;
 use std::time::Duration;
 
 use tokio::time::sleep;
 
-use crate::daemon::{Daemon, token};
+use crate::command;
+use crate::daemon::{Daemon, Mark, token};
 use crate::environment::Environment;
+use crate::error::Error;
 use crate::firewall::has_owned_table;
+use crate::flavour::Flavour;
 use crate::pacemaker::fencing_disabled_by;
 use crate::parameters::Parameters;
 use crate::store::Store;
 
-/// The first thing that is wrong with this node's settings.
-pub(crate) fn remark(
-    environment: &Environment,
-    parameters: &Parameters,
-    store: &Store,
+/// The internal actions that print a remark.
+pub(crate) const INSPECT: &str = "inspect";
+pub(crate) const INSPECT_PRIMARY: &str = "inspect-primary";
+
+/// How long `ncs_cli` may take.
+const CLI_LIMIT: Duration = Duration::from_secs(10);
+
+const INSPECTION_LIMIT: Duration = Duration::from_secs(30);
+
+/// Runs [`inspect`] in a child process.
+pub(crate) async fn inspect_in_child(
+    flavour: Flavour,
+    as_primary: bool,
+) -> Result<Option<String>, Error> {
+    let action = if as_primary { INSPECT_PRIMARY } else { INSPECT };
+    // This path also works if an upgrade has replaced the file.
+    let mut child = command::new(&["/proc/self/exe", action]);
+    child.arg0(flavour.agent());
+    let printed = command::run(child, INSPECTION_LIMIT).await;
+    let remark = printed.map_err(|error| error.of_program("the inspection"))?;
+    Ok(Some(remark).filter(|remark| !remark.is_empty()))
+}
+
+/// The first thing that is wrong.
+pub(crate) async fn inspect(
+    mut environment: Environment,
+    daemon: &Daemon,
+    as_primary: bool,
 ) -> Option<String> {
+    let Daemon { parameters, marks, .. } = daemon;
+    // The clone may have changed since the action that started the supervisor.
+    environment.is_notified = !marks.has(Mark::Unnotified);
+    if let Some(remark) = remark(&environment, parameters, &Store::new(&environment.resource)) {
+        return Some(remark);
+    }
+    if let Some(remark) = firewall_remark(&environment.resource, daemon).await {
+        return Some(remark);
+    }
+    if !as_primary {
+        return None;
+    }
+    let has_started = marks.has(Mark::Open) && marks.has(Mark::Phase2) == parameters.rules.managed;
+    if has_started && daemon.has_rule_based_ha(CLI_LIMIT).await {
+        return Some(Error::RuleBasedHa.to_string());
+    }
+    cluster_remark(parameters).await
+}
+
+/// The first thing that is wrong with this node's settings.
+fn remark(environment: &Environment, parameters: &Parameters, store: &Store) -> Option<String> {
     if let Err(error) = token(parameters) {
         return Some(error.to_string());
     }
@@ -34,9 +84,8 @@ pub(crate) fn remark(
     Some(problem.to_owned())
 }
 
-/// The first thing that is wrong on all nodes alike. Only the primary reports it: Pacemaker keeps a
-/// node's first reason, and the secondaries need theirs for lost redundancy.
-pub(crate) async fn cluster_remark(parameters: &Parameters) -> Option<String> {
+/// The first thing that is wrong on all nodes alike. Only the primary reports it.
+async fn cluster_remark(parameters: &Parameters) -> Option<String> {
     let settings = &parameters.installation.configuration;
     if settings.is_asynchronous() {
         return Some(
@@ -74,7 +123,7 @@ fn started_at_boot(etc: &Path, name: &str) -> Option<String> {
 }
 
 /// What the firewall does not cover, according to the daemon's sockets and the kernel.
-pub(crate) async fn firewall_remark(resource: &str, daemon: &Daemon) -> Option<String> {
+async fn firewall_remark(resource: &str, daemon: &Daemon) -> Option<String> {
     if let Some(ports) = daemon.unlisted_ports().await.ok().filter(|ports| !ports.is_empty()) {
         return Some(format!(
             "a closed node takes writes on {}: add to northbound_ports",
@@ -102,7 +151,6 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     use super::*;
-    use crate::flavour::Flavour;
     use crate::parameters::WrongValues;
 
     /// A monitor with these settings beside those that are right.

@@ -34,7 +34,8 @@ pub(crate) enum Mark {
     Silent,
     /// It was ordered to be secondary, and has not said how that ended.
     Ordered,
-    /// The node has been in sync since the resource was started on it.
+    /// The node has been in sync since the resource was started on it, and its daemon has neither
+    /// ended nor ceased to be primary unexpectedly. Its database cannot have gone back.
     Current,
     /// An older agent is in the cluster, which takes a CR or a byte order mark as part of the token.
     RawToken,
@@ -42,6 +43,8 @@ pub(crate) enum Mark {
     Paused,
     /// Opening the node has failed for some time. It outlasts the stop that may follow.
     CannotOpen,
+    /// The last monitor found that the clone lacks `notify=true`.
+    Unnotified,
 }
 
 /// A line for `status`.
@@ -49,12 +52,12 @@ pub(crate) enum Mark {
 pub(crate) enum Note {
     /// The cause of the last failure, which `crm_resource --fail` cannot pass on. It outlasts a stop.
     Failure,
-    /// What the last monitor found wrong with the settings.
+    /// What the last inspection found wrong with the settings.
     Warning,
 }
 
 /// The names of the files.
-const FILES: [(Mark, &str); 12] = [
+const FILES: [(Mark, &str); 13] = [
     (Mark::Active, "active"),
     (Mark::Starting, "starting"),
     (Mark::Opening, "north-opening"),
@@ -67,6 +70,7 @@ const FILES: [(Mark, &str); 12] = [
     (Mark::RawToken, "raw-token"),
     (Mark::Paused, "paused"),
     (Mark::CannotOpen, "cannot-open"),
+    (Mark::Unnotified, "unnotified"),
 ];
 
 impl Marks {

@@ -159,7 +159,7 @@ pub(crate) const PARAMETERS: &[Definition] = &[
         Integer,
         "0",
         "expected number of in-sync secondaries",
-        "A primary with fewer in-sync secondaries is reported as degraded.",
+        "A primary with fewer in-sync secondaries shows a warning.",
     )),
     reloadable(parameter(
         "min_in_sync_action",

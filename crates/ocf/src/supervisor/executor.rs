@@ -6,13 +6,14 @@ use confd_ha::Node;
 use tokio::task::spawn_blocking;
 
 use super::protocol::{Output, Task};
-use crate::daemon::{Daemon, DaemonState, stalled_peers};
-use crate::database::Moment;
+use crate::daemon::{Daemon, DaemonState, Note, stalled_peers};
+use crate::database::{Database, Moment};
 use crate::environment::Environment;
 use crate::error::Error;
 use crate::firewall::OwnedTable;
 use crate::ledger::Names;
 use crate::pacemaker::{self, Pacemaker};
+use crate::remark;
 use crate::store::Store;
 
 pub(super) struct Executor<'a> {
@@ -70,13 +71,24 @@ impl<'a> Executor<'a> {
             Task::BeNone => daemon.orders.be_none().await?,
             Task::SecondaryDead(node) => daemon.orders.secondary_dead(&node).await?,
             Task::Store(stored) => blocking(move || store.save(&stored)).await?,
-            Task::CheckDatabase { before_launch } => {
-                return Ok(Output::Database { intact: self.check_database(before_launch).await? });
+            Task::CheckDatabase { before_launch: true } => {
+                let database = daemon.parameters.installation.database.clone();
+                let check = move || checked(&store, store.check(&database, Moment::BeforeLaunch));
+                return blocking(check).await;
             }
+            Task::CheckDatabase { before_launch: false } => {
+                return self
+                    .with_database(|store, found| store.check(found, Moment::Running))
+                    .await;
+            }
+            Task::UpdateIdentity => return self.with_database(Store::update).await,
             Task::ReadCib { with_status } => {
                 let status = async { if with_status { pacemaker.status().await } else { None } };
                 let (ledger, status) = tokio::join!(pacemaker.ledger(), status);
-                return Ok(Output::Cib(ledger?, status));
+                return match ledger {
+                    Ok(_) | Err(Error::Ledger { .. }) => Ok(Output::Cib(ledger, status)),
+                    Err(error) => Err(error),
+                };
             }
             Task::WriteCib(ledger) => pacemaker.set_ledger(&ledger).await?,
             Task::SetScore(score) => pacemaker.set_score(score).await?,
@@ -87,19 +99,26 @@ impl<'a> Executor<'a> {
             }
             Task::ReportFailure => pacemaker.report_failure().await?,
             Task::Probe => return self.probe().await.map(Output::Stalled),
+            Task::Inspect { as_primary } => {
+                let remark =
+                    remark::inspect_in_child(daemon.parameters.flavour, as_primary).await?;
+                daemon.marks.note(Note::Warning, remark.as_deref());
+                return Ok(Output::Remark(remark));
+            }
+            Task::SetWarning(text) => pacemaker.set_warning(&text).await?,
         }
         Ok(Output::Done)
     }
 
-    async fn check_database(&self, before_launch: bool) -> Result<bool, Error> {
-        let (store, installation) =
-            (self.store.clone(), self.daemon.parameters.installation.clone());
-        if before_launch {
-            return blocking(move || store.check(&installation.database, Moment::BeforeLaunch))
-                .await;
-        }
+    /// Runs a check on the database that the running daemon uses.
+    async fn with_database(
+        &self,
+        check: fn(&Store, &Database) -> Result<bool, Error>,
+    ) -> Result<Output, Error> {
+        let store = self.store.clone();
+        let installation = self.daemon.parameters.installation.clone();
         let process = self.daemon.process().await.ok().flatten();
-        blocking(move || store.check(&installation.database_of(process), Moment::Running)).await
+        blocking(move || checked(&store, check(&store, &installation.database_of(process)))).await
     }
 
     /// Strict durability cannot wait for the rules to be applied again after a flush.
@@ -134,6 +153,10 @@ impl<'a> Executor<'a> {
         });
         Ok(names.collect())
     }
+}
+
+fn checked(store: &Store, intact: Result<bool, Error>) -> Result<Output, Error> {
+    Ok(Output::Database { intact: intact?, blank: store.is_blank() })
 }
 
 pub(super) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {

@@ -70,11 +70,12 @@ pub(super) type RequestId = u64;
 pub(crate) enum Request {
     /// Answered once the daemon has started and settled, or a failover waits for the answer.
     Start,
-    /// Precedes a recurring monitor. Not answered while that would return a failure that may still
-    /// pass, or that Pacemaker has counted already.
-    Grace,
+    /// A recurring monitor. Answered at once, and without a warning.
     Monitor,
+    /// A monitor that is not recurring. Answered once a lost promotion score is restored.
+    Probe,
     Promote,
+    /// Answered with `NotRunning` and the cause if the primary had failed, and nothing is left to do.
     Demote,
     /// The resource is about to stop on this node.
     Leave,
@@ -94,12 +95,12 @@ pub(crate) enum Request {
 impl Request {
     /// Whether Pacemaker counts a failure with which it is answered.
     pub(super) fn returns_failures(&self) -> bool {
-        matches!(self, Self::Start | Self::Monitor | Self::Promote)
+        matches!(self, Self::Start | Self::Monitor | Self::Probe | Self::Promote | Self::Demote)
     }
 
     /// Whether it asks how the node is.
     pub(super) fn is_query(&self) -> bool {
-        matches!(self, Self::Monitor | Self::Show | Self::Describe)
+        matches!(self, Self::Monitor | Self::Probe | Self::Show | Self::Describe)
     }
 }
 
@@ -133,6 +134,8 @@ pub(super) enum Lane {
     Cib,
     Attributes,
     Probe,
+    Inspection,
+    Warning,
 }
 
 /// An operation that takes time and can fail.
@@ -163,6 +166,8 @@ pub(super) enum Task {
     CheckDatabase {
         before_launch: bool,
     },
+    /// Checks it again if the database has got its first data.
+    UpdateIdentity,
     ReadCib {
         with_status: bool,
     },
@@ -174,6 +179,12 @@ pub(super) enum Task {
     ReportFailure,
     /// Finds the peers whose replication connections are stalled.
     Probe,
+    /// Looks for settings that an operator should fix.
+    Inspect {
+        as_primary: bool,
+    },
+    /// An empty text removes the warning.
+    SetWarning(String),
 }
 
 /// The result of a task that succeeded.
@@ -185,8 +196,12 @@ pub(super) enum Output {
     Suspended,
     Database {
         intact: bool,
+        /// The identity records no data.
+        blank: bool,
     },
-    Cib(Option<Ledger>, Option<ClusterStatus>),
+    /// The error is that of a malformed ledger.
+    Cib(Result<Option<Ledger>, Error>, Option<ClusterStatus>),
+    Remark(Option<String>),
     Score(Option<Score>),
     /// Node names, or addresses where the name is not known.
     Stalled(Names),
@@ -223,6 +238,7 @@ impl Task {
             Self::SecondaryDead(_) => (Lane::HaSocket, "disconnect"),
             Self::Store(_) => (Lane::Disk, "store"),
             Self::CheckDatabase { .. } => (Lane::Disk, "check the database"),
+            Self::UpdateIdentity => (Lane::Disk, "update the database's identity"),
             Self::ReadCib { .. } => (Lane::Cib, "read the CIB"),
             Self::WriteCib(_) => (Lane::Cib, "write to the CIB"),
             Self::SetScore(_) => (Lane::Attributes, "set the promotion score"),
@@ -230,6 +246,8 @@ impl Task {
             Self::RestoreScore(_) => (Lane::Attributes, "restore the promotion score"),
             Self::ReportFailure => (Lane::Attributes, "report the failure"),
             Self::Probe => (Lane::Probe, "probe replication"),
+            Self::Inspect { .. } => (Lane::Inspection, "check the settings"),
+            Self::SetWarning(_) => (Lane::Warning, "show a warning"),
         }
     }
 }

@@ -20,7 +20,7 @@ use crate::outcome::{Code, Outcome};
 use crate::process::Process;
 
 /// The first word of a request. An action replaces a supervisor of another version.
-const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), "+3");
+const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), "+4");
 
 /// Those of the supervisors that may still run right after an upgrade, newest first.
 const PREVIOUS_VERSIONS: [&str; 3] = ["0.1.0+3", "0.1.0+2", "0.1.0"];
@@ -75,19 +75,22 @@ impl SupervisorClient {
     ) -> Result<Outcome, NoAnswer> {
         let answer = async {
             // Only these can reach a supervisor before an action has replaced it.
+            // Each is sent to the versions that know it.
             let previous = match request {
                 Request::Show => &PREVIOUS_VERSIONS[..],
-                Request::Leave | Request::Force(_) | Request::Discard => &PREVIOUS_VERSIONS[..1],
+                Request::Leave | Request::Force(_) | Request::Discard => &PREVIOUS_VERSIONS[..2],
+                Request::Describe => &PREVIOUS_VERSIONS[..1],
                 _ => &[],
             };
             for version in [&[VERSION], previous].concat() {
-                if let Some(outcome) = self.exchange(version, request).await {
-                    return Some(outcome);
+                let outcome = self.exchange(version, request).await.ok_or(NoAnswer::Missing)?;
+                if outcome.code != Code::Unimplemented {
+                    return Ok(outcome);
                 }
             }
-            None
+            Err(NoAnswer::OtherVersion)
         };
-        timeout(limit, answer).await.map_err(|_| NoAnswer::Late)?.ok_or(NoAnswer::Missing)
+        timeout(limit, answer).await.map_err(|_| NoAnswer::Late)?
     }
 
     async fn exchange(&self, version: &str, request: &Request) -> Option<Outcome> {
@@ -95,7 +98,7 @@ impl SupervisorClient {
         stream.write_all(format!("{version} {request}\n").as_bytes()).await.ok()?;
         let mut line = String::new();
         stream.take(LINE_LIMIT).read_to_string(&mut line).await.ok()?;
-        Outcome::parse(&line).filter(|outcome| outcome.code != Code::Unimplemented)
+        Outcome::parse(&line)
     }
 }
 
@@ -138,7 +141,7 @@ async fn answer(
 
 fn parse(line: &str) -> Option<Request> {
     use Request::{
-        Demote, Describe, Discard, Force, Grace, Leave, Monitor, Promote, Settle, Show, Start,
+        Demote, Describe, Discard, Force, Leave, Monitor, Probe, Promote, Settle, Show, Start,
         Stopped,
     };
     let mut words = line.split_whitespace();
@@ -146,7 +149,7 @@ fn parse(line: &str) -> Option<Request> {
     match words.next()? {
         "stopped" => Some(Stopped(words.map(str::to_owned).collect())),
         "force" => Some(Force(words.next()?.to_owned())),
-        word => [Start, Grace, Monitor, Promote, Demote, Leave, Settle, Discard, Show, Describe]
+        word => [Start, Probe, Monitor, Promote, Demote, Leave, Settle, Discard, Show, Describe]
             .into_iter()
             .find(|request| request.to_string() == word),
     }
@@ -156,7 +159,7 @@ impl fmt::Display for Request {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Start => f.write_str("start"),
-            Self::Grace => f.write_str("grace"),
+            Self::Probe => f.write_str("probe"),
             Self::Monitor => f.write_str("monitor"),
             Self::Promote => f.write_str("promote"),
             Self::Demote => f.write_str("demote"),
@@ -171,5 +174,41 @@ impl fmt::Display for Request {
             Self::Show => f.write_str("show"),
             Self::Describe => f.write_str("describe"),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Sends a request to a supervisor that knows only `version`.
+    async fn ask(version: &'static str, request: Request) -> Result<Outcome, NoAnswer> {
+        let directory = tempfile::tempdir().unwrap();
+        let client = SupervisorClient::new(directory.path());
+        let listener = UnixListener::bind(&client.socket).unwrap();
+        tokio::spawn(async move {
+            while let Ok((mut stream, _)) = listener.accept().await {
+                let mut line = String::new();
+                BufReader::new(&mut stream).read_line(&mut line).await.unwrap();
+                let answer = if line.split(' ').next() == Some(version) { "0 \n" } else { "3 \n" };
+                stream.write_all(answer.as_bytes()).await.unwrap();
+            }
+        });
+        client.ask(&request, Duration::from_secs(60)).await
+    }
+
+    #[tokio::test]
+    async fn released_supervisors_get_the_requests_that_precede_their_replacement() {
+        let success = Ok(Code::Success.into());
+        for version in ["0.1.0+3", "0.1.0+2"] {
+            let force = Request::Force("n1".to_owned());
+            for request in [Request::Show, Request::Leave, Request::Discard, force] {
+                assert_eq!(ask(version, request).await, success, "{version}");
+            }
+            assert_eq!(ask(version, Request::Monitor).await, Err(NoAnswer::OtherVersion));
+        }
+        assert_eq!(ask("0.1.0", Request::Show).await, success);
+        assert_eq!(ask("0.1.0+3", Request::Describe).await, success);
+        assert_eq!(ask("0.1.0+2", Request::Describe).await, Err(NoAnswer::OtherVersion));
     }
 }

@@ -1,4 +1,7 @@
 //! The supervisor's timers.
+//!
+//! A timer may delay a step, repeat it, or give it up. None decides that a database is fit for
+//! promotion: only a report, a copy or an operator does.
 
 use std::time::Duration;
 
@@ -24,8 +27,10 @@ pub(super) enum Timer {
     Backlog,
     /// A daemon that is not running is not polled again.
     Poll,
-    /// A monitor waits for the daemon's answer.
+    /// A query waits for the daemon's answer.
     Monitor,
+    /// So does a recurring monitor, although the daemon's last state is known.
+    Answer,
     /// The CIB is not read again.
     ReadCib,
     /// Partitions may be merging, which can replace the CIB.
@@ -36,9 +41,10 @@ pub(super) enum Timer {
     Probe,
     /// A new primary waits for the in-sync nodes to follow it.
     JoinWait,
-    /// A promotion waits for what it does not know yet.
+    /// A promotion is not refused for a reason that may pass.
     Promotion,
-    /// A primary that the ledger does not name may still take the ledger over.
+    /// A primary that the ledger does not name, and that has heard all nodes, may still take the
+    /// ledger over.
     Takeover,
     /// A primary that is demoted waits for its secondaries to close.
     Handover,
@@ -48,8 +54,6 @@ pub(super) enum Timer {
     Stop,
     /// A demoted daemon is not started, since a `stop` often follows.
     Relaunch,
-    /// A restarted primary lets a secondary that kept running go first.
-    Defer,
     /// A failed attempt to follow the primary is not repeated.
     Rejoin,
     /// The primary may not have reported this node's connection yet.
@@ -64,7 +68,7 @@ pub(super) enum Timer {
     ReadScore,
     /// Pacemaker may still take a score that it has lost.
     ScoreLost,
-    /// Pacemaker is recovering from a failure that an action has returned.
+    /// Pacemaker is recovering from a failure that an action has returned, or soon will.
     Recovery,
     /// Pacemaker may be about to promote one of the nodes that can be.
     Vacancy,
@@ -80,6 +84,14 @@ pub(super) enum Timer {
     Admission,
     /// The heartbeats of a daemon that answers polls may resume.
     Mute,
+    /// A database that had no data is not looked at again.
+    Identity,
+    /// The settings are not checked again.
+    Inspection,
+    /// A change of the warning may pass, and is not shown yet.
+    Warning,
+    /// The warning that is shown is not set again.
+    Reminder,
 }
 
 impl Timer {
@@ -87,14 +99,15 @@ impl Timer {
         Duration::from_secs(match self {
             Self::Backoff(_) | Self::Poll | Self::Probe | Self::Relaunch => 1,
             Self::Backlog | Self::Rejoin | Self::Score | Self::Admission => 1,
-            Self::Reapply | Self::Removal | Self::Mute => 2,
+            Self::Answer | Self::Identity => 1,
+            Self::Reapply | Self::Removal | Self::Mute | Self::Warning => 2,
             Self::Startup => 3,
             Self::ScoreLost => 4,
             Self::Heartbeat | Self::Monitor | Self::JoinWait | Self::Promotion => 5,
             Self::Takeover | Self::Handover | Self::Unlisted => 5,
             Self::Redundancy | Self::Vacancy | Self::Spare | Self::Opening => 8,
             Self::Stop | Self::ReadScore | Self::Recovery | Self::Order => 10,
-            Self::Defer => 15,
+            Self::Inspection | Self::Reminder => 10,
             Self::Merging => 20,
             Self::ReadCib => 30,
             Self::Blocked => 60,

@@ -7,7 +7,7 @@ use confd_ha::ErrorCode;
 use corosync_cpg::Address;
 
 use super::protocol::{Lane, Quorum, Subscription, Topology};
-use super::timers::Timers;
+use super::timers::{Timer, Timers};
 use crate::daemon::{DaemonState, Mark};
 use crate::ledger::{Ledger, Names};
 use crate::pacemaker::{ClusterStatus, Score};
@@ -29,6 +29,8 @@ pub(super) struct View {
     pub(super) position: Position,
     pub(super) daemon: DaemonState,
     pub(super) process: Process,
+    /// The daemon was the leader, and has ceased to be primary without a demotion.
+    pub(super) has_lost_role: bool,
     pub(super) subscription: Subscription,
     pub(super) check: Check,
     pub(super) northbound: Northbound,
@@ -43,6 +45,8 @@ pub(super) struct View {
     pub(super) open_error: Option<(&'static str, String)>,
     /// The error of each lane whose last task failed.
     pub(super) errors: BTreeMap<Lane, String>,
+    /// What the last inspection found wrong with the settings.
+    pub(super) remark: Option<String>,
 }
 
 /// What has become of the daemon's process.
@@ -52,8 +56,6 @@ pub(super) enum Process {
     Steady,
     /// The supervisor has ended a healthy daemon in order to start it again.
     Restarting,
-    /// It has just been started for another reason, so its database may have gone back.
-    Restarted,
 }
 
 /// The check of the database's identity. One is due whenever the daemon starts or ends.
@@ -191,6 +193,8 @@ pub(super) struct Cluster {
     pub(super) members: Option<BTreeMap<Address, Option<Report>>>,
     /// The ledger in the CIB. It can be stale: a minority's CIB may win a merge.
     pub(super) cib: Option<Ledger>,
+    /// The CIB has a text in its place that is no ledger.
+    pub(super) cib_is_malformed: bool,
     /// The CIB was read since the group last changed or a promotion was requested.
     pub(super) cib_is_fresh: bool,
     /// Only read while a node is missing from the group.
@@ -268,6 +272,11 @@ impl View {
         self.daemon.is_primary() && !self.is_leader()
     }
 
+    /// Whether the daemon is a stray primary that may still become the leader.
+    pub(super) fn is_taking_over(&self) -> bool {
+        self.is_stray() && !self.timers.has_expired(Timer::Takeover)
+    }
+
     /// The peer that is primary according to both the ledger and its own report.
     pub(super) fn leader(&self) -> Option<&Report> {
         let peer = self.cluster.peer(self.ledger()?.primary.as_deref()?)?;
@@ -294,8 +303,15 @@ impl View {
         if 1 + cluster.peers().count() + stopped >= cluster.size() {
             return Some(false);
         }
-        let mut active = cluster.status.as_ref()?.active.iter().filter(|node| **node != self.me);
-        Some(active.any(|node| cluster.peer(node).is_none() && !cluster.stopped.contains(node)))
+        cluster.status.is_some().then(|| self.unheard_nodes().next().is_some())
+    }
+
+    /// The other nodes on which Pacemaker runs the resource, and whose supervisors are not heard.
+    pub(super) fn unheard_nodes(&self) -> impl Iterator<Item = &String> {
+        let cluster = &self.cluster;
+        cluster.status.iter().flat_map(|status| &status.active).filter(|node| {
+            **node != self.me && cluster.peer(node).is_none() && !cluster.stopped.contains(*node)
+        })
     }
 
     /// Whether clients may be able to write to the daemon.
@@ -364,13 +380,16 @@ impl View {
     pub(super) fn report(&self) -> Option<Report> {
         let topology = self.cluster.topology.as_ref()?;
         let Secondary { link, join, failure, .. } = &self.secondary;
+        let is_mute = self.is_subscribed() && self.timers.has_expired(Timer::Heartbeat);
+        let awaits_handover = matches!(self.role(), Role::Secondary(_))
+            && matches!(link, Link::Following { handover: false, .. });
         let details = Details {
             outdated: self.state.outdated,
             learner: self.state.learner,
             current: self.has(Mark::Current),
             ready: (self.daemon.is_running() || self.is_restarting()) && !self.is_leaving(),
-            refused: failure.is_some(),
-            closed: self.is_closed() || self.rules.stays_open,
+            refused: failure.is_some() || is_mute,
+            closed: (self.is_closed() || self.rules.stays_open) && !awaits_handover,
             followed: self.followed(),
             ticket: join.as_ref().map(|join| join.ticket),
             copying: matches!(link, Link::Ordered { .. }),

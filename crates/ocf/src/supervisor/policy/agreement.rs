@@ -117,6 +117,15 @@ pub(in crate::supervisor) fn is_latest(view: &View, ledger: &Ledger) -> bool {
     view.state.sole || has_overlap || kept_running || has_all_authors
 }
 
+/// Whether the CIB cannot have been the only one to tell this node of a newer ledger.
+pub(super) fn can_do_without_cib(view: &View) -> bool {
+    let has_heard_every_node = 1 + view.reports().count() >= view.cluster.size();
+    let kept_running = view.has(Mark::Current)
+        || view.cluster.peers().any(|peer| peer.says(|details| details.current));
+    let is_certain = view.state.sole || needs_majority(view) || kept_running;
+    has_heard_every_node || (view.ledger().is_some() && is_certain)
+}
+
 /// The ledger that should replace this node's own, if there is one.
 ///
 /// That is the newest one, except that a working primary pins its lineage: neither another

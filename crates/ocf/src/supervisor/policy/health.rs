@@ -14,9 +14,14 @@ use crate::supervisor::view::{Link, View};
 /// An allowance for closing northbound access.
 const TIME_TO_CLOSE: Duration = Duration::from_millis(500);
 
+const UNVERIFIED_RULES: &str = "the firewall rules cannot be applied again";
+
 const COPY_REMEDY: &str = "check its disk and the network's MTU";
 
-/// The result of a monitor.
+const LOST_ROLE: &str = "the daemon has lost the primary role without a demotion: it was \
+                         restarted, or another program has changed its role";
+
+/// The result of a monitor, degraded if something needs fixing.
 pub(in crate::supervisor) fn monitor(view: &View) -> Outcome {
     if let Some(failure) = failure(view) {
         return failure;
@@ -24,6 +29,11 @@ pub(in crate::supervisor) fn monitor(view: &View) -> Outcome {
     let local = of_node(view);
     match &view.daemon {
         _ if view.has(Mark::Starting) || view.is_restarting() => Code::Success.into(),
+        DaemonState::Primary(_) if view.is_taking_over() => {
+            let text = "writes are blocked until all supervisors report: check the other nodes";
+            let lasts = view.timers.has_expired(Timer::Redundancy);
+            Outcome::from(Code::Promoted).with_remark(lasts.then(|| text.to_owned()))
+        }
         DaemonState::Primary(_) if view.is_stray() => Code::FailedPromoted.because(format_args!(
             "the daemon is primary, but {}. To keep its data, run quorate-confd-ocf force-primary",
             promotion::may_lead(view).map_or_else(|why| why.to_string(), |()| "unconfirmed".into()),
@@ -41,6 +51,14 @@ pub(in crate::supervisor) fn monitor(view: &View) -> Outcome {
     }
 }
 
+/// What the node attribute should say; empty if nothing needs fixing.
+pub(in crate::supervisor) fn warning(view: &View) -> String {
+    match monitor(view) {
+        Outcome { code: Code::Degraded | Code::DegradedPromoted, reason } => reason,
+        _ => view.remark.clone().unwrap_or_default(),
+    }
+}
+
 /// A failure that only Pacemaker can recover from.
 pub(in crate::supervisor) fn failure(view: &View) -> Option<Outcome> {
     // A node that cannot store the ledger would block every change of it.
@@ -48,8 +66,12 @@ pub(in crate::supervisor) fn failure(view: &View) -> Option<Outcome> {
     if let Some(error) = view.errors.get(&Lane::Disk).filter(|_| is_disk_needed) {
         return Some(failed(view).because(error));
     }
-    if !view.daemon.has_failed() || view.has(Mark::Starting) || view.is_restarting() {
+    if view.has(Mark::Starting) || view.is_restarting() {
         return None;
+    }
+    if !view.daemon.has_failed() {
+        let has_another_role = view.has_lost_role && view.daemon.is_running();
+        return has_another_role.then(|| Code::Failed.because(LOST_ROLE));
     }
     Some(match (&view.daemon, view.errors.get(&Lane::Process)) {
         (DaemonState::Gone, Some(error)) => Code::Failed.because(error),
@@ -85,12 +107,21 @@ fn of_node(view: &View) -> Option<String> {
     if let Some((_, error)) = view.open_error.as_ref().filter(|_| view.is_leader()) {
         return Some(format!("writes are blocked: fix this node: {error}"));
     }
-    view.errors.values().next().cloned().or_else(|| match &view.subscription {
+    if let Some(error) = view.errors.get(&Lane::Northbound).filter(|_| view.has(Mark::Open)) {
+        return Some(format!("{UNVERIFIED_RULES}: fix this node: {error}"));
+    }
+    // Pacemaker's tools fail while corosync has no token, and for a while after that.
+    let needs_token = |lane: &Lane| matches!(lane, Lane::Cib | Lane::Attributes);
+    let has_token = view.cluster.quorum.is_some();
+    let error = view.errors.iter().find(|(lane, _)| has_token || !needs_token(lane));
+    let is_score_lost =
+        view.timers.has_expired(Timer::ScoreLost) && !view.timers.is_running(Timer::Merging);
+    error.map(|(_, error)| error.clone()).or_else(|| match &view.subscription {
         Subscription::Failed(error) => {
             Some(format!("cannot subscribe to the daemon's events: {error}"))
         }
         _ if view.timers.has_expired(Timer::Heartbeat) => Some("the daemon sends no events".into()),
-        _ if view.timers.has_expired(Timer::ScoreLost) => {
+        _ if is_score_lost => {
             Some("the CIB does not keep this node's promotion score: check pacemaker-attrd".into())
         }
         _ => None,
@@ -157,6 +188,10 @@ fn of_follower(view: &View) -> Option<String> {
         return Some(format!("the database has another history than the primary's: {remedy}"));
     }
     let Some(leader) = view.leader() else {
+        if let Some(node) = promotion::unheard_rival(view).filter(|_| view.is_promoting()) {
+            let remedy = "check that node, or put it in standby";
+            return Some(format!("cannot promote: {node} has no supervisor: {remedy}"));
+        }
         if view.timers.has_expired(Timer::Vacancy) {
             let remedy = "check target-role, constraints and is-managed";
             return Some(format!("no node is promoted, although this one can be: {remedy}"));

@@ -8,7 +8,7 @@ use crate::ledger::Ledger;
 use crate::pacemaker::Score;
 use crate::report::{Report, Role};
 use crate::supervisor::timers::Timer;
-use crate::supervisor::view::{Process, View};
+use crate::supervisor::view::View;
 
 /// How far a primary's recorded position trails those of secondaries that end at the same time.
 const PRIMARY_LAG: Duration = Duration::from_millis(2500);
@@ -37,8 +37,15 @@ pub(in crate::supervisor) enum Refusal<'a> {
     Unconfirmed(&'a Ledger),
     #[error("{0} followed the primary for longer: let it run, and allow its promotion")]
     Behind(&'a str),
-    #[error("the daemon was restarted, and the database of {0} may be newer")]
+    #[error(
+        "the daemon was restarted, and the database of {0} may be newer: let that node be \
+         promoted, or run force-primary"
+    )]
     Restarted(&'a str),
+    #[error("the database of {0} was newer when it was last seen: start it, or run force-primary")]
+    WasBehind(&'a str),
+    #[error("the in-sync record in the CIB is malformed: start all nodes, or run force-primary")]
+    Malformed,
     #[error("{0} is primary")]
     OtherPrimary(&'a str),
     #[error("the partition has no quorum, or corosync does not answer")]
@@ -74,6 +81,9 @@ pub(in crate::supervisor) fn has_best_data(view: &View) -> Result<(), Refusal<'_
         Some(ledger) if !view.is_listed() => Err(Refusal::NotInSync(ledger)),
         Some(ledger) if view.state.outdated => Err(Refusal::Outdated(ledger)),
         _ if !is_informed => Err(Refusal::Uninformed),
+        _ if view.cluster.cib_is_malformed && !agreement::can_do_without_cib(view) => {
+            Err(Refusal::Malformed)
+        }
         Some(ledger) if !agreement::is_latest(view, ledger) => {
             let minority = agreement::headcount(view).filter(|it| !it.is_enough());
             Err(minority.map_or(Refusal::Unconfirmed(ledger), Refusal::Minority))
@@ -90,33 +100,78 @@ pub(in crate::supervisor) fn has_best_data(view: &View) -> Result<(), Refusal<'_
 /// Compares this node with the other in-sync nodes: the primary may have gone on without one of
 /// them, and failed before it could say so.
 fn rank<'a>(view: &'a View, ledger: &'a Ledger) -> Result<(), Refusal<'a>> {
-    let followed = view.followed();
-    let mut ahead = view.reports().filter(|peer| {
-        is_candidate(peer, ledger)
-            && peer.role != Role::Primary
-            && peer.followed().is_past(followed)
-    });
-    let restarted = !view.daemon.is_running() || view.process == Process::Restarted;
-    let may_have_gone_back = restarted && !view.is_restarting();
-    if view.is_named() {
-        // The last primary has every write, unless its database went back when it restarted.
-        let knows_more = |peer: &Report| {
-            peer.says(|it| it.ready && it.followed.is_past_by(followed, PRIMARY_LAG))
-        };
-        let better =
-            ahead.find(|peer| may_have_gone_back && (kept_running(peer) || knows_more(peer)));
-        return better.map_or(Ok(()), |peer| Err(Refusal::Restarted(&peer.node)));
+    match better_peer(view, ledger) {
+        Some(peer) if view.is_named() => return Err(Refusal::Restarted(&peer.node)),
+        Some(peer) => return Err(Refusal::Behind(&peer.node)),
+        None => {}
     }
-    // A failover does not wait for a failed primary, provided that this node has followed it.
-    let has_followed = |peer: &Report| ledger.is_led_by(&peer.node) && followed.is_of(Some(ledger));
-    if let Some(peer) = ahead.find(|peer| !has_followed(peer) || peer.says(|it| it.ready)) {
-        return Err(Refusal::Behind(&peer.node));
+    if let Some(node) = &view.state.behind {
+        return Err(Refusal::WasBehind(node));
     }
     // The position does not show that the last commits had not reached the disk.
-    let is_new = may_have_gone_back && !view.has(Mark::Current);
-    let better =
-        equals(view).find(|peer| is_new && peer.role != Role::Primary && kept_running(peer));
-    better.map_or(Ok(()), |peer| Err(Refusal::Restarted(&peer.node)))
+    if !view.is_named() && !view.has(Mark::Current) {
+        let safer = equals(view).find(|peer| peer.role != Role::Primary && kept_running(peer));
+        return safer.map_or(Ok(()), |peer| Err(Refusal::Restarted(&peer.node)));
+    }
+    Ok(())
+}
+
+/// An in-sync node that may have writes which this one lacks, by their positions.
+fn better_peer<'a>(view: &'a View, ledger: &Ledger) -> Option<&'a Report> {
+    let followed = view.followed();
+    let mut ahead =
+        view.reports().filter(|peer| peer.role != Role::Primary && is_ahead(view, peer, ledger));
+    if !view.is_named() {
+        // A failover does not wait for a failed primary, provided that this node has followed it.
+        let is_failed_primary =
+            |peer: &Report| ledger.is_led_by(&peer.node) && !peer.says(|details| details.ready);
+        return ahead.find(|peer| !(is_failed_primary(peer) && followed.is_of(Some(ledger))));
+    }
+    // The last primary has every write, unless its database went back while its daemon was down.
+    if view.has(Mark::Current) {
+        return None;
+    }
+    ahead.find(|peer| kept_running(peer) || peer.followed().is_past_by(followed, PRIMARY_LAG))
+}
+
+fn is_ahead(view: &View, peer: &Report, ledger: &Ledger) -> bool {
+    is_candidate(peer, ledger) && peer.followed().is_past(view.followed())
+}
+
+/// The node whose database this one has seen to be newer than its own.
+///
+/// Neither time nor the absence of that node changes this. It ends when this node is in sync again,
+/// when the other reports that it has nothing newer, or when an operator forces a primary.
+pub(in crate::supervisor) fn newer_database(view: &View) -> Option<&String> {
+    let ledger = view.ledger()?;
+    if view.is_leader() || matches!(view.role(), Role::Secondary(1..)) {
+        return None;
+    }
+    let still_holds = |node: &&String| match view.reports().find(|peer| peer.node == **node) {
+        Some(peer) => is_ahead(view, peer, ledger),
+        None => ledger.in_sync.contains(*node),
+    };
+    if let Some(node) = view.state.behind.as_ref().filter(still_holds) {
+        return Some(node);
+    }
+    let could_lead = view.daemon.is_running()
+        && view.is_checked()
+        && view.is_listed()
+        && view.other_primary().is_none();
+    if !could_lead {
+        return None;
+    }
+    let better = better_peer(view, ledger)?;
+    // One secondary often notices the loss of the primary a moment before the other.
+    let may_pass = view.has(Mark::Current) && better.role != Role::None;
+    (!may_pass).then_some(&better.node)
+}
+
+/// An in-sync node that runs the resource, and whose supervisor has not said what it has.
+pub(in crate::supervisor) fn unheard_rival(view: &View) -> Option<&String> {
+    let is_rival =
+        |node: &&String| view.ledger().is_none_or(|ledger| ledger.in_sync.contains(*node));
+    view.unheard_nodes().find(is_rival).filter(|_| view.misses_supervisor() == Some(true))
 }
 
 /// The other in-sync nodes that run, and are not behind this one.
@@ -192,10 +247,12 @@ pub(in crate::supervisor) fn score(view: &View) -> Option<Score> {
     if view.is_leader() {
         return Some(Score::InSync);
     }
-    if (view.daemon.has_failed() || view.has(Mark::Starting)) && !view.is_restarting() {
+    let is_down = view.daemon.has_failed() || view.has(Mark::Starting);
+    let has_another_role = view.has_lost_role && view.daemon.is_running();
+    if has_another_role || (is_down && !view.is_restarting()) {
         return Some(Score::Never);
     }
-    if !view.daemon.is_running() || !view.is_checked() || view.timers.is_running(Timer::Takeover) {
+    if !view.daemon.is_running() || !view.is_checked() || view.is_taking_over() {
         return None;
     }
     match has_best_data(view) {

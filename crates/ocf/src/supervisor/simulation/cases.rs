@@ -115,8 +115,8 @@ fn a_blank_or_stale_node_needs_an_operator() {
         [(Standby, 1, 2000), (Standby, 2, 2000), (WipeDatabase, 0, 0), (Online, 1, 20_000)];
     let mut world = after(Setup::NORMAL, &faults);
     assert_eq!(world.primary(), None);
-    world.expect(0, Request::Monitor, Code::Degraded, "blank");
-    world.expect(1, Request::Monitor, Code::Degraded, "not in the in-sync set");
+    world.expect(0, Request::Probe, Code::Degraded, "blank");
+    world.expect(1, Request::Probe, Code::Degraded, "not in the in-sync set");
     world.expect(1, Request::Promote, Code::Failed, "not in the in-sync set");
     world.expect(0, Request::Force("n9".into()), Code::Failed, "n9 has not reported");
     world.expect(0, Request::Force("n1".into()), Code::Success, "");
@@ -146,7 +146,7 @@ fn a_node_of_another_cluster_neither_wins_nor_is_overwritten() {
     (disk.stored.sole, disk.data) = (true, [0].into());
     world.repair();
     world.run(20_000);
-    world.expect(2, Request::Monitor, Code::Degraded, "another history");
+    world.expect(2, Request::Probe, Code::Degraded, "another history");
     assert!(world.primary() == Some(0) && world.hosts[2].disk.data.contains(&0));
     world.expect(2, Request::Discard, Code::Success, "");
     world.expect_no_loss();
@@ -158,7 +158,7 @@ fn a_second_bootstrap_does_not_overwrite_a_stale_survivor() {
     let mut world = after(Setup { nodes: 2, ..Setup::NORMAL }, &faults);
     world.repair();
     world.run(10_000);
-    world.expect(1, Request::Monitor, Code::Degraded, "another history");
+    world.expect(1, Request::Probe, Code::Degraded, "another history");
 }
 
 #[test]
@@ -212,7 +212,7 @@ fn an_upgraded_cluster_learns_to_recognize_foreign_nodes() {
     world.hosts[2].disk.stored.ledger = "v1 epoch=99 seq=0 primary=n2 isr=n2".parse().ok();
     world.repair();
     world.run(10_000);
-    world.expect(2, Request::Monitor, Code::Degraded, "another history");
+    world.expect(2, Request::Probe, Code::Degraded, "another history");
     assert!(world.takes_writes());
 }
 
@@ -235,14 +235,14 @@ fn a_switchover_by_hand_is_adopted() {
 #[test]
 fn lost_redundancy_and_an_unsafe_tick_are_reported() {
     let mut world = after(Setup::NORMAL, &[(CutReplication(!0, !0), 0, 40_000)]);
-    world.expect(0, Request::Monitor, Code::DegradedPromoted, "n1 is not connected to port 4569");
-    world.expect(1, Request::Monitor, Code::Degraded, "n0 at n0 port 4569: CONFD_ERR_HA_CONNECT");
+    world.expect(0, Request::Probe, Code::DegradedPromoted, "n1 is not connected to port 4569");
+    world.expect(1, Request::Probe, Code::Degraded, "n0 at n0 port 4569: CONFD_ERR_HA_CONNECT");
     world.finish();
-    world.expect(0, Request::Monitor, Code::Promoted, "");
-    world.expect(1, Request::Monitor, Code::Success, "");
+    world.expect(0, Request::Probe, Code::Promoted, "");
+    world.expect(1, Request::Probe, Code::Success, "");
     after(Setup { tick: 1000, ..Setup::NORMAL }, &[]).expect(
         0,
-        Request::Monitor,
+        Request::Probe,
         Code::DegradedPromoted,
         "PT5S",
     );
@@ -251,7 +251,7 @@ fn lost_redundancy_and_an_unsafe_tick_are_reported() {
 #[test]
 fn a_long_copy_is_reported_and_not_restarted() {
     let mut world = after(Setup { copy: 60_000, ..Setup::NORMAL }, &[(WipeDatabase, 1, 55_000)]);
-    world.expect(1, Request::Monitor, Code::Degraded, "is being copied");
+    world.expect(1, Request::Probe, Code::Degraded, "is being copied");
     world.run(8000);
     assert!(world.is_healthy());
 }
@@ -266,7 +266,7 @@ fn only_a_refusal_before_the_copy_leaves_the_database_complete() {
         world.run(200);
         assert_eq!(world.hosts[1].disk.stored.outdated, code == HaClosed, "{code}");
         if code == HaBadToken {
-            world.expect(1, Request::Monitor, Code::Degraded, "the same token");
+            world.expect(1, Request::Probe, Code::Degraded, "the same token");
         }
     }
 }
@@ -276,14 +276,14 @@ fn a_primary_below_min_in_sync_is_closed() {
     let mut world =
         after(Setup { nodes: 2, min_in_sync: 1, ..Setup::STRICT }, &[(Unplug, 1, 20_000)]);
     assert!(world.checker.writes.keys().all(|id| world.hosts[1].disk.data.contains(id)));
-    world.expect(0, Request::Monitor, Code::DegradedPromoted, "0 of 1");
+    world.expect(0, Request::Probe, Code::DegradedPromoted, "0 of 1");
 }
 
 #[test]
 fn one_late_answer_is_not_a_failure_but_two_are() {
     for (pause, primary_stays) in [(4000, true), (7000, false)] {
         let mut world = after(Setup::NORMAL, &[(Hang, 0, 0)]);
-        world.ask(0, Request::Monitor);
+        world.ask(0, Request::Probe);
         world.run(pause);
         world.hosts[0].daemon.iter_mut().for_each(|daemon| daemon.hung = false);
         world.finish();
@@ -323,7 +323,7 @@ fn a_probe_restores_the_scores_that_pacemaker_has_forgotten() {
         world.maintenance = true;
         for node in world.nodes() {
             world.inject((kind, node));
-            assert!(world.ask(node, Request::Monitor).unwrap().reason.is_empty());
+            assert!(world.ask(node, Request::Probe).unwrap().reason.is_empty());
             assert!(world.hosts[node].resource.score.is_some(), "{kind:?}");
         }
         world.maintenance = false;
@@ -346,9 +346,9 @@ fn nodes_in_sync_say_that_none_is_promoted() {
     world.maintenance = true;
     world.expect(0, Request::Demote, Code::Success, "");
     world.run(7000);
-    world.expect(1, Request::Monitor, Code::Success, "");
+    world.expect(1, Request::Probe, Code::Success, "");
     world.run(1500);
-    world.expect(1, Request::Monitor, Code::Degraded, "no node is promoted");
+    world.expect(1, Request::Probe, Code::Degraded, "no node is promoted");
 }
 
 #[test]
@@ -391,7 +391,7 @@ fn but_not_by_one_that_cannot_either() {
     let faults = [(BreakOpening, 0, 0), (BreakOpening, 1, 0), (Move, 1, 90_000)];
     let mut world = after(Setup { nodes: 2, ..Setup::NORMAL }, &faults);
     let primary = world.primary().unwrap();
-    world.expect(primary, Request::Monitor, Code::DegradedPromoted, "cannot open northbound");
+    world.expect(primary, Request::Probe, Code::DegradedPromoted, "cannot open northbound");
     assert_eq!(world.hosts[primary].resource.fail_count, 0);
 }
 
@@ -401,8 +401,8 @@ fn a_copy_that_keeps_failing_seldom_blocks_the_primary() {
         let mut world = after(setup, &[(Crash, 1, 0), (ShrinkMtu, 1, 0)]);
         let outage = world.outage(180_000);
         assert!(outage < 20_000, "{outage} ms, {setup:?}");
-        world.expect(0, Request::Monitor, Code::DegradedPromoted, "copies to n1 fail");
-        world.expect(1, Request::Monitor, Code::Degraded, "MTU");
+        world.expect(0, Request::Probe, Code::DegradedPromoted, "copies to n1 fail");
+        world.expect(1, Request::Probe, Code::Degraded, "MTU");
         world.expect_no_loss();
     }
 }
@@ -420,24 +420,17 @@ fn a_failure_is_counted_once() {
 #[test]
 fn strict_durability_says_how_many_nodes_it_needs() {
     let mut world = after(Setup::STRICT, &[(Standby, 1, 10_000)]);
-    world.expect(
-        0,
-        Request::Monitor,
-        Code::DegradedPromoted,
-        "2 of 3 nodes, and has none to spare",
-    );
+    world.expect(0, Request::Probe, Code::DegradedPromoted, "2 of 3 nodes, and has none to spare");
     world.inject((Standby, 0));
     world.run(20_000);
-    world.expect(2, Request::Monitor, Code::Degraded, "2 of 3 nodes, and it runs on 1: start it");
+    world.expect(2, Request::Probe, Code::Degraded, "2 of 3 nodes, and it runs on 1: start it");
 }
 
 #[test]
 fn a_switchover_by_hand_waits_for_a_supervisor_that_is_late() {
     let mut world = after(Setup::NORMAL, &[]);
     world.hosts[2].outside.busy_until = world.now + 9000;
-    world.inject((SwitchByHand, 1));
-    world.hosts[0].resource.promoted = false;
-    world.hosts[1].resource.promoted = true;
+    world.switch_by_hand(1, true);
     world.run(15_000);
     assert_eq!((world.primary(), world.hosts[1].resource.fail_count), (Some(1), 0));
 }
@@ -445,7 +438,7 @@ fn a_switchover_by_hand_waits_for_a_supervisor_that_is_late() {
 #[test]
 fn a_subscription_that_fails_is_reported() {
     let mut world = after(Setup::NORMAL, &[(RefuseEvents, 1, 0), (Crash, 1, 15_000)]);
-    world.expect(1, Request::Monitor, Code::Degraded, "cannot subscribe");
+    world.expect(1, Request::Probe, Code::Degraded, "cannot subscribe");
     world.expect_no_loss();
 }
 
@@ -454,7 +447,7 @@ fn one_that_has_gone_silent_is_renewed() {
     let mut world = after(Setup::NORMAL, &[]);
     world.hosts[1].process.as_mut().unwrap().is_deaf = true;
     world.run(30_000);
-    world.expect(1, Request::Monitor, Code::Success, "");
+    world.expect(1, Request::Probe, Code::Success, "");
 }
 
 #[test]
@@ -474,6 +467,13 @@ fn the_status_is_available_as_json() {
     ] {
         assert_eq!(status.pointer(pointer).unwrap().to_string(), value, "{text}");
     }
+    let released: serde_json::Map<_, _> =
+        serde_json::from_str(&crate::released::released("ee8ed0c9", "status.json")).unwrap();
+    // The command adds the notes to what the supervisor says.
+    let missing = released.keys().filter(|key| status.get(key).is_none());
+    let mut missing: Vec<_> = missing.collect();
+    missing.sort();
+    assert_eq!(missing, ["last_failure", "warning"]);
 }
 
 #[test]
@@ -485,10 +485,12 @@ fn a_preferred_node_follows_the_new_primary_before_it_replaces_it() {
 }
 
 #[test]
-fn a_primary_that_cannot_undo_a_loaded_firewall_is_replaced() {
+fn an_open_primary_that_cannot_apply_its_rules_again_stays_and_warns() {
     for setup in [Setup::NORMAL, Setup::STRICT] {
-        let world = after(setup, &[(BreakOpening, 0, 0), (LoadFirewall, 0, 25_000)]);
-        assert!(world.takes_writes(), "{setup:?}");
+        let mut world = after(setup, &[(BreakOpening, 0, 0)]);
+        assert_eq!((world.outage(60_000), world.primary()), (0, Some(0)), "{setup:?}");
+        let warning = &world.hosts[0].resource.warning;
+        assert!(warning.starts_with("the firewall rules cannot be applied again"), "{warning}");
     }
 }
 

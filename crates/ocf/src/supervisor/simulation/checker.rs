@@ -22,7 +22,8 @@ const RESOLUTION: Time = 1400;
 const LIVENESS: Time = 120_000;
 
 /// How messages name an outage, and how they name its remedy.
-const CAUSES: &[&str] = &["cannot promote", "no node is promoted", "writes are blocked"];
+const CAUSES: &[&str] =
+    &["cannot promote", "no node is promoted", "writes are blocked", "rules cannot be applied"];
 const REMEDIES: &[&str] = &[": start ", ": set ", ": let ", ": check ", ": fix "];
 
 #[derive(Default)]
@@ -131,7 +132,7 @@ impl World {
         };
         // Pacemaker itself shows a lack of quorum, and nodes in standby.
         hosts.clone().all(|host| host.outside.standby)
-            || hosts.into_iter().any(|host| has_both(&host.resource.shown))
+            || hosts.into_iter().any(|host| has_both(&host.resource.warning))
     }
 
     /// While the faults last, a primary takes writes or an operator is told why none does.
@@ -140,7 +141,7 @@ impl World {
         while !self.takes_writes() && !self.explains_outage() && self.violation.is_none() {
             self.run(100);
             if self.now > deadline {
-                let shown = Vec::from_iter(self.hosts.iter().map(|it| it.resource.shown.clone()));
+                let shown = Vec::from_iter(self.hosts.iter().map(|it| it.resource.warning.clone()));
                 self.violate(format_args!("no writes, and crm_mon shows only {shown:?}"));
             }
         }
@@ -154,8 +155,7 @@ impl World {
             let follows = self.role(node) == Some(Role::Secondary(primary))
                 && self.is_open(node) != self.setup.strict;
             let resource = &host.resource;
-            let is_idle =
-                matches!(resource.action, None | Some((Request::Grace | Request::Monitor, ..)));
+            let is_idle = matches!(resource.action, None | Some((Request::Monitor, ..)));
             (node == primary || follows)
                 && self.is_supervised(node)
                 && self.ring(node).is_some_and(|ring| members(ring).count() == self.hosts.len())
@@ -164,6 +164,7 @@ impl World {
                 && (resource.score == Some(crate::pacemaker::Score::InSync)
                     || (node != primary && host.marks.contains(&Mark::CannotOpen)))
                 && host.disk.stored.ledger == host.disk.cib.1
+                && !host.resource.has_malformed_record
                 && host.disk.cib.1.as_ref().is_some_and(|it| it.in_sync.len() == self.hosts.len())
                 && host.disk.data == *data
         })

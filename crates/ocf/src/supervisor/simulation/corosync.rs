@@ -84,7 +84,12 @@ impl World {
         let mut cib = cibs.clone().max_by_key(|cib| cib.0).unwrap();
         self.checker.cib_went_back |= cibs.into_iter().any(|other| other.1 > cib.1);
         cib.0 += if quorate { 0 } else { self.rng.u64(0..6) };
+        let is_malformed = members(ring).any(|node| {
+            let host = &self.hosts[node];
+            host.resource.has_malformed_record && host.disk.cib.1 == cib.1
+        });
         for node in members(ring) {
+            self.hosts[node].resource.has_malformed_record = is_malformed;
             self.hosts[node].corosync = Some(Corosync { ring, quorate, unclean, needs_one_vote });
             self.hosts[node].disk.cib = cib.clone();
             self.hosts[node].outside.fenced &= !quorate;

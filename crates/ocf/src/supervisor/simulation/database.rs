@@ -11,6 +11,7 @@ use tempfile::TempDir;
 use super::world::{World, name};
 use crate::database::{Database, Moment};
 use crate::store::Store;
+use crate::supervisor::protocol::Output;
 
 /// What the agent writes, apart from the ledger and the position.
 const AGENT_FILES: [&str; 4] = [STAMP, "state/database", "state/mismatch", "state/empty"];
@@ -57,12 +58,17 @@ pub(super) fn scratch_directory() -> TempDir {
 }
 
 impl World {
-    /// Returns whether the database is intact.
-    pub(super) fn check_database(&mut self, node: usize, moment: Moment) -> bool {
-        let is_intact =
-            self.with_files(node, |store, database| store.check(database, moment).unwrap());
-        self.hosts[node].disk.stored.outdated |= !is_intact;
-        is_intact
+    /// Carries out `Task::CheckDatabase`, or without a moment `Task::UpdateIdentity`.
+    pub(super) fn database_task(&mut self, node: usize, moment: Option<Moment>) -> Output {
+        let (intact, blank) = self.with_files(node, |store, database| {
+            let intact = match moment {
+                Some(moment) => store.check(database, moment),
+                None => store.update(database),
+            };
+            (intact.unwrap(), store.is_blank())
+        });
+        self.hosts[node].disk.stored.outdated |= !intact;
+        Output::Database { intact, blank }
     }
 
     /// Lays out the node's files, runs `work` on them, and keeps what it has written.

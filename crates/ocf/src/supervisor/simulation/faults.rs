@@ -22,7 +22,7 @@ pub(super) struct Setup {
     pub(super) stays_open: bool,
     pub(super) layout: Layout,
     pub(super) no_quorum: NoQuorum,
-    /// `batch-limit=1`: no monitor begins while an action runs on any node.
+    /// `batch-limit=1`: the monitors of different nodes do not overlap.
     pub(super) one_at_a_time: bool,
     pub(super) min_in_sync: usize,
     pub(super) tick: Time,
@@ -166,6 +166,12 @@ pub(super) enum Kind {
     Online,
     /// Restores the CIB of the healthy cluster.
     RestoreCib,
+    /// An operator writes something else in place of the CIB's ledger.
+    CorruptCib,
+    /// A setting gives reason for a warning.
+    Misconfigure,
+    /// Another program orders a primary to drop its role.
+    DropRole,
     /// A switchover to the node by hand, in maintenance mode.
     SwitchByHand,
     /// All other nodes are lost, and an operator forces this one.
@@ -215,6 +221,7 @@ impl Schedule {
                 Heal, SlowDisk, WipeDatabase, Reinstall, Move, Move, Standby, Online, RestoreCib,
                 SwitchByHand, Disaster, Snapshot, RollBack, LoseTail, EraseAttributes, EraseFromCib,
                 DropOrder, ShrinkMtu, BreakOpening, LoadFirewall, EmptyDatabase, Ban, Ban, Clear,
+                CorruptCib, Misconfigure,
             ];
             faults.push((at, (rng.choice(kinds).unwrap(), rng.usize(..setup.nodes))));
             let longest = rng.choice([50, 600, 5000, 20_000]).unwrap();
@@ -295,7 +302,10 @@ impl World {
             Kind::WipeDatabase | Kind::EmptyDatabase | Kind::Reinstall => self.wipe(node, kind),
             Kind::Snapshot => host.disk.take_snapshot(),
             Kind::RollBack | Kind::LoseTail => self.roll_back(node, kind),
-            Kind::EraseAttributes => (host.resource.attrd, host.resource.score) = (None, None),
+            Kind::EraseAttributes => {
+                (host.resource.attrd, host.resource.score) = (None, None);
+                host.resource.warning.clear();
+            }
             Kind::EraseFromCib => host.resource.score = None,
             Kind::DropOrder => host.outside.drops_order = true,
             Kind::ShrinkMtu => host.outside.small_mtu = true,
@@ -313,7 +323,21 @@ impl World {
                 self.checker.cib_went_back = true;
                 self.write_cib(node, backup.as_ref());
             }
-            Kind::SwitchByHand => self.switch_by_hand(node),
+            Kind::CorruptCib => {
+                self.write_cib(node, None);
+                for member in members(self.ring(node).unwrap_or(0)) {
+                    self.hosts[member].resource.has_malformed_record = true;
+                }
+            }
+            Kind::Misconfigure => host.outside.misconfigured = true,
+            Kind::DropRole => {
+                host.daemon.iter_mut().for_each(|daemon| daemon.surprised_at = Some(self.now));
+                self.set_role(node, Role::None);
+            }
+            Kind::SwitchByHand => {
+                let is_refreshed = self.rng.bool();
+                self.switch_by_hand(node, is_refreshed);
+            }
             Kind::Disaster => self.recover_from_disaster(node),
         }
         if matches!(kind, Kind::KillSupervisor | Kind::StopSupervisor) {
@@ -365,7 +389,8 @@ impl World {
         self.keep_only_writes_on(|_| true);
     }
 
-    fn switch_by_hand(&mut self, node: usize) {
+    /// `is_refreshed` is whether Pacemaker learns of the new roles before the maintenance ends.
+    pub(super) fn switch_by_hand(&mut self, node: usize, is_refreshed: bool) {
         let is_cut = |it: &Outside| it.replication_cut != 0 || it.small_mtu || it.drops_order;
         let has_cuts = self.hosts.iter().any(|host| is_cut(&host.outside));
         if !self.is_healthy() || has_cuts || self.primary() == Some(node) {
@@ -377,7 +402,6 @@ impl World {
         self.set_role(node, Role::Primary);
         self.nodes().filter(|other| *other != node).for_each(|other| self.follow(other, node));
         self.run(1000);
-        let is_refreshed = self.rng.bool();
         for (other, host) in self.hosts.iter_mut().enumerate() {
             host.marks.remove(&Mark::Open);
             host.resource.monitor_at = Some(0);

@@ -73,6 +73,7 @@ pub(super) struct Outside {
     pub(super) drops_order: bool,
     pub(super) cannot_open: bool,
     pub(super) refuses_events: bool,
+    pub(super) misconfigured: bool,
     /// Pacemaker runs no monitor on it before this time.
     pub(super) busy_until: Time,
 }
@@ -276,10 +277,14 @@ impl World {
             (Task::Store(stored), _) => host.disk.stored = stored,
             (Task::CheckDatabase { before_launch }, _) => {
                 let moment = if before_launch { Moment::BeforeLaunch } else { Moment::Running };
-                return Ok(Output::Database { intact: self.check_database(node, moment) });
+                return Ok(self.database_task(node, Some(moment)));
             }
+            (Task::UpdateIdentity, _) => return Ok(self.database_task(node, None)),
             (Task::ReadCib { with_status }, _) => {
-                let ledger = host.disk.cib.1.clone();
+                let ledger = match host.resource.has_malformed_record {
+                    true => "v1 epoch=1".parse().map(Some),
+                    false => Ok(host.disk.cib.1.clone()),
+                };
                 return Ok(Output::Cib(ledger, with_status.then(|| self.cluster_status(node))));
             }
             (Task::WriteCib(ledger), _) => self.write_cib(node, Some(&ledger)),
@@ -293,6 +298,11 @@ impl World {
                 (host.resource.attrd, host.resource.score) = (Some(score), Some(score));
             }
             (Task::ReportFailure, _) => host.resource.fail(),
+            (Task::Inspect { .. }, _) => {
+                let remark = host.outside.misconfigured.then(|| "a setting is wrong".to_owned());
+                return Ok(Output::Remark(remark));
+            }
+            (Task::SetWarning(text), _) => host.resource.warning = text,
             (Task::Probe, _) => return Ok(Output::Stalled(self.stalled(node))),
             (Task::Suspend | Task::Resume, None) => {}
             (_, None) => return Err(Error::NotSent(timeout().into())),
@@ -321,6 +331,7 @@ impl World {
         for member in members(self.ring(node).unwrap_or(0)) {
             let cib = &mut self.hosts[member].disk.cib;
             *cib = (cib.0 + 1, ledger.cloned());
+            self.hosts[member].resource.has_malformed_record = false;
         }
     }
 

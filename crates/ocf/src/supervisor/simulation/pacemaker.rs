@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 
 use super::confd::Role;
 use super::faults::NoQuorum;
+use super::host::Host;
 use super::world::{Mask, Time, World, members, name};
 use crate::daemon::Mark;
 use crate::database::Moment;
@@ -11,9 +12,6 @@ use crate::outcome::{Code, Outcome};
 use crate::pacemaker::{ClusterStatus, Score};
 use crate::report::Report;
 use crate::supervisor::protocol::{Event, Request};
-
-/// Pacemaker cuts the reason of a result here.
-const REASON_LIMIT: usize = 128;
 
 /// What Pacemaker knows of one node.
 #[derive(Default)]
@@ -25,8 +23,10 @@ pub(super) struct Resource {
     /// The promotion score in the CIB, and in the daemon that writes its changes there.
     pub(super) score: Option<Score>,
     pub(super) attrd: Option<Score>,
-    /// What `crm_mon` shows of the last monitor's reason.
-    pub(super) shown: String,
+    /// The node attribute that `crm_mon` shows.
+    pub(super) warning: String,
+    /// The CIB has a text in place of the ledger.
+    pub(super) has_malformed_record: bool,
     /// `None` from a change of role until the end of that transition, which starts a new monitor.
     pub(super) monitor_at: Option<Time>,
     /// The request of the action in flight, its id and its deadline.
@@ -78,7 +78,7 @@ impl World {
             self.collect_result(node);
             let Some(ring) = self.ring(node).filter(|_| !self.maintenance) else { continue };
             if self.is_monitor_due(node, ring) {
-                self.begin(node, Request::Grace);
+                self.begin(node, Request::Monitor);
             } else if members(ring).next() == Some(node) {
                 self.transition(node, ring);
             }
@@ -88,12 +88,13 @@ impl World {
     /// A node runs one action at a time.
     fn is_monitor_due(&self, node: usize, ring: Mask) -> bool {
         let host = &self.hosts[node];
-        let is_busy = |node: usize| self.hosts[node].resource.action.is_some();
+        let is_monitoring =
+            |node: usize| matches!(self.hosts[node].resource.action, Some((Request::Monitor, ..)));
         host.resource.started
             && host.resource.monitor_at.is_some_and(|at| at <= self.now)
             && host.outside.busy_until <= self.now
-            && !is_busy(node)
-            && !(self.setup.one_at_a_time && members(ring).any(is_busy))
+            && host.resource.action.is_none()
+            && !(self.setup.one_at_a_time && members(ring).any(is_monitoring))
     }
 
     fn transition(&mut self, coordinator: usize, ring: Mask) {
@@ -168,7 +169,7 @@ impl World {
     }
 
     fn begin(&mut self, node: usize, request: Request) {
-        if !matches!(request, Request::Grace | Request::Monitor) {
+        if request != Request::Monitor {
             self.note(format_args!("Pacemaker: {request} n{node}"));
         }
         if request == Request::Start {
@@ -184,7 +185,6 @@ impl World {
         self.revive(node);
         let limit = match request {
             Request::Leave => 3000,
-            Request::Grace => 11_000,
             Request::Monitor => 6000,
             _ => 40_000,
         };
@@ -202,9 +202,7 @@ impl World {
             match host.process.as_mut().map(|process| process.replies.remove(&id)) {
                 Some(Some(outcome)) => outcome,
                 Some(None) if self.now < deadline => return,
-                Some(None) if matches!(request, Request::Start | Request::Grace) => {
-                    Code::Success.into()
-                }
+                Some(None) if request == Request::Start => Code::Success.into(),
                 _ => Code::Failed.into(),
             };
         let resource = &mut host.resource;
@@ -217,25 +215,28 @@ impl World {
                 if !code.is_running() || is_promoted != resource.promoted {
                     resource.fail();
                 }
-                resource.shown = reason.chars().take(REASON_LIMIT).collect();
                 resource.promoted |= is_promoted;
+                if matches!(code, Code::Degraded | Code::DegradedPromoted) {
+                    self.violate(format_args!("a new DC cannot cancel the monitor of n{node}"));
+                }
             }
             Request::Demote => {
                 resource.promoted = false;
-                if code != Code::Success {
-                    self.shut_down(node);
+                match code {
+                    Code::Success => {}
+                    Code::NotRunning => resource.fail(),
+                    _ => self.shut_down(node),
                 }
                 if self.role(node) == Some(Role::Primary) {
                     self.violate(format_args!("n{node} is still primary after its demotion"));
                 }
             }
-            Request::Grace => self.begin(node, Request::Monitor),
             Request::Leave => self.stop(node),
             _ if code != Code::Success => resource.fail(),
             _ => {}
         }
         if !code.is_running() {
-            self.note(format_args!("Pacemaker: {request} on n{node} returned {code:?}"));
+            self.note(format_args!("Pacemaker: {request} on n{node} returned {code:?} {reason}"));
         }
         if deadline <= self.now {
             self.handle(node, Event::Cancelled(id), 0);
@@ -253,17 +254,21 @@ impl World {
     }
 
     fn stop(&mut self, node: usize) {
+        let Host { marks, daemon, disk, .. } = &mut self.hosts[node];
+        if marks.contains(&Mark::Current) && (marks.contains(&Mark::Starting) || daemon.is_some()) {
+            disk.position = disk.stored.final_position(&name(node), disk.position);
+        }
         self.shut_down(node);
         if self.setup.managed {
-            self.check_database(node, Moment::Stopped);
+            self.database_task(node, Some(Moment::Stopped));
             self.hosts[node].firewall_closed = false;
         } else {
-            self.check_database(node, Moment::Running);
+            self.database_task(node, Some(Moment::Running));
         }
         let host = &mut self.hosts[node];
         host.marks.retain(|mark| *mark == Mark::CannotOpen);
         (host.resource.started, host.resource.failed) = (false, false);
-        host.resource.shown.clear();
+        host.resource.warning.clear();
         self.publish(node);
         self.gossip();
         self.notify_stopped(node, node);

@@ -80,7 +80,8 @@ impl World {
         if !world.recovers() {
             world.violate("the cluster does not start");
         }
-        world.run(500);
+        // The first writes reach the identities.
+        world.run(1500);
         world
     }
 

@@ -19,7 +19,11 @@ const REOPEN: Duration = Duration::from_secs(10);
 impl Supervisor {
     pub(super) fn on_gate_task(&mut self, task: &Task, error: Option<Error>) {
         match (task, error) {
-            (Task::Open { .. }, None) => self.mark(Mark::Open, true),
+            (Task::Open { .. }, None) if !self.view.has(Mark::Open) => {
+                self.mark(Mark::Open, true);
+                // Some settings can only be checked on an open node.
+                self.view.timers.stop(Timer::Inspection);
+            }
             (Task::Close | Task::Suspend, None) => self.view.northbound = Northbound::Closed,
             (Task::Close | Task::Suspend, Some(_)) => {
                 // A node that was closed probably still is, so it gets a second attempt.
@@ -42,8 +46,11 @@ impl Supervisor {
     pub(super) fn on_opening_step(&mut self, task: &Task, error: Option<&Error>) {
         let view = &mut self.view;
         match (task, error) {
+            // A node stays open if its rules cannot be applied again. The lane's error is a warning.
+            (Task::Open { .. }, Some(_)) if view.has(Mark::Open) => {
+                view.timers.stop(Timer::Reapply);
+            }
             (Task::Open { .. } | Task::Phase2, Some(error)) => {
-                // A node that was open may be closed too, if its rules cannot be applied again.
                 view.open_error = Some((task.name(), task.failure(error)));
                 if matches!(task, Task::Open { .. }) {
                     view.timers.stop(Timer::Reapply);

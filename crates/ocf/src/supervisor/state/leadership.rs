@@ -128,16 +128,13 @@ impl Supervisor {
                 Err(_) => {}
             }
         }
-        let is_stray = self.view.is_stray();
-        self.view.timers.track(Timer::Takeover, is_stray);
         // A paused supervisor returns with the next action on its node, which may be late.
         let view = &self.view;
-        let is_incomplete =
-            !view.cluster.has_heard_all() || view.misses_supervisor() != Some(false);
-        let may_wait = view.timers.is_running(Timer::Takeover);
-        if may_wait && is_incomplete && self.request(&Request::Grace).is_some() {
-            self.view.timers.start(Timer::Takeover);
-        }
+        let is_informed = view.cluster.has_heard_all()
+            && view.cluster.cib_is_fresh
+            && view.misses_supervisor() != Some(true);
+        let can_decide = view.is_stray() && (is_informed || view.other_primary().is_some());
+        self.view.timers.track(Timer::Takeover, can_decide);
     }
 
     pub(super) fn lead(&mut self) {
@@ -156,11 +153,13 @@ impl Supervisor {
             view.primary.committed.clone_from(&view.state.ledger);
             view.state.sole = view.ledger().is_some_and(|ledger| ledger.has_only(&view.me));
             view.state.learner = false;
-            self.mark(Mark::Current, true);
             self.record_position(Duration::ZERO);
         }
         if !self.is_status_fresh() {
             return;
+        }
+        if self.view.primary.committed.is_some() {
+            self.mark(Mark::Current, true);
         }
         let view = &self.view;
         if let Some(ledger) = view.ledger().filter(|it| view.primary.committed.as_ref() == Some(it))
@@ -265,8 +264,9 @@ impl Supervisor {
         let view = &self.view;
         let Some(ledger) = self.claimed_ledger() else {
             // A node whose supervisor is just being replaced may know better.
-            let waits =
+            let is_missing =
                 view.misses_supervisor() == Some(true) && view.timers.is_running(Timer::Promotion);
+            let waits = is_missing || promotion::unheard_rival(view).is_some();
             if promotion::may_lead(view).is_ok() && !waits && self.may_change_ledger() {
                 self.claim();
                 let epoch = self.view.ledger().map_or(0, |ledger| ledger.epoch);

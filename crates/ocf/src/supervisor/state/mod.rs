@@ -11,6 +11,7 @@
 //! | [`replication`] | following a primary | [`Link`] |
 //! | [`storage`] | the stored state and the database's identity | [`Check`] |
 //! | [`pacemaker`] | the CIB, the promotion score, failures | [`Readback`], [`Failure`] |
+//! | [`warnings`] | what an operator should fix | |
 //! | [`requests`] | answers to actions and operators | |
 //!
 //! [`Process`]: super::view::Process
@@ -28,6 +29,7 @@ mod process;
 mod replication;
 mod requests;
 mod storage;
+mod warnings;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -66,12 +68,16 @@ pub(super) struct Supervisor {
     /// Operators' decisions, which are confirmed once they are on disk.
     decided: BTreeSet<RequestId>,
     on_disk: Stored,
+    /// The database had no data at its last check.
+    is_identity_blank: bool,
     published: Option<Report>,
     last_ticket: u64,
     polling: Polling,
     failure: Failure,
     /// The cause that was last recorded, while that failure lasts.
     cause: Option<String>,
+    /// The text of the node attribute, which is empty if there is none; `None` if unknown.
+    shown_warning: Option<String>,
 }
 
 impl Supervisor {
@@ -124,6 +130,7 @@ impl Supervisor {
                     self.view.timers.stop(Timer::Startup);
                 }
                 self.view.cluster.quorum = quorum;
+                self.view.timers.stop(Timer::ScoreLost);
                 self.view.timers.start(Timer::Merging);
             }
             Event::Topology(topology) => {
@@ -212,18 +219,19 @@ impl Supervisor {
             (Lane::Cib | Lane::Attributes, result) => self.on_pacemaker_task(task, result.ok()),
             (Lane::Probe, Ok(Output::Stalled(nodes))) => self.on_probe(nodes),
             (Lane::Probe, _) => {}
+            (Lane::Inspection | Lane::Warning, result) => self.on_warning_task(&task, result.ok()),
         }
     }
 
     /// Starts whatever brings the node closer to what the policy wants.
     fn reconcile(&mut self) {
         self.update_transition();
-        self.update_process();
         self.update_gate();
         self.update_ledger();
         self.take_over();
         self.lead();
         self.follow();
+        self.view.state.behind = promotion::newer_database(&self.view).cloned();
         for (timer, condition) in [
             (Timer::Redundancy, health::lacks_redundancy(&self.view)),
             (Timer::Spare, agreement::headcount(&self.view).is_some_and(|it| !it.has_spare())),
@@ -244,6 +252,8 @@ impl Supervisor {
         self.drive_disk();
         self.drive_cib();
         self.drive_attributes();
+        self.drive_inspection();
+        self.drive_warning();
     }
 
     fn publish(&mut self) {
@@ -279,6 +289,7 @@ impl Supervisor {
     fn run(&mut self, task: Task) {
         let is_routine = match task {
             Task::Poll | Task::Probe | Task::ReadCib { .. } | Task::ReadScore => true,
+            Task::UpdateIdentity | Task::Inspect { .. } | Task::SetWarning(_) => true,
             Task::Close => self.view.is_blocked(),
             Task::Open { .. } => self.view.has(Mark::Open),
             _ => false,

@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use super::Supervisor;
 use crate::daemon::DaemonState;
+use crate::error::Error;
 use crate::ledger::Ledger;
-use crate::pacemaker::Score;
+use crate::pacemaker::{ClusterStatus, Score};
 use crate::report::Position;
 use crate::supervisor::policy::{agreement, health, promotion};
 use crate::supervisor::protocol::{Action, Lane, Output, Request, Task};
@@ -18,29 +19,26 @@ const READ_SOON: Duration = Duration::from_secs(2);
 /// How long a score takes to reach the CIB.
 const WRITE_DELAY: Duration = Duration::from_millis(300);
 
-/// How Pacemaker learns of a failure. It counts each time that it is told.
+/// Whether Pacemaker knows of a failure. It counts each time that it is told.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(super) enum Failure {
     /// The action that has started this supervisor and its daemon has not sent its request yet.
     AwaitsAction,
     #[default]
     Unreported,
-    /// By `crm_resource --fail`.
+    /// By `crm_resource --fail`, or as the result of an action.
     Reported,
-    /// As the result of an action.
-    Returned,
 }
 
 impl Supervisor {
     /// `output` is `None` if the task has failed.
     pub(super) fn on_pacemaker_task(&mut self, task: Task, output: Option<Output>) {
         match (task, output) {
-            (_, Some(Output::Cib(ledger, status))) => {
-                let cluster = &mut self.view.cluster;
-                (cluster.cib, cluster.status, cluster.cib_is_fresh) = (ledger, status, true);
-                self.view.timers.start(Timer::ReadCib);
+            (_, Some(Output::Cib(ledger, status))) => self.on_cib(ledger, status),
+            (Task::WriteCib(ledger), Some(_)) => {
+                self.view.cluster.cib = Some(ledger);
+                self.view.cluster.cib_is_malformed = false;
             }
-            (Task::WriteCib(ledger), Some(_)) => self.view.cluster.cib = Some(ledger),
             (_, Some(Output::Score(found))) => {
                 self.view.readback = Readback::Found(found);
                 let is_lost = self.lost_score().is_some();
@@ -61,6 +59,19 @@ impl Supervisor {
             (Task::ReportFailure, Some(_)) => self.failure = Failure::Reported,
             _ => {}
         }
+    }
+
+    /// A malformed ledger counts as none, so that the primary overwrites it.
+    fn on_cib(&mut self, ledger: Result<Option<Ledger>, Error>, status: Option<ClusterStatus>) {
+        if let Some(error) = ledger.as_ref().err().filter(|_| !self.view.cluster.cib_is_malformed) {
+            self.log(format!("error: in the CIB, {error}"));
+        }
+        let cluster = &mut self.view.cluster;
+        cluster.cib_is_malformed = ledger.is_err();
+        cluster.cib = ledger.unwrap_or_default();
+        cluster.status = status;
+        cluster.cib_is_fresh = true;
+        self.view.timers.start(Timer::ReadCib);
     }
 
     pub(super) fn drive_cib(&mut self) {
@@ -118,6 +129,7 @@ impl Supervisor {
         let may_recover = score == Some(Score::Never)
             && view.score == Some(Score::InSync)
             && view.is_listed()
+            && !view.has_lost_role
             && !promotion::must_give_way(view)
             && view.daemon.is_running();
         let is_failing_over = view.leader().is_none() && view.position.is_of(view.ledger());
@@ -132,8 +144,10 @@ impl Supervisor {
         }
     }
 
-    /// The score that was set, if the CIB does not have it.
+    /// The score that was set, if the CIB does not have it although it could.
     fn lost_score(&self) -> Option<Score> {
+        // While quorum is unknown, corosync may have no token, and no change reaches the CIB.
+        self.view.cluster.quorum?;
         let Readback::Found(found) = self.view.readback else { return None };
         self.view.score.filter(|score| found != Some(*score))
     }
@@ -175,7 +189,12 @@ impl Supervisor {
         }
         let is_asked = self.requests.values().any(Request::returns_failures);
         let is_due = self.failure == Failure::Unreported && !is_asked && !view.is_leaving();
-        (is_due && view.rules.fast_fail).then_some(Task::ReportFailure)
+        // Pacemaker recovers nothing while it has no token or awaits fencing. A monitor would come
+        // first, and be counted too.
+        let can_recover = view.cluster.quorum.is_some()
+            && view.misses_supervisor() != Some(true)
+            && !view.timers.is_running(Timer::Recovery);
+        (is_due && can_recover && view.rules.fast_fail).then_some(Task::ReportFailure)
     }
 
     pub(super) fn invalidate_cib(&mut self) {

@@ -34,10 +34,10 @@ impl Supervisor {
         if has_ended && matches!(self.view.secondary.link, Link::Ordered { .. }) {
             self.set_link(Link::Unknown);
         }
-        if has_ended && !self.view.rules.managed {
-            // The service manager may restart the daemon before the next poll.
+        if has_ended && !self.view.is_restarting() {
+            // A service manager or an operator may restart the daemon before the next poll.
             self.view.check = Check::Due;
-            self.on_restarted();
+            self.mark(Mark::Current, false);
         }
         self.view.timers.start(Timer::Heartbeat);
         self.invalidate_status();
@@ -86,6 +86,7 @@ impl Supervisor {
         self.polling = Polling::Fresh;
         self.mark(Mark::Silent, daemon == DaemonState::Silent);
         self.view.timers.start(Timer::Poll);
+        self.update_lost_role(&daemon);
         let before = mem::replace(&mut self.view.daemon, daemon.clone());
         if before != daemon {
             self.log(format!("the daemon {daemon}"));
@@ -93,8 +94,8 @@ impl Supervisor {
         if daemon.is_running() && !before.is_running() {
             if self.view.is_restarting() {
                 self.view.process = Process::Steady;
-            } else if before != DaemonState::Unknown || !self.view.has(Mark::Current) {
-                self.on_restarted();
+            } else if !matches!(before, DaemonState::Unknown | DaemonState::Silent) {
+                self.mark(Mark::Current, false);
             }
             if self.view.rules.read_only {
                 // That mode does not survive a restart.
@@ -124,9 +125,18 @@ impl Supervisor {
         }
     }
 
-    fn on_restarted(&mut self) {
-        self.view.process = Process::Restarted;
-        self.view.timers.start(Timer::Defer);
+    /// `next` is the daemon's state, which the view does not have yet.
+    fn update_lost_role(&mut self, next: &DaemonState) {
+        let view = &mut self.view;
+        if next.is_primary() {
+            view.has_lost_role = false;
+        } else if view.is_leader() && !view.is_yielding() {
+            view.has_lost_role = true;
+            // The score goes with the role, so Pacemaker demotes the node, and that action returns
+            // the failure. Unlike a report, it has the cause and is counted exactly once.
+            view.timers.start(Timer::Recovery);
+            self.mark(Mark::Current, false);
+        }
     }
 
     fn on_daemon_ended(&mut self, before: &DaemonState) {
@@ -136,6 +146,9 @@ impl Supervisor {
         if *before == DaemonState::Starting {
             // A daemon that dies right after its restart has failed.
             self.abandon_restart();
+        }
+        if !self.view.is_restarting() {
+            self.mark(Mark::Current, false);
         }
         if self.view.rules.gate == Gate::Process {
             self.cancel(Lane::Northbound);
@@ -148,13 +161,6 @@ impl Supervisor {
 
     fn abandon_restart(&mut self) {
         if self.view.is_restarting() {
-            self.view.process = Process::Steady;
-        }
-    }
-
-    pub(super) fn update_process(&mut self) {
-        let is_over = self.view.is_leader() || !self.view.timers.is_running(Timer::Defer);
-        if self.view.process == Process::Restarted && is_over {
             self.view.process = Process::Steady;
         }
     }

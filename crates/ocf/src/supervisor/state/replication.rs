@@ -121,8 +121,10 @@ impl Supervisor {
                 if self.polling == Polling::Fresh && self.view.is_subscribed() {
                     self.view.state.outdated = false;
                 }
+                if self.polling == Polling::Fresh {
+                    self.mark(Mark::Current, true);
+                }
                 self.view.state.learner = false;
-                self.mark(Mark::Current, true);
             }
         }
         let is_unlisted = secondary::is_unlisted(&self.view);

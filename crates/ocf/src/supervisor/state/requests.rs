@@ -6,7 +6,7 @@ use crate::ledger::{Ledger, Names};
 use crate::outcome::{Code, Outcome};
 use crate::report::Role;
 use crate::supervisor::policy::{agreement, health, promotion, secondary, status};
-use crate::supervisor::protocol::{Action, Lane, Request, RequestId, Task};
+use crate::supervisor::protocol::{Action, Lane, Request, RequestId};
 use crate::supervisor::timers::Timer;
 use crate::supervisor::view::View;
 
@@ -33,11 +33,14 @@ impl Supervisor {
                 if !timers.is_running(Timer::Monitor) {
                     timers.start(Timer::Monitor);
                 }
+                if request == Request::Monitor {
+                    timers.start(Timer::Answer);
+                }
                 self.invalidate_score();
             }
             _ => {}
         }
-        if !matches!(request, Request::Stopped(_) | Request::Leave | Request::Grace) {
+        if !matches!(request, Request::Stopped(_) | Request::Leave) {
             self.request_poll();
         }
         if self.failure == Failure::AwaitsAction {
@@ -80,15 +83,12 @@ impl Supervisor {
             }
             Request::Show => is_ready.then(|| Code::Success.because(status::text(view))),
             Request::Describe => is_ready.then(|| Code::Success.because(status::json(view))),
-            Request::Grace | Request::Monitor if view.timers.is_running(Timer::Takeover) => None,
-            Request::Grace => {
-                let is_new =
-                    view.daemon == DaemonState::Unknown && view.timers.is_running(Timer::Startup);
-                let is_reported = self.failure == Failure::Reported
-                    || self.in_flight.get(&Lane::Attributes) == Some(&Task::ReportFailure);
-                success(!is_new && !is_reported)
+            Request::Probe => is_ready.then(|| health::monitor(view)),
+            Request::Monitor => {
+                // The poll of a slow daemon goes on, and a failure that it finds is reported then.
+                let is_slow = view.daemon.is_running() && !view.timers.is_running(Timer::Answer);
+                (is_known || is_slow || is_late).then(|| health::monitor(view).without_remark())
             }
-            Request::Monitor => is_ready.then(|| health::monitor(view)),
             _ if !is_known => None,
             Request::Start => failure().or_else(|| {
                 let is_in_the_way = is_starting && promotion::is_failover_waiting(view);
@@ -101,7 +101,7 @@ impl Supervisor {
             Request::Demote => match &view.daemon {
                 _ if is_starting => success(true),
                 DaemonState::Gone | DaemonState::NoRole | DaemonState::Secondary(_) => {
-                    success(true)
+                    Some(self.answer_demotion())
                 }
                 DaemonState::Silent if view.rules.managed => None,
                 DaemonState::Primary(_) => {
@@ -119,6 +119,18 @@ impl Supervisor {
         match self.view.errors.get(&Lane::Disk) {
             Some(error) => Some(Code::Success.because(format_args!("warning: {error}"))),
             None => (self.on_disk == self.view.state).then(|| Code::Success.into()),
+        }
+    }
+
+    /// The daemon is not primary any more. No monitor need follow to find out why: Pacemaker stops
+    /// a node right after its demotion if it has failed before.
+    fn answer_demotion(&self) -> Outcome {
+        let view = &self.view;
+        let must_tell =
+            view.has_lost_role && view.rules.fast_fail && self.failure != Failure::Reported;
+        match health::failure(view).filter(|_| must_tell) {
+            Some(failure) => Code::NotRunning.because(health::cause(&failure)),
+            None => Code::Success.into(),
         }
     }
 
@@ -190,7 +202,7 @@ impl Supervisor {
             self.view.timers.stop(Timer::Monitor);
         }
         if request.returns_failures() && !outcome.code.is_running() {
-            self.failure = Failure::Returned;
+            self.failure = Failure::Reported;
             self.view.timers.start(Timer::Recovery);
         }
         if matches!(request, Request::Promote | Request::Demote) {

@@ -19,7 +19,11 @@ impl Supervisor {
             (Task::Store(stored), None) if !self.view.rules.strict => {
                 self.view.acknowledged = stored.ledger;
             }
-            (_, Some(Output::Database { intact })) => self.on_checked(intact),
+            (_, Some(Output::Database { intact, blank })) => {
+                self.is_identity_blank = blank;
+                self.view.timers.start(Timer::Identity);
+                self.on_checked(intact);
+            }
             _ => {}
         }
     }
@@ -62,5 +66,19 @@ impl Supervisor {
                 self.try_run(Task::Store(wanted));
             }
         }
+        if is_watched && self.is_identity_update_due() {
+            self.try_run(Task::UpdateIdentity);
+        }
+    }
+
+    /// What is recorded of an empty database cannot show that its data are lost.
+    fn is_identity_update_due(&self) -> bool {
+        let view = &self.view;
+        self.is_identity_blank
+            && view.is_checked()
+            && !view.rules.volatile
+            && !view.timers.is_running(Timer::Identity)
+            // Its success would hide that the ledger cannot be stored.
+            && view.state == self.on_disk
     }
 }
