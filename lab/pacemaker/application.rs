@@ -27,6 +27,8 @@ pub(crate) enum Application {
     Service,
     /// With `durability=strict`.
     Strict,
+    /// With the database format `on-demand-v1`.
+    OnDemand,
     /// With ticks that time out before corosync does, against the guide's advice.
     ShortTicks,
     /// With the released agent and its hooks, until a scenario upgrades it.
@@ -45,6 +47,7 @@ impl fmt::Display for Application {
             Self::Bare => "ConfD without a firewall",
             Self::Service => "ConfD as a service",
             Self::Strict => "ConfD, strict",
+            Self::OnDemand => "ConfD on demand",
             Self::ShortTicks => "ConfD with short ticks",
             Self::Released => "ConfD with the released agent",
             Self::Nso => "NSO",
@@ -72,6 +75,7 @@ impl Application {
             Self::Bare => "confd-bare",
             Self::Service => "confd-service",
             Self::Strict => "confd-strict",
+            Self::OnDemand => "confd-on-demand",
             Self::ShortTicks => "confd-short-ticks",
             Self::Released => "confd-released",
             Self::Nso => "nso",

@@ -101,6 +101,16 @@ impl<'a> Agent<'a> {
         assert_eq!(self.call("promote"), (0, String::new()));
     }
 
+    /// `crm_mon` shows the warning, and the primary's recurring monitor does not.
+    #[track_caller]
+    fn assert_warns(&self, text: &str) {
+        wait_until("crm_mon tells", || {
+            let seen = self.node.sh("crm_mon -1A");
+            seen.lines().any(|line| line.contains("hand-warning") && line.contains(text))
+        });
+        assert_eq!(self.call("monitor"), (8, String::new()));
+    }
+
     /// The agent with a copy of `confd.conf` that `sed` has edited.
     fn configured(&self, edit: &str) -> Self {
         self.node.sh(&format!("sed '{edit}' {CONFIGURATION} >/run/edited.conf"));
@@ -313,10 +323,7 @@ fn unsafe_configurations(agent: &Agent<'_>) {
         let (status, reason) = agent.with("durability", "strict").call("start");
         assert!(status == 5 && reason.contains(cause), "{edit}: {status} {reason}");
         agent.start_as_primary();
-        wait_until("the monitor tells", || {
-            let (status, reason) = agent.call("monitor");
-            status == 191 && reason.contains(cause)
-        });
+        agent.assert_warns(cause);
     }
 }
 
@@ -468,6 +475,6 @@ fn port_that_is_not_listed(agent: &Agent<'_>) {
     let launcher = "env OCF_RESKEY_CRM_meta_interval=10000 OCF_RESKEY_CRM_meta_notify=true";
     let agent = Agent { launcher, ..agent.with("northbound_ports", "830") };
     agent.start_as_primary();
-    wait_until("the monitor tells", || agent.call("monitor").1.contains("2022/tcp"));
+    agent.assert_warns("2022/tcp");
     assert!(agent.ask("status hand --json").contains("2022/tcp"));
 }

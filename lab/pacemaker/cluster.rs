@@ -35,6 +35,7 @@ impl Kind {
             (Application::Service, 3),
             (Application::Strict, 3),
             (Application::Strict, 2),
+            (Application::OnDemand, 3),
             (Application::ShortTicks, 3),
             (Application::Released, 3),
             (Application::Nso, 3),
@@ -101,10 +102,34 @@ impl Cluster {
         self.nodes.iter().find_map(|node| node.run(command))
     }
 
-    /// The failed and degraded actions that `crm_mon` shows, as XML elements.
+    /// The failed actions that `crm_mon` shows, as XML elements.
     pub(crate) fn failures(&self) -> Vec<String> {
         let seen = self.run(&["crm_mon", "--one-shot", "--output-as=xml"]).expect("a node is up");
         seen.lines().filter(|line| line.contains("<failure ")).map(str::to_owned).collect()
+    }
+
+    /// The agent's warning for a node, as `crm_mon` shows it; empty if there is none.
+    pub(crate) fn warning(&self, node: Node) -> String {
+        let seen = self.run(&["crm_mon", "--one-shot", "--output-as=xml"]).expect("a node is up");
+        let attributes = seen.split_once("<node_attributes>").map_or("", |(_, rest)| rest);
+        let own = attributes
+            .split("<node ")
+            .find(|element| element.starts_with(&format!(r#"name="{node}""#)));
+        let warning =
+            own.into_iter().flat_map(str::lines).find(|line| line.contains(r#"-warning""#));
+        warning.unwrap_or_default().trim().to_owned()
+    }
+
+    /// Fails if `crm_mon` shows a failure, or a warning that lasts.
+    pub(crate) fn assert_no_complaints(&self) {
+        assert_eq!(self.failures(), Vec::<String>::new());
+        for node in &self.nodes {
+            // A warning about the settings is here before it is in the CIB.
+            let has_remark = || node.run(&["sh", "-c", "cat /run/resource-agents/*/warning"]);
+            wait_until(&format!("{node} has no warning"), || {
+                has_remark().is_none() && self.warning(*node).is_empty()
+            });
+        }
     }
 
     /// Undoes [`Node::filter`].

@@ -4,6 +4,9 @@ use std::fs;
 
 use crate::node::Node;
 
+/// Where the agent keeps its ledger in the cluster's configuration: a set, and a name in it.
+pub(crate) const PROPERTY: [&str; 2] = ["quorate_app", "app-ledger"];
+
 /// Which node is primary, and which nodes have all of its data.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Ledger {

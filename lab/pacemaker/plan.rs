@@ -101,6 +101,7 @@ const SHORT_SET: &[&str] = &[
     "ConfD 3 nodes: database directory deleted$",
     "ConfD 3 nodes: replication reset in a corosync partition$",
     "ConfD 3 nodes: supervisors killed before a switchover$",
+    "ConfD 3 nodes: warning then the DC is lost$",
     "ConfD 3 nodes: set-up of the README$",
     "ConfD 2 nodes: one of two nodes boots alone$",
     "ConfD as a service 3 nodes: switchover$",

@@ -6,7 +6,7 @@ use crate::cib::{get, set};
 use crate::cluster::wait_until;
 use crate::history::Hit;
 use crate::lab::Switch;
-use crate::ledger::Ledger;
+use crate::ledger::{self, Ledger};
 use crate::node::Node;
 use crate::trial::Trial;
 
@@ -74,7 +74,7 @@ pub(super) fn minority_writes(trial: &Trial<'_>) -> Vec<Hit> {
     let (epoch, sequence) = Ledger::seen_by(primary).expect("the primary has one").version;
     for more in 1..=20 {
         let version = format!("v1 epoch={epoch} seq={}", sequence + more);
-        set(primary, LEDGER, &format!("{version} primary={primary} isr={primary}"));
+        set(primary, ledger::PROPERTY, &format!("{version} primary={primary} isr={primary}"));
     }
     set(primary, ["minority", "has-won"], "yes");
     drop(broken);
@@ -86,7 +86,7 @@ pub(super) fn minority_writes(trial: &Trial<'_>) -> Vec<Hit> {
         get(other, ["minority", "has-won"]).is_some()
     });
     wait_until("the ledger is the majority's again", || {
-        let configured = get(other, LEDGER).and_then(|ledger| Ledger::parse(&ledger));
+        let configured = get(other, ledger::PROPERTY).and_then(|ledger| Ledger::parse(&ledger));
         configured.is_some() && configured == Ledger::seen_by(other)
     });
     hits
@@ -146,6 +146,3 @@ pub(super) fn lost_nodes_return(trial: &Trial<'_>) -> Vec<Hit> {
     assert_eq!(trial.primary(), survivor);
     vec![Hit::Forced(survivor), Hit::Machine(primary), Hit::Machine(other)]
 }
-
-/// Where the agent keeps its ledger in the cluster's configuration: a set, and a name in it.
-const LEDGER: [&str; 2] = ["quorate_app", "app-ledger"];

@@ -21,6 +21,18 @@ pub(super) fn manual_switchover(trial: &Trial<'_>) -> Vec<Hit> {
     switch_by_hand(trial, false)
 }
 
+/// Pacemaker runs one action at a time, so a supervisor returns only after the monitor before it.
+pub(super) fn manual_switchover_in_series(trial: &Trial<'_>) -> Vec<Hit> {
+    trial.order(&["crm_attribute", "--name", "batch-limit", "--update", "1"]);
+    // The first secondary is chosen, and the monitor of the first node runs first.
+    operator::move_to(trial, Node(3));
+    let hits = switch_by_hand(trial, false);
+    trial.wait_until_healthy();
+    assert_eq!(trial.primary(), Node(1));
+    trial.order(&["crm_attribute", "--name", "batch-limit", "--delete"]);
+    hits
+}
+
 pub(super) fn manual_takeover(trial: &Trial<'_>) -> Vec<Hit> {
     switch_by_hand(trial, true)
 }

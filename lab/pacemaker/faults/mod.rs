@@ -11,6 +11,7 @@ pub(crate) mod nso;
 mod operator;
 mod random;
 mod replication;
+mod reporting;
 mod set_up;
 mod storage;
 mod two_nodes;
@@ -101,13 +102,14 @@ const TWO_NODES: [Fault; 7] = [
 /// Sequences that tempt the cluster to promote the wrong node, or to leave one open.
 const SEQUENCES: &[Fault] = &[
     fault("switchover to each node", operator::round_trip).lossless(),
+    fault("40 switchovers", operator::many_switchovers).lossless(),
     fault("resource restarted", operator::restart).lossless(),
     fault("switchover with a 12 s start", confd::slow_start_switchover).lossless(),
     fault("crash with a 12 s start", confd::slow_start_crash),
     fault("database directory deleted", storage::directory_deleted),
     fault("database files deleted", storage::files_deleted),
     fault("old backup restored", storage::backup_restored),
-    fault("cold start with blank databases", storage::cold_start_without_database),
+    BLANK_COLD_START,
     fault("cold start with reinstalled nodes", storage::cold_start_reinstalled),
     fault("primary reinstalled after a shutdown", storage::reinstalled_while_stopped),
     fault("last in-sync node reinstalled", storage::last_copy_reinstalled),
@@ -128,11 +130,17 @@ const SEQUENCES: &[Fault] = &[
     fault("secondary's supervisor stopped, then a crash", agent::secondary_supervisor_stopped)
         .losing(MayLose::UNTIL_REPAIRED),
     fault("manual switchover in maintenance", maintenance::manual_switchover),
+    fault("manual switchover with batch-limit=1", maintenance::manual_switchover_in_series),
     fault("manual takeover from a stopped ConfD", maintenance::manual_takeover),
     fault("stale node promoted by hand", maintenance::stale_node_promoted),
     fault("paused while unmanaged", maintenance::paused_while_unmanaged),
     fault("Pacemaker restarted in maintenance", maintenance::pacemaker_restarted).lossless(),
     fault("snapshot restored while the primary is lost", storage::snapshot_restored),
+    fault("primary restored beside a banned node", storage::primary_restored_beside_a_banned_node),
+    fault("warning, then the DC is lost", reporting::warning_then_power_loss),
+    fault("secondary crashes, then the DC is lost", reporting::secondary_crash_then_power_loss),
+    fault("malformed record", reporting::malformed_record),
+    fault("nft missing", reporting::nft_missing).lossless(),
     fault("primary cannot open", agent::cannot_open).lossless().spoiling(),
     fault("old CIB restored", maintenance::old_cib_restored),
     fault("random faults", random::rounds).losing(MayLose::UNTIL_PRIMARY_REPAIRED),
@@ -142,6 +150,12 @@ const SEQUENCES: &[Fault] = &[
 /// With normal durability, the node is open until its rules are applied again.
 const FIREWALL_FLUSHED: Fault =
     fault("firewall flushed", replication::firewall_flushed).losing(MayLose::UNTIL_REPAIRED);
+
+const BLANK_COLD_START: Fault =
+    fault("cold start with blank databases", storage::cold_start_without_database);
+
+/// A primary that is ordered to drop its role takes writes until it is closed.
+const FAILURES_COUNTED: Fault = fault("failures counted once", reporting::failures_counted_once);
 
 const RESET_IN_PARTITION: Fault =
     fault("replication reset in a corosync partition", replication::reset_in_partition);
@@ -174,9 +188,12 @@ pub(crate) fn of(kind: Kind) -> Vec<Fault> {
         Application::Stateful => COMMON.to_vec(),
         Application::Bare | Application::Service => [&VARIANTS[..], &[RESET_IN_PARTITION]].concat(),
         Application::Confd => {
-            [&COMMON[..], &CONFD, &[FIREWALL_FLUSHED], SEQUENCES, SET_UPS].concat()
+            [&COMMON[..], &CONFD, &[FIREWALL_FLUSHED, FAILURES_COUNTED], SEQUENCES, SET_UPS]
+                .concat()
         }
         Application::Strict => [&COMMON[..], &CONFD, &[FIREWALL_FLUSHED], SEQUENCES].concat(),
+        // The first start of a new cluster finds an empty database.
+        Application::OnDemand => vec![BLANK_COLD_START.spoiling()],
         Application::ShortTicks => SHORT_TICKS.to_vec(),
         Application::Released => UPGRADES.to_vec(),
         Application::Nso => nso::STOCK.to_vec(),

@@ -63,6 +63,19 @@ pub(super) fn round_trip(trial: &Trial<'_>) -> Vec<Hit> {
     trial.service_hits()
 }
 
+/// No promotion is refused.
+pub(super) fn many_switchovers(trial: &Trial<'_>) -> Vec<Hit> {
+    trial.order(&["crm_resource", "--cleanup", "--resource", "app"]);
+    trial.wait_until_healthy();
+    for node in trial.cluster.nodes.iter().cycle().take(40) {
+        trial.prefer(&[*node]);
+        wait_until(&format!("{node} is primary"), || trial.primary() == *node);
+        trial.wait_until_in_sync();
+    }
+    trial.cluster.assert_no_complaints();
+    trial.service_hits()
+}
+
 pub(super) fn move_to(trial: &Trial<'_>, node: Node) {
     trial.prefer(&[node]);
     wait_until(&format!("{node} is primary"), || trial.primary() == node);

@@ -162,9 +162,6 @@ pub(super) fn one_way_cut_then_power_loss(trial: &Trial<'_>) -> Vec<Hit> {
 /// Lost redundancy shows in `crm_mon`, with the address that cannot be reached.
 pub(super) fn port_refused(trial: &Trial<'_>) -> Vec<Hit> {
     let (primary, secondaries) = (trial.primary(), trial.secondaries::<2>());
-    // Pacemaker keeps the first reason of each node, which may be from an earlier trial.
-    primary.sh("crm_resource --cleanup --resource app");
-    trial.wait_until_healthy();
     for node in secondaries {
         leave_behind(trial, node);
     }
@@ -181,8 +178,7 @@ pub(super) fn short_ticks_reported(trial: &Trial<'_>) -> Vec<Hit> {
 
 fn wait_for_report(trial: &Trial<'_>, node: Node, text: &str) {
     wait_until(&format!("crm_mon mentions {text} for {node}"), || {
-        let of_node = format!(r#"node="{node}""#);
-        trial.cluster.failures().iter().any(|line| line.contains(&of_node) && line.contains(text))
+        trial.cluster.warning(node).contains(text)
     });
 }
 

@@ -65,6 +65,6 @@ fn set_up(trial: &Trial<'_>, script: &str) -> Vec<Hit> {
             assert_eq!(node.sh("ip address").contains(ADDRESS), *node == Node(2), "{node}");
         }
     }
-    assert_eq!(trial.cluster.failures(), Vec::<String>::new());
+    trial.cluster.assert_no_complaints();
     trial.service_hits()
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::confd::CONFD;
 use super::{operator, replication};
+use crate::cluster::wait_until;
 use crate::history::Hit;
 use crate::lab::{self, Switch};
 use crate::node::Node;
@@ -91,13 +92,11 @@ pub(super) fn snapshot_restored(trial: &Trial<'_>) -> Vec<Hit> {
     let (primary, [restored, other]) = (trial.primary(), trial.secondaries());
     trial.order(&["crm_attribute", "--name", "no-quorum-policy", "--update", "demote"]);
     trial.prefer(&[primary, restored]);
-    restored.sh("cd /var/lib; mkdir snapshot; cp -a confd quorate-ocf snapshot");
-    sleep(Duration::from_secs(3));
+    take_snapshot(restored);
     let stays_off = Switch::on("bmc/stay-off");
     primary.power_off();
     restored.power_off();
-    let script = r#"cd "$0"; rm -r confd quorate-ocf; mv snapshot/* .; rmdir snapshot"#;
-    lab::run("sh", &["-ec", script, &restored.dir().join("disk/var/lib").to_string_lossy()]);
+    restore_snapshot(restored);
     sleep(trial.cluster.token * 5);
     restored.power_on();
     trial.wait_for_another_primary(primary);
@@ -105,4 +104,46 @@ pub(super) fn snapshot_restored(trial: &Trial<'_>) -> Vec<Hit> {
     primary.power_on();
     other.sh("crm_attribute --name no-quorum-policy --delete");
     vec![Hit::Machine(primary), Hit::Machine(restored), Hit::Service(other)]
+}
+
+/// The only node that has every write may not be promoted. No other is, however long that lasts.
+pub(super) fn primary_restored_beside_a_banned_node(trial: &Trial<'_>) -> Vec<Hit> {
+    const OBSERVED: Duration = Duration::from_secs(20);
+    let primary = trial.primary();
+    let [lost, banned] = trial.secondaries();
+    primary.sh(&format!(
+        "crm_attribute --name no-quorum-policy --update demote
+        crm_resource --ban --promoted --resource app-clone --node {banned}"
+    ));
+    take_snapshot(primary);
+    let stays_off = Switch::on("bmc/stay-off");
+    primary.power_off();
+    lost.power_off();
+    restore_snapshot(primary);
+    sleep(trial.cluster.token * 5);
+    primary.power_on();
+    let status = || primary.run(&["quorate-confd-ocf", "status", "app"]).unwrap_or_default();
+    wait_until("the primary is refused", || status().contains("may be newer"));
+    sleep(OBSERVED);
+    assert!(status().contains("may be newer"), "{}", status());
+    wait_until("crm_mon says why", || trial.cluster.warning(primary).contains("force-primary"));
+
+    banned.sh("crm_resource --clear --resource app-clone");
+    wait_until("the newer node is primary", || trial.primary() == banned);
+    drop(stays_off);
+    lost.power_on();
+    banned.sh("crm_attribute --name no-quorum-policy --delete");
+    vec![Hit::Machine(primary), Hit::Machine(lost), Hit::Service(banned)]
+}
+
+/// Copies the database and the agent's state, and lets clients write for a while.
+fn take_snapshot(node: Node) {
+    node.sh("cd /var/lib; mkdir snapshot; cp -a confd quorate-ocf snapshot");
+    sleep(Duration::from_secs(3));
+}
+
+/// For a node that is off.
+fn restore_snapshot(node: Node) {
+    let script = r#"cd "$0"; rm -r confd quorate-ocf; mv snapshot/* .; rmdir snapshot"#;
+    lab::run("sh", &["-ec", script, &node.dir().join("disk/var/lib").to_string_lossy()]);
 }

@@ -17,6 +17,8 @@ fn upgrade(trial: &Trial<'_>, node: Node) {
     let state = || (trial.primary(), node.sh(&format!("pidof {}", confd::CONFD)));
     let before = state();
     install(node);
+    let status = node.sh(&format!("{AGENT} status app --json || true"));
+    assert!(!status.contains("is not running"), "{status}");
     let is_new = format!("[ /proc/$(supervisor-pid)/exe -ef {AGENT} ]");
     wait_until("the supervisor is replaced", || node.run(&["sh", "-c", &is_new]).is_some());
     trial.wait_until_healthy();

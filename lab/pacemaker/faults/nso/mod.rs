@@ -85,7 +85,7 @@ fn stop_resource(trial: &Trial<'_>) {
 }
 
 fn assert_no_failures(trial: &Trial<'_>) {
-    assert_eq!(trial.cluster.failures(), Vec::<String>::new());
+    trial.cluster.assert_no_complaints();
 }
 
 fn clear_failures(trial: &Trial<'_>) {

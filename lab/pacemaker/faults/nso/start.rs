@@ -117,13 +117,9 @@ pub(super) fn rule_based_ha(trial: &Trial<'_>) -> Vec<Hit> {
     bring_back(trial, node);
     trial.wait_until_healthy();
     operator::move_to(trial, node);
-    let is_reported = || trial.cluster.failures().concat().contains("high-availability disable");
+    let is_reported = || trial.cluster.warning(node).contains("high-availability disable");
     wait_until("rule-based HA is reported", is_reported);
     sh(node, "ncs_cli <<<'high-availability disable'");
-    wait_until("the report is gone", || {
-        clear_failures(trial);
-        trial.wait_until_healthy();
-        !is_reported()
-    });
+    wait_until("the report is gone", || !is_reported());
     trial.service_hits()
 }

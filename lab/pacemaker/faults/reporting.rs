@@ -1,0 +1,124 @@
+//! What the agent tells Pacemaker, and that a failover does not wait for it.
+
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use super::confd::CONFD;
+use super::{machines, operator};
+use crate::cib;
+use crate::cluster::wait_until;
+use crate::history::Hit;
+use crate::ledger::{self, Ledger};
+use crate::node::Node;
+use crate::trial::Trial;
+
+/// Far more than a failover takes on a busy machine, and less than the timeouts that must not pass.
+const STALL: Duration = Duration::from_secs(60);
+
+/// The secondaries warn, and then the primary, which is the DC, loses power.
+pub(super) fn warning_then_power_loss(trial: &Trial<'_>) -> Vec<Hit> {
+    make_the_dc_primary(trial);
+    let secondaries = trial.secondaries::<2>();
+    for node in secondaries {
+        node.sh("mkdir -p /etc/rc3.d; touch /etc/rc3.d/S99confd");
+    }
+    wait_until("crm_mon shows both warnings", || {
+        trial.primary().sh("crm_mon -1A").matches("S99confd").count() == 2
+    });
+    let hits = fail_over(trial);
+    for node in secondaries {
+        node.sh("rm /etc/rc3.d/S99confd");
+    }
+    hits
+}
+
+/// A secondary's monitor runs between the crash of its daemon and the recovery.
+pub(super) fn secondary_crash_then_power_loss(trial: &Trial<'_>) -> Vec<Hit> {
+    let set_monitor = |interval: &str, timeout: &str| {
+        trial.primary().sh(&format!(
+            r#"cibadmin --modify --xml-text '<op id="app-monitor-unpromoted" interval="{interval}" timeout="{timeout}"/>'
+            crm_resource --wait"#
+        ));
+    };
+    make_the_dc_primary(trial);
+    set_monitor("2s", "90s");
+    let crashed = trial.secondary();
+    crashed.kill(CONFD);
+    sleep(Duration::from_millis(100));
+    let mut hits = fail_over(trial);
+    set_monitor("11s", "20s");
+    hits.push(Hit::Service(crashed));
+    hits
+}
+
+/// Its loss then also takes an election, and leaves monitors that another DC has started.
+fn make_the_dc_primary(trial: &Trial<'_>) {
+    let name = trial.primary().sh(r"crm_mon -1 | grep -oP 'Current DC: \K\w+'");
+    let dc = trial.cluster.nodes.iter().find(|node| node.to_string() == name.trim());
+    let dc = *dc.expect("a settled cluster has a DC");
+    if trial.primary() != dc {
+        operator::move_to(trial, dc);
+    }
+}
+
+fn fail_over(trial: &Trial<'_>) -> Vec<Hit> {
+    let primary = trial.primary();
+    let begun = Instant::now();
+    let hits = machines::power_loss(trial);
+    trial.wait_for_another_primary(primary);
+    assert!(begun.elapsed() < STALL, "no primary for {:?}", begun.elapsed());
+    hits
+}
+
+/// The primary's daemon crashes, or is ordered to drop its role, several times.
+pub(super) fn failures_counted_once(trial: &Trial<'_>) -> Vec<Hit> {
+    let crash = format!("kill -KILL $(pidof {CONFD})");
+    let drop_role = "quorate confd --token-file /etc/confd.token be-none";
+    let faults = [&crash, &crash, drop_role, &crash, &crash, drop_role];
+    trial.order(&["crm_resource", "--cleanup", "--resource", "app"]);
+    trial.wait_until_healthy();
+    for (earlier, fault) in faults.into_iter().enumerate() {
+        trial.primary().sh(fault);
+        wait_until("the failure is counted", || fail_count(trial.secondary()) > earlier);
+        trial.wait_until_healthy();
+    }
+    assert_eq!(fail_count(trial.primary()), faults.len());
+    let failures = trial.cluster.failures().concat();
+    assert!(!failures.contains("Simulated") && !failures.contains(r#"exitcode="0""#), "{failures}");
+    trial.service_hits()
+}
+
+/// The sum over all nodes.
+fn fail_count(node: Node) -> usize {
+    let counts =
+        node.sh(r#"cibadmin -Q | grep -oP 'name="fail-count-app[^"]*" value="\K\d+' || true"#);
+    counts.lines().map(|count| count.parse::<usize>().expect("a number")).sum()
+}
+
+/// The CIB's record is overwritten by hand: once under a working primary, once before its crash.
+pub(super) fn malformed_record(trial: &Trial<'_>) -> Vec<Hit> {
+    let primary = trial.primary();
+    cib::set(primary, ledger::PROPERTY, "v1 epoch=1");
+    wait_until("the primary has repaired the record", || {
+        cib::get(primary, ledger::PROPERTY).and_then(|text| Ledger::parse(&text)).is_some()
+    });
+    cib::set(primary, ledger::PROPERTY, "v1 epoch=1");
+    primary.kill(CONFD);
+    trial.wait_until_in_sync();
+    vec![Hit::Service(primary)]
+}
+
+/// The primary goes on taking writes.
+pub(super) fn nft_missing(trial: &Trial<'_>) -> Vec<Hit> {
+    let primary = trial.primary();
+    primary.sh("mv /usr/sbin/nft /usr/sbin/nft.gone");
+    wait_until("the primary warns", || {
+        trial.cluster.warning(primary).contains("rules cannot be applied again")
+    });
+    // A primary that cannot open is replaced sooner.
+    sleep(Duration::from_secs(10));
+    trial.wait_for_a_write();
+    assert_eq!(trial.primary(), primary);
+    primary.sh("mv /usr/sbin/nft.gone /usr/sbin/nft");
+    Vec::new()
+}
