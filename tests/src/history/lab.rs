@@ -378,7 +378,8 @@ impl Live {
                 ));
             }
             let is_stale = |(model, real): &(RingId, u64)| *model != ring && *real == view.ring_seq;
-            if self.rings.get(&node).is_some_and(is_stale) {
+            // A lone daemon that resumes may find its token before it notices the timeout.
+            if members.len() > 1 && self.rings.get(&node).is_some_and(is_stale) {
                 return Err(format!("node {node} has not formed a new ring"));
             }
             rings.insert(node, (ring, view.ring_seq));

@@ -318,7 +318,8 @@ pub(super) fn apply_fault(cluster: &mut Cluster, step: &Step) {
         Step::Crash(node) => cluster.crash(node),
         Step::Pause(node) => cluster.pause(node),
         Step::Resume(node) => cluster.resume(node),
-        Step::Reform(node) => cluster.reform(node),
+        // A node behind a firewall has no ring.
+        Step::Reform(node) => cluster.reform(node).or(Ok(())),
         Step::Firewall(node, drops) => cluster.firewall(node, drops),
         Step::Partition(ref sides) => {
             let sides = all_sides(sides);
