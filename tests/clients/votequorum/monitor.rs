@@ -282,3 +282,21 @@ fn it_ends_with_its_runtime() {
         assert!(next().await.is_none());
     });
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_node_id_is_known_from_the_first_answer_on() {
+    let fake = three();
+    fake.crash(2).unwrap();
+    let builder = Monitor::builder().connect_options(fake.node(2).connect_options());
+    let mut monitor = builder.start().await;
+    assert_eq!(monitor.node_id(), None);
+
+    fake.join(2).unwrap();
+    until(&mut monitor, Verdict::is_quorate).await;
+    assert_eq!(monitor.node_id(), Some(2.into()));
+    assert_eq!(builder.connect().await.unwrap().node_id(), Some(2.into()));
+
+    fake.crash(2).unwrap();
+    loss(&mut monitor).await;
+    assert_eq!(monitor.node_id(), Some(2.into()));
+}

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::clock::Time;
 use super::token::{Sample, Token};
 use super::{Reason, Verdict};
-use crate::{Error, QuorumView, RingId};
+use crate::{Error, NodeId, QuorumView, RingId};
 
 /// What the default limit allows beyond corosync's own timeouts: a poll interval, and a second for the
 /// new ring to form.
@@ -44,6 +44,8 @@ impl Default for Timeouts {
 pub(super) struct Evidence {
     limits: Limits,
     pub(super) timeouts: Timeouts,
+    /// The local node, as of the latest connection.
+    pub(super) node_id: Option<NodeId>,
     connection: Option<Connection>,
     /// Why there is no connection, or why the token cannot be read.
     error: Option<Error>,
@@ -83,7 +85,7 @@ enum Statistics {
 impl Evidence {
     pub(super) fn new(limits: Limits) -> Self {
         let timeouts = Timeouts::default();
-        Self { limits, timeouts, connection: None, error: None, timed_out: false }
+        Self { limits, timeouts, node_id: None, connection: None, error: None, timed_out: false }
     }
 
     /// Returns the verdict, and when it expires unless there is new evidence.

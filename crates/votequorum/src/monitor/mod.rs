@@ -19,7 +19,7 @@ pub use self::builder::MonitorBuilder;
 use self::evidence::{Evidence, Limits};
 use self::source::{Shared, VerdictSource};
 pub use self::verdict::{Reason, Verdict};
-use crate::{Builder, Error};
+use crate::{Builder, Error, NodeId};
 
 /// Monitors whether this partition is quorate: yes, no, or unknown with a reason.
 ///
@@ -150,6 +150,15 @@ impl Monitor {
         wanted: impl FnMut(&Verdict) -> bool,
     ) -> Result<Verdict, Error> {
         self.inner.wait_for(wanted).await.cloned()
+    }
+
+    /// Returns the id of the local node, or `None` if corosync has not answered yet.
+    ///
+    /// It is known once [`connect`](Self::connect) has returned, and while the verdict is. The last
+    /// id is kept while corosync is down.
+    #[doc(alias("local_nodeid", "local_get"))]
+    pub fn node_id(&self) -> Option<NodeId> {
+        self.shared().evidence().node_id
     }
 
     /// Returns an upper bound on the time since this node received the token, or `None` if there is

@@ -107,7 +107,10 @@ async fn follow(shared: &Shared, builder: &Builder) -> Result<Infallible, Error>
     let (view, announcements) = subscription.view(decided.as_ref())?;
     subscription.lock().1 = announcements;
     shared.subscribed(&subscription);
-    shared.update(|evidence, now| evidence.connected(view, asked, now));
+    shared.update(|evidence, now| {
+        evidence.node_id = Some(info.node_id);
+        evidence.connected(view, asked, now);
+    });
     let [announced, forming, answered] = [(); 3].map(|()| Notify::new());
     let follower = Follower { shared, subscription, decided, announced, forming, answered };
     tokio::select! {
