@@ -67,11 +67,11 @@ mod documents {
         Groups: "../docs/guide/groups.md",
         ReplicatedState: "../docs/guide/replicated-state.md",
         Configuration: "../docs/guide/configuration.md",
-        Controller: "../docs/guide/controller.md",
         Testing: "../docs/guide/testing.md",
         Runtimes: "../docs/guide/runtimes.md",
         Sandboxes: "../docs/guide/sandboxes.md",
         LibqbService: "../docs/guide/libqb-service.md",
+        Captures: "../docs/captures.md",
         Migration: "../docs/migration.md",
     }
 }

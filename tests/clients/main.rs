@@ -5,6 +5,7 @@
 
 mod cfg;
 mod cmap;
+mod controller;
 mod cpg;
 mod quorum;
 mod votequorum;
