@@ -17,7 +17,7 @@ pub fn programs() -> &'static str {
         let profile = test.ancestors().nth(2).and_then(Path::file_name).expect("it is in deps");
         let output = Command::new(env!("CARGO"))
             // An example selects the features of `cargo test --workspace`, so no library is built again.
-            .args(["build", "--workspace", "--bins", "--example", "while_quorate", "--profile"])
+            .args(["build", "--workspace", "--bins", "--examples", "--profile"])
             .arg(if profile == "debug" { "dev".as_ref() } else { profile })
             .arg("--message-format=json-render-diagnostics")
             .current_dir(crate::root())
