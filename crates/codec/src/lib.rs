@@ -15,6 +15,45 @@
 //! corosync's messages are encoded into [`bytes::BytesMut`] and decoded from slices. Decoded data is cheap
 //! to clone: payloads are [`bytes::Bytes`], lists of nodes are `Arc<[_]>`.
 //!
+//! # Examples
+//!
+//! Decode a quorum notification from corosync:
+//!
+//! ```
+//! # #[cfg(all(feature = "qb", target_endian = "little"))] {
+//! use quorate_codec::votequorum::Event;
+//!
+//! let bytes = [
+//!     [3, 0, 0, 0, 0, 0, 0, 0],  // message id
+//!     [56, 0, 0, 0, 0, 0, 0, 0], // size
+//!     [1, 0, 0, 0, 0, 0, 0, 0],  // CS_OK
+//!     [1, 0, 0, 0, 0, 0, 0, 0],  // quorate
+//!     [0, 0, 0, 0, 0, 0, 0, 0],  // context
+//!     [1, 0, 0, 0, 0, 0, 0, 0],  // one node
+//!     [7, 0, 0, 0, 1, 0, 0, 0],  // node 7 is a member
+//! ];
+//! let Event::Quorum(quorum) = Event::decode(bytes.as_flattened())? else { unreachable!() };
+//! assert!(quorum.quorate);
+//! assert!(quorum.nodes().map(|node| node.id.get()).eq([7]));
+//! # }
+//! # Ok::<(), quorate_codec::DecodeError>(())
+//! ```
+//!
+//! Decode ConfD's report that a secondary has lost its primary:
+//!
+//! ```
+//! # #[cfg(feature = "confd")] {
+//! use bytes::Bytes;
+//! use quorate_codec::confd_ha::{ErrorCode, HaEvent, Notification};
+//!
+//! // The Erlang term {64, {1, 31}}.
+//! let frame = Bytes::from_static(&[131, 104, 2, 97, 64, 104, 2, 97, 1, 97, 31]);
+//! let event = HaEvent::NoPrimary { reason: ErrorCode::HaNoTick };
+//! assert_eq!(Notification::decode(&frame)?, Notification::HaInfo(event));
+//! # }
+//! # Ok::<(), quorate_codec::DecodeError>(())
+//! ```
+//!
 //! # Feature flags
 //!
 //! `corosync` compiles `qb` and corosync's services, `confd` compiles `confd_ha`. Both are on by
