@@ -1,12 +1,12 @@
 //! Our client against the recorded daemons: it sends what the real clients were recorded with.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use bytes::Bytes;
-use confd_ha::{Builder, Client, Error, ErrorKind, EventMask, Events};
-use quorate_codec::confd_ha::{Order, Subscription, SyncAnswer};
+use confd_ha::{Builder, Client, Error, ErrorKind, Event, EventMask, Events};
+use quorate_codec::confd_ha::{Notification, Order, Subscription, SyncAnswer};
 use quorate_fixtures::captures::confd::{Capture, all};
 use quorate_fixtures::captures::{Direction, Message};
 use quorate_fixtures::replay::{ConfdReplay, Place};
@@ -38,12 +38,17 @@ async fn act(capture: &Capture, address: &str) -> Result<(), Stop> {
     let messages: Vec<Message> =
         capture.decode().unwrap().iter().map(|decoded| decoded.message().clone()).collect();
     for (index, message) in messages.iter().enumerate() {
-        if message.direction == Direction::ServerToClient {
-            continue;
-        }
         let connection = connections.entry(message.connection).or_default();
         let frame = message.bytes.get(4..).unwrap_or_default();
         let frame = &Bytes::copy_from_slice(frame);
+        if message.direction == Direction::ServerToClient {
+            let is_event = ["ha_info", "heartbeat", "health_check", "notification"]
+                .contains(&message.name.as_str());
+            if let Some(events) = connection.events.as_mut().filter(|_| is_event) {
+                check_event(&capture.scenario, frame, events).await?;
+            }
+            continue;
+        }
         // What comes next on this connection from the daemon.
         let next = messages[index..].iter().find(|next| {
             next.connection == message.connection && next.direction == Direction::ServerToClient
@@ -70,14 +75,11 @@ async fn act(capture: &Capture, address: &str) -> Result<(), Stop> {
                 let subscription = Subscription::decode(frame).unwrap();
                 connection.events = Some(subscribe(builder, &subscription).await?);
             }
-            "ha_synced" => {
-                assert_eq!(SyncAnswer::decode(frame), Ok(SyncAnswer::HaSynced));
-                // The event acknowledges itself.
-                drop(connection.events.as_mut().unwrap().next().await);
-            }
+            // Dropping the event has acknowledged it.
+            "ha_synced" => assert_eq!(SyncAnswer::decode(frame), Ok(SyncAnswer::HaSynced)),
             _ => {
                 let order = Order::decode(frame).map_err(|_| Stop::NoSuchCall)?;
-                let obeyed = give(connection.client.as_ref().unwrap(), &order).await;
+                let obeyed = give(connection.client.as_ref().unwrap(), &order, next).await;
                 check(&capture.scenario, next, obeyed)?;
             }
         }
@@ -114,7 +116,11 @@ async fn subscribe(builder: Builder, subscription: &Subscription) -> Result<Even
     Ok(plan.subscribe().await?)
 }
 
-async fn give(client: &Client, order: &Order) -> Result<&'static str, Error> {
+async fn give(
+    client: &Client,
+    order: &Order,
+    said: Option<&Message>,
+) -> Result<&'static str, Error> {
     match order {
         Order::BePrimary(order) => client.be_primary(order.node.clone()).await?,
         Order::BeSecondary(order) => {
@@ -122,12 +128,43 @@ async fn give(client: &Client, order: &Order) -> Result<&'static str, Error> {
             client.be_secondary(order.node.clone(), primary, order.wait).await?;
         }
         Order::BeNone => client.be_none().await?,
-        Order::Status => return client.status().await.map(|_| "status"),
+        Order::Status => {
+            let status = client.status().await?;
+            let said = &said.unwrap().fields;
+            assert_eq!(said["code"], status.state.code());
+            let addresses: Vec<_> =
+                status.nodes.iter().map(|node| node.address.to_string()).collect();
+            let recorded = said["nodes"].as_array().unwrap().iter();
+            assert_eq!(
+                addresses,
+                recorded.map(|node| node["addr"].as_str().unwrap()).collect::<Vec<_>>()
+            );
+            return Ok("status");
+        }
         Order::SecondaryDead(order) => client.secondary_dead(order.node.clone()).await?,
         Order::BeRelay => client.be_relay().await?,
         other => panic!("{other:?}"),
     }
     Ok("ok")
+}
+
+/// Compares the client's next event with the recorded one.
+async fn check_event(scenario: &str, frame: &Bytes, events: &mut Events) -> Result<(), Stop> {
+    let event = events.next().await.unwrap()?;
+    match (Notification::decode(frame).unwrap(), event) {
+        (Notification::HaInfo(recorded), Event::Ha { event, .. }) => {
+            assert_eq!(event, recorded, "{scenario}");
+        }
+        (Notification::Heartbeat, Event::Heartbeat)
+        | (Notification::HealthCheck, Event::HealthCheck) => {}
+        (Notification::Other(recorded), Event::Other(event))
+        | (Notification::Compaction(recorded), Event::Compaction(event))
+        | (Notification::SystemGoingDown(recorded), Event::SystemGoingDown(event)) => {
+            assert_eq!(event, recorded, "{scenario}");
+        }
+        (recorded, event) => panic!("{scenario}: {event:?} for {recorded:?}"),
+    }
+    Ok(())
 }
 
 /// Compares what a call returned with what the daemon says in the recording.
@@ -157,7 +194,9 @@ fn check(
 
 #[tokio::test]
 async fn every_recorded_client_of_confd() {
-    let (mut played, mut not_made, mut closed) = (0, 0, BTreeMap::new());
+    let mut played = 0;
+    let mut not_made = BTreeSet::new();
+    let mut closed = BTreeMap::new();
     for capture in all().unwrap() {
         let nowhere = SocketAddr::new(Ipv4Addr::LOCALHOST.into(), 0);
         let replay = ConfdReplay::listen(capture.clone(), nowhere).await.unwrap();
@@ -172,7 +211,9 @@ async fn every_recorded_client_of_confd() {
                     .unwrap_or_else(|error| panic!("{}: {error}", capture.scenario));
                 played += 1;
             }
-            Err(Stop::NoSuchCall) => not_made += 1,
+            Err(Stop::NoSuchCall) => {
+                not_made.insert(capture.scenario.clone());
+            }
             Err(Stop::Closed(error)) => {
                 // Whether a daemon still listens when the connection ends is not in the recording.
                 let kind = match error.kind() {
@@ -183,8 +224,19 @@ async fn every_recorded_client_of_confd() {
             }
         }
     }
-    // Those with masks, streams and verbosities that are not HA's.
-    assert_eq!((played, not_made), (181, 6));
+    assert_eq!(played, 181);
+    // docs/captures.md lists the same.
+    let not_of_a_client = [
+        // Subscriptions with masks, streams and verbosities that are not HA's.
+        "econfd_notif_verbosity",
+        "notif_others",
+        "notif_progress_verbosity",
+        "notif_stream",
+        "notif_subscribe_refused",
+        // A malformed request.
+        "nodeid_qname_long_atom",
+    ];
+    assert_eq!(not_made, BTreeSet::from(not_of_a_client.map(String::from)));
     let expected = [
         ("access_denied", ErrorKind::AccessDenied),
         ("access_server_wants_but_client_does_not", ErrorKind::Unavailable),

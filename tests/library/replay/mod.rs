@@ -1,9 +1,12 @@
 //! Our clients against the recorded daemons: they send what was recorded, and understand what they
 //! are told.
 
+mod confd;
+mod incident;
 mod of_c;
+mod playback;
+mod votequorum_calls;
 
-use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
@@ -15,7 +18,7 @@ use quorate_fixtures::captures::corosync::{self, Capture, Channel, Recorded};
 use quorate_fixtures::captures::{Decoded, Direction};
 use quorate_fixtures::corosync::engine::ServiceName;
 use quorate_fixtures::replay::{CorosyncReplay, ReplayError};
-use votequorum::{Builder, Client, Error, Event, TrackFlags};
+use votequorum::{Builder, Client};
 
 fn service_name() -> String {
     static COUNTER: AtomicU32 = AtomicU32::new(0);
@@ -221,60 +224,4 @@ async fn clients_that_differ() {
 
 async fn connect(service: &str) -> Client {
     Builder::new().service(service).server_uids(our_uid()).connect().await.unwrap()
-}
-
-/// The client itself, tracking as the recorded trackers did.
-#[tokio::test]
-async fn recorded_trackers() {
-    let mut trackers = 0;
-    for capture in corosync::all().unwrap() {
-        if !capture.name.contains("tracker") {
-            continue;
-        }
-        trackers += 1;
-        println!("{}", capture.name);
-        let service = service_name();
-        let replay = CorosyncReplay::publish(capture.clone(), &service).unwrap();
-        let (played, events) = tokio::join!(replay.play(), track(&capture, &service));
-        played.unwrap_or_else(|error| panic!("{}: {error}", capture.name));
-        let recorded = capture.messages.iter().filter(|message| message.channel == Channel::Event);
-        let recorded: Vec<Event> = recorded
-            .map(|message| match Wire::decode(&message.bytes).unwrap() {
-                Wire::Nodelist(message) => Event::Nodelist(message),
-                Wire::Quorum(message) => Event::Quorum(message),
-                Wire::ExpectedVotes(message) => Event::ExpectedVotes(message),
-                other => panic!("{other:?}"),
-            })
-            .collect();
-        assert_eq!(events, recorded, "{}", capture.name);
-    }
-    assert_eq!(trackers, 6);
-}
-
-/// Tracks until everything that was recorded has come or the daemon is gone.
-async fn track(capture: &Capture, service: &str) -> Vec<Event> {
-    let of = |channel| {
-        let found: VecDeque<_> =
-            capture.messages.iter().filter(|message| message.channel == channel).collect();
-        found
-    };
-    let requests = of(Channel::Request);
-    let Request::TrackStart(start) = Request::decode(&requests[0].bytes).unwrap() else {
-        panic!("the first request is another")
-    };
-    let count = of(Channel::Event).len();
-    let client = connect(service).await;
-    let mut track = client.track(TrackFlags::CHANGES, start.context).await.unwrap();
-    assert_eq!(start.flags, TrackFlags::CHANGES);
-    let mut events = Vec::new();
-    while events.len() < count {
-        let next: Option<Result<Event, Error>> = track.next().await;
-        events.push(next.unwrap().unwrap());
-    }
-    if requests.len() > 1 {
-        track.stop().await.unwrap();
-    } else {
-        assert!(track.next().await.unwrap().unwrap_err().is_closed());
-    }
-    events
 }

@@ -30,7 +30,7 @@ fn recorded(file: &Path) -> Vec<Value> {
 #[test]
 fn every_recording_is_a_line_per_message() {
     let directories = recordings(corosync::directory().parent().unwrap());
-    assert_eq!(directories.len(), 6, "ConfD and five services");
+    assert_eq!(directories.len(), 7, "ConfD, five services and whole programs");
     let files: Vec<_> = directories.iter().flat_map(|directory| recordings(directory)).collect();
     assert!(files.len() > 200, "{} recordings", files.len());
     for file in files {
@@ -50,8 +50,11 @@ fn every_recording_is_a_line_per_message() {
             }
         }
         let recorded = recorded(&file);
-        let digits = recorded.iter().map(|message| message["hex"].as_str().unwrap().len());
-        assert_eq!(2 * bytes, u64::try_from(digits.sum::<usize>()).unwrap(), "{}", file.display());
+        let len = |message: &Value| {
+            let digits = u64::try_from(message["hex"].as_str().unwrap().len()).unwrap();
+            digits / 2 + message["zeros"]["len"].as_u64().unwrap_or_default()
+        };
+        assert_eq!(bytes, recorded.iter().map(len).sum::<u64>(), "{}", file.display());
     }
 }
 

@@ -1,6 +1,7 @@
 //! The binaries of the fixtures, and the fakes beside corosync and its tools.
 
 mod capture_decode;
+mod capture_record;
 mod capture_replay;
 mod confd_command;
 mod configured;

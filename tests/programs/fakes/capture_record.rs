@@ -1,0 +1,206 @@
+//! `capture record` and `capture replay --timed`, with other programs as their clients.
+
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use quorate_fixtures::captures::Recording;
+use quorate_fixtures::live::{Config, Namespace, QbIpcType, Signal};
+use quorate_tests::live::{Node, has_corosync};
+use quorate_tests::program;
+use tempfile::TempDir;
+
+use crate::command::process::{Running, quorate, service};
+
+fn capture(verb: &str, file: &Path, words: &str) -> Command {
+    let mut command = Command::new(program("capture"));
+    command.arg(verb).arg(file).args(words.split_whitespace());
+    command
+}
+
+/// Starts `capture`, and returns the last word of its first line: where it listens.
+fn start(mut command: Command) -> (Running, String) {
+    let mut running = Running::start_with_complaints(&mut command);
+    let said = running.line().unwrap_or_else(|| panic!("{:?}", running.complaint()));
+    (running, said.rsplit(' ').next().unwrap().to_owned())
+}
+
+fn stop(mut recorder: Running, signal: Signal) {
+    recorder.signal(signal);
+    assert_eq!(recorder.wait(), Some(0), "{:?}", recorder.complaint());
+}
+
+fn new_file() -> (TempDir, PathBuf) {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("capture.json");
+    (directory, file)
+}
+
+fn fake_corosync(test: &str) -> (Running, String) {
+    let name = service(test);
+    let mut command = quorate(&format!("fake corosync --service {name}"));
+    (Running::serving(command.stdin(Stdio::piped())), name)
+}
+
+fn client(words: &str, name: &str) -> Command {
+    let uid = rustix::process::geteuid().as_raw();
+    quorate(&format!("{words} --service {name} --server-uid {uid}"))
+}
+
+/// Returns what a command prints, without the date.
+fn printed(command: &mut Command) -> String {
+    let output = command.output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    let text = String::from_utf8(output.stdout).unwrap();
+    text.split_inclusive('\n').filter(|line| !line.starts_with("Date:")).collect()
+}
+
+fn names(file: &Path) -> Vec<String> {
+    let decoded = Recording::load(file).unwrap().decode().unwrap();
+    decoded.iter().map(|decoded| decoded.message().name.clone()).collect()
+}
+
+#[test]
+fn a_signal_writes_what_was_seen_while_the_client_is_connected() {
+    let (_fake, daemon) = fake_corosync("signal");
+    for (mode, signal) in
+        [("", Signal::INT), ("", Signal::TERM), ("--all", Signal::INT), ("--all", Signal::TERM)]
+    {
+        let (_directory, file) = new_file();
+        let words = format!("{mode} --service {daemon} --as {daemon}-p");
+        let (recorder, name) = start(capture("record", &file, &words));
+        let mut watch = Running::start(&mut client("watch --json", &name));
+        watch.wait_for("the quorum", |event| event["quorate"] == true);
+        stop(recorder, signal);
+        assert!(names(&file).contains(&"QUORUM_NOTIFICATION".into()), "{mode} {signal:?}");
+    }
+}
+
+#[test]
+fn a_recording_without_traffic_keeps_the_older_capture() {
+    let (_fake, daemon) = fake_corosync("older");
+    for mode in ["", "--all"] {
+        let (_directory, file) = new_file();
+        std::fs::write(&file, "older").unwrap();
+        let words = format!("{mode} --service {daemon} --as {daemon}-p");
+        let (mut recorder, _) = start(capture("record", &file, &words));
+        recorder.terminate();
+        assert_eq!(recorder.wait(), Some(1));
+        assert!(recorder.complaint().unwrap().contains("nothing was recorded"));
+        assert_eq!(std::fs::read_to_string(&file).unwrap(), "older");
+    }
+}
+
+#[tokio::test]
+async fn at_the_limit_it_writes_a_valid_file_and_says_so() {
+    let (_fake, daemon) = fake_corosync("limit");
+    for mode in ["", "--all"] {
+        let (_directory, file) = new_file();
+        let words = format!("{mode} --limit 1 --service {daemon} --as {daemon}-p");
+        let (mut recorder, name) = start(capture("record", &file, &words));
+        let uid = rustix::process::geteuid().as_raw();
+        let builder = votequorum::Client::builder().service(name).server_uids([uid]);
+        let client = builder.connect().await.unwrap();
+        let batch = || futures::future::try_join_all((0..64).map(|_| client.local_info()));
+        while batch().await.is_ok() {}
+        assert_eq!(recorder.wait(), Some(1));
+        assert!(recorder.complaint().unwrap().contains("reached its limit of 1048576 bytes"));
+        assert!(names(&file).len() > 1000);
+    }
+}
+
+#[test]
+fn commands_print_the_same_from_a_timed_replay_of_all_services() {
+    let (_fake, daemon) = fake_corosync("all");
+    let (_directory, file) = new_file();
+    let words = format!("--all --service {daemon} --as {daemon}-p");
+    let (recorder, name) = start(capture("record", &file, &words));
+    let commands = ["cmap list totem.", "cpg groups", "status"];
+    let live = commands.map(|words| printed(&mut client(words, &name)));
+    stop(recorder, Signal::INT);
+
+    let strict = capture("replay", &file, "").output().unwrap();
+    assert!(String::from_utf8_lossy(&strict.stderr).contains("--timed"), "{strict:?}");
+    let timed = || start(capture("replay", &file, &format!("--timed --as {daemon}-r")));
+    for (words, live) in commands.into_iter().zip(live) {
+        let (mut replay, name) = timed();
+        assert_eq!(printed(&mut client(words, &name)), live);
+        assert_eq!(replay.wait(), Some(0));
+    }
+
+    let (mut replay, name) = timed();
+    assert!(!client("votes set-expected 7", &name).output().unwrap().status.success());
+    assert_eq!(replay.wait(), Some(1));
+    assert!(replay.complaint().unwrap().contains("never recorded: votequorum"));
+}
+
+#[test]
+fn confd_is_recorded_and_replayed_over_tcp_and_unix_sockets() {
+    let (directory, file) = new_file();
+    let path = |name: &str| directory.path().join(name).display().to_string();
+    let daemon = path("daemon");
+    let mut fake = quorate(&format!("fake confd --unix {daemon}"));
+    let mut fake = Running::start(fake.stdin(Stdio::piped()));
+    assert!(fake.line().unwrap().starts_with("listening"));
+    for (flag, listen) in [("--addr", "127.0.0.1:0".to_owned()), ("--unix", path("proxy"))] {
+        let status = |address: &str, token: &str| {
+            printed(quorate(&format!("confd {flag} {address} status")).env("CONFD_HA_TOKEN", token))
+        };
+        let words = format!("--confd {daemon} --listen {listen}");
+        let (recorder, address) = start(capture("record", &file, &words));
+        let live = status(&address, "swordfish");
+        stop(recorder, Signal::TERM);
+        assert!(!std::fs::read_to_string(&file).unwrap().contains(&hex::encode("swordfish")));
+
+        for mode in ["", "--timed"] {
+            let words = format!("{mode} --listen {listen}");
+            let (mut replay, address) = start(capture("replay", &file, &words));
+            assert_eq!(status(&address, "another"), live);
+            assert_eq!(replay.wait(), Some(0));
+        }
+    }
+}
+
+#[test]
+fn options_that_do_not_fit_are_named_and_leave_no_file() {
+    let (directory, file) = new_file();
+    let absent = directory.path().join("absent").display().to_string();
+    let confd = format!("--confd {absent} --listen {absent}2");
+    for (words, expected) in [
+        (confd.clone(), "absent: No such file"),
+        (format!("{confd} --confd {absent}3"), "each --confd needs its own --listen"),
+        (format!("{confd} --as x"), "add --all"),
+        (format!("--confd {absent}"), "--listen"),
+        (format!("--confd 4565 --listen {absent}"), "expected HOST:PORT"),
+        ("--all --service cmap".into(), "the name of votequorum's socket"),
+        (format!("--all --service {}", service("absent")), "absent"),
+        ("--limit 0".into(), "1..=256"),
+    ] {
+        let output = capture("record", &file, &words).output().unwrap();
+        let said = String::from_utf8_lossy(&output.stderr);
+        assert!(!output.status.success() && said.contains(expected), "{words}: {said}");
+        assert!(!file.exists(), "{words}");
+    }
+}
+
+#[test]
+fn a_client_in_c_is_recorded_in_a_network_namespace_and_replayed() {
+    if !has_corosync() {
+        return;
+    }
+    for transport in [QbIpcType::Shm, QbIpcType::Socket] {
+        let node = Node::start(&Config::single(transport));
+        let inside = Namespace::new();
+        let (_directory, file) = new_file();
+        let words = format!("--all --as votequorum --netns /run/netns/{}", inside.name());
+        let (recorder, _) = node.namespace().run(|| start(capture("record", &file, &words)));
+        let tool = || printed(inside.command("corosync-quorumtool").arg("-s"));
+        let live = tool();
+        assert!(live.contains("Quorate:          Yes"), "{live}");
+        stop(recorder, Signal::INT);
+        drop(node);
+
+        let (mut replay, _) = inside.run(|| start(capture("replay", &file, "--timed")));
+        assert_eq!(tool(), live);
+        assert_eq!(replay.wait(), Some(0));
+    }
+}
