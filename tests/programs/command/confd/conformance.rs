@@ -8,6 +8,7 @@ use std::thread;
 use std::time::Duration;
 
 use quorate_codec::confd_ha::{ErrorCode, HaEventType, HaState, Order, OrderNumber, Refusal};
+use quorate_fixtures::captures::Recording;
 use quorate_fixtures::confd::{FakeConfd, Quirk, Reaction, StartPhase};
 use serde_json::{Value, json};
 use tokio::runtime::{Builder, Runtime};
@@ -173,6 +174,23 @@ fn the_fake_passes_and_checks_without_their_commands_are_skipped() {
     pair.0.iter().for_each(Scratch::assert_clean);
     let nothing = pair.bare("--overwrite-databases --only silent-secondary").output().unwrap();
     assert_eq!(nothing.status.code(), Some(1));
+}
+
+#[test]
+fn a_recorded_run_passes_and_holds_both_daemons_without_the_token() {
+    let pair = Pair::new(None, LONG_TICK);
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let checks = "be-secondary,be-secondary-reconnect,wrong-token,new-controller,start-read-only";
+    let words = format!("--only {checks} --record {}", file.path().display());
+    assert_eq!(totals(&mut pair.command(&words))["passed"], 5);
+
+    let text = std::fs::read_to_string(&file).unwrap();
+    assert!(text.contains(r#""daemon":1"#) && text.contains(r#""daemon":2"#));
+    assert!(!text.contains("127.") && !text.contains(&hex::encode("private")));
+    let decoded = Recording::load(&file).unwrap().decode().unwrap();
+    for name in ["be-primary", "be-secondary", "ha_info", "status_reply", "frame"] {
+        assert!(decoded.iter().any(|decoded| decoded.message().name == name), "{name}");
+    }
 }
 
 #[test]

@@ -1,9 +1,5 @@
 //! The list of assumptions.
 
-use super::pair::Pair;
-use super::report::{Finding, Outcome};
-use super::{data, events, orders, silence, start};
-
 /// The doc comments appear in `--help` and in the report.
 #[derive(Clone, Copy, Debug, PartialEq, clap::ValueEnum)]
 pub(super) enum Check {
@@ -61,37 +57,4 @@ pub(super) enum Check {
 impl Check {
     /// The assumption on which every guarantee of the agent rests.
     pub(super) const DECISIVE: Self = Self::SilentSecondary;
-
-    pub(super) async fn run(self, pair: &mut Pair<'_>) -> Outcome {
-        pair.reset().await.map_err(Finding::in_setup)?;
-        match self {
-            Self::BePrimary => orders::be_primary(pair).await,
-            Self::BeSecondary => orders::be_secondary(pair).await,
-            Self::BeSecondaryResult => events::be_secondary_result(pair).await,
-            Self::BeSecondaryReconnect => orders::be_secondary_reconnect(pair).await,
-            Self::BeNone => orders::be_none(pair).await,
-            Self::BeRelay => orders::be_relay(pair).await,
-            Self::SecondaryDead => orders::secondary_dead(pair).await,
-            Self::PrimaryLost => orders::primary_lost(pair).await,
-            Self::Switchover => orders::switchover(pair).await,
-            Self::RepeatedOrder => orders::repeated(pair).await,
-            Self::WrongToken => orders::wrong_token(pair).await,
-            Self::NewController => orders::new_controller(pair).await,
-            Self::Heartbeat => events::heartbeat(pair).await,
-            Self::SyncEvent => events::sync(pair).await,
-            Self::SecondaryWrites => data::secondary_writes(pair).await,
-            Self::Replication => data::replication(pair, false).await,
-            Self::ReadOnlyRequest => data::read_only_request(pair).await,
-            Self::ReadOnly => data::read_only(pair).await,
-            Self::ReadOnlyRoles => data::read_only_roles(pair).await,
-            Self::ReadOnlyReplication => data::replication(pair, true).await,
-            Self::StartRoles => start::roles(pair).await,
-            Self::StartReadOnly => start::read_only(pair).await,
-            Self::SilentPrimary => silence::primary(pair).await,
-            Self::SilentSecondary if pair.args.tick.is_zero() => {
-                silence::secondary_without_ticks(pair).await
-            }
-            Self::SilentSecondary => silence::secondary(pair).await,
-        }
-    }
 }

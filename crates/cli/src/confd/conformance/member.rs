@@ -5,9 +5,9 @@ use std::time::{Duration, Instant};
 use confd_ha::{Builder, Client, Error, ErrorCode, HaState, Node, Wait};
 use tokio::time::sleep;
 
-use super::Args;
+use super::args::Args;
 use super::commands::{Action, fresh_value};
-use super::events::Observer;
+use super::observer::Observer;
 use super::report::{Finding, ensure};
 use crate::failure::{Exit, Failure};
 

@@ -2,7 +2,7 @@
 
 use confd_ha::{Builder, ErrorKind, HaState, Wait};
 
-use super::Args;
+use super::args::Args;
 use super::member::Member;
 use super::report::Finding;
 use crate::failure::Failure;
@@ -15,14 +15,10 @@ pub(super) struct Pair<'a> {
 
 impl<'a> Pair<'a> {
     /// Connects to two distinct daemons without a role. Sends only status requests.
-    pub(super) async fn connect(builder: Builder, args: &'a Args) -> Result<Self, Failure> {
-        let builder = builder.sync_timeout(args.wait);
-        let peer = match &args.peer_unix {
-            Some(path) => builder.clone().unix(path),
-            None => builder.clone().tcp(args.peer_addr.as_deref().unwrap_or_default()),
-        };
-        let one = Member::connect(builder, 1, args).await?;
-        let two = Member::connect(peer, 2, args).await?;
+    pub(super) async fn connect(builders: [Builder; 2], args: &'a Args) -> Result<Self, Failure> {
+        let [first, second] = builders;
+        let one = Member::connect(first, 1, args).await?;
+        let two = Member::connect(second, 2, args).await?;
         match one.client.status().await {
             Ok(_) => Ok(Self { one, two, args }),
             Err(error) if error.kind() == ErrorKind::Evicted => Err(Failure::usage(

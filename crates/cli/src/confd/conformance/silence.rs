@@ -7,7 +7,7 @@ use confd_ha::{ErrorCode, HaEvent, HaState};
 use quorate_codec::confd_ha::HaEventType;
 use tokio::time::timeout;
 
-use super::Args;
+use super::args::Args;
 use super::commands::{Action, fresh_value};
 use super::pair::Pair;
 use super::report::{Finding, Outcome, ensure};
