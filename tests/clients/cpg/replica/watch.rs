@@ -64,6 +64,7 @@ fn an_unconfirmed_command_does_not_count() {
         let all = three(lab, |builder| builder).await;
         sleep(IDLE).await;
         lab.fake().lose_cpg(1, 3, u32::MAX).unwrap();
+        lab.fake().lose_cpg(2, 3, u32::MAX).unwrap();
         let error = all[0].with_timeout(Duration::from_secs(1)).submit("a").await.unwrap_err();
         assert_eq!(*error.cause(), Cause::Timeout(Status::Serving));
         assert_eq!(all[1].read_local(|local| local.text.clone()).await.unwrap(), b"a");
