@@ -267,6 +267,8 @@ fn a_real_ghost_is_excluded_with_no_member_on_its_node() {
             let since = std::time::Instant::now();
             while rings() == before {
                 assert!(since.elapsed() < Duration::from_secs(60), "the ring does not change");
+                // Short, since the kills have to fall into the synchronization.
+                std::thread::sleep(Duration::from_micros(100));
             }
             extras.iter_mut().for_each(|extra| extra.process.kill().unwrap());
             for member in &mut all {
@@ -280,7 +282,7 @@ fn a_real_ghost_is_excluded_with_no_member_on_its_node() {
                 cluster.node(4).wait();
             }
         }
-        println!("SKIPPED: no process exited within a synchronization");
+        live::skip("no process exited within a synchronization");
     });
 }
 
