@@ -153,3 +153,54 @@ impl MonitorBuilder {
         Monitor::spawn(self.client.clone(), self.limits, Evidence::is_attempted).await
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::fmt::Debug;
+
+    use tokio::sync::mpsc;
+    use tokio::time::timeout;
+    use tracing::field::Field;
+    use tracing::span::{Attributes, Id, Record};
+    use tracing::{Event, Level, Metadata, Subscriber};
+
+    use super::*;
+
+    /// Sends the `error` field of each warning.
+    struct Warnings(mpsc::UnboundedSender<String>);
+
+    impl Subscriber for Warnings {
+        fn enabled(&self, metadata: &Metadata<'_>) -> bool {
+            *metadata.level() == Level::WARN
+        }
+
+        fn event(&self, event: &Event<'_>) {
+            event.record(&mut |field: &Field, value: &dyn Debug| {
+                if field.name() == "error" {
+                    self.0.send(format!("{value:?}")).unwrap();
+                }
+            });
+        }
+
+        fn new_span(&self, _: &Attributes<'_>) -> Id {
+            Id::from_u64(1)
+        }
+
+        fn record(&self, _: &Id, _: &Record<'_>) {}
+        fn record_follows_from(&self, _: &Id, _: &Id) {}
+        fn enter(&self, _: &Id) {}
+        fn exit(&self, _: &Id) {}
+    }
+
+    #[tokio::test]
+    async fn connect_warns_that_the_quorum_provider_may_be_missing() {
+        let (sender, mut warnings) = mpsc::unbounded_channel();
+        let _default = tracing::subscriber::set_default(Warnings(sender));
+        let builder = Monitor::builder().service(format!("absent-{}", std::process::id()));
+        let warning = tokio::select! {
+            outcome = builder.connect() => panic!("it does not wait: {outcome:?}"),
+            warning = timeout(Duration::from_secs(60), warnings.recv()) => warning.unwrap().unwrap(),
+        };
+        assert!(warning.contains("provider: corosync_votequorum"), "{warning}");
+    }
+}
