@@ -163,10 +163,10 @@ impl Group {
         }
     }
 
-    /// Returns the options of the cpg connection, if its daemon has a quorum provider.
-    pub(super) fn voting_daemon(&self) -> Option<ConnectOptions> {
+    /// Returns the options of the cpg connection, and whether its daemon has a quorum provider.
+    pub(super) fn daemon(&self) -> Option<(ConnectOptions, bool)> {
         let State::Joined(connection) = &self.state else { return None };
-        connection.quorum.as_ref().map(|_| connection.member.connect_options())
+        Some((connection.member.connect_options(), connection.quorum.is_some()))
     }
 
     /// Waits for the next event, and acknowledges the messages returned so far.

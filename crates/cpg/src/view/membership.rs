@@ -37,6 +37,11 @@ impl Membership {
         &self.live
     }
 
+    /// The nodes of the ring.
+    pub(super) fn nodes(&self) -> &[NodeId] {
+        &self.nodes
+    }
+
     pub(super) fn handle_configuration(&mut self, now: Configuration) {
         for (member, reason) in now.left.iter() {
             if matches!(reason, Reason::Leave | Reason::ProcDown) {

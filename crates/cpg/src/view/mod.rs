@@ -70,5 +70,5 @@ pub use replica::{Cause, Replica, ReplicaState, Reset, StateMachine, Status, Sub
 #[doc(hidden)]
 pub mod sans_io {
     pub use super::protocol::Protocol;
-    pub use super::replica::{Answer, Core, Deadlines, Request, Votes};
+    pub use super::replica::{Answer, Census, Core, Deadlines, NodeConfig, Request};
 }

@@ -14,7 +14,7 @@ use super::frame::{Body, Frame};
 use super::membership::Membership;
 use super::round::{Agreed, Limits, Round};
 use super::{Event, SendError, View, ViewId};
-use crate::{Address, Bytes};
+use crate::{Address, Bytes, NodeId};
 
 /// How long to wait for progress before suspecting a lost frame. Doubles up to [`MAX_STALL`].
 const MIN_STALL: Duration = Duration::from_secs(2);
@@ -42,6 +42,8 @@ pub struct Protocol {
     membership: Membership,
     /// The current view, or the one being proposed.
     id: ViewId,
+    /// Seconds since 1970, if views are numbered by ring and time.
+    time: Option<u32>,
     phase: Phase,
     /// The members of the last view whose states were exchanged.
     companions: Option<Arc<[Address]>>,
@@ -90,6 +92,7 @@ impl Protocol {
             quorum: Quorum::Unknown,
             membership: Membership::default(),
             id: ViewId::default(),
+            time: None,
             phase: Phase::Proposing { sent: false, received: BTreeMap::new() },
             companions: None,
             disputed: BTreeMap::new(),
@@ -109,6 +112,16 @@ impl Protocol {
         self.quorum = if has_quorum_provider { Quorum::Unknown } else { Quorum::Always };
     }
 
+    /// Numbers the views that this member proposes from now on by ring, and within a ring by `time`.
+    ///
+    /// A count starts again with the processes, so it cannot order views without a common member.
+    /// corosync stores the ring's sequence number, and a new ring exceeds those of all its nodes. The
+    /// numbers still grow with each view, so a wrong clock or a lost ring number never reorders views
+    /// that do have a common member.
+    pub fn set_time(&mut self, since_1970: Duration) {
+        self.time = Some(since_1970.as_secs().try_into().unwrap_or(u32::MAX));
+    }
+
     pub fn disconnected(&mut self) {
         self.membership = Membership::default();
         self.daemon_changed();
@@ -120,6 +133,10 @@ impl Protocol {
 
     pub fn view(&self) -> Option<&View> {
         self.round().map(Round::view)
+    }
+
+    pub(super) fn ring_nodes(&self) -> &[NodeId] {
+        self.membership.nodes()
     }
 
     pub(super) fn round(&self) -> Option<&Round> {
@@ -399,7 +416,13 @@ impl Protocol {
 
     /// Ends the view, if there is one.
     pub(super) fn propose_next(&mut self) {
-        self.propose(self.id.number.saturating_add(1));
+        self.propose(self.id.number.saturating_add(1).max(self.lowest_number()));
+    }
+
+    /// See [`set_time`](Self::set_time). The limit on the ring leaves room to count on.
+    fn lowest_number(&self) -> u64 {
+        let ring = self.id.ring.seq.min(u64::from(u32::MAX / 2));
+        self.time.map_or(0, |time| ring << 32 | u64::from(time))
     }
 
     fn propose(&mut self, number: u64) {
@@ -417,7 +440,7 @@ impl Protocol {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Configuration, Delivered, Message, NodeId, RingId, TotemConfchg};
+    use crate::{Configuration, Delivered, Message, RingId, TotemConfchg};
 
     /// Runs three members that each send one message in every view, and drops the deliveries with
     /// these numbers. Returns the number of deliveries.

@@ -1,6 +1,7 @@
 //! Members of the released commit in one group with today's.
 
 use std::process::{Child, Command};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use corosync_cpg::view::{Event, Group};
@@ -13,13 +14,26 @@ use tokio::time::timeout;
 
 use crate::cpg::views::{settle, step};
 
-const DIR: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/released-member");
+const DIR: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/released-cpg");
+
+/// Builds a program of this directory against a released commit, and returns its path.
+pub(super) fn build(commit: &str, program: &str) -> Option<String> {
+    static BUILDING: Mutex<()> = Mutex::new(());
+    if !is_thorough() {
+        println!("SKIPPED: building the released commit needs QUORATE_THOROUGH=1");
+        return None;
+    }
+    let _building = BUILDING.lock().unwrap();
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/clients/cpg/released/build");
+    assert!(Command::new(script).args([DIR, commit, program]).status().unwrap().success());
+    Some(format!("{DIR}/target/debug/{program}"))
+}
 
 struct Old(Child);
 
 impl Old {
-    fn start(fake: &FakeCorosync, node: u32, state_len: usize) -> Self {
-        let mut command = Command::new(format!("{DIR}/target/debug/member"));
+    fn start(path: &str, fake: &FakeCorosync, node: u32, state_len: usize) -> Self {
+        let mut command = Command::new(path);
         command.args([ServiceName::Cpg, ServiceName::Quorum].map(|it| fake.node(node).name_of(it)));
         Self(command.args([fake.uid().to_string(), state_len.to_string()]).spawn().unwrap())
     }
@@ -52,16 +66,12 @@ async fn talk(group: &mut Group) {
 
 #[tokio::test]
 async fn old_and_new_members_work_in_one_group() {
-    if !is_thorough() {
-        return println!("SKIPPED: building the released commit needs QUORATE_THOROUGH=1");
-    }
-    let build = concat!(env!("CARGO_MANIFEST_DIR"), "/clients/cpg/released/build");
-    assert!(Command::new(build).arg(DIR).status().unwrap().success());
+    let Some(path) = build("232b1cbe", "member") else { return };
     let fake = quorate_tests::fake::start(Config::new([1, 2, 3]), ConnectionType::Shm);
     let scenario = async {
         let builder = Group::builder().connect_options(fake.node(2).connect_options());
         let mut group = builder.max_payload(200_000).join("g").await.unwrap();
-        let mut old = Old::start(&fake, 1, 150_000);
+        let mut old = Old::start(&path, &fake, 1, 150_000);
         talk(&mut group).await;
 
         // Only the old member's daemon lists it.
@@ -70,7 +80,7 @@ async fn old_and_new_members_work_in_one_group() {
         talk(&mut group).await;
 
         // It ignores the limit, and must not end the others.
-        let greedy = Old::start(&fake, 3, 300_000);
+        let greedy = Old::start(&path, &fake, 3, 300_000);
         let named = [Address::new(NodeId::new(3), greedy.0.id())];
         while !matches!(step(&mut group, &Bytes::new()).await, Event::Stalled(by) if by == named) {}
         drop(greedy);

@@ -1,6 +1,9 @@
 //! `Replica` with its task and connections, on the fake and on real clusters.
 
 mod callers;
+mod histories;
+mod judge;
+mod upgrade;
 mod watch;
 
 use std::num::NonZeroU32;

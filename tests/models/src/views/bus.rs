@@ -187,17 +187,44 @@ impl<A: App> Bus<A> {
         }
     }
 
-    /// Synchronizes a new ring, as corosync's cpg service does.
     fn form(&mut self, side: &[usize], ghost: Option<Address>) {
         let Some(&first) = side.first() else { return };
         self.rings += 4;
         let ring = RingId::new(id(first), self.rings);
+        // A quorum device, or the lack of a provider, can make any side quorate.
+        let quorate = 2 * side.len() > self.daemons.len() || self.random.u8(..3) == 0;
+        self.form_ring(side, ring, |_| quorate, ghost);
+    }
+
+    /// Takes a node out of its ring, and disconnects its processes.
+    pub(super) fn isolate(&mut self, node: usize) {
+        for process in 0..self.processes.len() {
+            if self.processes[process].address.node == id(node) {
+                self.disconnect(process);
+            }
+        }
+        self.form_ring(&[node], RingId::new(id(node), 0), |_| false, None);
+    }
+
+    /// Changes the quorum of a node within its ring.
+    pub(super) fn set_quorate(&mut self, node: usize, quorate: bool) {
+        if std::mem::replace(&mut self.daemons[node].quorate, quorate) != quorate {
+            self.tell(node, &Input::Quorum(self.daemons[node].ring.seq, quorate));
+        }
+    }
+
+    /// Synchronizes a new ring, as corosync's cpg service does.
+    pub(super) fn form_ring(
+        &mut self,
+        side: &[usize],
+        ring: RingId,
+        is_quorate: impl Fn(usize) -> bool,
+        ghost: Option<Address>,
+    ) {
         let before: Vec<_> = self.daemons.iter().map(|daemon| daemon.ring).collect();
         let own =
             |&node: &usize| self.daemons[node].listed.iter().filter(move |it| it.node == id(node));
         let reported: BTreeSet<_> = side.iter().flat_map(own).copied().collect();
-        // A quorum device, or the lack of a provider, can make any side quorate.
-        let quorate = 2 * side.len() > self.daemons.len() || self.random.u8(..3) == 0;
         for &node in side {
             if let Some(ghost) = ghost.filter(|ghost| side.contains(&index(ghost.node))) {
                 self.change(node, &[], &[ghost], Reason::ProcDown);
@@ -212,7 +239,8 @@ impl<A: App> Bus<A> {
             let zombies: Vec<_> = listed.difference(&reported).copied().collect();
             self.change(node, &came, &[], Reason::NodeUp);
             self.change(node, &[], &zombies, Reason::ProcDown);
-            (self.daemons[node].ring, self.daemons[node].quorate) = (ring, quorate);
+            self.daemons[node].ring = ring;
+            self.daemons[node].quorate = is_quorate(node);
         }
         for &node in side {
             self.ring_inputs(node).iter().for_each(|input| self.tell(node, input));

@@ -1,10 +1,11 @@
 //! A replica that receives arbitrary frames from its group.
 
 use std::error::Error;
+use std::num::NonZeroU32;
 use std::time::{Duration, Instant};
 
 use bytes::{BufMut, Bytes};
-use corosync_cpg::view::sans_io::{Core, Protocol, Request, Votes};
+use corosync_cpg::view::sans_io::{Census, Core, Protocol, Request};
 use corosync_cpg::view::{Event, StateMachine};
 use corosync_cpg::{Address, Configuration, Delivered, Message, NodeId, RingId, TotemConfchg};
 
@@ -75,7 +76,8 @@ fn run(bytes: &[u8]) {
                 core.handle_event(event, &mut protocol);
                 if begins {
                     seq = 0;
-                    core.handle_votes(Votes { own: 1, expected: 2 }, &mut protocol);
+                    let census = Census { replicas: NonZeroU32::new(2), ..Census::default() };
+                    core.handle_census(census, &mut protocol);
                 }
             }
             core.flush(&mut protocol);

@@ -1,6 +1,7 @@
 //! The view protocol and `Replica`'s logic, as they ship, under seeded schedules of faults.
 
 mod bus;
+pub mod cluster;
 mod frames;
 mod history;
 pub mod log;

@@ -4,27 +4,39 @@
 //! State is in memory, so a schedule never removes the last replica that has a confirmed command. Half
 //! of the schedules restart any node. The others overlap the replicas of one node in every way.
 
+use std::num::NonZeroU32;
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
 use corosync_cpg::view::Event;
 use corosync_cpg::view::SubmitError;
-use corosync_cpg::view::sans_io::{Answer, Core, Deadlines, Protocol, Request, Votes};
+use corosync_cpg::view::sans_io::{Answer, Census, Core, Deadlines, Protocol, Request};
 use fastrand::Rng;
 use tokio::sync::oneshot;
 
 use super::bus::{App, Bus, Link, index};
 use super::{History, Store};
 
-struct World {
-    nodes: u32,
-    history: History,
+pub(super) struct World {
+    /// What the daemon of each node says.
+    pub(super) censuses: Vec<Census>,
+    /// The time at which the clocks read zero.
+    start: Option<Instant>,
+    pub(super) history: History,
     /// The longest log that a client has seen.
     confirmed: Vec<u64>,
 }
 
-struct Member {
-    core: Core<Store>,
+impl World {
+    pub(super) fn new(censuses: Vec<Census>) -> Self {
+        Self { censuses, start: None, history: History::default(), confirmed: Vec::new() }
+    }
+}
+
+pub(super) struct Member {
+    pub(super) core: Core<Store>,
+    /// The last census that the core was given.
+    census: Census,
     deadlines: Deadlines<Store>,
     calls: Vec<Pending>,
 }
@@ -36,6 +48,11 @@ struct Pending {
 }
 
 impl Member {
+    fn take_census(&mut self, protocol: &mut Protocol, world: &World) {
+        self.census = world.censuses[index(protocol.address().node)].clone();
+        self.core.handle_census(self.census.clone(), protocol);
+    }
+
     fn collect(&mut self, world: &mut World) {
         self.calls.retain_mut(|Pending { call, reply, read }| {
             let Ok(outcome) = reply.try_recv() else { return true };
@@ -61,7 +78,7 @@ impl App for Member {
             (matches!(event, Event::View(_)), matches!(event, Event::Confirmed { .. }));
         self.core.handle_event(event, protocol);
         if begins {
-            self.core.handle_votes(Votes { own: 1, expected: world.nodes }, protocol);
+            self.take_census(protocol, world);
         }
         if confirms && self.core.status(protocol).is_serving() {
             assert!(protocol.view().is_none_or(|view| view.quorate), "it serves without quorum");
@@ -70,6 +87,12 @@ impl App for Member {
     }
 
     fn idle(&mut self, protocol: &mut Protocol, world: &mut World, now: Instant) {
+        protocol.set_time(now - *world.start.get_or_insert(now));
+        if protocol.view().is_some()
+            && self.census != world.censuses[index(protocol.address().node)]
+        {
+            self.take_census(protocol, world);
+        }
         if self.deadlines.poll_timeout().is_some_and(|due| due <= now) {
             self.deadlines.handle_timeout(now, &self.core.status(protocol));
         }
@@ -78,18 +101,23 @@ impl App for Member {
     }
 }
 
-fn start(bus: &mut Bus<Member>, node: usize) {
+pub(super) fn start(bus: &mut Bus<Member>, node: usize) {
     let core = Core::new(Store::default(), bus.random.u64(..));
     // Snapshots take several pieces with the lower limit, and calls wait for room with the lower buffer.
     let (limit, buffer) = (bus.random.choice([1024, 1 << 20]), bus.random.choice([1, 1 << 20]));
     bus.start(
         node,
         Protocol::new(limit.unwrap(), buffer.unwrap()),
-        Member { core, deadlines: Deadlines::default(), calls: Vec::new() },
+        Member {
+            core,
+            census: Census::default(),
+            deadlines: Deadlines::default(),
+            calls: Vec::new(),
+        },
     );
 }
 
-fn call(bus: &mut Bus<Member>, process: usize, timeout: Option<Duration>) -> usize {
+pub(super) fn call(bus: &mut Bus<Member>, process: usize, timeout: Option<Duration>) -> usize {
     let (call, operation) = bus.world.history.invoke(&mut bus.random);
     let deadline = timeout.map(|timeout| bus.now + timeout);
     let ((request, reply), read) = if let Some(command) = operation.command() {
@@ -106,7 +134,7 @@ fn call(bus: &mut Bus<Member>, process: usize, timeout: Option<Duration>) -> usi
     call
 }
 
-fn on_node(bus: &Bus<Member>, node: usize) -> Vec<usize> {
+pub(super) fn on_node(bus: &Bus<Member>, node: usize) -> Vec<usize> {
     (0..bus.processes.len()).filter(|it| index(bus.processes[*it].address.node) == node).collect()
 }
 
@@ -184,7 +212,8 @@ pub fn run(seed: u64) -> usize {
     let mut random = Rng::with_seed(seed);
     let overlaps = random.bool();
     let nodes = random.choice([3, 3, 3, 3, if overlaps { 3 } else { 2 }, 4, 5]).unwrap();
-    let world = World { nodes, history: History::default(), confirmed: Vec::new() };
+    let census = Census { replicas: NonZeroU32::new(nodes), ..Census::default() };
+    let world = World::new(vec![census; nodes as usize]);
     let mut bus = Bus::new(random, nodes as usize, world);
     (0..bus.daemons.len()).for_each(|node| start(&mut bus, node));
     for _ in 0..40 {

@@ -11,7 +11,7 @@ use std::{fmt, mem};
 use super::decision::{Plan, decide};
 use super::lineage::Lineage;
 use super::message::{Payload, Report, Votes};
-use super::{Cause, ReplicaState, Request, Reset, StateMachine, Status};
+use super::{Cause, Census, ReplicaState, Request, Reset, StateMachine, Status};
 use crate::view::protocol::Protocol;
 use crate::view::{Event, Message, SendError};
 use crate::{Address, Bytes};
@@ -24,6 +24,7 @@ pub struct Core<M: StateMachine> {
     pub machine: M,
     report: Report,
     lineage: Lineage,
+    census: Census,
     /// Whether another replica on this node may be a voter too.
     shares_vote: bool,
     status: Status,
@@ -67,6 +68,7 @@ impl<M: StateMachine> Core<M> {
             machine,
             report: Report { id, digest: id, ..Report::default() },
             lineage: Lineage::default(),
+            census: Census::default(),
             shares_vote: false,
             status: Status::Joining,
             members: Arc::default(),
@@ -125,7 +127,7 @@ impl<M: StateMachine> Core<M> {
         self.status.is_serving() && matches!(event, Event::Message(_) | Event::Confirmed { .. })
     }
 
-    /// Call [`handle_votes`](Self::handle_votes) after [`Event::View`].
+    /// Call [`handle_census`](Self::handle_census) after [`Event::View`], and after each reload.
     pub fn handle_event(&mut self, event: Event, protocol: &mut Protocol) {
         let us = protocol.address();
         match event {
@@ -139,7 +141,7 @@ impl<M: StateMachine> Core<M> {
             }
             Event::States(view, states) => match decide(&view, states) {
                 Ok(plan) => self.begin_sync(plan, protocol),
-                Err(status) => self.refuse(status),
+                Err(status) => self.refuse(self.explain(status, protocol)),
             },
             Event::Message(message) if self.status.is_serving() => {
                 self.backlog.push_back(message);
@@ -160,21 +162,29 @@ impl<M: StateMachine> Core<M> {
         }
     }
 
-    /// Returns the votes that this replica has reported, if a change of them could make the view serve.
-    pub fn blocking_votes(&self) -> Option<Votes> {
+    /// Returns whether the view does not serve, and a new census could change that.
+    pub(super) fn lacks_nodes(&self) -> bool {
         use Status::{NoMajority, UnknownNodes, WaitingForNodes};
         matches!(self.status, NoMajority(_) | UnknownNodes | WaitingForNodes { .. })
-            .then_some(self.report.votes)
     }
 
-    pub fn handle_votes(&mut self, votes: Votes, protocol: &mut Protocol) {
-        if self.blocking_votes().is_some_and(|reported| reported != votes) {
-            protocol.propose_next();
-        } else if let Some(view) = protocol.view().filter(|_| mem::take(&mut self.must_share)) {
+    /// Shares this replica's report, or starts a new view if the census changes what it has shared.
+    pub fn handle_census(&mut self, census: Census, protocol: &mut Protocol) {
+        let Some(view) = protocol.view().map(|view| view.id) else { return };
+        let ring = protocol.ring_nodes();
+        let votes = census.votes(&self.members, ring);
+        let voters = census.remaining_voters(&self.report.voters, ring);
+        let has_other_voters = voters != self.census.remaining_voters(&self.report.voters, ring);
+        self.census = census;
+        if mem::take(&mut self.must_share) {
             self.report.votes = votes;
-            if let Err(error) = protocol.share(view.id, self.report.encode()) {
+            let report = Report { voters, ..self.report.clone() };
+            if let Err(error) = protocol.share(view, report.encode()) {
                 self.stop(error.to_string());
             }
+        } else if has_other_voters || (self.lacks_nodes() && votes != self.report.votes) {
+            // A removed node is best dropped now, while the old voters still have their majority.
+            protocol.propose_next();
         }
     }
 
@@ -208,6 +218,16 @@ impl<M: StateMachine> Core<M> {
             request.fail(Cause::NotServing(self.status.clone()));
         }
         self.forget_view();
+    }
+
+    /// Replaces the verdict that a node is missing with a count of the votes.
+    fn explain(&self, status: Status, protocol: &Protocol) -> Status {
+        let Status::WaitingForNodes { present, expected: Votes::SOME_MISSING } = status else {
+            return status;
+        };
+        // The node may be missing only from another member's list.
+        let missing = self.census.missing_votes(&self.members, protocol.ring_nodes()).unwrap_or(0);
+        Status::WaitingForNodes { present, expected: present.saturating_add(missing.max(1)) }
     }
 
     fn refuses(&self) -> bool {
@@ -324,7 +344,7 @@ impl<M: StateMachine> Core<M> {
             outgoing: (transfers && plan.donor == us).then(|| self.machine.snapshot().into()),
             incoming: Vec::new(),
             checkpoints: Vec::new(),
-            reset: plan.reset,
+            reset: plan.reset_for(us, &self.report.voters),
             must_announce: false,
             pending: self.members.to_vec(),
             plan,

@@ -8,13 +8,17 @@
 //!
 //! A view without most voters serves only if it has all nodes, because then nobody is left to wait for.
 //! Confirmed commands may be missing, so that is a [`Reset`].
+//!
+//! Replicas of ee8ed0c9 decide from the same reports, and all members have to pick the same donor. So
+//! what is newer is in the reports: a [`Census`](super::Census) gives the votes and removes voters, and
+//! [`Protocol::set_time`](crate::view::protocol::Protocol::set_time) gives epochs that survive restarts.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 
-use super::message::{Report, Voters};
+use super::message::{Report, Voters, Votes};
 use super::{Reset, Status};
 use crate::view::View;
 use crate::{Address, NodeId};
@@ -30,28 +34,59 @@ pub(super) struct Plan {
     pub(super) target: Report,
     /// The members that need its snapshot.
     pub(super) behind: Vec<Address>,
-    /// Why that history may lack confirmed commands.
-    pub(super) reset: Option<Reset>,
+    admission: Admission,
+    /// The members, as voters.
+    present: Voters,
+}
+
+/// Why a view may serve.
+#[derive(Debug)]
+enum Admission {
+    /// It has most of the voters that this member reports.
+    Majority(Address),
+    /// It has all nodes, but the history may lack confirmed commands.
+    AllNodes(Reset),
+}
+
+impl Plan {
+    /// Returns the reset that member `us` announces. `sets` are its voters, with any removed nodes.
+    pub(super) fn reset_for(&self, us: Address, sets: &[Voters]) -> Option<Reset> {
+        match self.admission {
+            Admission::AllNodes(reset) => Some(reset),
+            // If it is a majority only since nodes were removed, they may have gone on without it.
+            Admission::Majority(sponsor) if sponsor == us => {
+                check_voters(sets, &self.present).err().map(|_| Reset::Recovered)
+            }
+            Admission::Majority(_) => None,
+        }
+    }
 }
 
 pub(super) fn decide(view: &View, states: BTreeMap<Address, Bytes>) -> Result<Plan, Status> {
     let reports = decode_reports(states)?;
-    let (donor, latest) = pick_donor(&reports).ok_or(Status::Joining)?;
     if !view.quorate {
         return Err(Status::NoQuorum);
     }
-    let present = voters_of(reports.iter());
+    let ranking = rank_histories(&reports);
+    let &(donor, latest) = ranking.first().ok_or(Status::Joining)?;
+    let present = voters_of(&ranking);
     let all_nodes = check_all_nodes(&reports);
     let has_all_nodes = all_nodes.is_ok();
-    let reset = match check_voters(&latest.voters, &present) {
-        Ok(()) if latest.voters.is_empty() => all_nodes.map(|()| Some(Reset::Initial))?,
-        Ok(()) => None,
-        Err(_) if has_all_nodes => Some(Reset::Recovered),
-        Err(missing) => return Err(Status::NoMajority(missing)),
+    let (admission, sets) = match check_voters(&latest.voters, &present) {
+        Ok(()) if latest.voters.is_empty() => {
+            all_nodes?;
+            (Admission::AllNodes(Reset::Initial), &latest.voters)
+        }
+        Ok(()) => (Admission::Majority(donor), &latest.voters),
+        Err(_) if has_all_nodes => (Admission::AllNodes(Reset::Recovered), &latest.voters),
+        Err(missing) => {
+            let (sponsor, report) = find_sponsor(&ranking).ok_or(Status::NoMajority(missing))?;
+            (Admission::Majority(sponsor), &report.voters)
+        }
     };
-    let voters = next_voters(&latest.voters, &present, has_all_nodes);
+    let voters = next_voters(sets, &present, has_all_nodes);
     let target = Report { epoch: view.id.number, voters, ..latest.clone() };
-    Ok(Plan { donor, target, behind: members_behind(&reports, latest), reset })
+    Ok(Plan { donor, target, behind: members_behind(&reports, latest), admission, present })
 }
 
 /// Fails if a member is not a replica: it would not apply the commands that it acknowledges.
@@ -67,27 +102,41 @@ fn decode_reports(states: BTreeMap<Address, Bytes>) -> Result<Reports, Status> {
     if foreign.is_empty() { Ok(reports) } else { Err(Status::Incompatible(foreign)) }
 }
 
-/// Returns the member with the latest history.
+/// Orders the members by their histories, the latest first.
 ///
 /// Members of the same epoch all have its confirmed commands. Of those, the longest history undoes the
 /// fewest others, and a member with fewer sets of voters has seen that the older sets are obsolete.
-fn pick_donor(reports: &Reports) -> Option<(Address, &Report)> {
-    let rank = |(member, report): &(Address, &Report)| {
-        (report.epoch, report.applied, Reverse(report.voters.len()), Reverse(*member))
-    };
-    reports.iter().map(|(member, report)| (*member, report)).max_by_key(rank)
+fn rank_histories(reports: &Reports) -> Vec<(Address, &Report)> {
+    let mut ranking = Vec::from_iter(reports.iter().map(|(member, report)| (*member, report)));
+    ranking.sort_by_key(|(member, report)| {
+        (Reverse(report.epoch), Reverse(report.applied), report.voters.len(), *member)
+    });
+    ranking
 }
 
-fn voters_of<'a>(reports: impl Iterator<Item = (&'a Address, &'a Report)>) -> Voters {
-    reports.map(|(member, report)| (member.node, report.id)).collect()
+/// Returns a member whose history would serve if the members of later epochs were absent.
+///
+/// Their arrival must not stop it. They come from a side that an operator has forced, or from a view
+/// that ended before it served; otherwise one of its voters would have their epoch. Their history still
+/// wins. A replica of ee8ed0c9 refuses such a view, which then stalls.
+fn find_sponsor<'a>(ranking: &[(Address, &'a Report)]) -> Option<(Address, &'a Report)> {
+    ranking.iter().copied().find(|(_, report)| {
+        let later = ranking.partition_point(|(_, other)| other.epoch > report.epoch);
+        !report.voters.is_empty()
+            && check_voters(&report.voters, &voters_of(&ranking[later..])).is_ok()
+    })
+}
+
+fn voters_of(members: &[(Address, &Report)]) -> Voters {
+    members.iter().map(|(member, report)| (member.node, report.id)).collect()
 }
 
 /// Checks that the nodes with a replica have the votes that every member expects.
 fn check_all_nodes(reports: &Reports) -> Result<(), Status> {
     let by_node = reports.iter().map(|(member, report)| (member.node, report.votes.own));
     let present = BTreeMap::from_iter(by_node).into_values().fold(0, u32::saturating_add);
-    match reports.values().map(|report| report.votes.expected).max().unwrap_or(0) {
-        0 => Err(Status::UnknownNodes),
+    match reports.values().map(|report| report.votes.expected).max().unwrap_or_default() {
+        Votes::UNKNOWN => Err(Status::UnknownNodes),
         expected if present < expected => Err(Status::WaitingForNodes { present, expected }),
         _ => Ok(()),
     }

@@ -25,13 +25,19 @@ const RECOVERED: u8 = 2;
 /// The node and id of each voter.
 pub(super) type Voters = BTreeSet<(NodeId, u64)>;
 
-/// The votes of a replica's node, and of all nodes. `expected` is 0 if they are unknown.
-#[doc(hidden)]
+/// A view has all nodes if the `own` votes of its nodes reach what every member has `expected`.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-#[expect(clippy::exhaustive_structs, reason = "not a stable interface")]
-pub struct Votes {
-    pub own: u32,
-    pub expected: u32,
+pub(super) struct Votes {
+    pub(super) own: u32,
+    pub(super) expected: u32,
+}
+
+/// Values of `expected` that give a verdict, whatever the votes add up to. In this form replicas of
+/// ee8ed0c9, which only add, reach the same decision.
+impl Votes {
+    pub(super) const UNKNOWN: u32 = 0;
+    pub(super) const NONE_MISSING: u32 = 1;
+    pub(super) const SOME_MISSING: u32 = u32::MAX;
 }
 
 /// The state that a replica shares in each view.

@@ -1,6 +1,8 @@
 //! A replicated state machine.
 
+mod census;
 mod core;
+mod daemon;
 mod decision;
 mod lineage;
 mod message;
@@ -19,8 +21,8 @@ use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
+pub use self::census::{Census, NodeConfig};
 pub use self::core::Core;
-pub use self::message::Votes;
 pub use self::request::{Answer, Deadlines, Request};
 use self::request::{Outcome, Query, Reply};
 pub use self::status::{Cause, ReplicaState, Reset, Status, SubmitError};
@@ -105,7 +107,8 @@ pub trait StateMachine: Send + 'static {
 /// [`submit`](Self::submit) and [`read`](Self::read) are linearizable across all replicas. State is in
 /// memory only: once every node has a replica in the group, they serve the latest state that one of
 /// them has. So a confirmed command is lost if all replicas that had it are gone by then. Lowering the
-/// expected votes makes fewer nodes count as all, and can lose commands in the same way.
+/// expected votes, or removing nodes from corosync.conf, makes fewer nodes count as all, and can lose
+/// commands in the same way.
 /// [`ReplicaState::resets`] grows whenever that may have happened.
 pub struct Replica<M: StateMachine> {
     orders: mpsc::UnboundedSender<Order<M>>,

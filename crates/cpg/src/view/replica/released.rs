@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 use std::error::Error;
+use std::num::NonZeroU32;
 
-use super::{Core, Request, StateMachine, Votes};
+use super::{Census, Core, Request, StateMachine};
 use crate::view::Event;
 use crate::view::protocol::Protocol;
 use crate::{Address, Configuration, Delivered, Message, NodeId, RingId, TotemConfchg};
@@ -84,7 +85,8 @@ impl Pair {
                 let begins = matches!(event, Event::View(_));
                 core.handle_event(event, protocol);
                 if begins {
-                    core.handle_votes(Votes { own: 1, expected: 2 }, protocol);
+                    let census = Census { replicas: NonZeroU32::new(2), ..Census::default() };
+                    core.handle_census(census, protocol);
                 }
             }
         }

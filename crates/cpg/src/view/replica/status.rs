@@ -83,9 +83,11 @@ pub enum Status {
         /// The same count for all nodes.
         expected: u32,
     },
-    /// No replica here has served yet, and votequorum is not available to report the number of
-    /// nodes.
-    #[error("the number of nodes is unknown; without votequorum, set `Builder::nodes`")]
+    /// No replica here has served yet, and the daemon does not say who the nodes are: it has no
+    /// votequorum, or has a quorum device and no readable node list.
+    #[error(
+        "the number of nodes is unknown; without votequorum and a node list, set `Builder::nodes`"
+    )]
     UnknownNodes,
     /// Too few nodes have a replica that is in sync, so the latest commands may be missing. It ends when
     /// enough of these nodes return, or when every node has a replica.

@@ -1,4 +1,4 @@
-//! The task that connects a replica's [`Core`] to its group, its handles, votequorum and the clock.
+//! The task that connects a replica's [`Core`] to its group, its handles, its daemon and the clock.
 //!
 //! The program's own code may take any time, so it runs on a blocking thread, in batches. The group is
 //! not polled during a batch, which is the backpressure for a slow state machine. Deadlines still fire.
@@ -10,32 +10,23 @@ use std::num::NonZeroU32;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
 use std::task::{Context, Poll};
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use futures_core::Stream;
-use qbipc::engine::Client;
-use quorate_codec::qb::service::Service;
-use quorate_codec::votequorum::getinfo::GetInfo;
-use quorate_codec::votequorum::{self, Votequorum};
 use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, Sleep, sleep};
 
+use super::daemon::Daemon;
 use super::watch::{Delivery, Publisher};
-use super::{Cause, Core, Deadlines, Request, StateMachine, Status, Votes};
-use crate::view::builder::sibling;
-use crate::view::connection::Pending;
+use super::{Cause, Core, Deadlines, Request, StateMachine, Status};
 use crate::view::{Event, Group};
-use crate::{ConnectOptions, Error};
 
 /// How many events or orders are handled before other tasks get their turn.
 const BUDGET: usize = 256;
 
 /// How long local reads run before the group gets its turn.
 const READ_SLICE: Duration = Duration::from_millis(1);
-
-/// How often a view that lacks nodes checks whether the expected votes were lowered.
-const VOTES_INTERVAL: Duration = Duration::from_secs(1);
 
 const LEFT: &str = "it has left the group";
 const PANICKED: &str = "the state machine panicked";
@@ -51,7 +42,8 @@ pub(super) struct Task<M: StateMachine> {
     inbox: Inbox<M>,
     is_leaving: bool,
     nodes: Option<NonZeroU32>,
-    votes: Option<Pending<Votes>>,
+    /// From the first view of a connection until it is lost.
+    daemon: Option<Daemon>,
 }
 
 /// Everything that moves to a blocking thread for a batch, and back.
@@ -87,7 +79,7 @@ impl<M: StateMachine> Task<M> {
             deadlines: Deadlines::default(),
             timer: Box::pin(sleep(Duration::ZERO)),
         };
-        Self { publisher, inbox, is_leaving: false, nodes, votes: None }
+        Self { publisher, inbox, is_leaving: false, nodes, daemon: None }
     }
 
     pub(super) async fn run(mut self, group: Group, machine: M) {
@@ -146,6 +138,7 @@ impl<M: StateMachine> Task<M> {
 
     /// Does all that cannot block. Ready if there is a batch or a delivery, or the replica has stopped.
     fn poll(&mut self, worker: &mut Worker<M>, cx: &mut Context<'_>) -> Poll<Option<Delivery>> {
+        worker.group.protocol.set_time(UNIX_EPOCH.elapsed().unwrap_or_default());
         self.take_orders(worker, cx);
         if (0..BUDGET).all(|_| self.step(worker, cx)) {
             cx.waker().wake_by_ref();
@@ -196,7 +189,7 @@ impl<M: StateMachine> Task<M> {
                 false
             }
             Poll::Pending => {
-                self.poll_votes(worker, cx) || worker.core.flush(&mut worker.group.protocol)
+                self.poll_census(worker, cx) || worker.core.flush(&mut worker.group.protocol)
             }
         }
     }
@@ -204,15 +197,18 @@ impl<M: StateMachine> Task<M> {
     /// Handles an event, or adds it to the batch. Returns whether the group may be polled again first.
     fn handle_event(&mut self, worker: &mut Worker<M>, event: Event) -> bool {
         match &event {
-            Event::View(_) => {
-                let known = self.nodes.map(|nodes| Votes { own: 1, expected: nodes.get() });
-                self.votes = Some(match worker.group.voting_daemon().filter(|_| known.is_none()) {
-                    Some(daemon) => Pending::new(read_votes(daemon, None)),
-                    None => Pending::new(async move { Ok(known.unwrap_or_default()) }),
-                });
+            Event::View(_) => match (&self.daemon, worker.group.daemon()) {
+                (Some(daemon), _) => daemon.view_began(),
+                (None, Some((options, has_votes))) => {
+                    self.daemon = Some(Daemon::spawn(options, has_votes, self.nodes));
+                }
+                // The connection has ended, and with it the view.
+                (None, None) => {}
+            },
+            Event::Disconnected(error) => {
+                self.daemon = None;
+                self.publisher.set_error(error.clone());
             }
-            Event::Ended => self.votes = None,
-            Event::Disconnected(error) => self.publisher.set_error(error.clone()),
             _ => {}
         }
         if worker.events.is_empty() && !worker.core.may_block(&event) {
@@ -224,23 +220,14 @@ impl<M: StateMachine> Task<M> {
         may_defer
     }
 
-    fn poll_votes(&mut self, worker: &mut Worker<M>, cx: &mut Context<'_>) -> bool {
-        let blocking = worker.core.blocking_votes();
-        if blocking.is_some() && self.votes.is_none() && self.nodes.is_none() {
-            self.votes = worker.group.voting_daemon().map(|daemon| {
-                Pending::new(async move {
-                    sleep(VOTES_INTERVAL).await;
-                    read_votes(daemon, blocking).await
-                })
-            });
-        }
-        let Some(Poll::Ready(votes)) = self.votes.as_mut().map(|votes| votes.poll(cx)) else {
+    /// Returns whether there was a new census.
+    fn poll_census(&mut self, worker: &mut Worker<M>, cx: &mut Context<'_>) -> bool {
+        let lacks_nodes = worker.core.lacks_nodes();
+        let Some(census) = self.daemon.as_mut().and_then(|daemon| daemon.poll(lacks_nodes, cx))
+        else {
             return false;
         };
-        self.votes = None;
-        // A majority of voters can serve without knowing the votes.
-        let votes = votes.ok().or(blocking).unwrap_or_default();
-        worker.core.handle_votes(votes, &mut worker.group.protocol);
+        worker.core.handle_census(census, &mut worker.group.protocol);
         true
     }
 }
@@ -312,23 +299,5 @@ impl<M: StateMachine> Order<M> {
             Self::Request(request) | Self::ReadLocal(request) => Some(request),
             Self::Leave => None,
         }
-    }
-}
-
-/// Reads the votes of the node and of all nodes, as soon as they differ from `known`.
-async fn read_votes(cpg: ConnectOptions, known: Option<Votes>) -> Result<Votes, Error> {
-    let options = sibling(&cpg, Votequorum::NAME).max_msg_size(Votequorum::MAX_MSG_SIZE);
-    let client = Client::<Votequorum>::builder().connect_options(options).connect().await?;
-    loop {
-        let request = votequorum::Request::GetInfo(GetInfo { node: None });
-        let votequorum::Reply::GetInfo(info) = client.call(request).await? else {
-            return Err(Error::unexpected_reply("GETINFO"));
-        };
-        let expected = info.highest_expected.saturating_sub(info.qdevice_votes);
-        let votes = Votes { own: info.votes, expected };
-        if known != Some(votes) {
-            return Ok(votes);
-        }
-        sleep(VOTES_INTERVAL).await;
     }
 }

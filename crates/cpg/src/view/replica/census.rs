@@ -1,0 +1,102 @@
+//! Who "all nodes" are, by what the local daemon says. No I/O.
+//!
+//! They are the nodes of the node list. The expected votes cannot tell: with a quorum device they may or
+//! may not include its votes, and they change with what a daemon has seen since it started.
+//!
+//! Daemons can have different lists. So each replica judges by its own, and reports only the result.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroU32;
+
+use quorate_codec::votequorum::NodeInfo;
+
+use super::message::{Voters, Votes};
+use crate::{Address, NodeId};
+
+/// What a replica knows about its cluster.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+#[expect(clippy::exhaustive_structs, reason = "not a stable interface")]
+pub struct Census {
+    /// The setting [`Builder::nodes`](crate::view::Builder::nodes).
+    pub replicas: Option<NonZeroU32>,
+    /// `None` without votequorum.
+    pub info: Option<NodeInfo>,
+    /// `None` if cmap cannot be read, or has no node list.
+    pub config: Option<NodeConfig>,
+}
+
+/// The parts of corosync.conf that a daemon has loaded, and that say who the nodes are.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+#[expect(clippy::exhaustive_structs, reason = "not a stable interface")]
+pub struct NodeConfig {
+    /// The votes of each node.
+    pub nodes: BTreeMap<NodeId, u32>,
+    /// `quorum.expected_votes`.
+    pub expected_votes: Option<u32>,
+    /// Whether there is a quorum device without `quorum.device.votes`.
+    pub has_default_device: bool,
+}
+
+impl Census {
+    /// Returns the votes to report in a view of `members`, in a ring of these nodes.
+    pub(super) fn votes(&self, members: &[Address], ring: &[NodeId]) -> Votes {
+        if let Some(replicas) = self.replicas {
+            return Votes { own: 1, expected: replicas.get() };
+        }
+        let Some(info) = &self.info else { return Votes::default() };
+        let expected = match self.missing_votes(members, ring) {
+            // The sum has to reach this even if only a quorum device has votes.
+            Some(0) => return Votes { own: info.votes.max(1), expected: Votes::NONE_MISSING },
+            Some(_) => Votes::SOME_MISSING,
+            // Without a list the expected votes are all there is. They mean nodes only without a device.
+            None if info.qdevice_votes == 0 => info.highest_expected,
+            None => Votes::UNKNOWN,
+        };
+        Votes { own: info.votes, expected }
+    }
+
+    /// Returns the votes of the nodes that still need a replica, at least one for each.
+    pub(super) fn missing_votes(&self, members: &[Address], ring: &[NodeId]) -> Option<u32> {
+        let config = self.config.as_ref()?;
+        let is_forced = config.is_forced(self.info.as_ref()?);
+        // A node without votes need not run a replica. But while it is cut off, it may have one.
+        let is_required = |node, votes| if ring.contains(node) { votes > 0 } else { !is_forced };
+        let has_replica = |node: &NodeId| members.iter().any(|member| member.node == *node);
+        let missing = config
+            .nodes
+            .iter()
+            .filter(|(node, votes)| is_required(node, **votes) && !has_replica(node));
+        Some(missing.map(|(_, votes)| (*votes).max(1)).fold(0, u32::saturating_add))
+    }
+
+    /// Returns the sets of voters without the nodes that were removed from the cluster.
+    pub(super) fn remaining_voters(&self, sets: &[Voters], ring: &[NodeId]) -> Vec<Voters> {
+        let Some(config) = &self.config else { return sets.to_vec() };
+        let remains =
+            |(node, _): &&(NodeId, u64)| config.nodes.contains_key(node) || ring.contains(node);
+        let sets =
+            sets.iter().map(|voters| BTreeSet::from_iter(voters.iter().filter(remains).copied()));
+        sets.filter(|voters| !voters.is_empty()).collect()
+    }
+}
+
+impl NodeConfig {
+    /// Returns whether corosync was told to expect no more than this ring: by an operator with
+    /// `corosync-quorumtool -e`, or by `last_man_standing` or `allow_downscale`.
+    ///
+    /// A daemon that has just started expects the configured votes, so a reboot never looks like this.
+    fn is_forced(&self, info: &NodeInfo) -> bool {
+        let is_lowered = info.highest_expected < self.initial_expected_votes();
+        is_lowered && info.total_votes >= info.highest_expected
+    }
+
+    /// Returns what a daemon expects when it starts. It adds a device's votes only if it has chosen them.
+    fn initial_expected_votes(&self) -> u32 {
+        let nodes = self.nodes.values().copied().fold(0, u32::saturating_add);
+        let device = if self.has_default_device { nodes.saturating_sub(1) } else { 0 };
+        let configured = self.expected_votes.filter(|votes| *votes > 0);
+        configured.unwrap_or_else(|| nodes.saturating_add(device))
+    }
+}

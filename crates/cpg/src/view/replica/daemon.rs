@@ -1,0 +1,224 @@
+//! Takes a replica's [`Census`] from votequorum and cmap, for each view and after each reload.
+
+use std::collections::BTreeMap;
+use std::future::pending;
+use std::num::NonZeroU32;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use corosync_cmap::{Changes, Value};
+use qbipc::engine::Client;
+use quorate_codec::qb::service::Service;
+use quorate_codec::votequorum::getinfo::GetInfo;
+use quorate_codec::votequorum::{NodeInfo, Reply, Request, Votequorum};
+use tokio::sync::{mpsc, watch};
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+
+use super::{Census, NodeConfig};
+use crate::view::builder::sibling;
+use crate::{ConnectOptions, Error, NodeId};
+
+/// How often a view that lacks nodes checks whether the expected votes were lowered. corosync does not
+/// announce it when `last_man_standing` does that.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Replies are short, and the connections stay open.
+const MAX_MSG_SIZE: u32 = 64 * 1024;
+
+/// A task that takes the census on one daemon. It ends when this is dropped.
+pub(super) struct Daemon {
+    demand: watch::Sender<Demand>,
+    /// Each census, with the view for which it was taken.
+    results: mpsc::Receiver<(u64, Census)>,
+    _task: JoinSet<()>,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Demand {
+    /// Counts the views.
+    view: u64,
+    is_polling: bool,
+}
+
+impl Daemon {
+    /// Starts with a census for the current view. `cpg` has the options of the group's connection.
+    pub(super) fn spawn(
+        cpg: ConnectOptions,
+        has_votes: bool,
+        replicas: Option<NonZeroU32>,
+    ) -> Self {
+        let (demand, demands) = watch::channel(Demand::default());
+        let (sender, results) = mpsc::channel(1);
+        let reader = Reader {
+            options: cpg.max_msg_size(MAX_MSG_SIZE),
+            needs_votes: has_votes && replicas.is_none(),
+            replicas,
+            votequorum: None,
+            cmap: None,
+        };
+        let mut task = JoinSet::new();
+        task.spawn(reader.run(demands, sender));
+        Self { demand, results, _task: task }
+    }
+
+    /// Asks for a new census, and discards those that were begun earlier.
+    pub(super) fn view_began(&self) {
+        self.demand
+            .send_modify(|demand| *demand = Demand { view: demand.view + 1, is_polling: false });
+    }
+
+    /// Returns the next census. While the view `is_blocked`, one is taken at intervals.
+    pub(super) fn poll(&mut self, is_blocked: bool, cx: &mut Context<'_>) -> Option<Census> {
+        let Demand { view, is_polling } = *self.demand.borrow();
+        if is_blocked && !is_polling {
+            self.demand.send_replace(Demand { view, is_polling: true });
+        }
+        while let Poll::Ready(Some((taken_for, census))) = self.results.poll_recv(cx) {
+            if taken_for == view {
+                return Some(census);
+            }
+        }
+        None
+    }
+}
+
+struct Reader {
+    options: ConnectOptions,
+    needs_votes: bool,
+    replicas: Option<NonZeroU32>,
+    votequorum: Option<Client<Votequorum>>,
+    cmap: Option<Cmap>,
+}
+
+struct Cmap {
+    client: corosync_cmap::Client,
+    node_list: Changes,
+    quorum: Changes,
+    config: Option<NodeConfig>,
+    /// Whether `config` has to be read again.
+    is_stale: bool,
+}
+
+impl Reader {
+    async fn run(
+        mut self,
+        mut demands: watch::Receiver<Demand>,
+        results: mpsc::Sender<(u64, Census)>,
+    ) {
+        loop {
+            let demand = *demands.borrow_and_update();
+            // A majority of voters can serve without a census. Any other view polls until it gets one.
+            let census = Box::pin(self.read()).await.unwrap_or_else(|_| {
+                self.votequorum = None;
+                self.cmap = None;
+                Census { replicas: self.replicas, ..Census::default() }
+            });
+            if results.send((demand.view, census)).await.is_err() {
+                return;
+            }
+            tokio::select! {
+                changed = demands.changed() => if changed.is_err() { return },
+                () = Cmap::changed(self.cmap.as_mut()) => {}
+                () = sleep(POLL_INTERVAL), if demand.is_polling => {}
+            }
+        }
+    }
+
+    async fn read(&mut self) -> Result<Census, Error> {
+        if self.cmap.is_none() {
+            self.cmap = Cmap::connect(&self.options).await?;
+        }
+        loop {
+            let config = match &mut self.cmap {
+                Some(cmap) => cmap.config().await?,
+                None => None,
+            };
+            let info = if self.needs_votes { Some(self.node_info().await?) } else { None };
+            // A reload between the reads would make the expected votes look lowered, or hide a node.
+            if !self.cmap.as_mut().map_or(Ok(false), Cmap::has_changed)? {
+                return Ok(Census { replicas: self.replicas, info, config });
+            }
+        }
+    }
+
+    async fn node_info(&mut self) -> Result<NodeInfo, Error> {
+        let client = match &mut self.votequorum {
+            Some(client) => client,
+            unconnected => {
+                let options = sibling(&self.options, Votequorum::NAME);
+                let builder = Client::<Votequorum>::builder().connect_options(options);
+                unconnected.insert(builder.connect().await?)
+            }
+        };
+        match client.call(Request::GetInfo(GetInfo { node: None })).await? {
+            Reply::GetInfo(info) => Ok(info),
+            _ => Err(Error::unexpected_reply("GETINFO")),
+        }
+    }
+}
+
+impl Cmap {
+    /// Returns `None` if the daemon does not offer cmap to this process.
+    async fn connect(cpg: &ConnectOptions) -> Result<Option<Self>, Error> {
+        let builder = corosync_cmap::Client::builder().connect_options(sibling(cpg, "cmap"));
+        let client = match builder.connect().await {
+            Ok(client) => client,
+            Err(error) if error.is_timeout() => return Err(error),
+            Err(_) => return Ok(None),
+        };
+        let node_list = client.watch_prefix("nodelist.").await?;
+        let quorum = client.watch_prefix("quorum.").await?;
+        Ok(Some(Self { client, node_list, quorum, config: None, is_stale: true }))
+    }
+
+    /// Waits until a key changes, or the connection ends.
+    async fn changed(cmap: Option<&mut Self>) {
+        let Some(cmap) = cmap else { return pending().await };
+        tokio::select! {
+            _ = cmap.node_list.next() => {}
+            _ = cmap.quorum.next() => {}
+        }
+        cmap.is_stale = true;
+    }
+
+    /// Returns whether a key has changed since the configuration was read.
+    fn has_changed(&mut self) -> Result<bool, Error> {
+        while self.node_list.try_next()?.is_some() || self.quorum.try_next()?.is_some() {
+            self.is_stale = true;
+        }
+        Ok(self.is_stale)
+    }
+
+    async fn config(&mut self) -> Result<Option<NodeConfig>, Error> {
+        if self.has_changed()? {
+            self.config = self.read_config().await?;
+            self.is_stale = false;
+        }
+        Ok(self.config.clone())
+    }
+
+    async fn read_config(&self) -> Result<Option<NodeConfig>, Error> {
+        let mut nodes = BTreeMap::new();
+        for position in 0_u32.. {
+            let key = |name: &str| format!("nodelist.node.{position}.{name}");
+            if let Some(id) = self.client.find(key("nodeid").as_str()).await? {
+                let votes = self.client.find(key("quorum_votes").as_str()).await?;
+                nodes.insert(NodeId::new(id), votes.unwrap_or(1));
+            } else if nodes.is_empty() || self.has(&key("ring0_addr")).await? {
+                // There is no list, or it has a node that cannot be identified.
+                return Ok(None);
+            } else {
+                break;
+            }
+        }
+        let expected_votes = self.client.find("quorum.expected_votes").await?;
+        let has_default_device =
+            self.has("quorum.device.model").await? && !self.has("quorum.device.votes").await?;
+        Ok(Some(NodeConfig { nodes, expected_votes, has_default_device }))
+    }
+
+    async fn has(&self, key: &str) -> Result<bool, Error> {
+        Ok(self.client.find::<Value>(key).await?.is_some())
+    }
+}

@@ -1,0 +1,146 @@
+//! Replicas of ee8ed0c9 in one group with today's.
+
+use std::process::Stdio;
+use std::time::Duration;
+
+use corosync_cpg::view::{Replica, Reset};
+use quorate_codec::qb::auth::ConnectionType;
+use quorate_fixtures::corosync::engine::{Config, Device, ServiceName};
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
+use tokio::process::{Child, ChildStdout, Command};
+use tokio::time::{sleep, timeout};
+
+use super::{Text, start};
+use crate::cpg::lab::Lab;
+use crate::cpg::released::build;
+
+const PATIENCE: Duration = Duration::from_secs(120);
+
+enum Program {
+    Old(Box<Child>, Box<Lines<BufReader<ChildStdout>>>),
+    New(Replica<Text>),
+}
+
+impl Program {
+    fn old(path: &str, lab: &Lab, node: u32) -> Self {
+        let mut command = Command::new(path);
+        command
+            .arg(lab.fake().node(node).name_of(ServiceName::Cpg))
+            .arg(lab.fake().uid().to_string());
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).kill_on_drop(true);
+        let mut child = command.spawn().unwrap();
+        let lines = BufReader::new(child.stdout.take().unwrap()).lines();
+        Self::Old(Box::new(child), Box::new(lines))
+    }
+
+    async fn new(lab: &Lab, node: u32) -> Self {
+        Self::New(start(lab, node, Text::default(), |builder| builder).await)
+    }
+
+    async fn stop(&mut self) {
+        match self {
+            Self::Old(child, _) => child.kill().await.unwrap(),
+            Self::New(replica) => replica.clone().leave().await,
+        }
+    }
+
+    /// Submits a command, unless it is empty, and returns the state.
+    async fn call(&mut self, command: &str) -> Result<String, String> {
+        match self {
+            Self::Old(child, lines) => {
+                let input = child.stdin.as_mut().unwrap();
+                input.write_all(format!("{command}\n").as_bytes()).await.unwrap();
+                let line = lines.next_line().await.unwrap().unwrap();
+                line.strip_prefix("ok ").map(Into::into).ok_or_else(|| line.clone())
+            }
+            Self::New(replica) => {
+                if !command.is_empty() {
+                    replica.submit(command).await.map_err(|error| error.to_string())?;
+                }
+                let text = replica.read(|machine| machine.text.clone()).await;
+                text.map(|text| String::from_utf8(text).unwrap()).map_err(|error| error.to_string())
+            }
+        }
+    }
+
+    async fn read(&mut self) -> String {
+        loop {
+            match self.call("").await {
+                Ok(text) => return text,
+                Err(_) => sleep(Duration::from_millis(20)).await,
+            }
+        }
+    }
+
+    async fn until_refused(&mut self, reason: &str) {
+        while !self.call("").await.is_err_and(|error| error.contains(reason)) {
+            sleep(Duration::from_millis(20)).await;
+        }
+    }
+}
+
+/// Waits until all have the `expected` state, and then lets each append a letter.
+async fn write_on(programs: &mut [Program], expected: &mut String) {
+    for program in programs.iter_mut() {
+        assert_eq!(program.read().await, *expected);
+    }
+    for program in programs {
+        let letter = char::from(b'a' + u8::try_from(expected.len() % 26).unwrap());
+        expected.push(letter);
+        assert_eq!(program.call(&letter.to_string()).await.as_ref(), Ok(&*expected));
+    }
+}
+
+/// Node 1 sends the snapshots, so the two orders send them from each version to the other.
+#[tokio::test]
+async fn an_upgrade_node_by_node_keeps_the_state() {
+    let Some(path) = build("ee8ed0c9", "replica") else { return };
+    for order in [[1, 2, 3], [3, 2, 1]] {
+        let lab =
+            Lab::Fake(quorate_tests::fake::start(Config::new([1, 2, 3]), ConnectionType::Shm));
+        let scenario = async {
+            let mut all = [1, 2, 3].map(|node| Program::old(&path, &lab, node));
+            let mut expected = String::new();
+            write_on(&mut all, &mut expected).await;
+            for node in order {
+                all[node as usize - 1].stop().await;
+                all[node as usize - 1] = Program::new(&lab, node).await;
+                write_on(&mut all, &mut expected).await;
+
+                lab.isolate(3, 3);
+                all[2].until_refused("no quorum").await;
+                write_on(&mut all[..2], &mut expected).await;
+                lab.merge();
+                write_on(&mut all, &mut expected).await;
+            }
+            for program in &all {
+                let Program::New(replica) = program else { unreachable!() };
+                let state = replica.watch_state().now();
+                // An old replica sends no checkpoints, so one that gets its snapshot cannot tell.
+                let has_old_donor = order[0] != 1 && state.last_reset == Some(Reset::Replaced);
+                assert!(state.resets == 0 || has_old_donor, "{state:?}");
+            }
+        };
+        timeout(PATIENCE, Box::pin(scenario)).await.unwrap();
+    }
+}
+
+/// By their votes, three of these four nodes look like all to an old replica.
+#[tokio::test]
+async fn one_new_replica_makes_old_ones_wait_for_all_nodes() {
+    let Some(path) = build("ee8ed0c9", "replica") else { return };
+    let config = Config::new([1, 2, 3, 4]).device(Device::new().votes(1));
+    let lab = Lab::Fake(quorate_tests::fake::start(config, ConnectionType::Shm));
+    let scenario = async {
+        let mut all = vec![Program::new(&lab, 1).await];
+        all[0].until_refused("1 of 4 are present").await;
+        all.extend([2, 3].map(|node| Program::old(&path, &lab, node)));
+        all[0].until_refused("3 of 4 are present").await;
+        for program in &mut all {
+            program.until_refused("waiting for a replica on every node").await;
+        }
+        all.push(Program::old(&path, &lab, 4));
+        write_on(&mut all, &mut String::new()).await;
+    };
+    timeout(PATIENCE, Box::pin(scenario)).await.unwrap();
+}
