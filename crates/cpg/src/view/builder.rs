@@ -103,8 +103,8 @@ impl Builder {
     /// Sets the number of nodes that run a [`Replica`]. Defaults to the nodes of corosync's node list.
     ///
     /// Set it if only some nodes with votes run one, if corosync has no quorum provider, or if it has a
-    /// quorum device and cmap cannot be read. Any `nodes` nodes can start a new history,
-    /// so running on more than that voids the guarantee.
+    /// quorum device and cmap cannot be read. Any `nodes` nodes can start a new history, so running on
+    /// more than that voids the guarantee.
     pub fn nodes(mut self, nodes: NonZeroU32) -> Self {
         self.nodes = Some(nodes);
         self

@@ -73,6 +73,7 @@ pub(super) fn decide(view: &View, states: BTreeMap<Address, Bytes>) -> Result<Pl
     let all_nodes = check_all_nodes(&reports);
     let has_all_nodes = all_nodes.is_ok();
     let (admission, sets) = match check_voters(&latest.voters, &present) {
+        // Nobody here has served, so an absent node may have the only copy of the state.
         Ok(()) if latest.voters.is_empty() => {
             all_nodes?;
             (Admission::AllNodes(Reset::Initial), &latest.voters)
