@@ -75,7 +75,7 @@ pub(super) struct Hosts {
     /// The acknowledged writes that most nodes had.
     durable: BTreeSet<String>,
     /// The node that took the latest of them, and how often that has changed.
-    writer: Option<u32>,
+    pub(super) writer: Option<u32>,
     pub(super) failovers: usize,
 }
 

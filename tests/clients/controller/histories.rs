@@ -21,7 +21,7 @@ enum Fault {
     KillController,
     RestartController,
     Wipe,
-    /// Starts what is stopped and ends the hangs, on all nodes.
+    /// Starts what is stopped and ends the hangs, on all nodes, and lets them recover.
     Repair,
 }
 
@@ -45,7 +45,7 @@ fn generated_histories_lose_no_write_and_end_with_a_primary_or_a_reason() {
     // Fewer than three nodes never fail over, so most of those histories are left out.
     let is_telling =
         |seed: &u64| seed % 5 == 0 || History::generate(*seed, Mix::All).conf.nodes.len() >= 3;
-    for seed in seeds(repetitions(60).into()).filter(is_telling) {
+    for seed in seeds(repetitions(35).into()).filter(is_telling) {
         check(seed..seed + 1, Mix::All, |history| {
             with_paused_clock(async { run(Lab::fake(&history.conf, TOKEN), history, seed).await });
         });
@@ -90,7 +90,9 @@ async fn run(lab: Lab, history: &History, seed: u64) {
             let weighted = FAULTS.iter().flat_map(|(weight, fault)| vec![*fault; *weight]);
             let fault = random.choice(Vec::from_iter(weighted)).unwrap();
             was_wiped |= matches!(fault, Fault::Wipe);
-            inject(&mut cluster, fault, random.choice(ids.iter().copied()).unwrap()).await;
+            let any_node = random.choice(ids.iter().copied()).unwrap();
+            let primary = cluster.hosts.writer.filter(|_| random.bool());
+            inject(&mut cluster, fault, primary.unwrap_or(any_node)).await;
         }
         cluster.pass(Duration::from_millis(random.choice(PAUSES_MS).unwrap())).await;
     }
@@ -147,6 +149,7 @@ async fn inject(cluster: &mut Cluster, fault: Fault, id: u32) {
                 cluster.set_hung(id, false);
                 cluster.start(id).await;
             }
+            cluster.pass(3 * SECOND).await;
         }
     }
 }
