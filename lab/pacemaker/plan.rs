@@ -106,6 +106,7 @@ const SHORT_SET: &[&str] = &[
     "ConfD 2 nodes: one of two nodes boots alone$",
     "ConfD as a service 3 nodes: switchover$",
     "ConfD strict 3 nodes: replication reset in a corosync partition$",
+    "ConfD on demand 3 nodes: cold start with blank databases$",
     "NSO 3 nodes: system install$",
 ];
 
