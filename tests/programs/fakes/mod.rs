@@ -9,6 +9,7 @@ mod engine_against_daemons;
 mod fake_confd;
 mod fake_confd_cluster;
 mod fake_corosync;
+mod histories;
 mod live;
 pub(crate) mod pacemaker;
 mod restarts;

@@ -1,7 +1,6 @@
 //! The engine answers as a live corosync does, whatever clients ask for.
 
 mod device;
-mod features;
 mod remote;
 mod view;
 mod world;

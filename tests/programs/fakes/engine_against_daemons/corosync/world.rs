@@ -27,8 +27,6 @@ pub(crate) struct World {
     running: BTreeMap<u32, Running>,
     network: Network,
     live: live::Config,
-    /// See [`forget_what_others_expect`](View::forget_what_others_expect).
-    downscales: bool,
     pub(crate) cluster: Cluster,
     history: Vec<String>,
 }
@@ -48,7 +46,6 @@ impl World {
             running: BTreeMap::new(),
             network: Network::new(nodes.len()),
             live: live::Config::cluster(QbIpcType::Shm, nodes.len()).quorum(scenario.quorum),
-            downscales: scenario.quorum.contains("allow_downscale"),
             cluster: Cluster::new(scenario.config).unwrap(),
             history: Vec::new(),
         };
@@ -105,13 +102,6 @@ impl World {
         self.cluster.advance(self.cluster.now());
     }
 
-    /// Lets time pass in both.
-    pub(crate) fn pass(&mut self, time: Duration) {
-        self.history.push(format!("# {time:?}"));
-        std::thread::sleep(time);
-        self.cluster.advance(self.cluster.now() + time);
-    }
-
     /// Asks both the same on a node, and compares the outcome and the state after it.
     pub(crate) fn ask(
         &mut self,
@@ -144,18 +134,10 @@ impl World {
         for node in self.nodes() {
             let about: Vec<_> = self.cluster.config().nodes().collect();
             let Running { remote, connection, .. } = &self.running[&node];
-            let mut expected = View::of_engine(&mut self.cluster, *connection, &about);
-            // A node that joins says what it expects by itself if it was alone before, and whether
-            // it was depends on how busy the machine is. Its own view is compared in its turn.
-            if self.downscales {
-                expected.forget_what_others_expect(node.into());
-            }
+            let expected = View::of_engine(&mut self.cluster, *connection, &about);
             loop {
                 let about = about.clone();
-                let mut live = remote.run(async move |client| View::of_live(client, &about).await);
-                if self.downscales {
-                    live.forget_what_others_expect(node.into());
-                }
+                let live = remote.run(async move |client| View::of_live(client, &about).await);
                 if live == expected {
                     break;
                 }
