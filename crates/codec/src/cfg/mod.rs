@@ -6,39 +6,73 @@
 //! [`try_shutdown`] and [`reload_config`] are answered asynchronously, so replies to later requests
 //! can overtake theirs.
 
-mod event;
 mod message;
-mod reply;
-mod request;
 mod service;
+mod shutdown;
 mod text;
 
 pub mod get_node_addrs;
 pub mod kill_node;
-pub mod local_get;
 pub mod node_status_get;
-pub mod reload_config;
-pub mod reopen_log_files;
-pub mod reply_to_shutdown;
-pub mod ring_reenable;
 pub mod ring_status_get;
-pub mod test_shutdown;
-pub mod track;
-pub mod try_shutdown;
 
 pub use crate::qb::UnknownEvent;
-pub use event::Event;
 pub use get_node_addrs::NodeAddrs;
 pub use kill_node::InvalidReason;
-pub use message::{EventId, RequestId, ResponseId};
+pub use message::{EventId, Reply, Request, RequestId, Response, ResponseId};
 pub use node_status_get::{LinkStatus, NodeStatus};
-pub use reply::{Reply, Response};
-pub use request::Request;
 pub use ring_status_get::{Interface, RingStatus};
 pub use service::Cfg;
-pub use test_shutdown::{PendingQuestion, Received, TestShutdown};
+pub use shutdown::{Event, PendingQuestion, Received, ShutdownKind, TestShutdown};
 pub use text::Text;
-pub use try_shutdown::ShutdownKind;
 
 /// The name of the service's socket.
 pub const SERVICE_NAME: &str = "cfg";
+
+pub mod local_get {
+    //! LOCAL_GET: the id of the daemon's own node.
+
+    pub use super::message::{Local, LocalGet};
+}
+
+pub mod reload_config {
+    //! RELOAD_CONFIG: all nodes read their configuration again.
+
+    pub use super::message::{ConfigReloaded, ReloadConfig};
+}
+
+pub mod reopen_log_files {
+    //! REOPEN_LOG_FILES: the local daemon closes its log files and opens them again.
+
+    pub use super::message::{LogFilesReopened, ReopenLogFiles};
+}
+
+pub mod reply_to_shutdown {
+    //! REPLYTOSHUTDOWN: a listener's answer to [TESTSHUTDOWN](super::test_shutdown).
+
+    pub use super::shutdown::{ReplyToShutdown, ShutdownReplied};
+}
+
+pub mod ring_reenable {
+    //! RINGREENABLE: re-enables a faulty ring (corosync 2 only).
+
+    pub use super::message::{RingReenable, RingReenabled};
+}
+
+pub mod test_shutdown {
+    //! TESTSHUTDOWN: asks whether the daemon may shut down.
+
+    pub use super::shutdown::{PendingQuestion, Received, TestShutdown};
+}
+
+pub mod track {
+    //! TRACKSTART and TRACKSTOP: the subscription to shutdown requests.
+
+    pub use super::shutdown::{TrackStart, TrackStarted, TrackStop, TrackStopped};
+}
+
+pub mod try_shutdown {
+    //! TRYSHUTDOWN: shuts down the local corosync, after consulting its listeners.
+
+    pub use super::shutdown::{ShutdownKind, ShutdownTried, TryShutdown};
+}

@@ -7,40 +7,48 @@
 //! [`set::Set::new`] and [`Topic::new`] validate their input, so that such requests cannot be
 //! constructed.
 
-mod event;
 mod key;
 mod message;
 mod name;
-mod reply;
-mod request;
 mod service;
 mod target;
 mod value;
 
-pub mod adjust_int;
 #[doc(hidden)]
 pub mod conf;
-pub mod delete;
 pub mod get;
 pub mod iter;
 pub mod notify;
 pub mod set;
-pub mod set_current_map;
 pub mod track;
 
 pub use crate::qb::UnknownEvent;
-pub use event::Event;
 pub use get::Room;
 pub use key::{InvalidKey, Key, Prefix};
-pub use message::{EventId, RequestId, ResponseId};
+pub use message::{Event, EventId, Map, Reply, Request, RequestId, Response, ResponseId};
 pub use notify::{ChangeKind, Notify};
-pub use reply::{Reply, Response};
-pub use request::Request;
 pub use service::{Cmap, Topic};
 pub use set::InvalidValue;
-pub use set_current_map::Map;
 pub use target::{ChangeKinds, Target, Untrackable};
 pub use value::{Value, ValueType};
 
 /// The name of the service's socket.
 pub const SERVICE_NAME: &str = "cmap";
+
+pub mod adjust_int {
+    //! ADJUST_INT: adds to a number.
+
+    pub use super::message::{AdjustInt, Adjusted};
+}
+
+pub mod delete {
+    //! DELETE: removes a key.
+
+    pub use super::message::{Delete, Deleted};
+}
+
+pub mod set_current_map {
+    //! SET_CURRENT_MAP: selects the map that a connection uses.
+
+    pub use super::message::{CurrentMapSet, Map, SetCurrentMap};
+}

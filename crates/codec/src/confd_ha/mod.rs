@@ -23,13 +23,10 @@ mod order;
 mod reply;
 
 pub mod access;
-pub mod be_primary;
-pub mod be_secondary;
 pub mod frame;
 pub mod handshake;
 pub mod node_id;
 pub mod read_only;
-pub mod secondary_dead;
 pub mod session;
 pub mod status;
 pub mod subscription;
@@ -40,17 +37,14 @@ pub mod token;
 #[expect(deprecated, reason = "kept for compatibility")]
 pub use crate::compat::confd::ShortBytes;
 pub use address::Address;
-pub use be_primary::BePrimary;
-pub use be_secondary::{BeSecondary, Wait};
 pub use error_code::ErrorCode;
 pub use event_mask::EventMask;
 pub use ha_event::{CdbInitialized, HaEvent, HaEventType};
 pub use node::Node;
 pub use node_id::NodeId;
 pub use notification::{Notification, OtherNotification};
-pub use order::{Answer, Order, OrderNumber};
+pub use order::{Answer, BePrimary, BeSecondary, Order, OrderNumber, SecondaryDead, Wait};
 pub use reply::{Refusal, Reply};
-pub use secondary_dead::SecondaryDead;
 pub use status::{HaState, Status, StatusReply};
 pub use subscription::{StreamSubscription, Subscription};
 pub use sync::SyncAnswer;
@@ -60,3 +54,21 @@ pub const CONFD_PORT: u16 = 4565;
 
 /// Default port of NSO's IPC socket.
 pub const NSO_PORT: u16 = 4569;
+
+pub mod be_primary {
+    //! Be primary, order 1: `{1, NodeId}`. Formerly bemaster.
+
+    pub use super::order::BePrimary;
+}
+
+pub mod be_secondary {
+    //! Be secondary, order 2: `{2, NodeId, {PrimaryId, PrimaryAddr}, WaitReply}`. Formerly beslave.
+
+    pub use super::order::{BeSecondary, Wait};
+}
+
+pub mod secondary_dead {
+    //! Secondary dead, order 5: `{5, NodeId}`. Formerly slave dead.
+
+    pub use super::order::SecondaryDead;
+}

@@ -1,8 +1,10 @@
+//! The commands of an HA socket.
+
 use bytes::{Bytes, BytesMut};
 
 use super::frame::put_frame;
 use super::term::{Dialect, RawTerm, TermReader, TermWriter, VersionByte};
-use super::{BePrimary, BeSecondary, SecondaryDead, Wait};
+use super::{Node, NodeId};
 use crate::DecodeError;
 use crate::wire_enum::wire_enum;
 
@@ -163,11 +165,82 @@ impl Order {
     }
 }
 
+/// Makes the node primary.
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+pub struct BePrimary {
+    /// The id to assign to the node.
+    pub node: NodeId,
+}
+
+impl BePrimary {
+    fn write(&self, writer: &mut TermWriter<'_>) {
+        self.node.write(writer);
+    }
+
+    fn read(reader: &mut TermReader<'_>) -> Result<Self, DecodeError> {
+        Ok(Self { node: NodeId::read(reader, 1)? })
+    }
+}
+
+wire_enum! {
+    /// Whether [`BeSecondary`] waits for the synchronisation.
+    ///
+    /// libconfd forwards any number, and every value but 0 waits.
+    pub enum Wait(i32) {
+        /// Do not wait. The daemon sends no reply, and reports the result as an event.
+        No = 0 => "no",
+        /// Wait until the node has the primary's database, which may take minutes.
+        ForSync = 1 => "for sync",
+    }
+}
+
+/// Makes the node a secondary.
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+pub struct BeSecondary {
+    /// The id to assign to the node.
+    pub node: NodeId,
+    /// The primary to follow.
+    pub primary: Node,
+    /// Whether to wait for the synchronisation.
+    pub wait: Wait,
+}
+
+impl BeSecondary {
+    fn write(&self, writer: &mut TermWriter<'_>) {
+        self.node.write(writer);
+        self.primary.write(writer);
+        writer.integer(self.wait.code().into());
+    }
+
+    fn read(reader: &mut TermReader<'_>) -> Result<Self, DecodeError> {
+        let node = NodeId::read(reader, 1)?;
+        let primary = Node::read(reader, 1)?;
+        let wait: i32 = reader.integer("wait reply", "an integer of 32 bits")?;
+        Ok(Self { node, primary, wait: wait.into() })
+    }
+}
+
+/// Tells a primary that one of its secondaries has failed.
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+pub struct SecondaryDead {
+    /// The secondary.
+    pub node: NodeId,
+}
+
+impl SecondaryDead {
+    fn write(&self, writer: &mut TermWriter<'_>) {
+        self.node.write(writer);
+    }
+
+    fn read(reader: &mut TermReader<'_>) -> Result<Self, DecodeError> {
+        Ok(Self { node: NodeId::read(reader, 1)? })
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::net::Ipv4Addr;
 
-    use super::super::Node;
     use super::*;
 
     fn orders() -> [(Order, &'static str); 7] {
@@ -215,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn orders_are_libconfds_and_decode_back() {
+    fn orders_match_libconfd_and_round_trip() {
         for (order, expected) in orders() {
             let frame = encoded(&order);
             assert_eq!(hex(&frame), expected);
@@ -224,7 +297,7 @@ mod tests {
     }
 
     #[test]
-    fn only_one_order_is_not_answered() {
+    fn only_be_secondary_without_wait_has_no_reply() {
         let answers: Vec<Answer> = orders().iter().map(|(order, _)| order.answer()).collect();
         let reply = Answer::Reply;
         let expected = [reply, reply, Answer::Nothing, reply, Answer::Status, reply, reply];
@@ -232,7 +305,7 @@ mod tests {
     }
 
     #[test]
-    fn every_prefix_is_refused_and_trailing_bytes_are_not() {
+    fn decode_rejects_truncation_and_ignores_trailing_bytes() {
         for (order, _) in orders() {
             let frame = encoded(&order).split_off(4);
             for len in 0..frame.len() {
@@ -245,7 +318,7 @@ mod tests {
     }
 
     #[test]
-    fn unknown_orders_survive() {
+    fn unknown_orders_round_trip() {
         let frame = b"\x83h\x02a\x07d\0\x01x";
         let order = decode(frame).unwrap();
         assert_eq!(order.number(), OrderNumber::Unknown(7));

@@ -1,9 +1,15 @@
+//! Events: delivered messages, and changes of the group and the ring.
+
+use std::sync::Arc;
+
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
-use super::message::{EventId, put_response};
-use super::{Confchg, Deliver, FlowControl, PartialDeliver, TotemConfchg};
+use super::address::{ENTRY_LEN, entries, put_entry};
+use super::message::{self, EventId, NAME_LEN, put_len, put_name, put_response, put_u32};
+use super::{Address, PartialDeliver, Reason};
+use crate::corosync::{NodeId, RingId};
 use crate::qb::header::ResponseHeader;
-use crate::{DecodeError, Fields};
+use crate::{DecodeError, Fields, Problem};
 
 /// A message on the event channel, including unrecognized ones.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -97,6 +103,218 @@ impl Event {
     }
 }
 
+/// DELIVER_CALLBACK, event id 5: a member has sent a message.
+///
+/// | offset | field |
+/// |---|---|
+/// | 0 | header |
+/// | 24 | `group_name` |
+/// | 160 | `msglen` u32 |
+/// | 168 | `nodeid` u32 |
+/// | 176 | `pid` u32 |
+/// | 184 | payload |
+#[derive(Clone, Debug, Eq, PartialEq)]
+#[doc(alias = "cpg_deliver_fn_t")]
+pub struct Deliver {
+    /// The group's name, 0 to 128 bytes.
+    pub group: Bytes,
+    /// The process that sent it.
+    pub from: Address,
+    /// The message.
+    pub payload: Bytes,
+}
+
+impl Deliver {
+    pub(super) fn encode(&self, out: &mut BytesMut) {
+        put_response(EventId::Deliver.code(), NAME_LEN + 24 + self.payload.len(), out);
+        put_name(&self.group, out);
+        put_len(self.payload.len(), out);
+        put_u32(self.from.node.get(), out);
+        put_u32(self.from.pid, out);
+        out.put_slice(&self.payload);
+    }
+
+    #[inline]
+    pub(super) fn read(fields: Fields<'_>, bytes: &Bytes) -> Result<Self, DecodeError> {
+        let (group, from, start) = Self::head(fields)?;
+        Ok(Self { group: bytes.slice_ref(group), from, payload: bytes.slice(start..) })
+    }
+
+    /// Returns the group, the sender and the payload's offset.
+    #[inline]
+    pub(super) fn head(mut fields: Fields<'_>) -> Result<(&[u8], Address, usize), DecodeError> {
+        fields.rename("DELIVER_CALLBACK");
+        let mut body = fields.fixed::<{ NAME_LEN + 24 }>("body")?;
+        let group = message::name(&mut body)?;
+        let offset = body.offset();
+        let len = message::u32(&mut body, "msglen")?;
+        let node = NodeId::new(message::u32(&mut body, "nodeid")?);
+        let pid = message::u32(&mut body, "pid")?;
+        let start = message::payload_at(fields, ("msglen", len, offset))?;
+        Ok((group, Address { node, pid }, start))
+    }
+}
+
+/// CONFCHG_CALLBACK, event id 4: processes have joined or left the group.
+///
+/// The lists are not in the same order as their counts.
+///
+/// | offset | field |
+/// |---|---|
+/// | 0 | header |
+/// | 24 | `group_name` |
+/// | 160 | `member_list_entries` u32 |
+/// | 168 | `joined_list_entries` u32 |
+/// | 176 | `left_list_entries` u32 |
+/// | 184 | members, then those that left, then those that joined: `nodeid`, `pid`, `reason` |
+#[derive(Clone, Debug, Eq, PartialEq)]
+#[doc(alias = "cpg_confchg_fn_t")]
+pub struct Confchg {
+    /// The group's name, 0 to 128 bytes.
+    pub group: Bytes,
+    /// The current members, ordered by node and process id.
+    pub members: Arc<[Address]>,
+    /// The processes that joined, with the reasons.
+    pub joined: Arc<[(Address, Reason)]>,
+    /// The processes that left, with the reasons.
+    pub left: Arc<[(Address, Reason)]>,
+}
+
+impl Confchg {
+    pub(super) fn encode(&self, out: &mut BytesMut) {
+        let Self { group, members, joined, left } = self;
+        let entries = members.len() + joined.len() + left.len();
+        put_response(EventId::Confchg.code(), NAME_LEN + 24 + ENTRY_LEN * entries, out);
+        put_name(group, out);
+        [members.len(), joined.len(), left.len()].into_iter().for_each(|len| put_len(len, out));
+        members.iter().for_each(|&member| put_entry(member, 0, out));
+        for &(address, reason) in left.iter().chain(&**joined) {
+            put_entry(address, reason.code(), out);
+        }
+    }
+
+    pub(super) fn read(mut fields: Fields<'_>, bytes: &Bytes) -> Result<Self, DecodeError> {
+        fields.rename("CONFCHG_CALLBACK");
+        let group = bytes.slice_ref(message::name(&mut fields)?);
+        let offset = fields.offset();
+        let mut count = |field| message::u32(&mut fields, field);
+        let members = count("member_list_entries")?;
+        let joined = count("joined_list_entries")?;
+        let left = count("left_list_entries")?;
+        let announced = u64::from(members) + u64::from(joined) + u64::from(left);
+        if announced.checked_mul(ENTRY_LEN as u64) != Some(fields.rest().len() as u64) {
+            let expected = "as many entries as the message has room for";
+            let problem = Problem::Number { found: announced.into(), expected };
+            return Err(fields.error_at("member_list_entries", offset, problem));
+        }
+        let [members, joined, left] =
+            [members, joined, left].map(|n| usize::try_from(n).unwrap_or(usize::MAX));
+        let pair = |address, reason| (address, reason);
+        let members = entries(&mut fields, "member_list", members, |address, _| address)?;
+        let left = entries(&mut fields, "left_list", left, pair)?;
+        let joined = entries(&mut fields, "joined_list", joined, pair)?;
+        fields.finish()?;
+        Ok(Self { group, members, joined, left })
+    }
+}
+
+/// A change of the ring, which is corosync's node membership.
+///
+/// It follows the group configuration changes that it caused, and is also sent to connections that
+/// have not joined a group.
+///
+/// # Wire format
+///
+/// TOTEM_CONFCHG_CALLBACK, event id 13.
+///
+/// | offset | field |
+/// |---|---|
+/// | 0 | header |
+/// | 24 | `ring_id.nodeid` u32 |
+/// | 32 | `ring_id.seq` u64 |
+/// | 40 | `member_list_entries` u32 |
+/// | 44 | per node: `nodeid` u32 |
+/// | | 4 bytes of padding |
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+#[non_exhaustive]
+#[doc(alias = "cpg_totem_confchg_fn_t")]
+pub struct TotemConfchg {
+    /// The new ring.
+    pub ring_id: RingId,
+    /// The nodes in it.
+    pub nodes: Arc<[NodeId]>,
+}
+
+impl TotemConfchg {
+    /// Creates a change.
+    pub fn new(ring_id: RingId, nodes: impl Into<Arc<[NodeId]>>) -> Self {
+        Self { ring_id, nodes: nodes.into() }
+    }
+
+    pub(super) fn encode(&self, out: &mut BytesMut) {
+        put_response(EventId::TotemConfchg.code(), 24 + 4 * self.nodes.len(), out);
+        put_u32(self.ring_id.node.get(), out);
+        out.put_u64_ne(self.ring_id.seq);
+        out.put_u32_ne(u32::try_from(self.nodes.len()).unwrap_or(u32::MAX));
+        self.nodes.iter().for_each(|node| out.put_u32_ne(node.get()));
+        out.put_u32_ne(0);
+    }
+
+    pub(super) fn read(mut fields: Fields<'_>) -> Result<Self, DecodeError> {
+        fields.rename("TOTEM_CONFCHG_CALLBACK");
+        let node = NodeId::new(message::u32(&mut fields, "ring_id.nodeid")?);
+        let seq = fields.u64_ne("ring_id.seq")?;
+        let offset = fields.offset();
+        let count = fields.u32_ne("member_list_entries")?;
+        let left = fields.rest().len();
+        let len = usize::try_from(count).ok().and_then(|count| count.checked_mul(4));
+        let Some(len) = len.filter(|len| len.checked_add(4) == Some(left)) else {
+            let expected = "as many entries as the message has room for";
+            let problem = Problem::Number { found: count.into(), expected };
+            return Err(fields.error_at("member_list_entries", offset, problem));
+        };
+        let nodes = fields.bytes("member_list", len)?.chunks_exact(4);
+        let nodes = nodes.map(|mut node| NodeId::new(node.try_get_u32_ne().unwrap_or_default()));
+        let nodes = nodes.collect();
+        fields.skip(4)?;
+        fields.finish()?;
+        Ok(Self { ring_id: RingId::new(node, seq), nodes })
+    }
+}
+
+/// FLOW_CONTROL_STATE_SET, event id 6: enables or disables flow control. corosync 3 announces it in
+/// shared memory instead, and never sends this.
+///
+/// | offset | field |
+/// |---|---|
+/// | 0 | header |
+/// | 24 | `flow_control_state` u32 |
+/// | 28 | padding |
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[doc(alias = "cpg_flow_control_state_get")]
+#[doc(alias = "cpg_flow_control_state_t")]
+#[doc(alias = "CPG_FLOW_CONTROL_ENABLED")]
+#[doc(alias = "CPG_FLOW_CONTROL_DISABLED")]
+pub struct FlowControl {
+    /// 0 if it is disabled, 1 if it is enabled.
+    pub state: u32,
+}
+
+impl FlowControl {
+    pub(super) fn encode(self, out: &mut BytesMut) {
+        put_response(EventId::FlowControl.code(), 8, out);
+        out.put_u64_ne(u64::from(self.state));
+    }
+
+    pub(super) fn read(mut fields: Fields<'_>) -> Result<Self, DecodeError> {
+        fields.rename("FLOW_CONTROL_STATE_SET");
+        let state = fields.u32_ne("flow_control_state")?;
+        fields.skip(4)?;
+        fields.finish()?;
+        Ok(Self { state })
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::super::Address;
@@ -104,7 +322,7 @@ mod tests {
     use crate::corosync::NodeId;
 
     #[test]
-    fn a_member_is_told_all_but_its_group() {
+    fn decode_for_member_omits_only_the_group() {
         let from = Address::new(NodeId::new(1), 2);
         let deliver = |group| Deliver { group, from, payload: "payload".into() };
         let mut bytes = BytesMut::new();

@@ -10,44 +10,27 @@
 
 mod address;
 mod assembler;
-mod confchg;
-mod deliver;
 mod event;
-mod flow_control;
 mod fragments;
 mod group_name;
-mod iteration;
-mod join;
 mod mcast;
-mod membership;
 mod message;
 mod partial;
-mod remedy;
 mod reply;
 mod request;
 mod service;
-mod totem_confchg;
-mod view;
 
 pub use address::{Address, Reason};
 pub use assembler::{Assembler, Bounds, Dropped};
-pub use confchg::Confchg;
-pub use deliver::Deliver;
-pub use event::{Event, UnknownEvent};
-pub use flow_control::FlowControl;
+pub use event::{Confchg, Deliver, Event, FlowControl, TotemConfchg, UnknownEvent};
 pub use fragments::Fragments;
 pub use group_name::{GroupName, InvalidGroupName};
-pub use iteration::{Iterated, IterationInitialize, IterationType};
-pub use join::{Join, JoinFlags, Leave};
 pub use mcast::{Guarantee, Mcast, PayloadTooLong};
-pub use membership::Membership;
 pub use message::{EventId, RequestId, ResponseId};
 pub use partial::{FragmentType, PartialDeliver, PartialMcast};
-pub use reply::{Reply, Response};
-pub use request::Request;
-pub use service::{Call, Cpg, Sent, Topic};
-pub use totem_confchg::TotemConfchg;
-pub use view::GroupView;
+pub use reply::{Membership, Reply, Response};
+pub use request::{Iterated, IterationInitialize, IterationType, Join, JoinFlags, Leave, Request};
+pub use service::{Call, Cpg, GroupView, Sent, Topic};
 
 /// The name of the service's socket.
 pub const SERVICE_NAME: &str = "cpg";

@@ -1,10 +1,10 @@
+//! Requests, except for the bodies of multicasts.
+
+use bitflags::bitflags;
 use bytes::{BufMut, Bytes, BytesMut};
 
 use super::message::{self, NAME_LEN, RequestId, put_name, put_request, put_u32};
-use super::{
-    FragmentType, GroupName, Guarantee, IterationInitialize, IterationType, Join, JoinFlags, Leave,
-    Mcast, PartialMcast,
-};
+use super::{Address, FragmentType, GroupName, Guarantee, Mcast, PartialMcast};
 use crate::qb::header::{REQUEST_LEN, RequestHeader, ResponseHeader};
 use crate::{DecodeError, Fields, Problem};
 
@@ -126,9 +126,9 @@ impl Request {
             }),
             RequestId::Membership => Self::Membership(group(fields, bytes)?),
             RequestId::LocalGet => Self::LocalGet,
-            RequestId::IterationInitialize => {
-                Self::IterationInitialize(IterationInitialize { over: over(fields, bytes)? })
-            }
+            RequestId::IterationInitialize => Self::IterationInitialize(IterationInitialize {
+                over: read_iteration_type(fields, bytes)?,
+            }),
             RequestId::IterationNext => Self::IterationNext(fields.u64_ne("iteration_handle")?),
             RequestId::IterationFinalize => {
                 Self::IterationFinalize(fields.u64_ne("iteration_handle")?)
@@ -176,7 +176,10 @@ fn group(fields: &mut Fields<'_>, bytes: &Bytes) -> Result<GroupName, DecodeErro
 
 /// The name comes first, and counts only for one group. Otherwise libcpg does not write it, so it is
 /// whatever was in its memory.
-fn over(fields: &mut Fields<'_>, bytes: &Bytes) -> Result<IterationType, DecodeError> {
+fn read_iteration_type(
+    fields: &mut Fields<'_>,
+    bytes: &Bytes,
+) -> Result<IterationType, DecodeError> {
     let mut named = fields.clone();
     fields.bytes("group_name", NAME_LEN)?;
     let offset = fields.offset();
@@ -189,4 +192,136 @@ fn over(fields: &mut Fields<'_>, bytes: &Bytes) -> Result<IterationType, DecodeE
             return Err(fields.error_at("iteration_type", offset, problem));
         }
     })
+}
+
+bitflags! {
+    /// Selects optional events for a member.
+    #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
+    pub struct JoinFlags: u32 {
+        /// Report the current ring after the member's own join. Later rings are always reported.
+        #[doc(alias = "CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF")]
+        const INITIAL_TOTEM_CONFCHG = 1;
+    }
+}
+
+/// JOIN, request id 0. The reply is immediate, but the process is a member only once a
+/// configuration change lists it.
+///
+/// | offset | field |
+/// |---|---|
+/// | 0 | header |
+/// | 16 | `group_name` |
+/// | 152 | `pid` u32 |
+/// | 160 | `flags` u32 |
+#[derive(Clone, Debug, Eq, PartialEq)]
+#[doc(alias = "cpg_join")]
+pub struct Join {
+    /// The group name.
+    pub group: GroupName,
+    /// The process id to report. It must be unique among a node's members of the group.
+    pub pid: u32,
+    /// The optional events to send.
+    pub flags: JoinFlags,
+}
+
+/// LEAVE, request id 1. After it the connection is unusable: it can neither send nor join again.
+///
+/// | offset | field |
+/// |---|---|
+/// | 0 | header |
+/// | 16 | `group_name`, which has to be that of the JOIN |
+/// | 152 | `pid` u32 |
+#[derive(Clone, Debug, Eq, PartialEq)]
+#[doc(alias = "cpg_leave")]
+pub struct Leave {
+    /// The group name.
+    pub group: GroupName,
+    /// The process id given in JOIN.
+    pub pid: u32,
+}
+
+impl Join {
+    pub(super) fn encode(&self, out: &mut BytesMut) {
+        put_request(RequestId::Join, NAME_LEN + 16, out);
+        put_name(self.group.as_bytes(), out);
+        put_u32(self.pid, out);
+        put_u32(self.flags.bits(), out);
+    }
+}
+
+impl Leave {
+    pub(super) fn encode(&self, out: &mut BytesMut) {
+        put_request(RequestId::Leave, NAME_LEN + 8, out);
+        put_name(self.group.as_bytes(), out);
+        put_u32(self.pid, out);
+    }
+}
+
+/// Selects whether an iteration lists groups or their members.
+#[derive(Clone, Debug, Eq, PartialEq)]
+#[doc(alias = "cpg_iteration_type_t")]
+pub enum IterationType {
+    /// All groups, without members.
+    #[doc(alias = "CPG_ITERATION_NAME_ONLY")]
+    NameOnly,
+    /// The members of one group.
+    #[doc(alias = "CPG_ITERATION_ONE_GROUP")]
+    OneGroup(GroupName),
+    /// The members of all groups.
+    #[doc(alias = "CPG_ITERATION_ALL")]
+    All,
+}
+
+/// ITERATIONINITIALIZE, request id 5. The reply is a handle to a snapshot.
+///
+/// | offset | field |
+/// |---|---|
+/// | 0 | header |
+/// | 16 | `group_name` |
+/// | 152 | `iteration_type` u32: 1, 2, or 3 |
+#[derive(Clone, Debug, Eq, PartialEq)]
+#[doc(alias = "cpg_iteration_initialize")]
+pub struct IterationInitialize {
+    /// The scope of the iteration.
+    pub over: IterationType,
+}
+
+/// A group, or one of its members, as an iteration lists it.
+///
+/// # Wire format
+///
+/// The reply to ITERATIONNEXT.
+///
+/// | offset | field |
+/// |---|---|
+/// | 0 | header |
+/// | 24 | `group_name` |
+/// | 160 | `nodeid` u32 |
+/// | 164 | `pid` u32 |
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+#[non_exhaustive]
+#[doc(alias = "cpg_iteration_description_t")]
+pub struct Iterated {
+    /// The group's name, 0 to 128 bytes.
+    pub group: Bytes,
+    /// The member, or node 0 and pid 0 if only names were requested.
+    pub member: Address,
+}
+
+impl Iterated {
+    /// Creates an entry.
+    pub fn new(group: impl Into<Bytes>, member: Address) -> Self {
+        Self { group: group.into(), member }
+    }
+}
+
+impl IterationInitialize {
+    /// Returns the iteration type as it is encoded, and the group name.
+    pub(super) fn parts(&self) -> (u32, &[u8]) {
+        match &self.over {
+            IterationType::NameOnly => (1, &[]),
+            IterationType::OneGroup(group) => (2, group.as_bytes()),
+            IterationType::All => (3, &[]),
+        }
+    }
 }

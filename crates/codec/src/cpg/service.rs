@@ -1,3 +1,5 @@
+//! The service as a session sees it: its calls, the group's state and its error hints.
+
 use std::fmt::Debug;
 use std::sync::Arc;
 
@@ -5,26 +7,26 @@ use bytes::{Bytes, BytesMut};
 
 use super::message::ResponseId;
 use super::{
-    Address, Confchg, Event, FragmentType, Fragments, GroupName, GroupView, Join, JoinFlags, Mcast,
-    Membership, Reply, Request, RequestId, SERVICE_NAME, remedy,
+    Address, Confchg, Event, FragmentType, Fragments, GroupName, Join, JoinFlags, Mcast,
+    Membership, Reply, Request, RequestId, SERVICE_NAME, TotemConfchg,
 };
 use crate::qb::CsError;
 use crate::qb::header::RESPONSE_LEN;
 use crate::qb::service::{
-    Advance, Answer, Answered, Class, Multiplicity, Open, Overflow, Service, Snapshot,
+    Advance, Answer, Answered, Class, Multiplicity, Open, Overflow, Service, Snapshot, View,
 };
 use crate::{DecodeError, Fields};
 
-/// Messages of up to this many bytes share buffers of [`SHORT_TOGETHER`] bytes: an allocation for
-/// each would cost as much as the rest of its way.
-const SHORT: usize = 1024;
+/// Messages of up to this many bytes share a buffer, because an allocation for each would double the
+/// cost of receiving it.
+const MAX_SHORT_LEN: usize = 1024;
 
-/// What a program that keeps one short message may keep from being freed, in bytes.
-const SHORT_TOGETHER: usize = 4 * 1024;
+/// The size of a shared buffer, and so the most memory that one retained short message can pin.
+const SHARED_BUFFER_LEN: usize = 4 * 1024;
 
-/// What an event takes in memory beside its payload or lists: its place in a queue that has room for
-/// as many again, and its first fields, which stay in the buffer of a short message.
-const BESIDE: usize = 2 * size_of::<Event>() + 184;
+/// The memory that an event uses besides its payload or lists: its slot in a queue that may be half
+/// empty, and its header, which stays in the shared buffer.
+const EVENT_OVERHEAD: usize = 2 * size_of::<Event>() + 184;
 
 /// corosync's CPG service.
 ///
@@ -109,24 +111,24 @@ impl Service for Cpg {
 
     #[inline]
     fn decode_event(message: &mut BytesMut) -> Result<Event, DecodeError> {
-        if message.len() > SHORT {
+        if message.len() > MAX_SHORT_LEN {
             return Event::decode_for_member(message.split().freeze());
         }
-        if message.capacity() > SHORT_TOGETHER {
-            // It came into the buffer of a long one, which it would keep from being used again.
-            let mut together = BytesMut::with_capacity(SHORT_TOGETHER);
-            together.extend_from_slice(message);
-            *message = together;
+        if message.capacity() > SHARED_BUFFER_LEN {
+            // It arrived in the buffer of a long message. Copying it keeps that buffer reusable.
+            let mut shared = BytesMut::with_capacity(SHARED_BUFFER_LEN);
+            shared.extend_from_slice(message);
+            *message = shared;
         }
         let bytes = message.split().freeze();
         if message.capacity() < bytes.len() {
-            message.reserve(SHORT_TOGETHER);
+            message.reserve(SHARED_BUFFER_LEN);
         }
         Event::decode_for_member(bytes)
     }
 
     fn held_by(event: &Event) -> usize {
-        let more = match event {
+        let contents = match event {
             Event::Deliver(message) => message.payload.len(),
             Event::PartialDeliver(part) => part.payload.len(),
             Event::Unknown(unknown) => unknown.body.len(),
@@ -136,7 +138,7 @@ impl Service for Cpg {
             Event::TotemConfchg(ring) => size_of_val(&*ring.nodes),
             Event::FlowControl(_) => 0,
         };
-        BESIDE + more
+        EVENT_OVERHEAD + contents
     }
 
     /// Queries the local node id, then joins.
@@ -176,7 +178,7 @@ impl Service for Cpg {
     }
 
     fn remedy(request: &'static str, status: CsError) -> Option<&'static str> {
-        remedy::of(request, status)
+        explain_status(request, status)
     }
 }
 
@@ -255,18 +257,86 @@ impl crate::qb::service::Request<Cpg> for Call {
     }
 }
 
+/// The group's members and the ring's nodes, as reported by events so far.
+#[derive(Clone, Debug, Default)]
+pub struct GroupView {
+    confchg: Option<Confchg>,
+    ring: Option<TotemConfchg>,
+}
+
+impl GroupView {
+    /// Returns the members, by node and process id.
+    pub fn members(&self) -> &[Address] {
+        self.confchg.as_ref().map_or(&[], |confchg| &confchg.members)
+    }
+
+    /// Returns the ring, once an event has reported it.
+    pub fn ring(&self) -> Option<&TotemConfchg> {
+        self.ring.as_ref()
+    }
+}
+
+impl View<Cpg> for GroupView {
+    #[inline]
+    fn fold(&mut self, event: &Event) {
+        match event {
+            Event::Confchg(confchg) => self.confchg = Some(confchg.clone()),
+            Event::TotemConfchg(ring) => self.ring = Some(ring.clone()),
+            _ => {}
+        }
+    }
+
+    fn replay(&self) -> Vec<Event> {
+        let members = |confchg: &Confchg| {
+            Event::Confchg(Confchg {
+                joined: Arc::default(),
+                left: Arc::default(),
+                ..confchg.clone()
+            })
+        };
+        let ring = self.ring.clone().map(Event::TotemConfchg);
+        self.confchg.as_ref().map(members).into_iter().chain(ring).collect()
+    }
+
+    fn is_complete(&self, us: &Address) -> bool {
+        self.members().contains(us)
+    }
+}
+
+/// Returns what a status means for a request, as a clause of an error message.
+fn explain_status(request: &'static str, status: CsError) -> Option<&'static str> {
+    use RequestId as R;
+    let request = R::KNOWN.iter().copied().find(|id| id.name() == Some(request));
+    Some(match (request, status) {
+        // Starting a subscription is joining.
+        (None | Some(R::Join), CsError::Exist) => {
+            "a process of this node is in the group under the same process id; a process that joins \
+             a group twice needs a `pid` for each"
+        }
+        (Some(R::Leave | R::PartialMcast), CsError::NotExist) => {
+            "the process is no longer a member of the group"
+        }
+        (Some(R::IterationNext | R::IterationFinalize), CsError::Library) => {
+            "the daemon has no such iteration"
+        }
+        (_, CsError::TryAgain) => "the membership is changing, or the daemon's queue is full",
+        _ => return None,
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::cpg::Deliver;
 
     #[test]
-    fn a_short_message_does_not_keep_the_memory_of_a_long_one() {
-        let (from, payload) = (Address::default(), Bytes::from_static(b"short"));
+    fn short_message_does_not_pin_a_large_buffer() {
+        let from = Address::default();
+        let payload = Bytes::from_static(b"short");
         let mut message = BytesMut::with_capacity(100_000);
         Event::Deliver(Deliver { group: Bytes::new(), from, payload }).encode(&mut message);
         let event = Cpg::decode_event(&mut message);
         assert!(matches!(event, Ok(Event::Deliver(deliver)) if deliver.payload == "short"));
-        assert!(message.capacity() <= SHORT_TOGETHER);
+        assert!(message.capacity() <= SHARED_BUFFER_LEN);
     }
 }

@@ -8,34 +8,63 @@
 //! has the members and the ring's sequence number.
 
 mod event;
-mod lists;
 mod message;
-mod reply;
-mod request;
 mod service;
 mod state_view;
 
-pub mod getquorate;
-pub mod gettype;
-pub mod model_gettype;
-pub mod nodelist_notification;
-pub mod quorum_notification;
-pub mod trackstart;
-pub mod trackstop;
-pub mod v0_notification;
-
 pub use crate::qb::UnknownEvent;
-pub use event::Event;
-pub use gettype::QuorumType;
-pub use message::{EventId, RequestId, ResponseId};
-pub use model_gettype::Model;
-pub use nodelist_notification::NodelistNotification;
-pub use quorum_notification::QuorumNotification;
-pub use reply::{Reply, Response};
-pub use request::Request;
+pub use event::{Event, NodelistNotification, QuorumNotification, V0Notification};
+pub use message::{EventId, Model, QuorumType, Reply, Request, RequestId, Response, ResponseId};
 pub use service::Quorum;
 pub use state_view::StateView;
-pub use v0_notification::V0Notification;
 
 /// The name of the service's socket.
 pub const SERVICE_NAME: &str = "quorum";
+
+pub mod getquorate {
+    //! GETQUORATE: whether the partition is quorate.
+
+    pub use super::message::{GetQuorate, Quorate};
+}
+
+pub mod gettype {
+    //! GETTYPE: whether a quorum provider is configured.
+
+    pub use super::message::{GetType, QuorumType, TypeReply};
+}
+
+pub mod model_gettype {
+    //! MODEL_GETTYPE: chooses the form of a connection's events.
+
+    pub use super::message::{Model, ModelGetType, ModelTypeReply};
+}
+
+pub mod nodelist_notification {
+    //! V1_NODELIST_NOTIFICATION: the membership has changed, and how.
+
+    pub use super::event::NodelistNotification;
+}
+
+pub mod quorum_notification {
+    //! V1_QUORUM_NOTIFICATION: whether the partition is quorate.
+
+    pub use super::event::QuorumNotification;
+}
+
+pub mod trackstart {
+    //! TRACKSTART: asks for events.
+
+    pub use super::message::{TrackStart, TrackStarted};
+}
+
+pub mod trackstop {
+    //! TRACKSTOP: ends the events.
+
+    pub use super::message::{TrackStop, TrackStopped};
+}
+
+pub mod v0_notification {
+    //! NOTIFICATION: the event of model 0.
+
+    pub use super::event::V0Notification;
+}

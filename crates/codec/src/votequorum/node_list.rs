@@ -7,8 +7,8 @@ use std::sync::Arc;
 use super::Node;
 use crate::compat::corosync::NodesField;
 
-/// How many nodes are stored in the list itself.
-const FEW: usize = 4;
+/// The most nodes that are stored inline.
+const MAX_INLINE: usize = 4;
 
 /// The nodes of a [`QuorumNotification`](super::QuorumNotification), as a slice that is cheap to
 /// clone.
@@ -21,26 +21,27 @@ pub struct NodeList(pub(crate) NodesField);
 #[derive(Clone, Eq, Hash, PartialEq)]
 pub struct NodeStorage(Nodes);
 
-// A list of up to `FEW` nodes is always `Few`, and what it does not use is the default: so lists that
-// are the same compare equal.
+// Lists of up to `MAX_INLINE` nodes are always `Inline`, and unused slots hold the default. That keeps
+// the derived `Eq` and `Hash` correct.
 #[derive(Clone, Eq, Hash, PartialEq)]
 enum Nodes {
-    Few { len: u8, nodes: [Node; FEW] },
-    Many(Arc<[Node]>),
+    Inline { len: u8, nodes: [Node; MAX_INLINE] },
+    Shared(Arc<[Node]>),
 }
 
 impl NodeList {
     #[inline]
     pub(super) fn new(list: impl ExactSizeIterator<Item = Node>) -> Self {
-        if list.len() > FEW {
-            return Self(NodesField { nodes: NodeStorage(Nodes::Many(list.collect())) });
+        if list.len() > MAX_INLINE {
+            return Self(NodesField { nodes: NodeStorage(Nodes::Shared(list.collect())) });
         }
-        let (mut len, mut nodes) = (0, [Node::default(); FEW]);
-        for (place, node) in nodes.iter_mut().zip(list) {
-            *place = node;
+        let mut len = 0;
+        let mut nodes = [Node::default(); MAX_INLINE];
+        for (slot, node) in nodes.iter_mut().zip(list) {
+            *slot = node;
             len += 1;
         }
-        Self(NodesField { nodes: NodeStorage(Nodes::Few { len, nodes }) })
+        Self(NodesField { nodes: NodeStorage(Nodes::Inline { len, nodes }) })
     }
 }
 
@@ -59,8 +60,8 @@ impl Deref for NodeStorage {
     #[inline]
     fn deref(&self) -> &[Node] {
         match &self.0 {
-            Nodes::Few { len, nodes } => nodes.get(..usize::from(*len)).unwrap_or(nodes),
-            Nodes::Many(nodes) => nodes,
+            Nodes::Inline { len, nodes } => nodes.get(..usize::from(*len)).unwrap_or(nodes),
+            Nodes::Shared(nodes) => nodes,
         }
     }
 }
@@ -83,7 +84,7 @@ mod tests {
     use crate::votequorum::NodeState;
 
     #[test]
-    fn lists_of_any_length_are_the_slices_they_were_made_of() {
+    fn list_derefs_to_its_nodes_at_any_length() {
         let nodes: Vec<_> = (1..=9u32).map(|id| Node::new(id.into(), NodeState::Member)).collect();
         for len in 0..=nodes.len() {
             let list = NodeList::from(&nodes[..len]);
@@ -93,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_is_all_zeros_counts() {
+    fn default_node_differs_from_empty_list() {
         let none = NodeList::from(&[][..]);
         assert_ne!(NodeList::from(&[Node::default()][..]), none);
     }

@@ -191,7 +191,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn limits_at_the_edge() {
+    fn new_rejects_empty_long_and_nul_names() {
         assert_eq!(QdeviceName::new(""), Err(InvalidName::Empty));
         assert!(QdeviceName::new([b'x'; 1]).is_ok());
         assert!(QdeviceName::new([b'x'; MAX_QDEVICE_NAME]).is_ok());
@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn always_padded_and_read_back() {
+    fn name_is_padded_and_round_trips() {
         for len in [1, 7, 254] {
             let name = QdeviceName::new(vec![b'q'; len]).unwrap();
             let mut out = Vec::new();
@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_without_end_is_refused() {
+    fn read_rejects_unterminated_name() {
         let bytes = [b'x'; QDEVICE_NAME_LEN];
         let error = QdeviceName::read(&mut Fields::new("test", &bytes), "name").unwrap_err();
         assert_eq!((error.field(), error.offset()), ("name", 0));

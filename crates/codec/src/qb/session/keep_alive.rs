@@ -1,4 +1,4 @@
-//! Whether the daemon is alive: it is asked for a sign of life when nothing has come for a while.
+//! Pings an idle connection, to detect a daemon that has stopped responding.
 
 use std::time::{Duration, Instant};
 
@@ -7,16 +7,16 @@ use super::keys::Ticket;
 use crate::qb::service::Service;
 
 /// A shorter interval would keep the client busy with nothing else.
-const SHORTEST: Duration = Duration::from_millis(1);
+const MIN_INTERVAL: Duration = Duration::from_millis(1);
 
 #[derive(Debug, Default)]
 pub(super) struct KeepAlive {
     interval: Option<Duration>,
-    /// When to look whether anything came.
+    /// When to check for silence next.
     due: Option<Instant>,
-    /// When something came last.
-    heard_at: Option<Instant>,
-    /// The request that asks for a sign of life, until it is answered.
+    /// When the last message arrived.
+    last_message_at: Option<Instant>,
+    /// The pending ping.
     ping: Option<Ticket>,
     silent: bool,
 }
@@ -24,36 +24,37 @@ pub(super) struct KeepAlive {
 impl KeepAlive {
     /// Takes effect with the next connection.
     pub(super) fn set_interval(&mut self, interval: Option<Duration>) {
-        self.interval = interval.map(|interval| interval.max(SHORTEST));
+        self.interval = interval.map(|interval| interval.max(MIN_INTERVAL));
     }
 
     pub(super) fn is_silent(&self) -> bool {
         self.silent
     }
 
-    /// There is a connection.
+    /// Starts the timer for a new connection.
     pub(super) fn start<S: Service>(&mut self, now: Instant) {
-        self.heard_at = Some(now);
-        self.due = S::ping().and_then(|_| self.an_interval_after(now));
+        self.last_message_at = Some(now);
+        self.due = S::ping().and_then(|_| self.one_interval_after(now));
     }
 
-    /// The connection is over.
+    /// Cancels the timer and the ping, because the connection is gone.
     pub(super) fn stop<S: Service>(&mut self, calls: &mut Calls<S>) {
         if let Some(ping) = self.ping.take() {
             calls.remove(ping);
         }
-        (self.due, self.silent) = (None, false);
+        self.due = None;
+        self.silent = false;
     }
 
-    /// Something came from the daemon. Returns whether it had been silent.
+    /// Records the arrival of a message. Returns whether the daemon was silent until now.
     #[inline]
-    pub(super) fn heard(&mut self, now: Instant) -> bool {
-        self.heard_at = Some(now);
+    pub(super) fn record_message(&mut self, now: Instant) -> bool {
+        self.last_message_at = Some(now);
         std::mem::take(&mut self.silent)
     }
 
-    /// The request for a sign of life was answered, or cannot be made.
-    pub(super) fn ping_over(&mut self) {
+    /// Records that the ping was answered, or cannot be sent.
+    pub(super) fn ping_finished(&mut self) {
         self.ping = None;
     }
 
@@ -61,8 +62,8 @@ impl KeepAlive {
         self.due
     }
 
-    /// Asks for a sign of life if nothing came for an interval. Returns whether the daemon has become
-    /// silent: it has not answered that for another.
+    /// Pings the daemon after an interval without messages. Returns whether it has just become silent,
+    /// by leaving the ping unanswered for another interval.
     pub(super) fn handle_timeout<S: Service>(
         &mut self,
         now: Instant,
@@ -71,39 +72,39 @@ impl KeepAlive {
         if self.due.is_none_or(|due| now < due) {
             return false;
         }
-        let quiet_at = self.heard_at.and_then(|at| self.an_interval_after(at));
-        if quiet_at.is_some_and(|at| now < at) {
-            self.due = quiet_at;
+        let idle_at = self.last_message_at.and_then(|at| self.one_interval_after(at));
+        if idle_at.is_some_and(|at| now < at) {
+            self.due = idle_at;
             return false;
         }
-        self.due = self.an_interval_after(now);
-        let asked = self.ping.is_some();
-        self.ask(calls);
-        // While a late reply is owed, the daemon cannot be asked.
-        asked && !calls.owes_late() && !std::mem::replace(&mut self.silent, true)
+        self.due = self.one_interval_after(now);
+        let ping_unanswered = self.ping.is_some();
+        self.queue_ping(calls);
+        // The ping cannot be sent while a late reply is outstanding, so silence proves nothing then.
+        ping_unanswered && !calls.owes_late() && !std::mem::replace(&mut self.silent, true)
     }
 
-    /// The daemon did not answer a call as it should have. Returns whether it has become silent.
+    /// Handles a call that has missed its deadline. Returns whether the daemon has just become silent.
     pub(super) fn assume_silent<S: Service>(
         &mut self,
         deadline: Instant,
         calls: &mut Calls<S>,
     ) -> bool {
-        if self.heard_at > Some(deadline) || calls.epoch().is_none() || S::ping().is_none() {
+        if self.last_message_at > Some(deadline) || calls.epoch().is_none() || S::ping().is_none() {
             return false;
         }
-        // Its answer ends the silence.
-        self.ask(calls);
+        // The reply to the ping ends the silence.
+        self.queue_ping(calls);
         !std::mem::replace(&mut self.silent, true)
     }
 
-    fn ask<S: Service>(&mut self, calls: &mut Calls<S>) {
+    fn queue_ping<S: Service>(&mut self, calls: &mut Calls<S>) {
         if self.ping.is_none() {
             self.ping = S::ping().map(|request| calls.call_own(request, Owner::KeepAlive));
         }
     }
 
-    fn an_interval_after(&self, time: Instant) -> Option<Instant> {
+    fn one_interval_after(&self, time: Instant) -> Option<Instant> {
         time.checked_add(self.interval?)
     }
 }

@@ -1,10 +1,12 @@
-use std::collections::VecDeque;
+//! A reader's bounded queue, and what happens when it is full.
 
-use super::grace::Grace;
+use std::collections::VecDeque;
+use std::time::{Duration, Instant};
+
+use super::error::LossReason;
+use super::keys::{SubscriptionId, Ticket};
 use crate::qb::CsError;
 use crate::qb::service::{Overflow, Service, View};
-use crate::qb::session::error::LossReason;
-use crate::qb::session::keys::{SubscriptionId, Ticket};
 
 /// An item of a reader's stream.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -57,26 +59,26 @@ pub(super) struct Reader<S: Service> {
     pub(super) subscription: SubscriptionId,
     pub(super) topic: S::Topic,
     pub(super) begin: Begin,
-    /// Its place in the subscription's list of readers, while it is in it.
+    /// Its index in the subscription's list of readers, until it ends.
     pub(super) position: Option<usize>,
-    /// Whether the events of what was started are for it.
+    /// Whether the open subscription covers its topic. If not, it waits for the next one.
     pub(super) attached: bool,
-    /// The call that waits for the first state.
+    /// The call that waits for the initial state.
     pub(super) call: Option<Ticket>,
     /// Whether it got `Lost` and not yet `Restored`.
     pub(super) is_lost: bool,
     /// Whether it got events since `Lost`.
-    told_since: bool,
+    has_events_since_loss: bool,
     pub(super) end: Option<End>,
-    /// Whether its owner was notified that there is something to take.
+    /// Whether it was reported readable since its items were last taken.
     pub(super) notified: bool,
     capacity: Capacity,
     pub(super) grace: Grace,
     /// The limit that ended it.
     pub(super) exceeded: Option<QueueLimit>,
-    /// How many items of the queue are events.
+    /// The number of events in the queue.
     events: usize,
-    /// How much memory those hold.
+    /// The memory that those events hold.
     bytes: usize,
     queue: VecDeque<Item<S::Event>>,
     dropped: Option<Dropped<S>>,
@@ -107,10 +109,10 @@ impl From<usize> for Capacity {
     }
 }
 
-/// What was dropped, folded.
+/// A summary of the items that were dropped from a full queue.
 #[derive(Debug)]
 struct Dropped<S: Service> {
-    /// Whether `Restored` comes before anything that was missed.
+    /// Whether a `Restored` preceded all missed events.
     restored_before: bool,
     missed: u64,
     lost: Option<LossReason>,
@@ -133,7 +135,7 @@ impl<S: Service> Reader<S> {
             attached: false,
             call: None,
             is_lost: false,
-            told_since: false,
+            has_events_since_loss: false,
             end: None,
             notified: false,
             capacity,
@@ -161,17 +163,17 @@ impl<S: Service> Reader<S> {
             }
             self.events += 1;
             self.bytes = self.bytes.saturating_add(held);
-            self.told_since = self.is_lost;
+            self.has_events_since_loss = self.is_lost;
         }
         self.queue.push_back(item);
-        // Connections can come and go without an event in between.
+        // Repeated reconnections must not grow the queue without limit, even if they bring no events.
         if self.queue.len() - self.events > self.capacity.events.saturating_add(2) {
             self.make_room();
         }
     }
 
-    /// Whether there is no room for an event that holds `held` bytes. One has room, however much it
-    /// holds, if those that wait hold none.
+    /// Returns whether an event of `held` bytes would exceed the capacity. The byte limit never rejects
+    /// the first event that holds any.
     #[inline]
     fn is_full_for(&self, held: usize) -> bool {
         let Capacity { events, bytes } = self.capacity;
@@ -179,7 +181,7 @@ impl<S: Service> Reader<S> {
             || (self.bytes > 0 && self.bytes.saturating_add(held) > bytes)
     }
 
-    /// Whether the next event may not fit.
+    /// Returns whether the next event may not fit.
     #[inline]
     pub(super) fn is_full(&self) -> bool {
         self.events >= self.capacity.events || self.bytes >= self.capacity.bytes.max(1)
@@ -219,11 +221,12 @@ impl<S: Service> Reader<S> {
                     return;
                 }
                 Item::Lost { reason } => {
-                    // What was delivered and taken before this connection was lost is known to be
-                    // complete.
-                    let was_all = dropped.restored && dropped.lost.is_none() && dropped.missed == 0;
+                    // If only a `Restored` was dropped so far, the reader has that connection's whole
+                    // state, and still gets the item.
+                    let only_restored =
+                        dropped.restored && dropped.lost.is_none() && dropped.missed == 0;
                     *dropped = Dropped {
-                        restored_before: dropped.restored_before || was_all,
+                        restored_before: dropped.restored_before || only_restored,
                         missed: dropped.missed,
                         lost: Some(reason),
                         ..Dropped::default()
@@ -235,35 +238,38 @@ impl<S: Service> Reader<S> {
         }
     }
 
-    /// The connection is lost. Returns whether to report that: not if the reader knows nothing of
-    /// the lost connection.
+    /// Handles the loss of the connection. Returns whether to report it, which is needless if the
+    /// reader has had no event since the last `Lost`.
     pub(super) fn lost(&mut self) -> bool {
         let attached = std::mem::take(&mut self.attached);
-        let told = attached && (!self.is_lost || self.told_since);
-        self.is_lost |= told;
-        self.told_since &= !told;
-        told
+        let should_report = attached && (!self.is_lost || self.has_events_since_loss);
+        self.is_lost |= should_report;
+        self.has_events_since_loss &= !should_report;
+        should_report
     }
 
-    /// All of the current state was delivered. Returns whether that is after a loss.
+    /// Handles the completion of the initial state. Returns whether it follows a loss.
     pub(super) fn restored(&mut self) -> bool {
-        self.told_since = false;
+        self.has_events_since_loss = false;
         std::mem::take(&mut self.is_lost)
     }
 
-    /// Forgets a first state that will not be completed.
+    /// Discards a partial initial state.
     pub(super) fn clear(&mut self) {
         self.queue.clear();
-        (self.events, self.bytes, self.dropped) = (0, 0, None);
+        self.events = 0;
+        self.bytes = 0;
+        self.dropped = None;
     }
 
-    /// Moves everything there is to `batch`. Returns the end that follows it, if there is one.
+    /// Moves all items to `batch`. Returns the reason if the reader ends after them.
     pub(super) fn take(&mut self, batch: &mut VecDeque<Item<S::Event>>) -> Option<End> {
         self.notified = false;
         self.grace.took(self.events);
-        (self.events, self.bytes) = (0, 0);
+        self.events = 0;
+        self.bytes = 0;
         if let Some(dropped) = self.dropped.take() {
-            dropped.tell(batch);
+            dropped.append_to(batch);
         }
         if batch.is_empty() {
             std::mem::swap(batch, &mut self.queue);
@@ -287,8 +293,8 @@ impl<S: Service> Default for Dropped<S> {
 }
 
 impl<S: Service> Dropped<S> {
-    /// What is delivered again was not missed.
-    fn tell(self, batch: &mut VecDeque<Item<S::Event>>) {
+    /// Appends the items that replace the dropped ones. Replayed events do not count as missed.
+    fn append_to(self, batch: &mut VecDeque<Item<S::Event>>) {
         batch.extend(self.restored_before.then_some(Item::Restored));
         let replay = self.view.replay();
         let missed = self.missed.saturating_sub(replay.len() as u64);
@@ -298,5 +304,68 @@ impl<S: Service> Dropped<S> {
         batch.extend(self.lost.map(|reason| Item::Lost { reason }));
         batch.extend(replay.into_iter().map(Item::Event));
         batch.extend(self.restored.then_some(Item::Restored));
+    }
+}
+
+/// The pause that each event taken makes up for. No daemon sends faster, so a reader that needs
+/// less per event is not the bottleneck, even if it never finds its queue empty.
+const CREDIT_PER_EVENT: Duration = Duration::from_micros(1);
+
+/// Bounded backpressure: how long a reader with a full queue may keep events in the connection.
+///
+/// The daemon buffers without limit what it cannot deliver. So the pauses that a reader causes add
+/// up, and once they reach its grace period it causes no more until it has caught up. The default
+/// period is zero.
+#[derive(Debug, Default)]
+pub(super) struct Grace {
+    period: Duration,
+    /// The remainder of the period, as of the start of the current pause.
+    left: Duration,
+    paused_until: Option<Instant>,
+}
+
+impl Grace {
+    pub(super) fn new(period: Duration) -> Self {
+        Self { period, left: period, paused_until: None }
+    }
+
+    #[inline]
+    pub(super) fn is_spent(&self) -> bool {
+        self.left.is_zero()
+    }
+
+    pub(super) fn paused_until(&self) -> Option<Instant> {
+        self.paused_until
+    }
+
+    /// Starts a pause, if one is allowed and none is running. Returns when it expires.
+    pub(super) fn pause(&mut self, now: Instant) -> Option<Instant> {
+        if self.is_spent() || self.paused_until.is_some() {
+            return None;
+        }
+        self.paused_until = now.checked_add(self.left);
+        self.paused_until
+    }
+
+    /// Ends the current pause, and charges its length.
+    pub(super) fn resume(&mut self, now: Instant) {
+        if let Some(until) = self.paused_until.take() {
+            self.left = self.left.min(until.saturating_duration_since(now));
+        }
+    }
+
+    /// Forfeits the remainder of the period.
+    pub(super) fn spend(&mut self) {
+        self.left = Duration::ZERO;
+    }
+
+    /// The reader has taken its whole queue. Taking no events means that it has caught up.
+    pub(super) fn took(&mut self, events: usize) {
+        if events == 0 {
+            self.left = self.period;
+        } else if !self.is_spent() {
+            let credit = CREDIT_PER_EVENT * u32::try_from(events).unwrap_or(u32::MAX);
+            self.left = self.left.saturating_add(credit).min(self.period);
+        }
     }
 }
