@@ -2,11 +2,12 @@
 
 use serde_json::{Map, Value};
 
+use crate::Outcome;
 use crate::contender::{Contender, Programs, Sample};
 use crate::host::Host;
+use crate::load::OtherProcesses;
 use crate::row::{Metric, Row};
 use crate::workloads::DOCUMENTED;
-use crate::{Outcome, load};
 
 /// The first argument of `ours`, in the order of the table's columns.
 const RUNTIMES: [&str; 2] = ["multi", "current"];
@@ -23,7 +24,7 @@ pub(crate) struct Bench<'a> {
 /// Which workloads run.
 pub(crate) enum Selection {
     All,
-    /// Those that are published. The machine must be idle after each.
+    /// Those that are published. Other processes must be idle during each.
     Documented,
     /// Those whose heading or title contains the text.
     Only(String),
@@ -88,6 +89,7 @@ impl<'a> Bench<'a> {
             return Ok(None);
         }
         eprintln!("{}: {title}", self.section);
+        let others = OtherProcesses::start()?;
         let mut runtimes = Vec::new();
         for runtime in RUNTIMES {
             let pair = pair(runtime);
@@ -104,7 +106,7 @@ impl<'a> Bench<'a> {
             runtimes.push(samples);
         }
         if matches!(self.selection, Selection::Documented) {
-            load::require_idle()?;
+            others.require_idle()?;
         }
         let comparison = Comparison { title: title.into(), runtimes };
         metrics.iter().for_each(|metric| self.add(&comparison, metric));

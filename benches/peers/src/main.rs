@@ -2,7 +2,7 @@
 //! `peers [--rounds N] [--connections N] [--only TEXT | --update FILE]`.
 //!
 //! Prints tables. `--update` runs the documented workloads, and puts their tables between the markers
-//! of a file, unless the machine is busy before or after any of them. `--only` selects the workloads
+//! of a file, unless the machine is busy before or during any of them. `--only` selects the workloads
 //! whose title contains the text; `--only instructions` selects the instruction counts. Every sample
 //! goes to `results.json`, beside the programs.
 
@@ -58,13 +58,15 @@ fn run() -> Outcome<()> {
     if rounds == 0 || (only.is_some() && update.is_some()) {
         return Err(USAGE.into());
     }
-    if let Some(file) = &update {
+    let busy_cores = if let Some(file) = &update {
         // Fails now, not after the measurement.
         around_markers(file)?;
-        load::require_idle()?;
-    }
+        load::wait_until_idle()?
+    } else {
+        load::busy_cores()?
+    };
     let programs = Programs::find()?;
-    let setting = setting::describe(rounds, load::busy_cores()?);
+    let setting = setting::describe(rounds, busy_cores);
     eprintln!("{setting}");
     let selection = match (&only, &update) {
         (Some(text), _) => Selection::Only(text.clone()),
