@@ -18,8 +18,7 @@ pub(crate) fn run_inside(test: &str, needs_released_agent: bool, body: impl FnOn
     }
     static ONE_LAB_AT_A_TIME: Mutex<()> = Mutex::new(());
     let _alone = ONE_LAB_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
-    let programs = std::env::var_os("QUORATE_PROGRAMS")
-        .map_or_else(|| quorate_tests::programs().into(), PathBuf::from);
+    let programs = std::env::var_os("QUORATE_PROGRAMS").map_or_else(build_programs, PathBuf::from);
     let must_build = needs_released_agent && std::env::var_os(RELEASED_AGENT).is_none();
     let program = std::env::current_exe().expect("this program has a path");
     let status = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/pacemaker/lab/enter"))
@@ -29,6 +28,22 @@ pub(crate) fn run_inside(test: &str, needs_released_agent: bool, body: impl FnOn
         .envs(must_build.then(|| (RELEASED_AGENT, build_released_agent())))
         .status();
     assert!(status.expect("there is a bash").success(), "{test} failed in the lab; see above");
+}
+
+/// Builds the workspace's binaries, which `--test pacemaker` does not, and returns their directory.
+fn build_programs() -> PathBuf {
+    let test = std::env::current_exe().expect("this program has a path");
+    let directory = test.ancestors().nth(2).expect("it is in deps");
+    let profile = directory.file_name().expect("that is in a profile's directory");
+    // The options of `.ci/run`, and a test that selects its features, so that its build is reused.
+    let status = Command::new(env!("CARGO"))
+        .args(["build", "--workspace", "--features", "lab", "--config", ".ci/optimised.toml"])
+        .args(["--bins", "--test", "repository", "--profile"])
+        .arg(if profile == "debug" { "dev".as_ref() } else { profile })
+        .current_dir(quorate_tests::root())
+        .status();
+    assert!(status.expect("cargo runs this test").success(), "the binaries are built");
+    directory.to_owned()
 }
 
 fn build_released_agent() -> String {

@@ -11,17 +11,12 @@ use quorate_fixtures::confd::FakeConfd;
 use quorate_fixtures::corosync::engine::{Config, Direction, ServiceName};
 use quorate_fixtures::live::{self, Namespace, QbIpcType, Signal};
 use quorate_tests::live::{Cluster, Node, has_corosync};
-use quorate_tests::{fake, programs, root};
+use quorate_tests::{fake, program, root};
 use tokio::time::{sleep, timeout};
 
 use crate::command::process::{Running, complaint};
 
 const MINUTE: Duration = Duration::from_secs(60);
-
-/// Returns the path of an example program.
-fn example(name: &str) -> String {
-    format!("{}/examples/{name}", programs())
-}
 
 /// Compiles code from a page, and tests that the page still has exactly that code.
 macro_rules! from_page {
@@ -64,7 +59,7 @@ fn single_node() -> live::Config {
 
 #[test]
 fn the_controller_shows_a_failover_that_keeps_every_write() {
-    let output = Command::new(example("controller")).output().unwrap();
+    let output = Command::new(program("controller")).output().unwrap();
     assert!(output.status.success(), "{output:?}");
     let text = String::from_utf8(output.stdout).unwrap();
     let successor = if text.contains("succeeds on [2]") { 2 } else { 3 };
@@ -94,7 +89,7 @@ fn the_controller_names_a_wrong_option() {
         ("--node 1=10.0.0.1 --db-dir missing", "missing is not a directory"),
         ("--node 1=10.0.0.1 --db-dir .", "no-token"),
     ] {
-        let mut controller = Command::new(example("controller"));
+        let mut controller = Command::new(program("controller"));
         controller.current_dir(&directory).args(["--token-file", "no-token"]);
         let output = controller.args(options.split(' ')).output().unwrap();
         assert!(!output.status.success() && complaint(&output).contains(cause), "{output:?}");
@@ -116,7 +111,7 @@ fn the_controller_opens_a_real_node_and_closes_it_when_corosync_or_itself_stops(
     let is_writable = || confd.write("key", "value").is_ok();
 
     let node = Node::start(&single_node());
-    let mut command = node.namespace().command(example("controller"));
+    let mut command = node.namespace().command(program("controller"));
     command.env("NCS_IPC_PATH", socket).args(["--node", "1=127.0.0.1", "--first", "1"]);
     command.arg("--token-file").arg(token).arg("--db-dir").arg(directory.path());
     let mut controller = Running::start(&mut command);
@@ -144,7 +139,7 @@ fn while_quorate_ends_its_service_in_a_minority_and_while_corosync_hangs() {
     }
     let cluster = Cluster::start(3, QbIpcType::Shm);
     let node = cluster.node(1);
-    let mut service = Running::start(&mut node.namespace().command(example("while_quorate")));
+    let mut service = Running::start(&mut node.namespace().command(program("while_quorate")));
     let mut interrupt = |fault: &dyn Fn(), repair: &dyn Fn()| {
         read_until(&mut service, "serving");
         fault();
@@ -162,7 +157,7 @@ fn follow_waits_for_corosync_and_reports_its_restart() {
         return;
     }
     let node = Node::new(&single_node(), Arc::new(Namespace::new()));
-    let mut follow = Running::start(&mut node.namespace().command(example("follow")));
+    let mut follow = Running::start(&mut node.namespace().command(program("follow")));
     node.restart();
     read_until(&mut follow, "ring");
     node.end(Signal::KILL);
@@ -177,7 +172,7 @@ fn step_down_is_told_before_corosync_stops_and_then_allows_it() {
         return;
     }
     let node = Node::start(&single_node());
-    let mut service = Running::start(&mut node.namespace().command(example("step_down")));
+    let mut service = Running::start(&mut node.namespace().command(program("step_down")));
     read_until(&mut service, "serving");
     node.tool("corosync-cfgtool", &["-H"]);
     read_until(&mut service, "corosync is to end");

@@ -19,7 +19,19 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("confd-ha", &["quorate-codec", "quorate-support"]),
     ("quorate-benches", &[]),
     ("quorate-lab", &[]),
-    ("quorate-tests", &["quorate-codec", "quorate-fixtures", "votequorum"]),
+    (
+        "quorate-tests",
+        &[
+            "corosync-cfg",
+            "corosync-cmap",
+            "corosync-quorum",
+            "qbipc",
+            "quorate",
+            "quorate-codec",
+            "quorate-fixtures",
+            "votequorum",
+        ],
+    ),
     ("quorate-models", &["corosync-cpg", "qbipc", "quorate-codec"]),
     ("quorate-fixtures", &["qbipc", "quorate-codec", "quorate-support"]),
     (

@@ -74,7 +74,9 @@ fn every_test_file_is_in_a_program() {
     let files =
         [files("tests", ".rs"), files("lab/loom", ".rs"), files("lab/pacemaker", ".rs")].concat();
     assert!(files.len() > 200, "only {} files were found", files.len());
-    let manifests = read(&root().join("tests/Cargo.toml")) + &read(&root().join("lab/Cargo.toml"));
+    let manifests = ["tests", "lab", "crates/cli"]
+        .map(|package| read(&root().join(package).join("Cargo.toml")));
+    let manifests = manifests.concat().replace("../../tests/", "");
     for file in files.iter().filter(|file| !file.ends_with("src/lib.rs")) {
         let in_package: PathBuf = file.iter().skip(1).collect();
         let is_program = manifests.contains(&format!("path = {in_package:?}"));

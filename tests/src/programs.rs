@@ -1,33 +1,25 @@
-//! The workspace's binaries. Cargo builds a binary only for the tests of its own package.
+//! The workspace's binaries, which cargo has built before it runs `tests/programs`.
+//!
+//! `tests/binaries.rs` explains how. The packages with binaries each enable a feature of this crate, so
+//! a test can tell whether cargo has selected them, and never starts a binary of an earlier build.
 
-use std::path::Path;
-use std::process::Command;
-use std::sync::OnceLock;
+use std::sync::LazyLock;
 
 /// Returns the path of an up-to-date binary of the workspace.
 pub fn program(name: &str) -> String {
     format!("{}/{name}", programs())
 }
 
-/// Builds the binaries once per process, in the profile of this test, and returns their directory.
+/// Returns the directory of the binaries.
 pub fn programs() -> &'static str {
-    static DIRECTORY: OnceLock<String> = OnceLock::new();
-    DIRECTORY.get_or_init(|| {
+    static DIRECTORY: LazyLock<String> = LazyLock::new(|| {
         let test = std::env::current_exe().expect("this program has a path");
-        let profile = test.ancestors().nth(2).and_then(Path::file_name).expect("it is in deps");
-        let output = Command::new(env!("CARGO"))
-            // An example selects the features of `cargo test --workspace`, so no library is built again.
-            .args(["build", "--workspace", "--bins", "--examples", "--profile"])
-            .arg(if profile == "debug" { "dev".as_ref() } else { profile })
-            .arg("--message-format=json-render-diagnostics")
-            .current_dir(crate::root())
-            .output()
-            .expect("cargo runs this test");
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-        let directory = String::from_utf8_lossy(&output.stdout).lines().find_map(|line| {
-            let message: serde_json::Value = serde_json::from_str(line).ok()?;
-            Some(message["executable"].as_str()?.strip_suffix("/quorate")?.to_owned())
-        });
-        directory.expect("cargo reports where its binaries are")
-    })
+        let test = test.to_str().expect("its path is UTF-8");
+        let directory = test.rsplit_once("/deps/programs-").map(|(directory, _)| directory);
+        let directory = directory.expect("cargo builds the binaries only for the test `programs`");
+        let are_selected = cfg!(all(feature = "cli", feature = "fixtures", feature = "ocf"));
+        assert!(are_selected, "cargo has not built the binaries; run it with --workspace");
+        directory.to_owned()
+    });
+    &DIRECTORY
 }
