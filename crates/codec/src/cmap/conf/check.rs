@@ -207,7 +207,8 @@ impl Conf {
         if release != Release::Development && cipher.is_some_and(|name| name.ends_with("-ctr")) {
             return self.refuse("totem.crypto_cipher", "must be none, aes256, aes192 or aes128");
         }
-        let is_on = |name: Option<&str>| name.map_or(secauth == Some("on"), |name| name != "none");
+        let is_secure = secauth == Some("on");
+        let is_on = |name: Option<&str>| name.map_or(is_secure, |name| name != "none");
         // Unless `secauth` resets it, the development branch defaults to sha256.
         let has_default = release == Release::Development && secauth.is_none() && hash.is_none();
         if is_on(cipher) && !is_on(hash) && !has_default {
