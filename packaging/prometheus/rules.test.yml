@@ -362,6 +362,25 @@ tests:
       - alertname: CorosyncPaused
         eval_time: 20m
 
+  # Node c has restarted cleanly in job `planned`, and after a crash in job `crashed`.
+  - interval: 1m
+    input_series:
+      - series: 'quorate_node_rejoins_total{job="planned", instance="a", node="c"}'
+        values: 0x5 1x20
+      - series: 'quorate_token_losses_total{job="planned", instance="a"}'
+        values: 3x26
+      - series: 'quorate_node_rejoins_total{job="crashed", instance="a", node="c"}'
+        values: 0x5 1x20
+      - series: 'quorate_token_losses_total{job="crashed", instance="a"}'
+        values: 3x2 4x23
+    alert_rule_test:
+      - alertname: CorosyncNodeRejoined
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: crashed, node: c}
+            exp_annotations:
+              summary: "c has left crashed and come back"
+
   # Node a is stalled, and b only loses packets. The spare node has no votes.
   - interval: 1m
     input_series:

@@ -80,8 +80,11 @@ groups:
           summary: The cluster went on without {{ $labels.instance }}, which may not have noticed
 
       # A node that was cut off sees all others rejoin, so most of its peers must agree.
+      # A planned restart loses no token.
       - alert: CorosyncNodeRejoined
-        expr: avg by (job, node) (increase(quorate_node_rejoins_total[10m]) > bool 0) > 0.5
+        expr: |
+          avg by (job, node) (increase(quorate_node_rejoins_total[10m]) > bool 0) > 0.5
+          unless on (job) sum by (job) (increase(quorate_token_losses_total[20m])) == 0
         labels:
           severity: warning
         annotations:

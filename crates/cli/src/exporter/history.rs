@@ -1,3 +1,4 @@
+use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -26,6 +27,8 @@ pub(super) struct History {
 struct Seen {
     ring_id: Option<RingId>,
     members: Arc<[NodeId]>,
+    /// Every node that has been a member since the last connection to corosync.
+    known: BTreeSet<NodeId>,
     config: Config,
 }
 
@@ -58,6 +61,7 @@ impl History {
             // Nodes that are not members of a corosync that was just started have not left.
             Event::Lost { .. } => {
                 seen.members = Arc::default();
+                seen.known.clear();
                 return;
             }
             Event::Restored => {
@@ -66,9 +70,14 @@ impl History {
             }
             _ => return,
         };
+        // A node that starts brings the ring numbers of its last run, and the others bring theirs to it.
+        let has_newcomer = members.iter().any(|node| !seen.known.contains(node));
+        seen.known.extend(members.iter());
         if let Some(last) = seen.ring_id.replace(ring_id).filter(|last| *last != ring_id) {
             self.memberships.inc();
-            self.missed.inc_by(ring_id.missed_since(last));
+            if !has_newcomer {
+                self.missed.inc_by(ring_id.missed_since(last));
+            }
         }
         if let Ok(config) = Config::read(cmap).await {
             seen.config = config;
