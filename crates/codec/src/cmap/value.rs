@@ -104,6 +104,13 @@ impl Value {
         })
     }
 
+    /// Returns the value if it is an integer, or a string that holds one in decimal.
+    ///
+    /// corosync stores a setting as a string unless it knows its type.
+    pub fn to_integer(&self) -> Option<i128> {
+        self.as_integer().or_else(|| self.as_str()?.parse().ok())
+    }
+
     /// Returns the value if it is a valid UTF-8 string.
     pub fn as_str(&self) -> Option<&str> {
         match self {

@@ -127,7 +127,6 @@ impl Connection {
     }
 }
 
-/// corosync stores settings that it does not know as strings.
 fn number(value: &Value) -> Option<u64> {
-    value.as_integer().or_else(|| value.as_str()?.parse().ok())?.try_into().ok()
+    value.to_integer()?.try_into().ok()
 }
