@@ -33,6 +33,8 @@ use crate::{Client, Error};
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Nodes {
     by_id: BTreeMap<NodeId, Node>,
+    /// The daemon has member keys, but for none of these nodes.
+    has_unlisted_members: bool,
 }
 
 /// A node's configuration and runtime state.
@@ -123,25 +125,36 @@ impl Client {
     ///
     /// # Cancel safety
     ///
-    /// This method is cancel safe.
+    /// See [`keys`](Self::keys).
     pub async fn configured_nodes(&self) -> Result<Nodes, Error> {
-        let (mut configured, mut ids) = (Vec::new(), Vec::new());
+        let mut configured = Vec::new();
+        let mut ids = Vec::new();
         let mut rings: Vec<u8> = (0..RINGS).collect();
         for position in 0u32.. {
             let fields = ["nodeid", "name", "quorum_votes"].map(str::to_owned).into_iter();
             let fields = fields.chain(rings.iter().map(|ring| format!("ring{ring}_addr")));
             let keys = fields.map(|field| format!("nodelist.node.{position}.{field}")).collect();
             let entries = self.present(keys).await?;
-            let node = Nodes::of(&entries, &[]);
-            let Some(node) = node.iter().next() else { break };
-            // All nodes have the same.
-            rings.retain(|ring| node.addresses.contains_key(ring));
-            ids.push(node.id);
+            if entries.is_empty() {
+                break;
+            }
+            for node in &Nodes::of(&entries, &[]) {
+                // corosync requires the same links of all nodes, but tolerates one that has none.
+                if !node.addresses.is_empty() {
+                    rings.retain(|ring| node.addresses.contains_key(ring));
+                }
+                ids.push(node.id);
+            }
             configured.extend(entries);
         }
         let fields = |id| SEEN.iter().map(move |field| format!("{MEMBERS}{id}.{field}"));
         let seen = self.present(ids.into_iter().flat_map(fields).collect()).await?;
-        Ok(Nodes::of(&configured, &seen))
+        let mut nodes = Nodes::of(&configured, &seen);
+        if nodes.may_be_corosync_2() {
+            // A reload can remove every member from the node list.
+            nodes.has_unlisted_members = !self.entries(MEMBERS).await?.is_empty();
+        }
+        Ok(nodes)
     }
 }
 
@@ -177,7 +190,7 @@ impl Nodes {
     /// `corosync-cfg`. It is recognized by the absence of member keys, which it stores under other
     /// names. corosync 3 also has none until it has formed its first ring.
     pub fn may_be_corosync_2(&self) -> bool {
-        self.iter().all(|node| node.status.is_none())
+        !self.has_unlisted_members && self.iter().all(|node| node.status.is_none())
     }
 
     pub(crate) fn of(configured: &[Entry], seen: &[Entry]) -> Self {
@@ -240,10 +253,8 @@ fn numbered<'a>(key: &'a str, prefix: &str) -> Option<(u32, &'a str)> {
     Some((number.parse().ok()?, field))
 }
 
-/// A number, or text that is one: what the daemon does not know the type of is text.
 fn number<T: TryFrom<i128>>(value: &Value) -> Option<T> {
-    let number = value.as_integer().or_else(|| value.as_str()?.parse().ok());
-    number.and_then(|number| number.try_into().ok())
+    value.to_integer()?.try_into().ok()
 }
 
 /// Text, where what is not UTF-8 is replaced.
@@ -256,7 +267,8 @@ fn text(value: &Value) -> Option<String> {
 
 impl FromIterator<Node> for Nodes {
     fn from_iter<I: IntoIterator<Item = Node>>(nodes: I) -> Self {
-        Self { by_id: nodes.into_iter().map(|node| (node.id, node)).collect() }
+        let by_id = nodes.into_iter().map(|node| (node.id, node)).collect();
+        Self { by_id, has_unlisted_members: false }
     }
 }
 
