@@ -271,6 +271,7 @@ impl Changes {
     ///
     /// This method is cancel safe. No event is lost if the future is dropped.
     #[doc(alias = "cmap_dispatch")]
+    #[doc(alias = "dispatch")]
     pub async fn next(&mut self) -> Option<Result<Event, Error>> {
         poll_fn(|cx| self.poll_event(cx)).await
     }

@@ -58,6 +58,7 @@ use crate::{Builder, Error, FromValue};
 /// runtime that created the client. Use `enable_all` on tokio's runtime builder.
 #[derive(Clone)]
 #[doc(alias = "cmap_handle_t")]
+#[doc(alias = "Handle")]
 #[doc(alias = "cmap_context_get")]
 #[doc(alias = "cmap_context_set")]
 pub struct Client {
