@@ -1,11 +1,14 @@
+use std::io::{IsTerminal, stdout};
 use std::mem::take;
 
 use comfy_table::presets::NOTHING;
 use comfy_table::{CellAlignment, Table};
+use unicode_width::UnicodeWidthStr;
 
 use crate::bytes::printable;
 use crate::output::BAD;
 use crate::state::{Link, Node, State};
+use crate::top::narrow_table;
 
 const HEADER: [&str; 10] = [
     "Nodeid",
@@ -24,7 +27,8 @@ const HEADER: [&str; 10] = [
 const ABSENT: &str = "-";
 
 /// The nodes for people: a line for each link, the first of a node's with the node itself. Lines of
-/// nodes that are no members, and of links that are disconnected, are red.
+/// nodes that are no members, and of links that are disconnected, are red. A terminal that is too
+/// narrow gets fewer columns.
 pub(crate) fn of(state: &State) -> String {
     let mut table = Table::new();
     table.load_preset(NOTHING);
@@ -48,6 +52,11 @@ pub(crate) fn of(state: &State) -> String {
         if let Some(column) = table.column_mut(number) {
             column.set_cell_alignment(CellAlignment::Right);
         }
+    }
+    let width = stdout().is_terminal().then(textwrap::termwidth);
+    let exceeds = |width: &usize| table.lines().any(|line| line.trim_end().width() > *width);
+    if let Some(width) = width.filter(exceeds) {
+        return narrow_table(state, width);
     }
     let line = |(line, is_bad): (String, bool)| {
         let line = line.trim_end();

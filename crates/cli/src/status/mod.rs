@@ -5,7 +5,10 @@ mod extra_info;
 mod json;
 mod text;
 
+use std::io::stdout;
+
 use quorate_codec::qb::CsError;
+use rustix::termios::tcgetwinsize;
 
 use crate::cluster::Target;
 use crate::failure::{Exit, Failure};
@@ -62,7 +65,11 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
         (true, _) => {}
         (false, true) => print(json::of(&state, &info, client.transport(), &extra_info))?,
         (false, false) => {
-            print_styled(text::of(&state, &info, &extra_info).trim_end())?;
+            let text = text::of(&state, &info, &extra_info);
+            print_styled(text.trim_end())?;
+            if scrolls_away(&text) {
+                print_styled(format_args!("\n{}", text::verdict(&state)))?;
+            }
             state.warn_if_incomplete();
         }
     }
@@ -70,4 +77,10 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
         return Err(Failure::silent(Exit::NotQuorate));
     }
     Ok(())
+}
+
+/// Whether standard output is a terminal with too few rows for `text` and the next prompt.
+fn scrolls_away(text: &str) -> bool {
+    tcgetwinsize(stdout())
+        .is_ok_and(|size| (1..=text.lines().count()).contains(&size.ws_row.into()))
 }

@@ -47,10 +47,15 @@ fn write_quorum(state: &State, info: &NodeInfo, out: &mut String) -> fmt::Result
     writeln!(out, "Nodes:            {}", quorum.members.len())?;
     writeln!(out, "Node ID:          {}", info.node_id)?;
     writeln!(out, "Ring ID:          {}", quorum.ring_id)?;
-    match quorum.quorate {
-        Quorate::Yes => writeln!(out, "Quorate:          Yes"),
-        Quorate::Undecided(_) => writeln!(out, "Quorate:          {BAD}Undecided{BAD:#}"),
-        Quorate::No => writeln!(out, "Quorate:          {BAD}No{BAD:#}"),
+    writeln!(out, "{}", verdict(state))
+}
+
+/// The line that says whether this partition is quorate.
+pub(super) fn verdict(state: &State) -> String {
+    match state.quorum.quorate {
+        Quorate::Yes => "Quorate:          Yes".into(),
+        Quorate::Undecided(_) => format!("Quorate:          {BAD}Undecided{BAD:#}"),
+        Quorate::No => format!("Quorate:          {BAD}No{BAD:#}"),
     }
 }
 

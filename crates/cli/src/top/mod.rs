@@ -21,7 +21,7 @@ use crate::ending::Ending;
 use crate::failure::Failure;
 use crate::nodes::json::{missing, nodes};
 use crate::nodes::table::or_absent;
-use crate::output::{BAD, now, stream, stream_styled};
+use crate::output::{BAD, join, now, stream, stream_styled};
 use crate::seconds;
 use crate::state::State;
 
@@ -85,6 +85,13 @@ async fn print_tables(args: &Args, cluster: &Cluster, json: bool) -> Result<(), 
         sleep(args.interval).await;
     }
     Ok(())
+}
+
+/// The table of the full screen as text, narrowed to `width`.
+pub(crate) fn narrow_table(state: &State, width: usize) -> String {
+    let (header, rows) = table::of(state, width);
+    let rows = rows.iter().map(|row| format!("{0}{1}{0:#}", row.style, row.clipped(width)));
+    join([header.clipped(width).trim_end().to_owned()].into_iter().chain(rows), "\n")
 }
 
 async fn read(cluster: &Cluster) -> Result<State, Failure> {
