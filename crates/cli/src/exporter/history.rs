@@ -1,3 +1,5 @@
+//! Counts the changes of the membership between scrapes.
+
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -9,8 +11,8 @@ use prometheus_client::registry::Registry;
 use tokio::time::sleep;
 use votequorum::{NodeId, RingId, TrackFlags};
 
-use super::clients::Clients;
 use super::page::{Labels, node_labels};
+use super::reading::Clients;
 use crate::state::Config;
 
 /// What has happened to the membership since the exporter was started.
@@ -33,9 +35,10 @@ struct Seen {
 }
 
 impl History {
-    /// Follows the membership for ever. `known` is set when that has begun.
+    /// Follows the membership forever. `known` is set when that has begun.
     pub(super) async fn follow(clients: Clients, known: Arc<OnceLock<Self>>) {
-        let (quorum, cmap) = (clients.quorum.wait().await, clients.cmap.wait().await);
+        let quorum = clients.quorum.wait().await;
+        let cmap = clients.cmap.wait().await;
         let mut seen = Seen::default();
         loop {
             if cmap.configured_nodes().await.is_ok_and(|nodes| !nodes.may_be_corosync_2()) {

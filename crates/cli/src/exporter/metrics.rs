@@ -1,3 +1,5 @@
+//! Answers a scrape, and keeps what lasts from one to the next.
+
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
@@ -8,12 +10,9 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout_at};
 use votequorum::Monitor;
 
-use super::clients::Clients;
 use super::history::History;
-use super::reading::{Problem, Reading, by};
-use super::scrape::Scrape;
-use super::silence::Silence;
-use super::totem::Pauses;
+use super::page::Scrape;
+use super::reading::{Clients, Pauses, Problem, Reading, Silence, before};
 use crate::cluster::Cluster;
 use crate::log;
 use crate::state::{Quorate, Quorum};
@@ -35,7 +34,7 @@ pub(super) struct Metrics {
     problem: Arc<Mutex<Option<String>>>,
 }
 
-/// What an answer may take, in seconds: from what is usual to what is alarming.
+/// The buckets for the latency of an answer, in seconds.
 const ANSWERS: [f64; 10] = [1e-4, 2e-4, 5e-4, 1e-3, 5e-3, 1e-2, 5e-2, 0.1, 0.5, 1.0];
 
 /// How long a scrape may take, whatever `--timeout` says.
@@ -43,10 +42,10 @@ const LONGEST: Duration = Duration::from_secs(3600);
 
 impl Metrics {
     pub(super) async fn start(cluster: &Cluster) -> Self {
-        let (monitor, history) = (cluster.monitor(), Arc::default());
+        let monitor = cluster.monitor();
+        let history = Arc::default();
         let (clients, monitor) = tokio::join!(Clients::connect(cluster), monitor.start());
         tokio::spawn(History::follow(clients.clone(), Arc::clone(&history)));
-        let (answers, timeout) = (Histogram::new(ANSWERS), cluster.timeout.min(LONGEST));
         Self {
             cluster: cluster.clone(),
             monitor,
@@ -54,8 +53,8 @@ impl Metrics {
             clients,
             history,
             pauses: Arc::default(),
-            answers,
-            timeout,
+            answers: Histogram::new(ANSWERS),
+            timeout: cluster.timeout.min(LONGEST),
             problem: Arc::default(),
         }
     }
@@ -121,7 +120,7 @@ impl Metrics {
             }
             Ok(quorum)
         };
-        (by(deadline, read).await, clients)
+        (before(deadline, read).await, clients)
     }
 
     async fn is_quorate(&self, clients: &Clients, deadline: Instant) -> Result<bool, Silence> {

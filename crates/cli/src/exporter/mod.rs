@@ -1,33 +1,26 @@
 //! `quorate exporter`: metrics of corosync for Prometheus.
 
-mod clients;
-mod config;
-mod connections;
 mod history;
 mod http;
-mod ipc;
-mod links;
 mod metrics;
 mod page;
 mod reading;
-mod rings;
-mod scrape;
-mod silence;
-mod textfile;
-mod totem;
-mod votes;
 
+use std::fs::{self, Permissions};
 use std::future::pending;
-use std::path::PathBuf;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use tokio::time::{MissedTickBehavior, interval};
+
+use self::metrics::Metrics;
 use crate::cluster::Target;
 use crate::embedded::Demo;
 use crate::ending::interrupted;
 use crate::failure::Failure;
-use crate::{log, seconds};
-
-use self::metrics::Metrics;
+use crate::replace::replace;
+use crate::{guard, log, seconds};
 
 /// Serves corosync metrics to Prometheus.
 ///
@@ -41,7 +34,7 @@ pub(crate) struct Args {
     listen: Option<String>,
     /// Writes the metrics to a file, for the textfile collector of node_exporter. The file's name has to
     /// end in .prom. It is removed when the exporter ends.
-    #[arg(long, value_name = "FILE", value_parser = textfile::parse)]
+    #[arg(long, value_name = "FILE", value_parser = parse_textfile)]
     textfile: Option<PathBuf>,
     /// How often the file is written.
     #[arg(long, value_name = "DURATION", value_parser = seconds::parse, default_value = "15")]
@@ -66,7 +59,7 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
     };
     let write = async {
         match &args.textfile {
-            Some(path) => textfile::write(path, args.interval, &metrics).await,
+            Some(path) => write_textfile(path, args.interval, &metrics).await,
             None => pending().await,
         }
     };
@@ -76,5 +69,37 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
         written = write => written,
         played = cluster.demonstrate(Demo::Slow) => played,
         () = interrupted => Ok(()),
+    }
+}
+
+fn parse_textfile(text: &str) -> Result<PathBuf, &'static str> {
+    let path = PathBuf::from(text);
+    let is_read = path.extension().is_some_and(|extension| extension == "prom");
+    is_read.then_some(path).ok_or("node_exporter reads only files whose names end in .prom")
+}
+
+/// Writes the metrics to a file at an interval. The file is removed when the future is dropped, or when it
+/// cannot be written: what is in it would be read forever.
+async fn write_textfile(path: &Path, every: Duration, metrics: &Metrics) -> Result<(), Failure> {
+    let _file = Removed(path);
+    // For SIGKILL. A container without a shell does without it.
+    let _guard = guard::command(r#"rm -f -- "$1""#).arg(path).kill_on_drop(true).spawn();
+    let mut ticks = interval(every.max(Duration::from_millis(100)));
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        ticks.tick().await;
+        let text = metrics.text(Duration::MAX).await;
+        // node_exporter is another user.
+        replace(path, &text, |file| file.set_permissions(Permissions::from_mode(0o644)))?;
+    }
+}
+
+/// A file that is removed when this is dropped.
+struct Removed<'a>(&'a Path);
+
+impl Drop for Removed<'_> {
+    fn drop(&mut self) {
+        // It may not have been written.
+        let _ = fs::remove_file(self.0);
     }
 }
