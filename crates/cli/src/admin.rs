@@ -1,24 +1,20 @@
-//! `quorate reload`, `reopen-logs`, `kill` and `shutdown`.
+//! `quorate reopen-logs`, `kill` and `shutdown`.
 
 use std::io::{IsTerminal, stdin};
 use std::time::Duration;
 
 use corosync_cfg::{Admin, CsError, Error, ShutdownKind};
+use corosync_cmap::Value;
 
 use crate::cluster::{Cluster, Target};
+use crate::consent;
 use crate::failure::{Exit, Failure};
 use crate::node::NodeArg;
 use crate::output::done;
-use crate::state::{Config, number_of};
-use crate::{advice, consent, doctor, log};
+use crate::state::Config;
 
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum Command {
-    /// Makes every member reload its own corosync.conf.
-    ///
-    /// Fails if the local node rejects its file or reports that it could not apply it, and warns of
-    /// changes that need a restart. Run `quorate doctor` afterwards to compare the members' versions.
-    Reload(Target),
     /// Makes the local corosync reopen its log files, after log rotation.
     ReopenLogs(Target),
     /// Makes corosync on a node exit immediately.
@@ -53,14 +49,12 @@ pub(crate) struct Consent {
 }
 
 pub(crate) async fn run(command: &Command, json: bool) -> Result<(), Failure> {
-    let (Command::Reload(target)
-    | Command::ReopenLogs(target)
+    let (Command::ReopenLogs(target)
     | Command::Kill { target, .. }
     | Command::Shutdown { target, .. }) = command;
     let cluster = target.open()?;
     let admin = Admin::connect(cluster.cfg()).await?;
     match command {
-        Command::Reload(_) => Box::pin(reload(&cluster, &admin)).await?,
         Command::ReopenLogs(_) => {
             // corosync 2 aborts on this request.
             if cluster.cmap().connect().await?.nodes().await?.may_be_corosync_2() {
@@ -92,32 +86,9 @@ pub(crate) async fn run(command: &Command, json: bool) -> Result<(), Failure> {
     done(json)
 }
 
-async fn reload(cluster: &Cluster, admin: &Admin) -> Result<(), Failure> {
-    const SEE_LOG: &str = "`journalctl -u corosync` names the rejected setting";
-    // Afterwards, cmap has some values that the daemon does not use.
-    let warnings = doctor::conf::before_reload(cluster).await.unwrap_or_default();
-    admin.reload_config().await.map_err(|error| match error.status() {
-        Some(_) => warnings.iter().fold(Failure::from(error), Failure::advise).advise(SEE_LOG),
-        None => error.into(),
-    })?;
-    warnings.iter().for_each(log::warn);
-    match Config::fetch(cluster).await.map(|config| config.reload_error) {
-        Ok(None) => {}
-        Ok(Some(message)) => {
-            let text = format!("corosync could not apply corosync.conf: {message}; {SEE_LOG}");
-            return Err(Failure::new(Exit::Failed, CsError::FailedOperation, text));
-        }
-        Err(error) => log::warn(format_args!(
-            "corosync accepted the file, but whether it could apply it is unknown: {}",
-            advice::text(&error)
-        )),
-    }
-    Ok(())
-}
-
 async fn shut_down(cluster: &Cluster, mut admin: Admin, force: bool) -> Result<(), Failure> {
     let timeout = cluster.cmap().connect().await?.find("cfg.shutdown_timeout").await?;
-    if let Some(ms) = timeout.and_then(|value| number_of(&value)?.try_into().ok()) {
+    if let Some(ms) = timeout.and_then(|value: Value| value.to_integer()?.try_into().ok()) {
         admin.set_shutdown_timeout(Duration::from_millis(ms));
     }
     let kind = if force { ShutdownKind::Regardless } else { ShutdownKind::Request };

@@ -8,7 +8,7 @@ use tokio::runtime::Builder;
 use crate::failure::Failure;
 use crate::{
     admin, bench, cmap, completions, confd, cpg, doctor, exporter, man, nodes, notify, qdevice,
-    status, top, votes, wait, watch,
+    reload, status, top, votes, wait, watch,
 };
 
 /// corosync and ConfD HA from a shell: quorum, nodes, configuration, messages, roles.
@@ -39,6 +39,7 @@ enum Command {
     Cmap(cmap::Args),
     Cpg(cpg::Args),
     Votes(votes::Args),
+    Reload(reload::Args),
     #[command(flatten)]
     Admin(admin::Command),
     Qdevice(qdevice::Args),
@@ -76,6 +77,7 @@ impl Command {
             Self::Nodes(args) => nodes::run(&args, json).await,
             Self::Top(args) => top::run(&args, json).await,
             Self::Wait(args) => wait::run(&args, json).await,
+            Self::Reload(args) => reload::run(&args, json).await,
             Self::Admin(command) => admin::run(&command, json).await,
             Self::Doctor(args) => doctor::run(&args, json).await,
             Self::Cmap(args) => cmap::run(&args, json).await,

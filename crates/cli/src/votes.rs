@@ -1,13 +1,17 @@
 //! `quorate votes`: how many votes nodes have, and how many a complete cluster has.
 
+use std::time::Duration;
+
+use quorate_codec::qb::CsError;
 use votequorum::NodeId;
 
 use crate::cluster::{Cluster, Target};
+use crate::consequences::{Change, Refusal, Running, predict};
 use crate::failure::Failure;
-use crate::log;
 use crate::node::NodeArg;
 use crate::output::done;
-use crate::state::{Ballot, Config};
+use crate::state::Observed;
+use crate::{advice, log};
 
 /// Sets the votes of nodes, and the expected votes.
 ///
@@ -39,57 +43,54 @@ enum Command {
 
 pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
     let cluster = args.target.open()?;
-    let connect = async || cluster.votequorum().connect().await;
-    match &args.command {
-        Command::SetExpected { votes } => {
-            let client = connect().await?;
-            let before = client.local_info().await?;
-            client.set_expected(*votes).await?;
-            let configured = match Config::fetch(&cluster).await {
-                Ok(config) if !config.nodes.is_empty() => {
-                    Ballot::configured(&config, before.qdevice_votes).total()
-                }
-                _ => before.expected_votes.into(),
-            };
-            if u64::from(*votes) < configured {
-                warn(&format!(
-                    "the expected votes are now {votes}, but all nodes have {configured}"
-                ));
-            }
-        }
-        Command::SetQdevice { votes } => {
-            let client = connect().await?;
-            let before = client.local_info().await?.qdevice_votes;
-            client.set_qdevice_votes(*votes).await?;
-            if *votes > before {
-                warn_if_nodes_are_missing(&cluster, None, *votes).await;
-            }
-        }
-        Command::Set { node, votes } => {
-            let node = node.id(&cluster).await?;
-            if node.get() == 0 {
-                let text = "node 0 is the quorum device: name a node, or use set-qdevice";
-                return Err(Failure::usage(text));
-            }
-            connect().await?.set_votes(node, *votes).await?;
-            warn_if_nodes_are_missing(&cluster, Some(node), *votes).await;
-        }
+    let (node, votes) = match &args.command {
+        Command::SetExpected { votes } => (None, *votes),
+        Command::SetQdevice { votes } => (Some(NodeId::QDEVICE), *votes),
+        Command::Set { node, votes } => (Some(voter(node, &cluster).await?), *votes),
+    };
+    let client = cluster.votequorum().connect().await?;
+    let change = node.map_or(Change::ExpectedVotes(votes), |node| Change::Votes(node, votes));
+    let (reason, warnings) = Box::pin(consequences(&cluster, change)).await;
+    let changed = match node {
+        None => client.set_expected(votes).await,
+        Some(NodeId::QDEVICE) => client.set_qdevice_votes(votes).await,
+        Some(node) => client.set_votes(node, votes).await,
+    };
+    changed.map_err(|error| match (error.status(), reason) {
+        (Some(CsError::InvalidParam), Some(reason)) => Failure::from(error).advise(reason),
+        _ => error.into(),
+    })?;
+    for warning in warnings {
+        log::warn(format_args!("warning: {warning}"));
     }
     done(json)
 }
 
-/// Missing nodes do not learn of additional votes. `node` is `None` for the quorum device.
-async fn warn_if_nodes_are_missing(cluster: &Cluster, node: Option<NodeId>, votes: u32) {
-    let Ok(Config { nodes, .. }) = Config::fetch(cluster).await else { return };
-    let configured = node.and_then(|id| nodes.get(id)).map_or(0, |node| node.votes.unwrap_or(1));
-    if votes > configured && nodes.iter().any(|node| !node.is_member()) {
-        warn("nodes that are not members do not know of the additional votes");
+async fn voter(node: &NodeArg, cluster: &Cluster) -> Result<NodeId, Failure> {
+    match node.id(cluster).await? {
+        NodeId::QDEVICE => {
+            Err(Failure::usage("node 0 is the quorum device: name a node, or use set-qdevice"))
+        }
+        node => Ok(node),
     }
 }
 
-fn warn(cause: &str) {
-    log::warn(format_args!(
-        "warning: {cause}, so two partitions may be quorate at once (split brain). Keep the missing \
-         nodes off until they can join this partition; `quorate reload` undoes the change"
-    ));
+/// Returns why corosync would refuse the change, and what to warn of if it does not.
+async fn consequences(cluster: &Cluster, change: Change<'_>) -> (Option<String>, Vec<String>) {
+    let unknown = |why: &str| {
+        format!("whether two partitions can now be quorate (split brain) is unknown: {why}")
+    };
+    let observed = match Observed::read(cluster, Duration::ZERO).await {
+        Ok(observed) => observed,
+        Err(error) => return (None, vec![unknown(&advice::text(&error))]),
+    };
+    let running = Running::from(&observed);
+    let consequences = predict(running, change);
+    match &consequences.refusal {
+        Refusal::Certain(reason) => {
+            (Some(reason.clone()), vec![unknown("the votes have just changed")])
+        }
+        _ if consequences.was_quorate.is_none() => (None, vec![unknown("the quorum is undecided")]),
+        _ => (None, consequences.costs(running)),
+    }
 }

@@ -60,6 +60,10 @@ fn nodes_are_renamed_removed_and_added() {
         .run(|| Running::start(&mut quorate("notify --max-silence 1min --exec true")));
     while !notify.line().unwrap().ends_with("members n1 n2") {}
 
+    let warns = |warning| {
+        let reload = output(node, "reload --timeout 1min");
+        assert!(reload.status.success() && complaint(&reload).contains(warning), "{reload:?}");
+    };
     // Node 1 loses its name, and node 16 replaces node 2.
     second.end(Signal::TERM);
     first.wait_until("it has left", || json(node, "nodes")["nodes"][1]["state"] == "dead");
@@ -67,14 +71,14 @@ fn nodes_are_renamed_removed_and_added() {
         "  node {\n    ring0_addr: 10.9.8.2\n    nodeid: 2\n    name: n2\n  }",
         "#gap",
     );
-    text(node, "reload --timeout 1min");
+    warns("this partition gains quorum");
     first.edit_config("#gap", "node {\nring0_addr: 10.9.8.2\nnodeid: 2\nname: n2\n}");
     for each in [first, second] {
         each.edit_config("name: n1", "");
         each.edit_config("nodeid: 2", "nodeid: 16");
         each.edit_config("name: n2", "name: n\x1b[2J");
     }
-    text(node, "reload --timeout 1min");
+    warns("this partition loses its quorum");
     first.wait_until("it is removed", || json(node, "nodes")["nodes"][1]["state"] == "removed");
     first.wait_until("the exporter has node 16 in place of node 2", || {
         let metrics = exporter.scrape();

@@ -18,6 +18,7 @@ use crate::command::remedies::{follow, shell};
 use quorate_tests::live::Node;
 
 /// The report of `doctor --json`, and the exit status.
+#[derive(Debug)]
 pub(crate) struct Report {
     findings: Vec<Value>,
     pub(crate) exit: Option<i32>,
@@ -79,6 +80,11 @@ impl Report {
         self.findings
             .iter()
             .any(|found| found["check"] == check && found.to_string().contains(words))
+    }
+
+    /// The remedies of all findings.
+    pub(crate) fn remedies(&self) -> Vec<String> {
+        self.findings.iter().filter_map(|found| found["remedy"].as_str()).map(Into::into).collect()
     }
 
     /// The command in a remedy of a check that starts with these words.

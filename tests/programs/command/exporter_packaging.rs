@@ -70,6 +70,19 @@ fn the_dashboard_and_the_rules_name_metrics_that_there_are() {
     }
 }
 
+/// A range query would keep showing the last value of a node that has died.
+#[test]
+fn stat_panels_show_only_current_values() {
+    let dashboard: serde_json::Value = text("packaging/prometheus/dashboard.json").parse().unwrap();
+    let panels = dashboard["panels"].as_array().unwrap().iter();
+    let stats = panels.filter(|panel| panel["type"] == "stat");
+    let targets: Vec<_> = stats.flat_map(|panel| panel["targets"].as_array().unwrap()).collect();
+    assert!(
+        !targets.is_empty() && targets.iter().all(|target| target["instant"] == true),
+        "{targets:?}"
+    );
+}
+
 /// Prometheus' own tool has nothing to say about any of it.
 #[test]
 fn promtool_is_content() {

@@ -2,6 +2,7 @@
 //! corosync if it is installed.
 
 mod admin;
+mod advice;
 mod bad_input;
 mod broken_clusters;
 mod changing;

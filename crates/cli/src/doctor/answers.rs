@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use qbipc::engine::{Error, ErrorKind};
 
-use super::map::Map;
+use super::delivery;
 use crate::cluster::Cluster;
-use crate::state::{Config, Links, Pause, Quorum, Totem, on_new_connection};
+use crate::consequences::Running;
+use crate::state::{Config, Links, Map, Pause, Quorum, Totem};
 
 /// Longer than an ordinary membership change takes.
 const PATIENCE: Duration = Duration::from_secs(1);
@@ -30,10 +31,7 @@ impl Answers {
     pub(crate) async fn ask(cluster: &Cluster) -> Self {
         let mut was_undecided = false;
         let (cmap, cfg, cpg, quorum, votequorum) = tokio::join!(
-            on_new_connection(PATIENCE, || async {
-                let client = cluster.cmap().connect().await?;
-                Ok((Map::new(client.entries("").await?), Config::read(&client).await?))
-            }),
+            Map::fetch(cluster),
             async { cluster.cfg().connect().await?.local_node().await.map(drop) },
             async { cluster.cpg().connect().await?.local_node().await.map(drop) },
             async { cluster.quorum().connect().await?.quorate().await.map(drop) },
@@ -42,6 +40,10 @@ impl Answers {
                 let mut monitor = cluster.monitor().start().await;
                 let first = Quorum::read(&client, &mut monitor).await?;
                 was_undecided = first.is_synchronizing();
+                if first.has_counted_no_token() {
+                    // An idle ring holds the token for a fifth of its timeout. A message releases it.
+                    delivery::wake_token(cluster).await;
+                }
                 if first.undecided().is_some() {
                     Quorum::settled(&client, &mut monitor, PATIENCE).await
                 } else {
@@ -58,6 +60,52 @@ impl Answers {
         let totem = statistics.as_ref().map(|(totem, _)| *totem).map_err(Error::clone);
         let pauses = statistics.map(|(_, pauses)| pauses);
         Self { cmap, cfg, cpg, quorum, votequorum, links, was_undecided, totem, pauses }
+    }
+
+    /// The running state, if cmap has answered.
+    pub(crate) fn running(&self) -> Option<Running<'_>> {
+        let (map, config) = self.cmap.as_ref().ok()?;
+        Some(Running {
+            map,
+            config,
+            quorum: self.votequorum.as_ref().ok(),
+            links: self.links.as_ref().ok(),
+        })
+    }
+
+    /// Whether the quorum is still what these answers say. An undecided one promises nothing.
+    pub(crate) async fn are_current(&self, cluster: &Cluster) -> bool {
+        let Some(then) = self.decided() else { return true };
+        let state = |quorum: &Quorum| (quorum.ring_id, quorum.reports_quorum, quorum.local.quorum);
+        let now = Box::pin(Quorum::fetch(cluster, Duration::ZERO)).await;
+        // Statistics that were cleared meanwhile change nothing.
+        now.is_ok_and(|now| {
+            state(&now) == state(then)
+                && (now.undecided().is_none() || now.token_age.is_none())
+                && !now.is_synchronizing()
+        })
+    }
+
+    /// Whether cmap and votequorum, which are asked at the same time, have described one membership.
+    pub(crate) fn are_consistent(&self) -> bool {
+        let Some((quorum, (_, config))) = self.decided().zip(self.cmap.as_ref().ok()) else {
+            return true;
+        };
+        config.nodes.may_be_corosync_2()
+            || config.nodes.iter().all(|node| node.is_member() == quorum.members.contains(&node.id))
+    }
+
+    fn decided(&self) -> Option<&Quorum> {
+        self.votequorum.as_ref().ok().filter(|quorum| quorum.undecided().is_none())
+    }
+
+    /// Why it is unknown whether corosync records something that it has since `release`.
+    pub(crate) fn doubt_about(&self, release: &str) -> String {
+        let doubt = match &self.links {
+            Err(error) if error.kind() == ErrorKind::NotSupported => "this one may be older",
+            _ => "its version is unknown while cfg reports no links",
+        };
+        format!("corosync records that since {release}, and {doubt}")
     }
 
     /// Whether corosync is known to be 3.1.1 or later, the first version that it reveals to clients.

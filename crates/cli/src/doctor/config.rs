@@ -2,23 +2,22 @@
 
 use std::collections::BTreeMap;
 
+use super::adviser::{Adviser, RELOAD};
 use super::finding::{Check, Finding};
+use crate::consequences::Edit;
 use crate::output::join;
-use crate::state::Config;
 
-pub(crate) fn check(config: &Config) -> Vec<Finding> {
+pub(super) fn check(adviser: Adviser<'_>) -> Vec<Finding> {
+    let config = adviser.running.config;
     let mut findings = Vec::new();
     if config.has_reload_failed {
         let what = match &config.reload_error {
             Some(message) => format!("the last reload could not be applied: {message}"),
             None => "the last reload was refused".into(),
         };
-        findings.push(Finding::problem(
-            Check::Config,
-            what,
-            "`journalctl -u corosync` names the cause; fix the file and run `quorate reload` \
-             before corosync restarts with it",
-        ));
+        let advice = adviser.reload(&Edit::None, &format!("once that is fixed, {RELOAD}"));
+        let remedy = format!("`journalctl -u corosync` names the cause; {advice}");
+        findings.push(Finding::problem(Check::Config, what, remedy));
     }
     let mut versions: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for node in config.nodes.iter().filter(|node| node.is_member()) {
@@ -30,8 +29,10 @@ pub(crate) fn check(config: &Config) -> Vec<Finding> {
         findings.push(Finding::problem(
             Check::Config,
             format!("config_version differs: {}", join(versions, "; ")),
-            "copy the newest corosync.conf to all nodes and run `quorate reload`; \
-             a node that restarts with an older version exits",
+            adviser.reload(
+                &Edit::None,
+                &format!("a node that restarts with an older version exits: {RELOAD}"),
+            ),
         ));
     } else if let (Some(version), true) = (config.version, findings.is_empty()) {
         findings

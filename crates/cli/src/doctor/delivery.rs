@@ -3,6 +3,7 @@
 //! A ring whose token circulates looks healthy even if one node never receives some message. The senders
 //! then retransmit it forever, and the receiver delivers nothing after it. Each side needs its own test.
 
+use std::fmt::Display;
 use std::time::Duration;
 
 use corosync_cpg::{Error, Event};
@@ -29,6 +30,12 @@ pub(crate) async fn check(cluster: &Cluster) -> Finding {
         ),
         Err(error) => Finding::not_looked_at(Check::Delivery, &error),
     }
+}
+
+/// Sends a message, and waits until it is delivered or the timeout expires.
+pub(super) async fn wake_token(cluster: &Cluster) {
+    // Whether the token has come is for the caller to see.
+    let _ = timeout(cluster.timeout, Box::pin(round_trip(cluster, "token"))).await;
 }
 
 fn judge(intervals: [Totem; 2]) -> Finding {
@@ -84,10 +91,10 @@ async fn intervals(cluster: &Cluster) -> Result<[Totem; 2], Error> {
 }
 
 /// Joins a private group, which sends one small message. A large one could cause the very fault.
-async fn round_trip(cluster: &Cluster, index: usize) -> Result<(), Error> {
+async fn round_trip(cluster: &Cluster, label: impl Display) -> Result<(), Error> {
     let client = cluster.cpg().connect().await?;
     let (member, mut events) =
-        client.join(format!("quorate-doctor-{}-{index}", std::process::id())).await?;
+        client.join(format!("quorate-doctor-{}-{label}", std::process::id())).await?;
     while !matches!(events.next().await.transpose()?, Some(Event::Configuration(_)) | None) {}
     member.leave().await
 }

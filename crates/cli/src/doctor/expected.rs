@@ -1,23 +1,31 @@
 //! Whether the expected votes fit the nodes.
 
+use votequorum::NodeInfoFlags;
+
+use super::adviser::{Adviser, RELOAD};
 use super::finding::{Check, Finding, counted};
-use super::map::Map;
-use crate::state::{Ballot, Config, Quorum};
-
-const REMOVE: &str = "remove `expected_votes` from corosync.conf on all nodes, and run `quorate reload`: \
-    it defaults to the sum";
-
-const RESTORE: &str = "start the missing nodes, which raises the expected votes, or remove them from \
-    corosync.conf. `quorate reload` restores the configured votes now, even if that costs the quorum";
+use crate::consequences::{Change, Edit, Running};
+use crate::state::{Ballot, Map, Quorum};
 
 /// `quorum.expected_votes`, unless corosync ignores it.
-pub(crate) fn setting(map: &Map) -> Option<u64> {
+fn setting(map: &Map) -> Option<u64> {
     let votes = map.number("quorum.expected_votes").filter(|votes| *votes > 0 && !is_tracked(map));
     votes?.try_into().ok()
 }
 
-pub(crate) fn check(map: &Map, config: &Config, quorum: &Quorum) -> Option<Finding> {
+pub(super) fn check(quorum: &Quorum, adviser: Adviser<'_>) -> Option<Finding> {
     const CHECK: Check = Check::ExpectedVotes;
+    let Running { map, config, .. } = adviser.running;
+    let remove = || {
+        let action = format!("remove `expected_votes`, which defaults to the sum, {RELOAD}");
+        adviser.reload(&Edit::RemoveExpectedVotes, &action)
+    };
+    let restore = || {
+        let action = format!(
+            "they rise as the missing nodes join. To restore the configured votes now, {RELOAD}"
+        );
+        adviser.reload(&Edit::None, &action)
+    };
     let info = &quorum.local;
     let configured = Ballot::configured(config, info.qdevice_votes);
     if let Some(votes) = setting(map).filter(|votes| configured.allows_split(*votes)) {
@@ -26,9 +34,10 @@ pub(crate) fn check(map: &Map, config: &Config, quorum: &Quorum) -> Option<Findi
              can both be quorate",
             configured.total()
         );
-        return Some(Finding::problem(CHECK, what, REMOVE));
+        return Some(Finding::problem(CHECK, what, remove()));
     }
-    let (expected, ballot) = (u64::from(info.expected_votes), Ballot::running(config, quorum));
+    let expected = u64::from(info.expected_votes);
+    let ballot = Ballot::running(config, quorum);
     let total = ballot.total();
     let lowered_by = quorum.lowered_by().filter(|_| expected < total);
     let what = match lowered_by {
@@ -37,16 +46,17 @@ pub(crate) fn check(map: &Map, config: &Config, quorum: &Quorum) -> Option<Findi
         }
         None => format!("corosync expects {}, of {total} configured", counted(expected, "vote")),
     };
-    if quorum.is_too_low(config) {
+    // The check of two nodes reports a quorum that `two_node` lowers.
+    if quorum.is_too_low(config) && !info.flags.contains(NodeInfoFlags::TWONODE) {
         let what = format!("{what}: two partitions can both reach the quorum of {}", info.quorum);
         let remedy = match lowered_by {
             _ if expected / 2 >= u8::MAX.into() => {
-                "corosync keeps the quorum in 8 bits: lower `quorum_votes` to a sum below 510"
+                "corosync keeps the quorum in 8 bits: lower `quorum_votes` to a sum below 510".into()
             }
             Some(_) => {
-                "start the missing nodes. `wait_for_all: 1` keeps them from a quorum of their own"
+                "let the missing nodes join. `wait_for_all: 1` keeps them from a quorum of their own".into()
             }
-            None => RESTORE,
+            None => restore(),
         };
         return Some(Finding::problem(CHECK, what, remedy));
     }
@@ -58,11 +68,12 @@ pub(crate) fn check(map: &Map, config: &Config, quorum: &Quorum) -> Option<Findi
     Some(if lowered_by.is_some() || is_tracked(map) {
         note
     } else if setting(map).is_some_and(|votes| votes != total) {
-        note.remedy(REMOVE)
+        note.remedy(remove())
     } else if expected < total {
-        note.remedy(RESTORE)
+        note.remedy(restore())
     } else {
-        note.remedy(format!("unless that is on purpose: `quorate votes set-expected {total}`"))
+        let action = format!("unless that is on purpose: `quorate votes set-expected {total}`");
+        note.remedy(adviser.advise(Change::ExpectedVotes(total.try_into().ok()?), &action))
     })
 }
 

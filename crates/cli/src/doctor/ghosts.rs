@@ -6,18 +6,22 @@
 use corosync_cpg::{Error, Event, IterationType};
 use tokio::time::timeout;
 
+use super::adviser::Adviser;
 use super::finding::{Check, Finding};
 use crate::bytes::quoted;
 use crate::cluster::Cluster;
 
-pub(crate) async fn check(cluster: &Cluster) -> Option<Finding> {
+pub(super) async fn check(cluster: &Cluster, adviser: Adviser<'_>) -> Option<Finding> {
     let ghosts = timeout(cluster.timeout, Box::pin(ghosts(cluster))).await;
     match ghosts.unwrap_or_else(|_| Err(Error::not_answered("JOIN", Some(cluster.timeout)))) {
         Ok(ghosts) if ghosts.is_empty() => None,
         Ok(ghosts) => Some(Finding::problem(
             Check::Nodes,
             format!("process groups list ghosts of nodes that are gone: {}", ghosts.join(", ")),
-            "programs that wait for every member hang. Restart corosync on this node",
+            format!(
+                "programs that wait for every member hang; {}",
+                adviser.restart("restart corosync on this node")
+            ),
         )),
         Err(error) => Some(Finding::not_looked_at(Check::Delivery, &error)),
     }

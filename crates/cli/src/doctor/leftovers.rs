@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 
 use super::finding::{Check, Finding};
-use super::process::{all_are_visible, is_alive};
+use crate::process::{all_are_visible, is_alive};
 
 /// `None` where a daemon that runs may not be visible.
 pub(crate) fn check(shm_root: &Path) -> Option<Finding> {

@@ -1,20 +1,21 @@
 //! `quorate doctor`: why corosync does not work, or is not reached.
 
+mod adviser;
 mod answers;
-pub(crate) mod conf;
+mod conf;
 mod config;
 mod delivery;
 mod expected;
 mod finding;
+#[cfg(test)]
+mod generated;
 mod ghosts;
 mod history;
 mod leftovers;
-mod map;
 pub(crate) mod nagios;
 mod nodes;
 mod pauses;
 mod place;
-mod process;
 mod services;
 mod terminal;
 mod version;
@@ -27,15 +28,19 @@ use qbipc::engine::Error;
 use serde_json::json;
 use votequorum::{NodeId, Reason};
 
+use self::adviser::{Adviser, RELOAD};
 use self::answers::Answers;
 use self::finding::{Check, Finding, Verdict};
-use self::map::Map;
-use self::process::Process;
 use crate::cluster::{Cluster, Target};
+use crate::consequences::{Edit, Running};
 use crate::failure::{Exit, Failure};
 use crate::node::NodeArg;
 use crate::output::{print, print_styled};
+use crate::process::Process;
 use crate::state::{Config, Quorum};
+
+/// How often the checks are made while the membership changes under them.
+const ATTEMPTS: usize = 3;
 
 /// Diagnoses the local corosync and its cluster, and suggests fixes.
 ///
@@ -63,7 +68,7 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
     let cluster = args.target.open()?;
-    let answers = Box::pin(Answers::ask(&cluster)).await;
+    let mut answers = Box::pin(Answers::ask(&cluster)).await;
     let mut offline = Vec::new();
     // Without cmap, nodes have no names and are not checked.
     for node in args.allow_offline.iter().filter(|_| answers.cmap.is_ok()) {
@@ -73,7 +78,8 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
             Err(failure) => return Err(failure),
         }
     }
-    let findings = Box::pin(examine(&cluster, &answers, &offline, args.config.as_deref())).await;
+    let file = args.config.as_deref();
+    let findings = Box::pin(examine_until_stable(&cluster, &mut answers, &offline, file)).await;
     if args.nagios {
         return nagios::report(&findings, &answers);
     }
@@ -91,6 +97,48 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
         true if answers.is_there() => Err(Failure::silent(Exit::Failed)),
         true => Err(Failure::silent(Exit::NotThere)),
     }
+}
+
+/// The checks take time, and the test message even waits for a new ring. So they are repeated with new
+/// `answers` until the quorum is the same before and after them.
+async fn examine_until_stable(
+    cluster: &Cluster,
+    answers: &mut Answers,
+    offline: &[NodeId],
+    file: Option<&Path>,
+) -> Vec<Finding> {
+    let mut attempts = 1;
+    loop {
+        let mut findings = Box::pin(examine(cluster, answers, offline, file)).await;
+        let is_current = answers.are_current(cluster).await;
+        if is_current && (answers.are_consistent() || attempts == ATTEMPTS) {
+            return findings;
+        }
+        if attempts == ATTEMPTS {
+            let what = format!(
+                "the quorum is unknown: the membership changed during each of {ATTEMPTS} checks"
+            );
+            let remedy = "`quorate watch --links` shows which nodes and links come and go";
+            withdraw(&mut findings, &Finding::problem(Check::Quorum, what, remedy));
+            return findings;
+        }
+        *answers = Box::pin(Answers::ask(cluster)).await;
+        attempts += 1;
+    }
+}
+
+/// Replaces the verdict on the quorum, and drops what else was found to be well with that membership.
+fn withdraw(findings: &mut Vec<Finding>, quorum: &Finding) {
+    if let Some(verdict) = findings.iter_mut().find(|finding| finding.check == Check::Quorum) {
+        verdict.clone_from(quorum);
+    }
+    findings.retain(|finding| {
+        let is_of_membership = matches!(
+            finding.check,
+            Check::QuorumDevice | Check::Nodes | Check::Links | Check::Delivery
+        );
+        !is_of_membership || finding.verdict != Verdict::Ok
+    });
 }
 
 /// All that there is to say, in the order in which one would look.
@@ -115,42 +163,72 @@ async fn examine(
         findings.extend(services::services(answers, is_here));
     }
     findings.extend(version::check().filter(|_| is_corosync));
+    let file = Box::pin(conf::read(cluster, file, answers)).await;
+    let adviser = answers.running().map(|running| Adviser { running, file: file.as_ref().ok() });
     if let Ok(quorum) = &answers.votequorum {
         let unknown = Default::default();
         let (map, config) = answers.cmap.as_ref().unwrap_or(&unknown);
         findings.push(votes::quorum(quorum, map, config));
         findings.extend(votes::ignored_options(map, quorum));
         findings.extend(votes::device(quorum, config));
-        let expected = expected::check(map, config, quorum);
-        // What it says about two nodes does not hold if too few votes are expected.
-        let holds = !expected.as_ref().is_some_and(Finding::is_problem);
-        let two_nodes = votes::two_nodes(map, config, quorum);
-        findings.extend(two_nodes.filter(|finding| holds || finding.is_problem()));
-        findings.extend(expected);
-    }
-    match &answers.cmap {
-        Ok((map, config)) => {
-            findings.extend(configured(cluster, answers, map, config, offline, is_here).await);
+        // The votes of a node list without this node are not those that it counts.
+        if let Some(adviser) = adviser.filter(|_| !config.omits(quorum.local.node_id)) {
+            findings.extend(vote_settings(quorum, adviser));
         }
-        Err(_) => findings.push(Finding::not_checked(
+    }
+    match adviser {
+        Some(adviser) => {
+            findings.extend(configured(cluster, answers, adviser, offline, is_here).await);
+        }
+        None => findings.push(Finding::not_checked(
             Check::Services,
             "settings, nodes, links, delivery, history and pauses, because cmap does not answer",
         )),
     }
-    findings.extend(Box::pin(conf::check(cluster, file, answers)).await);
+    match &file {
+        Ok(file) => findings.extend(conf::check(cluster, file, adviser)),
+        Err(why) => {
+            findings.extend(adviser.and_then(|adviser| conf::running_secauth(adviser.running.map)));
+            let unread = |why| Finding::not_checked(Check::Config, why).about("corosync.conf is");
+            findings.extend(why.as_ref().map(unread));
+        }
+    }
     findings.extend(leftovers::check(cluster.shm_root()).filter(|_| is_corosync));
+    doubt_quorum_without_delivery(&mut findings);
     findings
+}
+
+fn vote_settings(quorum: &Quorum, adviser: Adviser<'_>) -> impl Iterator<Item = Finding> + use<> {
+    let expected = expected::check(quorum, adviser);
+    // What it says about two nodes does not hold if too few votes are expected.
+    let holds = !expected.as_ref().is_some_and(Finding::is_problem);
+    let two_nodes =
+        votes::two_nodes(quorum, adviser).filter(|finding| holds || finding.is_problem());
+    two_nodes.into_iter().chain(expected)
+}
+
+/// A node that was cut off reports its last quorum until the token times out, but delivers nothing.
+fn doubt_quorum_without_delivery(findings: &mut Vec<Finding>) {
+    let is_stalled = findings.iter().any(|finding| {
+        finding.check == Check::Delivery && finding.is_problem() && !finding.is_survived
+    });
+    let quorum = findings.iter().find(|finding| finding.check == Check::Quorum);
+    if let Some(quorum) = quorum.filter(|quorum| is_stalled && quorum.verdict == Verdict::Ok) {
+        let doubted = Finding::note(Check::Quorum, &quorum.what)
+            .remedy("messages are not delivered, so this may be out of date");
+        withdraw(findings, &doubted);
+    }
 }
 
 /// Whether the cluster is as it is configured.
 async fn configured(
     cluster: &Cluster,
     answers: &Answers,
-    map: &Map,
-    config: &Config,
+    adviser: Adviser<'_>,
     offline: &[NodeId],
     is_here: bool,
 ) -> Vec<Finding> {
+    let Running { map, config, .. } = adviser.running;
     let not_checked = |check, error: &Error| match answers.is_suspended(error) {
         true => Finding::not_checked(check, "the quorum is undecided"),
         false => Finding::not_looked_at(check, error),
@@ -169,22 +247,24 @@ async fn configured(
         return checks.map(|check| Finding::not_checked(check, why)).into();
     }
     let undecided = answers.votequorum.as_ref().ok().and_then(Quorum::undecided);
-    findings.extend(config::check(config));
+    findings.extend(config::check(adviser));
     if !answers.is_recent() && map.number("config.reload_status").is_none() {
         findings.retain(|finding| finding.verdict != Verdict::Ok);
-        let why = "corosync records its outcome since 3.1.0, and this one may be older";
-        findings.push(Finding::not_checked(Check::Config, why).about("the last reload was"));
+        let why = answers.doubt_about("3.1.0");
+        findings.push(
+            Finding::not_checked(Check::Config, why).about("the outcome of the last reload was"),
+        );
     }
     if undecided == Some(Reason::NoToken) {
         // Faults are current, but what looks healthy dates from the last membership.
-        let links = answers.links.iter().flat_map(|links| nodes::links(config, links));
+        let links = answers.links.iter().flat_map(|links| nodes::links(config, links, is_here));
         findings.extend(links.filter(Finding::is_problem));
         let stale = |check| Finding::not_checked(check, "this node has no token");
         findings.extend([Check::Nodes, Check::Links, Check::Delivery].map(stale));
     } else {
-        findings.extend(nodes::missing(config, answers.links.as_ref().ok(), offline, is_here));
+        findings.extend(nodes::missing(adviser, offline, is_here));
         match &answers.links {
-            Ok(links) => findings.extend(nodes::links(config, links)),
+            Ok(links) => findings.extend(nodes::links(config, links, is_here)),
             Err(error) => findings.push(not_checked(Check::Links, error)),
         }
     }
@@ -192,7 +272,7 @@ async fn configured(
     if undecided.is_none() {
         let delivery = delivery::check(cluster).await;
         if !delivery.is_problem() || delivery.is_survived {
-            findings.extend(ghosts::check(cluster).await);
+            findings.extend(ghosts::check(cluster, adviser).await);
         }
         findings.push(delivery);
     } else if undecided != Some(Reason::NoToken) {
@@ -200,11 +280,12 @@ async fn configured(
     }
     findings.extend(history::check(config, answers, not_checked));
     findings.push(match &answers.pauses {
-        Ok(pauses) if pauses.is_empty() && !answers.is_recent() => Finding::not_checked(
-            Check::Pauses,
-            "corosync records them since 3.0.4, and this one may be older",
-        ),
-        Ok(pauses) => pauses::check(pauses, map.number(Config::TOKEN)),
+        Ok(pauses) if pauses.is_empty() && !answers.is_recent() => {
+            Finding::not_checked(Check::Pauses, answers.doubt_about("3.0.4"))
+        }
+        Ok(pauses) => pauses::check(pauses, map.number(Config::TOKEN), || {
+            adviser.reload(&Edit::None, &format!("raise `totem.token`, {RELOAD}"))
+        }),
         Err(error) => not_checked(Check::Pauses, error),
     });
     findings

@@ -1,12 +1,15 @@
 //! The other nodes, and the links to them.
 
+use std::cell::LazyCell;
 use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
 
 use corosync_cmap::{Node, NodeId};
 
+use super::adviser::Adviser;
 use super::finding::{Check, Finding};
 use crate::bytes::printable;
+use crate::consequences::Running;
 use crate::output::join;
 use crate::state::{Config, Links, LocalFault, is_loopback};
 
@@ -14,12 +17,20 @@ use crate::state::{Config, Links, LocalFault, is_loopback};
 pub(super) const MTU_TEST: &str = "`ping -c 1 -M do -s 1472 ADDRESS` (-s 8972 with jumbo frames)";
 
 /// Which nodes are configured but not members. `is_here` says that corosync uses this process's routes.
-pub(crate) fn missing(
-    config: &Config,
-    links: Option<&Links>,
-    offline: &[NodeId],
-    is_here: bool,
-) -> Vec<Finding> {
+pub(super) fn missing(adviser: Adviser<'_>, offline: &[NodeId], is_here: bool) -> Vec<Finding> {
+    let Running { config, links, .. } = adviser.running;
+    if let Some(local) = adviser.running.local().filter(|local| config.omits(*local)) {
+        return vec![Finding::problem(
+            Check::Nodes,
+            format!("this daemon's id, {local}, is not in the node list"),
+            "if this node has another id now, restart corosync here, which takes it out of its partition \
+             meanwhile. Otherwise stop it",
+        )];
+    }
+    let file = LazyCell::new(|| match adviser.is_file_sound() {
+        true => "corosync.conf",
+        false => "the corosync.conf that the cluster runs",
+    });
     let finding = |node: &Node| {
         let mut names: Vec<_> = node.name.iter().chain(node.addresses.values()).collect();
         names.dedup();
@@ -29,6 +40,10 @@ pub(crate) fn missing(
         if is_accepted || node.votes == Some(0) {
             let why = if is_accepted { "accepted by --allow-offline" } else { "it has no votes" };
             return Finding::note(Check::Nodes, format!("{what}; {why}"));
+        }
+        if node.addresses.is_empty() {
+            let what = format!("node {label} has no address, and so cannot be a member");
+            return Finding::problem(Check::Nodes, what, "give it a `ring0_addr` in corosync.conf");
         }
         let local = links.and_then(|links| local_cause(node, config, links, is_here));
         let causes = local.map_or_else(|| remote_causes(node, config, links), Into::into);
@@ -40,8 +55,9 @@ pub(crate) fn missing(
                         "{what}; it last had config_version {theirs}, and this node has {ours}"
                     ),
                     format!(
-                        "corosync exits when it joins with an older version: copy corosync.conf there, then \
-                     start it. Other {causes}"
+                        "corosync exits when it joins with an older version: copy {} there, then \
+                         start it. Other {causes}",
+                        *file
                     ),
                 )
             }
@@ -66,7 +82,10 @@ fn remote_causes(node: &Node, config: &Config, links: Option<&Links>) -> String 
     if config.transport.as_deref() == Some("knet")
         && links.is_some_and(|links| links.reaches(node.id))
     {
-        return format!("possible causes, as its corosync answers pings: {shared}");
+        let peers = config.nodes.iter().filter(|node| node.is_member()).count() > 1;
+        let indirect =
+            if peers { "it cannot reach another member (`quorate doctor` there); " } else { "" };
+        return format!("possible causes, as its corosync answers pings: {indirect}{shared}");
     }
     format!(
         "possible causes: corosync is not running there (`quorate doctor` there); the network or a \
@@ -82,7 +101,10 @@ fn local_cause(node: &Node, config: &Config, links: &Links, is_here: bool) -> Op
     let is_every_address = |test: fn(&str) -> bool| {
         links.to(node.id).next().is_some() && links.to(node.id).all(|link| test(&link.address))
     };
-    if !faults.is_empty() && faults.iter().all(|(_, fault)| fault.is_some()) {
+    let is_unusable = |(number, fault): &(u8, Option<LocalFault>)| {
+        fault.is_some() || (is_here && foreign_address(*number, links).is_some())
+    };
+    if !faults.is_empty() && faults.iter().all(is_unusable) {
         Some("the fault is on this node, which has no usable link: see `links`")
     } else if is_every_address(is_loopback) && !links.local_address(0).is_some_and(is_loopback) {
         Some(
@@ -97,6 +119,17 @@ fn local_cause(node: &Node, config: &Config, links: &Links, is_here: bool) -> Op
     }
 }
 
+/// The address of a link on this node, if no interface has it. knet binds to it all the same.
+fn foreign_address(number: u8, links: &Links) -> Option<&str> {
+    links.local_address(number).filter(|address| is_foreign(address))
+}
+
+/// Whether `address` is an IP address that this host does not have.
+pub(super) fn is_foreign(address: &str) -> bool {
+    let Ok(address) = address.parse::<IpAddr>() else { return false };
+    UdpSocket::bind((address, 0)).is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable)
+}
+
 /// Looks up the route. Connecting a UDP socket sends nothing.
 fn is_unroutable(address: &str) -> bool {
     let Ok(address) = address.parse::<IpAddr>() else { return false };
@@ -107,9 +140,17 @@ fn is_unroutable(address: &str) -> bool {
 }
 
 /// Which links are faulty on this node, or down to a node that another link reaches.
-pub(crate) fn links(config: &Config, links: &Links) -> Vec<Finding> {
+pub(crate) fn links(config: &Config, links: &Links, is_here: bool) -> Vec<Finding> {
     let local = links.local_faults(config).into_iter().filter_map(|(number, fault)| {
-        Some(match fault? {
+        let Some(fault) = fault else {
+            let address = foreign_address(number, links).filter(|_| is_here)?;
+            return Some(Finding::problem(
+                Check::Links,
+                format!("link {number} cannot work: {address} is not an address of this host"),
+                format!("give an interface that address, or correct this node's `ring{number}_addr`: see `ip address`"),
+            ));
+        };
+        Some(match fault {
             LocalFault::Disabled => Finding::problem(
                 Check::Links,
                 format!("link {number} is disabled on this node"),
@@ -153,7 +194,7 @@ mod tests {
                 state.all.insert((id.into(), number), Link { is_connected, ..Link::default() });
             }
         }
-        links(&Config::default(), &state)
+        links(&Config::default(), &state, false)
     }
 
     #[test]

@@ -6,8 +6,12 @@ use super::finding::{Check, Finding};
 use super::history::times;
 use crate::state::Pause;
 
-/// `token` is how long the others wait for this node, in milliseconds.
-pub(crate) fn check(pauses: &[Pause], token: Option<i128>) -> Finding {
+/// `token` is how long the others wait for this node, in milliseconds. `raise` is the advice to raise it.
+pub(crate) fn check(
+    pauses: &[Pause],
+    token: Option<i128>,
+    raise: impl FnOnce() -> String,
+) -> Finding {
     let Some(last) = pauses.first() else {
         return Finding::ok(Check::Pauses, "corosync was always scheduled in time");
     };
@@ -20,10 +24,10 @@ pub(crate) fn check(pauses: &[Pause], token: Option<i128>) -> Finding {
     if let Some(token) = token {
         what += &format!("; after {token} ms the other nodes go on without it");
     }
-    Finding::note(Check::Pauses, what).remedy(
-        "check for overload, swapping, and suspension or migration of the machine, or raise `totem.token` \
-         on all nodes and run `quorate reload`",
-    )
+    Finding::note(Check::Pauses, what).remedy(format!(
+        "check for overload, swapping, and suspension or migration of the machine. Otherwise, {}",
+        raise()
+    ))
 }
 
 /// How long ago a time since 1970 was.
@@ -44,14 +48,14 @@ mod tests {
 
     #[test]
     fn the_longest_pause_and_the_last() {
-        assert!(check(&[], None).to_string().starts_with("ok "));
+        assert!(check(&[], None, String::new).to_string().starts_with("ok "));
         let pauses = [(1000, 900), (500, 3185)].map(|(ended, length)| Pause {
             ended: Duration::from_millis(ended),
             length: Duration::from_millis(length),
         });
-        let found = check(&pauses, Some(1000)).to_string();
+        let found = check(&pauses, Some(1000), String::new).to_string();
         assert!(found.contains("time 2 times") && found.contains("for up to 3185 ms"), "{found}");
         assert!(found.contains(" days ago") && found.contains("after 1000 ms"), "{found}");
-        assert!(check(&[pauses[0]; 10], None).what.contains("at least 10 times"));
+        assert!(check(&[pauses[0]; 10], None, String::new).what.contains("at least 10 times"));
     }
 }

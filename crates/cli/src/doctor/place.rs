@@ -2,7 +2,7 @@
 //! same shared memory.
 
 use super::finding::{Check, Finding};
-use super::process::Process;
+use crate::process::Process;
 
 /// `answers` is whether corosync does.
 pub(crate) fn check(own: &Process, corosyncs: &[Process], answers: bool) -> Vec<Finding> {

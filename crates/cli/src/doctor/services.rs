@@ -7,9 +7,9 @@ use qbipc::engine::{Error, ErrorKind};
 
 use super::answers::Answers;
 use super::finding::{Check, Finding};
-use super::map::Map;
 use super::nodes::MTU_TEST;
 use crate::advice;
+use crate::state::Map;
 
 /// Whether corosync lets this user in.
 pub(crate) fn user(answers: &Answers) -> Option<Finding> {
@@ -17,7 +17,12 @@ pub(crate) fn user(answers: &Answers) -> Option<Finding> {
     let mut errors = answers.services().into_iter().filter_map(|(_, error)| error);
     if let Some(error) = errors.find(|error| error.kind() == ErrorKind::AccessDenied) {
         let what = format!("corosync does not authorize user {uid} with group {gid}");
-        return Some(Finding::problem(Check::User, what, remedy(error)));
+        // This user cannot see what else a reload would change.
+        let remedy = format!(
+            "{}. As root, `quorate reload --dry-run` shows what a reload does",
+            remedy(error)
+        );
+        return Some(Finding::problem(Check::User, what, remedy));
     }
     let (map, _) = answers.cmap.as_ref().ok()?;
     let others = match &let_in(map)[..] {

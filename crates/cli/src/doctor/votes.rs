@@ -1,13 +1,15 @@
 //! Whether the partition is quorate, and whether the settings fit the nodes.
 
 use corosync_cmap::NodeId;
-use votequorum::{NodeInfoFlags, Reason};
+use votequorum::{NodeInfoFlags, NodeState, Reason};
 
-use super::expected;
+use super::adviser::{Adviser, RELOAD};
 use super::finding::{Check, Finding};
-use super::map::Map;
+use crate::consequences::{Edit, Running};
 use crate::output::join;
-use crate::state::{Ballot, Config, Device, Node, Quorate, Quorum, counted_device_votes};
+use crate::state::{
+    Ballot, Config, Device, Map, Node, Quorate, Quorum, Rules, counted_device_votes,
+};
 
 const NO_TOKEN: &str = "corosync cannot form a membership, even alone, and the others may be quorate \
     without it. The usual cause is the local firewall: allow corosync's UDP port (5405) in both \
@@ -15,28 +17,12 @@ const NO_TOKEN: &str = "corosync cannot form a membership, even alone, and the o
 
 /// Whether this partition has enough votes.
 pub(crate) fn quorum(quorum: &Quorum, map: &Map, config: &Config) -> Finding {
-    let (votes, info) = (quorum.votes(), &quorum.local);
+    let votes = quorum.votes();
+    let info = &quorum.local;
     let is_node_missing = Node::all(quorum, config).iter().any(Node::is_missing);
     let is_device_missing = info.qdevice_votes > counted_device_votes(info);
     let remedy = match quorum.quorate {
-        Quorate::Yes if quorum.can_others_be_quorate(config, expected::setting(map)) => {
-            let configured = Ballot::configured(config, info.qdevice_votes).total();
-            let what = format!(
-                "this partition is quorate with {} of {configured} configured votes; the missing nodes \
-                 may be quorate too",
-                info.total_votes
-            );
-            let remedy = "keep the missing nodes off until they can join this partition";
-            return Finding::problem(Check::Quorum, what, remedy);
-        }
-        Quorate::Yes => {
-            let what = format!("this partition is quorate: {votes}");
-            return match quorum.token_age {
-                Some(_) => Finding::ok(Check::Quorum, what),
-                None => Finding::note(Check::Quorum, what)
-                    .remedy("the token's age is unknown, so this may be out of date"),
-            };
-        }
+        Quorate::Yes => return quorate(quorum, map, config),
         Quorate::Undecided(reason) => {
             let remedy = match reason {
                 Reason::NoToken => NO_TOKEN,
@@ -63,6 +49,65 @@ pub(crate) fn quorum(quorum: &Quorum, map: &Map, config: &Config) -> Finding {
         },
     };
     Finding::problem(Check::Quorum, format!("this partition is not quorate: {votes}"), remedy)
+}
+
+/// A quorate partition is `ok` only if no other partition can say the same.
+fn quorate(quorum: &Quorum, map: &Map, config: &Config) -> Finding {
+    let info = &quorum.local;
+    let rules = Rules::running(map, config, Some(quorum));
+    let partition = quorum.partition();
+    if config.omits(info.node_id) {
+        let what = "this node is quorate by a configuration that the cluster no longer has";
+        return Finding::problem(Check::Quorum, what, "see `nodes`");
+    }
+    if partition.has_rival(&rules) && !partition.is_low_by_design(rules.votes.len()) {
+        let configured = Ballot::configured(config, info.qdevice_votes).total();
+        let what = format!(
+            "this partition is quorate with {} of {configured} configured votes; the missing nodes \
+             may be quorate too",
+            info.total_votes
+        );
+        let remedy = "keep the missing nodes off until they can join this partition";
+        return Finding::problem(Check::Quorum, what, remedy);
+    }
+    let what = format!("this partition is quorate: {}", quorum.votes());
+    if let Some(condition) = rival_condition(quorum, &rules) {
+        let what = format!("{what}; the missing nodes may be quorate too, {condition}");
+        return Finding::note(Check::Quorum, what);
+    }
+    match quorum.token_age {
+        Some(_) => Finding::ok(Check::Quorum, what),
+        None => Finding::note(Check::Quorum, what)
+            .remedy("the token's age is unknown, so this may be out of date"),
+    }
+}
+
+/// What it would take for the nodes outside to be quorate, if that is conceivable. This node cannot see it.
+fn rival_condition(quorum: &Quorum, rules: &Rules) -> Option<&'static str> {
+    let partition = quorum.partition();
+    let outside = partition.outside(rules);
+    if partition.has_rival(rules) {
+        return Some(match partition.two_node {
+            true => "by `two_node`, unless they are off or fenced",
+            false => "if `wait_for_all` does not hold them back",
+        });
+    }
+    if partition.has_device_vote && rules.lets_be_quorate(&outside, true) {
+        return Some("if the quorum device also votes for them");
+    }
+    let cast = u64::from(counted_device_votes(&quorum.local));
+    let own = rules.votes_of(&quorum.members) + cast;
+    let all = rules.node_votes() + partition.device_votes;
+    let wins_tie =
+        2 * own == all && rules.tie_winner().is_some_and(|node| quorum.members.contains(&node));
+    if !outside.is_empty() && 2 * own <= all && !wins_tie {
+        return Some("if they need as few of the configured votes as this partition");
+    }
+    // The nodes that have left know nothing of later reloads, not even of their own removal.
+    let departed = || quorum.nodes.iter().filter(|node| node.state == NodeState::Dead);
+    let votes: u64 = departed().map(|node| u64::from(node.votes)).sum();
+    let expected = departed().map(|node| u64::from(node.expected_votes)).max()?;
+    (votes > expected / 2).then_some("if they still run with the votes that they left with")
 }
 
 /// Whether the quorum device, if one is configured, votes on every member.
@@ -112,10 +157,10 @@ pub(crate) fn device(quorum: &Quorum, config: &Config) -> Vec<Finding> {
 }
 
 /// Two nodes have no majority without each other. What is to be done about it is a setting.
-pub(crate) fn two_nodes(map: &Map, config: &Config, quorum: &Quorum) -> Option<Finding> {
+pub(super) fn two_nodes(quorum: &Quorum, adviser: Adviser<'_>) -> Option<Finding> {
     const CHECK: Check = Check::TwoNodes;
-    const REMOVE: &str =
-        "remove `two_node` from corosync.conf on all nodes, and run `quorate reload`";
+    let Running { map, config, .. } = adviser.running;
+    let remove = || adviser.reload(&Edit::TwoNode(false), &format!("remove `two_node`, {RELOAD}"));
     let has = |flag| quorum.local.flags.contains(flag);
     Some(match (has(NodeInfoFlags::TWONODE), config.nodes.len()) {
         (false, _) if map.is_set("quorum.two_node") => {
@@ -124,30 +169,45 @@ pub(crate) fn two_nodes(map: &Map, config: &Config, quorum: &Quorum) -> Option<F
                 false => "`auto_tie_breaker` and a quorum device",
             };
             let what = format!("corosync has turned `two_node` off: it conflicts with {rival}");
-            Finding::problem(CHECK, what, REMOVE)
+            Finding::problem(CHECK, what, remove())
         }
         (_, 0) => return None,
         (true, 2) if !has(NodeInfoFlags::WAIT_FOR_ALL) => Finding::note(
             CHECK,
             "`two_node` without `wait_for_all`: two nodes that start partitioned are both quorate",
         )
-        .remedy("remove `wait_for_all: 0`, restart corosync on both nodes, and use fencing"),
+        .remedy(
+            adviser.restart(
+                "remove `wait_for_all: 0`, restart corosync on both nodes, and use fencing",
+            ),
+        ),
         (true, 2) => {
             Finding::note(CHECK, "`two_node`: two nodes that lose each other both stay quorate")
                 .remedy("what must not run twice needs fencing")
         }
+        (true, 1) => Finding::problem(
+            CHECK,
+            "`two_node` is set, but the number of configured nodes is 1",
+            remove(),
+        ),
         (true, count) => Finding::problem(
             CHECK,
-            format!("`two_node` is set, but the number of configured nodes is {count}"),
-            REMOVE,
+            format!(
+                "`two_node` is set, but the number of configured nodes is {count}: any one or two nodes \
+                 that lose the others stay quorate (split brain)"
+            ),
+            remove(),
         ),
         (false, 2) if quorum.local.qdevice_votes == 0 => {
             let who = survivor(map, config, quorum).map(|id| format!("only {}", config.name(id)));
             let who = who.unwrap_or_else(|| "neither".into());
             Finding::note(CHECK, format!("two nodes without `two_node`: {who} stays quorate alone"))
                 .remedy(match has(NodeInfoFlags::AUTO_TIE_BREAKER) {
-                    true => "to survive the loss of either, replace `auto_tie_breaker` with a quorum device",
-                    false => "add a quorum device; or set `two_node: 1`, run `quorate reload`, and use fencing",
+                    true => "to survive the loss of either, replace `auto_tie_breaker` with a quorum device".into(),
+                    false => adviser.reload(
+                        &Edit::TwoNode(true),
+                        &format!("add a quorum device; or use fencing, set `two_node: 1`, {RELOAD}"),
+                    ),
                 })
         }
         (false, _) => return None,
@@ -163,15 +223,9 @@ fn survivor(map: &Map, config: &Config, quorum: &Quorum) -> Option<NodeId> {
     if let Some(id) = [low, high].into_iter().find(|id| votes(*id) >= Some(info.quorum)) {
         return Some(id);
     }
-    let winner = match map.text("quorum.auto_tie_breaker_node").unwrap_or("lowest") {
-        "lowest" => low,
-        "highest" => high,
-        ids => {
-            ids.split_whitespace().find_map(|id| Some(nodes.get(id.parse::<u32>().ok()?)?.id))?
-        }
-    };
+    let winner = Rules::running(map, config, Some(quorum)).tie_winner()?;
     let is_tie = votes(winner) == Some(info.expected_votes / 2);
-    (is_tie && info.flags.contains(NodeInfoFlags::AUTO_TIE_BREAKER)).then_some(winner)
+    is_tie.then_some(winner)
 }
 
 /// Options that corosync has turned off, and said so only in its log.

@@ -31,6 +31,7 @@ const ALL: &[(&str, &str, &str)] = &[
     ("nodes", "Print the names of the nodes that are not members", "quorate nodes --json |\n  jq -r '.nodes[] | select(.state != \"member\") | .display_name'"),
     ("watch", "Record when nodes and links fail, across restarts of corosync", "quorate watch --links --timestamps --reconnect"),
     ("wait", "Start a service once this partition is quorate", "quorate wait --timeout 2min && systemctl start my-service"),
+    ("reload", "See what a new file would do, before installing it", "quorate reload --dry-run --config corosync.conf.new"),
     ("reload", "Apply corosync.conf, after copying it to every node", "quorate reload"),
     ("reopen-logs", "In the postrotate script of logrotate", "quorate reopen-logs"),
     ("kill", "Make corosync on n3 exit, with a reason for its log", "quorate kill n3 --reason 'failing disk'"),

@@ -69,15 +69,10 @@ pub(crate) fn text_of(value: &Value) -> Option<String> {
     }
 }
 
-/// A number, or a string that holds one: corosync stores settings it does not know as strings.
-pub(crate) fn number_of(value: &Value) -> Option<i128> {
-    value.as_integer().or_else(|| value.as_str()?.parse().ok())
-}
-
 async fn text(cmap: &Client, key: &str) -> Result<Option<String>, Error> {
     Ok(cmap.find(key).await?.as_ref().and_then(text_of))
 }
 
 async fn number(cmap: &Client, key: &str) -> Result<Option<u64>, Error> {
-    Ok(cmap.find(key).await?.and_then(|value| number_of(&value)?.try_into().ok()))
+    Ok(cmap.find(key).await?.and_then(|value: Value| value.to_integer()?.try_into().ok()))
 }

@@ -4,12 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
 
-use corosync_cfg::Client;
+use corosync_cfg::{Client, CsError};
 use corosync_cmap::{Error, NodeId, Stats};
 
 use super::{Config, on_new_connection, pipelined};
 use crate::bytes::printable;
 use crate::cluster::Cluster;
+
+/// By how many pings two links of the same age can differ.
+const PING_SKEW: u64 = 2;
 
 /// The enabled links, by peer and link number. They include the local node's link to itself.
 #[derive(Debug, Default)]
@@ -62,8 +65,8 @@ impl Links {
         check_version(config)?;
         let local = cfg.local_node().await?;
         let nodes = config.nodes.iter().map(|node| node.id).collect();
-        let initial = initial_downs(local, stats).await?;
-        let links = pipelined(nodes, |node| links_to(node, local, initial, cfg, stats)).await?;
+        let cleared = was_cleared(local, stats).await?;
+        let links = pipelined(nodes, |node| links_to(node, local, cleared, cfg, stats)).await?;
         Ok(Self { local, all: links.into_iter().flatten().collect() })
     }
 
@@ -89,12 +92,12 @@ impl Links {
 
     /// Each configured link of the local node, with its fault.
     pub(crate) fn local_faults(&self, config: &Config) -> Vec<(u8, Option<LocalFault>)> {
+        let mut peers = config.nodes.iter().filter(|node| node.id != self.local);
+        let has_peers = peers.any(|node| !node.addresses.is_empty());
         let fault = |number| {
             let mut remote = self.remote().filter(|(_, other, _)| *other == number).peekable();
             match self.local_address(number) {
-                None if config.nodes.len() > 1 && remote.peek().is_none() => {
-                    Some(LocalFault::Disabled)
-                }
+                None if has_peers && remote.peek().is_none() => Some(LocalFault::Disabled),
                 Some(own)
                     if is_loopback(own) && remote.any(|(.., link)| !is_loopback(&link.address)) =>
                 {
@@ -130,58 +133,92 @@ fn check_version(config: &Config) -> Result<(), Error> {
     Ok(())
 }
 
-/// knet counts enabling a link as a down. Clearing the statistics drops that count, along with the
-/// only time that the local node's link to itself came up.
-async fn initial_downs(local: NodeId, stats: &Stats) -> Result<u64, Error> {
-    match stats.get::<u64>(format!("stats.knet.node{local}.link0.up_count")).await {
-        Ok(ups) => Ok(ups.min(1)),
-        Err(error) if error.status().is_some() => Ok(1),
-        Err(error) => Err(error),
-    }
+/// Whether knet's statistics were cleared. That drops the only time that the local node's link to
+/// itself came up.
+async fn was_cleared(local: NodeId, stats: &Stats) -> Result<bool, Error> {
+    Ok(counter(stats, local, 0, "up_count").await? == Some(0))
 }
 
 async fn links_to(
     node: NodeId,
     local: NodeId,
-    initial_downs: u64,
+    was_cleared: bool,
     cfg: &Client,
     stats: &Stats,
 ) -> Result<Vec<((NodeId, u8), Link)>, Error> {
+    let status = match cfg.node_status(node).await {
+        Ok(status) => status,
+        // The transport does not know a node that has no address.
+        Err(error) if error.status() == Some(CsError::FailedOperation) => return Ok(Vec::new()),
+        Err(error) => return Err(error),
+    };
+    let enabled: Vec<_> =
+        (0..).zip(status.links.iter()).filter(|(_, status)| status.enabled).collect();
+    let numbers: Vec<u8> = enabled.iter().map(|(number, _)| *number).collect();
     let mut links = Vec::new();
-    for (number, status) in (0..).zip(cfg.node_status(node).await?.links.iter()) {
-        if status.enabled {
-            let local_address = if node == local { Some(status.peer()) } else { status.local() };
-            let link = Link {
-                local_address: local_address.map(printable),
-                address: printable(status.peer()),
-                is_connected: status.connected,
-                mtu: status.connected.then_some(status.mtu),
-                statistics: statistics(node, number, initial_downs, stats).await?,
-            };
-            links.push(((node, number), link));
+    for (number, status) in enabled {
+        let mut statistics = statistics(node, number, stats).await?;
+        // knet counts enabling a link as a down.
+        if let Some(statistics) = statistics.as_mut().filter(|statistics| statistics.downs > 0) {
+            let counts_enabling =
+                !was_cleared || is_newer_than_clearing(node, number, &numbers, stats).await?;
+            statistics.downs -= u64::from(counts_enabling);
         }
+        let local_address = if node == local { Some(status.peer()) } else { status.local() };
+        let link = Link {
+            local_address: local_address.map(printable),
+            address: printable(status.peer()),
+            is_connected: status.connected,
+            mtu: status.connected.then_some(status.mtu),
+            statistics,
+        };
+        links.push(((node, number), link));
     }
     Ok(links)
 }
 
-async fn statistics(
+/// Whether a link, one of `all` to its node, was added after the statistics were cleared.
+async fn is_newer_than_clearing(
     node: NodeId,
     link: u8,
-    initial_downs: u64,
+    all: &[u8],
     stats: &Stats,
-) -> Result<Option<Statistics>, Error> {
+) -> Result<bool, Error> {
+    // Clearing leaves the minimum at 0 for good, on all links of the nodes that knet has then.
+    if counter(stats, node, link, "latency_min").await?.is_some_and(|latency| latency > 0) {
+        return Ok(true);
+    }
+    // Links are pinged even while they are down, so a newer one has sent fewer pings.
+    let pings = |link| counter(stats, node, link, "tx_ping_packets");
+    let own = pings(link).await?.unwrap_or(0);
+    for other in all.iter().filter(|other| **other != link) {
+        if pings(*other).await? > Some(own.saturating_add(PING_SKEW)) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+async fn statistics(node: NodeId, link: u8, stats: &Stats) -> Result<Option<Statistics>, Error> {
     let key = |name| format!("stats.knet.node{node}.link{link}.{name}");
     let values = tokio::try_join!(
         stats.get(key("latency_ave")),
         stats.get(key("tx_total_errors")),
-        stats.get::<u64>(key("down_count")),
+        stats.get(key("down_count")),
     );
     match values {
-        Ok((latency_us, send_errors, downs)) => Ok(Some(Statistics {
-            latency_us,
-            send_errors,
-            downs: downs.saturating_sub(initial_downs),
-        })),
+        Ok((latency_us, send_errors, downs)) => {
+            Ok(Some(Statistics { latency_us, send_errors, downs }))
+        }
+        Err(error) if error.status().is_some() => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+/// One of knet's values for a link; `None` with other transports.
+async fn counter(stats: &Stats, node: NodeId, link: u8, name: &str) -> Result<Option<u64>, Error> {
+    match stats.get(format!("stats.knet.node{node}.link{link}.{name}")).await {
+        Ok(value) => Ok(Some(value)),
         Err(error) if error.status().is_some() => Ok(None),
         Err(error) => Err(error),
     }

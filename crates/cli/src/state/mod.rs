@@ -3,6 +3,7 @@
 
 mod config;
 mod links;
+mod map;
 mod node;
 mod quorum;
 mod split;
@@ -14,11 +15,12 @@ use futures::stream::{self, StreamExt, TryStreamExt};
 use tokio::time::sleep;
 use votequorum::{Client, Error, NodeId};
 
-pub(crate) use self::config::{Config, number_of, text_of};
+pub(crate) use self::config::{Config, text_of};
 pub(crate) use self::links::{Link, Links, LocalFault, is_loopback};
+pub(crate) use self::map::Map;
 pub(crate) use self::node::{Node, Presence, rejoins};
 pub(crate) use self::quorum::{Device, Quorate, Quorum, counted_device_votes, warn_of_unknown_age};
-pub(crate) use self::split::Ballot;
+pub(crate) use self::split::{Ballot, Partition, Rules, Split, TieBreaker};
 pub(crate) use self::totem::{Pause, Totem};
 use crate::cluster::Cluster;
 use crate::{advice, log};
@@ -89,6 +91,27 @@ impl State {
             log::warn(format_args!("{what} are missing: {}", advice::text(error)));
         }
         warn_of_unknown_age(self.quorum.token_error.as_ref());
+    }
+}
+
+/// What is needed to predict the consequences of a change. Only cmap is required.
+pub(crate) struct Observed {
+    pub(crate) map: Map,
+    pub(crate) config: Config,
+    pub(crate) quorum: Option<Quorum>,
+    pub(crate) links: Option<Links>,
+}
+
+impl Observed {
+    /// Waits up to `patience` for a quorum decision, then reads the rest.
+    pub(crate) async fn read(cluster: &Cluster, patience: Duration) -> Result<Self, Error> {
+        let quorum = match Box::pin(Quorum::fetch(cluster, patience)).await {
+            Err(error) if error.is_timeout() => return Err(error),
+            quorum => quorum.ok(),
+        };
+        let (map, config) = Map::fetch(cluster).await?;
+        let links = Links::fetch(cluster, &config).await.ok();
+        Ok(Self { map, config, quorum, links })
     }
 }
 

@@ -8,6 +8,7 @@ use votequorum::{
 };
 
 use super::pipelined;
+use crate::cluster::Cluster;
 use crate::{advice, log};
 
 /// Longer than a monitor takes to reconnect, or to correct its first estimate of the token's age.
@@ -36,6 +37,8 @@ impl Quorate {
 #[derive(Debug)]
 pub(crate) struct Quorum {
     pub(crate) quorate: Quorate,
+    /// votequorum's own answer, which may be out of date.
+    pub(crate) reports_quorum: bool,
     pub(crate) ring_id: RingId,
     /// The node that answers.
     pub(crate) local: NodeInfo,
@@ -72,6 +75,7 @@ impl Quorum {
             if events.iter().any(|event| matches!(event, Event::Nodelist(_) | Event::Lost { .. })) {
                 continue;
             }
+            let reports_quorum = local.flags.contains(NodeInfoFlags::QUORATE);
             let quorate = match verdict {
                 Verdict::Unknown(reason) => Quorate::Undecided(reason),
                 Verdict::Yes(view) | Verdict::No(view)
@@ -79,7 +83,7 @@ impl Quorum {
                 {
                     Quorate::Undecided(Reason::Undecided)
                 }
-                _ if local.flags.contains(NodeInfoFlags::QUORATE) => Quorate::Yes,
+                _ if reports_quorum => Quorate::Yes,
                 _ => Quorate::No,
             };
             for node in nodes.iter_mut().chain([&mut local]) {
@@ -89,6 +93,7 @@ impl Quorum {
             let token_error = monitor.last_error();
             return Ok(Self {
                 quorate,
+                reports_quorum,
                 ring_id,
                 local,
                 members,
@@ -117,6 +122,17 @@ impl Quorum {
         }
     }
 
+    /// Connects, and waits up to `patience` for a decision.
+    pub(crate) async fn fetch(cluster: &Cluster, patience: Duration) -> Result<Self, Error> {
+        let client = cluster.votequorum().connect().await?;
+        Self::settled(&client, &mut cluster.monitor().start().await, patience).await
+    }
+
+    /// Whether corosync has counted no token, as on an idle ring after its statistics were cleared.
+    pub(crate) fn has_counted_no_token(&self) -> bool {
+        self.undecided() == Some(Reason::NoToken) && self.token_age.is_none()
+    }
+
     pub(crate) fn undecided(&self) -> Option<Reason> {
         match self.quorate {
             Quorate::Undecided(reason) => Some(reason),
@@ -135,6 +151,10 @@ impl Quorum {
             (Reason::Undecided, _) => String::new(),
             (Reason::NoToken, Some(age)) => {
                 format!(": this node has had no token for about {}s", age.as_secs())
+            }
+            (Reason::NoToken, None) => {
+                ": corosync has counted no token since it started, or its statistics were cleared"
+                    .into()
             }
             (reason, _) => format!(": {reason}"),
         };

@@ -1,10 +1,12 @@
-//! Whether the expected votes let two partitions be quorate at once.
+//! Whether two partitions can be quorate at once.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use votequorum::{NodeInfoFlags, NodeState};
+use corosync_cmap::Node;
+use quorate_codec::cmap::conf::Conf;
+use votequorum::{NodeId, NodeInfoFlags, NodeState};
 
-use super::{Config, Quorum, counted_device_votes};
+use super::{Config, Map, Quorate, Quorum};
 
 /// How many sums of votes are compared. With more, one of them is assumed to divide the cluster.
 const MAX_SUMS: usize = 4096;
@@ -81,26 +83,289 @@ impl Quorum {
 
     /// Whether the current quorum is so low that two partitions can reach it.
     pub(crate) fn is_too_low(&self, config: &Config) -> bool {
-        // From the quorum, not the expected votes: corosync keeps it in 8 bits.
-        let expected = (2 * u64::from(self.local.quorum)).saturating_sub(1);
-        !self.is_low_by_design() && Ballot::running(config, self).allows_split(expected)
+        self.partition().is_too_low(&configured_votes(config))
     }
 
-    /// Whether the nodes outside this partition can be quorate, given `quorum.expected_votes`.
-    pub(crate) fn can_others_be_quorate(&self, config: &Config, setting: Option<u64>) -> bool {
-        let ballot = Ballot::configured(config, self.local.qdevice_votes);
-        let others = config.nodes.iter().filter(|node| !self.members.contains(&node.id));
-        let votes = others.map(|node| u64::from(node.votes.unwrap_or(1))).sum();
-        let cast = ballot.device - u64::from(counted_device_votes(&self.local));
-        let expected = setting.unwrap_or_else(|| ballot.of_nodes());
-        !self.is_low_by_design() && ballot.is_quorate(votes, cast, expected)
-    }
-
-    /// `two_node` relies on fencing. `wait_for_all` keeps nodes that were dropped from a quorum.
-    fn is_low_by_design(&self) -> bool {
+    pub(crate) fn partition(&self) -> Partition {
         let has = |flag| self.local.flags.contains(flag);
-        has(NodeInfoFlags::TWONODE)
-            || (self.lowered_by().is_some() && has(NodeInfoFlags::WAIT_FOR_ALL))
+        Partition {
+            votes: self.members().map(|member| (member.node_id, member.votes.into())).collect(),
+            device_votes: self.local.qdevice_votes.into(),
+            has_device_vote: has(NodeInfoFlags::QDEVICE_CAST_VOTE),
+            quorum: self.local.quorum.into(),
+            is_quorate: self.quorate == Quorate::Yes,
+            two_node: has(NodeInfoFlags::TWONODE),
+            dropped_nodes_wait: self.lowered_by().is_some() && has(NodeInfoFlags::WAIT_FOR_ALL),
+        }
+    }
+}
+
+fn configured_votes(config: &Config) -> Votes {
+    config.nodes.iter().map(|node| (node.id, node.votes.unwrap_or(1).into())).collect()
+}
+
+/// The votes of nodes.
+type Votes = BTreeMap<NodeId, u64>;
+
+/// The settings of a corosync.conf that decide on the quorum.
+#[derive(Clone, Debug)]
+pub(crate) struct Rules {
+    pub(crate) votes: Votes,
+    pub(crate) expected: Option<u64>,
+    pub(crate) two_node: bool,
+    wait_for_all: Option<bool>,
+    pub(crate) has_device: bool,
+    /// `quorum.device.votes`.
+    device_votes: Option<u64>,
+    pub(crate) tie_breaker: Option<TieBreaker>,
+}
+
+/// Which half of the cluster wins a tie: `auto_tie_breaker_node`.
+#[derive(Clone, Debug)]
+pub(crate) enum TieBreaker {
+    Lowest,
+    Highest,
+    List(Vec<NodeId>),
+}
+
+impl Rules {
+    /// The rules in cmap. Members count even if it does not list them.
+    pub(crate) fn running(map: &Map, config: &Config, quorum: Option<&Quorum>) -> Self {
+        let members = quorum.into_iter().flat_map(Quorum::members);
+        let mut votes: Votes =
+            members.map(|member| (member.node_id, member.votes.into())).collect();
+        votes.extend(configured_votes(config));
+        let mut rules = Self::new(votes, |key| map.get(key), |key| map.text(key));
+        if let Some(flags) = quorum.map(|quorum| quorum.local.flags) {
+            // corosync turns either option off if it conflicts with another.
+            let breaks_ties = flags.contains(NodeInfoFlags::AUTO_TIE_BREAKER);
+            rules.tie_breaker = breaks_ties.then(|| TieBreaker::running(map));
+            rules.two_node =
+                flags.contains(NodeInfoFlags::TWONODE) || (rules.two_node && breaks_ties);
+        }
+        rules
+    }
+
+    /// The rules in a file. `config` supplies the ids that corosync has derived from host names.
+    pub(crate) fn of_file(conf: &Conf, config: &Config) -> Self {
+        let running_id = |address: &str| {
+            let has_address =
+                |node: &&Node| node.addresses.get(&0).is_some_and(|own| own == address);
+            config.nodes.iter().find(has_address).map(|node| node.id)
+        };
+        let nodes = conf.nodes();
+        // An id that is not known still has votes.
+        let unused_ids = (1..=u32::MAX).rev().map(NodeId::new);
+        let votes = nodes.iter().zip(unused_ids).map(|(node, unused)| {
+            let id = node.id().map(NodeId::new).or_else(|| running_id(node.address(0)?));
+            (id.unwrap_or(unused), node.votes().into())
+        });
+        Self::new(votes.collect(), |key| conf.number(key).map(u64::from), |key| conf.text(key))
+    }
+
+    fn new<'a>(
+        votes: Votes,
+        number: impl Fn(&str) -> Option<u64>,
+        text: impl Fn(&str) -> Option<&'a str>,
+    ) -> Self {
+        let switch = |key| number(key).map(|value| value != 0);
+        let breaks_ties = switch("quorum.auto_tie_breaker") == Some(true);
+        Self {
+            votes,
+            expected: number("quorum.expected_votes").filter(|votes| *votes > 0),
+            two_node: switch("quorum.two_node") == Some(true),
+            wait_for_all: switch("quorum.wait_for_all"),
+            has_device: text("quorum.device.model").is_some_and(|model| !model.is_empty()),
+            device_votes: number("quorum.device.votes"),
+            tie_breaker: breaks_ties
+                .then(|| TieBreaker::parse(text("quorum.auto_tie_breaker_node"))),
+        }
+    }
+
+    pub(crate) fn node_votes(&self) -> u64 {
+        self.votes.values().sum()
+    }
+
+    /// The votes of the quorum device; `None` if they are neither set nor derived.
+    pub(crate) fn device_votes(&self) -> Option<u64> {
+        if self.has_device {
+            self.device_votes.or_else(|| self.derived_device_votes())
+        } else {
+            Some(0)
+        }
+    }
+
+    fn derived_device_votes(&self) -> Option<u64> {
+        let is_derived = self.has_device
+            && self.device_votes.is_none()
+            && self.expected.is_none()
+            && self.node_votes() == self.votes.len() as u64;
+        is_derived.then(|| self.node_votes().saturating_sub(1))
+    }
+
+    /// The expected votes that a node starts with. They include the device's only if those are derived.
+    pub(crate) fn expected_votes(&self) -> u64 {
+        self.expected
+            .unwrap_or_else(|| self.node_votes() + self.derived_device_votes().unwrap_or(0))
+    }
+
+    pub(crate) fn waits_for_all(&self) -> bool {
+        self.wait_for_all.unwrap_or(self.two_node)
+    }
+
+    pub(crate) fn votes_of(&self, nodes: &[NodeId]) -> u64 {
+        nodes.iter().filter_map(|node| self.votes.get(node)).sum()
+    }
+
+    /// The node that wins a tie of the whole cluster.
+    pub(crate) fn tie_winner(&self) -> Option<NodeId> {
+        match self.tie_breaker.as_ref()? {
+            TieBreaker::Lowest => self.votes.keys().next().copied(),
+            TieBreaker::Highest => self.votes.keys().next_back().copied(),
+            TieBreaker::List(nodes) => {
+                nodes.iter().copied().find(|node| self.votes.contains_key(node))
+            }
+        }
+    }
+
+    /// Whether `nodes`, or some of them, can be quorate by these rules.
+    pub(crate) fn lets_be_quorate(&self, nodes: &[NodeId], has_device_vote: bool) -> bool {
+        let votes = self.votes_of(nodes);
+        let wins_tie = 2 * votes == self.expected_votes()
+            && self.tie_winner().is_some_and(|winner| nodes.contains(&winner));
+        let needs_one_vote = self.two_node && self.tie_breaker.is_none();
+        votes > 0 && (needs_one_vote || wins_tie || self.is_majority(votes, has_device_vote))
+    }
+
+    fn is_majority(&self, votes: u64, has_device_vote: bool) -> bool {
+        let ballot = self.ballot();
+        let cast = if has_device_vote { ballot.device } else { 0 };
+        ballot.is_quorate(votes, cast, self.expected_votes())
+    }
+
+    fn ballot(&self) -> Ballot {
+        Ballot {
+            nodes: self.votes.values().copied().collect(),
+            device: self.device_votes().unwrap_or(0),
+        }
+    }
+}
+
+impl TieBreaker {
+    /// The tie breaker of a daemon that has one. A reload changes the setting, but not the type in use.
+    pub(crate) fn running(map: &Map) -> Self {
+        match map.number("runtime.votequorum.atb_type") {
+            Some(1) => Self::Lowest,
+            Some(2) => Self::Highest,
+            _ => Self::parse(map.text("quorum.auto_tie_breaker_node")),
+        }
+    }
+
+    fn parse(setting: Option<&str>) -> Self {
+        match setting {
+            None | Some("lowest") => Self::Lowest,
+            Some("highest") => Self::Highest,
+            Some(list) => {
+                let ids = list.split_whitespace().map_while(|id| id.parse().ok());
+                Self::List(ids.map(NodeId::new).collect())
+            }
+        }
+    }
+}
+
+/// The votes of this partition, as they are or as a change would leave them.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Partition {
+    pub(crate) votes: Votes,
+    pub(crate) device_votes: u64,
+    pub(crate) has_device_vote: bool,
+    pub(crate) quorum: u64,
+    pub(crate) is_quorate: bool,
+    pub(crate) two_node: bool,
+    /// corosync lowers the expected votes as nodes leave, and `wait_for_all` holds those nodes back.
+    pub(crate) dropped_nodes_wait: bool,
+}
+
+/// Whether two partitions can be quorate at once.
+#[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
+pub(crate) enum Split {
+    #[default]
+    Impossible,
+    /// If nodes lose each other, or start apart.
+    Later,
+    /// This partition is quorate, and the nodes outside it may be.
+    Now,
+}
+
+impl Partition {
+    /// The members follow `new`, and the other nodes either `old` or `new`.
+    pub(crate) fn split(&self, old: &Rules, new: &Rules) -> Split {
+        if self.is_quorate && (self.has_rival(old) || self.has_rival(new)) {
+            return Split::Now;
+        }
+        let can_split = (self.two_node && new.votes.len() > 1)
+            || self.is_too_low(&new.votes)
+            || new.expected.is_some_and(|expected| new.ballot().allows_split(expected))
+            || self.can_be_outvoted(new);
+        if can_split { Split::Later } else { Split::Impossible }
+    }
+
+    /// The nodes of `rules` that are not members.
+    pub(crate) fn outside(&self, rules: &Rules) -> Vec<NodeId> {
+        rules.votes.keys().copied().filter(|node| !self.votes.contains_key(node)).collect()
+    }
+
+    /// Whether the nodes outside can be quorate. The device votes for at most one partition.
+    pub(crate) fn has_rival(&self, rules: &Rules) -> bool {
+        rules.lets_be_quorate(&self.outside(rules), !self.has_device_vote)
+    }
+
+    /// `two_node` on two nodes relies on fencing, and `wait_for_all` on the dropped nodes.
+    pub(crate) fn is_low_by_design(&self, configured_nodes: usize) -> bool {
+        if self.two_node { configured_nodes <= 2 } else { self.dropped_nodes_wait }
+    }
+
+    /// By how many votes the members and the device exceed the quorum.
+    pub(crate) fn margin(&self) -> i128 {
+        i128::from(self.votes.values().sum::<u64>() + self.device_votes) - i128::from(self.quorum)
+    }
+
+    /// Whether two partitions can reach the quorum of this one.
+    fn is_too_low(&self, configured: &Votes) -> bool {
+        let mut votes = configured.clone();
+        votes.extend(&self.votes);
+        if self.is_low_by_design(votes.len()) {
+            return false;
+        }
+        // From the quorum, not the expected votes: corosync keeps it in 8 bits.
+        let expected = (2 * self.quorum).saturating_sub(1);
+        let ballot = Ballot { nodes: votes.into_values().collect(), device: self.device_votes };
+        // `two_node` lowers the quorum to 1 as soon as a partition has two nodes or fewer.
+        self.two_node || ballot.allows_split(expected)
+    }
+
+    /// Whether some members reach the quorum by additional votes, while the other nodes are a majority
+    /// by the configured ones. A node that restarts knows only those.
+    fn can_be_outvoted(&self, rules: &Rules) -> bool {
+        let configured = |node| rules.votes.get(node).copied().unwrap_or(0);
+        let has_more = self.votes.iter().any(|(node, votes)| *votes > configured(node))
+            || Some(self.device_votes) > rules.device_votes();
+        if !has_more {
+            return false;
+        }
+        // For each sum of votes up to the quorum, the fewest configured votes that members have with it.
+        let mut fewest = BTreeMap::<u64, u64>::new();
+        for (node, votes) in &self.votes {
+            let sets = fewest.clone().into_iter().chain([(self.device_votes, 0)]);
+            for (sum, taken) in sets {
+                let taken = taken + configured(node);
+                let best = fewest.entry((sum + votes).min(self.quorum)).or_insert(taken);
+                *best = taken.min(*best);
+            }
+        }
+        fewest
+            .get(&self.quorum)
+            .is_some_and(|taken| rules.is_majority(rules.node_votes() - taken, false))
     }
 }
 

@@ -26,7 +26,10 @@ pub(super) fn of(state: &State, width: usize) -> Vec<Line> {
     let style = if state.is_quorate() { GOOD } else { BAD };
     let mut lines = Line::new(verdict, style.bold()).wrapped(width);
     if quorum.is_too_low(config) {
-        let risk = "Expected votes are too low: two partitions can both be quorate";
+        let risk = match quorum.partition().two_node {
+            true => "`two_node` is set for more than two nodes: two partitions can both be quorate",
+            false => "Expected votes are too low: two partitions can both be quorate",
+        };
         lines.extend(Line::new(risk, BAD).wrapped(width));
     }
     lines.extend(faults(state));

@@ -130,13 +130,13 @@ fn doctor_says_what_a_difference_takes() {
     let fake = Fake::start("conf-takes", &text, "");
     let with_key = format!("secauth: on\nkey: {}", "secret".repeat(30));
     for (from, to, expected) in [
-        ("10.9.9.2", "10.9.9.7", ["ring1_addr of node 12 (line 31: 10.9.9.7;", "all nodes"]),
+        ("10.9.9.2", "10.9.9.7", ["ring1_addr of node 12 (line 31: 10.9.9.7;", "remove link 1"]),
         (
             "linknumber: 0",
             "mcastport: 5500",
             ["0.mcastport (line 8: 5500; running: 5405)", "all n"],
         ),
-        ("nodeid: 11", "nodeid: 13", ["node 11 (missing from the file)", "one node after"]),
+        ("nodeid: 11", "nodeid: 13", ["node 11 (missing from the file)", "a reload expels"]),
         ("    secauth: on\n", "", ["totem.secauth (file: not set; running: on)", "a reload"]),
         ("secauth: on", &with_key, ["totem.key (line 6: a secret;", "a reload"]),
         ("nodeid: 12", "nodeid: 11", ["would not start", "line 29: Nodeid 11 appears twice"]),

@@ -10,31 +10,31 @@ use quorate_codec::cmap::conf::MAX_LEN;
 use rustix::process::geteuid;
 
 use crate::cluster::Cluster;
-use crate::doctor::process::Process;
+use crate::process::Process;
 
 const DEFAULT: &str = "/etc/corosync/corosync.conf";
 
 /// The location of a corosync.conf.
 #[derive(Debug)]
-pub(super) struct File {
+pub(crate) struct File {
     /// The path to show.
-    pub(super) name: PathBuf,
+    pub(crate) name: PathBuf,
     /// The path by which this process reaches it.
-    pub(super) path: PathBuf,
+    pub(crate) path: PathBuf,
     /// The directory that corosync has as `/`. `None` if this process cannot reach it.
-    pub(super) root: Option<PathBuf>,
+    pub(crate) root: Option<PathBuf>,
     /// Whether corosync belongs to this host, rather than to a container or a fake.
-    pub(super) is_native: bool,
+    pub(crate) is_native: bool,
 }
 
 impl File {
     /// Returns the file that corosync reads unless it is given another.
-    pub(super) fn standard() -> Self {
+    pub(crate) fn standard() -> Self {
         Self { name: DEFAULT.into(), path: DEFAULT.into(), root: Some("/".into()), is_native: true }
     }
 
     /// Returns the file of the corosync in this network namespace, if its process is visible.
-    pub(super) fn of_daemon(cluster: &Cluster) -> Option<Self> {
+    pub(crate) fn of_daemon(cluster: &Cluster) -> Option<Self> {
         let own = Process::own(cluster.shm_root()).filter(|_| cluster.is_corosync())?;
         let here = Process::corosyncs().into_iter().filter(|other| other.network == own.network);
         // Any user can call a process `corosync`, and must not choose what root reads.
@@ -53,8 +53,19 @@ impl File {
         Some(Self { name, path, root, is_native })
     }
 
+    /// Returns a file that the user has named in place of the `daemon`'s.
+    pub(crate) fn given(path: &Path, daemon: Option<Self>, is_native: bool) -> Self {
+        let file = daemon.unwrap_or_else(|| Self { is_native, ..Self::standard() });
+        Self { name: path.into(), path: path.into(), ..file }
+    }
+
+    /// Returns `true` if a file that this process does not find is missing for the daemon too.
+    pub(crate) fn is_seen_as_by_daemon(&self) -> bool {
+        self.root.is_some() && self.name.is_absolute()
+    }
+
     /// Reads at most one byte more than the parser accepts.
-    pub(super) fn read(&self) -> io::Result<Vec<u8>> {
+    pub(crate) fn read(&self) -> io::Result<Vec<u8>> {
         let mut bytes = Vec::new();
         fs::File::open(&self.path)?.take(MAX_LEN as u64 + 1).read_to_end(&mut bytes)?;
         Ok(bytes)

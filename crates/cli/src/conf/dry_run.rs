@@ -8,11 +8,12 @@ use std::time::Duration;
 use std::{env, fs, io};
 
 use quorate_codec::cmap::conf::Conf;
+use rustix::fs::Access;
 use tokio::process::Command;
 
 use super::file::File;
 
-pub(super) enum Outcome {
+pub(crate) enum Outcome {
     Accepted,
     /// With corosync's message.
     Rejected(String),
@@ -21,7 +22,7 @@ pub(super) enum Outcome {
 }
 
 /// Returns the installed corosync. Its directory is not in every user's search path.
-pub(super) fn program() -> Option<PathBuf> {
+pub(crate) fn program() -> Option<PathBuf> {
     let path = env::var_os("PATH").unwrap_or_default();
     let directories = env::split_paths(&path).chain(["/usr/sbin".into()]);
     let mut programs = directories.map(|directory| directory.join("corosync"));
@@ -62,10 +63,10 @@ fn overrides(conf: &Conf, root: &Path) -> Vec<u8> {
     };
     set("logging", "to_stderr", b"yes");
     set("logging", "to_syslog", b"no");
-    // Without its directory, the log file is a reason to fail.
-    let log = conf.text("logging.logfile").map(inside);
-    if log.as_deref().and_then(Path::parent).is_some_and(Path::is_dir) {
-        set("logging", "logfile", b"/dev/null");
+    // corosync does not start if it cannot open its log file, so the test must fail too.
+    if let Some(log) = conf.text("logging.logfile").map(inside) {
+        let path = if is_writable(&log) { Path::new("/dev/null") } else { &log };
+        set("logging", "logfile", path.as_os_str().as_bytes());
     }
     let default_key = conf.get("totem.key").is_none().then_some("/etc/corosync/authkey");
     for (section, name, default) in
@@ -79,6 +80,15 @@ fn overrides(conf: &Conf, root: &Path) -> Vec<u8> {
         }
     }
     text
+}
+
+/// Returns `true` if `path` can be appended to, or created.
+fn is_writable(path: &Path) -> bool {
+    let may_write = |path: &Path| rustix::fs::access(path, Access::WRITE_OK).is_ok();
+    match fs::metadata(path) {
+        Ok(metadata) => !metadata.is_dir() && may_write(path),
+        Err(_) => path.parent().is_some_and(|directory| directory.is_dir() && may_write(directory)),
+    }
 }
 
 /// Returns corosync's complaint about `copy`, if it has one.

@@ -1,23 +1,44 @@
 //! The configuration and the state of a corosync, by key.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
-use corosync_cmap::{Entry, Value};
+use corosync_cmap::{Entry, Error, Value};
 
-use crate::state::number_of;
+use super::{Config, on_new_connection};
+use crate::cluster::Cluster;
 
 /// What cmap holds.
 #[derive(Debug, Default)]
 pub(crate) struct Map(BTreeMap<String, Value>);
 
 impl Map {
-    pub(crate) fn new(entries: Vec<Entry>) -> Self {
+    /// Connects, and reads every key and the configuration.
+    pub(crate) async fn fetch(cluster: &Cluster) -> Result<(Self, Config), Error> {
+        let fetch = || async {
+            let client = cluster.cmap().connect().await?;
+            Ok((Self::new(client.entries("").await?), Config::read(&client).await?))
+        };
+        on_new_connection(Duration::from_secs(1), fetch).await
+    }
+
+    fn new(entries: Vec<Entry>) -> Self {
         entries.into_iter().map(|entry| (entry.key.as_str().to_owned(), entry.value)).collect()
     }
 
     /// A number, or text that is one: what corosync does not know the type of is text.
     pub(crate) fn number(&self, key: &str) -> Option<i128> {
-        number_of(self.0.get(key)?)
+        self.0.get(key)?.to_integer()
+    }
+
+    /// Like [`number`](Self::number), if it fits the type.
+    pub(crate) fn get<T: TryFrom<i128>>(&self, key: &str) -> Option<T> {
+        self.number(key)?.try_into().ok()
+    }
+
+    /// Whether a reload has written to the map since corosync started.
+    pub(crate) fn was_reloaded(&self) -> bool {
+        self.0.contains_key("config.reload_in_progress")
     }
 
     pub(crate) fn is_set(&self, key: &str) -> bool {

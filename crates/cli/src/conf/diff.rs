@@ -2,27 +2,66 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::net::IpAddr;
 
 use corosync_cmap::Value;
-use quorate_codec::cmap::conf::{Conf, node_key, survives_reload};
-use votequorum::NodeInfoFlags;
+use quorate_codec::cmap::conf::{Conf, dscp, node_key, survives_reload};
+use votequorum::{NodeId, NodeInfoFlags};
 
-use crate::doctor::map::Map;
+use crate::bytes::printable;
+use crate::output::join;
+use crate::state::Map;
+
+/// How many differences a message lists.
+const LISTED: usize = 8;
 
 /// What applies a difference.
-#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub(super) enum Takes {
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Takes {
     /// Nodes with the old and the new value cannot form a cluster.
     FullRestart,
+    /// corosync refuses the reload, unless an earlier one has removed the link or the node.
+    Relink,
     Restart,
     Reload,
 }
 
 #[derive(Debug)]
-pub(super) struct Difference {
-    pub(super) takes: Takes,
+pub(crate) struct Difference {
+    pub(crate) takes: Takes,
+    /// For [`Takes::Relink`], the link that changes.
+    pub(crate) link: Option<u8>,
+    /// For [`Takes::Relink`], the node whose address changes.
+    pub(crate) node: Option<NodeId>,
+    /// Whether the old or the new address is a host name, and so may equal the other.
+    pub(crate) involves_name: bool,
     key: String,
     text: String,
+}
+
+impl Takes {
+    pub(crate) const ALL: [Self; 4] =
+        [Self::FullRestart, Self::Relink, Self::Restart, Self::Reload];
+
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::FullRestart => "full_restart",
+            Self::Relink => "relink",
+            Self::Restart => "restart",
+            Self::Reload => "reload",
+        }
+    }
+
+    pub(crate) fn text(self) -> &'static str {
+        match self {
+            Self::FullRestart => "a restart of all nodes together",
+            Self::Relink => {
+                "one reload that removes the link or the node, and one that adds it again"
+            }
+            Self::Restart => "a restart of corosync, on one node after the other",
+            Self::Reload => "a reload",
+        }
+    }
 }
 
 /// A value as text, and its line if it is from the file.
@@ -71,7 +110,13 @@ pub(super) fn with_cmap(conf: &Conf, map: &Map) -> Vec<Difference> {
             // corosync derives these.
             Some((_, "bindnetaddr")) => continue,
             Some((_, "mcastaddr" | "mcastport")) if is_multicast && new.is_none() => continue,
-            Some((link, "broadcast" | "knet_transport" | "mcastaddr" | "mcastport"))
+            Some((link, "knet_transport")) if file.has_link(link) && running.has_link(link) => {
+                let difference = Difference::of(key, key, new, old, Takes::Relink);
+                let link = link.try_into().ok();
+                differences.extend(difference.map(|difference| Difference { link, ..difference }));
+                continue;
+            }
+            Some((link, "broadcast" | "mcastaddr" | "mcastport"))
                 if file.has_link(link) && running.has_link(link) =>
             {
                 Takes::FullRestart
@@ -106,16 +151,7 @@ fn nodes(file: &Side, running: &Side, local: Option<&str>) -> Vec<Difference> {
             continue;
         };
         for name in keys(new, old).into_iter().filter(|name| *name != "nodeid") {
-            let (new, old, label) = (new.get(name), old.get(name), label(old));
-            let moves = name.ends_with("_addr") && new.is_some() && old.is_some();
-            let takes = if moves { Takes::FullRestart } else { Takes::Reload };
-            differences.extend(Difference::of(
-                name,
-                &format!("{name} of {label}"),
-                new,
-                old,
-                takes,
-            ));
+            differences.extend(Difference::of_setting(name, new, old));
         }
     }
     for old in unmatched {
@@ -159,6 +195,9 @@ impl Side {
     fn of<'a>(entries: impl Iterator<Item = (&'a str, &'a Value, Option<usize>)>) -> Self {
         let mut side = Self::default();
         for (key, value, line) in entries {
+            // Before 3.1.10, corosync stores the name of a class, and since then its number.
+            let class = value.as_str().filter(|_| key == "totem.ip_dscp").and_then(dscp);
+            let value = &class.map_or_else(|| value.clone(), Value::U8);
             let text = match value {
                 // Since 3.1.8, corosync trims a final 0xa0 even from a character in UTF-8.
                 Value::String(bytes) => {
@@ -183,14 +222,36 @@ impl Side {
 }
 
 impl Difference {
+    fn new(takes: Takes, key: &str, text: String) -> Self {
+        Self {
+            takes,
+            link: None,
+            node: None,
+            involves_name: false,
+            key: key.into(),
+            text: printable(text),
+        }
+    }
+
+    /// Lists the first few differences; `None` if there are none.
+    pub(crate) fn list<'a>(differences: impl Iterator<Item = &'a Self>) -> Option<String> {
+        let all: Vec<_> = differences.collect();
+        let listed = join(all.iter().take(LISTED), ", ");
+        match all.len() {
+            0 => None,
+            1..=LISTED => Some(listed),
+            count => Some(format!("{listed}, and {} more", count - LISTED)),
+        }
+    }
+
     /// The difference when a reload has removed `transport` from cmap, but knet does not run.
     pub(super) fn of_transport() -> Self {
-        let text = "totem.transport (file: knet; running: udp or udpu)".into();
-        Self { takes: Takes::FullRestart, key: "totem.transport".into(), text }
+        let text = "totem.transport (file: knet; running: udp or udpu)".to_owned();
+        Self::new(Takes::FullRestart, "totem.transport", text)
     }
 
     /// Returns `true` if this cannot affect the cluster.
-    pub(super) fn is_harmless(&self) -> bool {
+    pub(crate) fn is_harmless(&self) -> bool {
         self.key.starts_with("logging.")
     }
 
@@ -214,11 +275,33 @@ impl Difference {
             None => "not set".into(),
         });
         let text = format!("{label} ({place}: {new}; running: {old})");
-        Some(Self { takes, key: key.into(), text })
+        Some(Self::new(takes, key, text))
+    }
+
+    /// The difference in one setting of a node.
+    fn of_setting(name: &str, new: &Settings, old: &Settings) -> Option<Self> {
+        let label = format!("{name} of {}", label(old));
+        let difference = Self::of(name, &label, new.get(name), old.get(name), Takes::Reload)?;
+        let link =
+            name.strip_prefix("ring").and_then(|rest| rest.strip_suffix("_addr")?.parse().ok());
+        let (Some(link), Some(to), Some(from)) = (link, text(new, name), text(old, name)) else {
+            return Some(difference);
+        };
+        let addresses = to.parse::<IpAddr>().ok().zip(from.parse::<IpAddr>().ok());
+        if addresses.is_some_and(|(to, from)| to == from) {
+            return Some(difference);
+        }
+        Some(Self {
+            takes: Takes::Relink,
+            link: Some(link),
+            node: text(old, "nodeid").and_then(|id| id.parse().ok()).map(NodeId::new),
+            involves_name: addresses.is_none(),
+            ..difference
+        })
     }
 
     fn of_node(node: &Settings, state: &str, takes: Takes) -> Self {
-        Self { takes, key: "nodelist".into(), text: format!("{} ({state})", label(node)) }
+        Self::new(takes, "nodelist", format!("{} ({state})", label(node)))
     }
 }
 

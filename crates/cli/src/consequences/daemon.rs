@@ -1,0 +1,409 @@
+//! How the local votequorum reacts to a reload, a change of votes, or the loss of a member.
+//!
+//! The result depends on more than the new settings. The quorum falls only on certain messages, each
+//! member announces its own votes, and `wait_for_all` remembers a loss of quorum that lasted for one
+//! message. So this replays the messages, as `exec/votequorum.c` handles them.
+
+use std::collections::BTreeMap;
+
+use votequorum::{NodeId, NodeInfo, NodeInfoFlags};
+
+use crate::state::{Map, Partition, Quorum, Rules, TieBreaker};
+
+/// The state of the local votequorum.
+#[derive(Clone, Debug)]
+pub(super) struct Daemon {
+    local: NodeId,
+    members: BTreeMap<NodeId, Member>,
+    device_votes: u64,
+    quorum: u64,
+    pub(super) is_quorate: bool,
+    two_node: bool,
+    wait_for_all: bool,
+    /// The file did not set `wait_for_all` when the daemon started, so it follows `two_node`.
+    waits_with_two_node: bool,
+    is_waiting: bool,
+    last_man_standing: bool,
+    /// `last_man_standing` or `allow_downscale` is on.
+    lowers_votes: bool,
+    master_wins: bool,
+    /// The highest expected votes so far, if the daemon tracks them.
+    barrier: Option<u64>,
+    /// The tie breaker that the daemon started with.
+    tie_breaker: Option<TieBreaker>,
+    /// An odd number of votes turns the tie breaker off.
+    breaks_ties: bool,
+    /// The lowest or highest node of the last quorate membership, or the first node of a list.
+    tie_winner: Option<NodeId>,
+    /// Whether the previous membership lets the tie breaker act. corosync does not reveal it.
+    history_allows_tie: bool,
+}
+
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+struct Member {
+    votes: u64,
+    expected: u64,
+    has_device_vote: bool,
+}
+
+/// What a member multicasts.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Message {
+    NodeInfo { node: NodeId, votes: u64, expected: u64, is_quorate: bool },
+    DeviceInfo { votes: u64, is_quorate: bool },
+    Votes { node: NodeId, votes: u64 },
+    ExpectedVotes(u64),
+}
+
+impl Daemon {
+    /// Returns every state that agrees with what corosync reveals. There is at least one.
+    pub(super) fn candidates(quorum: &Quorum, map: &Map, is_quorate: bool) -> Vec<Self> {
+        let daemon = Self::observed(quorum, map, is_quorate);
+        // A reload overwrites the options in cmap that the daemon reads only when it starts.
+        let is_overwritten = map.was_reloaded();
+        let could_follow = daemon.wait_for_all == map.is_set("quorum.two_node");
+        let doubts_wait = is_overwritten && could_follow;
+        let doubts_tie_breaker =
+            is_overwritten && daemon.tie_breaker.is_some() && !daemon.breaks_ties;
+        let doubts_history = daemon.tie_breaker.is_some()
+            && quorum.exception().is_none()
+            && !daemon.wins_tie_with_any_history(quorum);
+
+        let mut candidates = vec![daemon];
+        let mut fork = |is_in_doubt: bool, change: fn(&mut Self)| {
+            if is_in_doubt {
+                let mut others = candidates.clone();
+                others.iter_mut().for_each(change);
+                candidates.extend(others);
+            }
+        };
+        fork(doubts_wait, |daemon| daemon.waits_with_two_node = !daemon.waits_with_two_node);
+        fork(doubts_tie_breaker, |daemon| daemon.tie_breaker = None);
+        fork(doubts_history, |daemon| daemon.history_allows_tie = false);
+        candidates
+    }
+
+    fn observed(quorum: &Quorum, map: &Map, is_quorate: bool) -> Self {
+        let local = &quorum.local;
+        let has = |flag| local.flags.contains(flag);
+        let member = |info: &NodeInfo| Member {
+            votes: info.votes.into(),
+            expected: info.expected_votes.into(),
+            has_device_vote: info.flags.contains(NodeInfoFlags::QDEVICE_CAST_VOTE),
+        };
+        let members = quorum.members().chain([local]).map(|info| (info.node_id, member(info)));
+        let has_master = quorum.members().any(|info| {
+            info.flags
+                .contains(NodeInfoFlags::QDEVICE_MASTER_WINS | NodeInfoFlags::QDEVICE_CAST_VOTE)
+        });
+        let wait_for_all = has(NodeInfoFlags::WAIT_FOR_ALL);
+        let breaks_ties = has(NodeInfoFlags::AUTO_TIE_BREAKER);
+        let may_be_suspended = map.is_set("quorum.auto_tie_breaker")
+            && map.number("runtime.votequorum.atb_type").is_some();
+        let tie_breaker = (breaks_ties || may_be_suspended).then(|| TieBreaker::running(map));
+        let tie_winner = match &tie_breaker {
+            Some(TieBreaker::Lowest) => {
+                map.get("runtime.votequorum.lowest_node_id").map(NodeId::new)
+            }
+            Some(TieBreaker::Highest) => {
+                map.get("runtime.votequorum.highest_node_id").map(NodeId::new)
+            }
+            Some(TieBreaker::List(nodes)) => {
+                nodes.iter().copied().find(|node| quorum.members.contains(node))
+            }
+            None => None,
+        };
+        let barrier = map.get("runtime.votequorum.ev_tracking_barrier");
+        let downscales = has(NodeInfoFlags::ALLOW_DOWNSCALE);
+        let waiting = map.number("runtime.votequorum.wait_for_all_status");
+        Self {
+            local: local.node_id,
+            members: members.collect(),
+            device_votes: local.qdevice_votes.into(),
+            quorum: local.quorum.into(),
+            is_quorate,
+            two_node: has(NodeInfoFlags::TWONODE),
+            wait_for_all,
+            waits_with_two_node: map.number("quorum.wait_for_all").is_none()
+                && wait_for_all == map.is_set("quorum.two_node"),
+            is_waiting: wait_for_all && !is_quorate && waiting != Some(0),
+            last_man_standing: has(NodeInfoFlags::LAST_MAN_STANDING),
+            lowers_votes: quorum.lowered_by().is_some(),
+            master_wins: has_master && has(NodeInfoFlags::QDEVICE_MASTER_WINS),
+            barrier: barrier.or_else(|| downscales.then(|| local.expected_votes.into())),
+            tie_breaker,
+            breaks_ties,
+            tie_winner,
+            history_allows_tie: true,
+        }
+    }
+
+    /// A tie is lost if a quorum of nodes has just left, or a node that comes earlier in the list.
+    fn wins_tie_with_any_history(&self, quorum: &Quorum) -> bool {
+        let departed = quorum.nodes.len().saturating_sub(self.members.len());
+        let is_first = match &self.tie_breaker {
+            Some(TieBreaker::List(nodes)) => nodes.first().copied() == self.tie_winner,
+            _ => true,
+        };
+        is_first && (departed as u64) < self.quorum
+    }
+
+    pub(super) fn members(&self) -> Vec<NodeId> {
+        self.members.keys().copied().collect()
+    }
+
+    /// The expected votes of the local node.
+    pub(super) fn expected(&self) -> u64 {
+        self.own().expected
+    }
+
+    pub(super) fn partition(&self) -> Partition {
+        Partition {
+            votes: self.members.iter().map(|(id, member)| (*id, member.votes)).collect(),
+            device_votes: self.device_votes,
+            has_device_vote: self.own().has_device_vote,
+            quorum: self.quorum,
+            is_quorate: self.is_quorate,
+            two_node: self.two_node,
+            dropped_nodes_wait: self.lowers_votes && self.wait_for_all,
+        }
+    }
+
+    /// Why the daemon would refuse these expected votes.
+    pub(super) fn check_expected(&self, expected: u64) -> Result<(), String> {
+        let present = self.present();
+        if expected < present {
+            return Err(format!("{present} votes are present, and no fewer can be expected"));
+        }
+        match self.needed(expected) {
+            needed if self.is_quorate && needed > present => Err(too_few(present, needed)),
+            _ => Ok(()),
+        }
+    }
+
+    /// Why the daemon would refuse these votes for a node, or for the quorum device.
+    pub(super) fn check_votes(&self, node: NodeId, votes: u64) -> Result<(), String> {
+        let mut changed = self.clone();
+        changed.set_votes(node, votes);
+        let present = changed.present();
+        match changed.needed(changed.highest_expected()) {
+            needed if needed > present => Err(too_few(present, needed)),
+            needed if needed < present / 2 => Err(format!(
+                "the quorum of {needed} would be less than half of the {present} votes"
+            )),
+            _ => Ok(()),
+        }
+    }
+
+    /// Reloads `own` here, and `others` on the other members. Returns what each member then sends.
+    pub(super) fn reload(&mut self, own: &Rules, others: &Rules) -> Vec<Vec<Message>> {
+        let before = self.clone();
+        self.read_config(own);
+        let messages = before.members.iter().map(|(&node, old)| {
+            let is_local = node == self.local;
+            let is_quorate = before.is_quorate_on(old);
+            let (votes, expected, device_votes) = if is_local {
+                (self.own().votes, self.own().expected, self.device_votes)
+            } else {
+                let tracked = self.barrier.map(|barrier| barrier.max(old.expected));
+                let votes = others.votes.get(&node).copied().unwrap_or(old.votes);
+                let device_votes = others.device_votes().unwrap_or(before.device_votes);
+                (votes, tracked.unwrap_or_else(|| others.expected_votes()), device_votes)
+            };
+            let mut messages = vec![
+                Message::NodeInfo { node, votes, expected, is_quorate },
+                Message::DeviceInfo { votes: device_votes, is_quorate },
+            ];
+            if votes != old.votes {
+                messages.push(Message::Votes { node, votes });
+            }
+            // What this node has recorded for another need not be that node's own value.
+            let previous = if self.barrier.is_some() { before.expected() } else { old.expected };
+            if expected != previous {
+                messages.push(Message::ExpectedVotes(expected));
+            }
+            messages
+        });
+        messages.collect()
+    }
+
+    /// Members agree on the quorum, unless the device votes on only some of them.
+    fn is_quorate_on(&self, member: &Member) -> bool {
+        if member.has_device_vote == self.own().has_device_vote {
+            return self.is_quorate;
+        }
+        let cast = if member.has_device_vote { self.device_votes } else { 0 };
+        self.node_votes() + cast >= self.quorum
+    }
+
+    /// `votequorum_readconfig`, at run time.
+    fn read_config(&mut self, rules: &Rules) {
+        self.two_node = rules.two_node && !(rules.has_device && self.own().has_device_vote);
+        if self.waits_with_two_node {
+            self.wait_for_all = self.two_node;
+            self.is_waiting &= self.wait_for_all;
+        }
+        self.breaks_ties = self.tie_breaker.is_some();
+        self.two_node &= !self.breaks_ties;
+        if self.breaks_ties && rules.node_votes() % 2 == 1 && !self.wait_for_all {
+            if self.last_man_standing {
+                // corosync gives up on this combination, and keeps its votes.
+                return;
+            }
+            self.breaks_ties = false;
+        }
+        self.device_votes = rules.device_votes().unwrap_or(self.device_votes);
+        let votes = rules.votes.get(&self.local).copied().unwrap_or_else(|| self.own().votes);
+        let expected = self.barrier.unwrap_or_else(|| rules.expected_votes());
+        let own = self.own_mut();
+        own.votes = votes;
+        own.expected = expected;
+    }
+
+    pub(super) fn receive(&mut self, message: Message) {
+        match message {
+            Message::NodeInfo { node, votes, expected, is_quorate } => {
+                self.receive_node_info(node, votes, expected, is_quorate);
+            }
+            Message::DeviceInfo { votes, is_quorate } => {
+                let defers = is_quorate && !self.is_quorate;
+                let votes = if defers { votes } else { votes.max(self.device_votes) };
+                if votes != self.device_votes {
+                    self.device_votes = votes;
+                    self.recalculate(false);
+                }
+            }
+            Message::Votes { node, votes } => {
+                self.set_votes(node, votes);
+                self.recalculate(true);
+            }
+            Message::ExpectedVotes(expected) => {
+                self.members.values_mut().for_each(|member| member.expected = expected);
+                self.own_mut().expected = expected.max(self.barrier.unwrap_or(0));
+                self.recalculate(true);
+            }
+        }
+    }
+
+    fn receive_node_info(&mut self, node: NodeId, votes: u64, expected: u64, is_quorate: bool) {
+        let Some(&old) = self.members.get(&node) else { return };
+        // A node without quorum adopts the expected votes of a node that has it.
+        let defers = is_quorate && !self.is_quorate;
+        if defers {
+            self.own_mut().expected = expected;
+        }
+        let is_trusted = is_quorate || self.barrier.is_some();
+        let expected = if is_trusted { expected } else { self.expected() };
+        let new = Member { votes, expected, ..old };
+        self.members.insert(node, new);
+        if node == self.local || new != old {
+            self.recalculate(defers);
+        }
+        // A quorate node has waited for all.
+        self.is_waiting &= node == self.local || !is_quorate;
+    }
+
+    /// Forms a ring without `departed`, in which the members first send `infos`.
+    pub(super) fn lose(&mut self, departed: &[NodeId], infos: &[Message]) {
+        let local = self.local;
+        self.members.retain(|node, _| *node == local || !departed.contains(node));
+        infos.iter().for_each(|info| self.receive(*info));
+        self.recalculate(false);
+    }
+
+    /// The state after the quorum device has changed its vote, if there is a device.
+    pub(super) fn with_other_device_vote(&self) -> Option<Self> {
+        let mut daemon = (self.device_votes > 0).then(|| self.clone())?;
+        daemon.own_mut().has_device_vote = !self.own().has_device_vote;
+        daemon.recalculate(false);
+        Some(daemon)
+    }
+
+    /// Whether the other members stay quorate while `node` is down.
+    pub(super) fn survives_without(&self, node: NodeId) -> bool {
+        let Some(other) = self.members.keys().find(|other| **other != node) else { return false };
+        let mut survivor = Self { local: *other, ..self.clone() };
+        // The quorum device votes anew on each membership.
+        survivor.own_mut().has_device_vote = false;
+        survivor.lose(&[node], &[]);
+        survivor.is_quorate
+    }
+
+    fn set_votes(&mut self, node: NodeId, votes: u64) {
+        if node == NodeId::QDEVICE {
+            self.device_votes = votes;
+        } else if let Some(member) = self.members.get_mut(&node) {
+            member.votes = votes;
+        }
+    }
+
+    /// `recalculate_quorum`.
+    fn recalculate(&mut self, may_fall: bool) {
+        // The device counts here even while it does not vote.
+        let expected = self.expected().max(self.node_votes() + self.device_votes);
+        self.own_mut().expected = expected;
+        self.barrier = self.barrier.map(|barrier| barrier.max(expected));
+        let needed = self.needed(self.highest_expected());
+        let quorum =
+            if may_fall || self.needs_one_vote() { needed } else { needed.max(self.quorum) };
+        // corosync keeps it in 8 bits.
+        self.quorum = quorum % 256;
+        self.decide();
+    }
+
+    /// `are_we_quorate`.
+    fn decide(&mut self) {
+        let present = self.present();
+        if self.wait_for_all && self.is_waiting && present != self.expected() {
+            return;
+        }
+        let has_majority = present >= self.quorum;
+        if has_majority {
+            self.tie_winner = match self.tie_breaker {
+                Some(TieBreaker::Lowest) => self.members.keys().next().copied(),
+                Some(TieBreaker::Highest) => self.members.keys().next_back().copied(),
+                _ => self.tie_winner,
+            };
+        }
+        let wins_tie = self.breaks_ties
+            && present == self.expected() / 2
+            && self.history_allows_tie
+            && self.tie_winner.is_some_and(|winner| self.members.contains_key(&winner));
+        self.is_quorate = has_majority || wins_tie || self.master_wins;
+        self.is_waiting = self.wait_for_all && !self.is_quorate;
+    }
+
+    /// The quorum for some expected votes.
+    fn needed(&self, expected: u64) -> u64 {
+        if self.needs_one_vote() { 1 } else { expected.max(self.present()) / 2 + 1 }
+    }
+
+    /// `two_node` applies to any partition of up to two voters.
+    fn needs_one_vote(&self) -> bool {
+        self.two_node && self.members.len() + usize::from(self.own().has_device_vote) <= 2
+    }
+
+    fn present(&self) -> u64 {
+        self.node_votes() + if self.own().has_device_vote { self.device_votes } else { 0 }
+    }
+
+    fn node_votes(&self) -> u64 {
+        self.members.values().map(|member| member.votes).sum()
+    }
+
+    fn highest_expected(&self) -> u64 {
+        self.members.values().map(|member| member.expected).max().unwrap_or(0)
+    }
+
+    fn own(&self) -> &Member {
+        &self.members[&self.local]
+    }
+
+    fn own_mut(&mut self) -> &mut Member {
+        self.members.get_mut(&self.local).expect("the local node is always a member")
+    }
+}
+
+fn too_few(present: u64, needed: u64) -> String {
+    format!("this partition would have {present} of the {needed} votes that it needs")
+}

@@ -1,0 +1,252 @@
+//! `quorate reload`, and its dry run.
+
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use corosync_cfg::{Admin, CsError, Error};
+use serde_json::{Value, json};
+
+use crate::cluster::{Cluster, Target};
+use crate::conf::{Checked, Difference, File, Takes};
+use crate::consequences::{Change, Consequences, Edit, Refusal, Running, predict};
+use crate::failure::{Exit, Failure};
+use crate::output::{done, print};
+use crate::state::{Config, Observed, Split};
+use crate::{advice, log};
+
+const SEE_LOG: &str = "`journalctl -u corosync` names the rejected setting";
+
+/// Makes every member reload its own corosync.conf.
+///
+/// Fails if the local node rejects its file or reports that it could not apply it. Warns if the reload
+/// costs the quorum, expels a member, can split the cluster or needs a restart, but does not ask: use
+/// --dry-run first. Run `quorate doctor` afterwards to compare the members' versions.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    /// Prints what a reload would do, and changes nothing. Exits with 1 if corosync would refuse it.
+    #[arg(long)]
+    dry_run: bool,
+    /// With --dry-run, assumes this corosync.conf instead of the one that corosync uses.
+    #[arg(long, value_name = "FILE", requires = "dry_run")]
+    config: Option<PathBuf>,
+    #[command(flatten)]
+    target: Target,
+}
+
+pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
+    let cluster = args.target.open()?;
+    if args.dry_run {
+        return Box::pin(dry_run(&cluster, args.config.as_deref(), json)).await;
+    }
+    Box::pin(reload(&cluster)).await?;
+    done(json)
+}
+
+async fn reload(cluster: &Cluster) -> Result<(), Failure> {
+    let admin = Admin::connect(cluster.cfg()).await?;
+    // Afterwards, cmap has some values that the daemon does not use.
+    let warnings = Box::pin(warnings_before(cluster)).await.unwrap_or_else(|error| {
+        vec![format!("the consequences are unknown: {}", advice::text(&error))]
+    });
+    let reloaded = admin.reload_config().await;
+    if let Some(error) = reloaded.as_ref().err().filter(|error| error.status().is_some()) {
+        let failure = warnings.iter().fold(Failure::from(error.clone()), Failure::advise);
+        return Err(failure.advise(SEE_LOG));
+    }
+    // A reload that was not answered may still happen.
+    for warning in &warnings {
+        log::warn(format_args!("warning: {warning}"));
+    }
+    reloaded?;
+    match Config::fetch(cluster).await.map(|config| config.reload_error) {
+        Ok(None) => {}
+        Ok(Some(message)) => {
+            let text = format!("corosync could not apply corosync.conf: {message}; {SEE_LOG}");
+            return Err(Failure::new(Exit::Failed, CsError::FailedOperation, text));
+        }
+        Err(error) => log::warn(format_args!(
+            "corosync accepted the file, but whether it could apply it is unknown: {}",
+            advice::text(&error)
+        )),
+    }
+    Ok(())
+}
+
+/// What to warn of, as far as this user can tell without delaying the reload.
+async fn warnings_before(cluster: &Cluster) -> Result<Vec<String>, Error> {
+    let observed = Observed::read(cluster, Duration::ZERO).await?;
+    // Its file has other rules.
+    if observed.config.nodes.may_be_corosync_2() {
+        return Ok(Vec::new());
+    }
+    let running = Running::from(&observed);
+    let read = |file: File| Some(Checked::parse(&file, &file.read().ok()?));
+    let Some(mut file) = File::of_daemon(cluster).and_then(read) else {
+        // Even an unchanged file undoes changes of votes.
+        let warnings = predict(running, Change::Reload(None, &Edit::None)).warnings(running);
+        let assume = |warning| format!("if corosync.conf is unchanged, {warning}");
+        return Ok(warnings.into_iter().map(assume).collect());
+    };
+    file.compare(cluster, running.map, running.quorum).await;
+    let consequences = predict(running, Change::Reload(Some(&file), &Edit::None));
+    Ok(warnings(running, &file, &consequences))
+}
+
+fn warnings(running: Running<'_>, file: &Checked, consequences: &Consequences) -> Vec<String> {
+    let mut warnings = consequences.warnings(running);
+    if matches!(consequences.refusal, Refusal::Certain(_)) {
+        return warnings;
+    }
+    for takes in [Takes::FullRestart, Takes::Restart] {
+        if let Some(list) = Difference::list(file.taking(takes)) {
+            warnings.push(format!("a reload does not apply {list}; that needs {}", takes.text()));
+        }
+    }
+    warnings
+}
+
+async fn dry_run(cluster: &Cluster, given: Option<&Path>, json: bool) -> Result<(), Failure> {
+    let observed = Observed::read(cluster, cluster.timeout).await?;
+    if observed.config.nodes.may_be_corosync_2() {
+        let reason = "it requires corosync 3.0 or later, with its first ring formed";
+        return Err(Error::not_supported("--dry-run", reason).into());
+    }
+    let running = Running::from(&observed);
+    let mut file = Box::pin(read(cluster, given)).await?;
+    file.compare(cluster, running.map, running.quorum).await;
+    let consequences = predict(running, Change::Reload(Some(&file), &Edit::None));
+    let report = DryRun { running, file: &file, consequences: &consequences };
+    if json { print(report.to_json()) } else { print(report.to_text()) }?;
+    match consequences.refusal {
+        Refusal::Certain(_) => Err(Failure::silent(Exit::Failed)),
+        Refusal::No | Refusal::Possible(_) => Ok(()),
+    }
+}
+
+/// Reads the `given` file, or the daemon's.
+async fn read(cluster: &Cluster, given: Option<&Path>) -> Result<Checked, Failure> {
+    let fail = |text: String| Failure::new(Exit::Failed, CsError::NotExist, text);
+    let file = match (given, File::of_daemon(cluster)) {
+        (Some(path), daemon) => File::given(path, daemon, false),
+        (None, Some(file)) => file,
+        (None, None) => {
+            let text = "corosync's process is not visible: name its corosync.conf with --config";
+            return Err(fail(text.into()));
+        }
+    };
+    match file.read() {
+        Ok(bytes) => Ok(Checked::tested(cluster, &file, &bytes).await),
+        Err(error) if given.is_some() => Err(Failure::usage(error).about(file.name.display())),
+        Err(error) if error.kind() == ErrorKind::NotFound && file.is_seen_as_by_daemon() => {
+            Ok(Checked::unreadable(&file, &error))
+        }
+        Err(error) => Err(fail(format!("{}: {error}", file.name.display()))),
+    }
+}
+
+/// The report of `--dry-run`.
+struct DryRun<'a> {
+    running: Running<'a>,
+    file: &'a Checked,
+    consequences: &'a Consequences,
+}
+
+impl DryRun<'_> {
+    fn to_json(&self) -> Value {
+        let Self { running, file, consequences } = *self;
+        let is_refused = match consequences.refusal {
+            Refusal::No => Some(false),
+            Refusal::Possible(_) => None,
+            Refusal::Certain(_) => Some(true),
+        };
+        let may_split = match consequences.split {
+            Split::Now | Split::Later => Some(true),
+            Split::Impossible if consequences.was_quorate.is_none() => None,
+            Split::Impossible if consequences.endangers_missing_nodes() => None,
+            Split::Impossible if consequences.endangers_removed_nodes() => None,
+            Split::Impossible => Some(false),
+        };
+        let changes = file.differences.iter().map(|difference| {
+            json!({ "what": difference.to_string(), "needs": difference.takes.name() })
+        });
+        json!({
+            "ok": is_refused != Some(true),
+            "file": file.name,
+            "refused": is_refused,
+            "quorate_before": consequences.was_quorate,
+            "quorate_after": consequences.is_quorate,
+            "expected_votes": consequences.expected_votes,
+            "may_split": may_split,
+            "expelled": consequences.expelled.iter().map(|node| node.get()).collect::<Vec<_>>(),
+            "changes": changes.collect::<Vec<_>>(),
+            "warnings": warnings(running, file, consequences),
+            "unknown": self.unknown(),
+        })
+    }
+
+    fn to_text(&self) -> String {
+        let Self { running, file, consequences } = *self;
+        let mut lines = vec![("file", file.name.clone())];
+        let changes = file.differences.iter();
+        lines.extend(
+            changes.map(|change| ("change", format!("{change}: needs {}", change.takes.text()))),
+        );
+        if file.differences.is_empty() && file.conf.is_ok() {
+            lines.push(("change", "none: it matches the running configuration".into()));
+        }
+        lines.push(("quorum", self.quorum()));
+        lines.extend(
+            warnings(running, file, consequences).into_iter().map(|text| ("warning", text)),
+        );
+        lines.extend(self.unknown().into_iter().map(|text| ("unknown", text)));
+        let lines: Vec<_> = lines.iter().map(|(kind, text)| format!("{kind:<8} {text}")).collect();
+        lines.join("\n")
+    }
+
+    fn quorum(&self) -> String {
+        let Consequences { was_quorate, is_quorate, expected_votes, split, adds_split, .. } =
+            self.consequences;
+        let mut text = String::from(match (was_quorate, is_quorate) {
+            (Some(true), Some(true)) => "this partition stays quorate",
+            (Some(true), Some(false)) => "this partition is quorate now, but not afterwards",
+            (Some(false), Some(true)) => "this partition becomes quorate",
+            (Some(false), Some(false)) => "this partition stays without quorum",
+            _ => "unknown",
+        });
+        if let Some(votes) = expected_votes {
+            text += &format!("; expected votes: {votes}");
+        }
+        if *split != Split::Impossible && !adds_split {
+            text += "; as now, two partitions can both be quorate";
+        }
+        text
+    }
+
+    /// What this node cannot tell.
+    fn unknown(&self) -> Vec<String> {
+        let Self { running, consequences, .. } = *self;
+        let mut unknown = Vec::new();
+        if let Refusal::Possible(reason) = &consequences.refusal {
+            unknown.push(format!("whether corosync accepts the file: {reason}"));
+        }
+        if running.quorum.is_none() {
+            unknown.push("the quorum: votequorum does not answer".into());
+        } else if consequences.was_quorate.is_some() && consequences.is_quorate.is_none() {
+            unknown
+                .push("the quorum: it depends on timing, or on state that corosync hides".into());
+        }
+        if running.members().len() > 1 {
+            unknown.push(
+                "the files of the other members: each reloads its own, and this assumes that they equal \
+                 this one"
+                    .into(),
+            );
+        }
+        if !consequences.missing.is_empty() {
+            let missing = running.names(&consequences.missing);
+            unknown.push(format!("the state of {missing}: only members reload"));
+        }
+        unknown
+    }
+}

@@ -1,0 +1,315 @@
+//! Follows `doctor`'s remedies and checks `reload`'s predictions on generated histories.
+//!
+//! `QUORATE_HISTORIES=COUNT` or `FIRST..END` runs more of them.
+
+use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_tests::history::{Conf, HOSTS, History, Mix, Outcome, Step, check, node_list, seeds};
+use quorate_tests::live::has_corosync;
+use serde_json::{Value, json};
+
+use super::operator::{Daemons, Operator, Views};
+use crate::command::doctor::Report;
+use crate::command::process::complaint;
+
+/// How much a run has checked.
+#[derive(Debug, Default)]
+struct Counts {
+    reports: Cell<u32>,
+    remedies: Cell<u32>,
+    predictions: Cell<u32>,
+    /// Predictions that left the quorum open.
+    unknown: Cell<u32>,
+}
+
+fn count(counter: &Cell<u32>) {
+    counter.set(counter.get() + 1);
+}
+
+#[test]
+fn remedies_are_safe_and_predictions_true_on_the_fake() {
+    let counts = Counts::default();
+    check(seeds(4), Mix::Live, |history| check_every_step(history, &counts));
+    println!("{counts:?}");
+    assert!(counts.unknown.get() * 10 <= counts.predictions.get(), "{counts:?}");
+    assert!(counts.remedies.get() > 0, "{counts:?}");
+}
+
+/// A real cluster cannot be copied, so its remedies are followed after the last step.
+#[test]
+fn remedies_are_safe_and_predictions_true_on_corosync() {
+    if !has_corosync() {
+        return;
+    }
+    let counts = Counts::default();
+    for seed in seeds(1) {
+        let history = History::generate(seed, Mix::Live);
+        println!("seed {seed}:\n{history}");
+        let mut operator = Operator::new(Daemons::Real, &history.conf);
+        for step in &history.steps {
+            run_step(&mut operator, step, &counts);
+            ask_every_node(&operator, &counts);
+        }
+        for node in operator.running() {
+            if !operator.running().contains(&node) {
+                continue;
+            }
+            let remedies = operator.doctor(node).remedies();
+            if let Some(plan) = remedies.iter().find_map(|text| Plan::of(text, node, &operator)) {
+                plan.follow(&mut operator, &counts);
+            }
+        }
+        if let Some(&node) = operator.running().first() {
+            operator.run(&Step::Write(HOSTS.into(), operator.file(node).clone()));
+            reload(&mut operator, node, &counts);
+        }
+    }
+    println!("{counts:?}");
+}
+
+/// After each step, tries every remedy and a reload of every file, each on a copy of the cluster.
+fn check_every_step(history: &History, counts: &Counts) {
+    let mut operator = Operator::new(Daemons::Fake, &history.conf);
+    for (index, step) in history.steps.iter().enumerate() {
+        match step {
+            Step::SetExpected { .. } | Step::SetVotes { .. } => change_votes(&mut operator, step),
+            _ => run_step(&mut operator, step, counts),
+        }
+        let copy = || Operator::replay(Daemons::Fake, &history.conf, &history.steps[..=index]);
+        let views = operator.views();
+        // Members with one file get the same advice.
+        let mut tried = BTreeSet::new();
+        for (node, report) in ask_every_node(&operator, counts) {
+            let situation = (&views.0[&node].members, operator.file(node).to_string());
+            for remedy in report.remedies() {
+                let plan = Plan::of(&remedy, node, &operator);
+                if let Some(plan) = plan.filter(|_| tried.insert((situation.clone(), remedy))) {
+                    plan.follow(&mut copy(), counts);
+                }
+            }
+            if tried.insert((situation, String::new())) {
+                let mut copy = copy();
+                copy.run(&Step::Write(HOSTS.into(), operator.file(node).clone()));
+                reload(&mut copy, node, counts);
+            }
+        }
+    }
+}
+
+fn run_step(operator: &mut Operator, step: &Step, counts: &Counts) {
+    match *step {
+        Step::Reload(at) if operator.running().contains(&at) => reload(operator, at, counts),
+        _ => drop(operator.run(step)),
+    }
+}
+
+/// Returns each node's report, of which at most one partition's may say `ok quorum`.
+fn ask_every_node(operator: &Operator, counts: &Counts) -> BTreeMap<u32, Report> {
+    let views = operator.views();
+    let reports: BTreeMap<_, _> =
+        views.0.keys().map(|node| (*node, operator.doctor(*node))).collect();
+    let mut confident = Vec::new();
+    for (node, report) in &reports {
+        count(&counts.reports);
+        if report.with_verdict("ok").contains(&"quorum") {
+            assert!(
+                views.0[node].is_quorate,
+                "node {node} has no quorum: {}",
+                report.text("quorum")
+            );
+            confident.push(*node);
+        }
+    }
+    for one in &confident {
+        for other in confident.iter().filter(|other| !views.0[one].members.contains(other)) {
+            assert!(
+                are_unrelated(operator, *one, *other),
+                "`ok quorum` on nodes {one} and {other}: {}; {}",
+                reports[one].text("quorum"),
+                reports[other].text("quorum"),
+            );
+        }
+    }
+    reports
+}
+
+/// Whether two nodes run different node lists, and one has never met the other. Each is then right by
+/// all that it can know.
+fn are_unrelated(operator: &Operator, one: u32, other: u32) -> bool {
+    operator.lab().inspect(|cluster| {
+        let has_met = |at: u32, node: u32| {
+            cluster.cmap_value(at, &format!("runtime.members.{node}.status")).is_some()
+        };
+        node_list(cluster, one) != node_list(cluster, other)
+            && !(has_met(one, other) && has_met(other, one))
+    })
+}
+
+/// Reloads, and compares the result with each member's dry run. That assumes one file on all members.
+fn reload(operator: &mut Operator, at: u32, counts: &Counts) {
+    let before = operator.views();
+    let members = &before.0[&at].members;
+    let has_one_file = members.iter().all(|node| operator.file(*node) == operator.file(at));
+    let predictions: Vec<_> = members.iter().map(|node| (*node, operator.dry_run(*node))).collect();
+    assert_eq!(operator.views(), before, "a dry run changes nothing");
+
+    let outcome = operator.apply(&Step::Reload(at));
+    let expels = members
+        .iter()
+        .any(|node| members.iter().any(|peer| !operator.file(*node).nodes.contains_key(peer)));
+    if expels {
+        operator.settle();
+    }
+    // Before the lab starts the quorum device that the file may have added.
+    let after = operator.views();
+    operator.settle();
+
+    for (node, prediction) in &predictions {
+        if *node == at {
+            assert_eq!(
+                prediction["refused"],
+                matches!(outcome, Outcome::Refused(_)),
+                "{prediction}"
+            );
+        }
+        assert_eq!(prediction["quorate_before"], before.0[node].is_quorate, "{prediction}");
+        if has_one_file {
+            compare(prediction, *node, &before, &after, counts);
+        } else {
+            assert!(prediction["unknown"].to_string().contains("other members"), "{prediction}");
+        }
+    }
+}
+
+fn compare(prediction: &Value, node: u32, before: &Views, after: &Views, counts: &Counts) {
+    let context =
+        format!("node {node} predicted {prediction}\nbefore: {before:?}\nafter: {after:?}");
+    let view = &after.0[&node];
+    let is_true_or_unknown = |key: &str, actual: Value| {
+        assert!(prediction[key].is_null() || prediction[key] == actual, "{key}: {context}");
+    };
+    is_true_or_unknown("quorate_after", json!(view.is_quorate));
+    is_true_or_unknown("expected_votes", json!(view.expected_votes));
+
+    let expelled = prediction["expelled"].as_array().unwrap();
+    let mut departed = before.0[&node].members.clone();
+    departed.retain(|member| !view.members.contains(member));
+    if expelled.contains(&json!(node)) {
+        assert_eq!(view.members, [node], "{context}");
+        return;
+    }
+    assert_eq!(json!(departed), prediction["expelled"], "{context}");
+    if view.is_quorate && after.has_split_since(before) {
+        assert_ne!(prediction["may_split"], false, "{context}");
+        assert_ne!(prediction["warnings"], json!([]), "{context}");
+    }
+    count(&counts.predictions);
+    if prediction["quorate_after"].is_null() {
+        count(&counts.unknown);
+    }
+}
+
+/// Makes the change with the command, which must warn if it costs the quorum or splits the cluster.
+fn change_votes(operator: &mut Operator, step: &Step) {
+    let (at, words) = match step {
+        Step::SetExpected { at, votes } => (*at, format!("votes set-expected {votes}")),
+        Step::SetVotes { at, node, votes } => (*at, format!("votes set {node} {votes}")),
+        _ => unreachable!("{step} changes no votes"),
+    };
+    if !operator.running().contains(&at) {
+        return;
+    }
+    let before = operator.views();
+    let output = operator.output(at, &words);
+    operator.settle();
+    let after = operator.views();
+    let warning = complaint(&output);
+    let has_lost = before.0[&at].is_quorate && !after.0[&at].is_quorate;
+    assert!(!has_lost || warning.contains("its quorum"), "{words}: {warning}");
+    assert!(has_lost || !warning.contains("loses its quorum"), "{words}: {warning}");
+    assert!(!after.has_split_since(&before) || !warning.is_empty(), "{words} splits the cluster");
+    assert!(!warning.contains("is unknown"), "{words}: {warning}");
+}
+
+/// The steps that a remedy describes.
+#[derive(Debug)]
+pub(super) struct Plan {
+    remedy: String,
+    node: u32,
+    steps: Vec<Step>,
+}
+
+impl Plan {
+    /// Returns `None` if the remedy names no change of the configuration or the votes.
+    pub(super) fn of(remedy: &str, node: u32, operator: &Operator) -> Option<Self> {
+        let write = Step::Write(HOSTS.into(), edited(operator.file(node), remedy));
+        let steps = if let Some((_, votes)) = remedy.split_once("`quorate votes set-expected ") {
+            let votes = votes.split('`').next()?.parse().unwrap();
+            vec![Step::SetExpected { at: node, votes }]
+        } else if remedy.contains("`quorate reload`") {
+            vec![write, Step::Reload(node)]
+        } else if remedy.contains("restart of corosync")
+            || remedy.contains("restart corosync on both")
+        {
+            let members = operator.views().0[&node].members.clone();
+            let restarts =
+                members.into_iter().flat_map(|node| [Step::Stop(node), Step::Start(node)]);
+            [write].into_iter().chain(restarts).collect()
+        } else {
+            return None;
+        };
+        let removed = remedy
+            .split_once("stopped on the removed nodes (")
+            .and_then(|(_, rest)| rest.split_once(')'));
+        let removed =
+            removed.into_iter().flat_map(|(ids, _)| ids.split(", ")).map(|id| id.parse().unwrap());
+        let stops = removed.filter(|node| operator.running().contains(node)).map(Step::Stop);
+        Some(Self { remedy: remedy.into(), node, steps: stops.chain(steps).collect() })
+    }
+
+    fn follow(&self, operator: &mut Operator, counts: &Counts) {
+        count(&counts.remedies);
+        self.follow_and_check(operator);
+    }
+
+    /// Follows the remedy. It must not split the cluster, expel a member, or cost the quorum silently.
+    pub(super) fn follow_and_check(&self, operator: &mut Operator) {
+        let before = operator.views();
+        let own = &before.0[&self.node];
+        let admits_loss = self.remedy.contains("its quorum");
+        let mut after = before.clone();
+        for step in &self.steps {
+            let outcome = operator.run(step);
+            after = operator.views();
+            let context =
+                format!("after `{step}` of {self:?}\nbefore: {before:?}\nafter: {after:?}");
+            assert_eq!(outcome, Outcome::Done, "{context}");
+            assert!(!after.has_split_since(&before), "two sides are quorate {context}");
+            let is_quorate =
+                own.members.iter().filter_map(|node| after.0.get(node)).any(|view| view.is_quorate);
+            assert!(is_quorate || !own.is_quorate || admits_loss, "the quorum is lost {context}");
+        }
+        let members = after.0.get(&self.node).map(|view| &view.members[..]).unwrap_or_default();
+        let is_whole = own.members.iter().all(|member| members.contains(member));
+        assert!(is_whole, "{self:?} has cost a member\nbefore: {before:?}\nafter: {after:?}");
+    }
+}
+
+/// Makes the edit that a remedy names.
+fn edited(conf: &Conf, remedy: &str) -> Conf {
+    let mut conf = conf.clone();
+    if remedy.contains("remove `expected_votes`") {
+        conf.expected_votes = None;
+    }
+    if remedy.contains("remove `two_node`") {
+        conf.two_node = false;
+    }
+    if remedy.contains("set `two_node: 1`") {
+        conf.two_node = true;
+    }
+    if remedy.contains("remove `wait_for_all: 0`") {
+        conf.wait_for_all = None;
+    }
+    conf
+}

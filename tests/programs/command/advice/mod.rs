@@ -1,0 +1,7 @@
+//! The advice of `doctor` is safe to follow, and the predictions of `reload --dry-run` come true.
+
+mod alerts;
+mod cases;
+mod histories;
+mod observed;
+mod operator;

@@ -1,0 +1,186 @@
+//! Runs the command on the nodes of a history's cluster.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::process::{Command, Output};
+use std::thread::sleep;
+use std::time::Duration;
+
+use quorate_fixtures::corosync::engine::ServiceName;
+use quorate_tests::history::{Conf, History, Lab, Outcome, Step};
+use serde_json::Value;
+use tokio::runtime::{Builder, Runtime};
+
+use crate::command::doctor::Report;
+use crate::command::process::json_lines;
+
+/// The token timeout of real daemons.
+const TOKEN: Duration = Duration::from_secs(1);
+
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Daemons {
+    Fake,
+    Real,
+}
+
+/// A cluster, and somebody who has a shell on each of its hosts.
+pub(super) struct Operator {
+    // Dropped before its runtime.
+    lab: Lab,
+    runtime: Runtime,
+    daemons: Daemons,
+}
+
+/// What the daemon of one node reports.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(super) struct View {
+    pub(super) members: Vec<u32>,
+    pub(super) is_quorate: bool,
+    pub(super) expected_votes: u32,
+}
+
+/// The view of each running node.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(super) struct Views(pub(super) BTreeMap<u32, View>);
+
+impl Views {
+    /// The number of partitions in which some node is quorate.
+    pub(super) fn quorate_sides(&self) -> usize {
+        let quorate = self.0.values().filter(|view| view.is_quorate);
+        quorate.map(|view| &view.members).collect::<BTreeSet<_>>().len()
+    }
+
+    /// Whether two partitions are quorate, and more than were `before`.
+    pub(super) fn has_split_since(&self, before: &Self) -> bool {
+        self.quorate_sides() > before.quorate_sides().max(1)
+    }
+}
+
+impl Operator {
+    /// Creates a cluster whose daemons are stopped.
+    pub(super) fn new(daemons: Daemons, conf: &Conf) -> Self {
+        let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
+        let lab = runtime.block_on(async {
+            match daemons {
+                Daemons::Fake => Lab::fake(conf, Duration::ZERO),
+                Daemons::Real => Lab::live(conf, TOKEN),
+            }
+        });
+        Self { lab, runtime, daemons }
+    }
+
+    /// Creates a cluster that has gone through `steps`.
+    pub(super) fn replay(daemons: Daemons, conf: &Conf, steps: &[Step]) -> Self {
+        let mut operator = Self::new(daemons, conf);
+        for step in steps {
+            operator.run(step);
+        }
+        operator
+    }
+
+    /// Creates a cluster that has gone through a history in its text form.
+    pub(super) fn after(daemons: Daemons, history: &str) -> Self {
+        let history = History::parse(history);
+        Self::replay(daemons, &history.conf, &history.steps)
+    }
+
+    /// Applies a step, and waits until the cluster has settled.
+    pub(super) fn run(&mut self, step: &Step) -> Outcome {
+        let outcome = self.apply(step);
+        self.settle();
+        outcome
+    }
+
+    pub(super) fn apply(&mut self, step: &Step) -> Outcome {
+        self.runtime.block_on(self.lab.apply(step))
+    }
+
+    pub(super) fn settle(&mut self) {
+        self.runtime.block_on(self.lab.settle()).unwrap();
+    }
+
+    pub(super) fn running(&self) -> Vec<u32> {
+        self.lab.running()
+    }
+
+    pub(super) fn file(&self, host: u32) -> &Conf {
+        self.lab.file(host)
+    }
+
+    pub(super) fn lab(&self) -> &Lab {
+        &self.lab
+    }
+
+    /// The command on a host, with a subcommand's words.
+    pub(super) fn command(&self, host: u32, words: &str) -> Command {
+        let mut command = self.lab.command(host, &quorate_tests::program("quorate"));
+        command.args(words.split_whitespace());
+        if !words.contains("--timeout") {
+            command.args(["--timeout", "1min"]);
+        }
+        if self.daemons == Daemons::Fake {
+            let options = self.lab.options(host, ServiceName::Votequorum);
+            command.args(["--service", options.service_name()]);
+        }
+        command
+    }
+
+    pub(super) fn output(&self, host: u32, words: &str) -> Output {
+        self.command(host, words).output().unwrap()
+    }
+
+    /// Runs a subcommand that reads corosync.conf. It finds that of a real daemon by itself.
+    pub(super) fn output_with_file(&self, host: u32, words: &str) -> Output {
+        let mut command = self.command(host, words);
+        if self.daemons == Daemons::Fake {
+            command.arg("--config").arg(self.lab.path(host));
+        }
+        command.output().unwrap()
+    }
+
+    pub(super) fn doctor(&self, node: u32) -> Report {
+        Report::of(&self.output_with_file(node, "doctor --json"))
+    }
+
+    pub(super) fn dry_run(&self, node: u32) -> Value {
+        let output = self.output_with_file(node, "reload --dry-run --json");
+        let prediction = json_lines(&output).remove(0);
+        assert!(prediction["file"].is_string(), "{output:?}");
+        assert_eq!(output.status.success(), prediction["refused"] != true, "{output:?}");
+        prediction
+    }
+
+    /// What the daemons report, once that has stopped changing.
+    pub(super) fn views(&self) -> Views {
+        let read =
+            || Views(self.running().into_iter().map(|node| (node, self.view(node))).collect());
+        let mut views = read();
+        if self.daemons == Daemons::Fake {
+            return views;
+        }
+        loop {
+            // corosync answers a request before the members have exchanged their new votes.
+            sleep(Duration::from_millis(150));
+            let last = std::mem::replace(&mut views, read());
+            if last == views {
+                return views;
+            }
+        }
+    }
+
+    fn view(&self, node: u32) -> View {
+        if self.daemons == Daemons::Fake {
+            return self.lab.inspect(|cluster| View {
+                members: cluster.membership(node).unwrap().1.iter().map(|id| id.get()).collect(),
+                is_quorate: cluster.is_quorate(node).unwrap(),
+                expected_votes: cluster.local_info(node).unwrap().expected_votes,
+            });
+        }
+        let status = json_lines(&self.output(node, "status --json")).remove(0);
+        let number = |value: &Value| u32::try_from(value.as_u64().unwrap()).unwrap();
+        View {
+            members: status["members"].as_array().unwrap().iter().map(number).collect(),
+            is_quorate: status["quorate"] == true,
+            expected_votes: number(&status["expected_votes"]),
+        }
+    }
+}
