@@ -11,7 +11,7 @@ use crate::cluster::{Cluster, Target};
 use crate::conf::{Checked, Difference, File, Takes};
 use crate::consequences::{Change, Consequences, Edit, Refusal, Running, predict};
 use crate::failure::{Exit, Failure};
-use crate::output::{done, print};
+use crate::output::{done, join, print};
 use crate::state::{Config, Observed, Split};
 use crate::{advice, log};
 
@@ -242,6 +242,11 @@ impl DryRun<'_> {
                  this one"
                     .into(),
             );
+        }
+        if !consequences.added.is_empty() {
+            let added = join(&consequences.added, ", ");
+            unknown
+                .push(format!("whether the added nodes ({added}) run: this holds until they join"));
         }
         if !consequences.missing.is_empty() {
             let missing = running.names(&consequences.missing);

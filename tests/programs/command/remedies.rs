@@ -83,10 +83,12 @@ fn a_partition_a_forced_quorum_and_their_history() {
     node.signal(Signal::STOP);
     sleep(Duration::from_millis(1500));
     node.signal(Signal::CONT);
-    let report = says(node, "pauses", "was not scheduled");
+    says(node, "pauses", "was not scheduled");
     for name in ["link_downs_total", "node_rejoins_total", "pauses_total", "last_pause_seconds"] {
         node.wait_until(name, || metric(&format!("quorate_{name}")) > Some(0.5));
     }
+    // A reload is not advised while the other node is missing.
+    let report = says(node, "pauses", "raise `totem.token`");
     is_healthy(node);
     edit("token: 1000", "token: 5000");
     follow(node, &report, "pauses", "quorate reload");

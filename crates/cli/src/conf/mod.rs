@@ -65,7 +65,10 @@ impl Checked {
         let broken_rule = || conf.check().err().map(|error| error.to_string());
         match &self.test {
             Outcome::Accepted => conf.check_quorum().err().map(|error| error.to_string()),
-            Outcome::Rejected(message) => broken_rule().or_else(|| Some(printable(message))),
+            Outcome::Rejected(message) => Some(match broken_rule() {
+                Some(rule) => format!("{rule} (`corosync -t`: {})", printable(message)),
+                None => printable(message),
+            }),
             Outcome::NotRun(_) => broken_rule(),
         }
     }

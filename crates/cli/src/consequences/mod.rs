@@ -63,6 +63,8 @@ pub(crate) struct Consequences {
     pub(crate) stranded: Vec<NodeId>,
     /// The configured nodes that are not members, and so do not take part.
     pub(crate) missing: Vec<NodeId>,
+    /// The nodes that the file adds. They join if they run, and the prediction is for the time until then.
+    pub(crate) added: Vec<NodeId>,
     /// Former members that are no longer configured. They may still run with an older file.
     pub(crate) removed: Vec<NodeId>,
     pub(crate) was_quorate: Option<bool>,
@@ -202,6 +204,8 @@ impl Consequences {
             Edit::None | Edit::RemoveLinks(_) => {}
         }
         self.outdated = outdated(running, conf);
+        self.added =
+            rules.votes.keys().copied().filter(|node| !old.votes.contains_key(node)).collect();
 
         let members = running.members();
         // `old` includes the members that cmap does not list.
@@ -303,7 +307,10 @@ impl Consequences {
                 new.lets_be_quorate(&daemon.members(), has_device_vote)
             });
             let waits = new.waits_for_all() && !self.missing.is_empty();
-            self.is_quorate = (waits || !could_start_quorate).then_some(false);
+            // A member that stops lowers the quorum if it runs with `allow_downscale`, which is not
+            // visible from here.
+            let is_alone = daemons.iter().all(|daemon| daemon.members().len() == 1);
+            self.is_quorate = (is_alone && (waits || !could_start_quorate)).then_some(false);
         }
     }
 

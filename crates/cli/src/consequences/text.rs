@@ -42,6 +42,9 @@ impl Consequences {
             _ if self.is_interrupted => {
                 Some("this partition may lose its quorum while a node is down")
             }
+            (Some(true), Some(false)) if !self.added.is_empty() => {
+                Some("this partition loses its quorum until enough other nodes join")
+            }
             (Some(true), Some(false)) => Some("this partition loses its quorum"),
             (Some(true), None) => Some("this partition may lose its quorum"),
             (None, _) => Some("the effect on the quorum is unknown, because it is not decided"),

@@ -205,6 +205,10 @@ fn check_reload(mut simulation: Simulation, node: u32, file: Conf) {
     if predicted.expelled.contains(&node.into()) {
         return assert_eq!(members(&simulation, node), [node], "{context}");
     }
+    if members(&simulation, node).iter().any(|member| !departed.contains(member)) {
+        // The prediction is for the time until then.
+        return assert_ne!(predicted.added, [], "a node has joined {context}");
+    }
     departed.retain(|member| !members(&simulation, node).contains(member));
     assert_eq!(
         predicted.expelled,

@@ -186,6 +186,9 @@ fn compare(prediction: &Value, node: u32, before: &Views, after: &Views, counts:
     let context =
         format!("node {node} predicted {prediction}\nbefore: {before:?}\nafter: {after:?}");
     let view = &after.0[&node];
+    if view.members.iter().any(|member| !before.0[&node].members.contains(member)) {
+        return assert!(prediction["unknown"].to_string().contains("until they join"), "{context}");
+    }
     let is_true_or_unknown = |key: &str, actual: Value| {
         assert!(prediction[key].is_null() || prediction[key] == actual, "{key}: {context}");
     };
