@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 use crate::Outcome;
 use crate::contender::{Contender, Programs, Sample};
 use crate::host::Host;
-use crate::load::OtherProcesses;
+use crate::load::{MAX_BUSY_CORES, OtherProcesses};
 use crate::row::{Metric, Row};
 use crate::workloads::DOCUMENTED;
 
@@ -19,12 +19,13 @@ pub(crate) struct Bench<'a> {
     section: &'static str,
     rows: Vec<Row>,
     samples: Map<String, Value>,
+    /// The workloads that ran while other processes were busy.
+    disturbed: Vec<String>,
 }
 
 /// Which workloads run.
 pub(crate) enum Selection {
     All,
-    /// Those that are published. Other processes must be idle during each.
     Documented,
     /// Those whose heading or title contains the text.
     Only(String),
@@ -38,7 +39,15 @@ pub(crate) struct Comparison {
 
 impl<'a> Bench<'a> {
     pub(crate) fn new(programs: &'a Programs, rounds: usize, selection: Selection) -> Self {
-        Self { programs, rounds, selection, section: "", rows: Vec::new(), samples: Map::new() }
+        Self {
+            programs,
+            rounds,
+            selection,
+            section: "",
+            rows: Vec::new(),
+            samples: Map::new(),
+            disturbed: Vec::new(),
+        }
     }
 
     pub(crate) fn programs(&self) -> &'a Programs {
@@ -48,6 +57,15 @@ impl<'a> Bench<'a> {
     /// Begins a new table.
     pub(crate) fn section(&mut self, heading: &'static str) {
         self.section = heading;
+    }
+
+    /// Fails if other processes were busy during any workload.
+    pub(crate) fn check_undisturbed(&self) -> Outcome<()> {
+        if self.disturbed.is_empty() {
+            return Ok(());
+        }
+        let workloads = self.disturbed.join("; ");
+        Err(format!("the file is unchanged, because other processes were busy: {workloads}").into())
     }
 
     pub(crate) fn finish(self) -> (Vec<Row>, Map<String, Value>) {
@@ -105,8 +123,11 @@ impl<'a> Bench<'a> {
             }
             runtimes.push(samples);
         }
-        if matches!(self.selection, Selection::Documented) {
-            others.require_idle()?;
+        let busy = others.busy_cores()?;
+        if busy > MAX_BUSY_CORES && matches!(self.selection, Selection::Documented) {
+            let workload = format!("{}: {title} ({busy:.2} cores)", self.section);
+            eprintln!("other processes were busy during {workload}");
+            self.disturbed.push(workload);
         }
         let comparison = Comparison { title: title.into(), runtimes };
         metrics.iter().for_each(|metric| self.add(&comparison, metric));

@@ -9,7 +9,7 @@ use std::{fs, process, thread};
 use crate::Outcome;
 
 /// The most cores that other work may keep busy, on average.
-const MAX_BUSY_CORES: f64 = 0.2;
+pub(crate) const MAX_BUSY_CORES: f64 = 0.2;
 
 /// The unit of the times in `/proc`.
 const TICKS_PER_SECOND: f64 = 100.0;
@@ -25,7 +25,11 @@ pub(crate) fn wait_until_idle() -> Outcome<f64> {
     while busy > MAX_BUSY_CORES && start.elapsed() < Duration::from_secs(10) {
         busy = busy_cores()?;
     }
-    require_idle(busy).map(|()| busy)
+    if busy > MAX_BUSY_CORES {
+        let limit = format!("--update allows {MAX_BUSY_CORES}");
+        return Err(format!("other work keeps {busy:.2} cores busy, and {limit}").into());
+    }
+    Ok(busy)
 }
 
 /// Returns how many cores are busy, on average, during the next second.
@@ -48,23 +52,12 @@ impl OtherProcesses {
         Ok(Self { start: Instant::now(), ticks: ticks_of_other_processes()? })
     }
 
-    /// Fails if they have been busy since the start.
-    pub(crate) fn require_idle(self) -> Outcome<()> {
+    /// Returns how many cores they have kept busy since the start, on average.
+    pub(crate) fn busy_cores(self) -> Outcome<f64> {
         let used = (ticks_of_other_processes()? - self.ticks) / TICKS_PER_SECOND;
         // Ticks are too coarse for less than a second.
-        require_idle(used / self.start.elapsed().as_secs_f64().max(1.0))
+        Ok(used / self.start.elapsed().as_secs_f64().max(1.0))
     }
-}
-
-fn require_idle(busy_cores: f64) -> Outcome<()> {
-    if busy_cores <= MAX_BUSY_CORES {
-        return Ok(());
-    }
-    Err(format!(
-        "other processes keep {busy_cores:.2} cores busy, and --update allows {MAX_BUSY_CORES}: \
-         the file is unchanged"
-    )
-    .into())
 }
 
 /// Returns the time that all cores together have been busy since boot.

@@ -74,13 +74,16 @@ fn run() -> Outcome<()> {
         (None, None) => Selection::All,
     };
     let mut bench = Bench::new(&programs, rounds, selection);
-    if only.as_deref() != Some(INSTRUCTIONS) {
-        workloads::all(&mut bench, connections)?;
-    }
+    let completed = match only.as_deref() {
+        Some(INSTRUCTIONS) => Ok(()),
+        _ => workloads::all(&mut bench, connections),
+    };
+    // A failure is reported last, so that the rows measured so far are still printed.
+    let completed = completed.and_then(|()| bench.check_undisturbed());
     let counted = update.is_none() && only.as_deref().is_none_or(|only| only == INSTRUCTIONS);
-    let costs = if counted { costs::all(&programs)? } else { Vec::new() };
+    let costs = if counted && completed.is_ok() { costs::all(&programs)? } else { Vec::new() };
     let (rows, samples) = bench.finish();
-    if rows.is_empty() && costs.is_empty() {
+    if completed.is_ok() && rows.is_empty() && costs.is_empty() {
         return Err("--only matches no workload".into());
     }
     let tables = format!("{setting}{}{}", row::tables(&rows), costs::table(&costs));
@@ -93,6 +96,7 @@ fn run() -> Outcome<()> {
     let path = programs.dir().join("results.json");
     fs::write(&path, format!("{results:#}\n"))?;
     eprintln!("all samples: {}", path.display());
+    completed?;
     match update {
         Some(file) => put_between_markers(&file, &tables),
         None => Ok(()),
