@@ -46,8 +46,9 @@ pub(super) fn configured_expected_votes(cluster: &Cluster, node: u32) -> Option<
     }
 }
 
+/// With tracking, a rebooted daemon expects only the votes that it has seen.
 fn lowers_expected_votes(conf: &Conf) -> bool {
-    conf.last_man_standing || conf.allow_downscale
+    conf.last_man_standing || conf.allow_downscale || conf.expected_votes_tracking
 }
 
 impl Side {
@@ -294,7 +295,11 @@ impl Judge {
         if !self.is_forked && !log.starts_with(&self.latest) {
             let has_holder = self.services.values().any(|last| last.log.starts_with(&self.latest));
             assert!(!has_holder, "confirmed commands are lost, and a holder runs: {side:?}");
-            let all_tell = side.nodes.iter().all(|node| self.has_reset(*node, replicas));
+            // A new replica that joins after the others have started over had nothing to lose.
+            let tells = |node: &u32| self.has_reset(*node, replicas);
+            let is_new = |node: &u32| !self.services.contains_key(node);
+            let all_tell = side.nodes.iter().any(tells)
+                && side.nodes.iter().all(|node| tells(node) || is_new(node));
             assert!(all_tell, "confirmed commands are lost in silence: {side:?}");
             self.has_excused_loss = true;
             seen.lost_all_holders += 1;
