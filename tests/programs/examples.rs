@@ -208,7 +208,7 @@ mod service_while_quorate {
         let running = Mutex::new(());
         let service = while_quorate(quorum.connect().await.unwrap(), async || {
             let _running = running.lock().await;
-            std::future::pending().await
+            std::future::pending::<()>().await;
         });
         let assert_runs = async |expected: bool, after: &str| {
             sleep(MINUTE).await;

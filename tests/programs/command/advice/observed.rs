@@ -197,7 +197,8 @@ fn a_dscp_class_equals_its_number_on_every_version() {
     let sample = fs::read_to_string(sample).unwrap();
     let file = tempfile::NamedTempFile::new().unwrap();
     let write = |class| {
-        fs::write(&file, sample.replace("totem {", &format!("totem {{\nip_dscp: {class}"))).unwrap()
+        fs::write(&file, sample.replace("totem {", &format!("totem {{\nip_dscp: {class}")))
+            .unwrap();
     };
     for version in ["", "--head"] {
         write("af41");
