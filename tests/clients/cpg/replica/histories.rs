@@ -22,7 +22,9 @@ use quorate_tests::live::TOKEN;
 use quorate_tests::thorough::repetitions;
 use tokio::time::{Instant, sleep};
 
-use super::judge::{Coverage, Judge, Observed, Side, configured_expected_votes, sides};
+use super::judge::{
+    Coverage, Judge, Observed, Side, configured_expected_votes, is_tracking, sides,
+};
 
 /// Histories in which the rules of ee8ed0c9 lose commands or refuse to serve.
 const REGRESSIONS: [&str; 3] = [
@@ -35,11 +37,13 @@ const REGRESSIONS: [&str; 3] = [
 ];
 
 /// More of those, which run only on the fake. Most are shrunk from generated ones.
-const MORE_REGRESSIONS: [&str; 8] = [
+const MORE_REGRESSIONS: [&str; 9] = [
     // The votes of some nodes added up to those of all.
     "nodes 1 2 3 device=1; start 3 1 2; partition 3 / 1,2; clear 1; stop 1; device 4; start 1",
     "nodes 1 2 3 4 device=1; start 1 2 3 4; partition 1,2,3 / 4; crash 1 2 3; start 1 2 3; merge",
     "nodes 1 2; start 1 2; stop 1; votes 2 2 2",
+    // corosync ignores `expected_votes` with tracking, so a reboot looked like forced votes.
+    "nodes 1 2=0 expected=3 tracking; start 1 2; partition 1 / 2; crash 1; start 1; merge",
     // The earlier history won.
     "nodes 1 2; start 2 1; partition 1 / 2; clear 1; expected 1 1; merge",
     // Removed nodes counted.
@@ -83,6 +87,7 @@ fn census(cluster: &Cluster, node: u32) -> Census {
         nodes: nodes.collect(),
         expected_votes: configured_expected_votes(cluster, node),
         has_default_device: has("quorum.device.model") && !has("quorum.device.votes"),
+        is_tracking: is_tracking(cluster, node),
     };
     Census { replicas: None, info: cluster.local_info(node), config: Some(config) }
 }
@@ -271,7 +276,7 @@ fn histories_pass_on_real_clusters() {
     for history in REGRESSIONS.map(History::parse).into_iter().chain(generated) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         runtime.block_on(Box::pin(async {
-            Run::check(Lab::live(&history.conf, TOKEN), &history).await
+            Run::check(Lab::live(&history.conf, TOKEN), &history).await;
         }));
     }
 }

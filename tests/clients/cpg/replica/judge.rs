@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use corosync_cpg::RingId;
 use corosync_cpg::view::{ReplicaState, Reset};
 use quorate_codec::cmap::Value;
+use quorate_codec::votequorum::NodeInfoFlags;
 use quorate_fixtures::corosync::engine::Cluster;
 use quorate_tests::history::{Conf, HOSTS, Outcome, Step, node_list, running};
 
@@ -46,9 +47,12 @@ pub(super) fn configured_expected_votes(cluster: &Cluster, node: u32) -> Option<
     }
 }
 
-/// With tracking, a rebooted daemon expects only the votes that it has seen.
+pub(super) fn is_tracking(cluster: &Cluster, node: u32) -> bool {
+    cluster.cmap_value(node, "runtime.votequorum.ev_tracking_barrier").is_some()
+}
+
 fn lowers_expected_votes(conf: &Conf) -> bool {
-    conf.last_man_standing || conf.allow_downscale || conf.expected_votes_tracking
+    conf.last_man_standing || conf.allow_downscale
 }
 
 impl Side {
@@ -59,7 +63,13 @@ impl Side {
         let expects_fewer = |node: &u32| {
             let listed = node_list(cluster, *node).into_values().sum();
             let configured = configured_expected_votes(cluster, *node).unwrap_or(listed);
-            cluster.local_info(*node).is_some_and(|info| info.highest_expected < configured)
+            let info = cluster.local_info(*node).unwrap();
+            if !is_tracking(cluster, *node) {
+                return info.highest_expected < configured;
+            }
+            // With tracking only corosync itself lowers them, and it ignores the configured number.
+            let lowers = NodeInfoFlags::LAST_MAN_STANDING | NodeInfoFlags::ALLOW_DOWNSCALE;
+            info.flags.intersects(lowers) && info.highest_expected < listed
         };
         Self {
             ring,

@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 
-use quorate_codec::votequorum::NodeInfo;
+use quorate_codec::votequorum::{NodeInfo, NodeInfoFlags};
 
 use super::message::{Voters, Votes};
 use crate::{Address, NodeId};
@@ -37,6 +37,8 @@ pub struct NodeConfig {
     pub expected_votes: Option<u32>,
     /// Whether there is a quorum device without `quorum.device.votes`.
     pub has_default_device: bool,
+    /// Whether the daemon runs with `expected_votes_tracking`, which `allow_downscale` implies.
+    pub is_tracking: bool,
 }
 
 impl Census {
@@ -88,6 +90,11 @@ impl NodeConfig {
     ///
     /// A daemon that has just started expects the configured votes, so a reboot never looks like this.
     fn is_forced(&self, info: &NodeInfo) -> bool {
+        // Tracking keeps an operator from lowering them, and a reload from raising them.
+        let by_corosync = NodeInfoFlags::LAST_MAN_STANDING | NodeInfoFlags::ALLOW_DOWNSCALE;
+        if self.is_tracking && !info.flags.intersects(by_corosync) {
+            return false;
+        }
         let is_lowered = info.highest_expected < self.initial_expected_votes();
         is_lowered && info.total_votes >= info.highest_expected
     }
@@ -96,7 +103,8 @@ impl NodeConfig {
     fn initial_expected_votes(&self) -> u32 {
         let nodes = self.nodes.values().copied().fold(0, u32::saturating_add);
         let device = if self.has_default_device { nodes.saturating_sub(1) } else { 0 };
-        let configured = self.expected_votes.filter(|votes| *votes > 0);
+        // With tracking, corosync ignores the setting.
+        let configured = self.expected_votes.filter(|votes| *votes > 0 && !self.is_tracking);
         configured.unwrap_or_else(|| nodes.saturating_add(device))
     }
 }

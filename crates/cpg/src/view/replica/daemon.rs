@@ -215,7 +215,8 @@ impl Cmap {
         let expected_votes = self.client.find("quorum.expected_votes").await?;
         let has_default_device =
             self.has("quorum.device.model").await? && !self.has("quorum.device.votes").await?;
-        Ok(Some(NodeConfig { nodes, expected_votes, has_default_device }))
+        let is_tracking = self.has("runtime.votequorum.ev_tracking_barrier").await?;
+        Ok(Some(NodeConfig { nodes, expected_votes, has_default_device, is_tracking }))
     }
 
     async fn has(&self, key: &str) -> Result<bool, Error> {
