@@ -17,7 +17,7 @@ const STALL: Duration = Duration::from_secs(60);
 
 /// The secondaries warn, and then the primary, which is the DC, loses power.
 pub(super) fn warning_then_power_loss(trial: &Trial<'_>) -> Vec<Hit> {
-    make_the_dc_primary(trial);
+    let moved = make_the_dc_primary(trial);
     let secondaries = trial.secondaries::<2>();
     for node in secondaries {
         node.sh("mkdir -p /etc/rc3.d; touch /etc/rc3.d/S99confd");
@@ -25,7 +25,8 @@ pub(super) fn warning_then_power_loss(trial: &Trial<'_>) -> Vec<Hit> {
     wait_until("crm_mon shows both warnings", || {
         trial.primary().sh("crm_mon -1A").matches("S99confd").count() == 2
     });
-    let hits = fail_over(trial);
+    let mut hits = fail_over(trial);
+    hits.extend(moved);
     for node in secondaries {
         node.sh("rm /etc/rc3.d/S99confd");
     }
@@ -40,7 +41,7 @@ pub(super) fn secondary_crash_then_power_loss(trial: &Trial<'_>) -> Vec<Hit> {
             crm_resource --wait"#
         ));
     };
-    make_the_dc_primary(trial);
+    let moved = make_the_dc_primary(trial);
     set_monitor("2s", "90s");
     let crashed = trial.secondary();
     crashed.kill(CONFD);
@@ -48,17 +49,23 @@ pub(super) fn secondary_crash_then_power_loss(trial: &Trial<'_>) -> Vec<Hit> {
     let mut hits = fail_over(trial);
     set_monitor("11s", "20s");
     hits.push(Hit::Service(crashed));
+    hits.extend(moved);
     hits
 }
 
 /// Its loss then also takes an election, and leaves monitors that another DC has started.
-fn make_the_dc_primary(trial: &Trial<'_>) {
+///
+/// Returns the switchover, if one was needed.
+fn make_the_dc_primary(trial: &Trial<'_>) -> Option<Hit> {
     let name = trial.primary().sh(r"crm_mon -1 | grep -oP 'Current DC: \K\w+'");
     let dc = trial.cluster.nodes.iter().find(|node| node.to_string() == name.trim());
     let dc = *dc.expect("a settled cluster has a DC");
-    if trial.primary() != dc {
-        operator::move_to(trial, dc);
+    let primary = trial.primary();
+    if primary == dc {
+        return None;
     }
+    operator::move_to(trial, dc);
+    Some(Hit::Service(primary))
 }
 
 fn fail_over(trial: &Trial<'_>) -> Vec<Hit> {
