@@ -26,7 +26,7 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
     if json {
         return print(json!({ "nodes": json::nodes(&state), "missing": json::missing(&state) }));
     }
-    print_styled(table::of(&state))?;
+    print_styled(table::fitted(&state))?;
     state.warn_if_incomplete();
     Ok(())
 }

@@ -1,6 +1,7 @@
 use std::io::{IsTerminal, stdout};
 use std::mem::take;
 
+use anstream::adapter::strip_str;
 use comfy_table::presets::NOTHING;
 use comfy_table::{CellAlignment, Table};
 use unicode_width::UnicodeWidthStr;
@@ -26,9 +27,19 @@ const HEADER: [&str; 10] = [
 /// What is in place of what is not known.
 const ABSENT: &str = "-";
 
+/// Returns [the table](of), or one with fewer columns on a terminal that is too narrow for it.
+pub(crate) fn fitted(state: &State) -> String {
+    let table = of(state);
+    let text = strip_str(&table).to_string();
+    let width = stdout().is_terminal().then(textwrap::termwidth);
+    match width.filter(|width| text.lines().any(|line| line.width() > *width)) {
+        Some(width) => narrow_table(state, width),
+        None => table,
+    }
+}
+
 /// The nodes for people: a line for each link, the first of a node's with the node itself. Lines of
-/// nodes that are no members, and of links that are disconnected, are red. A terminal that is too
-/// narrow gets fewer columns.
+/// nodes that are no members, and of links that are disconnected, are red.
 pub(crate) fn of(state: &State) -> String {
     let mut table = Table::new();
     table.load_preset(NOTHING);
@@ -52,11 +63,6 @@ pub(crate) fn of(state: &State) -> String {
         if let Some(column) = table.column_mut(number) {
             column.set_cell_alignment(CellAlignment::Right);
         }
-    }
-    let width = stdout().is_terminal().then(textwrap::termwidth);
-    let exceeds = |width: &usize| table.lines().any(|line| line.trim_end().width() > *width);
-    if let Some(width) = width.filter(exceeds) {
-        return narrow_table(state, width);
     }
     let line = |(line, is_bad): (String, bool)| {
         let line = line.trim_end();

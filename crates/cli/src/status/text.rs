@@ -30,7 +30,7 @@ fn write(state: &State, info: &NodeInfo, extra_info: &ExtraInfo, out: &mut Strin
         writeln!(out, "Warning:          {BAD}{why}{BAD:#}")?;
     }
     heading("\nNode information", out)?;
-    writeln!(out, "{}", table::of(state))?;
+    writeln!(out, "{}", table::fitted(state))?;
     write_extra_info(extra_info, out)
 }
 
