@@ -155,7 +155,8 @@ fn on_a_terminal() {
         "{text}"
     );
     assert_eq!(text.matches("possible causes").count(), 1, "{text}");
-    assert!(text.ends_with("\n\n1 problem (nodes); 0 notes, 7 ok\n"), "{text}");
+    assert!(text.contains("since corosync started, links went down"), "{text}");
+    assert!(text.ends_with("\n\n1 problem (nodes); 1 note, 6 ok\n"), "{text}");
 }
 
 #[test]

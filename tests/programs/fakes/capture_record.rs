@@ -128,9 +128,13 @@ fn commands_print_the_same_from_a_timed_replay_of_all_services() {
     }
 
     let (mut replay, name) = timed();
-    assert!(!client("votes set-expected 7", &name).output().unwrap().status.success());
+    assert!(!client("cmap list unrecorded.", &name).output().unwrap().status.success());
     assert_eq!(replay.wait(), Some(1));
-    assert!(replay.complaint().unwrap().contains("never recorded: votequorum"));
+    let complaint = replay.complaint().unwrap();
+    assert!(
+        complaint.contains(r#"never recorded: cmap ITER_INIT {"prefix":"unrecorded.""#),
+        "{complaint}"
+    );
 }
 
 #[test]
