@@ -128,13 +128,11 @@ fn commands_print_the_same_from_a_timed_replay_of_all_services() {
     }
 
     let (mut replay, name) = timed();
-    assert!(!client("cmap list unrecorded.", &name).output().unwrap().status.success());
+    assert!(!client("cmap get unrecorded.key", &name).output().unwrap().status.success());
     assert_eq!(replay.wait(), Some(1));
     let complaint = replay.complaint().unwrap();
-    assert!(
-        complaint.contains(r#"never recorded: cmap ITER_INIT {"prefix":"unrecorded.""#),
-        "{complaint}"
-    );
+    assert!(complaint.contains("never recorded: cmap GET"), "{complaint}");
+    assert!(complaint.contains("unrecorded.key"), "{complaint}");
 }
 
 #[test]
