@@ -9,10 +9,13 @@
 pub mod event_loop;
 pub mod fake;
 pub mod history;
+pub mod lab;
 pub mod live;
 pub mod loopback;
+pub mod process;
 mod programs;
 pub mod random;
+pub mod runtime;
 pub mod sleeper;
 pub mod thorough;
 pub mod watched;

@@ -2,20 +2,22 @@
 
 use std::collections::BTreeMap;
 use std::ops::Deref;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_fixtures::live::{Config, Corosync, Namespace, Network, QbIpcType, available};
-use tokio::runtime;
+use quorate_fixtures::live::{Config, Corosync, Namespace, Network, Pid, QbIpcType, available};
 use votequorum::{Event, SocketNamespace, TrackFlags};
 
+use crate::runtime;
+
 /// A test that takes longer hangs. The largest take half a minute on an idle machine.
-const FOR_EVER: Duration = Duration::from_secs(900);
+const TIMEOUT: Duration = Duration::from_secs(900);
 
 /// The token timeout of a cluster: long enough for several clusters on two processors.
 pub const TOKEN: Duration = Duration::from_secs(1);
 
-/// A real corosync, and clients that run in its namespace; ended when this is dropped.
+/// A real corosync, and clients that run in its namespace. Dropping this ends the daemon.
 #[derive(Debug)]
 pub struct Node(Corosync);
 
@@ -67,7 +69,8 @@ impl Node {
     async fn membership(&self) -> Result<(usize, bool), votequorum::Error> {
         let client = self.options().connect().await?;
         let mut now = client.track(TrackFlags::CURRENT, 0).await?;
-        let (mut members, mut quorate) = (0, false);
+        let mut members = 0;
+        let mut quorate = false;
         while let Some(event) = now.next().await {
             match event? {
                 Event::Nodelist(nodelist) => members = nodelist.nodes.len(),
@@ -78,7 +81,7 @@ impl Node {
         Ok((members, quorate))
     }
 
-    /// How to connect to this node's votequorum, from within its namespace.
+    /// Returns a builder for this node's votequorum, to use within its namespace.
     pub fn options(&self) -> votequorum::Builder {
         let builder = votequorum::Builder::new();
         if !self.config().uses_filesystem_sockets() {
@@ -105,48 +108,50 @@ impl Node {
         pair.expect("the wait has ended")
     }
 
-    /// The daemon itself.
     pub fn corosync(&self) -> &Corosync {
         &self.0
     }
 
+    /// Returns the shared-memory directories of this process's connections.
+    pub fn shm_dirs(&self) -> Vec<PathBuf> {
+        shm_dirs(self.pid())
+    }
+
     /// Runs a future on a single-threaded runtime in the node's namespace.
     pub fn run<T: Send>(&self, future: impl AsyncFnOnce() -> T + Send) -> T {
-        self.run_on(runtime::Builder::new_current_thread(), future)
+        self.namespace().run(|| runtime::block_on(with_timeout(future())))
+    }
+
+    /// Like [`run`](Self::run), for a future that takes the node's [`options`](Self::options).
+    pub fn with_options<T: Send>(
+        &self,
+        future: impl AsyncFnOnce(votequorum::Builder) -> T + Send,
+    ) -> T {
+        self.run(async || future(self.options()).await)
     }
 
     /// Runs a future on a multi-threaded runtime in the node's namespace.
     pub fn run_multi_thread<T: Send>(&self, future: impl AsyncFnOnce() -> T + Send) -> T {
-        let namespace = Arc::clone(self.namespace());
-        let mut builder = runtime::Builder::new_multi_thread();
-        builder.on_thread_start(move || namespace.enter());
-        self.run_on(builder, future)
+        let runtime = runtime::multi_thread_in(self.namespace());
+        self.namespace().run(move || runtime.block_on(with_timeout(future())))
     }
 
-    fn run_on<T: Send>(
-        &self,
-        mut builder: runtime::Builder,
-        future: impl AsyncFnOnce() -> T + Send,
-    ) -> T {
-        self.namespace().run(move || {
-            builder.enable_all().build().expect("a runtime can be built").block_on(async {
-                tokio::time::timeout(FOR_EVER, future()).await.expect("it does not hang")
-            })
-        })
-    }
-
-    /// What a program of corosync prints in the node's namespace.
+    /// Runs a program in the node's namespace, and returns its standard output.
     pub fn tool(&self, program: &str, arguments: &[&str]) -> String {
         let output = self.0.namespace().command(program).args(arguments).output();
         String::from_utf8_lossy(&output.expect("it is installed").stdout).into_owned()
     }
 
-    /// The lines `name: value` of what a program of corosync prints.
+    /// Like [`tool`](Self::tool), but returns the lines of the form `name: value`.
     pub fn fields(&self, program: &str, arguments: &[&str]) -> BTreeMap<String, String> {
         let text = self.tool(program, arguments);
         let fields = text.lines().filter_map(|line| line.split_once(':'));
         fields.map(|(name, value)| (name.trim().to_owned(), value.trim().to_owned())).collect()
     }
+}
+
+async fn with_timeout<T>(test: impl Future<Output = T>) -> T {
+    tokio::time::timeout(TIMEOUT, test).await.expect("the test does not hang")
 }
 
 /// Nodes that reach each other over a bridge of their own.
@@ -168,16 +173,20 @@ impl Cluster {
         qb_ipc_type: QbIpcType,
         adapt: impl FnOnce(Config) -> Config,
     ) -> Self {
-        let network = Network::new(count);
-        let config = adapt(Config::cluster(qb_ipc_type, count).token(TOKEN));
-        let node = |id| Node::new(&config, Arc::clone(network.namespace(id)));
-        let nodes: Vec<_> = (1..=count).map(node).collect();
-        nodes.iter().for_each(Node::spawn);
-        nodes.iter().for_each(|node| node.wait_for_members(count));
-        Self { nodes, network: Some(network) }
+        let cluster = Self::new(count, &adapt(Config::cluster(qb_ipc_type, count).token(TOKEN)));
+        cluster.nodes.iter().for_each(Node::spawn);
+        cluster.nodes.iter().for_each(|node| node.wait_for_members(count));
+        cluster
     }
 
-    /// A cluster of one node, without a network.
+    /// Creates `count` nodes whose daemons are not running yet.
+    pub fn new(count: usize, config: &Config) -> Self {
+        let network = Network::new(count);
+        let node = |id| Node::new(config, Arc::clone(network.namespace(id)));
+        Self { nodes: (1..=count).map(node).collect(), network: Some(network) }
+    }
+
+    /// Starts a cluster of one node, without a network.
     pub fn single(config: &Config) -> Self {
         Self { nodes: vec![Node::start(config)], network: None }
     }
@@ -186,10 +195,42 @@ impl Cluster {
         &self.nodes[id - 1]
     }
 
-    /// What is between the nodes.
     pub fn network(&self) -> &Network {
         self.network.as_ref().expect("there are several nodes")
     }
+
+    /// Waits until cpg reports a ring of all nodes on each of them, which is later than votequorum does.
+    pub fn wait_for_cpg(&self) {
+        for node in &self.nodes {
+            node.wait_until("all nodes are in cpg's ring", || {
+                node.run(async || cpg_ring_size().await == Some(self.nodes.len()))
+            });
+        }
+    }
+}
+
+async fn cpg_ring_size() -> Option<usize> {
+    let client = corosync_cpg::Client::connect().await.ok()?;
+    let (_member, mut events) = client.join("ring").await.ok()?;
+    loop {
+        if let corosync_cpg::Event::Ring(ring) = events.next().await?.ok()? {
+            return Some(ring.nodes.len());
+        }
+    }
+}
+
+/// Turns off real-time scheduling. Daemons under a flood, or waiting for a quorum device, use whole
+/// processors. With `SCHED_RR` they starve the other tests, and delay other rings' tokens by seconds.
+pub fn time_shared(config: Config) -> Config {
+    config.section("system {\n  sched_rr: no\n}")
+}
+
+/// Returns the shared-memory directories that a daemon has made for this process. It may have exited.
+pub fn shm_dirs(daemon: Pid) -> Vec<PathBuf> {
+    let prefix = format!("qb-{}-{}-", daemon.as_raw_nonzero(), std::process::id());
+    let entries = std::fs::read_dir("/dev/shm").expect("/dev/shm is mounted").flatten();
+    let ours = entries.filter(|entry| entry.file_name().to_string_lossy().starts_with(&prefix));
+    ours.map(|entry| entry.path()).collect()
 }
 
 /// Returns whether real daemons can be started. Prints `SKIPPED` if not, or fails if they are required.

@@ -126,8 +126,7 @@ impl Drop for EndWhenDropped<'_> {
 
 /// Returns how many answers came, and how long the slowest took.
 fn watch(over: &AtomicBool) -> (u32, Duration) {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    runtime.expect("a runtime can be built").block_on(async {
+    crate::runtime::block_on(async {
         let client = other_client().await;
         let (mut answers, mut longest) = (0, Duration::ZERO);
         while !over.load(Ordering::Relaxed) {

@@ -1,21 +1,19 @@
 //! Runs a history on a cluster that real clients connect to: the fake, or corosync.
 
 use std::collections::BTreeMap;
+use std::ops::Deref;
 use std::path::PathBuf;
-use std::process::Command;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use corosync_cfg::Admin;
 use corosync_cmap::{Cleared, Stats};
 use corosync_quorum::{QuorumView, Watch};
-use qbipc::ConnectOptions;
 use qbipc::server::ListenOptions;
 use quorate_codec::corosync::{NodeId, RingId};
-use quorate_fixtures::corosync::FakeCorosync;
 use quorate_fixtures::corosync::engine::{Cluster, ServiceName};
 use quorate_fixtures::live::Signal;
-use tokio::task::{JoinHandle, JoinSet};
+use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 use votequorum::{Error, Event, NodeInfoFlags, NodelistNotification, TrackFlags, Vote};
 
@@ -23,6 +21,8 @@ use super::conf::{Conf, Files, WINDOW};
 use super::live::Hosts;
 use super::simulation::{self, DEVICE_NAME, Simulation, has_device, has_member, is_up, running};
 use super::{HOSTS, Outcome, Step};
+use crate::fake::{self, Fake};
+use crate::lab;
 
 /// How long real daemons may take to form their rings, on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -34,7 +34,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// A cluster with sockets, its files, its quorum device and an operator.
 ///
-/// Make every connection inside [`spawn`](Self::spawn), with [`options`](Self::options).
+/// It dereferences to the [`lab::Lab`] that clients connect to. Change the cluster only by [steps](Self::run).
 pub struct Lab {
     /// The quorum device's process on each node where it runs.
     devices: BTreeMap<u32, Device>,
@@ -44,7 +44,7 @@ pub struct Lab {
 }
 
 enum Backend {
-    Fake { fake: FakeCorosync, files: Files, _ports: Vec<JoinSet<()>> },
+    Fake { lab: lab::Lab, files: Files, _ports: Vec<JoinSet<()>> },
     Live(Box<Live>),
 }
 
@@ -65,8 +65,8 @@ impl Lab {
     pub fn fake(conf: &Conf, token: Duration) -> Self {
         let files = Files::new(conf, token);
         let first = *conf.nodes.keys().next().expect("there is a node");
-        let builder = FakeCorosync::builder(files.engine_config()).node(first).unique_name();
-        let fake = builder.services(ServiceName::ALL).start().expect("the name is free");
+        let fake =
+            fake::builder(files.engine_config()).node(first).start().expect("the name is free");
         fake.with_cluster(|cluster| {
             *cluster = Cluster::new(files.engine_config()).expect("the configuration is valid");
             HOSTS.into_iter().for_each(|host| cluster.set_file(host, files.path(host)));
@@ -76,7 +76,7 @@ impl Lab {
             fake.publish(host.into(), options).expect("the names are free")
         };
         let ports = HOSTS.into_iter().filter(|host| *host != first).map(publish).collect();
-        Self::new(Backend::Fake { fake, files, _ports: ports })
+        Self::new(Backend::Fake { lab: Fake::from(fake).into(), files, _ports: ports })
     }
 
     /// Creates hosts for real daemons. Check [`has_corosync`](crate::live::has_corosync) first.
@@ -89,36 +89,6 @@ impl Lab {
 
     fn new(backend: Backend) -> Self {
         Self { devices: BTreeMap::new(), favoured: Arc::new(Mutex::new(Some(1))), backend }
-    }
-
-    /// Returns the options for a client of `node`. Every builder has `connect_options`.
-    pub fn options(&self, node: u32, service: ServiceName) -> ConnectOptions {
-        match &self.backend {
-            Backend::Fake { fake, .. } => {
-                ConnectOptions::new(fake.node(node).name_of(service)).server_uids([fake.uid()])
-            }
-            Backend::Live(_) => ConnectOptions::new(service.as_str()),
-        }
-    }
-
-    /// Runs a task on `node`: with real daemons, in the node's network namespace.
-    pub fn spawn<T: Send + 'static>(
-        &self,
-        node: u32,
-        task: impl Future<Output = T> + Send + 'static,
-    ) -> JoinHandle<T> {
-        match &self.backend {
-            Backend::Fake { .. } => tokio::spawn(task),
-            Backend::Live(live) => live.hosts.runtime(node).spawn(task),
-        }
-    }
-
-    /// Returns a command that runs on `node`. On the fake it needs the node's socket names.
-    pub fn command(&self, node: u32, program: &str) -> Command {
-        match &self.backend {
-            Backend::Fake { .. } => Command::new(program),
-            Backend::Live(live) => live.hosts.daemon(node).namespace().command(program),
-        }
     }
 
     /// Returns the path of a host's corosync.conf.
@@ -148,7 +118,7 @@ impl Lab {
     /// Calls `read` with the fake's engine. With real daemons, that is a model of them.
     pub fn inspect<T>(&self, read: impl FnOnce(&Cluster) -> T) -> T {
         match &self.backend {
-            Backend::Fake { fake, .. } => fake.with_cluster(|cluster| read(cluster)),
+            Backend::Fake { lab, .. } => lab.fake().with_cluster(|cluster| read(cluster)),
             Backend::Live(live) => read(live.model.cluster()),
         }
     }
@@ -178,8 +148,8 @@ impl Lab {
         match (&mut self.backend, step) {
             (Backend::Live(live), _) => live.apply(step),
             (Backend::Fake { files, .. }, Step::Write(hosts, conf)) => files.write(hosts, conf),
-            (Backend::Fake { fake, .. }, _) if is_fault(step) => {
-                fake.with_cluster(|cluster| simulation::apply_fault(cluster, step));
+            (Backend::Fake { lab, .. }, _) if is_fault(step) => {
+                lab.fake().with_cluster(|cluster| simulation::apply_fault(cluster, step));
             }
             (Backend::Fake { .. }, _) => {}
         }
@@ -195,7 +165,7 @@ impl Lab {
                 self.move_device_vote(favoured).await;
                 Outcome::Done
             }
-            Step::Reform(_) if matches!(self.backend, Backend::Fake { .. }) => Outcome::Done,
+            Step::Reform(_) if !self.is_live() => Outcome::Done,
             Step::Reload(at)
             | Step::Reform(at)
             | Step::ClearStats(at)
@@ -214,7 +184,7 @@ impl Lab {
     /// Fails if real daemons do not form the rings that the fake would.
     pub async fn settle(&mut self) -> Result<(), String> {
         match &mut self.backend {
-            Backend::Fake { fake, .. } => fake.settled().await,
+            Backend::Fake { lab, .. } => lab.fake().settled().await,
             Backend::Live(live) => live.wait_for_rings().await?,
         }
         if self.inspect(has_last_man_standing) {
@@ -226,8 +196,7 @@ impl Lab {
     }
 
     async fn administer(&self, at: u32, step: &Step) -> Outcome {
-        let cfg =
-            corosync_cfg::Client::builder().connect_options(self.options(at, ServiceName::Cfg));
+        let cfg = self.cfg(at);
         let cmap = self.options(at, ServiceName::Cmap);
         let votequorum = self.votequorum(at);
         let step = step.clone();
@@ -264,10 +233,6 @@ impl Lab {
         }
     }
 
-    fn votequorum(&self, node: u32) -> votequorum::Builder {
-        votequorum::Client::builder().connect_options(self.options(node, ServiceName::Votequorum))
-    }
-
     async fn reconcile_devices(&mut self) {
         for node in self.running() {
             let is_configured = self.inspect(|cluster| has_device(cluster, node));
@@ -292,8 +257,7 @@ impl Lab {
 
     /// Gives the daemons time to deliver their announcements, which no client can wait for.
     async fn let_messages_pass(&self) {
-        let is_live = matches!(self.backend, Backend::Live(_));
-        sleep(if is_live { DELIVERY_TIME } else { Duration::from_millis(1) }).await;
+        sleep(if self.is_live() { DELIVERY_TIME } else { Duration::from_millis(1) }).await;
     }
 
     /// Withdraws the vote from the other rings before the favoured one gets it.
@@ -304,6 +268,17 @@ impl Lab {
         for device in nodes.iter().filter_map(|node| self.devices.get(node)) {
             device.voter.poll().await;
             self.let_messages_pass().await;
+        }
+    }
+}
+
+impl Deref for Lab {
+    type Target = lab::Lab;
+
+    fn deref(&self) -> &lab::Lab {
+        match &self.backend {
+            Backend::Fake { lab, .. } => lab,
+            Backend::Live(live) => &live.hosts.lab,
         }
     }
 }
@@ -332,8 +307,8 @@ impl Live {
                 self.rings.remove(&node);
                 self.hosts.start(node);
             }
-            Step::Stop(node) => self.hosts.end(node, Signal::TERM),
-            Step::Crash(node) => self.hosts.end(node, Signal::KILL),
+            Step::Stop(node) => self.hosts.signal(node, Signal::TERM),
+            Step::Crash(node) => self.hosts.signal(node, Signal::KILL),
             Step::Pause(node) => self.hosts.signal(node, Signal::STOP),
             Step::Resume(node) => self.hosts.signal(node, Signal::CONT),
             Step::Partition(ref sides) => self.hosts.partition(&simulation::all_sides(sides)),
@@ -396,7 +371,7 @@ impl Live {
     async fn view(&mut self, node: u32) -> Option<QuorumView> {
         if !self.watches.contains_key(&node) {
             let connect = async { corosync_quorum::Client::connect().await?.watch().await };
-            let watch = self.hosts.runtime(node).spawn(connect).await.expect("it does not panic");
+            let watch = self.hosts.lab.spawn(node, connect).await.expect("it does not panic");
             self.watches.insert(node, watch.ok()?);
         }
         self.watches[&node].now().known().cloned()
