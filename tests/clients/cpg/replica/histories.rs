@@ -19,6 +19,7 @@ use quorate_tests::history::{
     HOSTS, History, Lab, Mix, Simulation, Step, node_list, seeds, shrink,
 };
 use quorate_tests::live::TOKEN;
+use quorate_tests::runtime;
 use quorate_tests::thorough::repetitions;
 use tokio::time::{Instant, sleep};
 
@@ -37,18 +38,22 @@ const REGRESSIONS: [&str; 3] = [
 ];
 
 /// More of those, which run only on the fake. Most are shrunk from generated ones.
-const MORE_REGRESSIONS: [&str; 9] = [
+const MORE_REGRESSIONS: [&str; 11] = [
     // The votes of some nodes added up to those of all.
     "nodes 1 2 3 device=1; start 3 1 2; partition 3 / 1,2; clear 1; stop 1; device 4; start 1",
     "nodes 1 2 3 4 device=1; start 1 2 3 4; partition 1,2,3 / 4; crash 1 2 3; start 1 2 3; merge",
     "nodes 1 2; start 1 2; stop 1; votes 2 2 2",
     // corosync ignores `expected_votes` with tracking, so a reboot looked like forced votes.
     "nodes 1 2=0 expected=3 tracking; start 1 2; partition 1 / 2; crash 1; start 1; merge",
+    // A node without votes had the only copy, and its replica rejoined after its daemon had.
+    "nodes 1 2=0; start 1 2; stop 2; crash 1; start 1; start 2",
     // The earlier history won.
     "nodes 1 2; start 2 1; partition 1 / 2; clear 1; expected 1 1; merge",
     // Removed nodes counted.
     "nodes 1 2 3 4; start 2 4 3 1; write 1,2,3,4,5: nodes 2 3 4; stop 2 4; start 4 2",
     "nodes 1 2 3 4 5; start 1 2 3 4 5; stop 4 5; write 1,2,3: nodes 1 2 3; reload 1; crash 1",
+    // Without a removed node, a stale replica had enough voters just before the holder rejoined.
+    "nodes 1 2 3; start 1 2 3; stop 1 2 3; write 1,3: nodes 1 3; start 1 3",
     // A replica of a forced side stopped the majority that it joined.
     "nodes 1 2 3 4 5; start 1 2 3 4 5; partition 1,2 / 3,4,5; expected 1 2; partition 1 / 2,3,4,5",
     // All nodes were present, but only the quorum device had a vote.
@@ -89,13 +94,13 @@ fn census(cluster: &Cluster, node: u32) -> Census {
         has_default_device: has("quorum.device.model") && !has("quorum.device.votes"),
         is_tracking: is_tracking(cluster, node),
     };
-    Census { replicas: None, info: cluster.local_info(node), config: Some(config) }
+    Census { info: cluster.local_info(node), config: Some(config), ..Census::default() }
 }
 
 /// Runs the replicas' logic on the fake's engine, without I/O.
-fn simulate(history: &History, seen: &mut Coverage) {
+fn simulate(history: &History, seed: u64, seen: &mut Coverage) {
     let mut simulation = Simulation::new(&history.conf, Duration::ZERO);
-    let mut replicas = Replicas::new(HOSTS.len());
+    let mut replicas = Replicas::new(HOSTS.len(), seed);
     let mut judge = Judge::new(&history.conf).with_slow_steps();
     for (index, step) in history.steps.iter().enumerate() {
         replicas.disturb();
@@ -131,12 +136,12 @@ fn simulate(history: &History, seen: &mut Coverage) {
 
 #[test]
 fn generated_histories_lose_nothing_in_silence_and_serve_with_a_majority() {
-    let fails = |history: &History, seen: &mut Coverage| {
-        catch_unwind(AssertUnwindSafe(|| simulate(history, seen))).is_err()
-    };
     let mut seen = Coverage::default();
     let seeds = seeds(repetitions(1000).into());
     for seed in seeds.clone() {
+        let fails = |history: &History, seen: &mut Coverage| {
+            catch_unwind(AssertUnwindSafe(|| simulate(history, seed, seen))).is_err()
+        };
         let history = generate(seed, Mix::All);
         if fails(&history, &mut seen) {
             let smallest = shrink(history, |smaller| fails(smaller, &mut Coverage::default()));
@@ -154,7 +159,9 @@ fn generated_histories_lose_nothing_in_silence_and_serve_with_a_majority() {
 fn known_histories_pass_in_the_simulation() {
     for text in REGRESSIONS.into_iter().chain(MORE_REGRESSIONS) {
         println!("{text}");
-        simulate(&History::parse(text), &mut Coverage::default());
+        for seed in 0..8 {
+            simulate(&History::parse(text), seed, &mut Coverage::default());
+        }
     }
 }
 
@@ -274,8 +281,7 @@ fn histories_pass_on_real_clusters() {
     }
     let generated = seeds(2).map(|seed| generate(seed, Mix::Planned));
     for history in REGRESSIONS.map(History::parse).into_iter().chain(generated) {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        runtime.block_on(Box::pin(async {
+        runtime::block_on(Box::pin(async {
             Run::check(Lab::live(&history.conf, TOKEN), &history).await;
         }));
     }

@@ -34,10 +34,10 @@ pub struct Replicas {
 }
 
 impl Replicas {
-    /// Creates hosts with the ids 1 to `nodes`, without daemons or replicas.
-    pub fn new(nodes: usize) -> Self {
+    /// Creates hosts with the ids 1 to `nodes`, without daemons or replicas. `seed` decides the timing.
+    pub fn new(nodes: usize, seed: u64) -> Self {
         let world = World::new(vec![Census::default(); nodes]);
-        Self { bus: Bus::new(Rng::with_seed(0), nodes, world), rings: vec![None; nodes] }
+        Self { bus: Bus::new(Rng::with_seed(seed), nodes, world), rings: vec![None; nodes] }
     }
 
     /// Makes a call on every replica, and leaves the calls in flight.
@@ -79,14 +79,27 @@ impl Replicas {
         for (node, daemon) in daemons.iter().enumerate() {
             let Some(daemon) = daemon else { continue };
             self.bus.set_quorate(node, daemon.quorate);
-            self.bus.world.censuses[node] = daemon.census.clone();
-            match on_node(&self.bus, node)[..] {
-                [process] => {
-                    self.bus.rejoin(process);
-                    self.bus.wake(process);
-                }
-                _ => start(&mut self.bus, node),
+            self.bus.world.censuses[node] = Census { is_settling: true, ..daemon.census.clone() };
+            if on_node(&self.bus, node).is_empty() {
+                start(&mut self.bus, node);
             }
+        }
+        // A replica that has lost its daemon is in a backoff, so the others may form a view without it.
+        if self.bus.random.bool() {
+            self.run_round();
+        }
+        for node in (0..daemons.len()).filter(|node| daemons[*node].is_some()) {
+            on_node(&self.bus, node).into_iter().for_each(|process| self.bus.rejoin(process));
+        }
+        self.run_round();
+        self.bus.world.censuses.iter_mut().for_each(|census| census.is_settling = false);
+        self.run_round();
+    }
+
+    /// Lets every replica see its daemon's census, and runs until all are idle.
+    fn run_round(&mut self) {
+        for process in 0..self.bus.processes.len() {
+            self.bus.wake(process);
         }
         self.bus.run_for(ROUND, |_| {});
     }

@@ -24,6 +24,8 @@ pub struct Census {
     pub info: Option<NodeInfo>,
     /// `None` if cmap cannot be read, or has no node list.
     pub config: Option<NodeConfig>,
+    /// Whether the ring or the members have changed so recently that a replica may still be rejoining.
+    pub is_settling: bool,
 }
 
 /// The parts of corosync.conf that a daemon has loaded, and that say who the nodes are.
@@ -63,25 +65,42 @@ impl Census {
     pub(super) fn missing_votes(&self, members: &[Address], ring: &[NodeId]) -> Option<u32> {
         let config = self.config.as_ref()?;
         let is_forced = config.is_forced(self.info.as_ref()?);
-        // A node without votes need not run a replica. But while it is cut off, it may have one.
-        let is_required = |node, votes| if ring.contains(node) { votes > 0 } else { !is_forced };
-        let has_replica = |node: &NodeId| members.iter().any(|member| member.node == *node);
+        let is_required = |node, votes| match ring.contains(node) {
+            // A node without votes need not run a replica, but one that it has gets time to rejoin.
+            true => votes > 0 || self.is_settling,
+            false => !is_forced,
+        };
         let missing = config
             .nodes
             .iter()
-            .filter(|(node, votes)| is_required(node, **votes) && !has_replica(node));
+            .filter(|(node, votes)| is_required(node, **votes) && !has_replica(members, **node));
         Some(missing.map(|(_, votes)| (*votes).max(1)).fold(0, u32::saturating_add))
     }
 
     /// Returns the sets of voters without the nodes that were removed from the cluster.
-    pub(super) fn remaining_voters(&self, sets: &[Voters], ring: &[NodeId]) -> Vec<Voters> {
+    pub(super) fn remaining_voters(
+        &self,
+        sets: &[Voters],
+        members: &[Address],
+        ring: &[NodeId],
+    ) -> Vec<Voters> {
         let Some(config) = &self.config else { return sets.to_vec() };
+        // A voter that is about to rejoin may have served with the removed nodes, and have later commands.
+        let may_rejoin =
+            |(node, _): &(NodeId, u64)| ring.contains(node) && !has_replica(members, *node);
+        if self.is_settling && sets.iter().flatten().any(may_rejoin) {
+            return sets.to_vec();
+        }
         let remains =
             |(node, _): &&(NodeId, u64)| config.nodes.contains_key(node) || ring.contains(node);
         let sets =
             sets.iter().map(|voters| BTreeSet::from_iter(voters.iter().filter(remains).copied()));
         sets.filter(|voters| !voters.is_empty()).collect()
     }
+}
+
+fn has_replica(members: &[Address], node: NodeId) -> bool {
+    members.iter().any(|member| member.node == node)
 }
 
 impl NodeConfig {

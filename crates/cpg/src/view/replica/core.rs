@@ -173,8 +173,10 @@ impl<M: StateMachine> Core<M> {
         let Some(view) = protocol.view().map(|view| view.id) else { return };
         let ring = protocol.ring_nodes();
         let votes = census.votes(&self.members, ring);
-        let voters = census.remaining_voters(&self.report.voters, ring);
-        let has_other_voters = voters != self.census.remaining_voters(&self.report.voters, ring);
+        let remaining_voters =
+            |census: &Census| census.remaining_voters(&self.report.voters, &self.members, ring);
+        let voters = remaining_voters(&census);
+        let has_other_voters = voters != remaining_voters(&self.census);
         self.census = census;
         if mem::take(&mut self.must_share) {
             self.report.votes = votes;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::future::pending;
 use std::num::NonZeroU32;
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -13,15 +14,19 @@ use quorate_codec::votequorum::getinfo::GetInfo;
 use quorate_codec::votequorum::{NodeInfo, Reply, Request, Votequorum};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::{Census, NodeConfig};
+use crate::view::View;
 use crate::view::builder::sibling;
-use crate::{ConnectOptions, Error, NodeId};
+use crate::{Address, ConnectOptions, Error, NodeId, RingId};
 
-/// How often a view that lacks nodes checks whether the expected votes were lowered. corosync does not
-/// announce it when `last_man_standing` does that.
+/// How often a view that lacks nodes takes a census. corosync does not announce it when
+/// `last_man_standing` lowers the expected votes.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How long a running replica may take to join after its daemon has: twice the longest default backoff.
+const SETTLING_TIME: Duration = Duration::from_secs(10);
 
 /// Replies are short, and the connections stay open.
 const MAX_MSG_SIZE: u32 = 64 * 1024;
@@ -31,6 +36,9 @@ pub(super) struct Daemon {
     demand: watch::Sender<Demand>,
     /// Each census, with the view for which it was taken.
     results: mpsc::Receiver<(u64, Census)>,
+    /// The ring and the members of the current view. Several views in a row can have the same.
+    membership: (RingId, Arc<[Address]>),
+    membership_since: Instant,
     _task: JoinSet<()>,
 }
 
@@ -42,8 +50,9 @@ struct Demand {
 }
 
 impl Daemon {
-    /// Starts with a census for the current view. `cpg` has the options of the group's connection.
+    /// Starts with a census for `view`. `cpg` has the options of the group's connection.
     pub(super) fn spawn(
+        view: &View,
         cpg: ConnectOptions,
         has_votes: bool,
         replicas: Option<NonZeroU32>,
@@ -59,11 +68,21 @@ impl Daemon {
         };
         let mut task = JoinSet::new();
         task.spawn(reader.run(demands, sender));
-        Self { demand, results, _task: task }
+        Self {
+            demand,
+            results,
+            membership: membership(view),
+            membership_since: Instant::now(),
+            _task: task,
+        }
     }
 
     /// Asks for a new census, and discards those that were begun earlier.
-    pub(super) fn view_began(&self) {
+    pub(super) fn view_began(&mut self, view: &View) {
+        if self.membership != membership(view) {
+            self.membership = membership(view);
+            self.membership_since = Instant::now();
+        }
         self.demand
             .send_modify(|demand| *demand = Demand { view: demand.view + 1, is_polling: false });
     }
@@ -76,11 +95,16 @@ impl Daemon {
         }
         while let Poll::Ready(Some((taken_for, census))) = self.results.poll_recv(cx) {
             if taken_for == view {
-                return Some(census);
+                let is_settling = self.membership_since.elapsed() < SETTLING_TIME;
+                return Some(Census { is_settling, ..census });
             }
         }
         None
     }
+}
+
+fn membership(view: &View) -> (RingId, Arc<[Address]>) {
+    (view.id.ring, Arc::clone(&view.members))
 }
 
 struct Reader {
@@ -137,7 +161,7 @@ impl Reader {
             let info = if self.needs_votes { Some(self.node_info().await?) } else { None };
             // A reload between the reads would make the expected votes look lowered, or hide a node.
             if !self.cmap.as_mut().map_or(Ok(false), Cmap::has_changed)? {
-                return Ok(Census { replicas: self.replicas, info, config });
+                return Ok(Census { replicas: self.replicas, info, config, ..Census::default() });
             }
         }
     }

@@ -197,10 +197,10 @@ impl<M: StateMachine> Task<M> {
     /// Handles an event, or adds it to the batch. Returns whether the group may be polled again first.
     fn handle_event(&mut self, worker: &mut Worker<M>, event: Event) -> bool {
         match &event {
-            Event::View(_) => match (&self.daemon, worker.group.daemon()) {
-                (Some(daemon), _) => daemon.view_began(),
+            Event::View(view) => match (&mut self.daemon, worker.group.daemon()) {
+                (Some(daemon), _) => daemon.view_began(view),
                 (None, Some((options, has_votes))) => {
-                    self.daemon = Some(Daemon::spawn(options, has_votes, self.nodes));
+                    self.daemon = Some(Daemon::spawn(view, options, has_votes, self.nodes));
                 }
                 // The connection has ended, and with it the view.
                 (None, None) => {}
