@@ -5,6 +5,7 @@
 
 mod cfg;
 mod cmap;
+mod connection_contract;
 mod controller;
 mod cpg;
 mod quorum;

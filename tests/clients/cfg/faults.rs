@@ -102,37 +102,6 @@ async fn a_listener_that_cannot_hear_delays_the_shutdown() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_dropped_reply_ends_its_connection_only() {
-    on_fakes(Config::new([1, 2]), async |fake| {
-        let admin = connect(fake).await;
-        admin.client().local_node().await.unwrap();
-        fake.inject(Fault::DropReplies(1));
-        let error = admin.client().ring_status().await.unwrap_err();
-        assert_eq!(error.kind(), ErrorKind::Timeout, "{error}");
-        // A reply that is not the one that is owed ends this connection.
-        let error = admin.client().local_node().await.unwrap_err();
-        assert_eq!(error.kind(), ErrorKind::Closed, "{error}");
-        assert_eq!(connect(fake).await.client().local_node().await.unwrap().get(), 1);
-    })
-    .await;
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_paused_daemon_answers_when_it_goes_on() {
-    on_fakes(Config::new([1, 2, 3]), async |fake| {
-        let admin = connect(fake).await;
-        let client = admin.client();
-        client.local_node().await.unwrap();
-        fake.pause(1).unwrap();
-        let error = client.ring_status().await.unwrap_err();
-        assert_eq!(error.kind(), ErrorKind::Timeout, "{error}");
-        fake.resume(1).unwrap();
-        assert_eq!(client.local_node().await.unwrap().get(), 1);
-    })
-    .await;
-}
-
-#[tokio::test(start_paused = true)]
 async fn the_longest_timeout_gives_a_distant_deadline() {
     on_fakes(Config::new([1]), async |fake| {
         let mut requests = listener(fake).await.shutdown_requests().await.unwrap();

@@ -234,21 +234,6 @@ async fn a_client_that_cannot_hear_is_answered() {
     .await;
 }
 
-#[tokio::test(start_paused = true)]
-async fn a_dropped_reply_ends_its_connection_only() {
-    on_fakes(Config::new([1]), async |fake| {
-        let client = connect(fake).await;
-        client.set("test.a", 1u8).await.unwrap();
-        fake.inject(Fault::DropReplies(1));
-        let error = client.set("test.a", 2u8).await.unwrap_err();
-        assert_eq!(error.kind(), ErrorKind::Timeout, "{error}");
-        assert_eq!(client.get::<u8>("test.a").await.unwrap_err().kind(), ErrorKind::Closed);
-        // The daemon did it all the same.
-        assert_eq!(connect(fake).await.get::<u8>("test.a").await.unwrap(), 2);
-    })
-    .await;
-}
-
 #[tokio::test]
 async fn owned_and_borrowed_arguments_convert() -> Result<(), quorate::cmap::Error> {
     let fake =
@@ -295,6 +280,18 @@ async fn changes_of_statistics_can_be_taken_without_waiting() {
         let _another = connect(fake).await;
         tokio::time::sleep(Duration::from_secs(1)).await;
         assert!(matches!(changes.try_next(), Ok(Some(StatsEvent::Changed { .. }))));
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_set_takes_effect_although_its_reply_is_lost() {
+    on_fakes(Config::new([1]), async |fake| {
+        let client = connect(fake).await;
+        client.set("test.a", 1u8).await.unwrap();
+        fake.inject(Fault::DropReplies(1));
+        assert!(client.set("test.a", 2u8).await.unwrap_err().is_timeout());
+        assert_eq!(connect(fake).await.get::<u8>("test.a").await.unwrap(), 2);
     })
     .await;
 }

@@ -270,24 +270,6 @@ async fn a_member_that_cannot_hear_finds_out_by_its_own_message() {
     .await;
 }
 
-#[tokio::test(start_paused = true)]
-async fn a_dropped_reply_ends_its_connection_only() {
-    on_fakes(Config::new([1]), async |fake| {
-        let client = client(fake, 1).await;
-        client.local_node().await.unwrap();
-        fake.inject(Fault::DropReplies(1));
-        let error = client.membership("g").await.unwrap_err();
-        assert_eq!(error.kind(), ErrorKind::Timeout, "{error}");
-        // A reply that is not the one that is owed ends this connection.
-        let error = client.local_node().await.unwrap_err();
-        assert_eq!(error.kind(), ErrorKind::Closed, "{error}");
-        let (member, mut events) = join(fake, 2).await;
-        member.send("as ever").await.unwrap();
-        assert_eq!(next_message(&mut events).await.payload, "as ever");
-    })
-    .await;
-}
-
 #[tokio::test]
 async fn a_group_has_as_many_members_as_a_reply_lists() {
     on_fakes(Config::new([1, 2]), async |fake| {
@@ -300,21 +282,6 @@ async fn a_group_has_as_many_members_as_a_reply_lists() {
         assert!(now.members.is_sorted());
         let listed = client(fake, 2).await.membership("g").await.unwrap();
         assert_eq!(listed, now.members);
-    })
-    .await;
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_paused_daemon_answers_when_it_goes_on() {
-    on_fakes(Config::new([1, 2]), async |fake| {
-        let client = client(fake, 1).await;
-        client.local_node().await.unwrap();
-        fake.pause(1).unwrap();
-        let error = client.local_node().await.unwrap_err();
-        assert_eq!(error.kind(), ErrorKind::Timeout, "{error}");
-        fake.resume(1).unwrap();
-        // Its late reply is not taken for that of this call.
-        assert!(client.membership("g").await.unwrap().is_empty());
     })
     .await;
 }

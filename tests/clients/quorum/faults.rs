@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate::quorum::{ErrorKind, QuorumState, TrackFlags};
+use quorate::quorum::{QuorumState, TrackFlags};
 use quorate_fixtures::corosync::Fault;
 use quorate_fixtures::corosync::engine::Config;
 use tokio::task::yield_now;
@@ -87,37 +87,6 @@ async fn a_client_that_cannot_hear_is_answered() {
         fake.merge();
         heard.next().await.unwrap().unwrap();
         assert_eq!(track.try_next().unwrap(), None);
-    })
-    .await;
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_dropped_reply_ends_its_connection_only() {
-    on_fakes(Config::new([1, 2]), async |fake| {
-        let client = connect(fake).await;
-        client.quorate().await.unwrap();
-        fake.inject(Fault::DropReplies(1));
-        let error = client.quorum_type().await.unwrap_err();
-        assert_eq!(error.kind(), ErrorKind::Timeout, "{error}");
-        // A reply that is not the one that is owed ends this connection.
-        let error = client.quorate().await.unwrap_err();
-        assert_eq!(error.kind(), ErrorKind::Closed, "{error}");
-        let other = connect(fake).await;
-        assert!(other.quorate().await.unwrap());
-    })
-    .await;
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_paused_daemon_answers_when_it_goes_on() {
-    on_fakes(Config::new([1, 2, 3]), async |fake| {
-        let client = connect(fake).await;
-        client.quorate().await.unwrap();
-        fake.pause(1).unwrap();
-        let error = client.quorum_type().await.unwrap_err();
-        assert_eq!(error.kind(), ErrorKind::Timeout, "{error}");
-        fake.resume(1).unwrap();
-        assert!(client.quorate().await.unwrap());
     })
     .await;
 }
