@@ -13,7 +13,8 @@ use quorate_fixtures::confd::FakeConfd;
 use quorate_fixtures::corosync::FakeCorosync;
 use quorate_fixtures::corosync::engine::{Config, ServiceName};
 use quorate_fixtures::live::wait_until;
-use tokio::runtime::{self, Handle, Runtime};
+use quorate_tests::runtime::{current_thread, multi_thread};
+use tokio::runtime::Handle;
 use tokio::time::{sleep, timeout};
 
 const IDLE: Duration = Duration::from_secs(2);
@@ -130,8 +131,8 @@ macro_rules! contract {
 
             #[test]
             fn now_sees_what_a_blocked_runtime_has_not_received() {
-                let daemons = Runtime::new().unwrap();
-                let blocked = runtime::Builder::new_current_thread().enable_all().build().unwrap();
+                let daemons = multi_thread(1);
+                let blocked = current_thread();
                 let (daemon, watch) = blocked.block_on($start(daemons.handle().clone()));
                 assert_eq!(watch.now().known().map($nodes), Some(3));
                 daemons.block_on(daemon.begin_to_remove(3));

@@ -9,7 +9,7 @@ use qbipc::ConnectOptions;
 use quorate_codec::qb::auth::ConnectionType;
 use quorate_fixtures::corosync::engine::{Config, ServiceName};
 use quorate_fixtures::corosync::{Builder, FakeCorosync};
-use quorate_fixtures::live::Namespace;
+use quorate_fixtures::live::{Namespace, QbIpcType};
 use tempfile::TempDir;
 
 use crate::runtime::Background;
@@ -17,6 +17,14 @@ use crate::runtime::Background;
 /// Returns the builder of a fake with a unique name and all services.
 pub fn builder(config: Config) -> Builder {
     FakeCorosync::builder(config).unique_name().services(ServiceName::ALL)
+}
+
+/// Converts corosync's setting for the transport to the fake's.
+pub fn connection_type(transport: QbIpcType) -> ConnectionType {
+    match transport {
+        QbIpcType::Shm => ConnectionType::Shm,
+        QbIpcType::Socket => ConnectionType::Socket,
+    }
 }
 
 /// Starts the daemons of a cluster in the current runtime.

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
 
+use corosync_cpg::{Events, Member};
 use qbipc::ConnectOptions;
 use quorate_codec::qb::auth::ConnectionType;
 use quorate_fixtures::corosync::engine::{self, Device, ServiceName};
@@ -19,7 +20,7 @@ use crate::runtime::{self, Background};
 const TIMEOUT: Duration = Duration::from_secs(200);
 
 /// Three nodes without a quorum device.
-pub const THREE: Setup = Setup { nodes: 3, device: false, token: TOKEN };
+pub const THREE: Setup = Setup { nodes: 3, device: false, token: TOKEN, transport: QbIpcType::Shm };
 
 /// Describes a cluster that both the fake and corosync can run. Its node ids start at 1.
 #[derive(Clone, Copy, Debug)]
@@ -28,6 +29,7 @@ pub struct Setup {
     /// Whether a quorum device is configured. The scenario has to register it.
     pub device: bool,
     pub token: Duration,
+    pub transport: QbIpcType,
 }
 
 impl Setup {
@@ -39,7 +41,7 @@ impl Setup {
         if self.device {
             config = config.device(Device::new().votes(1).timeout(TIMEOUT).sync_timeout(TIMEOUT));
         }
-        simulate(config, ConnectionType::Shm, scenario)
+        simulate(config, fake::connection_type(self.transport), scenario)
     }
 
     /// Runs a scenario on real daemons. Returns `None` if that is skipped.
@@ -48,7 +50,7 @@ impl Setup {
             return None;
         }
         let timeout_ms = TIMEOUT.as_millis().try_into().expect("the timeout fits");
-        let cluster = Cluster::start_with(self.nodes as usize, QbIpcType::Shm, |config| {
+        let cluster = Cluster::start_with(self.nodes as usize, self.transport, |config| {
             let config = time_shared(config.token(self.token));
             if self.device { config.qdevice(timeout_ms, timeout_ms) } else { config }
         });
@@ -153,6 +155,18 @@ impl Lab {
 
     pub fn group(&self, node: u32) -> corosync_cpg::view::Builder {
         corosync_cpg::view::Group::builder().cpg(self.cpg(node)).quorum(self.quorum(node))
+    }
+
+    /// Joins a cpg group on `node`, with a builder that `adapt` has changed.
+    pub async fn join(
+        &self,
+        node: u32,
+        group: &'static str,
+        adapt: impl FnOnce(corosync_cpg::Builder) -> corosync_cpg::Builder,
+    ) -> Result<(Member, Events), corosync_cpg::Error> {
+        let builder = adapt(self.cpg(node));
+        let join = async move { builder.connect().await?.join(group).await };
+        self.spawn(node, join).await.expect("joining does not panic")
     }
 
     /// Spawns a task on `node`.

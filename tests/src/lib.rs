@@ -18,6 +18,7 @@ pub mod random;
 pub mod runtime;
 pub mod sleeper;
 pub mod thorough;
+pub mod victim;
 pub mod watched;
 
 use std::path::Path;

@@ -250,8 +250,12 @@ pub fn for_both_transports(case: impl Fn(QbIpcType) + Sync) {
     std::thread::scope(|scope| {
         let case = &case;
         let cases = [QbIpcType::Shm, QbIpcType::Socket].map(|qb_ipc_type| {
-            let thread = scope.spawn(move || case(qb_ipc_type));
-            (qb_ipc_type, thread)
+            // The thread's name appears in panics, and in the line of a skipped test.
+            let test = std::thread::current().name().unwrap_or_default().to_owned();
+            let thread = std::thread::Builder::new()
+                .name(test)
+                .spawn_scoped(scope, move || case(qb_ipc_type));
+            (qb_ipc_type, thread.expect("a thread can be started"))
         });
         for (qb_ipc_type, case) in cases {
             if let Err(panic) = case.join() {

@@ -165,11 +165,11 @@ fn a_foreign_event_loop_gets_the_request_while_the_runtime_is_blocked() {
             let fd = client.event_fd().unwrap();
             assert!(requests.try_next().unwrap().is_none());
             let mut tool = node.corosync().namespace().command("corosync-cfgtool");
-            let mut tool = tool.arg("-H").spawn().unwrap();
+            let mut tool = quorate_tests::process::Running::redirected(tool.arg("-H"));
             let event = quorate_tests::event_loop::dispatch(&fd, || requests.try_next().unwrap());
             let Event::Requested(request) = event else { panic!("{event:?}") };
             request.refuse().await.unwrap();
-            tool.wait().unwrap();
+            tool.wait();
             client.local_node().await.unwrap();
         });
     });

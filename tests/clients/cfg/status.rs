@@ -117,8 +117,7 @@ fn links_of_mixed_families_keep_their_addresses() {
             let corosync = Corosync::new(&config, namespace);
             corosync.start();
             let addresses = corosync.namespace().run(|| {
-                let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-                runtime.unwrap().block_on(async {
+                quorate_tests::runtime::block_on(async {
                     let builder = Client::builder()
                         .reconnect(quorate::cfg::Reconnect::new().including_first());
                     let client =

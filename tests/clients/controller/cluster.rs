@@ -35,8 +35,7 @@ const TRANSIENT: [&str; 6] = [
 
 /// Runs a test with a paused clock.
 pub(super) fn with_paused_clock<T>(test: impl Future<Output = T>) -> T {
-    let mut runtime = tokio::runtime::Builder::new_current_thread();
-    runtime.enable_all().start_paused(true).build().unwrap().block_on(async {
+    quorate_tests::runtime::paused().block_on(async {
         // tokio skips to the next timer even if a socket has just become readable. With this one,
         // a message takes up to 10 ms instead of its whole timeout.
         tokio::spawn(async {
@@ -50,8 +49,7 @@ pub(super) fn with_paused_clock<T>(test: impl Future<Output = T>) -> T {
 
 /// Runs a test with real daemons. The fake ConfDs go on while it waits for one to exit.
 pub(super) fn with_real_clock(test: impl Future<Output = ()>) {
-    let mut runtime = tokio::runtime::Builder::new_multi_thread();
-    runtime.worker_threads(1).enable_all().build().unwrap().block_on(Box::pin(test));
+    quorate_tests::runtime::multi_thread(1).block_on(Box::pin(test));
 }
 
 pub(super) struct Cluster {

@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use corosync_cpg::{Address, Event, Events, Member, Reason, TrySendError};
 use quorate_fixtures::live::Signal;
+use quorate_tests::lab::{Lab, Setup, THREE};
 use tokio::time::{sleep, timeout};
 use votequorum::Vote;
 
-use crate::cpg::lab::{Lab, Setup};
 use crate::cpg::support::{next_message, until_members};
+use crate::cpg::voter::Voter;
 
 const TOKEN: Duration = Duration::from_millis(1500);
 
@@ -27,7 +28,8 @@ struct UnplannedRing;
 
 impl Trace {
     fn note(&mut self, line: impl Into<String>) {
-        let (line, expected) = (line.into(), self.0.next());
+        let line = line.into();
+        let expected = self.0.next();
         println!("{line}");
         let is_ring = ["ring of", "NodeDown", "NodeUp"].iter().any(|sign| line.contains(sign));
         if is_ring && expected != Some(&line) {
@@ -92,9 +94,9 @@ fn describe(event: Event) -> String {
 
 async fn scenarios(lab: &Lab) {
     let mut trace = Trace(include_str!("fidelity.txt").lines());
-    let mut one = lab.join(1, "g", |b| b).await.unwrap();
-    let _two = lab.join(2, "g", |b| b).await.unwrap();
-    let mut three = lab.join(3, "g", |b| b).await.unwrap();
+    let mut one = lab.join(1, "g", |builder| builder).await.unwrap();
+    let _two = lab.join(2, "g", |builder| builder).await.unwrap();
+    let mut three = lab.join(3, "g", |builder| builder).await.unwrap();
     until_members(&mut one.1, 3).await;
     one.0.send("ready").await.unwrap();
     next_message(&mut one.1).await;
@@ -122,7 +124,7 @@ async fn scenarios(lab: &Lab) {
     one.0.send("ready").await.unwrap();
     trace.until(&mut one, "ready").await;
     trace.until(&mut three, "ready").await;
-    lab.isolate(3, 3);
+    lab.isolate(3);
     trace.send(&mut one, "majority").await;
     trace.send(&mut three, "minority").await;
     trace.until(&mut one, "majority").await;
@@ -137,24 +139,27 @@ async fn scenarios(lab: &Lab) {
     lab.signal(3, Signal::KILL);
     sleep(MOMENT).await;
     for node in [3, 1] {
-        let error = lab.join(node, "retried", |b| b.call_timeout(MOMENT)).await.err();
+        let error = lab.join(node, "retried", |builder| builder.call_timeout(MOMENT)).await.err();
         let error = error.map(|error| (error.kind(), error.is_retryable()));
         trace.note(format!("  joining on node {node}: {error:?}"));
     }
-    let mut retried = lab.join(1, "retried", |b| b).await.unwrap();
+    let mut retried = lab.join(1, "retried", |builder| builder).await.unwrap();
     retried.0.send("member").await.unwrap();
     trace.until(&mut retried, "member").await;
     trace.until(&mut one, "ring of 2").await;
 
     trace.note("a ring that waits for the quorum device");
-    let device = lab.voter(1).await;
+    let device = Voter::connect(lab, 1).await;
     device.register(2).await;
     lab.start(3);
     trace.until_merged(&mut one).await;
     let full = matches!(one.0.try_send("early"), Err(TrySendError::Full(_)));
     trace.note(format!("  flow control: {full}"));
     let error = one.0.with_timeout(MOMENT).send("early").await.err();
-    trace.note(format!("  sending: {:?}", error.map(|e| (e.kind(), e.may_have_executed()))));
+    trace.note(format!(
+        "  sending: {:?}",
+        error.map(|error| (error.kind(), error.may_have_executed()))
+    ));
     let decided = async {
         one.0.send("decided").await.unwrap();
         trace.until(&mut one, "decided").await;
@@ -165,7 +170,7 @@ async fn scenarios(lab: &Lab) {
 
 #[test]
 fn the_fake_and_a_real_cluster_give_the_same_trace() {
-    let setup = Setup { nodes: 3, device: true, token: TOKEN };
+    let setup = Setup { device: true, token: TOKEN, ..THREE };
     setup.on_fake(scenarios);
     let bounded = async |lab: &Lab| timeout(ATTEMPT, scenarios(lab)).await.expect("it ends");
     for _ in 0..5 {

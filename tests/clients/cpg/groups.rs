@@ -4,8 +4,8 @@ use corosync_cpg::{CsError, ErrorKind, Event, IterationType, Reason};
 use quorate_fixtures::live::Signal;
 
 use crate::cpg::support::{
-    CMember, client, join_again_and_again, next_configuration, next_message, on_a_node,
-    on_clusters, until_members,
+    client, join_again_and_again, next_configuration, next_message, on_a_node, on_clusters,
+    start_c_member, until_members,
 };
 
 #[test]
@@ -123,13 +123,13 @@ fn a_trailing_nul_is_part_of_the_name() {
 fn a_process_that_is_killed_is_gone() {
     on_clusters(1, |cluster| {
         let node = &cluster.nodes[0];
-        let Some(mut other) = CMember::start(node.namespace(), "g", "hash") else { return };
-        let pid = other.process.id();
+        let Some(mut other) = start_c_member(node.namespace(), "g", "hash") else { return };
+        let pid = other.id();
         node.run(async || {
             let client = client(1001, |b| b).await;
             let (_member, mut events) = client.join("g").await.unwrap();
             assert_eq!(next_configuration(&mut events).await.members.len(), 2);
-            other.process.kill().unwrap();
+            other.kill();
             let now = next_configuration(&mut events).await;
             let (left, reason) = now.left[0];
             assert_eq!((left.pid, reason, now.members.len()), (pid, Reason::ProcDown, 1));

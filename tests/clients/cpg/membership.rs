@@ -1,4 +1,4 @@
-//! How a membership begins and ends when something is in the way.
+//! Joining and leaving a group during failures.
 
 use std::time::Duration;
 
@@ -11,24 +11,25 @@ use quorate_codec::qb::auth::ConnectionType;
 use quorate_fixtures::corosync::Fault;
 use quorate_fixtures::corosync::engine::{Config, ServiceName};
 use quorate_fixtures::live::Signal;
+use quorate_tests::lab::{Setup, THREE, simulate};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use tokio::time::{Instant, sleep};
 
-use crate::cpg::lab::{Lab, Setup, THREE, simulate};
 use crate::cpg::support::{client, next_configuration, next_message, on_a_node, on_clusters};
 
 #[test]
 fn default_deadlines_outlast_a_node_failure() {
     simulate(Config::new([1, 2, 3]).realistic_timing(), ConnectionType::Shm, async |lab| {
-        let (member, mut events) = lab.join(1, "g", |b| b).await.unwrap();
+        let (member, mut events) = lab.join(1, "g", |builder| builder).await.unwrap();
         lab.signal(3, Signal::KILL);
         let crashed = Instant::now();
         let (sent, joined, _) = tokio::join!(
             member.send_confirmed("x"),
-            lab.join(2, "g", |b| b),
+            lab.join(2, "g", |builder| builder),
             next_message(&mut events)
         );
-        assert_eq!((sent.err().map(|e| e.kind()), joined.err().map(|e| e.kind())), (None, None));
+        sent.unwrap();
+        drop(joined.unwrap());
         assert_eq!(crashed.elapsed().as_secs(), 8, "on the paused clock");
     });
 }
@@ -38,13 +39,14 @@ fn a_join_does_not_inherit_the_events_of_one_that_timed_out() {
     THREE.on_fake(async |lab| {
         lab.signal(3, Signal::KILL);
         for _ in 0..3 {
-            let hasty = lab.join(1, "hasty", |b| b.call_timeout(Duration::from_millis(100)));
+            let hasty =
+                lab.join(1, "hasty", |builder| builder.call_timeout(Duration::from_millis(100)));
             let error = hasty.await.unwrap_err();
             assert!(error.is_timeout() && error.is_retryable(), "{error}");
             let text = error.to_string();
             assert!(text.starts_with("JOIN") && text.contains("ring may be forming"), "{text}");
         }
-        let (member, mut events) = lab.join(1, "hasty", |b| b).await.unwrap();
+        let (member, mut events) = lab.join(1, "hasty", |builder| builder).await.unwrap();
         member.send("x").await.unwrap();
         assert_eq!(next_message(&mut events).await.at.view, 1);
     });
@@ -56,11 +58,12 @@ fn abandoned_joins_on_different_daemons_are_independent() {
     THREE.on_both(async |lab| {
         lab.signal(3, Signal::KILL);
         for node in [1, 2] {
-            let hasty = lab.join(node, "twice", |b| b.call_timeout(Duration::from_millis(100)));
+            let hasty =
+                lab.join(node, "twice", |builder| builder.call_timeout(Duration::from_millis(100)));
             // On a busy machine, a real ring may have recovered by now.
-            assert!(hasty.await.is_err() || matches!(lab, Lab::Live(..)));
+            assert!(hasty.await.is_err() || lab.is_live());
         }
-        let (member, mut events) = lab.join(2, "twice", |b| b).await.unwrap();
+        let (member, mut events) = lab.join(2, "twice", |builder| builder).await.unwrap();
         member.send("x").await.unwrap();
         assert_eq!(next_message(&mut events).await.from, member.address());
     });
@@ -78,7 +81,7 @@ fn a_member_that_is_removed_with_another_programs_join_gets_an_error() {
         other.transmit().push(&request, &[]).unwrap();
         sleep(Duration::from_millis(100)).await;
         drop(other);
-        let (member, mut events) = lab.join(1, "g", |b| b.pid(7)).await.unwrap();
+        let (member, mut events) = lab.join(1, "g", |builder| builder.pid(7)).await.unwrap();
         let error = loop {
             match events.next().await.unwrap() {
                 Ok(Event::Configuration(now)) => assert_eq!(*now.members, [member.address()]),
@@ -92,13 +95,13 @@ fn a_member_that_is_removed_with_another_programs_join_gets_an_error() {
 }
 
 #[test]
-fn a_join_between_fragments_is_told_of_the_missed_message() {
+fn a_join_between_fragments_reports_the_missed_message() {
     // No node fails here, so a long token timeout costs little and keeps the ring together under load.
-    Setup { nodes: 2, device: false, token: Duration::from_secs(5) }.on_both(async |lab| {
-        let (sender, mut old) = lab.join(1, "g", |b| b).await.unwrap();
+    Setup { nodes: 2, token: Duration::from_secs(5), ..THREE }.on_both(async |lab| {
+        let (sender, mut old) = lab.join(1, "g", |builder| builder).await.unwrap();
         let long = Bytes::from(vec![7; 2 * MAX_PAYLOAD + 1]);
-        if let Lab::Fake(fake) = lab {
-            fake.inject_newest(Fault::DelayReplies(Duration::from_millis(4)));
+        if !lab.is_live() {
+            lab.fake().inject_newest(Fault::DelayReplies(Duration::from_millis(4)));
         }
         // Whether a join lands between the fragments is a race. Each miss shifts the join's start,
         // in milliseconds after that of the send, towards the other outcome.
@@ -111,7 +114,7 @@ fn a_join_between_fragments_is_told_of_the_missed_message() {
             };
             let joining = async {
                 delay(offset).await;
-                lab.join(2, "g", |b| b).await.unwrap()
+                lab.join(2, "g", |builder| builder).await.unwrap()
             };
             let (sent, (newcomer, mut new)) = tokio::join!(sending, joining);
             sent.unwrap();
@@ -141,7 +144,7 @@ fn a_join_between_fragments_is_told_of_the_missed_message() {
 #[test]
 fn an_overflow_names_its_limit_everywhere_and_rejoining_works() {
     on_a_node(async || {
-        let client = client(1001, |b| b.event_bytes(1 << 20)).await;
+        let client = client(1001, |builder| builder.event_bytes(1 << 20)).await;
         let payload = Bytes::from(vec![0; 200_000]);
         for _ in 0..6 {
             let (member, mut events) = client.join("g").await.unwrap();
@@ -168,7 +171,8 @@ fn keep_alive_reports_a_hung_daemon() {
     on_clusters(1, |cluster| {
         let node = &cluster.nodes[0];
         node.run(async || {
-            let client = client(1001, |b| b.keep_alive(Duration::from_millis(50))).await;
+            let client =
+                client(1001, |builder| builder.keep_alive(Duration::from_millis(50))).await;
             let (member, mut events) = client.join("g").await.unwrap();
             node.signal(Signal::STOP);
             while events.next().await.unwrap().unwrap() != Event::Unresponsive {}
@@ -183,7 +187,7 @@ fn keep_alive_reports_a_hung_daemon() {
 #[test]
 fn events_continue_up_to_the_members_own_leave() {
     on_a_node(async || {
-        let (member, mut events) = client(1001, |b| b).await.join("g").await.unwrap();
+        let (member, mut events) = client(1001, |builder| builder).await.join("g").await.unwrap();
         let us = member.address();
         for number in 0..20 {
             member.send(vec![number]).await.unwrap();
@@ -200,7 +204,7 @@ fn events_continue_up_to_the_members_own_leave() {
 #[test]
 fn a_clone_cannot_send_while_the_leave_is_in_flight() {
     THREE.on_fake(async |lab| {
-        let (member, _events) = lab.join(1, "g", |b| b).await.unwrap();
+        let (member, _events) = lab.join(1, "g", |builder| builder).await.unwrap();
         lab.signal(3, Signal::KILL);
         let leaving = tokio::spawn(member.clone().leave());
         sleep(THREE.token).await;
@@ -213,7 +217,7 @@ fn a_clone_cannot_send_while_the_leave_is_in_flight() {
 #[test]
 fn try_send_enforces_max_message() {
     THREE.on_fake(async |lab| {
-        let (member, _events) = lab.join(1, "g", |b| b.max_message(2)).await.unwrap();
+        let (member, _events) = lab.join(1, "g", |builder| builder.max_message(2)).await.unwrap();
         member.try_send("ab").unwrap();
         let Err(TrySendError::Failed(error)) = member.try_send("abc") else {
             panic!("it was sent")
@@ -237,7 +241,7 @@ fn connect_options_cannot_shrink_a_members_connection() {
 #[test]
 fn the_event_descriptor_works_while_the_runtime_is_blocked() {
     on_a_node(async || {
-        let (member, mut events) = client(1001, |b| b).await.join("g").await.unwrap();
+        let (member, mut events) = client(1001, |builder| builder).await.join("g").await.unwrap();
         let fd = events.event_fd().unwrap();
         while events.try_next().unwrap().is_some() {}
         member.send("x").await.unwrap();

@@ -1,11 +1,9 @@
 //! The client of cpg: recorded messages, and real corosyncs in network namespaces of their own.
 
 mod captures;
-mod counter;
 mod fake;
 mod fidelity;
 mod groups;
-mod lab;
 mod membership;
 mod order;
 mod parts;
@@ -18,3 +16,4 @@ mod support;
 mod three_nodes;
 mod unhurt;
 mod views;
+mod voter;

@@ -6,32 +6,29 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use corosync_cpg::{MAX_PAYLOAD, Member, TrySendError};
-use tokio::runtime::{Builder, Runtime};
+use quorate_tests::runtime::current_thread;
+use quorate_tests::thorough::repetitions;
 use tokio::task::{JoinSet, yield_now};
 use tokio::time::timeout;
 
 use crate::cpg::support::{client, next_message, on_clusters};
-use quorate_tests::thorough::repetitions;
 
 const TASKS: u32 = 4;
 /// How many messages each task sends in a thorough test.
 const EACH: u32 = 300;
-const WITHIN: Duration = Duration::from_secs(60);
-
-fn single() -> Runtime {
-    Builder::new_current_thread().enable_all().build().unwrap()
-}
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The sender's thread does something else after its last send.
 #[test]
-fn what_was_sent_is_delivered_though_its_runtime_stops() {
+fn sent_messages_are_delivered_while_the_senders_runtime_is_idle() {
     on_clusters(1, |cluster| {
         cluster.nodes[0].namespace().run(|| {
-            let (sending, receiving) = (single(), single());
-            let (member, _events) =
-                sending.block_on(async { client(1, |b| b).await.join("g").await.unwrap() });
-            let (_other, mut events) =
-                receiving.block_on(async { client(2, |b| b).await.join("g").await.unwrap() });
+            let sending = current_thread();
+            let receiving = current_thread();
+            let (member, _events) = sending
+                .block_on(async { client(1, |builder| builder).await.join("g").await.unwrap() });
+            let (_other, mut events) = receiving
+                .block_on(async { client(2, |builder| builder).await.join("g").await.unwrap() });
             for round in 0..20_u32 {
                 sending.block_on(async {
                     for number in 0..20_u32 {
@@ -40,7 +37,7 @@ fn what_was_sent_is_delivered_though_its_runtime_stops() {
                 });
                 receiving.block_on(async {
                     for number in 0..20_u32 {
-                        let message = timeout(WITHIN, next_message(&mut events)).await.unwrap();
+                        let message = timeout(TIMEOUT, next_message(&mut events)).await.unwrap();
                         assert_eq!(*message.payload, (round * 20 + number).to_ne_bytes());
                     }
                 });
@@ -60,8 +57,8 @@ fn decoded(bytes: &Bytes) -> (u32, u32) {
     (word(0), word(4))
 }
 
-/// Sends in every way there is. Returns which messages were sent for sure, and where if that is known.
-async fn send_in_all_ways(member: Member, task: u32) -> BTreeMap<u32, Option<u64>> {
+/// Uses every send method. Returns the messages that were certainly sent, with their positions if known.
+async fn send_by_every_method(member: Member, task: u32) -> BTreeMap<u32, Option<u64>> {
     let mut sent = BTreeMap::new();
     for number in 0..repetitions(EACH) {
         match (number * 7 + task) % 11 {
@@ -84,7 +81,7 @@ async fn send_in_all_ways(member: Member, task: u32) -> BTreeMap<u32, Option<u64
                 sent.insert(number, Some(at.position));
             }
             4 | 5 => {
-                // Given up after a while.
+                // Cancelled unless it completes at once.
                 let len = if number % 2 == 0 { MAX_PAYLOAD + 1 } else { 60_000 };
                 tokio::select! {
                     biased;
@@ -104,30 +101,21 @@ async fn send_in_all_ways(member: Member, task: u32) -> BTreeMap<u32, Option<u64
     sent
 }
 
-/// Whatever way the messages of a task are sent, they are delivered in its order, and none is missing.
 #[test]
-fn all_ways_to_send_keep_the_order_of_every_task() {
+fn every_send_method_keeps_the_order_of_each_task() {
     on_clusters(1, |cluster| {
-        for workers in [None, Some(2)] {
-            cluster.nodes[0].namespace().run(|| {
-                let mut builder = match workers {
-                    None => Builder::new_current_thread(),
-                    Some(_) => Builder::new_multi_thread(),
-                };
-                let runtime = builder.worker_threads(workers.unwrap_or(1)).enable_all().build();
-                runtime.unwrap().block_on(all_ways());
-            });
-        }
+        cluster.node(1).run(send_from_many_tasks);
+        cluster.node(1).run_multi_thread(send_from_many_tasks);
     });
 }
 
-async fn all_ways() {
-    let client = client(1, |b| b.call_timeout(WITHIN)).await;
+async fn send_from_many_tasks() {
+    let client = client(1, |builder| builder.call_timeout(TIMEOUT)).await;
     let (member, mut events) = client.join("g").await.unwrap();
     let mut tasks = JoinSet::new();
     for task in 0..TASKS {
         let member = member.clone();
-        tasks.spawn(async move { (task, send_in_all_ways(member, task).await) });
+        tasks.spawn(async move { (task, send_by_every_method(member, task).await) });
     }
     let senders = async {
         let mut sent = BTreeMap::new();
@@ -149,7 +137,7 @@ async fn all_ways() {
             delivered.entry(task).or_default().push((number, message.at.position));
         }
     };
-    let (sent, delivered) = timeout(2 * WITHIN, async { tokio::join!(senders, receiver) })
+    let (sent, delivered) = timeout(2 * TIMEOUT, async { tokio::join!(senders, receiver) })
         .await
         .expect("all are delivered");
     for (task, numbers) in sent {

@@ -7,7 +7,7 @@ use corosync_cpg::view::{Cause, StateMachine, SubmitError};
 use quorate_models::views::{Call, History, Operation, Store, log, store};
 use quorate_tests::thorough::repetitions;
 
-fn seeds() -> Range<u64> {
+pub(super) fn seeds() -> Range<u64> {
     let count = std::env::var("QUORATE_SCHEDULES").map(|count| count.parse().expect("a number"));
     0..count.unwrap_or_else(|_| repetitions(1000)).into()
 }

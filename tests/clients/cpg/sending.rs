@@ -7,7 +7,7 @@ use bytes::Bytes;
 use corosync_cpg::{ErrorKind, MAX_PAYLOAD, Member, TrySendError};
 
 use crate::cpg::support::{
-    CMember, client, next_configuration, next_message, on_a_node, on_clusters,
+    client, next_configuration, next_message, on_a_node, on_clusters, start_c_member,
 };
 
 fn number(bytes: &Bytes) -> u32 {
@@ -206,8 +206,8 @@ fn a_reader_that_falls_behind_is_told_once() {
 fn long_messages_go_to_and_come_from_libcpg() {
     on_clusters(1, |cluster| {
         let node = &cluster.nodes[0];
-        let Some(mut other) = CMember::start(node.namespace(), "long", "echo") else { return };
-        let pid = other.process.id();
+        let Some(mut other) = start_c_member(node.namespace(), "long", "echo") else { return };
+        let pid = other.id();
         node.run(async || {
             let client = client(1001, |b| b).await;
             let (member, mut events) = client.join("long").await.unwrap();
@@ -225,7 +225,7 @@ fn long_messages_go_to_and_come_from_libcpg() {
             assert_eq!(error.kind(), ErrorKind::InvalidInput);
             member.send("bye").await.unwrap();
         });
-        assert!(other.line().starts_with("12 "));
-        assert!(other.process.wait().unwrap().success());
+        assert!(other.line().unwrap().starts_with("12 "));
+        assert_eq!(other.wait(), Some(0));
     });
 }

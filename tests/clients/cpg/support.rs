@@ -1,48 +1,11 @@
 //! Daemons, members, and a member that uses libcpg.
 
-use std::io::{BufRead, BufReader};
-use std::process::{Child, ChildStdout, Stdio};
 use std::time::Duration;
 
 use corosync_cpg::{Builder, Client, Configuration, Event, Events, Message};
 use quorate_fixtures::live::{Config, Namespace, QbIpcType, available, c_program};
-pub(crate) use quorate_tests::live::{Cluster, TOKEN};
-
-/// Turns off real-time scheduling. Daemons under a flood, or waiting for a quorum device, use whole
-/// processors. With `SCHED_RR` they starve the other tests, and delay other rings' tokens by seconds.
-fn time_shared(config: Config) -> Config {
-    config.section("system {\n  sched_rr: no\n}")
-}
-
-/// Starts `count` nodes, and waits until cpg has synchronized on all of them.
-pub(crate) fn start_cluster(
-    count: usize,
-    qb_ipc_type: QbIpcType,
-    adapt: impl FnOnce(Config) -> Config,
-) -> Cluster {
-    let cluster = Cluster::start_with(count, qb_ipc_type, |config| time_shared(adapt(config)));
-    wait_for_ring(&cluster);
-    cluster
-}
-
-/// Waits until all nodes are in one ring.
-pub(crate) fn wait_for_ring(cluster: &Cluster) {
-    for node in &cluster.nodes {
-        node.wait_until("all nodes are in the ring", || {
-            node.run(async || ring_size().await == Some(cluster.nodes.len()))
-        });
-    }
-}
-
-async fn ring_size() -> Option<usize> {
-    let client = Client::connect().await.ok()?;
-    let (_member, mut events) = client.join("ring").await.ok()?;
-    loop {
-        if let Event::Ring(ring) = events.next().await?.ok()? {
-            return Some(ring.nodes.len());
-        }
-    }
-}
+use quorate_tests::live::{Cluster, time_shared};
+use quorate_tests::process::Running;
 
 /// Runs a case on clusters of `count` nodes, over one transport after the other: with twice as many
 /// daemons at a time, two processors are too few to keep a ring together.
@@ -52,9 +15,9 @@ pub(crate) fn on_clusters(count: usize, case: impl Fn(&Cluster)) {
             println!("over {qb_ipc_type:?}");
             let cluster = match count {
                 1 => Cluster::single(&time_shared(Config::single(qb_ipc_type))),
-                _ => start_cluster(count, qb_ipc_type, |config| config),
+                _ => Cluster::start_with(count, qb_ipc_type, time_shared),
             };
-            wait_for_ring(&cluster);
+            cluster.wait_for_cpg();
             case(&cluster);
         }
     }
@@ -65,14 +28,13 @@ pub(crate) fn on_a_node(case: impl AsyncFn() + Sync) {
     on_clusters(1, |cluster| cluster.nodes[0].run(async || case().await));
 }
 
-/// A client whose members have process ids of their own, since all tests are one process. No deadline passes
-/// because the machine is busy.
+/// Connects with a made-up pid, since all tests share one process, and with a timeout for a busy machine.
 pub(crate) async fn client(pid: u32, adapt: impl FnOnce(Builder) -> Builder) -> Client {
     let builder = Client::builder().pid(pid).call_timeout(Duration::from_secs(60));
     adapt(builder).connect().await.unwrap()
 }
 
-/// The next event. One that does not come fails the test.
+/// Returns the next event, or fails after a timeout.
 async fn next(events: &mut Events) -> Event {
     let event = tokio::time::timeout(Duration::from_secs(120), events.next()).await;
     event.expect("an event comes").unwrap().unwrap()
@@ -117,41 +79,14 @@ pub(crate) async fn join_again_and_again(client: &Client) {
     }
 }
 
-/// A process that is a member with libcpg.
-pub(crate) struct CMember {
-    pub(crate) process: Child,
-    stdout: BufReader<ChildStdout>,
+/// Starts a member that uses libcpg, and waits until it has joined. Returns `None` if that is skipped.
+pub(crate) fn start_c_member(node: &Namespace, group: &str, mode: &str) -> Option<Running> {
+    let mut member = Running::start(node.command(program("member")?).args([group, mode]));
+    assert_eq!(member.line().as_deref(), Some("joined"));
+    Some(member)
 }
 
-impl CMember {
-    /// Starts it, and waits until it is a member; `None` if it cannot be built here, which it says.
-    pub(crate) fn start(node: &Namespace, group: &str, what: &str) -> Option<Self> {
-        let program = program("member")?;
-        let mut command = node.command(program);
-        let mut process =
-            command.args([group, what]).stdout(Stdio::piped()).spawn().expect("it can be run");
-        let stdout = BufReader::new(process.stdout.take().expect("it is piped"));
-        let mut member = Self { process, stdout };
-        assert_eq!(member.line(), "joined");
-        Some(member)
-    }
-
-    /// The next line it writes.
-    pub(crate) fn line(&mut self) -> String {
-        let mut line = String::new();
-        self.stdout.read_line(&mut line).expect("it writes text");
-        line.trim_end().to_owned()
-    }
-}
-
-impl Drop for CMember {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
-    }
-}
-
-/// The program `c/NAME.c`; `None` if it cannot be built here, which is printed.
+/// Builds `c/NAME.c`, and returns its path. Returns `None` if that is skipped.
 pub(crate) fn program(name: &str) -> Option<String> {
     let source = format!(concat!(env!("CARGO_MANIFEST_DIR"), "/clients/cpg/c/{}.c"), name);
     c_program(&source, "cpg", env!("CARGO_TARGET_TMPDIR"))

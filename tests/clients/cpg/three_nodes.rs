@@ -3,7 +3,9 @@
 use corosync_cpg::{Address, Event, Events, Member, NodeId, Reason};
 use quorate_fixtures::live::Signal;
 
-use crate::cpg::support::{CMember, Cluster, client, on_clusters, until_members};
+use quorate_tests::live::Cluster;
+
+use crate::cpg::support::{client, on_clusters, start_c_member, until_members};
 
 const MESSAGES: u32 = 1000;
 
@@ -15,7 +17,7 @@ fn hash(hash: u64, bytes: &[u8]) -> u64 {
 #[test]
 fn all_members_see_all_messages_in_the_same_order() {
     on_clusters(3, |cluster| {
-        let c_member = CMember::start(cluster.nodes[0].namespace(), "order", "hash");
+        let c_member = start_c_member(cluster.nodes[0].namespace(), "order", "hash");
         let count = 3 + usize::from(c_member.is_some());
         let seen: Vec<Vec<(NodeId, Vec<u8>)>> = std::thread::scope(|scope| {
             let members: Vec<_> = cluster
@@ -41,7 +43,7 @@ fn all_members_see_all_messages_in_the_same_order() {
             let hash = seen[0].iter().fold(0xcbf2_9ce4_8422_2325, |sum, (from, bytes)| {
                 hash(hash(sum, &from.get().to_ne_bytes()), bytes)
             });
-            assert_eq!(c_member.line(), format!("{} {hash:x}", 3 * MESSAGES));
+            assert_eq!(c_member.line().unwrap(), format!("{} {hash:x}", 3 * MESSAGES));
         }
     });
 }
@@ -72,7 +74,7 @@ async fn member(count: usize) -> Vec<(NodeId, Vec<u8>)> {
 #[test]
 fn a_node_that_dies_takes_its_members_along() {
     on_clusters(3, |cluster| {
-        let Some(other) = CMember::start(cluster.nodes[2].namespace(), "g", "hash") else { return };
+        let Some(other) = start_c_member(cluster.nodes[2].namespace(), "g", "hash") else { return };
         cluster.nodes[0].run(async || {
             let client = client(1001, |b| b).await;
             let (member, mut events) = client.join("g").await.unwrap();
@@ -81,10 +83,7 @@ fn a_node_that_dies_takes_its_members_along() {
             cluster.nodes[2].end(Signal::KILL);
             let now = until_members(&mut events, 1).await;
             let (left, reason) = now.left[0];
-            assert_eq!(
-                (left.node.get(), left.pid, reason),
-                (3, other.process.id(), Reason::NodeDown)
-            );
+            assert_eq!((left.node.get(), left.pid, reason), (3, other.id(), Reason::NodeDown));
             let ring = loop {
                 match events.next().await.unwrap().unwrap() {
                     Event::Ring(ring) if ring.nodes.len() == 2 => break ring,

@@ -10,15 +10,16 @@ use quorate_codec::qb::auth::ConnectionType;
 use quorate_fixtures::corosync::Fault;
 use quorate_fixtures::corosync::engine::{Config, Version};
 use quorate_fixtures::live::{self, Namespace, QbIpcType, Signal, available};
+use quorate_tests::lab::{Lab, Setup, THREE, simulate};
 use quorate_tests::live::Node;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
-use crate::cpg::lab::{Lab, Setup, THREE, simulate};
-use crate::cpg::support::CMember;
+use crate::cpg::support::start_c_member;
+use crate::cpg::voter::Voter;
 
 async fn join(lab: &Lab, node: u32, adapt: impl FnOnce(Builder) -> Builder) -> Group {
-    let builder = adapt(lab.views(node));
+    let builder = adapt(lab.group(node));
     lab.spawn(node, async move { builder.join("g").await }).await.unwrap().unwrap()
 }
 
@@ -42,11 +43,12 @@ pub(super) async fn settle(group: &mut Group, size: usize) -> View {
 }
 
 /// The events of a member that runs in a task.
-struct Running(mpsc::UnboundedReceiver<Event>);
+struct Polled(mpsc::UnboundedReceiver<Event>);
 
-impl Running {
+impl Polled {
     fn new(lab: &Lab, mut group: Group, state: impl Into<Bytes>) -> Self {
-        let (state, (events, receiver)) = (state.into(), mpsc::unbounded_channel());
+        let state = state.into();
+        let (events, receiver) = mpsc::unbounded_channel();
         lab.spawn(group.address().node.get(), async move {
             while events.send(step(&mut group, &state).await).is_ok() {}
         });
@@ -70,13 +72,18 @@ fn views_are_equal_on_all_members_and_ordered() {
         simulate(config, ConnectionType::Socket, async |lab| {
             let mut all = Vec::new();
             for node in 1..=3 {
-                all.push(Running::new(lab, join(lab, node, |b| b).await, node.to_string()));
+                all.push(Polled::new(
+                    lab,
+                    join(lab, node, |builder| builder).await,
+                    node.to_string(),
+                ));
             }
             let whole = all[0].states(3).await;
             assert!(whole.0.quorate && whole.1.values().eq(&["1", "2", "3"]));
             assert_eq!([&all[1].states(3).await, &all[2].states(3).await], [&whole; 2]);
-            lab.isolate(3, 3);
-            let (majority, minority) = (all[0].states(2).await.0, all[2].states(1).await.0);
+            lab.isolate(3);
+            let majority = all[0].states(2).await.0;
+            let minority = all[2].states(1).await.0;
             assert!(majority.quorate && !minority.quorate && majority.id != minority.id);
             lab.merge();
             let merged = all[0].states(3).await.0;
@@ -91,11 +98,11 @@ fn views_are_equal_on_all_members_and_ordered() {
 #[test]
 fn a_late_reader_does_not_give_a_ring_the_quorum_of_a_later_one() {
     THREE.on_both(async |lab| {
-        let _one = Running::new(lab, join(lab, 1, |b| b).await, "");
-        let mut late = join(lab, 3, |b| b).await;
+        let _one = Polled::new(lab, join(lab, 1, |builder| builder).await, "");
+        let mut late = join(lab, 3, |builder| builder).await;
         settle(&mut late, 2).await;
-        let node = lab.voter(3).await;
-        lab.isolate(3, 3);
+        let node = Voter::connect(lab, 3).await;
+        lab.isolate(3);
         let alone = node.ring(1).await;
         lab.merge();
         node.ring(3).await;
@@ -113,9 +120,9 @@ fn a_late_reader_does_not_give_a_ring_the_quorum_of_a_later_one() {
 #[test]
 fn a_state_larger_than_the_event_queue_reaches_a_slow_member() {
     let state: Bytes = (0..=250).collect::<Vec<u8>>().repeat(80_000).into();
-    Setup { nodes: 2, device: false, token: Duration::from_secs(3) }.on_both(async |lab| {
-        let mut slow = join(lab, 2, |b| b.cpg(lab.cpg(2).event_bytes(5 << 20))).await;
-        let _one = Running::new(lab, join(lab, 1, |b| b).await, state.clone());
+    Setup { nodes: 2, token: Duration::from_secs(3), ..THREE }.on_both(async |lab| {
+        let mut slow = join(lab, 2, |builder| builder.cpg(lab.cpg(2).event_bytes(5 << 20))).await;
+        let _one = Polled::new(lab, join(lab, 1, |builder| builder).await, state.clone());
         loop {
             match step(&mut slow, &Bytes::new()).await {
                 Event::View(_) => sleep(Duration::from_secs(1)).await,
@@ -130,10 +137,10 @@ fn a_state_larger_than_the_event_queue_reaches_a_slow_member() {
 }
 
 #[test]
-fn a_member_that_does_not_take_part_is_named() {
+fn a_stall_names_the_member_that_does_not_respond() {
     THREE.on_fake(async |lab| {
-        let (foreign, _events) = lab.join(2, "g", |b| b).await.unwrap();
-        let mut group = join(lab, 1, |b| b).await;
+        let (foreign, _events) = lab.join(2, "g", |builder| builder).await.unwrap();
+        let mut group = join(lab, 1, |builder| builder).await;
         foreign.send("another protocol").await.unwrap();
         let event = step(&mut group, &Bytes::new()).await;
         assert!(matches!(&event, Event::Stalled(by) if *by == [foreign.address()]), "{event:?}");
@@ -145,7 +152,7 @@ fn a_member_that_does_not_take_part_is_named() {
 #[test]
 fn a_hung_daemon_ends_the_view_and_a_restarted_one_is_rejoined() {
     THREE.on_fake(async |lab| {
-        let mut group = join(lab, 1, |b| b.rejoin(Reconnect::new().attempts(3))).await;
+        let mut group = join(lab, 1, |builder| builder.rejoin(Reconnect::new().attempts(3))).await;
         let first = settle(&mut group, 1).await;
         lab.signal(1, Signal::STOP);
         while !matches!(step(&mut group, &Bytes::new()).await, Event::Ended) {}
@@ -165,9 +172,9 @@ fn a_hung_daemon_ends_the_view_and_a_restarted_one_is_rejoined() {
 }
 
 #[test]
-fn limits_are_enforced() {
+fn payload_and_send_buffer_limits_are_enforced() {
     THREE.on_fake(async |lab| {
-        let mut group = join(lab, 1, |b| b.max_payload(4).send_buffer(1)).await;
+        let mut group = join(lab, 1, |builder| builder.max_payload(4).send_buffer(1)).await;
         let view = settle(&mut group, 1).await;
         assert_eq!(group.share(view.id, ""), Err(SendError::AlreadyShared));
         assert_eq!(group.send("12345"), Err(SendError::TooLong { len: 5, limit: 4 }));
@@ -176,8 +183,8 @@ fn limits_are_enforced() {
         group.send("").unwrap();
 
         // The lowest limit applies, and refuses the sender.
-        let mut one = Running::new(lab, group, "1234");
-        let mut two = join(lab, 2, |b| b).await;
+        let mut one = Polled::new(lab, group, "1234");
+        let mut two = join(lab, 2, |builder| builder).await;
         let Some(Ok(Event::View(view))) = two.next().await else { panic!("no view") };
         assert_eq!(two.share(view.id, "12345"), Err(SendError::TooLong { len: 5, limit: 4 }));
         two.share(view.id, "").unwrap();
@@ -186,7 +193,7 @@ fn limits_are_enforced() {
         drop(two);
 
         // A newcomer that cannot take the group's state fails, and the group goes on.
-        let mut three = join(lab, 3, |b| b.max_payload(3)).await;
+        let mut three = join(lab, 3, |builder| builder.max_payload(3)).await;
         let error = loop {
             if let Err(error) = three.next().await.unwrap() {
                 break error;
@@ -216,11 +223,12 @@ fn a_member_that_exits_while_a_ring_synchronizes_is_excluded() {
     // With and without a member on the ghost's node.
     for nodes in [&[1, 2, 3][..], &[2, 3]] {
         Setup { nodes: 4, ..THREE }.on_fake(async |lab| {
-            let (name, ghost) = (GroupName::new("g").unwrap(), Address::new(NodeId::new(1), 99));
+            let name = GroupName::new("g").unwrap();
+            let ghost = Address::new(NodeId::new(1), 99);
             lab.fake().join_cpg(&name, ghost).unwrap();
             let mut all = Vec::new();
             for node in nodes {
-                all.push(Running::new(lab, join(lab, *node, |b| b).await, ""));
+                all.push(Polled::new(lab, join(lab, *node, |builder| builder).await, ""));
             }
             lab.fake().exit_cpg_during_sync(&name, ghost).unwrap();
             lab.signal(4, Signal::TERM);
@@ -231,7 +239,7 @@ fn a_member_that_exits_while_a_ring_synchronizes_is_excluded() {
             assert!(two.membership("g").await.unwrap().contains(&ghost));
 
             // A newcomer has not seen it exit.
-            let mut late = join(lab, 3, |b| b.cpg(lab.cpg(3).pid(1))).await;
+            let mut late = join(lab, 3, |builder| builder.cpg(lab.cpg(3).pid(1))).await;
             assert!(!settle(&mut late, nodes.len() + 1).await.members.contains(&ghost));
             lab.start(4);
             sleep(Duration::from_secs(10)).await;
@@ -244,17 +252,17 @@ fn a_member_that_exits_while_a_ring_synchronizes_is_excluded() {
 #[test]
 fn a_real_ghost_is_excluded_with_no_member_on_its_node() {
     Setup { nodes: 4, ..THREE }.on_live(async |lab| {
-        let Lab::Live(_, cluster) = lab else { unreachable!() };
+        let cluster = lab.cluster();
         let mut all = Vec::new();
         for node in [2, 3] {
-            all.push(Running::new(lab, join(lab, node, |b| b).await, ""));
+            all.push(Polled::new(lab, join(lab, node, |builder| builder).await, ""));
         }
         let cpg = lab.cpg(2);
         let two = lab.spawn(2, async move { cpg.connect().await }).await.unwrap().unwrap();
         let rings = || cluster.node(1).stderr().matches("A new membership").count();
         for attempt in 0..20 {
-            let start = |_| CMember::start(cluster.node(1).namespace(), "g", "hash");
-            let Some(mut extras) = (0..10).map(start).collect::<Option<Vec<_>>>() else { return };
+            let start = |_| start_c_member(cluster.node(1).namespace(), "g", "hash");
+            let Some(extras) = (0..10).map(start).collect::<Option<Vec<_>>>() else { return };
             // They take no part, so every view from now on is one without them.
             for member in &mut all {
                 while !matches!(member.0.recv().await.unwrap(), Event::Stalled(by) if by.len() == 10) {}
@@ -270,7 +278,7 @@ fn a_real_ghost_is_excluded_with_no_member_on_its_node() {
                 // Short, since the kills have to fall into the synchronization.
                 std::thread::sleep(Duration::from_micros(100));
             }
-            extras.iter_mut().for_each(|extra| extra.process.kill().unwrap());
+            extras.iter().for_each(|extra| extra.signal(Signal::KILL));
             for member in &mut all {
                 member.states(2).await;
             }
@@ -292,8 +300,8 @@ fn a_process_that_only_some_daemons_list_is_excluded() {
         THREE.on_fake(async |lab| {
             let ghost = Address::new(NodeId::new(on), 99);
             lab.fake().add_cpg_member(&GroupName::new("g").unwrap(), ghost).unwrap();
-            let mut one = Running::new(lab, join(lab, 1, |b| b).await, "");
-            let _three = Running::new(lab, join(lab, 3, |b| b).await, "");
+            let mut one = Polled::new(lab, join(lab, 1, |builder| builder).await, "");
+            let _three = Polled::new(lab, join(lab, 3, |builder| builder).await, "");
             assert!(!one.states(2).await.1.contains_key(&ghost));
         });
     }
@@ -302,8 +310,9 @@ fn a_process_that_only_some_daemons_list_is_excluded() {
 #[test]
 fn a_lost_message_makes_members_differ_only_beyond_the_stable_ones() {
     THREE.on_fake(async |lab| {
-        let (mut a, mut b) = (join(lab, 1, |b| b).await, join(lab, 2, |b| b).await);
-        let mut c = join(lab, 3, |b| b).await;
+        let mut a = join(lab, 1, |builder| builder).await;
+        let mut b = join(lab, 2, |builder| builder).await;
+        let mut c = join(lab, 3, |builder| builder).await;
         tokio::join!(settle(&mut a, 3), settle(&mut b, 3), settle(&mut c, 3));
         let idle =
             async |group: &mut Group| _ = timeout(Duration::from_secs(1), settle(group, 0)).await;
@@ -324,10 +333,10 @@ fn a_lost_message_makes_members_differ_only_beyond_the_stable_ones() {
 }
 
 #[test]
-fn leaving_sends_the_queue_or_says_that_it_could_not() {
+fn leave_flushes_the_queue_or_returns_an_error() {
     THREE.on_both(async |lab| {
-        let mut two = Running::new(lab, join(lab, 2, |b| b).await, "");
-        let mut one = join(lab, 1, |b| b).await;
+        let mut two = Polled::new(lab, join(lab, 2, |builder| builder).await, "");
+        let mut one = join(lab, 1, |builder| builder).await;
         settle(&mut one, 2).await;
         (0..10).for_each(|_| one.send("goodbye").unwrap());
         one.leave().await.unwrap();
@@ -336,9 +345,9 @@ fn leaving_sends_the_queue_or_says_that_it_could_not() {
             received += usize::from(matches!(two.0.recv().await.unwrap(), Event::Message(_)));
         }
 
-        let mut one = join(lab, 1, |b| b).await;
+        let mut one = join(lab, 1, |builder| builder).await;
         settle(&mut one, 2).await;
-        let _silent = lab.join(3, "g", |b| b).await.unwrap();
+        let _silent = lab.join(3, "g", |builder| builder).await.unwrap();
         one.send("goodbye").unwrap();
         assert!(one.leave().await.unwrap_err().may_have_executed());
     });
@@ -347,7 +356,7 @@ fn leaving_sends_the_queue_or_says_that_it_could_not() {
 #[test]
 fn flow_control_does_not_end_a_view() {
     THREE.on_fake(async |lab| {
-        let mut group = join(lab, 1, |b| b).await;
+        let mut group = join(lab, 1, |builder| builder).await;
         settle(&mut group, 1).await;
         timeout(Duration::from_secs(1), group.next()).await.unwrap_err();
         lab.fake().inject(Fault::Congest);

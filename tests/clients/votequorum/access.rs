@@ -1,31 +1,29 @@
 //! Which users have access, and where the daemon listens.
 
+use quorate_fixtures::live::{Config, QbIpcType};
+use quorate_tests::live::{Node, over_both_transports};
+use quorate_tests::runtime::block_on;
 use rustix::process::{Gid, Uid};
 use rustix::thread::{set_thread_groups, set_thread_res_gid, set_thread_res_uid};
 use votequorum::{CsError, ErrorKind, NodeId, SocketNamespace};
 
-use crate::votequorum::support::Clients;
-use crate::votequorum::support::{
-    Config, Node, QbIpcType, available, connect, on_runtime, over_both_transports, wait_until_clean,
-};
+use crate::votequorum::support::{connect, wait_until_clean};
 
 const NOBODY: u32 = 65534;
 
 /// Makes the calling thread run as a user without privileges.
 fn become_nobody() {
-    let (uid, gid) = (Uid::from_raw(NOBODY), Gid::from_raw(NOBODY));
+    let uid = Uid::from_raw(NOBODY);
+    let gid = Gid::from_raw(NOBODY);
     set_thread_groups(&[]).expect("root may do that");
     set_thread_res_gid(gid, gid, gid).expect("root may do that");
     set_thread_res_uid(uid, uid, uid).expect("root may do that");
 }
 
 #[test]
-fn other_users_are_refused_and_can_be_let_in() {
-    if !available() {
-        return;
-    }
-    over_both_transports(|qb_ipc_type| {
-        let node = Node::start(&Config::single(qb_ipc_type));
+fn another_user_is_denied_access_unless_uidgid_lists_it() {
+    over_both_transports(|transport| {
+        let node = Node::start(&Config::single(transport));
         node.with_options(async |options| {
             become_nobody();
             let error = options.connect().await.unwrap_err();
@@ -34,7 +32,7 @@ fn other_users_are_refused_and_can_be_let_in() {
             assert!(error.to_string().contains("uidgid"), "{error}");
         });
         let uidgid = format!("uidgid {{\n  uid: {NOBODY}\n}}");
-        let config = Config::single(qb_ipc_type).section(&uidgid);
+        let config = Config::single(transport).section(&uidgid);
         let node = Node::start(&config);
         node.with_options(async |options| {
             become_nobody();
@@ -48,15 +46,13 @@ fn other_users_are_refused_and_can_be_let_in() {
 
 /// The kernel reports the real user to corosync, which gives its files to that one.
 #[test]
-fn the_real_user_counts() {
-    if !available() {
-        return;
-    }
-    over_both_transports(|qb_ipc_type| {
+fn access_follows_the_real_uid() {
+    over_both_transports(|transport| {
         let uidgid = format!("uidgid {{\n  uid: {NOBODY}\n}}");
-        let node = Node::start(&Config::single(qb_ipc_type).section(&uidgid));
+        let node = Node::start(&Config::single(transport).section(&uidgid));
         node.with_options(async |options| {
-            let (real, effective) = (Uid::from_raw(NOBODY), Uid::ROOT);
+            let real = Uid::from_raw(NOBODY);
+            let effective = Uid::ROOT;
             set_thread_groups(&[]).expect("root may do that");
             set_thread_res_uid(real, effective, effective).expect("root may do that");
             let client = connect(options).await;
@@ -68,12 +64,9 @@ fn the_real_user_counts() {
 }
 
 #[test]
-fn sockets_in_the_filesystem() {
-    if !available() {
-        return;
-    }
-    over_both_transports(|qb_ipc_type| {
-        let node = Node::start(&Config::single(qb_ipc_type).filesystem_sockets());
+fn filesystem_sockets_work_and_datagrams_need_the_same_namespace() {
+    over_both_transports(|transport| {
+        let node = Node::start(&Config::single(transport).filesystem_sockets());
         node.with_options(async |options| {
             let client = connect(options.clone()).await;
             assert_eq!(client.get_info(1).await.unwrap().node_id, NodeId::new(1));
@@ -81,9 +74,9 @@ fn sockets_in_the_filesystem() {
             assert_eq!(in_abstract.connect().await.unwrap_err().kind(), ErrorKind::Unavailable);
         });
         // From another network namespace, which datagrams do not leave.
-        on_runtime(async {
+        block_on(async {
             let connected = node.options().connect().await;
-            match qb_ipc_type {
+            match transport {
                 QbIpcType::Shm => drop(connected.unwrap().get_info(1).await.unwrap()),
                 QbIpcType::Socket => {
                     let error = connected.unwrap_err();

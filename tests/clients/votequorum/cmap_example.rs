@@ -4,14 +4,11 @@
 #[expect(dead_code, reason = "its main function is not called")]
 mod cmap;
 
-use crate::votequorum::support::{Node, on_live_daemons};
+use quorate_tests::live::on_live_nodes;
 
-on_live_daemons!(it_lists_what_corosync_cmapctl_lists);
-
-mod cases {
-    use super::{Node, cmap};
-
-    pub(super) fn it_lists_what_corosync_cmapctl_lists(node: &Node) {
+#[test]
+fn the_example_lists_the_same_keys_as_cmapctl() {
+    on_live_nodes(|node| {
         let output = node.namespace().command("corosync-cmapctl").arg("totem.").output().unwrap();
         let text = String::from_utf8(output.stdout).unwrap();
         let expected: Vec<_> = text.lines().filter_map(|line| line.split(' ').next()).collect();
@@ -19,5 +16,5 @@ mod cases {
         let mut keys = Vec::new();
         node.run(async || cmap::list("totem.".into(), |key, _| keys.push(key)).await.unwrap());
         assert_eq!(keys, expected);
-    }
+    });
 }

@@ -1,31 +1,20 @@
 //! A daemon that stops, dies, and comes back.
 
-use crate::votequorum::support::on_live_daemons;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
-on_live_daemons!(
-    a_stopped_daemon_is_a_timeout_and_goes_on,
-    a_killed_daemon_ends_everything_at_once,
-    a_terminated_daemon_ends_everything,
-    nobody_listens,
-);
+use quorate_fixtures::live::wait_until;
+use quorate_tests::live::{on_live_nodes, shm_dirs};
+use rustix::process::Signal;
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+use votequorum::{CsError, ErrorKind, Event, NodeId, SocketNamespace, TrackFlags};
 
-mod cases {
-    use std::path::{Path, PathBuf};
-    use std::time::{Duration, Instant};
+use crate::votequorum::support::{TIMEOUT, connect, wait_until_clean};
 
-    use rustix::process::Signal;
-    use tokio::task::JoinSet;
-    use tokio::time::timeout;
-    use votequorum::{CsError, ErrorKind, Event, NodeId, SocketNamespace, TrackFlags};
-
-    use crate::votequorum::support::{
-        Clients, Node, connect, shm_dirs, wait_until, wait_until_clean,
-    };
-
-    /// Longer than anything takes here on the slowest machine.
-    const LONG: Duration = Duration::from_secs(60);
-
-    pub(super) fn a_stopped_daemon_is_a_timeout_and_goes_on(node: &Node) {
+#[test]
+fn calls_time_out_while_the_daemon_is_stopped_and_succeed_afterwards() {
+    on_live_nodes(|node| {
         node.with_options(async |options| {
             let client = connect(options).await;
             let mut track = client.track(TrackFlags::CHANGES_ONLY, 1).await.unwrap();
@@ -43,7 +32,7 @@ mod cases {
                 assert!(error.is_timeout(), "{error}");
                 assert_eq!(error.as_cs_error(), CsError::Timeout);
             }
-            assert!(start.elapsed() >= deadline, "none is given up early");
+            assert!(start.elapsed() >= deadline, "no call times out early");
             assert!(hasty.ping().await.unwrap_err().is_timeout());
 
             node.signal(Signal::CONT);
@@ -54,16 +43,19 @@ mod cases {
             client.set_expected(1).await.unwrap();
             assert!(matches!(track.next().await, Some(Ok(Event::ExpectedVotes(_)))));
         });
-    }
+    });
+}
 
-    pub(super) fn a_killed_daemon_ends_everything_at_once(node: &Node) {
+#[test]
+fn a_killed_daemon_fails_calls_and_tracks_at_once() {
+    on_live_nodes(|node| {
         let pid = node.pid();
         node.with_options(async |options| {
             let client = connect(options).await;
             let mut track = client.track(TrackFlags::CHANGES_ONLY, 1).await.unwrap();
             let dirs = shm_dirs(node.pid());
             assert_eq!(dirs.len(), 1);
-            // So that there are calls that wait when it dies.
+            // This keeps the calls in flight until it dies.
             node.signal(Signal::STOP);
             let mut calls = JoinSet::new();
             for _ in 0..100 {
@@ -75,7 +67,7 @@ mod cases {
             // None of them waits for its deadline, which would be another error.
             while let Some(call) = calls.join_next().await {
                 let error = call.unwrap().unwrap_err();
-                // At once: a program may end with the first error it gets.
+                // The files are gone already, since a program may exit at its first error.
                 assert_eq!(shm_dirs(pid), Vec::<PathBuf>::new());
                 assert!(error.is_closed() && !error.is_retryable(), "{error}");
                 assert_eq!(error.as_cs_error(), CsError::Library);
@@ -88,17 +80,20 @@ mod cases {
                     tokio::time::sleep(Duration::from_millis(1)).await;
                 }
             };
-            timeout(LONG, removed).await.expect("what it left is removed");
+            timeout(TIMEOUT, removed).await.expect("the daemon's files are removed");
         });
-    }
+    });
+}
 
-    pub(super) fn a_terminated_daemon_ends_everything(node: &Node) {
+#[test]
+fn a_terminated_daemon_closes_the_client_and_its_tracks() {
+    on_live_nodes(|node| {
         let pid = node.pid();
         node.with_options(async |options| {
             let client = connect(options).await;
             let mut track = client.track(TrackFlags::CHANGES_ONLY, 1).await.unwrap();
             node.signal(Signal::TERM);
-            let ended = timeout(LONG, client.closed()).await;
+            let ended = timeout(TIMEOUT, client.closed()).await;
             assert!(ended.expect("the daemon exits").is_closed());
             loop {
                 match track.next().await.expect("an error comes before the end") {
@@ -109,9 +104,12 @@ mod cases {
         });
         node.end(Signal::TERM);
         wait_until("the daemon has removed its files", || shm_dirs(pid).is_empty());
-    }
+    });
+}
 
-    pub(super) fn nobody_listens(node: &Node) {
+#[test]
+fn connect_errors_name_their_cause() {
+    on_live_nodes(|node| {
         node.with_options(async |options| {
             let error = options.clone().service("nosuchservice").connect().await.unwrap_err();
             assert_eq!(error.kind(), ErrorKind::Unavailable);
@@ -131,5 +129,5 @@ mod cases {
             assert!(error.to_string().contains("shm_root"), "{error}");
         });
         wait_until_clean(node);
-    }
+    });
 }

@@ -1,35 +1,30 @@
-//! A connection with nothing to do does nothing.
+//! An idle connection does not wake its thread.
 
-use crate::votequorum::support::on_every_daemon;
+use std::time::Duration;
 
-on_every_daemon!(an_idle_tracked_connection_takes_no_processor_time);
+use quorate_tests::sleeper::Sleeper;
+use tokio::sync::oneshot;
+use votequorum::TrackFlags;
 
-mod cases {
-    use std::time::Duration;
+use crate::votequorum::support::{connect, on_every_daemon};
 
-    use tokio::sync::oneshot;
-    use votequorum::TrackFlags;
+/// Longer than any interval at which a client could poll.
+const IDLE_TIME: Duration = Duration::from_secs(1);
 
-    use crate::votequorum::support::{Daemon, connect};
-    use quorate_tests::sleeper::Sleeper;
-
-    /// Longer than any interval at which a client could look for news.
-    const WHILE: Duration = Duration::from_secs(1);
-
-    pub(super) fn an_idle_tracked_connection_takes_no_processor_time(daemon: &Daemon) {
-        daemon.run(async |options| {
-            // Without deadlines no timer runs either.
-            let client = connect(options.call_timeout(None)).await;
-            let mut track = client.track(TrackFlags::CHANGES, 1).await.unwrap();
-            while track.try_next().unwrap().is_some() {}
-            let (slept, has_slept) = oneshot::channel();
-            let this = Sleeper::this_thread();
-            std::thread::spawn(move || {
-                this.wait_until_asleep(WHILE, 0, "an idle connection");
-                slept.send(()).unwrap();
-            });
-            // Nothing else is done here: the runtime has this one thread.
-            has_slept.await.expect("it comes to rest");
+#[test]
+fn an_idle_tracked_connection_takes_no_processor_time() {
+    on_every_daemon(async |lab| {
+        // Without deadlines no timer runs either.
+        let client = connect(lab.votequorum(1).call_timeout(None)).await;
+        let mut track = client.track(TrackFlags::CHANGES, 1).await.unwrap();
+        while track.try_next().unwrap().is_some() {}
+        let (slept, has_slept) = oneshot::channel();
+        let this = Sleeper::this_thread();
+        std::thread::spawn(move || {
+            this.wait_until_asleep(IDLE_TIME, 0, "an idle connection");
+            slept.send(()).unwrap();
         });
-    }
+        // The runtime has only this thread, so that is the one to watch.
+        has_slept.await.expect("the thread goes to sleep");
+    });
 }

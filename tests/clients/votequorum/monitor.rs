@@ -266,9 +266,8 @@ async fn it_has_the_contract_of_a_watch() {
 }
 
 #[test]
-fn it_ends_with_its_runtime() {
-    let runtime = || tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    let first = runtime();
+fn a_monitor_is_disconnected_when_its_runtime_ends() {
+    let first = quorate_tests::runtime::current_thread();
     let (_fake, mut monitor) = first.block_on(async {
         let fake = three();
         let monitor = builder(&fake).connect().await.unwrap();
@@ -276,7 +275,7 @@ fn it_ends_with_its_runtime() {
     });
     drop(first);
     assert_eq!(monitor.now(), Verdict::Unknown(Reason::Disconnected));
-    runtime().block_on(async {
+    quorate_tests::runtime::block_on(async {
         let mut next = async || poll_fn(|cx| Pin::new(&mut monitor).poll_next(cx)).await;
         assert!(next().await.unwrap().unwrap_err().is_closed());
         assert!(next().await.is_none());

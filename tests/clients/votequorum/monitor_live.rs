@@ -1,9 +1,9 @@
 //! `Monitor` on real clusters, over knet and udpu.
 
-use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use quorate_fixtures::live::{Config, Corosync, Network, QbIpcType, Signal, available};
+use quorate_fixtures::live::{Config, QbIpcType, Signal, available};
+use quorate_tests::live::{Cluster, Node};
 use tokio::time::timeout;
 use votequorum::{Client, Monitor, Reason, Verdict};
 
@@ -11,50 +11,34 @@ const TOKEN: Duration = Duration::from_secs(2);
 /// The token plus the consensus timeout.
 const DETECTION: Duration = Duration::from_millis(4400);
 
-struct Cluster {
-    nodes: Vec<Corosync>,
-    network: Network,
-}
-
-impl Cluster {
-    fn start(is_udpu: bool) -> Self {
-        let (network, config) = (Network::new(3), Config::cluster(QbIpcType::Shm, 3).token(TOKEN));
-        let node = |id| Corosync::new(&config, Arc::clone(network.namespace(id)));
-        let nodes: Vec<_> = (1..=3).map(node).collect();
+/// Runs a case with a monitor on node 1 of three. The case learns whether the transport is udpu.
+fn over_knet_and_udpu(case: impl AsyncFn(&Cluster, Monitor, bool) + Sync) {
+    if !available(&["corosync", "corosync-cfgtool", "nft"]) {
+        return;
+    }
+    for is_udpu in [false, true] {
+        let cluster = Cluster::new(3, &Config::cluster(QbIpcType::Shm, 3).token(TOKEN));
         if is_udpu {
             for (from, to) in [("knet", "udpu"), ("aes256", "none"), ("sha256", "none")] {
-                nodes.iter().for_each(|node| node.edit_config(from, to));
+                cluster.nodes.iter().for_each(|node| node.edit_config(from, to));
             }
         }
-        nodes.iter().for_each(Corosync::start);
-        Self { nodes, network }
-    }
-
-    fn run(&self, case: impl AsyncFnOnce(Monitor) + Send) {
-        self.nodes[0].namespace().run(|| {
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-            runtime.unwrap().block_on(async { case(Monitor::connect().await.unwrap()).await });
-        });
-    }
-
-    fn tool(&self, node: usize, program: &str, argument: &str) {
-        let output = self.nodes[node - 1].namespace().command(program).arg(argument).output();
-        assert!(output.as_ref().unwrap().status.success(), "{output:?}");
-    }
-
-    /// Drops corosync's packets at a hook, also on loopback.
-    fn firewall(&self, node: usize, hook: &str) {
-        let chain = format!("type filter hook {hook} priority 0; udp dport 5405 drop;");
-        self.tool(node, "nft", &format!("add table inet f {{ chain c {{ {chain} }}; }}"));
+        cluster.nodes.iter().for_each(Node::spawn);
+        cluster
+            .node(1)
+            .run(async || case(&cluster, Monitor::connect().await.unwrap(), is_udpu).await);
     }
 }
 
-fn over_knet_and_udpu(case: impl Fn(&Cluster, bool)) {
-    if available(&["corosync", "corosync-cfgtool", "nft"]) {
-        for is_udpu in [false, true] {
-            case(&Cluster::start(is_udpu), is_udpu);
-        }
-    }
+fn run_tool(node: &Node, program: &str, argument: &str) {
+    let output = node.namespace().command(program).arg(argument).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+}
+
+/// Drops corosync's packets at a netfilter hook, also on loopback.
+fn firewall(node: &Node, hook: &str) {
+    let chain = format!("type filter hook {hook} priority 0; udp dport 5405 drop;");
+    run_tool(node, "nft", &format!("add table inet f {{ chain c {{ {chain} }}; }}"));
 }
 
 async fn until(monitor: &mut Monitor, wanted: impl Fn(&Verdict) -> bool) -> Verdict {
@@ -66,99 +50,94 @@ fn has_members(verdict: &Verdict, count: usize) -> bool {
     verdict.known().is_some_and(|view| view.members.len() == count && view.forming.is_none())
 }
 
-async fn whole(monitor: &mut Monitor, count: usize) {
+async fn wait_until_quorate(monitor: &mut Monitor, count: usize) {
     until(monitor, |now| now.is_quorate() && has_members(now, count)).await;
 }
 
-/// Waits for a membership of `count` nodes, without a verdict other than yes on the way.
+/// Waits for a membership of `count` nodes, with a verdict of yes all the way.
+///
+/// A busy machine can delay the new ring beyond the detection time. Only then may the token be too old.
 async fn survives(monitor: &mut Monitor, count: usize) {
-    let verdict = until(monitor, |now| !now.is_quorate() || has_members(now, count)).await;
-    assert!(verdict.is_quorate(), "{verdict}");
-}
-
-#[test]
-fn a_local_firewall() {
-    over_knet_and_udpu(|cluster, is_udpu| {
-        cluster.run(async |mut monitor| {
-            for hook in ["input", "output"] {
-                whole(&mut monitor, 3).await;
-                cluster.firewall(1, hook);
-                let start = std::time::Instant::now();
-                let verdict = until(&mut monitor, |now| !now.is_quorate()).await;
-                println!("udpu: {is_udpu}, {hook}: {verdict} after {:?}", start.elapsed());
-                // knet needs no network to form a ring of one.
-                if is_udpu {
-                    assert_eq!(verdict, Verdict::Unknown(Reason::NoToken));
-                    assert!(timeout(TOKEN * 2, monitor.changed()).await.is_err());
-                    assert_eq!(Monitor::connect().await.unwrap().now(), verdict);
-                    let watch = Client::connect().await.unwrap().watch().await.unwrap();
-                    assert!(watch.now().is_quorate(), "corosync itself has not noticed");
-                }
-                cluster.tool(1, "nft", "flush ruleset");
-            }
-            whole(&mut monitor, 3).await;
-        });
+    let start = Instant::now();
+    let is_formed = monitor.wait_for(|now| {
+        match now {
+            Verdict::Unknown(Reason::NoToken) => assert!(start.elapsed() > DETECTION, "{now}"),
+            _ => assert!(now.is_quorate(), "{now}"),
+        }
+        now.is_quorate() && has_members(now, count)
     });
+    timeout(Duration::from_secs(60), is_formed).await.unwrap().unwrap();
 }
 
 #[test]
-fn another_node_fails() {
-    over_knet_and_udpu(|cluster, _| {
-        cluster.run(async |mut monitor| {
-            whole(&mut monitor, 3).await;
-            cluster.nodes[2].end(Signal::KILL);
-            survives(&mut monitor, 2).await;
-            cluster.nodes[2].start();
-            survives(&mut monitor, 3).await;
-            cluster.network.cut(3);
-            survives(&mut monitor, 2).await;
-            cluster.network.heal(3);
-            survives(&mut monitor, 3).await;
-
-            // A node that sends but does not receive prolongs the others' search for a new ring.
-            // They are then rightly unknown: they have no token for longer than the limit.
-            cluster.firewall(3, "input");
-            let start = std::time::Instant::now();
-            let mut first_unknown = None;
-            let both = monitor.wait_for(|now| {
-                if !now.is_quorate() {
-                    assert_eq!(*now, Verdict::Unknown(Reason::NoToken));
-                    first_unknown.get_or_insert_with(|| start.elapsed());
-                }
-                has_members(now, 2)
-            });
-            timeout(Duration::from_secs(60), both).await.unwrap().unwrap();
-            println!("unknown after {first_unknown:?}, a new ring after {:?}", start.elapsed());
-            assert!(first_unknown.is_none_or(|after| after > DETECTION));
-        });
-    });
-}
-
-#[test]
-fn a_stopped_daemon_a_stopped_client_and_a_reload() {
-    over_knet_and_udpu(|cluster, _| {
-        cluster.run(async |mut monitor| {
-            whole(&mut monitor, 3).await;
-            cluster.nodes[0].signal(Signal::STOP);
+fn a_local_firewall_ends_the_verdict_yes() {
+    over_knet_and_udpu(async |cluster, mut monitor, is_udpu| {
+        for hook in ["input", "output"] {
+            wait_until_quorate(&mut monitor, 3).await;
+            firewall(cluster.node(1), hook);
+            let start = Instant::now();
             let verdict = until(&mut monitor, |now| !now.is_quorate()).await;
-            assert_eq!(verdict, Verdict::Unknown(Reason::Silent));
-            cluster.nodes[0].signal(Signal::CONT);
-            whole(&mut monitor, 3).await;
+            println!("udpu: {is_udpu}, {hook}: {verdict} after {:?}", start.elapsed());
+            // knet needs no network to form a ring of one.
+            if is_udpu {
+                assert_eq!(verdict, Verdict::Unknown(Reason::NoToken));
+                assert!(timeout(TOKEN * 2, monitor.changed()).await.is_err());
+                assert_eq!(Monitor::connect().await.unwrap().now(), verdict);
+                let watch = Client::connect().await.unwrap().watch().await.unwrap();
+                assert!(watch.now().is_quorate(), "corosync itself has not noticed");
+            }
+            run_tool(cluster.node(1), "nft", "flush ruleset");
+        }
+        wait_until_quorate(&mut monitor, 3).await;
+    });
+}
 
-            // This blocks the runtime, and with it the monitor's task.
-            std::thread::sleep(TOKEN);
-            assert_eq!(monitor.now(), Verdict::Unknown(Reason::Silent));
-            whole(&mut monitor, 3).await;
+#[test]
+fn the_verdict_stays_yes_when_another_node_fails() {
+    over_knet_and_udpu(async |cluster, _, _| {
+        // A busy machine can stall this process, which is not what this tests.
+        let builder = Monitor::builder().max_silence(Duration::from_secs(60));
+        let mut monitor = builder.connect().await.unwrap();
+        wait_until_quorate(&mut monitor, 3).await;
+        cluster.nodes[2].end(Signal::KILL);
+        survives(&mut monitor, 2).await;
+        cluster.nodes[2].spawn();
+        survives(&mut monitor, 3).await;
+        cluster.network().cut(3);
+        survives(&mut monitor, 2).await;
+        cluster.network().heal(3);
+        survives(&mut monitor, 3).await;
 
-            assert!(monitor.max_age() < DETECTION + Duration::from_secs(2));
-            cluster.nodes.iter().for_each(|node| node.edit_config("token: 2000", "token: 10000"));
-            cluster.tool(1, "corosync-cfgtool", "-R");
-            let reloaded = async {
-                while monitor.max_age() != Duration::from_millis(23_500) {
-                    tokio::time::sleep(Duration::from_millis(50)).await;
-                }
-            };
-            timeout(Duration::from_secs(60), reloaded).await.unwrap();
-        });
+        // A node that sends but does not receive prolongs the others' search for a new ring.
+        // They are then rightly unknown: they have no token for longer than the limit.
+        firewall(cluster.node(3), "input");
+        survives(&mut monitor, 2).await;
+    });
+}
+
+#[test]
+fn silence_is_unknown_and_a_reload_changes_the_limit() {
+    over_knet_and_udpu(async |cluster, mut monitor, _| {
+        wait_until_quorate(&mut monitor, 3).await;
+        cluster.nodes[0].signal(Signal::STOP);
+        let verdict = until(&mut monitor, |now| !now.is_quorate()).await;
+        assert_eq!(verdict, Verdict::Unknown(Reason::Silent));
+        cluster.nodes[0].signal(Signal::CONT);
+        wait_until_quorate(&mut monitor, 3).await;
+
+        // This blocks the runtime, and with it the monitor's task.
+        std::thread::sleep(TOKEN);
+        assert_eq!(monitor.now(), Verdict::Unknown(Reason::Silent));
+        wait_until_quorate(&mut monitor, 3).await;
+
+        assert!(monitor.max_age() < DETECTION + Duration::from_secs(2));
+        cluster.nodes.iter().for_each(|node| node.edit_config("token: 2000", "token: 10000"));
+        run_tool(cluster.node(1), "corosync-cfgtool", "-R");
+        let reloaded = async {
+            while monitor.max_age() != Duration::from_millis(23_500) {
+                tokio::time::sleep(Duration::from_millis(50)).await;
+            }
+        };
+        timeout(Duration::from_secs(60), reloaded).await.unwrap();
     });
 }

@@ -2,29 +2,21 @@
 
 use std::time::Duration;
 
+use quorate_fixtures::live::QbIpcType;
+use quorate_tests::live::{Cluster, has_corosync};
 use tokio::time::timeout;
 use votequorum::{
     Client, CsError, Event, MasterWins, NodeId, NodeInfoFlags, NodeState, RingId, Track,
     TrackFlags, Vote,
 };
 
-use crate::votequorum::support::Clients;
-use crate::votequorum::support::{
-    Cluster, Config, Daemon, Fake, Node, QbIpcType, available, connect, over_both_transports,
-};
+use crate::votequorum::support::{NEVER_EXPIRES, TIMEOUT, connect, on_daemons_with_device};
 
-/// Milliseconds after which the daemon takes a device for dead that does not poll: longer than any
-/// test takes.
-const LIVES_ON: u32 = 300_000;
-
-/// The same, for a device that is to die.
-const DIES: u32 = 500;
-
-/// Longer than anything takes on the slowest machine.
-const LONG: Duration = Duration::from_secs(60);
+/// A quorum device's timeout, in milliseconds, that a test can wait for.
+const EXPIRES_SOON: u32 = 500;
 
 async fn next(track: &mut Track) -> Event {
-    let next = timeout(LONG, track.next()).await;
+    let next = timeout(TIMEOUT, track.next()).await;
     next.expect("an event in time").expect("an event").expect("no error")
 }
 
@@ -39,48 +31,15 @@ async fn flags(client: &Client) -> NodeInfoFlags {
 }
 
 #[test]
-fn from_register_to_unregister_fake() {
-    over_both_transports(|qb_ipc_type| {
-        from_register_to_unregister(&Daemon::Fake(Fake::with_qdevice(qb_ipc_type, LIVES_ON)));
-    });
-}
-
-#[test]
-fn from_register_to_unregister_live() {
-    if !available() {
-        return;
-    }
-    over_both_transports(|qb_ipc_type| {
-        let config = Config::single(qb_ipc_type).qdevice(LIVES_ON, LIVES_ON);
-        from_register_to_unregister(&Daemon::Live(Node::start(&config)));
-    });
-}
-
-#[test]
-fn a_device_that_does_not_poll_dies_fake() {
-    over_both_transports(|qb_ipc_type| {
-        a_device_that_does_not_poll_dies(&Daemon::Fake(Fake::with_qdevice(qb_ipc_type, DIES)));
-    });
-}
-
-#[test]
-fn a_device_that_does_not_poll_dies_live() {
-    if !available() {
-        return;
-    }
-    let config = Config::single(QbIpcType::Shm).qdevice(DIES, LIVES_ON);
-    a_device_that_does_not_poll_dies(&Daemon::Live(Node::start(&config)));
-}
-
-fn a_device_that_does_not_poll_dies(daemon: &Daemon) {
-    daemon.run(async |options| {
-        let client = connect(options).await;
+fn a_device_that_does_not_poll_expires() {
+    on_daemons_with_device(EXPIRES_SOON, async |lab| {
+        let client = connect(lab.votequorum(1)).await;
         let ring = current_ring(&client).await;
         client.qdevice_register("Q").await.unwrap();
         for _ in 0..2 {
-            // The second time it has come back from the dead.
+            // The second poll revives it.
             client.qdevice_poll("Q", Vote::Yes, ring).await.unwrap();
-            until(&client, |flags| !flags.contains(NodeInfoFlags::QDEVICE_ALIVE)).await;
+            wait_for_flags(&client, |flags| !flags.contains(NodeInfoFlags::QDEVICE_ALIVE)).await;
             let dead = flags(&client).await;
             assert!(dead.contains(NodeInfoFlags::QDEVICE_REGISTERED));
             assert!(!dead.contains(NodeInfoFlags::QDEVICE_CAST_VOTE));
@@ -88,11 +47,12 @@ fn a_device_that_does_not_poll_dies(daemon: &Daemon) {
     });
 }
 
-fn from_register_to_unregister(daemon: &Daemon) {
-    daemon.run(async |options| {
-        let client = connect(options.clone()).await;
+#[test]
+fn a_device_registers_votes_is_renamed_and_unregisters() {
+    on_daemons_with_device(NEVER_EXPIRES, async |lab| {
+        let client = connect(lab.votequorum(1)).await;
         let ring = current_ring(&client).await;
-        refusals_without_a_device(&client, ring).await;
+        check_refusals_without_a_device(&client, ring).await;
 
         client.qdevice_register("Q").await.unwrap();
         client.qdevice_register("Q").await.unwrap();
@@ -103,23 +63,23 @@ fn from_register_to_unregister(daemon: &Daemon) {
         assert_eq!(info.qdevice_name.unwrap().to_string(), "Q");
         assert_eq!(info.qdevice_votes, 1);
 
-        refusals_with_a_device(&client, ring).await;
-        it_counts_as_it_votes(&client, ring).await;
-        it_is_listed(&client).await;
+        check_refusals_with_a_device(&client, ring).await;
+        check_votes(&client, ring).await;
+        check_listing(&client).await;
 
         client.qdevice_master_wins("Q", MasterWins::Allow).await.unwrap();
-        until(&client, |flags| flags.contains(NodeInfoFlags::QDEVICE_MASTER_WINS)).await;
+        wait_for_flags(&client, |flags| flags.contains(NodeInfoFlags::QDEVICE_MASTER_WINS)).await;
         client.qdevice_master_wins("Q", MasterWins::Deny).await.unwrap();
-        until(&client, |flags| !flags.contains(NodeInfoFlags::QDEVICE_MASTER_WINS)).await;
+        wait_for_flags(&client, |flags| !flags.contains(NodeInfoFlags::QDEVICE_MASTER_WINS)).await;
 
         client.qdevice_update("Q", "Renamed").await.unwrap();
-        renamed(&client, "Renamed").await;
+        wait_for_name(&client, "Renamed").await;
         let error = client.qdevice_poll("Q", Vote::Yes, ring).await.unwrap_err();
         assert_eq!(error.status(), Some(CsError::InvalidParam));
 
-        // A device is the daemon's, not the connection's.
+        // The registration outlives the connection.
         client.close().await.unwrap();
-        let client = connect(options).await;
+        let client = connect(lab.votequorum(1)).await;
         client.qdevice_poll("Renamed", Vote::Yes, ring).await.unwrap();
         client.qdevice_unregister("Renamed").await.unwrap();
         assert!(!flags(&client).await.contains(NodeInfoFlags::QDEVICE_REGISTERED));
@@ -128,7 +88,7 @@ fn from_register_to_unregister(daemon: &Daemon) {
     });
 }
 
-async fn refusals_without_a_device(client: &Client, ring: RingId) {
+async fn check_refusals_without_a_device(client: &Client, ring: RingId) {
     for refused in [
         client.qdevice_poll("Q", Vote::Yes, ring).await,
         client.qdevice_unregister("Q").await,
@@ -139,7 +99,7 @@ async fn refusals_without_a_device(client: &Client, ring: RingId) {
     }
 }
 
-async fn refusals_with_a_device(client: &Client, ring: RingId) {
+async fn check_refusals_with_a_device(client: &Client, ring: RingId) {
     for refused in [
         client.qdevice_poll("Nope", Vote::Yes, ring).await,
         client.qdevice_unregister("Nope").await,
@@ -155,7 +115,7 @@ async fn refusals_with_a_device(client: &Client, ring: RingId) {
     }
 }
 
-async fn it_counts_as_it_votes(client: &Client, ring: RingId) {
+async fn check_votes(client: &Client, ring: RingId) {
     client.qdevice_poll("Q", Vote::No, ring).await.unwrap();
     let alive = flags(client).await;
     assert!(alive.contains(NodeInfoFlags::QDEVICE_ALIVE));
@@ -166,7 +126,7 @@ async fn it_counts_as_it_votes(client: &Client, ring: RingId) {
 }
 
 /// The quorum notification lists the device as node 0.
-async fn it_is_listed(client: &Client) {
+async fn check_listing(client: &Client) {
     let mut track = client.track(TrackFlags::CURRENT, 0).await.unwrap();
     let _nodelist = next(&mut track).await;
     let Event::Quorum(quorum) = next(&mut track).await else { panic!("no quorum") };
@@ -175,17 +135,17 @@ async fn it_is_listed(client: &Client) {
     assert_eq!(quorum.node_list.last().map(|device| device.id), Some(NodeId::QDEVICE));
 }
 
-/// Waits for a change that goes round the cluster.
-async fn until(client: &Client, holds: impl Fn(NodeInfoFlags) -> bool) {
+/// Polls the flags, which change only once the request has been multicast.
+async fn wait_for_flags(client: &Client, holds: impl Fn(NodeInfoFlags) -> bool) {
     let wait = async {
         while !holds(flags(client).await) {
             tokio::time::sleep(Duration::from_millis(2)).await;
         }
     };
-    timeout(LONG, wait).await.expect("in time");
+    timeout(TIMEOUT, wait).await.expect("in time");
 }
 
-async fn renamed(client: &Client, name: &str) {
+async fn wait_for_name(client: &Client, name: &str) {
     let wait = async {
         loop {
             let info = client.get_info(1).await.unwrap();
@@ -195,17 +155,18 @@ async fn renamed(client: &Client, name: &str) {
             tokio::time::sleep(Duration::from_millis(2)).await;
         }
     };
-    timeout(LONG, wait).await.expect("in time");
+    timeout(TIMEOUT, wait).await.expect("in time");
 }
 
 /// After a membership change the daemon waits for the device's vote in the new ring.
 #[test]
 fn quorum_waits_for_the_device() {
-    if !available() {
+    if !has_corosync() {
         return;
     }
-    let cluster =
-        Cluster::start_with(3, QbIpcType::Shm, |config| config.qdevice(LIVES_ON, LIVES_ON));
+    let cluster = Cluster::start_with(3, QbIpcType::Shm, |config| {
+        config.qdevice(NEVER_EXPIRES, NEVER_EXPIRES)
+    });
     cluster.node(1).with_options(async |options| {
         let client = connect(options.clone()).await;
         let old = current_ring(&client).await;
@@ -219,7 +180,7 @@ fn quorum_waits_for_the_device() {
                 other => println!("{other:?}"),
             }
         };
-        // The daemon answers while it waits; what it has to tell comes before its answers.
+        // The daemon replies while it waits, and any notification would precede those replies.
         let error = client.qdevice_poll("Q", Vote::Yes, old).await.unwrap_err();
         assert_eq!(error.status(), Some(CsError::MessageError));
         for _ in 0..100 {

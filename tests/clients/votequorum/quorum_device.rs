@@ -3,13 +3,14 @@
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
+use quorate_fixtures::live::{Config, QbIpcType};
+use quorate_tests::live::{Cluster, Node, has_corosync};
 use rustix::process::Signal;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 use votequorum::{Client, NodeInfoFlags, QuorumDevice, QuorumState, Reconnect, Vote};
 
-use crate::votequorum::support::Clients;
-use crate::votequorum::support::{Cluster, Config, Node, QbIpcType, available, connect};
+use crate::votequorum::support::connect;
 
 /// How long a device may be silent: it votes three times as often.
 const TIMEOUT_MS: u32 = 10_000;
@@ -18,7 +19,7 @@ const TIMEOUT_MS: u32 = 10_000;
 async fn wait_for(client: &Client, wanted: impl Fn(&QuorumState) -> bool) -> QuorumState {
     let mut watch = client.watch().await.unwrap();
     let waiting = timeout(Duration::from_secs(60), watch.wait_for(wanted));
-    waiting.await.expect("in time").expect("the connection stands")
+    waiting.await.expect("in time").expect("the connection is open")
 }
 
 /// One of two nodes is lost. Whether the other stays quorate is up to the device.
@@ -37,7 +38,7 @@ fn one_of_two_is_lost(vote: Vote) {
             votes.fetch_add(1, Ordering::Relaxed);
             async move { vote }
         });
-        let story = async {
+        let scenario = async {
             wait_until_alive(&observer).await;
             cluster.network().cut(2);
             let lost =
@@ -46,7 +47,7 @@ fn one_of_two_is_lost(vote: Vote) {
             assert_eq!(state.is_quorate(), vote == Vote::Yes, "{state:?}");
             stop.send(()).unwrap();
         };
-        let (ended, ()) = tokio::join!(voting, story);
+        let (ended, ()) = tokio::join!(voting, scenario);
         ended.unwrap();
         let info = observer.get_info(1).await.unwrap();
         assert!(!info.flags.contains(NodeInfoFlags::QDEVICE_REGISTERED), "it has unregistered");
@@ -54,7 +55,7 @@ fn one_of_two_is_lost(vote: Vote) {
     });
 }
 
-/// Registering and polling cause no notification; so this asks.
+/// Registering and polling cause no notification; so this polls.
 async fn wait_until_alive(client: &Client) {
     let asking = async {
         while !client.get_info(1).await.unwrap().flags.contains(NodeInfoFlags::QDEVICE_ALIVE) {
@@ -66,22 +67,22 @@ async fn wait_until_alive(client: &Client) {
 
 #[test]
 fn quorum_survives_with_the_devices_vote() {
-    if available() {
+    if has_corosync() {
         one_of_two_is_lost(Vote::Yes);
     }
 }
 
 #[test]
-fn quorum_is_lost_without_it() {
-    if available() {
+fn quorum_is_lost_without_the_devices_vote() {
+    if has_corosync() {
         one_of_two_is_lost(Vote::No);
     }
 }
 
 /// A daemon that is restarted knows nothing of the device until it registers again.
 #[test]
-fn it_survives_a_restart_of_the_daemon() {
-    if !available() {
+fn the_device_registers_again_after_a_daemon_restart() {
+    if !has_corosync() {
         return;
     }
     let config = Config::single(QbIpcType::Shm).qdevice(TIMEOUT_MS, 30_000);
@@ -92,7 +93,7 @@ fn it_survives_a_restart_of_the_daemon() {
         let (stop, stopped) = oneshot::channel::<()>();
         let device = QuorumDevice::new("Decider").timeout(Duration::from_millis(TIMEOUT_MS.into()));
         let voting = device.run(&client, async { drop(stopped.await) }, |_| async { Vote::Yes });
-        let story = async {
+        let scenario = async {
             for signal in [Signal::KILL, Signal::TERM] {
                 wait_until_alive(&connect(options.clone()).await).await;
                 node.end(signal);
@@ -101,7 +102,7 @@ fn it_survives_a_restart_of_the_daemon() {
             wait_until_alive(&connect(options.clone()).await).await;
             stop.send(()).unwrap();
         };
-        let (ended, ()) = tokio::join!(voting, story);
+        let (ended, ()) = tokio::join!(voting, scenario);
         ended.unwrap();
     });
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use quorate_tests::live::on_live_nodes;
 use rustix::process::Signal;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::task::JoinSet;
@@ -10,17 +11,11 @@ use votequorum::{
     Builder, ErrorKind, Event, NodeId, QuorumState, Reconnect, Track, TrackFlags, Watch,
 };
 
-use crate::votequorum::support::Clients;
-use crate::votequorum::support::{
-    Config, Node, available, connect, over_both_transports, wait_until_clean,
-};
+use crate::votequorum::support::{TIMEOUT, connect, wait_until_clean};
 
 /// Half of them by SIGKILL.
 const RESTARTS: u32 = 8;
 const WATCHERS: usize = 8;
-
-/// Longer than anything takes on the slowest machine.
-const LONG: Duration = Duration::from_secs(60);
 
 fn reconnecting(options: Builder) -> Builder {
     let pauses = Reconnect::new().first_pause(Duration::from_millis(5));
@@ -29,12 +24,8 @@ fn reconnecting(options: Builder) -> Builder {
 
 /// Each daemon has other votes, so that every state shows which daemon it is from.
 #[test]
-fn restarts_under_watchers() {
-    if !available() {
-        return;
-    }
-    over_both_transports(|qb_ipc_type| {
-        let node = Node::start(&Config::single(qb_ipc_type));
+fn watches_follow_every_restart_of_the_daemon() {
+    on_live_nodes(|node| {
         node.with_options(async |options| {
             let tracked = connect(reconnecting(options.clone())).await;
             let track = tracked.track(TrackFlags::CHANGES, 0).await.unwrap();
@@ -51,28 +42,28 @@ fn restarts_under_watchers() {
             for votes in 2..RESTARTS + 2 {
                 let actor = connect(options.clone()).await;
                 actor.set_votes(1, votes).await.unwrap();
-                timeout(LONG, seen_by_all(&mut seen, votes))
+                timeout(TIMEOUT, seen_by_all(&mut seen, votes))
                     .await
                     .expect("every watcher sees every daemon");
                 node.end(if votes % 2 == 0 { Signal::KILL } else { Signal::TERM });
                 node.restart();
-                // Losses with nothing between them are one.
-                timeout(LONG, restored.recv()).await.expect("the track is restored").unwrap();
+                // Consecutive losses without a restore in between would count as one.
+                timeout(TIMEOUT, restored.recv()).await.expect("the track is restored").unwrap();
             }
             let actor = connect(options.clone()).await;
             actor.set_votes(1, 1000).await.unwrap();
-            while let Some(watcher) = timeout(LONG, watchers.join_next())
+            while let Some(watcher) = timeout(TIMEOUT, watchers.join_next())
                 .await
                 .expect("every watcher sees the final state")
             {
                 watcher.unwrap();
             }
             // It answers over the last of its connections.
-            tracked.with_timeout(LONG).get_info(1).await.unwrap();
+            tracked.with_timeout(TIMEOUT).get_info(1).await.unwrap();
             tracked.close().await.unwrap();
             assert_eq!(gaps.await.unwrap(), RESTARTS);
         });
-        wait_until_clean(&node);
+        wait_until_clean(node);
     });
 }
 
@@ -126,31 +117,27 @@ async fn watch_through(mut watch: Watch, sees: UnboundedSender<u32>) {
 }
 
 #[test]
-fn tracks_calls_and_gaps() {
-    if !available() {
-        return;
-    }
-    over_both_transports(|qb_ipc_type| {
-        let node = Node::start(&Config::single(qb_ipc_type));
+fn a_reconnect_fails_calls_in_flight_and_restores_tracks() {
+    on_live_nodes(|node| {
         node.with_options(async |options| {
             let client = connect(reconnecting(options)).await;
             let mut track = client.track(TrackFlags::CHANGES_ONLY, 7).await.unwrap();
 
-            // What is under way fails at once; what is asked afterwards waits for a connection.
+            // A call in flight fails at once, and a later one waits for the new connection.
             node.signal(Signal::STOP);
-            let under_way = tokio::spawn({
+            let in_flight = tokio::spawn({
                 let client = client.clone();
                 async move { client.get_info(1).await }
             });
             tokio::task::yield_now().await;
             node.end(Signal::KILL);
-            let error = under_way.await.unwrap().unwrap_err();
+            let error = in_flight.await.unwrap().unwrap_err();
             assert_eq!(error.kind(), ErrorKind::Lost);
             assert!(error.is_retryable(), "{error}");
             assert!(!client.is_closed());
             let hasty = client.with_timeout(Duration::from_millis(50)).get_info(1).await;
             assert!(hasty.unwrap_err().is_timeout());
-            let patient = client.with_timeout(LONG);
+            let patient = client.with_timeout(TIMEOUT);
             let waiting = tokio::spawn(async move { patient.get_info(1).await });
             node.spawn();
             assert_eq!(waiting.await.unwrap().unwrap().node_id, NodeId::new(1));

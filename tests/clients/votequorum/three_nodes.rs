@@ -1,7 +1,7 @@
 //! Nodes that leave, are cut off and come back, as seen by two of three.
 
-use std::time::Duration;
-
+use quorate_fixtures::live::wait_until;
+use quorate_tests::live::{Cluster, Node, over_both_transports};
 use rustix::process::Signal;
 use tokio::time::{Instant, timeout};
 use votequorum::{
@@ -9,19 +9,13 @@ use votequorum::{
     TrackFlags,
 };
 
-use crate::votequorum::support::{Clients, QuorumTool};
-use crate::votequorum::support::{
-    Cluster, Node, available, connect, over_both_transports, wait_until,
-};
+use crate::votequorum::support::{TIMEOUT, connect, quorumtool_number};
 
-const LONG: Duration = Duration::from_secs(60);
-
-/// What a membership change looks like: a nodelist, then any number of expected votes, then the
-/// quorum.
+/// Reads one membership change: a nodelist, any number of expected votes, and then the quorum.
 async fn membership_change(track: &mut Track) -> (NodelistNotification, QuorumNotification) {
     let mut nodelist = None;
     loop {
-        let next = timeout(LONG, track.next()).await;
+        let next = timeout(TIMEOUT, track.next()).await;
         match next.expect("an event in time").expect("an event").expect("no error") {
             // A merge may go through rings in between, whose changes are not completed.
             Event::Nodelist(newer) => nodelist = Some(newer),
@@ -56,9 +50,10 @@ async fn info_in_ring(node: &Node, members: &str, client: &Client, id: u32) -> N
         let mut status = node.fields("corosync-quorumtool", &["-s"]);
         status.remove("Ring ID").filter(|_| status["Nodes"] == members)
     };
-    let deadline = Instant::now() + LONG;
+    let deadline = Instant::now() + TIMEOUT;
     loop {
-        let (before, info) = (ring(), client.get_info(id).await.unwrap());
+        let before = ring();
+        let info = client.get_info(id).await.unwrap();
         if before.is_some() && before == ring() {
             return info;
         }
@@ -85,14 +80,11 @@ async fn track(client: &Client) -> Track {
 }
 
 #[test]
-fn leave_cut_and_heal() {
+fn a_track_reports_a_leave_a_partition_and_the_returns() {
     const MEMBER: NodeState = NodeState::Member;
     const DEAD: NodeState = NodeState::Dead;
-    if !available() {
-        return;
-    }
-    over_both_transports(|qb_ipc_type| {
-        let cluster = Cluster::start(3, qb_ipc_type);
+    over_both_transports(|transport| {
+        let cluster = Cluster::start(3, transport);
         cluster.node(1).with_options(async |options| {
             let client = connect(options).await;
             let mut track = track(&client).await;
@@ -125,8 +117,6 @@ fn leave_cut_and_heal() {
             assert_eq!(states(&quorum), [(1, MEMBER), (2, MEMBER), (3, MEMBER)]);
             assert_eq!(nodelist.ring_id.node, NodeId::new(1));
         });
-        wait_until("quorumtool agrees", || {
-            QuorumTool::run(cluster.node(1).namespace()).number("Nodes") == 3
-        });
+        wait_until("quorumtool agrees", || quorumtool_number(cluster.node(1), "Nodes") == 3);
     });
 }

@@ -6,11 +6,9 @@ use std::time::Duration;
 
 use quorate_fixtures::corosync::engine::{Config, Device, ServiceName};
 use quorate_fixtures::corosync::{FakeCorosync, Fault};
+use quorate_tests::live::{Cluster, over_both_transports};
 use tokio::time::{sleep, timeout};
 use votequorum::{Builder, Client, QuorumState, QuorumView, Reconnect, Vote, Watch};
-
-use crate::votequorum::support::Clients;
-use crate::votequorum::support::{Cluster, available, over_both_transports};
 
 async fn until(watch: &mut Watch, wanted: impl Fn(&QuorumView) -> bool) -> QuorumView {
     let state = watch.wait_for(|state| state.known().is_some_and(&wanted));
@@ -49,7 +47,7 @@ async fn late_watches_agree_with_an_early_one(
 }
 
 #[tokio::test]
-async fn fake() {
+async fn late_watches_agree_on_the_fake() {
     let config = Config::new([1, 2]).device(Device::new().votes(1));
     let fake =
         FakeCorosync::builder(config).unique_name().services(ServiceName::ALL).start().unwrap();
@@ -63,13 +61,10 @@ async fn fake() {
 }
 
 #[test]
-fn live() {
-    if !available() {
-        return;
-    }
-    over_both_transports(|qb_ipc_type| {
+fn late_watches_agree_on_corosync() {
+    over_both_transports(|transport| {
         // A long token timeout, so that load causes no membership change of its own.
-        let cluster = Cluster::start_with(2, qb_ipc_type, |config| {
+        let cluster = Cluster::start_with(2, transport, |config| {
             config.qdevice(120_000, 120_000).token(Duration::from_secs(2))
         });
         cluster.node(1).with_options(async |builder| {

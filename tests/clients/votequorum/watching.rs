@@ -1,66 +1,58 @@
-//! The current state of the quorum, and what of it the daemon does not announce.
+//! `Watch`: the current quorum state, including the changes that the daemon does not announce.
 
+use std::pin::Pin;
 use std::time::Duration;
 
+use futures_core::Stream;
 use quorate_fixtures::corosync::{Fault, engine};
-use quorate_fixtures::live::wait_until;
+use quorate_fixtures::live::{QbIpcType, Signal, wait_until};
+use quorate_tests::live::{for_both_transports, on_live_nodes};
+use quorate_tests::runtime::{block_on, current_thread};
 use tokio::runtime::Runtime;
 use tokio::time::{sleep, timeout};
-use votequorum::{Builder, Client, MasterWins, QuorumState, RingId, TrackFlags, Vote, Watch};
-
-use crate::votequorum::support::{
-    Config, Daemon, Fake, Node, QbIpcType, available, connect, on_every_daemon, on_live_daemons,
-    on_runtime, over_both_transports,
+use votequorum::{
+    Builder, Client, Event, MasterWins, NodeId, QuorumState, RingId, TrackFlags, Vote, Watch,
 };
 
-on_every_daemon!(
-    the_first_state_is_there_at_once,
-    a_refresh_tells_what_is_not_announced,
-    readers_of_every_kind_share_a_client,
-    a_watch_is_a_stream,
-);
+use crate::votequorum::support::{
+    NEVER_EXPIRES, TIMEOUT, connect, fake, on_daemons_with_device, on_every_daemon,
+};
 
-on_live_daemons!(a_stopped_daemon_is_unknown_with_keep_alive, a_dead_daemon_is_unknown_at_once);
-
-/// A node that was out of the cluster is told of the membership it came back to, and of nothing
-/// before.
+/// A node that was partitioned is notified only of the ring that it returns to.
 #[test]
 fn memberships_without_this_node_are_counted() {
-    let fake = Fake::with(QbIpcType::Shm, engine::Config::new([1, 2, 3]));
-    on_runtime(async {
-        let mut watch = connect(fake.options()).await.watch().await.unwrap();
+    let lab = fake(QbIpcType::Shm, engine::Config::new([1, 2, 3]));
+    block_on(async {
+        let mut watch = connect(lab.votequorum(1)).await.watch().await.unwrap();
         let whole = |state: &QuorumState| state.known().is_some_and(|view| view.members.len() == 3);
         watch.wait_for(whole).await.unwrap();
         let before = watch.now().known().unwrap().missed_rings;
-        fake.partition(&[vec![1], vec![2, 3]]);
+        lab.fake().partition(&[vec![1], vec![2, 3]]).unwrap();
         watch.wait_for(|state| !whole(state)).await.unwrap();
         assert_eq!(watch.now().known().unwrap().missed_rings, before);
         // The others go on forming rings.
-        fake.partition(&[vec![2], vec![3]]);
-        fake.partition(&[vec![2, 3]]);
-        fake.merge();
+        lab.fake().partition(&[vec![2], vec![3]]).unwrap();
+        lab.fake().partition(&[vec![2, 3]]).unwrap();
+        lab.merge();
         watch.wait_for(whole).await.unwrap();
         assert_eq!(watch.now().known().unwrap().missed_rings, before + 2);
     });
 }
 
-/// Longer than anything takes on the slowest machine.
-const LONG: Duration = Duration::from_secs(60);
-
-/// Returns a watch, and its runtime, which runs no more.
+/// Returns a watch and its runtime, which nothing drives any more.
 fn watch_in_a_blocked_runtime(options: Builder) -> (Runtime, Watch) {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let runtime = current_thread();
     let watch = runtime.block_on(async { connect(options).await.watch().await.unwrap() });
     (runtime, watch)
 }
 
 #[test]
 fn the_state_is_current_while_the_runtime_is_blocked() {
-    over_both_transports(|qb_ipc_type| {
-        let fake = Fake::with(qb_ipc_type, engine::Config::new([1, 2, 3]));
-        let (_runtime, watch) = watch_in_a_blocked_runtime(fake.options());
+    for_both_transports(|transport| {
+        let lab = fake(transport, engine::Config::new([1, 2, 3]));
+        let (_runtime, watch) = watch_in_a_blocked_runtime(lab.votequorum(1));
         assert!(watch.now().is_quorate());
-        fake.partition(&[vec![1], vec![2, 3]]);
+        lab.fake().partition(&[vec![1], vec![2, 3]]).unwrap();
         wait_until("quorum is lost", || !watch.now().is_quorate());
         assert!(watch.now().known().is_some());
     });
@@ -68,32 +60,32 @@ fn the_state_is_current_while_the_runtime_is_blocked() {
 
 #[test]
 fn silence_is_noticed_while_the_runtime_is_blocked() {
-    let fake = Fake::start(QbIpcType::Shm);
-    let options = fake.options().keep_alive(Duration::from_millis(10));
+    let lab = fake(QbIpcType::Shm, engine::Config::new([1]));
+    let options = lab.votequorum(1).keep_alive(Duration::from_millis(10));
     let (_runtime, watch) = watch_in_a_blocked_runtime(options);
-    fake.inject(Fault::StopReading);
+    lab.fake().inject(Fault::StopReading);
     wait_until("the state is unknown", || watch.now() == QuorumState::Unknown);
-    fake.inject(Fault::ResumeReading);
+    lab.fake().inject(Fault::ResumeReading);
     wait_until("it is known again", || watch.now().is_quorate());
 }
 
 #[test]
-fn a_loss_of_quorum_does_not_wait_for_an_answer() {
-    let fake = Fake::with(QbIpcType::Shm, engine::Config::new([1, 2, 3]));
-    on_runtime(async {
-        let mut watch = connect(fake.options().call_timeout(None)).await.watch().await.unwrap();
-        fake.inject(Fault::DropReplies(u32::MAX));
-        fake.partition(&[vec![1], vec![2, 3]]);
-        let state = timeout(LONG, watch.changed()).await.expect("it is reported").unwrap();
+fn a_loss_of_quorum_is_reported_without_waiting_for_a_reply() {
+    let lab = fake(QbIpcType::Shm, engine::Config::new([1, 2, 3]));
+    block_on(async {
+        let mut watch = connect(lab.votequorum(1).call_timeout(None)).await.watch().await.unwrap();
+        lab.fake().inject(Fault::DropReplies(u32::MAX));
+        lab.fake().partition(&[vec![1], vec![2, 3]]).unwrap();
+        let state = timeout(TIMEOUT, watch.changed()).await.expect("it is reported").unwrap();
         assert!(state.known().is_some() && !state.is_quorate(), "{state:?}");
     });
 }
 
 #[test]
 fn a_state_that_wait_for_returned_is_no_change() {
-    let fake = Fake::start(QbIpcType::Shm);
-    on_runtime(async {
-        let client = connect(fake.options()).await;
+    let lab = fake(QbIpcType::Shm, engine::Config::new([1]));
+    block_on(async {
+        let client = connect(lab.votequorum(1)).await;
         let mut watch = client.watch().await.unwrap();
         let first = watch.now();
         client.set_qdevice_votes(1).await.unwrap();
@@ -105,28 +97,7 @@ fn a_state_that_wait_for_returned_is_no_change() {
     });
 }
 
-/// So long that a quorum device never dies.
-const LIVES_ON: u32 = 300_000;
-
-#[test]
-fn what_is_announced_fake() {
-    over_both_transports(|qb_ipc_type| {
-        what_is_announced(&Daemon::Fake(Fake::with_qdevice(qb_ipc_type, LIVES_ON)));
-    });
-}
-
-#[test]
-fn what_is_announced_live() {
-    if !available() {
-        return;
-    }
-    over_both_transports(|qb_ipc_type| {
-        let config = Config::single(qb_ipc_type).qdevice(LIVES_ON, LIVES_ON);
-        what_is_announced(&Daemon::Live(Node::start(&config)));
-    });
-}
-
-/// A change of what a daemon knows of its own node.
+/// A change to the daemon's information about its own node.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Change {
     Votes(u32),
@@ -153,11 +124,11 @@ impl Change {
     }
 }
 
-/// A watch forgets what it knew of the node when anything is announced, and is current after a
-/// refresh in any case.
-fn what_is_announced(daemon: &Daemon) {
-    daemon.run(async |options| {
-        let (client, actor) = (connect(options.clone()).await, connect(options).await);
+#[test]
+fn announced_changes_invalidate_the_node_info_and_a_refresh_renews_it() {
+    on_daemons_with_device(NEVER_EXPIRES, async |lab| {
+        let client = connect(lab.votequorum(1)).await;
+        let actor = connect(lab.votequorum(1)).await;
         let mut watch = client.watch().await.unwrap();
         let mut track = client.track(TrackFlags::CHANGES_ONLY, 0).await.unwrap();
         let ring = watch.now().known().unwrap().ring_id;
@@ -176,17 +147,17 @@ fn what_is_announced(daemon: &Daemon) {
         for (change, is_announced) in changes {
             let before = actor.local_info().await.unwrap();
             change.make(&actor, ring).await;
-            let gone_round = async {
+            let applied = async {
                 while actor.local_info().await.unwrap() == before {
                     sleep(Duration::from_millis(2)).await;
                 }
             };
-            timeout(LONG, gone_round).await.expect("it changes something");
+            timeout(TIMEOUT, applied).await.expect("it changes something");
             if is_announced {
-                // A vote shows in the flags at once, but gives quorum only after it has gone round.
-                timeout(LONG, track.next()).await.expect("it is announced").unwrap().unwrap();
+                // A vote shows in the flags at once, but gives quorum only once it has been multicast.
+                timeout(TIMEOUT, track.next()).await.expect("it is announced").unwrap().unwrap();
             }
-            // What the daemon has sent by now comes before this answer.
+            // Any notification that the daemon has sent precedes this reply.
             let info = client.local_info().await.unwrap();
             let more = track.try_take_all().unwrap();
             assert!(is_announced || more.is_empty(), "{change:?}: {more:?}");
@@ -198,128 +169,125 @@ fn what_is_announced(daemon: &Daemon) {
     });
 }
 
-mod cases {
-    use std::pin::Pin;
-    use std::time::Duration;
+fn votes(state: &QuorumState) -> Option<u32> {
+    state.known()?.info.as_ref().map(|info| info.votes)
+}
 
-    use futures_core::Stream;
-    use rustix::process::Signal;
-    use tokio::time::timeout;
-    use votequorum::{Client, Event, NodeId, QuorumState, TrackFlags, Watch};
+async fn wait_for_votes(watch: &mut Watch, wanted: u32) {
+    let wait = watch.wait_for(|state| votes(state) == Some(wanted));
+    timeout(TIMEOUT, wait).await.expect("the votes are seen").unwrap();
+}
 
-    use super::{LONG, watch_in_a_blocked_runtime};
-    use crate::votequorum::support::{Clients, Daemon, Node, connect};
+#[test]
+fn a_new_watch_knows_the_current_state() {
+    on_every_daemon(async |lab| {
+        let watch = connect(lab.votequorum(1)).await.watch().await.unwrap();
+        let state = watch.now();
+        let view = state.known().expect("the state is known");
+        assert!(view.quorate);
+        assert_eq!(*view.members, [NodeId::new(1)]);
+        assert_eq!((view.device, view.missed_rings), (None, 0));
+        assert_eq!(votes(&state), Some(1));
+    });
+}
 
-    fn votes(state: &QuorumState) -> Option<u32> {
-        state.known()?.info.as_ref().map(|info| info.votes)
+/// corosync announces that expected votes have changed, but not the votes of the device.
+#[test]
+fn a_refresh_finds_unannounced_device_votes() {
+    fn device_votes(state: &QuorumState) -> Option<u32> {
+        state.known()?.info.as_ref().map(|info| info.qdevice_votes)
     }
 
-    async fn wait_for_votes(watch: &mut Watch, wanted: u32) {
-        let wait = watch.wait_for(|state| votes(state) == Some(wanted));
-        timeout(LONG, wait).await.expect("the votes are seen").unwrap();
-    }
-
-    pub(super) fn the_first_state_is_there_at_once(daemon: &Daemon) {
-        daemon.run(async |options| {
-            let watch = connect(options).await.watch().await.unwrap();
-            let state = watch.now();
-            let view = state.known().expect("the state is known");
-            assert!(view.quorate);
-            assert_eq!(*view.members, [NodeId::new(1)]);
-            assert_eq!((view.device, view.missed_rings), (None, 0));
-            assert_eq!(votes(&state), Some(1));
-        });
-    }
-
-    /// corosync announces that expected votes have changed, but not the votes of the device.
-    pub(super) fn a_refresh_tells_what_is_not_announced(daemon: &Daemon) {
-        fn device_votes(state: &QuorumState) -> Option<u32> {
-            state.known()?.info.as_ref().map(|info| info.qdevice_votes)
+    async fn raise(actor: &Client, votes: u32) {
+        actor.set_qdevice_votes(votes).await.unwrap();
+        // The daemon applies it when it receives its own multicast.
+        while actor.local_info().await.unwrap().qdevice_votes != votes {
+            tokio::task::yield_now().await;
         }
-
-        async fn raise(actor: &Client, votes: u32) {
-            actor.set_qdevice_votes(votes).await.unwrap();
-            // It has gone round the cluster when the daemon itself knows of it.
-            while actor.local_info().await.unwrap().qdevice_votes != votes {
-                tokio::task::yield_now().await;
-            }
-        }
-
-        daemon.run(async |options| {
-            let (client, actor) = (connect(options.clone()).await, connect(options).await);
-            // More than the device's, so that those do not decide on the quorum.
-            actor.set_votes(1, 3).await.unwrap();
-            let mut watch = client.watch().await.unwrap();
-            wait_for_votes(&mut watch, 3).await;
-            raise(&actor, 1).await;
-            assert_eq!(device_votes(&watch.refresh().await.unwrap()), Some(1));
-
-            watch.set_refresh_interval(Duration::from_millis(1));
-            raise(&actor, 2).await;
-            let seen = watch.wait_for(|state| device_votes(state) == Some(2));
-            timeout(LONG, seen).await.expect("it is asked for again and again").unwrap();
-        });
     }
 
-    pub(super) fn readers_of_every_kind_share_a_client(daemon: &Daemon) {
-        daemon.run(async |options| {
-            let client = connect(options).await;
-            let mut watch = client.watch().await.unwrap();
-            let other = client.watch().await.unwrap();
-            let mut track = client.track(TrackFlags::CHANGES_ONLY, 7).await.unwrap();
-            client.set_votes(1, 2).await.unwrap();
-            let event = timeout(LONG, track.next()).await.unwrap().unwrap().unwrap();
-            assert!(matches!(event, Event::ExpectedVotes(event) if event.context == 7));
-            wait_for_votes(&mut watch, 2).await;
-            // A track that is made in place of a watch is made at once.
-            drop((watch, track));
-            let again = client.track(TrackFlags::CHANGES, 8).await.unwrap();
-            drop(other);
-            drop(again);
-            assert!(client.watch().await.unwrap().now().is_quorate());
-        });
-    }
+    on_every_daemon(async |lab| {
+        let client = connect(lab.votequorum(1)).await;
+        let actor = connect(lab.votequorum(1)).await;
+        // More than the device's, so that those do not decide on the quorum.
+        actor.set_votes(1, 3).await.unwrap();
+        let mut watch = client.watch().await.unwrap();
+        wait_for_votes(&mut watch, 3).await;
+        raise(&actor, 1).await;
+        assert_eq!(device_votes(&watch.refresh().await.unwrap()), Some(1));
 
-    pub(super) fn a_watch_is_a_stream(daemon: &Daemon) {
-        daemon.run(async |options| {
-            let client = connect(options).await;
-            let mut watch = client.watch().await.unwrap();
-            let mut next =
-                async || std::future::poll_fn(|cx| Pin::new(&mut watch).poll_next(cx)).await;
-            client.set_votes(1, 3).await.unwrap();
-            while votes(&timeout(LONG, next()).await.unwrap().unwrap().unwrap()) != Some(3) {}
-            client.close().await.unwrap();
-            assert!(next().await.unwrap().unwrap_err().is_closed());
-            assert!(next().await.is_none());
-        });
-    }
+        watch.set_refresh_interval(Duration::from_millis(1));
+        raise(&actor, 2).await;
+        let seen = watch.wait_for(|state| device_votes(state) == Some(2));
+        timeout(TIMEOUT, seen).await.expect("it is asked for again and again").unwrap();
+    });
+}
 
-    /// The end of the connection comes behind an announcement that was not read.
-    pub(super) fn a_dead_daemon_is_unknown_at_once(node: &Node) {
-        let (_runtime, watch) = node.in_namespace(watch_in_a_blocked_runtime);
+#[test]
+fn watches_and_tracks_share_a_client() {
+    on_every_daemon(async |lab| {
+        let client = connect(lab.votequorum(1)).await;
+        let mut watch = client.watch().await.unwrap();
+        let other = client.watch().await.unwrap();
+        let mut track = client.track(TrackFlags::CHANGES_ONLY, 7).await.unwrap();
+        client.set_votes(1, 2).await.unwrap();
+        let event = timeout(TIMEOUT, track.next()).await.unwrap().unwrap().unwrap();
+        assert!(matches!(event, Event::ExpectedVotes(event) if event.context == 7));
+        wait_for_votes(&mut watch, 2).await;
+        // A track can replace a watch without waiting.
+        drop((watch, track));
+        let again = client.track(TrackFlags::CHANGES, 8).await.unwrap();
+        drop(other);
+        drop(again);
+        assert!(client.watch().await.unwrap().now().is_quorate());
+    });
+}
+
+#[test]
+fn a_watch_is_a_stream() {
+    on_every_daemon(async |lab| {
+        let client = connect(lab.votequorum(1)).await;
+        let mut watch = client.watch().await.unwrap();
+        let mut next = async || std::future::poll_fn(|cx| Pin::new(&mut watch).poll_next(cx)).await;
+        client.set_votes(1, 3).await.unwrap();
+        while votes(&timeout(TIMEOUT, next()).await.unwrap().unwrap().unwrap()) != Some(3) {}
+        client.close().await.unwrap();
+        assert!(next().await.unwrap().unwrap_err().is_closed());
+        assert!(next().await.is_none());
+    });
+}
+
+/// The connection closes while a notification is still unread.
+#[test]
+fn a_dead_daemon_is_unknown_at_once() {
+    on_live_nodes(|node| {
+        let (_runtime, watch) = node.namespace().run(|| watch_in_a_blocked_runtime(node.options()));
         node.with_options(async |options| {
             let actor = connect(options).await;
             let mut track = actor.track(TrackFlags::CHANGES_ONLY, 0).await.unwrap();
             actor.set_votes(1, 2).await.unwrap();
-            timeout(LONG, track.next()).await.unwrap().unwrap().unwrap();
-            // When it answers, it has told all its clients.
+            timeout(TIMEOUT, track.next()).await.unwrap().unwrap().unwrap();
+            // Once it replies, it has notified all its clients.
             actor.local_info().await.unwrap();
         });
         node.end(Signal::KILL);
         assert_eq!(watch.now(), QuorumState::Unknown);
-    }
+    });
+}
 
-    pub(super) fn a_stopped_daemon_is_unknown_with_keep_alive(node: &Node) {
+#[test]
+fn a_stopped_daemon_is_unknown_with_keep_alive() {
+    on_live_nodes(|node| {
         node.with_options(async |options| {
             let options = options.keep_alive(Duration::from_millis(100));
             let mut watch = connect(options).await.watch().await.unwrap();
             assert!(watch.now().is_quorate());
             node.signal(Signal::STOP);
             let unknown = watch.wait_for(|state| *state == QuorumState::Unknown);
-            timeout(LONG, unknown).await.expect("silence is noticed").unwrap();
+            timeout(TIMEOUT, unknown).await.expect("silence is noticed").unwrap();
             node.signal(Signal::CONT);
             let known = watch.wait_for(QuorumState::is_quorate);
-            timeout(LONG, known).await.expect("it is known again").unwrap();
+            timeout(TIMEOUT, known).await.expect("it is known again").unwrap();
         });
-    }
+    });
 }

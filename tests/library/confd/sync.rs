@@ -11,7 +11,6 @@ use quorate_codec::confd_ha::Notification;
 use quorate_fixtures::confd::FakeConfd;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixListener;
-use tokio::runtime::Builder;
 use tokio::time::timeout;
 
 use crate::confd::common::{Daemon, LONG, next};
@@ -163,8 +162,7 @@ fn a_waker_may_be_the_last_owner_of_a_guard() {
     let (ended, end) = mpsc::channel();
     // In a thread: one that locks what it has locked would never end.
     let testing = thread::spawn(move || {
-        let runtime = Builder::new_current_thread().enable_all().build().unwrap();
-        runtime.block_on(async {
+        quorate_tests::runtime::block_on(async {
             let daemon = Daemon::start(FakeConfd::builder()).await;
             let mut events = blocking(&daemon).await;
             daemon.emit(HaEvent::IsNone);

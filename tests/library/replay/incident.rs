@@ -14,7 +14,6 @@ use quorate_fixtures::live::{Config, Network, QbIpcType, Signal, available, wait
 use quorate_fixtures::record::Proxy;
 use quorate_fixtures::replay::Playback;
 use quorate_tests::live::{Node, TOKEN};
-use tokio::runtime;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 use votequorum::{Client, Monitor, QuorumState, QuorumView, Reason, Reconnect, Verdict};
@@ -148,8 +147,7 @@ async fn program(service: &str, report: &Report) {
 
 fn replay(recording: Recording) -> Report {
     let report = Report::default();
-    let runtime = runtime::Builder::new_current_thread().enable_all().start_paused(true).build();
-    runtime.unwrap().block_on(async {
+    quorate_tests::runtime::paused().block_on(async {
         let playback = Playback::start(recording).unwrap();
         tokio::select! {
             finished = playback.finished() => finished.unwrap(),

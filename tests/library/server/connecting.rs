@@ -12,6 +12,7 @@ use std::thread;
 use qbipc::server::{ListenOptions, Listener};
 use qbipc::{ConnectError, ConnectOptions, SocketNamespace};
 use quorate_codec::qb::auth::ConnectionType;
+use quorate_tests::runtime::block_on;
 use rustix::process::{Gid, Uid};
 use rustix::thread::{set_thread_groups, set_thread_res_gid, set_thread_res_uid};
 
@@ -54,10 +55,6 @@ async fn connect(listener: &mut Listener, options: &ConnectOptions) -> Result<()
             Ok(())
         }
     }
-}
-
-fn on_runtime<T>(test: impl Future<Output = T>) -> T {
-    tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(test)
 }
 
 /// The client's mount namespace may have the server's directory elsewhere.
@@ -197,7 +194,7 @@ fn a_socket_that_may_not_be_connected_to() {
     let options = ConnectOptions::new(&name).namespace(SocketNamespace::Directory(dir.0.clone()));
     let connecting = thread::spawn(move || {
         become_user(Uid::from_raw(65534), Uid::from_raw(65534));
-        on_runtime(options.connect()).unwrap_err()
+        block_on(options.connect()).unwrap_err()
     });
     let error = connecting.join().unwrap();
     assert!(matches!(error, ConnectError::Denied { .. }), "{error}");
@@ -214,7 +211,7 @@ fn files_of_the_real_user() {
     }
     let as_another = thread::spawn(|| {
         become_user(Uid::from_raw(12345), Uid::ROOT);
-        on_runtime(async {
+        block_on(async {
             for connection_type in BOTH {
                 let name = service_name();
                 let options = ListenOptions::new(&name).connection_type(connection_type);
@@ -244,7 +241,7 @@ fn connect_as_another_user(
     let server = thread::spawn(move || {
         set_thread_groups(&[Gid::from_raw(2000)]).unwrap();
         rustix::thread::set_thread_uid(Uid::from_raw(1000)).unwrap();
-        on_runtime(async {
+        block_on(async {
             let mut listener = listen.listen().unwrap();
             listening.send(()).unwrap();
             if let Ok(mut connection) = prepare(listener.accept().await.unwrap()).accept().await {
@@ -255,9 +252,7 @@ fn connect_as_another_user(
     listens.recv().unwrap();
     let client = thread::spawn(move || {
         become_user(Uid::from_raw(2000), Uid::from_raw(2000));
-        on_runtime(async {
-            ConnectOptions::new(name).server_uids([1000]).connect().await.map(drop)
-        })
+        block_on(async { ConnectOptions::new(name).server_uids([1000]).connect().await.map(drop) })
     });
     server.join().unwrap();
     client.join().unwrap()

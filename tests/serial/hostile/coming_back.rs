@@ -15,9 +15,7 @@ use crate::votequorum::{Daemon, LONG};
 fn a_corosync_that_closes_at_once_is_not_stormed() {
     const LONGEST: Duration = Duration::from_millis(50);
     let _alone = alone();
-    let runtime =
-        tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
-    runtime.unwrap().block_on(async {
+    quorate_tests::runtime::multi_thread(2).block_on(async {
         let root = tempfile::tempdir().unwrap();
         let before = Holdings::now(root.path());
         for connection_type in [ConnectionType::Shm, ConnectionType::Socket] {

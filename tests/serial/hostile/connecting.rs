@@ -163,9 +163,7 @@ fn a_server_of_another_user_is_refused_before_a_word() {
 }
 
 fn on_runtime(test: impl Future<Output = ()>) {
-    let runtime =
-        tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
-    runtime.unwrap().block_on(test);
+    quorate_tests::runtime::multi_thread(2).block_on(test);
 }
 
 fn options(service: &str) -> Builder {

@@ -15,7 +15,7 @@ use crate::votequorum::{Daemon, LONG};
 /// Runs a test over both transports, with a client that connects again.
 fn test(test: impl AsyncFn(&Daemon, Client)) {
     let _alone = alone();
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let runtime = quorate_tests::runtime::current_thread();
     for connection_type in [ConnectionType::Shm, ConnectionType::Socket] {
         println!("over {connection_type:?}");
         runtime.block_on(async {

@@ -7,7 +7,6 @@ mod confd;
 mod connecting;
 mod leaks;
 mod lost_tracks;
-mod mortal;
 mod spinning;
 mod truncated;
 mod votequorum;

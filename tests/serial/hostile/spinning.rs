@@ -23,9 +23,7 @@ const LOOKS: u64 = 10;
 #[test]
 fn no_fault_makes_a_client_spin() {
     let _alone = alone();
-    let runtime =
-        tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
-    let runtime = runtime.unwrap();
+    let runtime = quorate_tests::runtime::multi_thread(2);
     let nowhere = tempfile::tempdir().unwrap();
     let before = Holdings::now(nowhere.path());
     for connection_type in [ConnectionType::Shm, ConnectionType::Socket] {
@@ -55,7 +53,7 @@ fn no_fault_makes_a_client_spin() {
 }
 
 fn come_to_rest(daemon: &Daemon, options: Builder, fault: Fault, case: &str) {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let runtime = quorate_tests::runtime::current_thread();
     runtime.block_on(async {
         let client = options.connect().await.unwrap();
         let mut track = client.track(TrackFlags::CHANGES, 1).await.unwrap();

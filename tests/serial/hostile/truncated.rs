@@ -1,15 +1,14 @@
-//! The one fault that kills: a file is cut short while it is mapped.
+//! The only fault that kills a process: a file is truncated while it is mapped.
 //!
 //! A process that touches the lost part gets a `SIGBUS`, which is not caught (see SECURITY.md). So
-//! a process that is to be hit is a process of its own: this test program, started again with a
-//! role.
+//! these tests run that side in a child process.
 
 use std::io::{Read, Write};
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram, UnixStream};
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
-use std::process::ExitStatus;
+use std::process::{Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
@@ -18,42 +17,45 @@ use quorate_codec::qb::auth::{
 };
 use quorate_fixtures::corosync::engine::Config;
 use quorate_fixtures::corosync::{FakeCorosync, Fault};
-use rustix::process::Signal;
-use tokio::runtime::Runtime;
+use quorate_tests::process::{Running, run_only};
+use quorate_tests::runtime::{current_thread, multi_thread};
+use rustix::process::{Resource, Rlimit, Signal, setrlimit};
 use tokio::time::timeout;
 use votequorum::{Builder, ErrorKind, TrackFlags};
 
 use crate::leaks::{Holdings, alone};
-use crate::mortal::{Mortal, read_line, role};
 use crate::votequorum::{Bystander, Daemon, LONG};
 
-/// How a client in a process of its own ends, if it does so by itself.
-const LEFT: i32 = 50;
-const WAS_TOLD: i32 = 51;
+/// The environment variable that marks a child process: `SHM_ROOT TRANSPORT`.
+const ROLE: &str = "QUORATE_MAY_DIE";
 
-/// What the client does once its files were cut short.
+/// The exit codes of a child process that no signal ends.
+const EXITED: i32 = 50;
+const GOT_ERROR: i32 = 51;
+
+/// What the client does once its files were truncated.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Then {
     Calls,
-    /// Lets go of the connection.
+    /// Drops the connection.
     Drops,
-    /// Ends without another look at the connection.
+    /// Exits without touching the connection.
     Exits,
 }
 
 #[test]
-fn a_client_whose_files_are_cut_short_dies_alone() {
+fn a_client_dies_alone_when_its_files_are_truncated() {
     if let Some((root, _)) = role() {
-        mortal_client(&root);
+        run_client(&root);
     }
     let _alone = alone();
-    let runtime = multi_thread();
+    let runtime = multi_thread(2);
     let nowhere = tempfile::tempdir().unwrap();
     let before = Holdings::now(nowhere.path());
     for connection_type in [ConnectionType::Shm, ConnectionType::Socket] {
         for then in [Then::Calls, Then::Drops, Then::Exits] {
             let case = format!("{then:?} over {connection_type:?}");
-            let status = runtime.block_on(cut_client_short(connection_type, then, &case));
+            let status = runtime.block_on(truncate_under_client(connection_type, then, &case));
             match (connection_type, then) {
                 (ConnectionType::Shm, Then::Calls | Then::Drops)
                 | (ConnectionType::Socket, Then::Calls) => {
@@ -61,40 +63,44 @@ fn a_client_whose_files_are_cut_short_dies_alone() {
                     assert_eq!(signal, Some(Signal::BUS.as_raw()), "{case}: {status}");
                 }
                 // Nothing mapped is touched.
-                _ => assert_eq!(status.code(), Some(LEFT), "{case}: {status}"),
+                _ => assert_eq!(status.code(), Some(EXITED), "{case}: {status}"),
             }
             runtime.block_on(before.wait_until_back(nowhere.path(), &case));
         }
     }
 }
 
-async fn cut_client_short(connection_type: ConnectionType, then: Then, case: &str) -> ExitStatus {
+async fn truncate_under_client(
+    connection_type: ConnectionType,
+    then: Then,
+    case: &str,
+) -> ExitStatus {
     let daemon = Daemon::start(connection_type);
     let bystander = Bystander::start(daemon.options()).await;
     let before = Holdings::now(daemon.root());
-    let test = "truncated::a_client_whose_files_are_cut_short_dies_alone";
-    let mut mortal = Mortal::start(test, daemon.root(), connection_type);
-    mortal.wait_for("connected");
-    // It is the newest only when the daemon knows of it.
+    let test = "truncated::a_client_dies_alone_when_its_files_are_truncated";
+    let mut child = start_child(test, daemon.root(), connection_type);
+    child.skip_to("connected");
+    // `inject_newest` needs the daemon to have accepted it.
     while daemon.fake.clients() < 2 {
         tokio::task::yield_now().await;
     }
     daemon.fake.inject_newest(Fault::Truncate);
-    wait_until_cut_short(daemon.root(), case).await;
-    mortal.tell(match then {
+    wait_until_truncated(daemon.root(), case).await;
+    child.write_line(match then {
         Then::Calls => "call",
         Then::Drops => "drop",
         Then::Exits => "exit",
     });
-    let status = mortal.wait(case);
-    drop(mortal);
+    let status = child.exit_status();
+    drop(child);
     before.wait_until_back(daemon.root(), case).await;
     bystander.end(case).await;
     status
 }
 
-async fn wait_until_cut_short(root: &Path, case: &str) {
-    let is_cut_short = || {
+async fn wait_until_truncated(root: &Path, case: &str) {
+    let is_truncated = || {
         let mut dirs = root.read_dir().unwrap().map(|dir| dir.unwrap().path());
         dirs.any(|dir| {
             let mut files = dir.read_dir().unwrap().map(|file| file.unwrap().metadata().unwrap());
@@ -102,37 +108,37 @@ async fn wait_until_cut_short(root: &Path, case: &str) {
         })
     };
     let deadline = Instant::now() + LONG;
-    while !is_cut_short() {
+    while !is_truncated() {
         assert!(Instant::now() < deadline, "{case}: the files are as they were");
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
 }
 
-/// The client whose files are cut short.
-fn mortal_client(root: &str) -> ! {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+/// The client whose files are truncated.
+fn run_client(root: &str) -> ! {
+    let runtime = current_thread();
     let code = runtime.block_on(async {
         let client = options(root).connect().await.unwrap();
         let track = client.track(TrackFlags::CHANGES, 1).await.unwrap();
         println!("connected");
         match read_line().as_str() {
             "call" => match timeout(LONG, client.get_info(1)).await {
-                Ok(Err(error)) if error.kind() == ErrorKind::Closed => WAS_TOLD,
+                Ok(Err(error)) if error.kind() == ErrorKind::Closed => GOT_ERROR,
                 other => panic!("{other:?}"),
             },
             "drop" => {
                 drop((track, client));
-                LEFT
+                EXITED
             }
-            _ => std::process::exit(LEFT),
+            _ => std::process::exit(EXITED),
         }
     });
-    // The last to have the connection is the runtime.
+    // The runtime holds the last reference to the connection.
     drop(runtime);
     std::process::exit(code)
 }
 
-/// What a hostile client does to a server of this library, after it has cut its files short.
+/// What a hostile client does to a server of this library, after it has truncated its files.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Hostile {
     Leaves,
@@ -141,32 +147,32 @@ enum Hostile {
 
 /// Every accepted client can do that: the files are the client's as much as the server's.
 #[test]
-fn a_server_whose_client_cuts_its_files_short_dies() {
+fn a_server_dies_when_a_client_truncates_its_files() {
     if let Some((root, connection_type)) = role() {
-        mortal_server(&root, connection_type);
+        run_server(&root, connection_type);
     }
     let _alone = alone();
-    let runtime = multi_thread();
+    let runtime = multi_thread(2);
     let nowhere = tempfile::tempdir().unwrap();
     let before = Holdings::now(nowhere.path());
     for connection_type in [ConnectionType::Shm, ConnectionType::Socket] {
         for hostile in [Hostile::Leaves, Hostile::SendsRequest] {
             let case = format!("{hostile:?} over {connection_type:?}");
-            runtime.block_on(cut_server_short(connection_type, hostile, &case));
+            runtime.block_on(truncate_under_server(connection_type, hostile, &case));
             runtime.block_on(before.wait_until_back(nowhere.path(), &case));
         }
     }
 }
 
-async fn cut_server_short(connection_type: ConnectionType, hostile: Hostile, case: &str) {
+async fn truncate_under_server(connection_type: ConnectionType, hostile: Hostile, case: &str) {
     let root = tempfile::Builder::new().prefix("qh-").tempdir().unwrap();
-    let test = "truncated::a_server_whose_client_cuts_its_files_short_dies";
-    let mut mortal = Mortal::start(test, root.path(), connection_type);
-    mortal.wait_for("listening");
+    let test = "truncated::a_server_dies_when_a_client_truncates_its_files";
+    let mut child = start_child(test, root.path(), connection_type);
+    child.skip_to("listening");
     let bystander = options(root.path().to_str().unwrap()).connect().await.unwrap();
     bystander.get_info(1).await.unwrap();
 
-    let (setup, accepted) = let_in(&service_of(root.path()));
+    let (setup, accepted) = handshake(&service_of(root.path()));
     let dir = Path::new(std::str::from_utf8(&accepted.request).unwrap()).parent().unwrap();
     for file in dir.read_dir().unwrap() {
         let file = std::fs::OpenOptions::new().write(true).open(file.unwrap().path()).unwrap();
@@ -174,21 +180,18 @@ async fn cut_server_short(connection_type: ConnectionType, hostile: Hostile, cas
     }
     match hostile {
         Hostile::Leaves => drop(setup),
-        Hostile::SendsRequest => {
-            send_request(&setup, &accepted);
-            // It stays until the server has seen the request.
-            mortal.keep(setup);
-        }
+        // The socket stays open, so that the server reads the request.
+        Hostile::SendsRequest => send_request(&setup, &accepted),
     }
     if (connection_type, hostile) == (ConnectionType::Socket, Hostile::Leaves) {
         // Nothing mapped is touched, and no other client notices.
         bystander.get_info(1).await.unwrap_or_else(|error| panic!("{case}: {error}"));
         drop(bystander);
-        mortal.tell("end");
-        assert_eq!(mortal.wait(case).code(), Some(LEFT), "{case}");
+        child.write_line("end");
+        assert_eq!(child.exit_status().code(), Some(EXITED), "{case}");
         return;
     }
-    let status = mortal.wait(case);
+    let status = child.exit_status();
     assert_eq!(status.signal(), Some(Signal::BUS.as_raw()), "{case}: {status}");
     // To everybody else it is a daemon that has died.
     let error = timeout(LONG, bystander.closed()).await.expect(case);
@@ -196,9 +199,9 @@ async fn cut_server_short(connection_type: ConnectionType, hostile: Hostile, cas
     assert!(bystander.get_info(1).await.unwrap_err().is_closed(), "{case}");
 }
 
-/// The server whose files are cut short.
-fn mortal_server(root: &str, connection_type: ConnectionType) -> ! {
-    let runtime = multi_thread();
+/// The server whose files are truncated.
+fn run_server(root: &str, connection_type: ConnectionType) -> ! {
+    let runtime = multi_thread(2);
     runtime.block_on(async {
         let builder = FakeCorosync::builder(Config::new([1]));
         let builder = builder.service(service_of(Path::new(root))).shm_root(root);
@@ -206,11 +209,11 @@ fn mortal_server(root: &str, connection_type: ConnectionType) -> ! {
         println!("listening");
         read_line();
     });
-    std::process::exit(LEFT)
+    std::process::exit(EXITED)
 }
 
-/// Shakes hands as a client does, and maps nothing.
-fn let_in(service: &str) -> (UnixStream, Accepted) {
+/// Performs a client's handshake, without mapping any file.
+fn handshake(service: &str) -> (UnixStream, Accepted) {
     let mut setup = UnixStream::connect_addr(&abstract_address(service.as_bytes())).unwrap();
     let mut request = BytesMut::new();
     AuthRequest { max_msg_size: 65536 }.encode(&mut request);
@@ -223,10 +226,10 @@ fn let_in(service: &str) -> (UnixStream, Accepted) {
     }
 }
 
-/// Makes the server look for a request.
+/// Makes the server read its mapping.
 fn send_request(mut setup: &UnixStream, accepted: &Accepted) {
     match accepted.connection_type {
-        // It may have looked already, and be gone.
+        // The server may already have read it, and died.
         ConnectionType::Shm => drop(setup.write_all(&[0])),
         _ => {
             let to = [accepted.response.as_slice(), b"-request"].concat();
@@ -239,15 +242,31 @@ fn send_request(mut setup: &UnixStream, accepted: &Accepted) {
     }
 }
 
-/// As libqb has it: padded with NULs.
+/// Pads the name with NULs, as libqb does.
 fn abstract_address(name: &[u8]) -> SocketAddr {
     let mut padded = name.to_vec();
     padded.resize(107, 0);
     SocketAddr::from_abstract_name(padded).unwrap()
 }
 
-fn multi_thread() -> Runtime {
-    tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap()
+/// Starts this program again for `test` alone, in which [`role`] then returns these arguments.
+fn start_child(test: &str, root: &Path, connection_type: ConnectionType) -> Running {
+    let mut command = Command::new(std::env::current_exe().unwrap());
+    run_only(&mut command, test)
+        .env(ROLE, format!("{} {}", root.display(), connection_type.code()));
+    Running::start(command.stdin(Stdio::piped()))
+}
+
+/// In a child process, turns off core dumps and returns the shared-memory root and the transport.
+fn role() -> Option<(String, ConnectionType)> {
+    let role = std::env::var(ROLE).ok()?;
+    let (root, connection_type) = role.split_once(' ').unwrap();
+    setrlimit(Resource::Core, Rlimit { current: Some(0), maximum: Some(0) }).unwrap();
+    Some((root.to_owned(), ConnectionType::from(connection_type.parse::<i32>().unwrap())))
+}
+
+fn read_line() -> String {
+    std::io::stdin().lines().next().transpose().unwrap().unwrap_or_default()
 }
 
 fn service_of(root: &Path) -> String {

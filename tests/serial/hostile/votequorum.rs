@@ -109,9 +109,7 @@ fn every_fault_in_every_state_over_sockets() {
 
 fn every_fault_in_every_state(connection_type: ConnectionType) {
     let _alone = alone();
-    let runtime =
-        tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
-    runtime.unwrap().block_on(async {
+    quorate_tests::runtime::multi_thread(2).block_on(async {
         let root = tempfile::tempdir().unwrap();
         let before = Holdings::now(root.path());
         // Several at once: a closed connection may take a second to be given up.

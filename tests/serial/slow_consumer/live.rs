@@ -1,11 +1,11 @@
 //! The events of a real corosync.
 
+use quorate_fixtures::live::{Config, QbIpcType};
+use quorate_tests::live::{Node, has_corosync};
 use tokio::task::JoinSet;
 use votequorum::{Builder, Client, Event, Track, TrackFlags};
 
 use crate::memory::Memory;
-use crate::support::Clients;
-use crate::support::{Config, Node, QbIpcType, available, connect};
 use crate::{alone, read_late};
 
 /// How often the expected votes are set; each time, every client that tracks is notified.
@@ -20,28 +20,28 @@ const FIRST: u32 = 17;
 const LAST: u32 = 18;
 
 #[test]
-fn events_unread_over_shm() {
+fn unread_events_do_not_grow_memory_over_shm() {
     events_unread(QbIpcType::Shm);
 }
 
 #[test]
-fn events_unread_over_sockets() {
+fn unread_events_do_not_grow_memory_over_sockets() {
     events_unread(QbIpcType::Socket);
 }
 
 fn events_unread(qb_ipc_type: QbIpcType) {
-    if !available() {
+    if !has_corosync() {
         return;
     }
     let _alone = alone();
     let node = Node::start(&Config::single(qb_ipc_type));
     node.with_options(async |options: Builder| {
-        let slow = connect(options.clone().event_capacity(CAPACITY)).await;
+        let slow = options.clone().event_capacity(CAPACITY).connect().await.unwrap();
         let mut unread = slow.track(TrackFlags::CHANGES_ONLY, 1).await.unwrap();
         // Another client reads everything, and knows how much there was.
-        let attentive = connect(options.clone().event_capacity(1 << 20)).await;
+        let attentive = options.clone().event_capacity(1 << 20).connect().await.unwrap();
         let mut read = attentive.track(TrackFlags::CHANGES_ONLY, 2).await.unwrap();
-        let changing = connect(options).await;
+        let changing = options.connect().await.unwrap();
         // So that it is quorate whatever is expected of it below.
         changing.set_votes(1, 10).await.unwrap();
         // The daemon answers before a change takes effect: both count from the same one on.
@@ -51,7 +51,7 @@ fn events_unread(qb_ipc_type: QbIpcType) {
         }
 
         let mut seen = Vec::new();
-        // The first of them bring memory to what it needs.
+        // The first events warm up the buffers.
         change(&changing, CHANGES / 10).await;
         collect(&mut read, &mut seen);
         seen.reserve_exact(2 * CHANGES as usize);
@@ -68,11 +68,11 @@ fn events_unread(qb_ipc_type: QbIpcType) {
         slow.get_info(1).await.unwrap();
         memory.assert_flat();
 
-        let (told, newest) = read_late(&mut unread, LAST).await;
+        let (total, newest) = read_late(&mut unread, LAST).await;
         println!("{} events, of which {} were read", seen.len(), newest.len());
         assert!(seen.len() >= CHANGES as usize, "{} events", seen.len());
-        assert_eq!(told, seen.len());
-        // Before the newest comes what those that were dropped told of the current state: the last.
+        assert_eq!(total, seen.len());
+        // The last dropped event is kept as the current state, before the newest ones.
         assert!(newest.len() > CAPACITY, "{} events", newest.len());
         assert!(seen.ends_with(&newest), "they are the newest, and in order");
     });
@@ -93,12 +93,12 @@ async fn change(client: &Client, times: u32) {
     }
 }
 
-/// The expected votes of the next event.
+/// Returns the expected votes of the next event.
 async fn next(track: &mut Track) -> u32 {
     votes(track.next().await.unwrap().unwrap())
 }
 
-/// Takes what has come.
+/// Takes the queued events.
 fn collect(track: &mut Track, seen: &mut Vec<u32>) {
     seen.extend(track.try_take_all().unwrap().into_iter().map(votes));
 }

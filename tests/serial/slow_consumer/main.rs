@@ -1,12 +1,8 @@
-//! A user who does not read what a track tells.
+//! A consumer that does not read its track.
 //!
-//! Nothing piles up, neither with the daemon nor with us; and when the user reads, it is told how
-//! much it has missed. Memory is measured, which is the process's: these tests run one at a time, and
-//! the fake daemon is a process of its own.
-
-#[expect(dead_code, unused_imports, unused_macros, reason = "other tests use the rest")]
-#[path = "../../clients/votequorum/support/mod.rs"]
-mod support;
+//! Memory grows in neither the daemon nor the client, and the consumer learns how many events it has
+//! missed. These tests measure the whole process, so they run one at a time, and the fake is a process
+//! of its own.
 
 mod fake;
 mod live;
@@ -22,15 +18,15 @@ fn alone() -> MutexGuard<'static, ()> {
     ONE.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// What a reader finds that comes late: how many events there were, missed or not, and the expected
-/// votes it is told after those it has missed, up to the `last` that the daemon sends. The daemon may
-/// still have some that found no room in the ring.
+/// Reads a lagging track up to the expected votes `last`. Returns the number of events, missed or not,
+/// and the expected votes after the last gap. The daemon may still hold events that did not fit the ring.
 async fn read_late(track: &mut Track, last: u32) -> (usize, Vec<u32>) {
-    let (mut events, mut newest) = (0, Vec::new());
+    let mut events = 0;
+    let mut newest = Vec::new();
     while newest.last() != Some(&last) {
         match track.next().await.unwrap().unwrap() {
             Event::ExpectedVotes(expected) => {
-                assert_ne!(events, 0, "it says first that some are missing");
+                assert_ne!(events, 0, "the first event reports the gap");
                 events += 1;
                 newest.push(expected.expected_votes);
             }

@@ -1,29 +1,31 @@
-//! Members that send and write down what they are told: with this library, and with libcpg.
+//! Members that send messages and record their events: with this library, and with libcpg.
 
 use std::io::{BufRead, BufReader};
-use std::process::{Child, ChildStdin, Stdio};
+use std::process::Stdio;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
 use corosync_cpg::{Address, Member, NodeId};
-use quorate_fixtures::live::{Corosync, Namespace};
+use quorate_fixtures::live::Corosync;
+use quorate_tests::process::Running;
+use quorate_tests::runtime::block_on;
+use quorate_tests::thorough::is_thorough;
 use tokio::time::{MissedTickBehavior, interval};
 
 use super::record::Record;
 use crate::cpg::support::{client, program};
-use quorate_tests::thorough::is_thorough;
 
-/// The least that each member sends: with fewer than 50, none would be sent in parts.
+/// Returns how many messages each member sends at least. With fewer than 50, none would be fragmented.
 pub(super) fn least_messages() -> u32 {
     if is_thorough() { 1000 } else { 60 }
 }
 
-/// From one message to the next, as the program in C has it.
-const EVERY: Duration = Duration::from_millis(4);
+/// The interval between messages, as in the C program.
+const INTERVAL: Duration = Duration::from_millis(4);
 
-/// The process id of the members that are this process.
+/// The pid that the members in this process report.
 const OWN_PID: u32 = 1;
 
 /// A member of the group on a node.
@@ -31,7 +33,7 @@ const OWN_PID: u32 = 1;
 pub(super) struct Recorder {
     pub(super) address: Address,
     pub(super) record: Record,
-    /// When to end: the last message is sent then.
+    /// Set to make the member send its last message.
     ending: Arc<AtomicBool>,
     pub(super) kind: Kind,
 }
@@ -39,25 +41,30 @@ pub(super) struct Recorder {
 #[derive(Debug)]
 pub(super) enum Kind {
     Rust { over: Arc<AtomicBool>, thread: Option<JoinHandle<()>> },
-    C { process: Child, stdin: Option<ChildStdin>, reader: Option<JoinHandle<()>> },
+    C { process: Running, reader: Option<JoinHandle<()>> },
 }
 
 impl Recorder {
-    /// A member in this process.
+    /// Starts a member in this process.
     pub(super) fn rust(group: &'static str, id: u32, node: &Corosync) -> Self {
-        let (record, ending, over) = (Record::default(), Arc::default(), Arc::default());
+        let record = Record::default();
+        let ending = Arc::default();
+        let over = Arc::default();
         let address = Address::new(NodeId::new(id), OWN_PID);
         let thread = {
             let namespace = Arc::clone(node.namespace());
-            let (record, ending, over) = (record.clone(), Arc::clone(&ending), Arc::clone(&over));
+            let record = record.clone();
+            let ending = Arc::clone(&ending);
+            let over = Arc::clone(&over);
             std::thread::spawn(move || {
-                in_namespace(&namespace, take_part(group, record, ending, over));
+                namespace.enter();
+                block_on(record_and_send(group, record, ending, over));
             })
         };
         Self { address, record, ending, kind: Kind::Rust { over, thread: Some(thread) } }
     }
 
-    /// A process that uses libcpg; `None` if it cannot be built here, which it says.
+    /// Starts a process that uses libcpg. Returns `None` if that is skipped.
     pub(super) fn c(group: &str, id: u32, node: &Corosync) -> Option<Self> {
         let program = program("recorder")?;
         let mut command = node.namespace().command(program);
@@ -65,10 +72,10 @@ impl Recorder {
             .args([group, &least_messages().to_string()])
             .stdin(Stdio::piped())
             .stdout(Stdio::piped());
-        let mut process = command.spawn().expect("it can be run");
-        let (stdin, record) = (process.stdin.take(), Record::default());
+        let mut process = Running::redirected(&mut command);
+        let record = Record::default();
         let address = Address::new(NodeId::new(id), process.id());
-        let mut stdout = BufReader::new(process.stdout.take().expect("it is piped"));
+        let mut stdout = BufReader::new(process.take_stdout());
         let written = record.clone();
         let reader = std::thread::spawn(move || {
             let mut line = Vec::new();
@@ -80,7 +87,7 @@ impl Recorder {
                 line.clear();
             }
         });
-        let kind = Kind::C { process, stdin, reader: Some(reader) };
+        let kind = Kind::C { process, reader: Some(reader) };
         Some(Self { address, record, ending: Arc::default(), kind })
     }
 
@@ -88,23 +95,22 @@ impl Recorder {
         matches!(self.kind, Kind::C { .. })
     }
 
-    /// Has it send its last message, once it has sent enough.
+    /// Makes the member send its last message, once it has sent enough.
     pub(super) fn finish(&mut self) {
         self.ending.store(true, Ordering::Relaxed);
-        if let Kind::C { stdin, .. } = &mut self.kind {
-            drop(stdin.take());
+        if let Kind::C { process, .. } = &mut self.kind {
+            process.close_stdin();
         }
     }
 
-    /// Ends it without leaving the group, and waits until all that it was told is written down.
+    /// Stops the member without leaving the group, and waits until all its events are recorded.
     pub(super) fn kill(&mut self) {
         self.end();
         match &mut self.kind {
             Kind::Rust { thread, .. } => {
                 thread.take().map(JoinHandle::join).transpose().expect("it does not panic");
             }
-            Kind::C { process, reader, .. } => {
-                process.wait().expect("it can be waited for");
+            Kind::C { reader, .. } => {
                 reader.take().map(JoinHandle::join).transpose().expect("it wrote what it should");
             }
         }
@@ -113,7 +119,7 @@ impl Recorder {
     fn end(&mut self) {
         match &mut self.kind {
             Kind::Rust { over, .. } => over.store(true, Ordering::Relaxed),
-            Kind::C { process, .. } => drop(process.kill()),
+            Kind::C { process, .. } => _ = process.kill(),
         }
     }
 }
@@ -121,30 +127,25 @@ impl Recorder {
 impl Drop for Recorder {
     fn drop(&mut self) {
         self.end();
-        if let Kind::C { process, .. } = &mut self.kind {
-            let _ = process.wait();
-        }
     }
 }
 
-fn in_namespace(namespace: &Namespace, future: impl Future<Output = ()> + Send) {
-    namespace.run(|| {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-        runtime.expect("a runtime can be built").block_on(future);
-    });
-}
-
-/// Joins, sends, and writes down what it is told, until it is over.
-async fn take_part(group: &str, record: Record, ending: Arc<AtomicBool>, over: Arc<AtomicBool>) {
+/// Joins, sends, and records the events until `over` is set.
+async fn record_and_send(
+    group: &str,
+    record: Record,
+    ending: Arc<AtomicBool>,
+    over: Arc<AtomicBool>,
+) {
     let adapt = |builder: corosync_cpg::Builder| {
-        // That would be told at another time than to the other member of this node.
+        // The two members of a node would get this event at different points of the order.
         let builder = builder.initial_ring(false);
         builder.event_capacity(100_000).call_timeout(Duration::from_secs(120))
     };
     let client = client(OWN_PID, adapt).await;
     let (member, mut events) = client.join(group).await.unwrap();
     let sender = tokio::spawn(send_all(member.clone(), ending));
-    let mut look = interval(EVERY);
+    let mut ticks = interval(INTERVAL);
     while !over.load(Ordering::Relaxed) {
         tokio::select! {
             event = events.next() => match event {
@@ -153,7 +154,7 @@ async fn take_part(group: &str, record: Record, ending: Arc<AtomicBool>, over: A
                 Some(Err(error)) => assert!(error.is_closed(), "{error}"),
                 None => break,
             },
-            _ = look.tick() => {}
+            _ = ticks.tick() => {}
         }
     }
     sender.abort();
@@ -162,7 +163,7 @@ async fn take_part(group: &str, record: Record, ending: Arc<AtomicBool>, over: A
 /// Sends messages of many lengths. The first words are their number and whether it is the last.
 async fn send_all(member: Member, ending: Arc<AtomicBool>) {
     let least = least_messages();
-    let mut ticks = interval(EVERY);
+    let mut ticks = interval(INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     for number in 0_u32.. {
         ticks.tick().await;
@@ -177,7 +178,7 @@ async fn send_all(member: Member, ending: Arc<AtomicBool>) {
     }
 }
 
-/// How long a message is, as the program in C has it: one of many is sent in parts.
+/// Returns the length of a message, as in the C program. One in 200 is fragmented.
 pub(super) fn length(number: u32) -> usize {
     if number % 200 == 49 { 8 + 1_100_000 } else { 8 + number as usize * 7 % 2048 }
 }

@@ -9,7 +9,8 @@ use quorate_fixtures::live::{Signal, wait_until};
 
 use self::judge::{Fate, Told, judge};
 use self::members::Recorder;
-use crate::cpg::support::{Cluster, on_clusters};
+use crate::cpg::support::on_clusters;
+use quorate_tests::live::Cluster;
 use quorate_tests::thorough::repetitions;
 
 /// How many messages each member gets, in a thorough test, before something happens and between two
@@ -172,5 +173,5 @@ fn a_daemon_that_ends(mut group: Group<'_>, signal: Signal) {
     group.wait_a_while();
     group.judge();
     cluster.nodes[1].start();
-    crate::cpg::support::wait_for_ring(cluster);
+    cluster.wait_for_cpg();
 }

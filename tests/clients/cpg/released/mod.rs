@@ -1,6 +1,6 @@
 //! Members of the released commit in one group with today's.
 
-use std::process::{Child, Command};
+use std::process::Command;
 use std::sync::Mutex;
 use std::time::Duration;
 
@@ -9,6 +9,7 @@ use corosync_cpg::{Address, Bytes, GroupName, NodeId};
 use quorate_codec::qb::auth::ConnectionType;
 use quorate_fixtures::corosync::FakeCorosync;
 use quorate_fixtures::corosync::engine::{Config, ServiceName};
+use quorate_tests::process::Running;
 use quorate_tests::thorough::is_thorough;
 use tokio::time::timeout;
 
@@ -29,28 +30,20 @@ pub(super) fn build(commit: &str, program: &str) -> Option<String> {
     Some(format!("{DIR}/target/debug/{program}"))
 }
 
-struct Old(Child);
-
-impl Old {
-    fn start(path: &str, fake: &FakeCorosync, node: u32, state_len: usize) -> Self {
-        let mut command = Command::new(path);
-        command.args([ServiceName::Cpg, ServiceName::Quorum].map(|it| fake.node(node).name_of(it)));
-        Self(command.args([fake.uid().to_string(), state_len.to_string()]).spawn().unwrap())
-    }
-}
-
-impl Drop for Old {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
+fn start_old_member(path: &str, fake: &FakeCorosync, node: u32, state_len: usize) -> Running {
+    let mut command = Command::new(path);
+    command.args(
+        [ServiceName::Cpg, ServiceName::Quorum].map(|service| fake.node(node).name_of(service)),
+    );
+    Running::redirected(command.args([fake.uid().to_string(), state_len.to_string()]))
 }
 
 /// Forms a view with the old member, and exchanges messages both ways.
 async fn talk(group: &mut Group) {
     settle(group, 2).await;
     group.send(vec![2; 100_000]).unwrap();
-    let (mut confirmed, mut answered) = (false, false);
+    let mut confirmed = false;
+    let mut answered = false;
     while !(confirmed && answered) {
         match step(group, &Bytes::new()).await {
             Event::Confirmed { .. } => confirmed = true,
@@ -71,7 +64,7 @@ async fn old_and_new_members_work_in_one_group() {
     let scenario = async {
         let builder = Group::builder().connect_options(fake.node(2).connect_options());
         let mut group = builder.max_payload(200_000).join("g").await.unwrap();
-        let mut old = Old::start(&path, &fake, 1, 150_000);
+        let mut old = start_old_member(&path, &fake, 1, 150_000);
         talk(&mut group).await;
 
         // Only the old member's daemon lists it.
@@ -80,12 +73,12 @@ async fn old_and_new_members_work_in_one_group() {
         talk(&mut group).await;
 
         // It ignores the limit, and must not end the others.
-        let greedy = Old::start(&path, &fake, 3, 300_000);
-        let named = [Address::new(NodeId::new(3), greedy.0.id())];
+        let greedy = start_old_member(&path, &fake, 3, 300_000);
+        let named = [Address::new(NodeId::new(3), greedy.id())];
         while !matches!(step(&mut group, &Bytes::new()).await, Event::Stalled(by) if by == named) {}
         drop(greedy);
         talk(&mut group).await;
-        assert!(old.0.try_wait().unwrap().is_none());
+        assert!(old.is_running());
     };
     timeout(Duration::from_secs(60), Box::pin(scenario)).await.unwrap();
 }

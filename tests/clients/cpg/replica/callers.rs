@@ -6,15 +6,15 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use corosync_cpg::view::{Cause, Replica, StateMachine, Status, SubmitError};
-use quorate_codec::qb::auth::ConnectionType;
 use quorate_fixtures::corosync::engine::Config;
+use quorate_tests::fake::{self, Fake};
+use quorate_tests::lab::{Lab, THREE};
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use votequorum::{Monitor, Verdict};
 
 use super::{Text, start, text, three, until};
-use crate::cpg::lab::{Lab, THREE};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -30,7 +30,7 @@ fn a_borrowed_status_stops_neither_the_group_nor_other_receivers() {
         text(&all[2]).await;
         assert_eq!(all[0].submit("x").await, Ok(1));
         let mut other = all[0].watch();
-        lab.isolate(1, 3);
+        lab.isolate(1);
         other.wait_for(|status| *status == Status::NoQuorum).await.map(drop).unwrap();
 
         assert_eq!(*held, Status::Serving);
@@ -45,7 +45,7 @@ fn a_borrowed_status_stops_neither_the_group_nor_other_receivers() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn commands_are_confirmed_while_local_reads_never_pause() {
-    let lab = Lab::Fake(quorate_tests::fake::start(Config::new([1, 2]), ConnectionType::Shm));
+    let lab = Lab::from(Fake::start(fake::builder(Config::new([1, 2]))));
     let one = start(&lab, 1, Text::default(), |builder| builder).await;
     let two = start(&lab, 2, Text::default(), |builder| builder).await;
     until(&one, Status::is_serving).await;
@@ -129,7 +129,7 @@ impl StateMachine for Gated {
 async fn deadlines_fire_and_a_monitor_answers_while_the_state_machine_blocks() {
     // The lowest node sends the first snapshot.
     for (method, node) in [("snapshot", 1), ("restore", 2), ("apply", 1)] {
-        let lab = Lab::Fake(quorate_tests::fake::start(Config::new([1, 2]), ConnectionType::Shm));
+        let lab = Lab::from(Fake::start(fake::builder(Config::new([1, 2]))));
         let (machine, gate) = Gated::new(method);
         let slow = start(&lab, node, machine, |builder| builder).await;
         let other = start(&lab, 3 - node, Text::default(), |builder| builder).await;
@@ -227,7 +227,7 @@ async fn upgrade(lab: &Lab, versions: &[(&'static [u8], u8)]) -> Result<(), Caus
             all[index] = launch(node, *version).await;
             serving(&all[index], 3).await?;
 
-            lab.isolate(3, 3);
+            lab.isolate(3);
             serving(&all[0], 2).await?;
             all[0].submit("x").await.unwrap();
             commands += 1;

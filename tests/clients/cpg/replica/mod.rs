@@ -3,6 +3,7 @@
 mod callers;
 mod histories;
 mod judge;
+mod store;
 mod upgrade;
 mod watch;
 
@@ -12,12 +13,12 @@ use std::time::Duration;
 
 use corosync_cpg::view::{Builder, Cause, Replica, StateMachine, Status, SubmitError};
 use corosync_cpg::{NodeId, Reconnect};
+use quorate_codec::qb::auth::ConnectionType;
+use quorate_fixtures::corosync::engine::Config;
 use quorate_fixtures::live::Signal;
-use quorate_models::views::{History, Store};
+use quorate_tests::lab::{Lab, Setup, THREE, simulate};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
-
-use crate::cpg::lab::{Lab, Setup, THREE};
 
 /// Appends each command, and records its snapshots and restores.
 #[derive(Default)]
@@ -54,7 +55,7 @@ async fn start<M: StateMachine>(
     machine: M,
     adapt: impl FnOnce(Builder) -> Builder,
 ) -> Replica<M> {
-    let builder = adapt(lab.views(node).rejoin(Reconnect::new().including_first()));
+    let builder = adapt(lab.group(node).rejoin(Reconnect::new().including_first()));
     lab.spawn(node, async move { builder.replica("g", machine).await }).await.unwrap().unwrap()
 }
 
@@ -67,7 +68,8 @@ async fn until<M: StateMachine>(
 
 /// Starts a replica on each of three nodes, and waits until all serve.
 async fn three(lab: &Lab, adapt: impl Fn(Builder) -> Builder) -> Vec<Replica<Text>> {
-    let (mut all, transfers) = (Vec::new(), Arc::default());
+    let mut all = Vec::new();
+    let transfers = Arc::default();
     for node in 1..=3 {
         let text = Text { transfers: Arc::clone(&transfers), ..Text::default() };
         all.push(start(lab, node, text, &adapt).await);
@@ -80,7 +82,7 @@ async fn three(lab: &Lab, adapt: impl Fn(Builder) -> Builder) -> Vec<Replica<Tex
 
 async fn text(replica: &Replica<Text>) -> Vec<u8> {
     loop {
-        match replica.read(|it| it.text.clone()).await {
+        match replica.read(|machine| machine.text.clone()).await {
             Ok(text) => return text,
             Err(_) => sleep(Duration::from_millis(50)).await,
         }
@@ -93,54 +95,71 @@ fn the_handle_can_be_shared_even_if_the_state_cannot() {
     fn is_send(_: impl Send) {}
     fn for_any<M: StateMachine>(replica: Option<Replica<M>>) {
         is_shared::<Replica<M>>();
-        is_send(replica.as_ref().map(|it| (it.submit("x"), it.read(|_| ()), it.clone().leave())));
+        is_send(
+            replica
+                .as_ref()
+                .map(|handle| (handle.submit("x"), handle.read(|_| ()), handle.clone().leave())),
+        );
     }
     for_any::<Text>(None);
 }
 
 #[test]
-fn it_says_why_it_does_not_serve() {
+fn the_status_names_the_reason_for_not_serving() {
     THREE.on_fake(async |lab| {
-        let one = start(lab, 1, Text::default(), |b| b).await;
-        let waiting = until(&one, |it| matches!(it, Status::WaitingForNodes { .. })).await;
+        let one = start(lab, 1, Text::default(), |builder| builder).await;
+        let waiting = until(&one, |status| matches!(status, Status::WaitingForNodes { .. })).await;
         assert_eq!(waiting.to_string(), "waiting for a replica on every node: 1 of 3 are present");
         assert_eq!(one.submit("x").await, Err(SubmitError::NotApplied(Cause::NotServing(waiting))));
 
-        let mut other = lab.views(2).join("g").await.unwrap();
+        let mut other = lab.group(2).join("g").await.unwrap();
         let foreign = Status::Incompatible(vec![other.address()]);
         tokio::select! {
-            _ = until(&one, |it| *it == foreign) => {}
+            _ = until(&one, |status| *status == foreign) => {}
             _ = async { loop { crate::cpg::views::settle(&mut other, 0).await; } } => {}
         }
         drop(other);
-        lab.isolate(1, 3);
-        until(&one, |it| *it == Status::NoQuorum).await;
+        lab.isolate(1);
+        until(&one, |status| *status == Status::NoQuorum).await;
         lab.signal(1, Signal::KILL);
-        until(&one, |it| matches!(it, Status::Disconnected(_))).await;
-        assert_eq!(one.read_local(|it| it.text.len()).await, Ok(0));
+        until(&one, |status| matches!(status, Status::Disconnected(_))).await;
+        assert_eq!(one.read_local(|machine| machine.text.len()).await, Ok(0));
     });
 }
 
 #[test]
-fn replicas_on_some_nodes_need_their_number() {
+fn builder_nodes_lets_a_subset_of_the_nodes_serve() {
     THREE.on_fake(async |lab| {
-        let one = start(lab, 1, Text::default(), |b| b.nodes(NonZeroU32::MIN)).await;
+        let one = start(lab, 1, Text::default(), |builder| builder.nodes(NonZeroU32::MIN)).await;
         assert_eq!(one.submit(b"x").await, Ok(1));
     });
 }
 
 #[test]
-fn two_restarted_replicas_on_one_node_do_not_make_three() {
+fn a_node_without_votes_needs_no_replica_but_gets_time_to_start_one() {
+    simulate(Config::new([1, 2]).node_votes(2, 0), ConnectionType::Shm, async |lab| {
+        let one = start(lab, 1, Text::default(), |builder| builder).await;
+        sleep(Duration::from_secs(9)).await;
+        assert!(matches!(one.watch_state().now().status, Status::WaitingForNodes { .. }));
+        sleep(Duration::from_secs(3)).await;
+        assert_eq!(one.submit("x").await, Ok(1));
+    });
+}
+
+#[test]
+fn two_restarted_replicas_on_one_node_count_as_one_node() {
     THREE.on_fake(async |lab| {
-        let mut all = three(lab, |b| b).await;
-        lab.isolate(3, 3);
-        until(&all[2], |it| *it == Status::NoQuorum).await;
+        let mut all = three(lab, |builder| builder).await;
+        lab.isolate(3);
+        until(&all[2], |status| *status == Status::NoQuorum).await;
         text(&all[0]).await;
         all[0].submit("x").await.unwrap();
         all.remove(1).leave().await;
-        lab.isolate(1, 3);
+        lab.isolate(1);
         for pid in [1, 2] {
-            all.push(start(lab, 2, Text::default(), |b| b.cpg(lab.cpg(2).pid(pid))).await);
+            all.push(
+                start(lab, 2, Text::default(), |builder| builder.cpg(lab.cpg(2).pid(pid))).await,
+            );
         }
         sleep(Duration::from_secs(30)).await;
         assert_eq!(*all[1].watch().borrow(), Status::NoMajority([1, 2].map(NodeId::new).into()));
@@ -150,20 +169,20 @@ fn two_restarted_replicas_on_one_node_do_not_make_three() {
 }
 
 #[test]
-fn histories_of_equal_length_are_told_apart() {
+fn different_histories_of_equal_length_converge() {
     Setup { nodes: 2, ..THREE }.on_fake(async |lab| {
-        let one = start(lab, 1, Text::default(), |b| b).await;
-        let two = start(lab, 2, Text::default(), |b| b).await;
+        let one = start(lab, 1, Text::default(), |builder| builder).await;
+        let two = start(lab, 2, Text::default(), |builder| builder).await;
         text(&two).await;
         lab.fake().lose_cpg(1, 2, u32::MAX).unwrap();
         lab.fake().lose_cpg(2, 1, u32::MAX).unwrap();
         let cut = async {
             sleep(Duration::from_millis(300)).await;
-            lab.isolate(2, 2);
+            lab.isolate(2);
         };
         let (a, b, ()) = tokio::join!(one.submit("a"), two.submit("b"), cut);
-        assert!([a, b].iter().all(|it| matches!(it, Err(SubmitError::OutcomeUnknown(_)))));
-        assert_eq!(two.read_local(|it| it.text.clone()).await.unwrap(), b"b");
+        assert!([a, b].iter().all(|result| matches!(result, Err(SubmitError::OutcomeUnknown(_)))));
+        assert_eq!(two.read_local(|machine| machine.text.clone()).await.unwrap(), b"b");
         lab.fake().lose_cpg(1, 2, 0).unwrap();
         lab.fake().lose_cpg(2, 1, 0).unwrap();
         lab.merge();
@@ -176,7 +195,7 @@ fn one_snapshot_is_sent_when_needed_whatever_its_size() {
     THREE.on_fake(async |lab| {
         let small = |builder: Builder| builder.max_payload(100_000).send_buffer(1);
         let mut all = three(lab, small).await;
-        let transfers = all[0].read_local(|it| Arc::clone(&it.transfers)).await.unwrap();
+        let transfers = all[0].read_local(|machine| Arc::clone(&machine.transfers)).await.unwrap();
         let too_long = Cause::TooLong { len: 100_000, limit: 99_999 };
         assert_eq!(all[0].submit(vec![0; 100_000]).await, Err(SubmitError::NotApplied(too_long)));
         let mut submits = JoinSet::new();
@@ -200,7 +219,7 @@ fn one_snapshot_is_sent_when_needed_whatever_its_size() {
 #[test]
 fn a_deadline_tells_whether_the_command_was_sent() {
     THREE.on_fake(async |lab| {
-        let all = three(lab, |b| b).await;
+        let all = three(lab, |builder| builder).await;
         let hasty = all[0].with_timeout(Duration::from_secs(1));
         sleep(Duration::from_secs(1)).await;
         lab.fake().lose_cpg(2, 1, 1).unwrap();
@@ -208,9 +227,9 @@ fn a_deadline_tells_whether_the_command_was_sent() {
         assert_eq!(hasty.submit("a").await, Err(unknown));
         assert_eq!(text(&all[0]).await, b"a");
 
-        let (silent, events) = lab.join(2, "g", |b| b.pid(1)).await.unwrap();
+        let (silent, events) = lab.join(2, "g", |builder| builder.pid(1)).await.unwrap();
         let stalled = Status::Stalled(vec![silent.address()]);
-        until(&hasty, |it| *it == stalled).await;
+        until(&hasty, |status| *status == stalled).await;
         assert_eq!(hasty.submit("b").await, Err(SubmitError::NotApplied(Cause::Timeout(stalled))));
         let (waited, ()) = tokio::join!(all[0].submit("c"), async { drop(events) });
         assert_eq!((waited, text(&all[1]).await), (Ok(2), b"ac".into()));
@@ -220,14 +239,14 @@ fn a_deadline_tells_whether_the_command_was_sent() {
 #[test]
 fn a_failing_state_machine_stops_its_replica_but_a_failing_read_does_not() {
     THREE.on_fake(async |lab| {
-        let all = three(lab, |b| b).await;
+        let all = three(lab, |builder| builder).await;
         let reader = all[0].clone();
-        let read = tokio::spawn(async move { reader.read(|it| it.text[0]).await });
+        let read = tokio::spawn(async move { reader.read(|machine| machine.text[0]).await });
         assert!(read.await.unwrap_err().is_panic());
 
         let rejects = Text { rejects: true, ..Text::default() };
-        let picky = start(lab, 3, rejects, |b| b.cpg(lab.cpg(3).pid(1))).await;
-        let stopped = until(&picky, |it| matches!(it, Status::Stopped(_))).await;
+        let picky = start(lab, 3, rejects, |builder| builder.cpg(lab.cpg(3).pid(1))).await;
+        let stopped = until(&picky, |status| matches!(status, Status::Stopped(_))).await;
         assert!(stopped.to_string().ends_with("unknown version"), "{stopped}");
         assert_eq!(
             picky.submit("x").await,
@@ -239,101 +258,4 @@ fn a_failing_state_machine_stops_its_replica_but_a_failing_read_does_not() {
         let error = all[0].submit("panic").await.unwrap_err().to_string();
         assert!(error.starts_with("outcome unknown") && error.contains("panicked"), "{error}");
     });
-}
-
-/// A replica of the store, with clients that call it all the time.
-struct Busy {
-    replica: Replica<Store>,
-    clients: JoinSet<()>,
-}
-
-impl Busy {
-    async fn start(lab: &Lab, node: u32, history: &Arc<Mutex<History>>) -> Self {
-        let (replica, mut clients) =
-            (start(lab, node, Store::default(), |b| b).await, JoinSet::new());
-        for client in 0..2 {
-            let (replica, history) = (replica.clone(), Arc::clone(history));
-            let mut random = fastrand::Rng::with_seed(u64::from(2 * node + client));
-            clients.spawn(async move {
-                loop {
-                    let (call, operation) = history.lock().unwrap().invoke(&mut random);
-                    let outcome = match operation.command() {
-                        Some(command) => replica.submit(command).await,
-                        None => replica.read(move |store| store.get(operation.key())).await,
-                    };
-                    history.lock().unwrap().complete(call, outcome);
-                    sleep(Duration::from_millis(random.u64(..40))).await;
-                }
-            });
-        }
-        Self { replica, clients }
-    }
-}
-
-/// Waits until each of these replicas has confirmed ten more commands.
-async fn go_on(all: &[Busy]) {
-    for Busy { replica, .. } in all {
-        let mut first = None;
-        loop {
-            match replica.read(|store| store.log.len()).await {
-                Ok(len) if len >= *first.get_or_insert(len) + 10 => break,
-                _ => sleep(Duration::from_millis(50)).await,
-            }
-        }
-    }
-}
-
-#[test]
-fn the_store_is_linearizable_under_partitions_pauses_and_restarts() {
-    for nodes in [3, 5] {
-        Setup { nodes, ..THREE }.on_both(async |lab| {
-            let (history, mut all) = (Arc::default(), Vec::new());
-            for node in 1..=nodes {
-                all.push(Busy::start(lab, node, &history).await);
-            }
-            let last = all.len() - 1;
-            go_on(&all).await;
-            lab.isolate(nodes, nodes);
-            go_on(&all[..last]).await;
-            lab.merge();
-            go_on(&all).await;
-            lab.signal(1, Signal::STOP);
-            go_on(&all[1..]).await;
-            lab.signal(1, Signal::CONT);
-            go_on(&all).await;
-            // A reboot of one node, and then a restart of another's daemon alone.
-            lab.signal(1, Signal::KILL);
-            all[0].clients.shutdown().await;
-            all[0].replica.clone().leave().await;
-            go_on(&all[1..]).await;
-            lab.start(1);
-            all[0] = Busy::start(lab, 1, &history).await;
-            go_on(&all).await;
-            lab.signal(2, Signal::KILL);
-            lab.start(2);
-            go_on(&all).await;
-
-            for busy in &mut all {
-                busy.clients.shutdown().await;
-            }
-            let mut stores = Vec::new();
-            // The first round flushes each replica's last commands.
-            for Busy { replica, .. } in all.iter().chain(&all) {
-                stores.push(loop {
-                    match replica.read(Store::clone).await {
-                        Ok(store) => break store,
-                        Err(_) => sleep(Duration::from_millis(50)).await,
-                    }
-                });
-            }
-            let (stores, history) = (&stores[all.len()..], history.lock().unwrap());
-            assert!(stores.iter().all(|store| *store == stores[0]));
-            history.check(&stores[0]).unwrap();
-            println!(
-                "{nodes} nodes: {} calls, {} commands",
-                history.calls.len(),
-                stores[0].log.len()
-            );
-        });
-    }
 }

@@ -1,23 +1,23 @@
 //! Replicas of ee8ed0c9 in one group with today's.
 
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use corosync_cpg::view::{Replica, Reset};
-use quorate_codec::qb::auth::ConnectionType;
 use quorate_fixtures::corosync::engine::{Config, Device, ServiceName};
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
-use tokio::process::{Child, ChildStdout, Command};
+use quorate_tests::fake::{self, Fake};
+use quorate_tests::lab::Lab;
+use quorate_tests::process::Running;
+use tokio::task::block_in_place;
 use tokio::time::{sleep, timeout};
 
 use super::{Text, start};
-use crate::cpg::lab::Lab;
 use crate::cpg::released::build;
 
 const PATIENCE: Duration = Duration::from_secs(120);
 
 enum Program {
-    Old(Box<Child>, Box<Lines<BufReader<ChildStdout>>>),
+    Old(Running),
     New(Replica<Text>),
 }
 
@@ -27,10 +27,7 @@ impl Program {
         command
             .arg(lab.fake().node(node).name_of(ServiceName::Cpg))
             .arg(lab.fake().uid().to_string());
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).kill_on_drop(true);
-        let mut child = command.spawn().unwrap();
-        let lines = BufReader::new(child.stdout.take().unwrap()).lines();
-        Self::Old(Box::new(child), Box::new(lines))
+        Self::Old(Running::start(command.stdin(Stdio::piped())))
     }
 
     async fn new(lab: &Lab, node: u32) -> Self {
@@ -39,7 +36,7 @@ impl Program {
 
     async fn stop(&mut self) {
         match self {
-            Self::Old(child, _) => child.kill().await.unwrap(),
+            Self::Old(process) => _ = process.kill(),
             Self::New(replica) => replica.clone().leave().await,
         }
     }
@@ -47,10 +44,10 @@ impl Program {
     /// Submits a command, unless it is empty, and returns the state.
     async fn call(&mut self, command: &str) -> Result<String, String> {
         match self {
-            Self::Old(child, lines) => {
-                let input = child.stdin.as_mut().unwrap();
-                input.write_all(format!("{command}\n").as_bytes()).await.unwrap();
-                let line = lines.next_line().await.unwrap().unwrap();
+            Self::Old(process) => {
+                process.write_line(command);
+                // The new replicas have to keep running for the old one to answer.
+                let line = block_in_place(|| process.line()).unwrap();
                 line.strip_prefix("ok ").map(Into::into).ok_or_else(|| line.clone())
             }
             Self::New(replica) => {
@@ -92,12 +89,11 @@ async fn write_on(programs: &mut [Program], expected: &mut String) {
 }
 
 /// Node 1 sends the snapshots, so the two orders send them from each version to the other.
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn an_upgrade_node_by_node_keeps_the_state() {
     let Some(path) = build("ee8ed0c9", "replica") else { return };
     for order in [[1, 2, 3], [3, 2, 1]] {
-        let lab =
-            Lab::Fake(quorate_tests::fake::start(Config::new([1, 2, 3]), ConnectionType::Shm));
+        let lab = Lab::from(Fake::start(fake::builder(Config::new([1, 2, 3]))));
         let scenario = async {
             let mut all = [1, 2, 3].map(|node| Program::old(&path, &lab, node));
             let mut expected = String::new();
@@ -107,7 +103,7 @@ async fn an_upgrade_node_by_node_keeps_the_state() {
                 all[node as usize - 1] = Program::new(&lab, node).await;
                 write_on(&mut all, &mut expected).await;
 
-                lab.isolate(3, 3);
+                lab.isolate(3);
                 all[2].until_refused("no quorum").await;
                 write_on(&mut all[..2], &mut expected).await;
                 lab.merge();
@@ -126,11 +122,11 @@ async fn an_upgrade_node_by_node_keeps_the_state() {
 }
 
 /// By their votes, three of these four nodes look like all to an old replica.
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn one_new_replica_makes_old_ones_wait_for_all_nodes() {
     let Some(path) = build("ee8ed0c9", "replica") else { return };
     let config = Config::new([1, 2, 3, 4]).device(Device::new().votes(1));
-    let lab = Lab::Fake(quorate_tests::fake::start(config, ConnectionType::Shm));
+    let lab = Lab::from(Fake::start(fake::builder(config)));
     let scenario = async {
         let mut all = vec![Program::new(&lab, 1).await];
         all[0].until_refused("1 of 4 are present").await;

@@ -5,12 +5,15 @@ use std::time::Duration;
 use corosync_cpg::view::{Cause, Replica, ReplicaState, Reset, StateMachine, Status};
 use futures::StreamExt;
 use quorate_fixtures::live::Signal;
+use quorate_tests::lab::THREE;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
 use super::{Text, start, text, three, until};
-use crate::cpg::counter::example::{Counter, follow};
-use crate::cpg::lab::THREE;
+
+#[path = "../../../../crates/cpg/examples/counter/main.rs"]
+#[expect(dead_code, reason = "its main function is not called")]
+mod counter;
 
 const IDLE: Duration = Duration::from_secs(2);
 
@@ -85,7 +88,7 @@ fn catching_up_is_not_a_reset_but_losing_the_majority_is() {
         assert!(all.iter().all(|replica| resets(replica) == (1, Some(Reset::Initial))));
         all[2].submit("a").await.unwrap();
 
-        lab.isolate(3, 3);
+        lab.isolate(3);
         serving(&all[0], 2).await;
         all[0].submit("b").await.unwrap();
         lab.merge();
@@ -93,7 +96,7 @@ fn catching_up_is_not_a_reset_but_losing_the_majority_is() {
         assert_eq!(resets(&all[2]), (1, Some(Reset::Initial)));
 
         // Both holders of the next command restart.
-        lab.isolate(3, 3);
+        lab.isolate(3);
         serving(&all[0], 2).await;
         all[0].submit("c").await.unwrap();
         for (index, node) in [(0, 1), (1, 2)] {
@@ -110,15 +113,16 @@ fn catching_up_is_not_a_reset_but_losing_the_majority_is() {
 
 #[test]
 fn the_counter_example_prints_what_other_nodes_add() {
-    THREE.on_fake(async |lab| {
+    THREE.on_both(async |lab| {
         let mut all = Vec::new();
         for node in 1..=3 {
-            all.push(start(lab, node, Counter(0), |builder| builder).await);
+            all.push(start(lab, node, counter::Counter(0), |builder| builder).await);
         }
         let (printer, mut lines) = mpsc::unbounded_channel();
-        tokio::spawn(follow(all[2].clone(), move |line| printer.send(line).unwrap()));
+        tokio::spawn(counter::follow(all[2].clone(), move |line| printer.send(line).unwrap()));
         assert!(lines.recv().await.unwrap().ends_with("may be lost: Initial"));
         assert_eq!(lines.recv().await.unwrap(), "the sum is 0 on 3 replicas");
+        serving(&all[0], 3).await;
         all[0].submit("add").await.unwrap();
         assert_eq!(lines.recv().await.unwrap(), "the sum is 1 on 3 replicas");
     });

@@ -1,4 +1,4 @@
-//! Calls that are given up at any point, by any means.
+//! Calls that are cancelled at any point, by any means.
 
 use std::future::{Future, poll_fn};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -7,61 +7,64 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
-use tokio::task::{JoinSet, yield_now};
-use votequorum::{Builder, Client, NodeId, TrackFlags};
-
-use crate::votequorum::support::Clients;
-use crate::votequorum::support::{Node, connect};
+use quorate_tests::live::on_live_nodes;
 use quorate_tests::random::Random;
 use quorate_tests::thorough::repetitions;
 use quorate_tests::watched::{Seconds, while_watched};
+use tokio::task::{JoinSet, yield_now};
+use votequorum::{Builder, Client, NodeId, TrackFlags};
+
+use crate::votequorum::support::connect;
 
 const SEED: u64 = 20_261_122;
 
 /// How many calls thorough tests cancel.
 const CALLS: u32 = 100_000;
 
-/// A call, as a user makes it.
 type Call = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-pub(in super::super) fn calls_dropped_and_aborted(node: &Node) {
-    let seconds = Seconds::of(node.corosync());
-    println!("seed {SEED}");
-    while_watched(node.corosync(), || {
-        let mut random = Random::new(SEED);
-        let (most, mut given_up) = (repetitions(CALLS), 0);
-        // Every runtime ends with calls under way.
-        while given_up < most {
-            let calls = most.min(given_up + 500);
-            given_up = node.run_multi_thread(async || {
-                let options = node.options();
-                let mut given_up = given_up;
-                let mut client = connect(options.clone()).await;
-                while given_up < calls {
-                    if random.below(8) == 0 {
-                        // The last handle goes while calls are under way.
-                        client = connect(options.clone()).await;
+#[test]
+fn cancelled_calls_never_block_the_daemon() {
+    on_live_nodes(|node| {
+        let seconds = Seconds::of(node.corosync());
+        println!("seed {SEED}");
+        while_watched(node.corosync(), || {
+            let mut random = Random::new(SEED);
+            let total = repetitions(CALLS);
+            let mut cancelled = 0;
+            // Every runtime ends with calls in flight.
+            while cancelled < total {
+                let calls = total.min(cancelled + 500);
+                cancelled = node.run_multi_thread(async || {
+                    let options = node.options();
+                    let mut cancelled = cancelled;
+                    let mut client = connect(options.clone()).await;
+                    while cancelled < calls {
+                        if random.below(8) == 0 {
+                            // The last handle is dropped while calls are in flight.
+                            client = connect(options.clone()).await;
+                        }
+                        cancelled += cancel_calls(&client, &mut random).await;
                     }
-                    given_up += give_up(&client, &mut random).await;
-                }
-                leave_running(&client, &options, &mut random).await;
-                given_up
-            });
-        }
-        println!("{given_up} calls given up");
+                    leave_running(&client, &options, &mut random).await;
+                    cancelled
+                });
+            }
+            println!("{cancelled} calls cancelled");
+        });
+        node.with_options(async |options| {
+            let client = connect(options).await;
+            assert_eq!(client.get_info(1).await.unwrap().node_id, NodeId::new(1));
+            drop(client);
+        });
+        seconds.assert_none_lost();
     });
-    node.with_options(async |options| {
-        let client = connect(options).await;
-        assert_eq!(client.get_info(1).await.unwrap().node_id, NodeId::new(1));
-        drop(client);
-    });
-    seconds.assert_none_lost();
 }
 
 /// Makes some calls at once and cancels them. Returns how many they were.
-async fn give_up(client: &Client, random: &mut Random) -> u32 {
+async fn cancel_calls(client: &Client, random: &mut Random) -> u32 {
     let count = 1 + random.below(16);
-    let mut calls: Vec<Call> = (0..count).map(|_| a_call(client, random)).collect();
+    let mut calls: Vec<Call> = (0..count).map(|_| random_call(client, random)).collect();
     match random.below(6) {
         // Before they are polled, or after having been polled a few times in their task.
         0 => {
@@ -80,7 +83,7 @@ async fn give_up(client: &Client, random: &mut Random) -> u32 {
                 drop(calls.swap_remove(usize::try_from(index).unwrap()));
             }
         }
-        // With the tasks that make them.
+        // By aborting their tasks.
         2 => {
             let mut tasks = JoinSet::new();
             calls.drain(..).for_each(|call| drop(tasks.spawn(call)));
@@ -105,13 +108,13 @@ async fn give_up(client: &Client, random: &mut Random) -> u32 {
         4 if random.below(16) == 0 => {
             let waker = Waker::from(Arc::new(PanickingWaker));
             for call in &mut calls {
-                // A call that gives way to others wakes its own caller, who is this one then.
+                // A call that yields wakes its own waker, so the panic can surface here.
                 let polled = || call.as_mut().poll(&mut Context::from_waker(&waker));
                 let _ = catch_unwind(AssertUnwindSafe(polled));
             }
             client.ping().await.expect("the connection goes on");
         }
-        // After no time at all.
+        // By a timeout of zero.
         _ => {
             let mut tasks = JoinSet::new();
             for call in calls.drain(..) {
@@ -123,12 +126,12 @@ async fn give_up(client: &Client, random: &mut Random) -> u32 {
     count
 }
 
-/// Leaves calls behind that the end of the runtime finds under way.
+/// Spawns calls that are still in flight when the runtime shuts down.
 async fn leave_running(client: &Client, options: &Builder, random: &mut Random) {
     let other = connect(options.clone()).await;
     for client in [client, &other] {
         for _ in 0..16 {
-            let call = a_call(client, random);
+            let call = random_call(client, random);
             tokio::spawn(call);
         }
     }
@@ -137,8 +140,8 @@ async fn leave_running(client: &Client, options: &Builder, random: &mut Random) 
     }
 }
 
-/// One of the calls there are; its answer does not matter.
-fn a_call(client: &Client, random: &mut Random) -> Call {
+/// Returns a random call, whose result is ignored.
+fn random_call(client: &Client, random: &mut Random) -> Call {
     let client = match random.below(8) {
         0 => client.with_timeout(Duration::ZERO),
         1 => client.with_timeout(Duration::from_micros(random.below(200).into())),
@@ -158,7 +161,7 @@ fn a_call(client: &Client, random: &mut Random) -> Call {
     }
 }
 
-/// Polls each future once, whatever comes of it; those that are ready are done with.
+/// Polls each future once, and removes those that are ready.
 async fn poll_once(calls: &mut Vec<Call>) {
     poll_fn(|cx| {
         calls.retain_mut(|call| call.as_mut().poll(cx).is_pending());

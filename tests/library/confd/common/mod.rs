@@ -89,10 +89,8 @@ pub async fn on_every_transport(describe: impl Fn() -> confd::Builder) -> Vec<Da
 
 /// Runs on both kinds of runtime.
 pub fn on_both_runtimes<F: Future<Output = ()>>(test: impl Fn() -> F) {
-    let current = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    current.block_on(test());
-    let multi = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
-    multi.unwrap().block_on(test());
+    quorate_tests::runtime::block_on(test());
+    quorate_tests::runtime::multi_thread(2).block_on(test());
 }
 
 pub fn node0() -> Node {
