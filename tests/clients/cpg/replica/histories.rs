@@ -38,7 +38,7 @@ const REGRESSIONS: [&str; 3] = [
 ];
 
 /// More of those, which run only on the fake. Most are shrunk from generated ones.
-const MORE_REGRESSIONS: [&str; 11] = [
+const MORE_REGRESSIONS: [&str; 12] = [
     // The votes of some nodes added up to those of all.
     "nodes 1 2 3 device=1; start 3 1 2; partition 3 / 1,2; clear 1; stop 1; device 4; start 1",
     "nodes 1 2 3 4 device=1; start 1 2 3 4; partition 1,2,3 / 4; crash 1 2 3; start 1 2 3; merge",
@@ -54,6 +54,8 @@ const MORE_REGRESSIONS: [&str; 11] = [
     "nodes 1 2 3 4 5; start 1 2 3 4 5; stop 4 5; write 1,2,3: nodes 1 2 3; reload 1; crash 1",
     // Without a removed node, a stale replica had enough voters just before the holder rejoined.
     "nodes 1 2 3; start 1 2 3; stop 1 2 3; write 1,3: nodes 1 3; start 1 3",
+    // A stale replica served again just before the one that had gone on alone rejoined.
+    "nodes 1 2 two_node last_man_standing; start 1 2; stop 1 2; start 1 2",
     // A replica of a forced side stopped the majority that it joined.
     "nodes 1 2 3 4 5; start 1 2 3 4 5; partition 1,2 / 3,4,5; expected 1 2; partition 1 / 2,3,4,5",
     // All nodes were present, but only the quorum device had a vote.

@@ -150,6 +150,8 @@ pub(super) struct Judge {
     participants: BTreeSet<u32>,
     /// Whether an operator has lowered the expected votes, or allowed corosync to.
     may_be_forced: bool,
+    /// Whether an operator has changed a file. Daemons pass its expected votes on to those with others.
+    has_edited_files: bool,
     /// Whether a side has begun a history of its own, and not all replicas have met since.
     is_forked: bool,
     /// Whether any confirmed command was allowed to get lost.
@@ -168,6 +170,7 @@ impl Judge {
 
     pub(super) fn handle_step(&mut self, step: &Step, outcome: Outcome) {
         self.step += 1;
+        self.has_edited_files |= matches!(step, Step::Write(..));
         self.may_be_forced |= match step {
             Step::SetExpected { .. } => matches!(outcome, Outcome::Done | Outcome::Unanswered),
             Step::Write(_, conf) => lowers_expected_votes(conf),
@@ -183,6 +186,12 @@ impl Judge {
     pub(super) fn must_serve(&self, side: &Side) -> bool {
         let is_forced = self.may_be_forced && side.is_clearly_forced;
         side.is_quorate && (side.has_all_nodes() || is_forced || self.has_most_in_sync(side))
+    }
+
+    /// Returns whether an operator may have made corosync expect no more than this side.
+    fn may_count_as_all(&self, side: &Side) -> bool {
+        (self.may_be_forced && side.has_expected_votes)
+            || (self.has_edited_files && side.is_clearly_forced)
     }
 
     fn has_most_in_sync(&self, side: &Side) -> bool {
@@ -251,10 +260,12 @@ impl Judge {
     fn check_fork(&mut self, side: &Side, replicas: &BTreeMap<u32, Observed>, seen: &mut Coverage) {
         let has_rival = self.services.keys().any(|node| !side.nodes.contains(node));
         if has_rival && self.has_started_over(side, replicas) {
-            let is_forced = self.may_be_forced && side.has_expected_votes;
             let mut known = self.participants.iter().chain(self.services.keys());
             let has_removed = known.any(|node| side.has_removed(*node));
-            assert!(is_forced || has_removed, "it starts over without a holder: {side:?}");
+            assert!(
+                self.may_count_as_all(side) || has_removed,
+                "it starts over without a holder: {side:?}"
+            );
             self.is_forked = true;
             self.has_excused_loss = true;
             seen.forks += 1;
@@ -320,7 +331,7 @@ impl Judge {
     fn dismiss_absent(&mut self, side: &Side, replicas: &BTreeMap<u32, Observed>) {
         let is_alone = self.has_started_over(side, replicas)
             || side.has_all_nodes()
-            || (self.may_be_forced && side.has_expected_votes);
+            || self.may_count_as_all(side);
         for (node, last) in &mut self.services {
             last.is_in_sync &= side.nodes.contains(node) || !(is_alone || side.has_removed(*node));
         }

@@ -77,24 +77,37 @@ impl Census {
         Some(missing.map(|(_, votes)| (*votes).max(1)).fold(0, u32::saturating_add))
     }
 
-    /// Returns the sets of voters without the nodes that were removed from the cluster.
-    pub(super) fn remaining_voters(
+    /// Returns the sets of voters to report, given those of the last synchronization.
+    ///
+    /// A voter on a node of the ring may be about to rejoin. That matters if it may have later commands:
+    /// because its node was `separated` from a replica that was not serving, or because it may have served
+    /// with nodes that were removed since. Then the view waits for it, until it has had its time.
+    pub(super) fn voters(
         &self,
         sets: &[Voters],
+        separated: &BTreeSet<NodeId>,
         members: &[Address],
         ring: &[NodeId],
     ) -> Vec<Voters> {
-        let Some(config) = &self.config else { return sets.to_vec() };
-        // A voter that is about to rejoin may have served with the removed nodes, and have later commands.
-        let may_rejoin =
-            |(node, _): &(NodeId, u64)| ring.contains(node) && !has_replica(members, *node);
-        if self.is_settling && sets.iter().flatten().any(may_rejoin) {
-            return sets.to_vec();
+        let may_rejoin = |(node, _): &&(NodeId, u64)| {
+            self.is_settling && ring.contains(node) && !has_replica(members, *node)
+        };
+        let rejoining = Voters::from_iter(sets.iter().flatten().filter(may_rejoin).copied());
+        if rejoining.is_empty() {
+            return self.without_removed_nodes(sets, ring);
         }
+        // A set of absent voters has no majority, which replicas of ee8ed0c9 understand too.
+        let awaited =
+            Voters::from_iter(rejoining.into_iter().filter(|(node, _)| separated.contains(node)));
+        sets.iter().cloned().chain((!awaited.is_empty()).then_some(awaited)).collect()
+    }
+
+    fn without_removed_nodes(&self, sets: &[Voters], ring: &[NodeId]) -> Vec<Voters> {
+        let Some(config) = &self.config else { return sets.to_vec() };
         let remains =
             |(node, _): &&(NodeId, u64)| config.nodes.contains_key(node) || ring.contains(node);
         let sets =
-            sets.iter().map(|voters| BTreeSet::from_iter(voters.iter().filter(remains).copied()));
+            sets.iter().map(|voters| Voters::from_iter(voters.iter().filter(remains).copied()));
         sets.filter(|voters| !voters.is_empty()).collect()
     }
 }

@@ -4,7 +4,7 @@
 //! says when it is in sync, and when all have, they serve. A command is applied when it is delivered, and
 //! answered when it is confirmed. What is applied beyond that can differ, and the next view settles it.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::{fmt, mem};
 
@@ -14,7 +14,7 @@ use super::message::{Payload, Report, Votes};
 use super::{Cause, Census, ReplicaState, Request, Reset, StateMachine, Status};
 use crate::view::protocol::Protocol;
 use crate::view::{Event, Message, SendError};
-use crate::{Address, Bytes};
+use crate::{Address, Bytes, NodeId};
 
 /// The longest piece of a snapshot. Pieces keep it independent of `max_payload`.
 const PIECE_LEN: usize = 60 * 1024;
@@ -27,6 +27,8 @@ pub struct Core<M: StateMachine> {
     census: Census,
     /// Whether another replica on this node may be a voter too.
     shares_vote: bool,
+    /// The nodes of voters that were out of reach at some time since this replica stopped serving.
+    separated: BTreeSet<NodeId>,
     status: Status,
     /// Empty while there is no view.
     members: Arc<[Address]>,
@@ -70,6 +72,7 @@ impl<M: StateMachine> Core<M> {
             lineage: Lineage::default(),
             census: Census::default(),
             shares_vote: false,
+            separated: BTreeSet::new(),
             status: Status::Joining,
             members: Arc::default(),
             must_share: false,
@@ -141,7 +144,10 @@ impl<M: StateMachine> Core<M> {
             }
             Event::States(view, states) => match decide(&view, states) {
                 Ok(plan) => self.begin_sync(plan, protocol),
-                Err(status) => self.refuse(self.explain(status, protocol)),
+                Err(status) => {
+                    self.note_separated(protocol.ring_nodes());
+                    self.refuse(self.explain(status, protocol));
+                }
             },
             Event::Message(message) if self.status.is_serving() => {
                 self.backlog.push_back(message);
@@ -156,6 +162,7 @@ impl<M: StateMachine> Core<M> {
                 if mem::take(&mut self.shares_vote) {
                     self.report.id = mix(self.report.id, 1);
                 }
+                self.note_separated(&[]);
                 self.refuse(Status::Disconnected(error.to_string()));
             }
             Event::Stalled(_) => {}
@@ -173,10 +180,11 @@ impl<M: StateMachine> Core<M> {
         let Some(view) = protocol.view().map(|view| view.id) else { return };
         let ring = protocol.ring_nodes();
         let votes = census.votes(&self.members, ring);
-        let remaining_voters =
-            |census: &Census| census.remaining_voters(&self.report.voters, &self.members, ring);
-        let voters = remaining_voters(&census);
-        let has_other_voters = voters != remaining_voters(&self.census);
+        let voters_by = |census: &Census| {
+            census.voters(&self.report.voters, &self.separated, &self.members, ring)
+        };
+        let voters = voters_by(&census);
+        let has_other_voters = voters != voters_by(&self.census);
         self.census = census;
         if mem::take(&mut self.must_share) {
             self.report.votes = votes;
@@ -220,6 +228,12 @@ impl<M: StateMachine> Core<M> {
             request.fail(Cause::NotServing(self.status.clone()));
         }
         self.forget_view();
+    }
+
+    /// Records the voters outside `ring`. They may serve without this replica, if their votes are forced.
+    fn note_separated(&mut self, ring: &[NodeId]) {
+        let nodes = self.report.voters.iter().flatten().map(|(node, _)| *node);
+        self.separated.extend(nodes.filter(|node| !ring.contains(node)));
     }
 
     /// Replaces the verdict that a node is missing with a count of the votes.
@@ -405,6 +419,7 @@ impl<M: StateMachine> Core<M> {
         sets.drain(..sets.len().saturating_sub(1));
         self.shares_vote = sets.iter().flatten().filter(|(node, _)| *node == us.node).count() > 1;
         self.lineage.serving(self.report.applied, self.report.digest);
+        self.separated.clear();
         self.sync = None;
         self.status = Status::Serving;
     }

@@ -10,7 +10,7 @@
 //! Confirmed commands may be missing, so that is a [`Reset`].
 //!
 //! Replicas of ee8ed0c9 decide from the same reports, and all members have to pick the same donor. So
-//! what is newer is in the reports: a [`Census`](super::Census) gives the votes and removes voters, and
+//! what is newer is in the reports: a [`Census`](super::Census) gives the votes and the voters, and
 //! [`Protocol::set_time`](crate::view::protocol::Protocol::set_time) gives epochs that survive restarts.
 
 use std::cmp::Reverse;
