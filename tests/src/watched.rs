@@ -1,5 +1,5 @@
-//! Whether a real corosync serves its clients, whatever is done to it. How long it takes is printed, and
-//! fails nothing: the machine may be busy.
+//! Checks that a real corosync keeps serving its other clients. Latencies are printed but not asserted,
+//! since the machine may be busy.
 //!
 //! corosync has one thread for its clients, and waits for one of them in two cases: over shared
 //! memory for the byte that announces a request, forever; over sockets for a client that is gone
@@ -17,7 +17,7 @@ use votequorum::Client;
 /// Longer than an answer takes on the slowest machine.
 const FOR_EVER: Duration = Duration::from_secs(60);
 
-/// A client that has nothing to do with the others, and has been answered before.
+/// Returns an unrelated client, which has already had a reply.
 pub async fn other_client() -> Client {
     let client = Client::builder().call_timeout(FOR_EVER).connect().await;
     let client = client.expect("nothing is wrong yet");
@@ -30,8 +30,8 @@ pub async fn is_served(client: &Client) {
     client.get_info(1).await.unwrap_or_else(|error| panic!("the daemon is blocked: {error}"));
 }
 
-/// Has another client ask the daemon again and again while something is done, from a thread, a
-/// runtime and a connection of its own; fails if it is not answered.
+/// Runs `act` while another client keeps calling the daemon from its own thread. Fails if a call is not
+/// answered.
 pub fn while_watched<T>(node: &Corosync, act: impl FnOnce() -> T) -> T {
     let over = AtomicBool::new(false);
     std::thread::scope(|scope| {
@@ -62,7 +62,7 @@ pub fn seconds_lost(node: &Corosync) -> usize {
     node.stderr().matches("socket connect-on-send").count()
 }
 
-/// Sees that no second is lost that way.
+/// Checks that corosync never blocks that way.
 ///
 /// A client that is gone leaves its connection open until corosync has answered, for a second at
 /// most. Where corosync is not scheduled for so long, a second may be lost: the library logs that
@@ -90,7 +90,7 @@ impl<'a> Seconds<'a> {
 /// How often a connection was closed though corosync had not answered.
 static GIVEN_UP: AtomicUsize = AtomicUsize::new(0);
 
-/// Counts that, by what the library logs where it ends connections.
+/// Counts those connections from the library's log events.
 struct GivenUp;
 
 impl Subscriber for GivenUp {
@@ -115,7 +115,7 @@ impl Subscriber for GivenUp {
     fn exit(&self, _: &Id) {}
 }
 
-/// If what was done panics, the watcher has to end too.
+/// Stops the watcher even if `act` panics.
 struct EndWhenDropped<'a>(&'a AtomicBool);
 
 impl Drop for EndWhenDropped<'_> {
@@ -128,7 +128,8 @@ impl Drop for EndWhenDropped<'_> {
 fn watch(over: &AtomicBool) -> (u32, Duration) {
     crate::runtime::block_on(async {
         let client = other_client().await;
-        let (mut answers, mut longest) = (0, Duration::ZERO);
+        let mut answers = 0;
+        let mut longest = Duration::ZERO;
         while !over.load(Ordering::Relaxed) {
             let asked = Instant::now();
             is_served(&client).await;

@@ -1,4 +1,4 @@
-//! What a daemon can do wrong, and answers that come late.
+//! Late replies and shutdown deadlines, on the fake.
 
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ fn shut_down(admin: &Admin) -> tokio::task::JoinHandle<Result<(), quorate::cfg::
 }
 
 #[tokio::test(start_paused = true)]
-async fn late_answers_hold_up_nothing_else() {
+async fn late_replies_do_not_delay_other_calls() {
     on_fakes(Config::new([1, 2]).bus_delay(SLOW), async |fake| {
         let admin = connect(fake).await;
         let requests = listener(fake).await;
@@ -49,7 +49,7 @@ async fn late_answers_hold_up_nothing_else() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_time_to_answer_counts_from_when_the_question_came() {
+async fn a_shutdown_requests_deadline_counts_from_its_arrival() {
     on_fakes(Config::new([1, 2]), async |fake| {
         let requests = listener(fake).await;
         let mut requests = requests.shutdown_requests().await.unwrap();
@@ -68,7 +68,7 @@ async fn the_time_to_answer_counts_from_when_the_question_came() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_shutdown_is_waited_for_as_long_as_listeners_have() {
+async fn shut_down_waits_for_the_configured_shutdown_timeout() {
     on_fakes(Config::new([1, 2]), async |fake| {
         let cmap = quorate::cmap::Client::builder().service(fake.name_of(ServiceName::Cmap));
         let cmap = cmap.server_uids([fake.uid()]).connect().await.unwrap();
@@ -87,9 +87,9 @@ async fn a_shutdown_is_waited_for_as_long_as_listeners_have() {
     .await;
 }
 
-/// A question that cannot reach its client is not answered.
+/// The request never reaches the listener, so it is not answered.
 #[tokio::test(start_paused = true)]
-async fn a_listener_that_cannot_hear_delays_the_shutdown() {
+async fn a_listener_with_blocked_events_makes_the_shutdown_fail() {
     on_fakes(Config::new([1, 2]), async |fake| {
         let requests = listener(fake).await;
         let _requests = requests.shutdown_requests().await.unwrap();

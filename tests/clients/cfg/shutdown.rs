@@ -34,7 +34,7 @@ fn a_request_is_refused_ignored_and_allowed() {
             let asked = request(&mut requests).await;
             assert_eq!(asked.kind(), ShutdownKind::Request);
             assert!(asked.deadline() > Instant::now());
-            // What waits for an answer delays nothing else, on any connection.
+            // A pending shutdown delays no other call, on any connection.
             assert_eq!(admin.client().local_node().await.unwrap().get(), 1);
             assert_eq!(client.local_node().await.unwrap().get(), 1);
             let other = admin.shut_down(ShutdownKind::Request).await.unwrap_err();
@@ -91,7 +91,7 @@ fn cfgtool_stops_when_the_listener_has_stepped_down() {
 
 /// Silence delays it until the time is over, and a refusal ends it at once.
 #[test]
-fn regardless_of_silence_and_refusal() {
+fn regardless_shuts_down_despite_silence_or_refusal() {
     on_live_nodes(|node| {
         for (refuses, time) in [(false, Duration::from_millis(100)), (true, LONG)] {
             set_shutdown_timeout(node, time);
@@ -115,9 +115,9 @@ fn regardless_of_silence_and_refusal() {
     });
 }
 
-/// A listener that goes is no listener any more.
+/// A dropped listener is no longer asked.
 #[test]
-fn stopping_to_listen_counts_as_consent() {
+fn a_listener_that_stops_counts_as_consent() {
     on_live_nodes(|node| {
         node.run(async || {
             let client = Client::connect().await.unwrap();
@@ -136,7 +136,7 @@ fn stopping_to_listen_counts_as_consent() {
 
 /// Its connection stays until it is decided.
 #[test]
-fn a_shutdown_whose_caller_is_gone_goes_on() {
+fn a_cancelled_shutdown_still_takes_effect() {
     on_live_nodes(|node| {
         node.run(async || {
             let client = Client::connect().await.unwrap();

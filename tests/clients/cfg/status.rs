@@ -8,7 +8,7 @@ use quorate_fixtures::live::Config;
 use quorate_tests::live::{Cluster, Node, on_live_nodes, over_both_transports};
 
 #[test]
-fn what_a_single_node_tells() {
+fn a_single_node_reports_what_cfgtool_prints() {
     on_live_nodes(|node| {
         node.run(async || {
             let client = Client::connect().await.unwrap();
@@ -51,9 +51,9 @@ fn interfaces_are_as_printed(node: &Node, status: &str) {
     assert_eq!(interfaces.len(), text.matches("LINK ID").count(), "{text}");
 }
 
-/// corosync does not tell an address that begins with two zero bytes.
+/// corosync omits an address that begins with two zero bytes.
 #[test]
-fn an_address_that_is_left_out() {
+fn an_address_that_corosync_omits_is_absent() {
     over_both_transports(|qb_ipc_type| {
         let node = Node::start(&Config::single_at(qb_ipc_type, "::1"));
         node.run(async || {
@@ -83,7 +83,7 @@ fn statuses_of_peers(node: &Node, reachable: &[u32]) -> (String, [NodeStatus; 2]
 }
 
 #[test]
-fn links_of_a_cluster() {
+fn link_status_agrees_with_cfgtool() {
     over_both_transports(|qb_ipc_type| {
         let cluster = Cluster::start(3, qb_ipc_type);
         let node = cluster.node(1);

@@ -1,4 +1,4 @@
-//! What a daemon can do wrong, and what it keeps for its clients.
+//! The cmap client on the fake: faults, statistics, and the keys of votequorum.
 
 use std::future::poll_fn;
 use std::pin::pin;
@@ -30,9 +30,9 @@ async fn votequorum(fake: &FakeCorosync) -> votequorum::Client {
     builder.server_uids([fake.uid()]).connect().await.unwrap()
 }
 
-/// corosync would overwrite its own memory.
+/// Watching that key would make corosync overwrite its own memory.
 #[tokio::test]
-async fn the_name_of_a_process_is_read_and_not_watched() {
+async fn procname_can_be_read_but_not_watched() {
     on_fakes(Config::new([1]), async |fake| {
         let stats = stats(fake).await;
         let entries = stats.entries("stats.ipcs.").await.unwrap();
@@ -62,10 +62,11 @@ async fn nodes_are_unknown_while_the_daemon_is_silent() {
 }
 
 #[tokio::test]
-async fn votes_are_those_of_votequorum() {
+async fn cmap_and_votequorum_report_the_same_votes() {
     let config = Config::new([1, 2, 3]).node_votes(2, 3).wait_for_all(WaitForAll::Yes);
     on_fakes(config, async |fake| {
-        let (cmap, votequorum) = (connect(fake).await, votequorum(fake).await);
+        let cmap = connect(fake).await;
+        let votequorum = votequorum(fake).await;
         let nodes = cmap.nodes().await.unwrap();
         for node in nodes.iter() {
             let info = votequorum.get_info(node.id).await.unwrap();
@@ -82,7 +83,7 @@ async fn votes_are_those_of_votequorum() {
 }
 
 #[tokio::test]
-async fn a_pair_is_configured_as_one() {
+async fn two_node_shows_in_cmap_and_lowers_the_quorum() {
     on_fakes(Config::new([1, 2]).two_node(), async |fake| {
         let cmap = connect(fake).await;
         assert_eq!(cmap.get::<u8>("quorum.two_node").await.unwrap(), 1);
@@ -95,9 +96,10 @@ async fn a_pair_is_configured_as_one() {
 
 /// As corosync 3.1.7 does.
 #[tokio::test]
-async fn what_is_configured_of_votes_can_be_changed_where_corosync_lets_it() {
+async fn writable_quorum_keys_take_effect_and_node_votes_are_read_only() {
     on_fakes(Config::new([1, 2, 3]).wait_for_all(WaitForAll::Yes), async |fake| {
-        let (cmap, votequorum) = (connect(fake).await, votequorum(fake).await);
+        let cmap = connect(fake).await;
+        let votequorum = votequorum(fake).await;
         let refused = cmap.set("nodelist.node.0.quorum_votes", 2u32).await.unwrap_err();
         assert_eq!(refused.status(), Some(CsError::Access));
         let expected = async || votequorum.local_info().await.unwrap().expected_votes;
@@ -115,7 +117,8 @@ async fn what_is_configured_of_votes_can_be_changed_where_corosync_lets_it() {
         for node in [1, 2] {
             fake.join(node).unwrap();
         }
-        let (cmap, votequorum) = (connect(fake).await, self::votequorum(fake).await);
+        let cmap = connect(fake).await;
+        let votequorum = self::votequorum(fake).await;
         let waits = "runtime.votequorum.wait_for_all_status";
         assert_eq!(cmap.get::<u8>(waits).await.unwrap(), 1);
         let flags = async || votequorum.local_info().await.unwrap().flags;
@@ -129,7 +132,7 @@ async fn what_is_configured_of_votes_can_be_changed_where_corosync_lets_it() {
 }
 
 #[tokio::test]
-async fn statistics_are_cleared_and_tell_of_clients() {
+async fn statistics_can_be_cleared_and_report_new_clients() {
     on_fakes(Config::new([1, 2]), async |fake| {
         let stats = stats(fake).await;
         let joins = "stats.srp.memb_join_tx";
@@ -167,11 +170,12 @@ async fn statistics_are_cleared_and_tell_of_clients() {
     .await;
 }
 
-/// The daemon lets a map be chosen only while it keeps no iteration for the client.
+/// The daemon refuses to switch maps while a client has an open iteration.
 #[tokio::test]
-async fn no_iteration_is_left_behind() {
+async fn cancelled_iterations_are_finalized() {
     on_fakes(Config::new([1, 2]), async |fake| {
-        let (client, stats) = (connect(fake).await, stats(fake).await);
+        let client = connect(fake).await;
+        let stats = stats(fake).await;
         assert_eq!(fake.iterations(), 0);
         // Dropped in the middle, with a window full of other calls.
         let mut keys = client.keys("").await.unwrap();
@@ -190,7 +194,7 @@ async fn no_iteration_is_left_behind() {
         // Dropped before the daemon has answered, and after.
         for polls in 0..5 {
             let start = pin!(client.keys("runtime."));
-            give_up_after(polls, start).await;
+            cancel_after(polls, start).await;
             drop(stats.entries("stats.").await.unwrap());
         }
         // Ended, and refused half-way.
@@ -202,7 +206,7 @@ async fn no_iteration_is_left_behind() {
 }
 
 /// Drops a future that was polled `polls` times.
-async fn give_up_after(polls: usize, mut future: std::pin::Pin<&mut impl Future>) {
+async fn cancel_after(polls: usize, mut future: std::pin::Pin<&mut impl Future>) {
     let mut left = polls;
     poll_fn(|cx| {
         if left == 0 || future.as_mut().poll(cx).is_ready() {
@@ -215,9 +219,9 @@ async fn give_up_after(polls: usize, mut future: std::pin::Pin<&mut impl Future>
     .await;
 }
 
-/// An event that the connection cannot carry holds back all that follow it, and no reply.
+/// An event that is too long for the connection blocks all later events, but no reply.
 #[tokio::test]
-async fn a_client_that_cannot_hear_is_answered() {
+async fn calls_succeed_while_events_are_blocked() {
     on_fakes(Config::new([1]), async |fake| {
         let client = connect(fake).await;
         let mut watch =
@@ -238,7 +242,8 @@ async fn a_client_that_cannot_hear_is_answered() {
 async fn owned_and_borrowed_arguments_convert() -> Result<(), quorate::cmap::Error> {
     let fake =
         quorate_tests::fake::start(Config::new([1]), quorate_codec::qb::auth::ConnectionType::Shm);
-    let (client, key) = (connect(&fake).await, String::from("app.key"));
+    let client = connect(&fake).await;
+    let key = String::from("app.key");
     let watches = [
         client.watch("app.key").await?,
         client.watch(&key).await?,

@@ -1,4 +1,4 @@
-//! What a daemon can do wrong, and what a cluster does that is hard to bring about with a live one.
+//! Faults that are hard to cause in a real cluster, on the fake.
 
 use std::future::poll_fn;
 use std::pin::pin;
@@ -20,8 +20,8 @@ use tokio::task::yield_now;
 use crate::cpg::support::{join_again_and_again, next_configuration, next_message, until_members};
 use quorate_tests::fake::{on_fakes, start};
 
-/// Most members that a reply and an event can list.
-const MOST_MEMBERS: usize = 384;
+/// The maximum number of members in a reply or an event.
+const MAX_MEMBERS: usize = 384;
 
 async fn client(fake: &FakeCorosync, pid: u32) -> Client {
     let builder = Client::builder().service(fake.name_of(ServiceName::Cpg)).pid(pid);
@@ -77,7 +77,7 @@ async fn flow_control_holds_messages_back_and_other_calls_pass() {
         let (member, mut events) = join(fake, 1).await;
         fake.inject_newest(Fault::Congest);
         let mut sent = 0;
-        // The fault is there when its task has run.
+        // The fault takes effect once the fake's task has run.
         while member.try_send("a").is_ok() {
             sent += 1;
             yield_now().await;
@@ -109,7 +109,7 @@ async fn a_message_that_is_interrupted_is_sent_again_and_delivered_once() {
         let member = member.with_timeout(Duration::from_secs(60));
         let long = Bytes::from(vec![7; 2 * MAX_PAYLOAD + 1]);
         let mut send = pin!(member.send(long.clone()));
-        // In mid-message again and again, so that its last part cannot have been accepted.
+        // Interrupt it repeatedly, so that its last fragment is never accepted.
         for _ in 0..20 {
             fake.interrupt_cpg().unwrap();
             tokio::select! {
@@ -144,7 +144,7 @@ async fn a_ghost_is_a_member_without_its_node() {
 }
 
 #[tokio::test]
-async fn a_node_that_was_away_sees_the_others_leave_and_join() {
+async fn a_paused_node_sees_the_others_leave_and_join() {
     on_fakes(Config::new([1, 2, 3]), async |fake| {
         let (member, mut events) = join(fake, 1).await;
         for node in [2, 3] {
@@ -154,7 +154,7 @@ async fn a_node_that_was_away_sees_the_others_leave_and_join() {
         fake.pause(1).unwrap();
         let late = member.clone();
         let late = tokio::spawn(async move { late.send("asked while away").await });
-        // The others go on, and this node does not hear of it.
+        // The paused node misses this message.
         fake.send_cpg(&group(), at(2, 7), "missed").unwrap();
         fake.resume(1).unwrap();
         late.await.unwrap().unwrap();
@@ -176,7 +176,7 @@ async fn a_process_that_has_left_can_join_again_at_once() {
     .await;
 }
 
-/// The daemon tells a connection of rings before it has joined.
+/// The daemon sends ring changes to a connection even before it has joined.
 #[tokio::test]
 async fn the_first_event_is_the_configuration_and_a_ring_follows() {
     on_fakes(Config::new([1, 2]), async |fake| {
@@ -215,15 +215,17 @@ async fn events_can_be_read_after_thousands_were_sent() {
     .await;
 }
 
-/// No library sends them. The event is longer than the largest request.
+/// No library sends a message this long, so this uses a raw connection. The event is longer than any
+/// request.
 #[tokio::test]
-async fn the_longest_message_that_a_daemon_takes_is_delivered() {
+async fn a_message_of_the_daemons_maximum_length_is_delivered() {
     const LONGEST: usize = (1 << 20) - 40;
     let fake = start(Config::new([1]), ConnectionType::Shm);
     let (member, mut events) = join(&fake, 1).await;
     let options = qbipc::ConnectOptions::new(fake.name_of(ServiceName::Cpg)).max_msg_size(1 << 20);
     let mut other = options.server_uids([fake.uid()]).connect().await.unwrap();
-    let (mut joins, mut sends) = (BytesMut::new(), BytesMut::new());
+    let mut joins = BytesMut::new();
+    let mut sends = BytesMut::new();
     let flags = JoinFlags::empty();
     Request::Join(Join { group: group(), pid: 2, flags }).encode(&mut joins);
     Request::Mcast(Mcast::new(Bytes::new()).unwrap()).encode(&mut sends);
@@ -241,7 +243,7 @@ async fn the_longest_message_that_a_daemon_takes_is_delivered() {
 
 /// All later events of a connection wait behind one that it cannot carry.
 #[tokio::test(start_paused = true)]
-async fn a_member_that_cannot_hear_finds_out_by_its_own_message() {
+async fn send_confirmed_times_out_while_events_are_blocked() {
     on_fakes(Config::new([1]), async |fake| {
         let (other, mut events) = join(fake, 1).await;
         let deaf = client(fake, 2).await;
@@ -256,7 +258,7 @@ async fn a_member_that_cannot_hear_finds_out_by_its_own_message() {
         });
         let error = member.send_confirmed("one").await.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Timeout, "{error}");
-        // It was sent, and others hear it.
+        // The message was sent, and the other member receives it.
         assert_eq!(next_message(&mut events).await.payload, "one");
         assert!(!reading.is_finished());
         member.leave().await.unwrap();
@@ -271,14 +273,14 @@ async fn a_member_that_cannot_hear_finds_out_by_its_own_message() {
 }
 
 #[tokio::test]
-async fn a_group_has_as_many_members_as_a_reply_lists() {
+async fn a_group_of_the_maximum_size_is_listed_whole() {
     on_fakes(Config::new([1, 2]), async |fake| {
         let (_member, mut events) = join(fake, 1).await;
-        let others = u32::try_from(MOST_MEMBERS).unwrap() - 1;
+        let others = u32::try_from(MAX_MEMBERS).unwrap() - 1;
         for pid in 1..=others {
             fake.join_cpg(&group(), at(2, pid)).unwrap();
         }
-        let now = until_members(&mut events, MOST_MEMBERS).await;
+        let now = until_members(&mut events, MAX_MEMBERS).await;
         assert!(now.members.is_sorted());
         let listed = client(fake, 2).await.membership("g").await.unwrap();
         assert_eq!(listed, now.members);
@@ -286,9 +288,9 @@ async fn a_group_has_as_many_members_as_a_reply_lists() {
     .await;
 }
 
-/// The daemon keeps the snapshot of an iteration until it is told that it is not needed.
+/// The daemon keeps the snapshot of an iteration until it is finalized.
 #[tokio::test]
-async fn no_iteration_is_left_behind() {
+async fn cancelled_iterations_are_finalized() {
     on_fakes(Config::new([1, 2]), async |fake| {
         let (_member, _events) = join(fake, 1).await;
         fake.join_cpg(&group(), at(2, 7)).unwrap();

@@ -1,4 +1,4 @@
-//! Who is in a group, and what is told of it.
+//! Group membership, and its events.
 
 use corosync_cpg::{CsError, ErrorKind, Event, IterationType, Reason};
 use quorate_fixtures::live::Signal;
@@ -9,9 +9,10 @@ use crate::cpg::support::{
 };
 
 #[test]
-fn two_members_see_each_other_come_and_go() {
+fn two_members_see_each_other_join_and_leave() {
     on_a_node(async || {
-        let (one, two) = (client(1001, |b| b).await, client(1002, |b| b).await);
+        let one = client(1001, |builder| builder).await;
+        let two = client(1002, |builder| builder).await;
         let (a, mut events) = one.join("g").await.unwrap();
         let first = next_configuration(&mut events).await;
         assert_eq!((first.view, &*first.members), (1, &[a.address()][..]));
@@ -61,20 +62,21 @@ fn two_members_see_each_other_come_and_go() {
 
 #[test]
 fn a_process_that_has_left_can_join_again_at_once() {
-    on_a_node(async || join_again_and_again(&client(1001, |b| b).await).await);
+    on_a_node(async || join_again_and_again(&client(1001, |builder| builder).await).await);
 }
 
 #[test]
-fn a_leave_that_is_given_up_leaves() {
+fn a_cancelled_leave_still_leaves() {
     on_clusters(1, |cluster| {
         let node = &cluster.nodes[0];
         node.run(async || {
-            let (one, two) = (client(1001, |b| b).await, client(1002, |b| b).await);
+            let one = client(1001, |builder| builder).await;
+            let two = client(1002, |builder| builder).await;
             let (a, mut events) = one.join("g").await.unwrap();
             let (b, mut others) = two.join("g").await.unwrap();
             until_members(&mut events, 2).await;
             let clone = b.clone();
-            // So that it does not answer while the future is polled.
+            // This keeps the daemon from replying while the future is polled.
             node.signal(Signal::STOP);
             tokio::select! {
                 biased;
@@ -93,9 +95,9 @@ fn a_leave_that_is_given_up_leaves() {
 }
 
 #[test]
-fn names_that_hurt_a_daemon_are_not_sent() {
+fn invalid_group_names_are_rejected_before_sending() {
     on_a_node(async || {
-        let client = client(1001, |b| b).await;
+        let client = client(1001, |builder| builder).await;
         for name in [&b""[..], b"\0", b"a\0b", b"a\0\0", &[b'x'; 128]] {
             let error = client.join(name).await.unwrap_err();
             assert_eq!(error.kind(), ErrorKind::InvalidInput);
@@ -107,7 +109,7 @@ fn names_that_hurt_a_daemon_are_not_sent() {
 #[test]
 fn a_trailing_nul_is_part_of_the_name() {
     on_a_node(async || {
-        let client = client(1001, |b| b).await;
+        let client = client(1001, |builder| builder).await;
         for stem in ["crmd", &"x".repeat(127)] {
             let name = format!("{stem}\0");
             let (member, _events) = client.join(&name).await.unwrap();
@@ -120,13 +122,13 @@ fn a_trailing_nul_is_part_of_the_name() {
 }
 
 #[test]
-fn a_process_that_is_killed_is_gone() {
+fn a_killed_process_leaves_the_group() {
     on_clusters(1, |cluster| {
         let node = &cluster.nodes[0];
         let Some(mut other) = start_c_member(node.namespace(), "g", "hash") else { return };
         let pid = other.id();
         node.run(async || {
-            let client = client(1001, |b| b).await;
+            let client = client(1001, |builder| builder).await;
             let (_member, mut events) = client.join("g").await.unwrap();
             assert_eq!(next_configuration(&mut events).await.members.len(), 2);
             other.kill();
@@ -138,11 +140,11 @@ fn a_process_that_is_killed_is_gone() {
 }
 
 #[test]
-fn a_daemon_that_ends_ends_the_membership() {
+fn the_membership_ends_when_the_daemon_exits() {
     on_clusters(1, |cluster| {
         let node = &cluster.nodes[0];
         node.run(async || {
-            let client = client(1001, |b| b).await;
+            let client = client(1001, |builder| builder).await;
             let (member, mut events) = client.join("g").await.unwrap();
             node.end(Signal::KILL);
             let error = loop {

@@ -1,4 +1,4 @@
-//! Messages: their order, their length, and what becomes of them when the daemon is slow.
+//! Sending messages: their order, fragmentation, and flow control.
 
 use std::pin::pin;
 use std::time::Duration;
@@ -23,7 +23,7 @@ fn numbered(number: u32, len: usize) -> Bytes {
 #[test]
 fn concurrent_sends_keep_their_order_through_flow_control() {
     on_a_node(async || {
-        let client = client(1001, |b| b.call_timeout(Duration::from_secs(60))).await;
+        let client = client(1001, |builder| builder.call_timeout(Duration::from_secs(60))).await;
         let (member, mut events) = client.join("g").await.unwrap();
         let sends: Vec<_> = (0..300)
             .map(|i| {
@@ -42,9 +42,9 @@ fn concurrent_sends_keep_their_order_through_flow_control() {
 }
 
 #[test]
-fn a_send_that_is_dropped_was_sent_whole_or_not_at_all() {
+fn a_cancelled_send_is_delivered_whole_or_not_at_all() {
     on_a_node(async || {
-        let client = client(1001, |b| b.call_timeout(Duration::from_secs(60))).await;
+        let client = client(1001, |builder| builder.call_timeout(Duration::from_secs(60))).await;
         let (member, mut events) = client.join("g").await.unwrap();
         let sender = tokio::spawn(async move {
             let mut sent = Vec::new();
@@ -86,9 +86,9 @@ async fn yields(count: u32) {
 }
 
 #[test]
-fn a_confirmed_send_says_where_it_is() {
+fn send_confirmed_returns_the_position() {
     on_a_node(async || {
-        let client = client(1001, |b| b).await;
+        let client = client(1001, |builder| builder).await;
         let (member, mut events) = client.join("g").await.unwrap();
         let reader = tokio::spawn(async move {
             let mut seen = Vec::new();
@@ -116,11 +116,12 @@ fn a_confirmed_send_says_where_it_is() {
 }
 
 #[test]
-fn messages_that_are_not_taken_at_once_come_back() {
+fn try_send_returns_the_payload_when_the_ring_is_full() {
     on_clusters(1, |cluster| {
         let node = &cluster.nodes[0];
         node.run(async || {
-            let client = client(1001, |b| b.call_timeout(Duration::from_secs(60))).await;
+            let client =
+                client(1001, |builder| builder.call_timeout(Duration::from_secs(60))).await;
             let (member, mut events) = client.join("g").await.unwrap();
             node.signal(quorate_fixtures::live::Signal::STOP);
             // A stopped daemon takes nothing from its ring.
@@ -147,15 +148,16 @@ fn messages_that_are_not_taken_at_once_come_back() {
 }
 
 #[test]
-fn what_was_sent_is_delivered_though_the_member_is_dropped_at_once() {
+fn sent_messages_are_delivered_after_the_member_is_dropped() {
     on_clusters(1, |cluster| {
         let node = &cluster.nodes[0];
         node.run(async || {
-            let (one, two) = (client(1001, |b| b).await, client(1002, |b| b).await);
+            let one = client(1001, |builder| builder).await;
+            let two = client(1002, |builder| builder).await;
             let (_watcher, mut events) = one.join("g").await.unwrap();
             for _ in 0..10 {
                 let (member, its_events) = two.join("g").await.unwrap();
-                // So that it has read nothing when the member is dropped.
+                // The daemon must not have read the messages when the member is dropped.
                 node.signal(quorate_fixtures::live::Signal::STOP);
                 for i in 0..20 {
                     member.try_send(numbered(i, 4 + 200 * i as usize)).unwrap();
@@ -172,15 +174,16 @@ fn what_was_sent_is_delivered_though_the_member_is_dropped_at_once() {
 }
 
 #[test]
-fn a_reader_that_falls_behind_is_told_once() {
+fn a_lagging_reader_gets_one_error() {
     on_a_node(async || {
-        let (slow, fast) = (client(1001, |b| b.event_capacity(8)).await, client(1002, |b| b).await);
+        let slow = client(1001, |builder| builder.event_capacity(8)).await;
+        let fast = client(1002, |builder| builder).await;
         let (member, mut events) = slow.join("g").await.unwrap();
         let (other, mut others) = fast.join("g").await.unwrap();
         for i in 0..100 {
             other.send(numbered(i, 4)).await.unwrap();
         }
-        // The daemon was drained all the same, and has seen the slow member go.
+        // The client has still drained its ring, and the daemon has seen the slow member leave.
         while next_configuration(&mut others).await.left.is_empty() {}
         member.closed().await;
         let mut last = None;
@@ -203,13 +206,13 @@ fn a_reader_that_falls_behind_is_told_once() {
 }
 
 #[test]
-fn long_messages_go_to_and_come_from_libcpg() {
+fn fragmented_messages_are_exchanged_with_libcpg() {
     on_clusters(1, |cluster| {
         let node = &cluster.nodes[0];
         let Some(mut other) = start_c_member(node.namespace(), "long", "echo") else { return };
         let pid = other.id();
         node.run(async || {
-            let client = client(1001, |b| b).await;
+            let client = client(1001, |builder| builder).await;
             let (member, mut events) = client.join("long").await.unwrap();
             let lens = [0, 1, MAX_PAYLOAD, MAX_PAYLOAD + 1, 2 * MAX_PAYLOAD, 5_000_001];
             for len in lens {

@@ -9,7 +9,7 @@ use crate::cpg::support::{client, on_clusters, start_c_member, until_members};
 
 const MESSAGES: u32 = 1000;
 
-/// As the program in C has it.
+/// The same hash as in the C program.
 fn hash(hash: u64, bytes: &[u8]) -> u64 {
     bytes.iter().fold(hash, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3))
 }
@@ -35,7 +35,7 @@ fn all_members_see_all_messages_in_the_same_order() {
         }
         if let Some(mut c_member) = c_member {
             cluster.nodes[0].run(async || {
-                let client = client(2001, |b| b).await;
+                let client = client(2001, |builder| builder).await;
                 let (member, mut events) = client.join("order").await.unwrap();
                 member.send("bye").await.unwrap();
                 until_members(&mut events, 1).await;
@@ -50,7 +50,7 @@ fn all_members_see_all_messages_in_the_same_order() {
 
 /// Sends, and returns what it has seen.
 async fn member(count: usize) -> Vec<(NodeId, Vec<u8>)> {
-    let client = client(1001, |b| b.event_capacity(10_000)).await;
+    let client = client(1001, |builder| builder.event_capacity(10_000)).await;
     let (member, mut events) = client.join("order").await.unwrap();
     until_members(&mut events, count).await;
     let sender = tokio::spawn(async move {
@@ -72,11 +72,11 @@ async fn member(count: usize) -> Vec<(NodeId, Vec<u8>)> {
 }
 
 #[test]
-fn a_node_that_dies_takes_its_members_along() {
+fn the_members_of_a_crashed_node_leave_with_node_down() {
     on_clusters(3, |cluster| {
         let Some(other) = start_c_member(cluster.nodes[2].namespace(), "g", "hash") else { return };
         cluster.nodes[0].run(async || {
-            let client = client(1001, |b| b).await;
+            let client = client(1001, |builder| builder).await;
             let (member, mut events) = client.join("g").await.unwrap();
             let first = until_members(&mut events, 2).await;
             assert!(first.members.contains(&member.address()));
@@ -97,12 +97,12 @@ fn a_node_that_dies_takes_its_members_along() {
 
 /// A node is partitioned and returns, its member disconnects, and the node shuts down.
 #[test]
-fn members_tell_why_they_came_and_went() {
+fn configurations_give_the_reason_for_each_join_and_leave() {
     on_clusters(3, |cluster| {
         cluster.nodes[2].run(async || {
             // Nothing has to read their events.
-            let closing = client(1003, |b| b).await.join("g").await.unwrap();
-            let (staying, _events) = client(1004, |b| b).await.join("g").await.unwrap();
+            let closing = client(1003, |builder| builder).await.join("g").await.unwrap();
+            let (staying, _events) = client(1004, |builder| builder).await.join("g").await.unwrap();
             let staying = staying.address();
             cluster.nodes[0].run(async || watch_go_and_come(cluster, closing, staying).await);
         });
@@ -116,7 +116,7 @@ async fn watch_go_and_come(cluster: &Cluster, closing: (Member, Events), staying
         changes.sort_by_key(|(member, _)| *member);
         changes
     };
-    let client = client(1001, |b| b).await;
+    let client = client(1001, |builder| builder).await;
     let (_member, mut events) = client.join("g").await.unwrap();
     until_members(&mut events, 3).await;
     cluster.network().cut(3);

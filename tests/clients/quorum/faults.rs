@@ -1,4 +1,4 @@
-//! What a daemon can do wrong, and what a cluster does that is hard to bring about with a live one.
+//! Faults that are hard to cause in a real cluster, on the fake.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::quorum::versions::connect;
 use quorate_tests::fake::on_fakes;
 
 #[tokio::test]
-async fn a_node_that_was_away_says_so_though_it_stayed_quorate() {
+async fn a_paused_node_counts_a_rejoin_although_it_stayed_quorate() {
     on_fakes(Config::new([1, 2, 3]), async |fake| {
         let mut watch = connect(fake).await.watch().await.unwrap();
         assert!(watch.now().is_quorate());
@@ -27,10 +27,9 @@ async fn a_node_that_was_away_says_so_though_it_stayed_quorate() {
     .await;
 }
 
-/// A client that comes while the daemon decides on a new membership is sent the new members, and the
-/// quorum of the membership before.
+/// corosync sends a client that connects during a membership change the new members with the old quorum.
 #[tokio::test(start_paused = true)]
-async fn the_old_quorum_is_not_that_of_the_new_membership() {
+async fn a_late_watch_does_not_pair_the_old_quorum_with_the_new_members() {
     on_fakes(Config::new([1, 2, 3]).bus_delay(Duration::from_secs(1)), async |fake| {
         let mut watch = connect(fake).await.watch().await.unwrap();
         let whole = |state: &QuorumState| state.known().is_some_and(|view| view.members.len() == 3);
@@ -39,7 +38,8 @@ async fn the_old_quorum_is_not_that_of_the_new_membership() {
         let forms = |state: &QuorumState| state.known().is_some_and(|view| view.forming.is_some());
         let before = watch.wait_for(forms).await.unwrap();
         let mut late = connect(fake).await.watch().await.unwrap();
-        let (seen, known) = (late.now(), before.known().unwrap());
+        let seen = late.now();
+        let known = before.known().unwrap();
         let seen = seen.known().unwrap();
         assert_eq!((seen.ring_id, &seen.members), (known.ring_id, &known.members));
         assert_eq!((seen.quorate, seen.forming), (true, known.forming));
@@ -52,7 +52,7 @@ async fn the_old_quorum_is_not_that_of_the_new_membership() {
 }
 
 #[tokio::test]
-async fn calls_wait_while_the_daemon_reads_nothing() {
+async fn calls_wait_under_flow_control() {
     on_fakes(Config::new([1, 2]), async |fake| {
         let client = connect(fake).await;
         client.quorate().await.unwrap();
@@ -62,7 +62,7 @@ async fn calls_wait_while_the_daemon_reads_nothing() {
         for _ in 0..100 {
             yield_now().await;
         }
-        // What the daemon has to say comes all the same.
+        // Flow control holds the request back.
         assert!(!call.is_finished());
         fake.inject(Fault::Relieve);
         assert!(call.await.unwrap().unwrap());
@@ -70,9 +70,9 @@ async fn calls_wait_while_the_daemon_reads_nothing() {
     .await;
 }
 
-/// An event that the connection cannot carry holds back all that follow it, and no reply.
+/// An event that is too long for the connection blocks all later events, but no reply.
 #[tokio::test(start_paused = true)]
-async fn a_client_that_cannot_hear_is_answered() {
+async fn calls_succeed_while_events_are_blocked() {
     on_fakes(Config::new([1, 2, 3]), async |fake| {
         let client = connect(fake).await;
         let mut track = client.track(TrackFlags::CHANGES_ONLY).await.unwrap();
@@ -81,7 +81,7 @@ async fn a_client_that_cannot_hear_is_answered() {
         fake.partition(&[vec![1], vec![2, 3]]).unwrap();
         assert!(!client.quorate().await.unwrap());
         assert_eq!(track.try_next().unwrap(), None);
-        // A new connection hears again.
+        // A new connection gets events.
         let other = connect(fake).await;
         let mut heard = other.track(TrackFlags::CHANGES_ONLY).await.unwrap();
         fake.merge();

@@ -15,7 +15,7 @@ const SECOND: Duration = Duration::from_secs(1);
 const MINUTE: Duration = Duration::from_secs(60);
 /// Timers round up to a millisecond, and may be set twice.
 const TICK: Duration = Duration::from_millis(2);
-/// Of three nodes.
+/// The token timeout of three nodes.
 const TOKEN: Duration = Duration::from_millis(3650);
 /// The token plus the consensus timeout.
 const DETECTION: Duration = Duration::from_millis(8030);
@@ -162,7 +162,7 @@ async fn a_read_does_not_allocate() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn it_waits_for_corosync_and_reconnects() {
+async fn a_monitor_waits_for_corosync_and_reconnects() {
     let fake = three();
     fake.crash(1).unwrap();
     let started = builder(&fake).start().await;
@@ -188,7 +188,7 @@ async fn connect_fails_if_waiting_would_not_help() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_daemon_without_statistics_is_not_believed_by_default() {
+async fn a_daemon_without_statistics_is_unknown_by_default() {
     let without_cmap = FakeCorosync::builder(Config::new([1, 2, 3])).unique_name().start().unwrap();
     // corosync 2 is recognized by the keys it lacks. This fake has statistics, so a verdict or an age
     // would show that they were requested.
@@ -246,7 +246,7 @@ async fn an_expired_yes_does_not_return_with_an_undecided_ring() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn it_has_the_contract_of_a_watch() {
+async fn a_monitor_keeps_the_contract_of_a_watch() {
     let members = |verdict: Verdict| verdict.known().map(|view| view.members.len());
     let fake = three();
     let mut monitor = builder(&fake).connect().await.unwrap();

@@ -1,4 +1,4 @@
-//! A daemon that is blocked by its events goes on.
+//! Acknowledging the events that block the daemon.
 
 use std::pin::pin;
 use std::sync::{Arc, mpsc};
@@ -20,7 +20,7 @@ async fn blocking(daemon: &Daemon) -> Events {
 }
 
 #[tokio::test]
-async fn each_event_is_acknowledged_once_however_it_is_let_go() {
+async fn each_event_is_acknowledged_once_however_its_guard_is_released() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
     let mut events = blocking(&daemon).await;
     for _ in 0..3 {
@@ -47,7 +47,7 @@ async fn the_daemon_waits_for_the_guard() {
     let mut events = blocking(&daemon).await;
     client.be_primary("node1").await.unwrap();
     let Event::Ha { ack: Some(guard), .. } = next(&mut events).await else { panic!("no guard") };
-    // The next order is not obeyed while the guard is there.
+    // The daemon does not execute the next command while the guard is held.
     let mut order = Box::pin(client.be_none());
     tokio::select! {
         biased;
@@ -61,7 +61,7 @@ async fn the_daemon_waits_for_the_guard() {
     daemon.wait_for_sync(|account| account.acknowledged == 2).await;
 }
 
-/// Lets everything that can go on do so: the runtime has one thread.
+/// Yields until the other tasks are idle. The runtime has one thread.
 async fn settle() {
     for _ in 0..1000 {
         tokio::task::yield_now().await;
@@ -116,9 +116,9 @@ async fn a_guard_of_a_daemon_that_is_gone_is_harmless() {
     events.next().await.unwrap().unwrap_err();
 }
 
-/// What a daemon does not take has to be kept for it; so it does not go on forever.
+/// Unsent acknowledgements have to be buffered, so their number is limited.
 #[tokio::test]
-async fn a_daemon_that_takes_no_acknowledgements_is_not_read_for_ever() {
+async fn the_stream_fails_if_the_daemon_reads_no_acknowledgements() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("ipc");
     let listener = UnixListener::bind(&path).unwrap();
@@ -128,7 +128,7 @@ async fn a_daemon_that_takes_no_acknowledgements_is_not_read_for_ever() {
         stream.read_exact(&mut handshake).await.unwrap();
         stream.write_all(&[0, 0, 78, 7, 8, 2, 0, 20, 9]).await.unwrap();
         stream.write_all(b"\0\0\0\x06\x83d\0\x02ok").await.unwrap();
-        // Events without end, and not a look at the acknowledgements.
+        // The daemon sends events forever, and never reads an acknowledgement.
         let mut event = BytesMut::new();
         Notification::HaInfo(HaEvent::IsNone).encode(&mut event);
         while stream.write_all(&event).await.is_ok() {}
@@ -160,7 +160,7 @@ impl Wake for Owns {
 #[test]
 fn a_waker_may_be_the_last_owner_of_a_guard() {
     let (ended, end) = mpsc::channel();
-    // In a thread: one that locks what it has locked would never end.
+    // This runs in a thread, so that a deadlock fails the test instead of hanging it.
     let testing = thread::spawn(move || {
         quorate_tests::runtime::block_on(async {
             let daemon = Daemon::start(FakeConfd::builder()).await;

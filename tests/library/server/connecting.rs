@@ -1,4 +1,4 @@
-//! Where a client looks for its server, and what it reports when it does not get in.
+//! Where a client looks for its server, and the errors that it reports.
 
 use std::fs;
 use std::os::fd::OwnedFd;
@@ -18,7 +18,7 @@ use rustix::thread::{set_thread_groups, set_thread_res_gid, set_thread_res_uid};
 
 use crate::server::support::{BOTH, is_root, our_uid, service_name};
 
-/// A directory that is removed in the end.
+/// A directory that is removed on drop.
 struct Dir(PathBuf);
 
 impl Dir {
@@ -59,7 +59,7 @@ async fn connect(listener: &mut Listener, options: &ConnectOptions) -> Result<()
 
 /// The client's mount namespace may have the server's directory elsewhere.
 #[tokio::test]
-async fn a_root_that_the_server_knows_by_another_path() {
+async fn the_shm_root_may_have_another_path_than_on_the_server() {
     for connection_type in BOTH {
         let root = Dir::new();
         let elsewhere = root.0.with_extension("elsewhere");
@@ -108,7 +108,7 @@ impl Oddity {
     }
 }
 
-/// Removes it in the end.
+/// Removes the file on drop.
 struct Made {
     path: PathBuf,
     _socket: Option<OwnedFd>,
@@ -121,7 +121,7 @@ impl Drop for Made {
 }
 
 #[tokio::test]
-async fn what_is_odd_in_a_fallback_place_counts_as_no_server() {
+async fn a_foreign_file_in_a_fallback_directory_counts_as_no_server() {
     let name = service_name();
     let path = Path::new("/tmp").join(&name);
     for oddity in Oddity::ALL {
@@ -144,7 +144,7 @@ async fn what_is_odd_in_a_fallback_place_counts_as_no_server() {
 }
 
 #[tokio::test]
-async fn what_is_odd_in_a_fallback_place_hides_no_server() {
+async fn a_foreign_file_in_a_fallback_directory_hides_no_server() {
     let name = service_name();
     let path = Path::new("/tmp").join(&name);
     let mut listener = ListenOptions::new(&name).listen().unwrap();
@@ -162,7 +162,7 @@ async fn what_is_odd_in_a_fallback_place_hides_no_server() {
 
 /// A directory that was named is no fallback.
 #[tokio::test]
-async fn a_named_directory_has_a_verdict() {
+async fn errors_in_an_explicit_directory_are_reported() {
     let dir = Dir::new();
     let name = service_name();
     let options = client(&name).namespace(SocketNamespace::Directory(dir.0.clone()));
@@ -181,7 +181,7 @@ async fn a_named_directory_has_a_verdict() {
 
 /// As with SELinux, where not even root may.
 #[test]
-fn a_socket_that_may_not_be_connected_to() {
+fn a_socket_without_permission_is_reported() {
     if !is_root() {
         return;
     }
@@ -205,7 +205,7 @@ fn a_socket_that_may_not_be_connected_to() {
 /// A program whose real user is not its effective one, as with sudo's relatives: the daemon gives
 /// its files to the real one.
 #[test]
-fn files_of_the_real_user() {
+fn the_files_may_belong_to_the_real_uid() {
     if !is_root() {
         return;
     }
@@ -283,7 +283,7 @@ fn become_user(real: Uid, effective: Uid) {
 }
 
 #[test]
-fn outside_of_a_runtime() {
+fn connecting_outside_a_runtime_is_an_error() {
     let name = service_name();
     let options = client(&name);
     let connecting = pin!(options.connect());
@@ -297,7 +297,7 @@ fn outside_of_a_runtime() {
 }
 
 #[tokio::test]
-async fn a_daemon_without_space() {
+async fn a_full_shm_directory_is_reported() {
     let name = service_name();
     let mut listener = ListenOptions::new(&name).listen().unwrap();
     let refuse = async { listener.accept().await.unwrap().refuse(28).await.unwrap() };
@@ -308,9 +308,9 @@ async fn a_daemon_without_space() {
     assert!(error.remedy().unwrap().contains("/dev/shm"));
 }
 
-/// Whatever is in the way of a server's socket and is none stays.
+/// A file at the socket's path is kept unless it is a socket.
 #[tokio::test]
-async fn only_a_socket_makes_way() {
+async fn listening_replaces_only_a_stale_socket() {
     let dir = Dir::new();
     let name = service_name();
     let path = dir.0.join(&name);
@@ -321,7 +321,7 @@ async fn only_a_socket_makes_way() {
         assert!(error.to_string().contains(path.to_str().unwrap()), "{error}");
         assert!(path.symlink_metadata().is_ok(), "it was removed");
     }
-    // What a server left that died.
+    // The socket of a server that has died.
     drop(UnixListener::bind(&path).unwrap());
     let first = listen_in(&dir.0, &name).unwrap();
     // The first removes its own socket, not that of the second.
@@ -334,7 +334,7 @@ async fn only_a_socket_makes_way() {
 
 /// As in another network namespace, with the rendezvous in the filesystem.
 #[tokio::test]
-async fn datagram_sockets_that_cannot_be_reached() {
+async fn unreachable_datagram_sockets_are_reported() {
     let error = crate::server::files::named_with_a_control_file().await;
     assert!(matches!(error, ConnectError::Datagram { .. }), "{error}");
     assert!(error.to_string().contains("@/dev/shm/qb-"), "{error}");

@@ -1,4 +1,4 @@
-//! A corosync that lets everybody in and then closes.
+//! A corosync that accepts every connection and then closes it.
 
 use std::time::{Duration, Instant};
 
@@ -10,9 +10,9 @@ use votequorum::{Event, Reconnect, TrackFlags};
 use crate::leaks::{Holdings, alone};
 use crate::votequorum::{Daemon, LONG};
 
-/// Each loss is followed by a pause, and the pauses grow.
+/// Each loss is followed by a backoff, which grows.
 #[test]
-fn a_corosync_that_closes_at_once_is_not_stormed() {
+fn reconnects_back_off_if_the_daemon_closes_at_once() {
     const LONGEST: Duration = Duration::from_millis(50);
     let _alone = alone();
     quorate_tests::runtime::multi_thread(2).block_on(async {
@@ -27,7 +27,7 @@ fn a_corosync_that_closes_at_once_is_not_stormed() {
             let mut gaps = 0;
             while gaps < 10 {
                 daemon.fake.inject_newest(Fault::CloseOnRequest);
-                // It is of no interest which of the connections this call meets.
+                // It does not matter which connection this call uses.
                 let _lost = client.get_info(1).await;
                 let event = timeout(LONG, track.next()).await.unwrap().unwrap().unwrap();
                 gaps += u32::from(matches!(event, Event::Lost { .. }));

@@ -1,4 +1,4 @@
-//! Servers that are no corosync, or one gone wrong, before a client is in.
+//! Servers that misbehave during the handshake.
 
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixListener};
@@ -21,7 +21,7 @@ use votequorum::{Builder, ErrorKind};
 use crate::leaks::{Holdings, alone};
 use crate::votequorum::LONG;
 
-/// How long a client waits where it is to be kept waiting; [`LONG`] where it is not.
+/// The connect timeout where it is expected to expire. The other cases use [`LONG`].
 const PATIENCE: Duration = Duration::from_millis(200);
 
 /// What the server does with a client that has sent its request to connect.
@@ -97,7 +97,7 @@ fn manners(service: &str) -> Vec<(&'static str, Manner, ErrorKind, bool)> {
 }
 
 #[test]
-fn servers_that_say_nothing_or_nonsense() {
+fn connect_fails_with_the_right_kind_for_each_bad_handshake() {
     let _alone = alone();
     on_runtime(async {
         let root = tempfile::tempdir().unwrap();
@@ -110,7 +110,7 @@ fn servers_that_say_nothing_or_nonsense() {
             let error = timeout(2 * LONG, options.connect()).await.expect(case).expect_err(case);
             assert_eq!(error.kind(), kind, "{case}: {error}");
             assert_eq!(error.is_retryable(), is_retryable, "{case}: {error}");
-            // One that is starting is asked again every 20 ms, and not more often.
+            // A server that is starting is retried every 20 ms, and not more often.
             let most = match kind {
                 ErrorKind::Timeout => PATIENCE.as_millis() / 20 + 1,
                 _ => 1,
@@ -121,15 +121,15 @@ fn servers_that_say_nothing_or_nonsense() {
     });
 }
 
-/// It is told nothing, so it cannot name a file either.
+/// It gets no request, so it cannot name a file in a reply.
 #[test]
-fn a_server_of_another_user_is_refused_before_a_word() {
+fn an_untrusted_server_is_rejected_before_the_handshake() {
     let _alone = alone();
     on_runtime(async {
         let root = tempfile::tempdir().unwrap();
         let service = root.path().file_name().unwrap().to_str().unwrap();
         let before = Holdings::now(root.path());
-        // With us as the wrong user, and, where we may, with a server that really is another's.
+        // First this user is untrusted. As root, a server then really runs as another user.
         let mut servers = vec![(listen(service), vec![uid() + 1])];
         if uid() == 0 {
             let service = format!("{service}-nobody");
@@ -176,7 +176,8 @@ fn uid() -> u32 {
 
 /// Makes the calling thread run as a user without privileges.
 fn become_nobody() {
-    let (uid, gid) = (Uid::from_raw(65534), Gid::from_raw(65534));
+    let uid = Uid::from_raw(65534);
+    let gid = Gid::from_raw(65534);
     set_thread_groups(&[]).unwrap();
     set_thread_res_gid(gid, gid, gid).unwrap();
     set_thread_res_uid(uid, uid, uid).unwrap();
@@ -219,14 +220,14 @@ impl Server {
     /// Returns how many clients there were.
     async fn end(self) -> usize {
         self.serving.abort();
-        // It ends by being aborted.
+        // The task runs until it is aborted.
         let _ = self.serving.await;
         self.asked.load(Ordering::Relaxed)
     }
 }
 
 async fn serve(mut setup: UnixStream, manner: &Manner) {
-    // Whether the client stays to the end is its own affair.
+    // The client may close the connection early.
     let _ = setup.read_exact(&mut [0; AUTH_REQUEST_LEN]).await;
     let (Manner::Closes(answer) | Manner::FallsSilent(answer)) = manner;
     let _ = setup.write_all(answer).await;

@@ -12,7 +12,7 @@ use votequorum::{Client, ErrorKind, Event, Reconnect, Track, TrackFlags};
 use crate::leaks::alone;
 use crate::votequorum::{Daemon, LONG};
 
-/// Runs a test over both transports, with a client that connects again.
+/// Runs a test over both transports, with a client that reconnects.
 fn test(test: impl AsyncFn(&Daemon, Client)) {
     let _alone = alone();
     let runtime = quorate_tests::runtime::current_thread();
@@ -27,7 +27,7 @@ fn test(test: impl AsyncFn(&Daemon, Client)) {
     }
 }
 
-/// Loses the connection; there is none until the daemon lets clients in.
+/// Closes the connection, and keeps the client out until the daemon accepts clients again.
 async fn lose(daemon: &Daemon, client: &Client) {
     daemon.fake.inject(Fault::KeepOut);
     daemon.fake.inject(Fault::CloseOnRequest);
@@ -36,7 +36,7 @@ async fn lose(daemon: &Daemon, client: &Client) {
     assert!(error.is_retryable(), "{error}");
 }
 
-/// Lets a call out whose answer comes and is not looked at.
+/// Sends a call, and waits for its reply without polling the call again.
 async fn let_succeed(daemon: &Daemon, client: &Client, starting: &mut (impl Future + Unpin)) {
     daemon.fake.inject(Fault::DelayReplies(Duration::from_millis(5)));
     std::future::poll_fn(|cx| {
@@ -44,7 +44,7 @@ async fn let_succeed(daemon: &Daemon, client: &Client, starting: &mut (impl Futu
         std::task::Poll::Ready(())
     })
     .await;
-    // It is answered behind the other.
+    // This reply follows that of the other call.
     client.get_info(1).await.unwrap();
     daemon.fake.inject(Fault::DelayReplies(Duration::ZERO));
 }
@@ -59,7 +59,7 @@ async fn sees_an_outage(track: &mut Track) {
 }
 
 #[test]
-fn a_track_made_during_an_outage_shares_the_one_that_is_started_again() {
+fn a_track_made_during_an_outage_shares_the_restored_subscription() {
     test(async |daemon, client| {
         let mut first = client.track(TrackFlags::CHANGES, 1).await.unwrap();
         lose(daemon, &client).await;
@@ -75,7 +75,7 @@ fn a_track_made_during_an_outage_shares_the_one_that_is_started_again() {
 }
 
 #[test]
-fn a_track_stands_before_the_user_knows() {
+fn a_track_whose_reply_was_unread_at_the_loss_is_restored() {
     test(async |daemon, client| {
         let mut starting = pin!(client.track(TrackFlags::CHANGES, 1));
         let_succeed(daemon, &client, &mut starting).await;
@@ -87,7 +87,7 @@ fn a_track_stands_before_the_user_knows() {
 }
 
 #[test]
-fn a_track_that_nobody_wants_any_more_is_not_kept_through_a_loss() {
+fn a_dropped_track_is_not_restored() {
     test(async |daemon, client| {
         let mut starting = Box::pin(client.track(TrackFlags::CHANGES, 1));
         let_succeed(daemon, &client, &mut starting).await;

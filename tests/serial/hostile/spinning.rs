@@ -1,4 +1,4 @@
-//! Whatever a corosync does wrong, its client comes to rest.
+//! No fault of corosync makes its client spin.
 
 use std::time::Duration;
 
@@ -12,14 +12,12 @@ use crate::votequorum::{Daemon, faults};
 use quorate_tests::sleeper::Sleeper;
 
 /// How long a client has to sleep. The pauses between attempts to reconnect grow beyond that.
-const WHILE: Duration = Duration::from_millis(200);
+const IDLE_TIME: Duration = Duration::from_millis(200);
 
-/// How often it may be woken meanwhile: over shared memory, a client that waits for a reply looks for
-/// one every 64 ms.
-const LOOKS: u64 = 10;
+/// How often it may wake meanwhile: over shared memory, a client polls for a late reply every 64 ms.
+const MAX_WAKEUPS: u64 = 10;
 
-/// A client is hardly woken any more once it has dealt with what went wrong: with a call that is not
-/// answered, a track, and either way to go on after a loss.
+/// Each client has a track and an unanswered call, and runs with and without reconnection.
 #[test]
 fn no_fault_makes_a_client_spin() {
     let _alone = alone();
@@ -27,7 +25,7 @@ fn no_fault_makes_a_client_spin() {
     let nowhere = tempfile::tempdir().unwrap();
     let before = Holdings::now(nowhere.path());
     for connection_type in [ConnectionType::Shm, ConnectionType::Socket] {
-        // All at the same time: each client has a thread to itself, which is looked at.
+        // The cases run concurrently. Each client has its own thread, whose wake-ups are counted.
         std::thread::scope(|scope| {
             for (fault, _) in faults(connection_type) {
                 for reconnect in [None, Some(Reconnect::new())] {
@@ -43,7 +41,7 @@ fn no_fault_makes_a_client_spin() {
                             Some(policy) => daemon.options().reconnect(policy),
                             None => daemon.options(),
                         };
-                        come_to_rest(&daemon, options.call_timeout(None), fault, &case);
+                        assert_goes_idle(&daemon, options.call_timeout(None), fault, &case);
                     });
                 }
             }
@@ -52,7 +50,7 @@ fn no_fault_makes_a_client_spin() {
     runtime.block_on(before.wait_until_back(nowhere.path(), "at rest"));
 }
 
-fn come_to_rest(daemon: &Daemon, options: Builder, fault: Fault, case: &str) {
+fn assert_goes_idle(daemon: &Daemon, options: Builder, fault: Fault, case: &str) {
     let runtime = quorate_tests::runtime::current_thread();
     runtime.block_on(async {
         let client = options.connect().await.unwrap();
@@ -61,15 +59,16 @@ fn come_to_rest(daemon: &Daemon, options: Builder, fault: Fault, case: &str) {
         daemon.fake.inject_newest(fault);
         let calling = tokio::spawn(async move { client.get_info(1).await });
         let (rested, has_rested) = oneshot::channel();
-        let (this, case) = (Sleeper::this_thread(), case.to_owned());
+        let this = Sleeper::this_thread();
+        let case = case.to_owned();
         std::thread::spawn(move || {
-            // The first may be over before the daemon has gone wrong.
+            // The first period may end before the fault takes effect.
             for _ in 0..3 {
-                this.wait_until_asleep(WHILE, LOOKS, &case);
+                this.wait_until_asleep(IDLE_TIME, MAX_WAKEUPS, &case);
             }
             rested.send(()).expect("the client waits for this");
         });
-        // Nothing else is done here: the runtime has this one thread.
+        // The runtime has only this thread, so that is the one to watch.
         has_rested.await.expect("it comes to rest");
         reading.abort();
         calling.abort();

@@ -21,7 +21,7 @@ pub(crate) const LONG: Duration = Duration::from_secs(60);
 /// The deadline of calls that are expected not to be answered.
 const SHORT: Duration = Duration::from_millis(50);
 
-/// What becomes of a connection.
+/// The effect of a fault on a connection.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Outcome {
     /// Calls are answered.
@@ -48,13 +48,13 @@ enum State {
     Calling,
     /// A task waits for the next event.
     Tracking,
-    /// More events have come than are kept, and no task reads them.
+    /// The event queue has overflowed, and no task reads it.
     Unread,
-    /// Calls were made, and no task waits for their answers any more.
+    /// Calls were sent, and then cancelled.
     Abandoned,
     /// It is being closed.
     Closing,
-    /// It connects again when it is lost.
+    /// It reconnects when it is lost.
     Reconnecting,
 }
 
@@ -68,13 +68,13 @@ const STATES: [State; 7] = [
     State::Reconnecting,
 ];
 
-/// How many faults are met at the same time, each in every state. What is leaked may be of any of them.
+/// How many faults run concurrently, each in every state. A leak may come from any of them.
 const AT_ONCE: usize = 4;
 
 pub(crate) fn faults(connection_type: ConnectionType) -> Vec<(Fault, Outcome)> {
     let spoils_rings = match connection_type {
         ConnectionType::Shm => Outcome::Breaks,
-        // There are none.
+        // Sockets have no rings to corrupt.
         _ => Outcome::GoesOn,
     };
     vec![
@@ -98,12 +98,12 @@ pub(crate) fn faults(connection_type: ConnectionType) -> Vec<(Fault, Outcome)> {
 }
 
 #[test]
-fn every_fault_in_every_state_over_shm() {
+fn no_fault_hangs_or_leaks_in_any_state_over_shm() {
     every_fault_in_every_state(ConnectionType::Shm);
 }
 
 #[test]
-fn every_fault_in_every_state_over_sockets() {
+fn no_fault_hangs_or_leaks_in_any_state_over_sockets() {
     every_fault_in_every_state(ConnectionType::Socket);
 }
 
@@ -112,11 +112,12 @@ fn every_fault_in_every_state(connection_type: ConnectionType) {
     quorate_tests::runtime::multi_thread(2).block_on(async {
         let root = tempfile::tempdir().unwrap();
         let before = Holdings::now(root.path());
-        // Several at once: a closed connection may take a second to be given up.
+        // Run several at once, since a closed connection may linger for a second.
         for faults in faults(connection_type).chunks(AT_ONCE) {
             let mut met = JoinSet::new();
             for ((fault, outcome), state) in faults.iter().flat_map(|f| STATES.map(|s| (f, s))) {
-                let (fault, outcome) = (fault.clone(), *outcome);
+                let fault = fault.clone();
+                let outcome = *outcome;
                 met.spawn(async move {
                     let case = format!("{fault:?} in {state:?} over {connection_type:?}");
                     let met = meet(connection_type, fault, outcome, state, &case);
@@ -147,7 +148,7 @@ async fn meet(
         options = options.reconnect(Reconnect::new().first_pause(Duration::from_millis(1)));
     }
     let client = options.event_capacity(16).connect().await.unwrap();
-    // It is the newest only when the daemon knows of it.
+    // `inject_newest` needs the daemon to have accepted it.
     while daemon.fake.clients() < 2 {
         tokio::task::yield_now().await;
     }
@@ -155,7 +156,7 @@ async fn meet(
         Outcome::TimesOut => SHORT,
         _ => LONG,
     });
-    // What only shows in an answer or in the next request needs one. So all states have some.
+    // Some faults show only in a reply or in the next request, so every state makes calls.
     let wrong = || daemon.fake.inject_newest(fault.clone());
     match state {
         State::Idle => {
@@ -175,7 +176,7 @@ async fn meet(
                 daemon.fake.inject_newest(Fault::ResumeReading);
             }
             while let Some(call) = pending.join_next().await {
-                // Which of them are answered before it goes wrong is the daemon's affair.
+                // The daemon may answer any number of them before the fault.
                 if let Err(error) = call.unwrap() {
                     check::<()>(Err(error), outcome, case);
                 }
@@ -252,8 +253,8 @@ async fn meet(
     }
     drop((client, calls));
     if fault != Fault::Die {
-        // What a dead server leaves a client removes. This one's process, which is ours, is alive, so
-        // that it goes with the fake.
+        // A client removes the files of a dead server. This server's process is alive, so its files go
+        // with the fake.
         wait_until_files_are(&before, daemon.root(), case).await;
     }
     bystander.end(case).await;
@@ -337,7 +338,8 @@ pub(crate) struct Bystander {
 impl Bystander {
     pub(crate) async fn start(options: Builder) -> Self {
         let client = options.call_timeout(LONG).connect().await.unwrap();
-        // Who has been answered is known to the daemon, and not mistaken for one that comes later.
+        // After a reply the daemon has accepted it, so `inject_newest` cannot mistake it for a later
+        // client.
         client.get_info(1).await.unwrap();
         let caller = client.clone();
         let calling = tokio::spawn(async move {

@@ -1,5 +1,5 @@
-//! The same order for all, through every kind of trouble. On each of three nodes there is a member with
-//! this library and one with libcpg, and all of them send.
+//! All members see one order, through every kind of fault. Each of three nodes has a member that uses this
+//! library and one that uses libcpg, and all of them send.
 
 mod judge;
 mod members;
@@ -13,8 +13,7 @@ use crate::cpg::support::on_clusters;
 use quorate_tests::live::Cluster;
 use quorate_tests::thorough::repetitions;
 
-/// How many messages each member gets, in a thorough test, before something happens and between two
-/// things.
+/// How many messages each member receives before and between faults, in a thorough test.
 const A_WHILE: u32 = 600;
 
 /// A cluster, and the members on its nodes.
@@ -49,7 +48,7 @@ impl<'a> Group<'a> {
         });
     }
 
-    /// Waits until all have been told some more messages.
+    /// Waits until every member has received some more messages.
     fn wait_a_while(&self) {
         let more = repetitions(A_WHILE) as usize;
         let before: Vec<_> = self.members.iter().map(|member| member.record.messages()).collect();
@@ -81,7 +80,7 @@ impl<'a> Group<'a> {
         self.wait_for_members(|_| left);
     }
 
-    /// Has all send their last messages, and judges what they were told.
+    /// Makes every member send its last message, and checks their records.
     fn judge(mut self) {
         self.members.iter_mut().for_each(Recorder::finish);
         wait_until("all are told everything", || {
@@ -102,13 +101,13 @@ impl<'a> Group<'a> {
     }
 }
 
-/// Something that happens to the cluster or to the members of a group.
+/// A fault of the cluster or of a member.
 type Trouble = fn(Group<'_>);
 
 /// In one test, since six members that all send keep a processor busy: several tests would only wait for
 /// each other.
 #[test]
-fn through_all_kinds_of_trouble() {
+fn all_members_see_one_order_through_every_fault() {
     let troubles: [(&str, Trouble); 5] = [
         ("partition", a_partition_and_a_merge),
         ("pause", a_daemon_that_is_stopped_for_long_and_for_a_moment),
@@ -125,7 +124,8 @@ fn through_all_kinds_of_trouble() {
 }
 
 fn a_partition_and_a_merge(group: Group<'_>) {
-    let (network, each) = (group.cluster.network(), group.per_node());
+    let network = group.cluster.network();
+    let each = group.per_node();
     network.cut(3);
     group.wait_for_members(|node| if node == 3 { each } else { 2 * each });
     group.wait_a_while();
@@ -163,7 +163,7 @@ fn members_that_are_killed(mut group: Group<'_>) {
     group.judge();
 }
 
-/// It is started again for those who come next.
+/// The next scenario needs it running.
 fn a_daemon_that_ends(mut group: Group<'_>, signal: Signal) {
     let cluster = group.cluster;
     cluster.nodes[1].end(signal);
