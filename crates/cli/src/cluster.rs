@@ -8,6 +8,7 @@ use std::time::Duration;
 use qbipc::engine::{Builder, Client};
 use qbipc::{ConnectOptions, SocketNamespace};
 use quorate_codec::qb::service::Service;
+use quorate_codec::votequorum::sibling_name;
 use votequorum::{Monitor, MonitorBuilder};
 
 use crate::embedded::{Demo, Embedded};
@@ -146,9 +147,6 @@ impl Cluster {
     }
 
     fn options(&self, service: &str) -> ConnectOptions {
-        self.options.clone().service(match (&*self.service, service) {
-            ("votequorum", name) | (name, "votequorum") => name.to_owned(),
-            (prefix, name) => format!("{prefix}-{name}"),
-        })
+        self.options.clone().service(sibling_name(&self.service, service))
     }
 }

@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use qbipc::{ConnectError, engine};
 use quorate_codec::qb::service::Service;
+use quorate_codec::votequorum::sibling_name;
 use tokio::time::sleep;
 
-use crate::{Client, Error, Votequorum};
+use crate::{Client, Error};
 
 /// How long an answer may take before its connection is presumed to be suspended.
 pub(crate) const SUSPENDED: Duration = Duration::from_millis(250);
@@ -16,10 +17,7 @@ pub(crate) const SUSPENDED: Duration = Duration::from_millis(250);
 /// Connects with the options of `client`. Beside a custom service name `NAME`, cmap is `NAME-cmap`.
 pub(crate) async fn connect<S: Service>(client: &Client) -> Result<engine::Client<S>, Error> {
     let options = client.inner.connect_options();
-    let name = match options.service_name() {
-        Votequorum::NAME => S::NAME.to_owned(),
-        custom => format!("{custom}-{}", S::NAME),
-    };
+    let name = sibling_name(options.service_name(), S::NAME);
     let builder = engine::Client::<S>::builder().connect_options(options).service(name);
     builder.call_timeout(client.inner.timeout()).connect().await
 }

@@ -17,6 +17,7 @@ use futures::stream::FuturesUnordered;
 use qbipc::SocketNamespace;
 use qbipc::server::{ListenOptions, Listener, SocketSource};
 use quorate_codec::corosync::NodeId;
+use quorate_codec::votequorum::sibling_name;
 use quorate_fixtures::commands::fake_corosync::Server;
 use quorate_fixtures::commands::with_causes;
 use quorate_fixtures::corosync::Step;
@@ -43,7 +44,7 @@ const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
 /// Returns the file name of the control socket of the fake that has this `--service`.
 pub(super) fn socket_name(service: &str) -> String {
-    if service == "votequorum" { "ctl".into() } else { format!("{service}-ctl") }
+    sibling_name(service, "ctl")
 }
 
 pub(super) struct Control<'a> {

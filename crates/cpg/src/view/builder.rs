@@ -2,6 +2,7 @@ use std::num::NonZeroU32;
 use std::time::Duration;
 
 use quorate_codec::cpg::Bounds;
+use quorate_codec::votequorum::sibling_name;
 
 use super::round::Limits;
 use super::{Group, Replica, StateMachine};
@@ -162,16 +163,22 @@ impl Default for Builder {
 }
 
 /// Returns the options for another service of the daemon that `options` names, if it names one.
-///
-/// corosync uses the plain names. A fake serves votequorum as `NAME`, and the rest as `NAME-SERVICE`.
 pub(super) fn sibling(options: &ConnectOptions, service: &str) -> ConnectOptions {
-    let name = options.service_name();
-    let daemon = name.strip_suffix("-cpg").or_else(|| name.strip_suffix("-quorum")).unwrap_or(name);
-    match (daemon, service) {
-        ("", _) => options.clone(),
-        ("cpg" | "quorum" | "votequorum", _) => options.clone().service(service),
-        (_, "votequorum") => options.clone().service(daemon),
-        _ => options.clone().service(format!("{daemon}-{service}")),
+    match votequorum_name(options.service_name()) {
+        Some(votequorum) => options.clone().service(sibling_name(votequorum, service)),
+        None => options.clone(),
+    }
+}
+
+/// Returns the name of votequorum on the daemon whose cpg, quorum or votequorum service is `name`.
+///
+/// A group has two connections, so its options may name either of them instead of votequorum.
+fn votequorum_name(name: &str) -> Option<&str> {
+    let prefix = name.strip_suffix("-cpg").or_else(|| name.strip_suffix("-quorum"));
+    match prefix.unwrap_or(name) {
+        "" => None,
+        "cpg" | "quorum" => Some("votequorum"),
+        custom => Some(custom),
     }
 }
 
@@ -185,6 +192,26 @@ mod tests {
     fn fake() -> FakeCorosync {
         let builder = FakeCorosync::builder(Config::new([1, 2]));
         builder.unique_name().services(ServiceName::ALL).start().unwrap()
+    }
+
+    #[test]
+    fn sibling_accepts_the_name_of_cpg_quorum_or_votequorum() {
+        let sibling_of = |name: &str, service| {
+            sibling(&ConnectOptions::new(name), service).service_name().to_owned()
+        };
+        for name in ["cpg", "quorum", "votequorum"] {
+            assert_eq!(sibling_of(name, "cmap"), "cmap");
+            assert_eq!(sibling_of(name, "votequorum"), "votequorum");
+        }
+        for name in ["fake-cpg", "fake-quorum", "fake"] {
+            assert_eq!(sibling_of(name, "cmap"), "fake-cmap");
+            assert_eq!(sibling_of(name, "votequorum"), "fake");
+        }
+    }
+
+    #[test]
+    fn sibling_leaves_an_unset_name_unset() {
+        assert_eq!(sibling(&ConnectOptions::default(), "cpg").service_name(), "");
     }
 
     #[tokio::test]
