@@ -42,6 +42,19 @@ impl DecodeError {
     pub fn problem(&self) -> &Problem {
         &self.problem
     }
+
+    /// Returns whether a ConfD frame announced a length above the limit.
+    #[cfg(feature = "confd")]
+    pub fn is_oversized_frame(&self) -> bool {
+        self.message == crate::confd_ha::frame::FRAME
+    }
+
+    /// Returns whether the malformed message is a ConfD HA event, which a synchronous subscriber
+    /// must still acknowledge.
+    #[cfg(feature = "confd")]
+    pub fn is_in_ha_event(&self) -> bool {
+        self.message == crate::confd_ha::notification::HA_EVENT
+    }
 }
 
 impl fmt::Display for DecodeError {

@@ -128,14 +128,7 @@ pub(super) fn limit_frame(out: &mut BytesMut, start: usize, limit: usize) -> Res
 }
 
 /// The name of a frame in errors.
-const FRAME: &str = "frame";
-
-impl DecodeError {
-    /// Returns whether a ConfD frame announced a length above the limit.
-    pub fn is_oversized_frame(&self) -> bool {
-        self.message() == FRAME
-    }
-}
+pub(crate) const FRAME: &str = "frame";
 
 #[cfg(test)]
 mod tests {

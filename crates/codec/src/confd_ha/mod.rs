@@ -13,12 +13,11 @@
 //! slave). [`session`] implements each socket's state machine, as
 //! [`Decoder`](tokio_util::codec::Decoder)s and [`Encoder`](tokio_util::codec::Encoder)s.
 
-mod address;
 mod error_code;
 mod event_mask;
 mod ha_event;
 mod node;
-mod notification;
+pub(crate) mod notification;
 mod order;
 mod reply;
 
@@ -36,11 +35,10 @@ pub mod token;
 
 #[expect(deprecated, reason = "kept for compatibility")]
 pub use crate::compat::confd::ShortBytes;
-pub use address::Address;
 pub use error_code::ErrorCode;
 pub use event_mask::EventMask;
 pub use ha_event::{CdbInitialized, HaEvent, HaEventType};
-pub use node::Node;
+pub use node::{Address, Node};
 pub use node_id::NodeId;
 pub use notification::{Notification, OtherNotification};
 pub use order::{Answer, BePrimary, BeSecondary, Order, OrderNumber, SecondaryDead, Wait};

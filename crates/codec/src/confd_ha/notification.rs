@@ -123,15 +123,7 @@ impl Notification {
 }
 
 /// The name of an HA event in errors.
-const HA_EVENT: &str = "HA_INFO";
-
-impl DecodeError {
-    /// Returns whether the malformed message is a ConfD HA event, which a synchronous subscriber
-    /// must still acknowledge.
-    pub fn is_in_ha_event(&self) -> bool {
-        self.message() == HA_EVENT
-    }
-}
+pub(crate) const HA_EVENT: &str = "HA_INFO";
 
 #[cfg(test)]
 mod tests {

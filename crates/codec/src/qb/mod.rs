@@ -11,16 +11,12 @@ pub mod errno;
 pub mod header;
 pub(crate) mod layout;
 pub(crate) mod message;
-mod response;
 #[doc(hidden)]
 pub mod ring;
 pub mod service;
 pub mod session;
 pub(crate) mod tables;
-mod unknown;
 
 pub use cs_error::CsError;
-pub use message::Message;
-pub(crate) use response::read_reply;
-pub use response::{ReadReply, Response};
-pub use unknown::{UnknownEvent, UnknownRequest};
+pub(crate) use message::read_reply;
+pub use message::{Message, ReadReply, Response, UnknownEvent, UnknownRequest};

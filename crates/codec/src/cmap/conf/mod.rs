@@ -8,7 +8,6 @@
 
 mod check;
 mod keys;
-mod links;
 mod syntax;
 
 use std::collections::BTreeMap;

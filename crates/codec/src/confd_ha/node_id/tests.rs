@@ -9,7 +9,7 @@ fn encoded(id: &NodeId, dialect: Dialect) -> BytesMut {
     out
 }
 
-fn decoded(bytes: &[u8]) -> Result<NodeId, crate::DecodeError> {
+fn decoded(bytes: &[u8]) -> Result<NodeId, DecodeError> {
     NodeId::read(&mut TermReader::bare("test", &Bytes::copy_from_slice(bytes)), 0)
 }
 

@@ -8,13 +8,11 @@
 //! bits. Nothing is allocated from an announced count. Compressed terms, funs, maps and bit strings
 //! are rejected.
 
-mod identifier;
 mod number;
 mod raw;
 mod reader;
 mod tag;
 mod tree;
-mod typical;
 mod writer;
 
 pub use raw::RawTerm;

@@ -1,4 +1,5 @@
 use std::borrow::Cow;
+use std::ops::Range;
 
 use bytes::{Buf, Bytes};
 
@@ -12,8 +13,8 @@ use crate::{DecodeError, Fields, Problem};
 /// is allocated from an announced length, and retained bytes share the frame's memory.
 #[derive(Clone, Debug)]
 pub struct TermReader<'a> {
-    pub(super) frame: &'a Bytes,
-    pub(super) fields: Fields<'a>,
+    frame: &'a Bytes,
+    fields: Fields<'a>,
 }
 
 /// Whether a term must start with the version byte 131.
@@ -291,7 +292,7 @@ impl<'a> TermReader<'a> {
         Ok(self.frame.slice(start..self.offset()))
     }
 
-    /// Bytes of the frame, as a slice that shares its memory.
+    /// Converts a subslice of the frame to `Bytes` without copying.
     pub(in super::super) fn share(&self, bytes: &'a [u8]) -> Bytes {
         self.frame.slice_ref(bytes)
     }
@@ -328,7 +329,7 @@ impl<'a> TermReader<'a> {
         Ok(())
     }
 
-    /// Checks that a tuple or a list may stand inside `depth` others.
+    /// Fails if a tuple or list at `depth` would exceed the nesting limit.
     pub(in super::super) fn check_depth(
         &self,
         field: &'static str,
@@ -341,7 +342,7 @@ impl<'a> TermReader<'a> {
         Err(self.form(field, offset, "at most 16 levels of nesting"))
     }
 
-    /// An error about a field that starts at `offset`.
+    /// Returns an error for a malformed field at `offset`.
     #[cold]
     pub(in super::super) fn form(
         &self,
@@ -352,7 +353,7 @@ impl<'a> TermReader<'a> {
         self.fields.error_at(field, offset, Problem::Form { expected })
     }
 
-    /// An error about a number that starts at `offset`.
+    /// Returns an error for an unexpected number at `offset`.
     #[cold]
     pub(in super::super) fn number(
         &self,
@@ -386,9 +387,118 @@ impl<'a> TermReader<'a> {
             Err(_) => Err(self.form(field, offset, "an atom in UTF-8")),
         }
     }
+
+    /// Reads the node name and the numbers of a pid, port or reference whose tag is at `offset`.
+    ///
+    /// Only Erlang can interpret them, so the bytes are returned undecoded.
+    fn identifier(
+        &mut self,
+        field: &'static str,
+        offset: usize,
+        tag: u8,
+    ) -> Result<Head<'a>, DecodeError> {
+        let numbers_len = match tag {
+            tag::NEW_REFERENCE => 1 + self.reference_len(field)?,
+            tag::NEWER_REFERENCE => 4 + self.reference_len(field)?,
+            tag::REFERENCE | tag::PORT => 5,
+            tag::NEW_PORT => 8,
+            tag::PID => 9,
+            _ => 12,
+        };
+        // Check the tag before recursing, or pids nested as node names could overflow the stack.
+        if !matches!(
+            self.fields.rest().first(),
+            None | Some(&(tag::ATOM | tag::SMALL_ATOM | tag::ATOM_UTF8 | tag::SMALL_ATOM_UTF8))
+        ) {
+            return Err(self.form(field, self.offset(), "the name of a node"));
+        }
+        self.head(field)?;
+        self.fields.bytes(field, numbers_len)?;
+        Ok(Head::Identifier(self.frame.get(offset..self.offset()).unwrap_or_default()))
+    }
+
+    /// Reads a reference's word count, which precedes its node name, and returns it in bytes.
+    fn reference_len(&mut self, field: &'static str) -> Result<usize, DecodeError> {
+        Ok(4 * usize::from(self.fields.get(field, Buf::try_get_u16)?))
+    }
 }
 
-/// A length of the wire as one of memory. Where that cannot hold it, neither can the frame.
-pub(super) fn length(len: u32) -> usize {
+/// Fast paths for the terms that nearly every node consists of.
+///
+/// They return numbers and ranges, because moving a `Bytes` through an `Option` takes longer than
+/// reading it. They are always inlined for the same reason.
+impl TermReader<'_> {
+    /// Reads a binary, and returns its range for [`slice`](Self::slice). Consumes nothing unless
+    /// the next term is a complete binary.
+    #[inline(always)]
+    pub(in super::super) fn take_binary(&mut self) -> Option<Range<usize>> {
+        let (&[tag::BINARY, a, b, c, d], _) = self.fields.rest().split_first_chunk()? else {
+            return None;
+        };
+        self.take_range(5, [a, b, c, d])
+    }
+
+    /// Like [`take_binary`](Self::take_binary), for the first element of a pair.
+    #[inline(always)]
+    pub(in super::super) fn take_pair_of_binary(&mut self) -> Option<Range<usize>> {
+        let (&[tag::SMALL_TUPLE, 2, tag::BINARY, a, b, c, d], _) =
+            self.fields.rest().split_first_chunk()?
+        else {
+            return None;
+        };
+        self.take_range(7, [a, b, c, d])
+    }
+
+    /// Skips a header of `head` bytes and the content after it, and returns the content's range.
+    #[inline(always)]
+    fn take_range(&mut self, head: usize, len: [u8; 4]) -> Option<Range<usize>> {
+        let start = self.offset() + head;
+        let end = start.checked_add(length(u32::from_be_bytes(len)))?;
+        self.fields.skip(end - self.offset()).ok()?;
+        Some(start..end)
+    }
+
+    /// Returns a range of the frame without copying.
+    #[inline(always)]
+    pub(in super::super) fn slice(&self, range: Range<usize>) -> Bytes {
+        self.frame.slice(range)
+    }
+
+    /// Reads a tuple of four integers from 0 to 255. Consumes nothing unless the tuple is complete
+    /// and in its shortest encoding.
+    #[inline(always)]
+    pub(in super::super) fn take_octets(&mut self) -> Option<[u8; 4]> {
+        const TUPLE: u8 = tag::SMALL_TUPLE;
+        const INT: u8 = tag::SMALL_INTEGER;
+        let (&[TUPLE, 4, INT, a, INT, b, INT, c, INT, d], _) =
+            self.fields.rest().split_first_chunk::<10>()?
+        else {
+            return None;
+        };
+        self.fields.skip(10).ok()?;
+        Some([a, b, c, d])
+    }
+
+    /// Like [`take_octets`](Self::take_octets), for eight integers from 0 to 65535.
+    #[inline(always)]
+    pub(in super::super) fn take_segments(&mut self) -> Option<[u16; 8]> {
+        let mut rest = self.fields.rest().strip_prefix(&[tag::SMALL_TUPLE, 8])?;
+        let mut segments = [0; 8];
+        for segment in &mut segments {
+            (*segment, rest) = match rest {
+                [tag::SMALL_INTEGER, low, rest @ ..] => (u16::from(*low), rest),
+                [tag::INTEGER, 0, 0, high, low, rest @ ..] => {
+                    (u16::from_be_bytes([*high, *low]), rest)
+                }
+                _ => return None,
+            };
+        }
+        self.fields.skip(self.fields.rest().len() - rest.len()).ok()?;
+        Some(segments)
+    }
+}
+
+/// Converts a wire length. It saturates, because a length beyond `usize` exceeds any frame.
+fn length(len: u32) -> usize {
     usize::try_from(len).unwrap_or(usize::MAX)
 }

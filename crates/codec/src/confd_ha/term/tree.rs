@@ -2,7 +2,7 @@ use std::fmt;
 
 use bytes::{Bytes, BytesMut};
 
-use super::{Dialect, Head, RawTerm, TermReader, TermWriter, VersionByte, identifier};
+use super::{Dialect, Head, RawTerm, TermReader, TermWriter, VersionByte, tag};
 use crate::DecodeError;
 
 /// A decoded term, for inspecting messages that have no dedicated type.
@@ -119,7 +119,7 @@ impl fmt::Display for Term {
             Self::Atom(name) if is_plain(name) => f.write_str(name),
             Self::Atom(name) => write!(f, "'{}'", name.escape_debug()),
             Self::Binary(bytes) => fmt_binary(bytes, f),
-            Self::Identifier(bytes) => f.write_str(identifier::shown(bytes)),
+            Self::Identifier(bytes) => f.write_str(identifier_label(bytes)),
             Self::Tuple(elements) => {
                 f.write_str("{")?;
                 fmt_elements(elements, f)?;
@@ -165,4 +165,13 @@ fn fmt_elements(elements: &[Term], f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{comma}{element}")?;
     }
     Ok(())
+}
+
+/// Returns an identifier as Erlang's shell prints it, without the numbers.
+fn identifier_label(bytes: &[u8]) -> &'static str {
+    match bytes.first() {
+        Some(&(tag::PID | tag::NEW_PID)) => "#Pid<..>",
+        Some(&(tag::PORT | tag::NEW_PORT | tag::V4_PORT)) => "#Port<..>",
+        _ => "#Ref<..>",
+    }
 }

@@ -1,7 +1,37 @@
+//! Types shared by corosync's services: node ids, ring ids and flags.
+
 use std::fmt;
 use std::str::FromStr;
 
-use super::InvalidText;
+use bitflags::bitflags;
+
+/// Implements `Display` and `FromStr` for a `bitflags` type.
+macro_rules! flags_as_text {
+    ($Flags:ty) => {
+        impl std::fmt::Display for $Flags {
+            fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                if self.is_empty() {
+                    f.write_str("0x0")
+                } else {
+                    bitflags::parser::to_writer(self, f)
+                }
+            }
+        }
+
+        impl std::str::FromStr for $Flags {
+            type Err = $crate::corosync::InvalidText;
+
+            fn from_str(text: &str) -> Result<Self, $crate::corosync::InvalidText> {
+                let invalid = $crate::corosync::InvalidText::new(
+                    "names of flags or 0x numbers, with | between them",
+                );
+                bitflags::parser::from_str(text).map_err(|_| invalid)
+            }
+        }
+    };
+}
+
+pub(crate) use flags_as_text;
 
 /// The id of a cluster node.
 ///
@@ -119,7 +149,7 @@ impl RingId {
     }
 }
 
-/// By how much the sequence number grows for each ring.
+/// The increment of the sequence number from one ring to the next.
 const SEQ_STEP: u64 = 4;
 
 impl fmt::Display for RingId {
@@ -140,7 +170,7 @@ impl FromStr for RingId {
     }
 }
 
-/// A number without a sign, which the standard library would accept.
+/// Parses digits only. `from_str_radix` alone would accept a leading `+`.
 fn parse_digits(text: &str, radix: u32) -> Option<u64> {
     let digits = text.chars().all(|c| c.is_digit(radix));
     digits.then(|| u64::from_str_radix(text, radix).ok()).flatten()
@@ -151,12 +181,120 @@ fn parse_digits(text: &str, radix: u32) -> Option<u64> {
 #[error("a ring id is written NODE.SEQ, two hexadecimal numbers, as in 1.14")]
 pub struct InvalidRingId;
 
+bitflags! {
+    /// Selects the notifications of a subscription (`CS_TRACK_*`).
+    ///
+    /// Formatted as names separated by ` | `, such as `CURRENT | CHANGES`. Unrecognized bits are
+    /// hexadecimal, and no flags are `0x0`.
+    #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
+    pub struct TrackFlags: u32 {
+        /// The current state, once.
+        #[doc(alias = "CS_TRACK_CURRENT")]
+        const CURRENT = 1;
+        /// The current state, then every change.
+        #[doc(alias = "CS_TRACK_CHANGES")]
+        const CHANGES = 1 << 1;
+        /// Every change, without the current state.
+        #[doc(alias = "CS_TRACK_CHANGES_ONLY")]
+        const CHANGES_ONLY = 1 << 2;
+
+        const _ = !0;
+    }
+}
+
+impl TrackFlags {
+    /// Returns `true` if notifications continue after the daemon's reply.
+    pub const fn follows_changes(self) -> bool {
+        self.intersects(Self::CHANGES.union(Self::CHANGES_ONLY))
+    }
+
+    /// Returns whether the daemon sends the current state first: a nodelist, then a quorum
+    /// notification.
+    pub const fn starts_with_current(self) -> bool {
+        self.intersects(Self::CURRENT.union(Self::CHANGES))
+    }
+}
+
+flags_as_text!(TrackFlags);
+
+/// The error returned when text cannot be parsed as the requested type.
+#[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
+#[error("expected {expected}")]
+pub struct InvalidText {
+    expected: &'static str,
+}
+
+impl InvalidText {
+    pub(crate) const fn new(expected: &'static str) -> Self {
+        Self { expected }
+    }
+
+    /// Returns a description of the expected format.
+    pub fn expected(&self) -> &'static str {
+        self.expected
+    }
+}
+
+/// The memberships that a service has announced, each as a node list `N`.
+///
+/// corosync announces the nodes of a membership first, and its quorum later.
+#[derive(Clone, Debug)]
+pub(crate) struct Memberships<N> {
+    /// The latest membership with a decided quorum.
+    decided: Option<N>,
+    /// A newer membership whose quorum is undecided.
+    forming: Option<N>,
+    /// The ring of the latest announcement.
+    last_ring: Option<RingId>,
+    missed: u64,
+}
+
+impl<N> Default for Memberships<N> {
+    fn default() -> Self {
+        Self { decided: None, forming: None, last_ring: None, missed: 0 }
+    }
+}
+
+impl<N> Memberships<N> {
+    pub(crate) fn announce(&mut self, ring: RingId, nodes: N) {
+        let missed = self.last_ring.map_or(0, |last| ring.missed_since(last));
+        self.missed = self.missed.saturating_add(missed);
+        self.last_ring = Some(ring);
+        self.forming = Some(nodes);
+    }
+
+    /// Marks the forming membership as decided.
+    pub(crate) fn decide(&mut self) {
+        if self.forming.is_some() {
+            self.decided = self.forming.take();
+        }
+    }
+
+    /// Records a decided membership that was never announced to this client.
+    pub(crate) fn set_decided(&mut self, nodes: N) {
+        self.decided = Some(nodes);
+    }
+
+    pub(crate) fn decided(&self) -> Option<&N> {
+        self.decided.as_ref()
+    }
+
+    pub(crate) fn forming(&self) -> Option<&N> {
+        self.forming.as_ref()
+    }
+
+    /// Returns the number of rings formed without this node; see [`RingId::missed_since`].
+    pub(crate) fn missed(&self) -> u64 {
+        self.missed
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn ring_ids_as_text() {
+    fn ring_id_round_trips_as_text() {
         for (ring, text) in [
             (RingId::new(NodeId::new(1), 20), "1.14"),
             (RingId::new(NodeId::new(11), 0x4a46b), "b.4a46b"),
@@ -175,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn rings_in_between() {
+    fn missed_since_counts_skipped_rings() {
         let ring = |seq| RingId::new(NodeId::new(1), seq);
         for (before, now, missed) in [
             (13, 13, 0),
@@ -192,7 +330,7 @@ mod tests {
     }
 
     #[test]
-    fn node_ids_as_text() {
+    fn node_id_round_trips_as_text() {
         for id in [0, 1, 384, u32::MAX] {
             assert_eq!(NodeId::new(id).to_string().parse(), Ok(NodeId::new(id)));
         }
@@ -200,5 +338,34 @@ mod tests {
             let error = text.parse::<NodeId>().unwrap_err();
             assert_eq!(error.to_string(), "expected a node id, a decimal number of 32 bits");
         }
+    }
+
+    #[test]
+    fn track_flags_format_and_parse_as_names() {
+        assert_eq!(TrackFlags::from_bits_retain(3).to_string(), "CURRENT | CHANGES");
+        assert_eq!("CHANGES_ONLY".parse(), Ok(TrackFlags::CHANGES_ONLY));
+    }
+
+    #[test]
+    fn missed_rings_accumulate() {
+        let mut memberships = Memberships::default();
+        let mut missed_after = |seq| {
+            memberships.announce(RingId::new(1.into(), seq), ());
+            memberships.missed()
+        };
+        assert_eq!([12, 12, 16, 28, 32, 40, 4].map(&mut missed_after), [0, 0, 0, 2, 2, 3, 3]);
+    }
+
+    #[test]
+    fn decide_applies_to_latest_membership() {
+        let mut memberships = Memberships::default();
+        memberships.decide();
+        assert_eq!((memberships.decided(), memberships.forming()), (None, None));
+        for nodes in ["a", "b"] {
+            memberships.announce(RingId::default(), nodes);
+        }
+        memberships.decide();
+        memberships.decide();
+        assert_eq!((memberships.decided(), memberships.forming()), (Some(&"b"), None));
     }
 }
