@@ -9,9 +9,8 @@ use std::time::Duration;
 use quorate_codec::votequorum::Votequorum;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
-use crate::doorbell::{datagram_readable, stream_writable};
 use crate::engine::{Builder, Client, ErrorKind};
-use crate::setup::poll_bytes;
+use crate::sockets::{datagram_readable, poll_bytes, stream_writable};
 use crate::transport::Transport;
 use crate::{ChannelError, Connection};
 

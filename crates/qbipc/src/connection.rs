@@ -1,14 +1,19 @@
+//! A client's connection, with raw access to its three channels.
+
 use std::future::poll_fn;
 use std::os::fd::{AsFd, BorrowedFd};
+use std::task::{Context, Poll};
 
 use bytes::BytesMut;
 use quorate_codec::qb::auth::ConnectionType;
 use tokio::net::UnixStream;
 
 use crate::engine::{MAX_POLL_INTERVAL, MIN_POLL_INTERVAL};
-use crate::setup::is_at_end;
+use crate::sockets::{
+    datagram_readable, datagram_writable, is_peer_closed, poll_bytes, stream_writable,
+};
 use crate::transport::Transport;
-use crate::{ChannelError, PeerCredentials, Transmit, TransmitError};
+use crate::{ChannelError, PeerCredentials, TransmitError};
 
 /// A client's connection to a libqb service: a request channel, a response channel and an event
 /// channel.
@@ -100,7 +105,7 @@ impl Connection {
     /// Starts a batch of requests, which is sent when the guard is dropped or
     /// [finished](Transmit::finish).
     pub fn transmit(&mut self) -> Transmit<'_> {
-        Transmit::new(self)
+        Transmit { connection: self, finished: false }
     }
 
     /// Waits for the next response, which replaces the contents of `out`.
@@ -150,7 +155,7 @@ impl Connection {
     }
 
     async fn ready(&mut self) -> Result<(), ChannelError> {
-        // Sends the notification bytes that a full socket has left over.
+        // Retry the notification bytes that did not fit into the socket buffer.
         self.commit()?;
         poll_fn(|cx| self.poll_rung(cx)).await.map(drop)
     }
@@ -202,10 +207,10 @@ impl Connection {
     /// may still be pending.
     pub fn drain_wakeups(&mut self) -> Result<(), ChannelError> {
         if let Transport::Socket(sockets) = &self.transport {
-            // Such a caller does not learn which socket is readable.
+            // A foreign event loop does not say which socket is readable, so check both.
             sockets.announce_response();
         }
-        if is_at_end(self.setup.as_fd()) { Err(ChannelError::Closed) } else { Ok(()) }
+        if is_peer_closed(self.setup.as_fd()) { Err(ChannelError::Closed) } else { Ok(()) }
     }
 
     /// Removes this connection's files and directory from shared memory.
@@ -231,6 +236,40 @@ impl Connection {
         owed > 0 && self.connection_type() == ConnectionType::Socket
     }
 
+    /// Polls the connection for readiness.
+    ///
+    /// Readiness is edge-triggered: drain every channel before waiting again. Wake-ups may be
+    /// spurious. Only one task can wait at a time.
+    ///
+    /// Over shared memory a server announces events but not responses. This wakes when the server's
+    /// request handler has returned, and **not for a response that is sent after that**. Use
+    /// [`recv_response`](Self::recv_response), or poll with a timer while a response is outstanding.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`ChannelError::Closed`] if the server has closed the connection. Earlier messages
+    /// may still be pending.
+    pub fn poll_rung(&self, cx: &mut Context<'_>) -> Poll<Result<Rung, ChannelError>> {
+        let announced = poll_bytes(&self.setup, cx)?;
+        let (any, response) = match &self.transport {
+            Transport::Shm(_) => (announced | stream_writable(&self.setup, cx)?, false),
+            Transport::Socket(sockets) => {
+                let event = datagram_readable(sockets.event_socket(), cx)?;
+                let response = datagram_readable(sockets.response_socket(), cx)?;
+                if response {
+                    sockets.announce_response();
+                }
+                let room = datagram_writable(sockets.response_socket(), cx)?;
+                (announced | event, response | room)
+            }
+        };
+        match (any, response) {
+            (true, _) => Poll::Ready(Ok(Rung::Any)),
+            (false, true) => Poll::Ready(Ok(Rung::Response)),
+            (false, false) => Poll::Pending,
+        }
+    }
+
     pub(crate) fn stage(&mut self, head: &[u8], body: &[u8]) -> Result<(), TransmitError> {
         match &mut self.transport {
             Transport::Shm(shm) => shm.stage(head, body),
@@ -238,7 +277,7 @@ impl Connection {
         }
     }
 
-    pub(crate) fn commit(&mut self) -> Result<(), ChannelError> {
+    fn commit(&mut self) -> Result<(), ChannelError> {
         match &mut self.transport {
             Transport::Shm(shm) => shm.commit(self.setup.as_fd()),
             Transport::Socket(_) => Ok(()),
@@ -246,10 +285,11 @@ impl Connection {
     }
 }
 
-/// Hints for the engine, which take no system call.
+/// Readiness hints for the engine. They make no system call.
 #[cfg_attr(test, expect(dead_code, reason = "the engine runs on a script"))]
 impl Connection {
-    /// Whether [`pop_response`](Self::pop_response) is worth its cost.
+    /// Whether [`pop_response`](Self::pop_response) may find a response. Over sockets, calling it
+    /// costs a system call.
     #[inline(always)]
     pub(crate) fn may_have_response(&self) -> bool {
         match &self.transport {
@@ -276,8 +316,75 @@ impl Connection {
 /// Cleans up after a server whose exit the client has not noticed yet.
 impl Drop for Connection {
     fn drop(&mut self) {
-        if is_at_end(self.setup.as_fd()) {
+        if is_peer_closed(self.setup.as_fd()) {
             self.remove_files();
+        }
+    }
+}
+
+/// Returns the socket that is readable while events are pending and, over shared memory, once the
+/// connection closes.
+impl AsFd for Connection {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        match &self.transport {
+            Transport::Shm(_) => self.setup.as_fd(),
+            Transport::Socket(sockets) => sockets.event_socket().as_fd(),
+        }
+    }
+}
+
+/// The channels that may be ready.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[expect(clippy::exhaustive_enums, reason = "there is one thing to tell apart")]
+pub enum Rung {
+    /// A response or room for a request may be available, but no event.
+    Response,
+    /// Any channel may be ready.
+    Any,
+}
+
+/// A batch of outgoing requests.
+///
+/// Over shared memory, a server that has read a request blocks until its notification byte arrives.
+/// So this guard commits the requests and sends their bytes in one step, on
+/// [`finish`](Self::finish) or on drop, even during a panic.
+#[derive(Debug)]
+#[must_use = "requests are sent when this is finished or dropped"]
+pub struct Transmit<'a> {
+    connection: &'a mut Connection,
+    finished: bool,
+}
+
+impl Transmit<'_> {
+    /// Adds a request: `head`, followed by `body`, which may be empty. Both are copied once.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`TransmitError::Busy`] if the request has to wait, [`TransmitError::TooLong`] if it
+    /// is longer than [`largest_request`](Connection::largest_request), [`TransmitError::Channel`]
+    /// if the connection is unusable. On error this request is not sent, but earlier ones are.
+    pub fn push(&mut self, head: &[u8], body: &[u8]) -> Result<(), TransmitError> {
+        self.connection.stage(head, body)
+    }
+
+    /// Sends the requests.
+    ///
+    /// Also retries notification bytes that the kernel did not accept earlier.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the connection is unusable.
+    pub fn finish(mut self) -> Result<(), ChannelError> {
+        self.finished = true;
+        self.connection.commit()
+    }
+}
+
+impl Drop for Transmit<'_> {
+    fn drop(&mut self) {
+        if !self.finished {
+            // A broken connection reports its error again on the next use.
+            let _ = self.connection.commit();
         }
     }
 }

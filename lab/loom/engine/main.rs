@@ -13,9 +13,6 @@ mod engine;
 #[path = "../../../crates/qbipc/src/error.rs"]
 mod error;
 mod options;
-#[expect(unreachable_pub, reason = "it is the library's")]
-#[path = "../../../crates/qbipc/src/remedy.rs"]
-mod remedy;
 #[expect(dead_code, reason = "no ring takes part")]
 mod ring;
 mod runtime;

@@ -1,15 +1,14 @@
-//! From nothing to a connection.
+//! Connecting to a service: the options, the search for its socket, and the handshake.
 
-mod failures;
 mod files;
-mod options;
 
 use std::io;
 use std::os::fd::AsFd;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use bytes::BytesMut;
-use quorate_codec::limits::MAX_MSG_SIZE;
+use quorate_codec::limits::{MAX_MSG_SIZE, MIN_MSG_SIZE};
 use quorate_codec::qb::auth::{
     AUTH_RESPONSE_LEN, Accepted, AuthRequest, AuthResponse, ConnectionType,
 };
@@ -21,21 +20,168 @@ use tokio::runtime::Handle;
 use tokio::time::{self, Instant};
 use tracing::{Instrument, debug, debug_span};
 
-use self::failures::Failures;
 use crate::address::Address;
-use crate::peer::PeerCredentials;
-use crate::setup::{handshake_failed, read_exactly, write_all};
+use crate::sockets::{PeerCredentials, handshake_failed, read_exactly, write_all};
 use crate::transport::{ShmTransport, SocketTransport, Transport};
-use crate::{ConnectError, Connection, ServiceName};
+use crate::{ConnectError, Connection, ServiceName, SocketNamespace};
 
 pub(crate) use self::files::ServerDir;
-pub use self::options::ConnectOptions;
 
-/// How long to wait before a server that is starting is asked again.
-const RETRY_AFTER: Duration = Duration::from_millis(20);
+/// The delay before retrying a server that is starting.
+const RETRY_DELAY: Duration = Duration::from_millis(20);
 
-/// A time limit that is as good as none, for those too long to compute with.
-const FAR_AWAY: Duration = Duration::from_secs(86400 * 365 * 30);
+/// Replaces a timeout that would overflow the clock.
+const FAR_FUTURE: Duration = Duration::from_secs(86400 * 365 * 30);
+
+/// Settings for connecting to a libqb service.
+///
+/// ```no_run
+/// # async fn example() -> Result<(), qbipc::ConnectError> {
+/// let connection = qbipc::ConnectOptions::new("votequorum").connect().await?;
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Clone, Debug)]
+pub struct ConnectOptions {
+    service: Option<String>,
+    namespace: SocketNamespace,
+    shm_root: PathBuf,
+    max_msg_size: Option<u32>,
+    server_uids: Vec<u32>,
+    timeout: Duration,
+}
+
+impl ConnectOptions {
+    /// The default of [`max_msg_size`](Self::max_msg_size), in bytes.
+    pub const DEFAULT_MAX_MSG_SIZE: u32 = 64 * 1024;
+
+    /// The default of [`timeout`](Self::timeout).
+    pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
+
+    /// Creates options for the service with this name, run by root, in any namespace.
+    pub fn new(service: impl Into<String>) -> Self {
+        Self::default().service(service)
+    }
+
+    /// Takes the service name and the message size from `base`, unless they are set.
+    pub(crate) fn inherit(self, base: Self) -> Self {
+        Self {
+            service: self.service.or(base.service),
+            max_msg_size: self.max_msg_size.or(base.max_msg_size),
+            ..self
+        }
+    }
+
+    /// Returns the service's name; empty if none is set.
+    pub fn service_name(&self) -> &str {
+        self.service.as_deref().unwrap_or_default()
+    }
+
+    /// Returns the socket address that is tried first, or `None` if the service name is invalid.
+    #[doc(hidden)]
+    pub fn socket_address(&self) -> Option<String> {
+        let service = ServiceName::new(self.service_name()).ok()?;
+        Some(Address::candidates(&self.namespace, &service).0.to_string())
+    }
+
+    /// Whether the namespace, the shared-memory root and the server's uids are the defaults.
+    pub(crate) fn has_default_daemon(&self) -> bool {
+        let Self { namespace, shm_root, server_uids, .. } = Self::default();
+        self.namespace == namespace && self.shm_root == shm_root && self.server_uids == server_uids
+    }
+
+    fn requested_msg_size(&self) -> u32 {
+        self.max_msg_size.unwrap_or(Self::DEFAULT_MAX_MSG_SIZE)
+    }
+
+    /// Sets the service's name. Names are checked when connecting.
+    #[must_use]
+    pub fn service(mut self, service: impl Into<String>) -> Self {
+        self.service = Some(service.into());
+        self
+    }
+
+    /// Sets the namespace of the service's socket.
+    #[must_use]
+    pub fn namespace(mut self, namespace: SocketNamespace) -> Self {
+        self.namespace = namespace;
+        self
+    }
+
+    /// Sets the directory where this process finds the server's shared memory. Defaults to
+    /// `/dev/shm`.
+    ///
+    /// It can differ from the server's own path, for example in a container. Only the last two
+    /// components of the server's paths are used.
+    #[must_use]
+    pub fn shm_root(mut self, root: impl AsRef<Path>) -> Self {
+        self.shm_root = root.as_ref().to_owned();
+        self
+    }
+
+    /// Sets the maximum message size in bytes, clamped to between 12328 and 8 MiB. Defaults to 64
+    /// KiB.
+    ///
+    /// The server allocates three rings of this size for the connection.
+    #[must_use]
+    pub fn max_msg_size(mut self, bytes: u32) -> Self {
+        self.max_msg_size = Some(bytes.clamp(MIN_MSG_SIZE, MAX_MSG_SIZE));
+        self
+    }
+
+    /// Sets the uids that the server is trusted to run as. Defaults to root only.
+    ///
+    /// While no daemon is running, any local user can listen under its name. 65534 represents every
+    /// user that is not mapped into the caller's user namespace.
+    #[must_use]
+    pub fn server_uids(mut self, uids: impl IntoIterator<Item = u32>) -> Self {
+        self.server_uids = uids.into_iter().collect();
+        self
+    }
+
+    /// Sets the total timeout for connecting, during which a starting server is retried. Defaults
+    /// to 5 s.
+    #[must_use]
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        self.timeout = timeout;
+        self
+    }
+
+    /// Connects to the service.
+    ///
+    /// # Errors
+    ///
+    /// See [`ConnectError`]; its [`hint`](ConnectError::hint) suggests a fix. Outside a runtime,
+    /// the error is [`ConnectError::NoRuntime`].
+    ///
+    /// # Panics
+    ///
+    /// Panics if the runtime lacks the time or I/O driver; see
+    /// [`enable_all`](tokio::runtime::Builder::enable_all).
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe. Dropping the future closes the connection, and the server cleans
+    /// up its side.
+    pub async fn connect(&self) -> Result<Connection, ConnectError> {
+        connect(self).await
+    }
+}
+
+/// Creates options without a service name, for
+/// [`Builder::connect_options`](crate::engine::Builder::connect_options).
+impl Default for ConnectOptions {
+    fn default() -> Self {
+        Self {
+            service: None,
+            namespace: SocketNamespace::Auto,
+            shm_root: PathBuf::from("/dev/shm"),
+            max_msg_size: None,
+            server_uids: vec![0],
+            timeout: Self::DEFAULT_TIMEOUT,
+        }
+    }
+}
 
 pub(crate) async fn connect(options: &ConnectOptions) -> Result<Connection, ConnectError> {
     let service = ServiceName::new(options.service_name())?;
@@ -52,30 +198,31 @@ async fn connect_to(
         return Err(ConnectError::NoRuntime { address: first.to_string() });
     }
     let now = Instant::now();
-    let deadline = now.checked_add(options.timeout).unwrap_or_else(|| now + FAR_AWAY);
-    let mut last = None;
+    let deadline = now.checked_add(options.timeout).unwrap_or_else(|| now + FAR_FUTURE);
+    let mut last_error = None;
     loop {
         let error = match connect_once(&first, &others, options, service, deadline).await {
             Ok(connection) => return Ok(connection),
             Err(ConnectError::Timeout { address, within, .. }) => {
-                return Err(ConnectError::Timeout { address, within, source: last });
+                return Err(ConnectError::Timeout { address, within, source: last_error });
             }
-            Err(error) if is_worth_a_retry(&error) => error,
+            Err(error) if is_transient(&error) => error,
             Err(error) => return Err(error),
         };
         debug!(%error, "the server is not accepting clients yet");
-        last = Some(Box::new(error));
+        last_error = Some(Box::new(error));
         let now = Instant::now();
         if now >= deadline {
-            let (address, within) = (first.to_string(), options.timeout);
-            return Err(ConnectError::Timeout { address, within, source: last });
+            let address = first.to_string();
+            let within = options.timeout;
+            return Err(ConnectError::Timeout { address, within, source: last_error });
         }
-        time::sleep_until(deadline.min(now + RETRY_AFTER)).await;
+        time::sleep_until(deadline.min(now + RETRY_DELAY)).await;
     }
 }
 
 /// Whether the server is starting or stopping, or its backlog is full.
-fn is_worth_a_retry(error: &ConnectError) -> bool {
+fn is_transient(error: &ConnectError) -> bool {
     match error {
         ConnectError::Refused { source, .. } => {
             source.raw_os_error().is_some_and(errno::is_starting)
@@ -85,7 +232,7 @@ fn is_worth_a_retry(error: &ConnectError) -> bool {
     }
 }
 
-/// Tries each place where the service may listen, until a server that is trusted listens there.
+/// Tries each candidate address, and performs the handshake with the first trusted server.
 async fn connect_once(
     first: &Address,
     others: &[Address],
@@ -95,10 +242,10 @@ async fn connect_once(
 ) -> Result<Connection, ConnectError> {
     let mut failures = Failures::default();
     for address in std::iter::once(first).chain(others) {
-        match reach(address, options) {
+        match connect_trusted(address, options) {
             Ok((setup, peer)) => {
                 let address = address.to_string();
-                return enter(setup, peer, address, options, service, deadline).await;
+                return handshake(setup, peer, address, options, service, deadline).await;
             }
             Err(error) => failures.add(error, address.is_fallback(&options.namespace)),
         }
@@ -107,7 +254,7 @@ async fn connect_once(
 }
 
 /// Connects to a server and checks that it is trusted. Nothing is sent.
-fn reach(
+fn connect_trusted(
     address: &Address,
     options: &ConnectOptions,
 ) -> Result<(UnixStream, PeerCredentials), ConnectError> {
@@ -122,7 +269,7 @@ fn reach(
 }
 
 /// Performs the handshake, and opens the channels.
-async fn enter(
+async fn handshake(
     setup: UnixStream,
     peer: PeerCredentials,
     address: String,
@@ -131,12 +278,12 @@ async fn enter(
     deadline: Instant,
 ) -> Result<Connection, ConnectError> {
     let asked = options.requested_msg_size();
-    let asking = authenticate(&setup, &address, asked);
-    let Ok(accepted) = time::timeout_at(deadline, asking).await else {
+    let authenticating = authenticate(&setup, &address, asked);
+    let Ok(accepted) = time::timeout_at(deadline, authenticating).await else {
         return Err(ConnectError::Timeout { address, within: options.timeout, source: None });
     };
     let accepted = accepted?;
-    // Room is made for one message of that size, so it is not for the server to choose at will.
+    // The client allocates a buffer of this size, so the server must not choose it freely.
     if !(asked..=MAX_MSG_SIZE).contains(&accepted.max_msg_size) {
         let granted = accepted.max_msg_size;
         return Err(ConnectError::MessageSize { address, asked, granted });
@@ -154,15 +301,15 @@ async fn enter(
     Ok(Connection::new(setup, transport, peer, accepted.max_msg_size))
 }
 
-/// Connects the setup socket, which for a unix socket is done at once or not at all.
-fn open_setup_socket(place: &Address) -> Result<UnixStream, ConnectError> {
-    let to = place.to_socket_addr()?;
-    let address = || place.to_string();
+/// Connects the setup socket. A non-blocking connect to a Unix socket succeeds or fails at once.
+fn open_setup_socket(candidate: &Address) -> Result<UnixStream, ConnectError> {
+    let socket_addr = candidate.to_socket_addr()?;
+    let address = || candidate.to_string();
     let failed = |source: io::Error| ConnectError::System { address: address(), source };
     let flags = SocketFlags::NONBLOCK | SocketFlags::CLOEXEC;
     let socket = net::socket_with(AddressFamily::UNIX, SocketType::STREAM, flags, None)
         .map_err(|errno| failed(errno.into()))?;
-    net::connect(&socket, &to).map_err(|errno| match errno {
+    net::connect(&socket, &socket_addr).map_err(|errno| match errno {
         Errno::CONNREFUSED | Errno::NOENT | Errno::AGAIN | Errno::NOTDIR => {
             let source = errno.into();
             ConnectError::Unavailable { address: address(), source, elsewhere: None }
@@ -209,9 +356,11 @@ async fn authenticate(
     }
 }
 
-/// Whether an answer is laid out for 32 bits: the address before its paths is half as long there,
-/// so that each path starts four bytes sooner. In an answer for 64 bits the first of these places
-/// is the upper half of an address, the second the end of a field that no path fills.
+/// Whether a response has the 32-bit layout, in which each path starts four bytes earlier because
+/// the pointer before them is half as long.
+///
+/// In the 64-bit layout neither offset holds a `/`: the first is the upper half of that pointer,
+/// and the second is padding after a path.
 fn is_from_32_bit_server(response: &[u8]) -> bool {
     [36, 4132].iter().all(|&at| response.get(at) == Some(&b'/'))
 }
@@ -220,13 +369,70 @@ fn set_passcred(setup: &UnixStream, on: bool) -> io::Result<()> {
     Ok(sockopt::set_socket_passcred(setup.as_fd(), on)?)
 }
 
+/// The errors of all candidate addresses, from which the most useful one is reported.
+#[derive(Debug, Default)]
+struct Failures {
+    /// The first error from the service itself.
+    service_error: Option<ConnectError>,
+    /// The error of the first address where nothing listens.
+    first_absent: Option<ConnectError>,
+    /// Other errors at fallback addresses.
+    fallback_errors: Vec<String>,
+}
+
+impl Failures {
+    /// Records the error of one address. Any process can create a [fallback](Address::is_fallback)
+    /// socket, so an error there says nothing about the service.
+    fn add(&mut self, error: ConnectError, is_fallback: bool) {
+        let absent = match &error {
+            ConnectError::Unavailable { source, .. } => source.kind() != io::ErrorKind::WouldBlock,
+            _ => false,
+        };
+        if absent {
+            self.first_absent.get_or_insert(error);
+        } else if is_fallback {
+            self.fallback_errors.push(error.to_string());
+        } else {
+            self.service_error.get_or_insert(error);
+        }
+    }
+
+    /// Returns the error to report. `first` is the most likely address.
+    fn into_error(self, first: &Address) -> ConnectError {
+        let fallback_errors =
+            (!self.fallback_errors.is_empty()).then(|| self.fallback_errors.join("; "));
+        let error = self.service_error.or(self.first_absent);
+        match error {
+            Some(ConnectError::Unavailable { address, source, .. }) => {
+                ConnectError::Unavailable { address, source, elsewhere: fallback_errors }
+            }
+            Some(error) => error,
+            None => {
+                let address = first.to_string();
+                let source = io::ErrorKind::NotFound.into();
+                ConnectError::Unavailable { address, source, elsewhere: fallback_errors }
+            }
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// Both layouts of an answer with these paths; see `docs/wire/libqb-ipc.md`.
     #[test]
-    fn an_answer_for_32_bits_is_recognised() {
+    fn inherit_fills_only_unset_name_and_size() {
+        let cpg = || ConnectOptions::new("cpg").max_msg_size(1 << 20);
+        let options = ConnectOptions::default().server_uids([7]).inherit(cpg());
+        assert_eq!((options.service_name(), options.requested_msg_size()), ("cpg", 1 << 20));
+        assert_eq!(options.server_uids, [7]);
+        let options = ConnectOptions::new("fake").max_msg_size(1 << 16).inherit(cpg());
+        assert_eq!((options.service_name(), options.requested_msg_size()), ("fake", 1 << 16));
+    }
+
+    /// `docs/wire/libqb-ipc.md` describes both layouts.
+    #[test]
+    fn detects_response_from_32_bit_server() {
         let accepted = Accepted {
             connection_type: ConnectionType::Shm,
             max_msg_size: 65536,

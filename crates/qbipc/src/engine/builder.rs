@@ -29,13 +29,6 @@ pub struct Builder<S: Service, T = Client<S>> {
     of: PhantomData<fn() -> (S, T)>,
 }
 
-impl<S: Service> Client<S> {
-    /// Returns a builder with the default settings.
-    pub fn builder() -> Builder<S> {
-        Builder::new()
-    }
-}
-
 impl<S: Service, T: From<Client<S>>> Builder<S, T> {
     /// The default of [`call_timeout`](Self::call_timeout).
     pub const DEFAULT_CALL_TIMEOUT: Duration = Duration::from_secs(5);

@@ -1,6 +1,5 @@
-use std::fmt;
-use std::io;
 use std::time::{Duration, Instant};
+use std::{fmt, io};
 
 use quorate_codec::qb::auth::ConnectionType;
 use quorate_codec::qb::service::{Class, Epoch, Request, Service};
@@ -12,7 +11,7 @@ use super::lifecycle::WaitFor;
 use super::reader::Reader;
 use super::shared::Handle;
 use super::state::{Direct, Operation};
-use super::{Error, EventFd};
+use super::{Builder, Error, EventFd};
 use crate::ConnectOptions;
 use crate::runtime::{Arc, Connection};
 
@@ -27,7 +26,7 @@ use crate::runtime::{Arc, Connection};
 ///
 /// # Deadlines
 ///
-/// Every call has a deadline, set by [`Builder::call_timeout`](super::Builder::call_timeout) or
+/// Every call has a deadline, set by [`Builder::call_timeout`] or
 /// [`with_timeout`](Self::with_timeout). A call polled in another runtime times out even if the
 /// client's own runtime is not running. Outside of any runtime, only the driver task enforces
 /// deadlines.
@@ -47,6 +46,11 @@ pub struct Client<S: Service> {
 }
 
 impl<S: Service> Client<S> {
+    /// Returns a builder with the default settings.
+    pub fn builder() -> Builder<S> {
+        Builder::new()
+    }
+
     pub(super) fn new(handle: Handle<S>, timeout: Option<Duration>) -> Self {
         Self { handle: Arc::new(handle), timeout }
     }
@@ -236,7 +240,7 @@ impl<S: Service> Client<S> {
     }
 
     /// Marks the daemon as unresponsive after a call has missed its `deadline`, as a missed
-    /// [keep-alive](super::Builder::keep_alive) does. Every reader's state is unknown until the
+    /// [keep-alive](Builder::keep_alive) does. Every reader's state is unknown until the
     /// next message arrives. Does nothing if one has arrived since `deadline`.
     pub fn assume_silent(&self, deadline: Instant) {
         self.handle.shared().lock().assume_silent(deadline);

@@ -1,70 +1,71 @@
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
-/// How far looking is trusted at most.
-const FULL_TRUST: u32 = 8;
+/// The most credit that successful spins can accumulate.
+const MAX_CREDIT: u32 = 8;
 
-/// How much trust a useless wait costs. One that found its reply adds 1: looking goes on as long as
-/// two of three waits find theirs. On a busy machine a daemon seldom answers in time, and looking
-/// takes the processor from it.
-const MISS: u32 = 2;
+/// The credit that an unsuccessful spin costs. A successful one earns 1, so spinning continues
+/// while two of three spins find their reply. On a busy machine the daemon rarely answers in time,
+/// and spinning takes the processor from it.
+const MISS_COST: u32 = 2;
 
-/// Without trust, one call in this many tries again.
-const TRY_EVERY: u32 = 64;
+/// Without credit, one call in this many spins, to detect that spinning pays again.
+const PROBE_INTERVAL: u32 = 64;
 
-/// After this many looks without yielding, one call parks, so that other tasks get their turn.
-const LOOKS_IN_A_ROW: u32 = 32;
+/// After this many polls without yielding, one call parks so that other tasks can run.
+const MAX_CONSECUTIVE_POLLS: u32 = 32;
 
 /// How long a reader spins: about what parking and waking cost. Slower streams gain nothing.
 const EVENT_SPIN: Duration = Duration::from_micros(4);
 
-/// Whether and how long a call looks for its reply before it parks.
+/// Decides whether, and for how long, a call busy-polls for its reply before it parks.
 #[derive(Debug)]
 pub(super) struct Spin {
-    at_most: Duration,
-    trust: u32,
-    /// Calls that did not look because there was no trust.
+    limit: Duration,
+    credit: u32,
+    /// Calls that parked for lack of credit since the last probe.
     parked: u32,
-    /// Looks since a call parked without.
-    looks: u32,
+    /// Consecutive polls since the last forced yield.
+    polls: u32,
 }
 
 impl Spin {
-    pub(super) fn new(at_most: Duration) -> Self {
-        // With one processor the daemon cannot answer while a call looks. Asking reads several files.
-        static SINGLE: LazyLock<bool> = LazyLock::new(|| {
+    pub(super) fn new(limit: Duration) -> Self {
+        // With one processor the daemon cannot answer while a call spins. The result is cached
+        // because `available_parallelism` reads several files.
+        static IS_SINGLE_CPU: LazyLock<bool> = LazyLock::new(|| {
             std::thread::available_parallelism().is_ok_and(|cpus| cpus.get() == 1)
         });
-        Self::for_at_most(if *SINGLE { Duration::ZERO } else { at_most })
+        Self::with_limit(if *IS_SINGLE_CPU { Duration::ZERO } else { limit })
     }
 
-    /// The same for readers, whose next event is usually far off.
+    /// Returns the policy for readers. It starts without credit, because events are usually rare.
     pub(super) fn for_events(&self) -> Self {
-        Self { trust: 0, ..Self::for_at_most(self.at_most.min(EVENT_SPIN)) }
+        Self { credit: 0, ..Self::with_limit(self.limit.min(EVENT_SPIN)) }
     }
 
-    fn for_at_most(at_most: Duration) -> Self {
-        Self { at_most, trust: FULL_TRUST, parked: 0, looks: 0 }
+    fn with_limit(limit: Duration) -> Self {
+        Self { limit, credit: MAX_CREDIT, parked: 0, polls: 0 }
     }
 
-    /// Whether the next call is to wait for its reply by looking for it.
-    pub(super) fn is_worth_it(&mut self) -> bool {
-        if self.at_most.is_zero() {
+    /// Whether the next call should spin for its reply.
+    pub(super) fn should_spin(&mut self) -> bool {
+        if self.limit.is_zero() {
             return false;
         }
-        if self.trust > 0 {
+        if self.credit > 0 {
             return true;
         }
         self.parked += 1;
-        if self.parked >= TRY_EVERY {
+        if self.parked >= PROBE_INTERVAL {
             self.parked = 0;
         }
         self.parked == 0
     }
 
-    /// Until when a call may look that begins to do so now.
+    /// Returns the deadline of a spin that starts now.
     pub(super) fn until(&self) -> Option<Instant> {
-        Instant::now().checked_add(self.at_most)
+        Instant::now().checked_add(self.limit)
     }
 
     /// Spinning is measured in real time: under a paused clock it would never end.
@@ -72,20 +73,23 @@ impl Spin {
         Instant::now() >= until
     }
 
-    /// Whether a call whose request was just sent may look once. That is no waiting: a daemon that
-    /// runs on the same processor has answered when the request is sent.
-    pub(super) fn may_look_once(&mut self) -> bool {
-        self.looks += 1;
-        if self.looks > LOOKS_IN_A_ROW {
-            self.looks = 0;
+    /// Whether a call may poll once right after sending. A daemon on the same processor has already
+    /// answered by then.
+    pub(super) fn may_poll(&mut self) -> bool {
+        self.polls += 1;
+        if self.polls > MAX_CONSECUTIVE_POLLS {
+            self.polls = 0;
         }
-        self.looks > 0
+        self.polls > 0
     }
 
-    /// How a wait went.
-    pub(super) fn learn(&mut self, found: bool) {
-        self.trust =
-            if found { FULL_TRUST.min(self.trust + 1) } else { self.trust.saturating_sub(MISS) };
+    /// Records whether a spin found its reply.
+    pub(super) fn record(&mut self, found: bool) {
+        self.credit = if found {
+            MAX_CREDIT.min(self.credit + 1)
+        } else {
+            self.credit.saturating_sub(MISS_COST)
+        };
     }
 }
 
@@ -93,48 +97,48 @@ impl Spin {
 mod tests {
     use super::*;
 
-    const AT_MOST: Duration = Duration::from_micros(20);
+    const LIMIT: Duration = Duration::from_micros(20);
 
-    /// How many of 1000 calls look for their reply, if `percent` of 100 looks find it.
-    fn looks(percent: u32) -> u32 {
-        let mut spin = Spin::for_at_most(AT_MOST);
-        let mut looks = 0;
+    /// Returns how many of 1000 calls spin, if `percent` of the spins succeed.
+    fn spins(percent: u32) -> u32 {
+        let mut spin = Spin::with_limit(LIMIT);
+        let mut spins = 0;
         for _ in 0..1000 {
-            if spin.is_worth_it() {
-                // Found and missed in turn, as evenly as can be.
-                spin.learn((looks + 1) * percent / 100 > looks * percent / 100);
-                looks += 1;
+            if spin.should_spin() {
+                // Spread the hits evenly.
+                spin.record((spins + 1) * percent / 100 > spins * percent / 100);
+                spins += 1;
             }
         }
-        looks
+        spins
     }
 
     #[test]
-    fn waits_in_vain_become_rare() {
-        assert_eq!(looks(100), 1000);
-        assert_eq!(looks(75), 1000);
-        assert!(looks(50) < 100, "{}", looks(50));
-        assert!((15..25).contains(&looks(0)), "{}", looks(0));
+    fn spinning_backs_off_after_misses() {
+        assert_eq!(spins(100), 1000);
+        assert_eq!(spins(75), 1000);
+        assert!(spins(50) < 100, "{}", spins(50));
+        assert!((15..25).contains(&spins(0)), "{}", spins(0));
     }
 
     #[test]
-    fn trust_comes_back() {
-        let mut spin = Spin::for_at_most(AT_MOST);
-        (0..100).for_each(|_| spin.learn(false));
-        spin.learn(true);
-        assert!(spin.is_worth_it());
+    fn one_hit_resumes_spinning() {
+        let mut spin = Spin::with_limit(LIMIT);
+        (0..100).for_each(|_| spin.record(false));
+        spin.record(true);
+        assert!(spin.should_spin());
     }
 
     #[test]
-    fn other_tasks_get_their_turn() {
+    fn may_poll_periodically_forces_a_yield() {
         let mut spin = Spin::new(Duration::ZERO);
-        let looks: Vec<_> = (0..100).map(|_| spin.may_look_once()).collect();
-        assert_eq!(looks.iter().filter(|&&look| !look).count(), 3);
+        let allowed: Vec<_> = (0..100).map(|_| spin.may_poll()).collect();
+        assert_eq!(allowed.iter().filter(|&&may_poll| !may_poll).count(), 3);
     }
 
     #[test]
-    fn zero_is_never() {
-        let mut spin = Spin::for_at_most(Duration::ZERO);
-        assert!(!spin.is_worth_it());
+    fn zero_limit_disables_spinning() {
+        let mut spin = Spin::with_limit(Duration::ZERO);
+        assert!(!spin.should_spin());
     }
 }

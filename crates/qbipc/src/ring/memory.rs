@@ -1,11 +1,12 @@
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
 use bytes::BufMut;
+use quorate_codec::qb::ring::RingSize;
 
-/// Bytes of a word.
+/// The size of a word, in bytes.
 pub(super) const WORD: usize = size_of::<u32>();
 
-/// How many words are read before their bytes are handed on.
+/// The number of words that `copy_out` buffers on the stack at a time.
 const BLOCK: usize = 16;
 
 /// A 32-bit word that another process may read and write at any time.
@@ -27,9 +28,9 @@ pub trait Word: Sized {
             for (word, bytes) in words.iter().zip(block.chunks_exact_mut(WORD)) {
                 bytes.copy_from_slice(&word.load(Ordering::Relaxed).to_ne_bytes());
             }
-            let now = left.min(words.len() * WORD);
-            out.put_slice(block.get(..now).unwrap_or(&block));
-            left -= now;
+            let block_len = left.min(words.len() * WORD);
+            out.put_slice(block.get(..block_len).unwrap_or(&block));
+            left -= block_len;
         }
     }
 
@@ -135,6 +136,63 @@ impl<M: RingMemory> RingMemory for &M {
     }
 }
 
+/// A heap-allocated ring, for a reader and a writer in one process.
+#[derive(Debug)]
+pub struct HeapRing {
+    write_pt: AtomicU32,
+    read_pt: AtomicU32,
+    ref_count: AtomicU32,
+    flow_control: AtomicU32,
+    semaphore: AtomicU64,
+    data: Box<[AtomicU32]>,
+}
+
+impl HeapRing {
+    /// Creates an empty ring.
+    pub fn new(size: RingSize) -> Self {
+        Self {
+            write_pt: AtomicU32::new(0),
+            read_pt: AtomicU32::new(0),
+            ref_count: AtomicU32::new(2),
+            flow_control: AtomicU32::new(0),
+            semaphore: AtomicU64::new(0),
+            data: (0..size.words()).map(|_| AtomicU32::new(0)).collect(),
+        }
+    }
+}
+
+impl RingMemory for HeapRing {
+    type Word = AtomicU32;
+    type DoubleWord = AtomicU64;
+
+    fn write_pt(&self) -> &AtomicU32 {
+        &self.write_pt
+    }
+
+    fn read_pt(&self) -> &AtomicU32 {
+        &self.read_pt
+    }
+
+    fn ref_count(&self) -> &AtomicU32 {
+        &self.ref_count
+    }
+
+    fn flow_control(&self) -> &AtomicU32 {
+        &self.flow_control
+    }
+
+    fn semaphore(&self) -> &AtomicU64 {
+        &self.semaphore
+    }
+
+    fn data(&self) -> &[AtomicU32] {
+        &self.data
+    }
+
+    /// Does nothing, because no thread of this process blocks on a ring.
+    fn wake(&self, _count: u32) {}
+}
+
 #[cfg(test)]
 mod tests {
     use std::cell::Cell;
@@ -158,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_asked_for_is_not_read() {
+    fn copy_out_reads_each_requested_word_once() {
         for len in [0_usize, 1, 4, 63, 64, 65, 100] {
             let words: Vec<_> = (0..64).map(|_| Counted(Cell::new(0))).collect();
             let mut out = Vec::new();

@@ -1,3 +1,5 @@
+use std::collections::VecDeque;
+use std::future::poll_fn;
 use std::os::fd::AsFd;
 use std::path::Path;
 use std::pin::Pin;
@@ -8,12 +10,12 @@ use quorate_codec::qb::auth::ConnectionType;
 use tokio::net::{UnixDatagram, UnixStream};
 use tokio::time::{Instant, Sleep, sleep};
 
-use super::event_queue::EventQueue;
+use super::files::ConnectionDir;
 use super::shm::ServerShm;
 use super::socket::ServerSocket;
-use super::unmapped::{LeftBehind, Unmapped};
-use crate::doorbell::{datagram_readable, datagram_writable, stream_writable};
-use crate::setup::{poll_bytes, take_bytes};
+use crate::sockets::{
+    datagram_readable, datagram_writable, poll_bytes, stream_writable, take_bytes,
+};
 use crate::transport::datagram::Received;
 use crate::{ChannelError, PeerCredentials, TransmitError};
 
@@ -124,7 +126,7 @@ impl ServerConnection {
     ///
     /// This method is cancel safe.
     pub async fn recv(&mut self, out: &mut Vec<u8>) -> Result<(), ChannelError> {
-        std::future::poll_fn(|cx| self.poll_recv(cx, out)).await
+        poll_fn(|cx| self.poll_recv(cx, out)).await
     }
 
     /// Polls for the next request, like [`recv`](Self::recv).
@@ -163,7 +165,7 @@ impl ServerConnection {
     ///
     /// This method is cancel safe.
     pub async fn closed(&mut self) -> ChannelError {
-        std::future::poll_fn(|cx| self.poll_closed(cx)).await
+        poll_fn(|cx| self.poll_closed(cx)).await
     }
 
     /// Polls for the connection to close, like [`closed`](Self::closed).
@@ -282,7 +284,7 @@ impl ServerConnection {
     /// Tests can then truncate the files without crashing the server.
     pub fn unmap(self) -> Unmapped {
         let (setup, datagrams, files) = self.take_apart();
-        Unmapped::new(setup, datagrams, files)
+        Unmapped { setup, _datagrams: datagrams, _files: files }
     }
 
     fn take_apart(self) -> (UnixStream, Vec<UnixDatagram>, LeftBehind) {
@@ -293,7 +295,7 @@ impl ServerConnection {
                 (socket.into_datagrams().into(), dir)
             }
         };
-        (self.setup, datagrams, LeftBehind::new(dir))
+        (self.setup, datagrams, LeftBehind { dir })
     }
 
     fn pop_request(&mut self, out: &mut Vec<u8>) -> Result<Received, ChannelError> {
@@ -356,4 +358,102 @@ fn try_send_event(transport: &mut ServerTransport, message: &[u8]) -> Result<(),
         ServerTransport::Socket(socket) => socket.send_event(message)??,
     }
     Ok(())
+}
+
+/// An open connection whose files the server has unmapped.
+///
+/// Created by [`ServerConnection::unmap`](super::ServerConnection::unmap). Dropping it closes the
+/// connection and removes the files.
+#[derive(Debug)]
+pub struct Unmapped {
+    setup: UnixStream,
+    /// The sockets of the socket transport, which stay open but are not read.
+    _datagrams: Vec<UnixDatagram>,
+    _files: LeftBehind,
+}
+
+impl Unmapped {
+    /// Waits until the client disconnects.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe.
+    pub async fn closed(&mut self) {
+        poll_fn(|cx| {
+            while let Ok(woken) = poll_bytes(&self.setup, cx) {
+                if !woken {
+                    return Poll::Pending;
+                }
+            }
+            Poll::Ready(())
+        })
+        .await;
+    }
+}
+
+/// The files of a connection that was closed as if its server had crashed.
+///
+/// Created by [`ServerConnection::leave_behind`](super::ServerConnection::leave_behind). Dropping
+/// it removes any files that the client has not removed.
+#[derive(Debug)]
+#[must_use = "the files are removed when this is dropped"]
+pub struct LeftBehind {
+    dir: ConnectionDir,
+}
+
+impl LeftBehind {
+    /// Returns the directory of the files.
+    pub fn dir(&self) -> &Path {
+        self.dir.path()
+    }
+}
+
+/// The memory that a queued event takes in addition to its bytes.
+const EVENT_OVERHEAD: usize = size_of::<Vec<u8>>();
+
+/// Events that did not fit into the channel, oldest first.
+#[derive(Debug)]
+struct EventQueue {
+    events: VecDeque<Vec<u8>>,
+    bytes: usize,
+    max_bytes: usize,
+}
+
+impl EventQueue {
+    fn new(max_bytes: usize) -> Self {
+        Self { events: VecDeque::new(), bytes: 0, max_bytes }
+    }
+
+    fn len(&self) -> usize {
+        self.events.len()
+    }
+
+    fn is_empty(&self) -> bool {
+        self.events.is_empty()
+    }
+
+    /// Queues an event. Returns `false` if it would exceed the limit.
+    fn push(&mut self, message: &[u8]) -> bool {
+        let bytes = self.bytes.saturating_add(message.len()).saturating_add(EVENT_OVERHEAD);
+        if bytes > self.max_bytes {
+            return false;
+        }
+        self.events.push_back(message.to_vec());
+        self.bytes = bytes;
+        true
+    }
+
+    fn front(&self) -> Option<&[u8]> {
+        self.events.front().map(Vec::as_slice)
+    }
+
+    fn pop(&mut self) {
+        if let Some(event) = self.events.pop_front() {
+            self.bytes -= event.len() + EVENT_OVERHEAD;
+        }
+        if self.events.is_empty() {
+            // Free the memory of the backlog once the client has caught up.
+            self.events = VecDeque::new();
+        }
+    }
 }

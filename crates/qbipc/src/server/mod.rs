@@ -34,17 +34,14 @@
 //! servers; see `SECURITY.md`. So check [`Incoming::peer`] before accepting.
 
 mod connection;
-mod event_queue;
 mod files;
 mod incoming;
 mod listener;
 mod shm;
 mod socket;
-mod unmapped;
 
-pub use connection::{FlowControl, ServerConnection};
+pub use connection::{FlowControl, LeftBehind, ServerConnection, Unmapped};
 pub use incoming::Incoming;
 #[doc(hidden)]
 pub use listener::SocketSource;
 pub use listener::{ListenOptions, Listener};
-pub use unmapped::{LeftBehind, Unmapped};

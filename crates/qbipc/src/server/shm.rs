@@ -8,9 +8,9 @@ use quorate_codec::qb::ring::RingSize;
 use rustix::param::page_size;
 
 use super::files::ConnectionDir;
-use crate::notify_bytes::NotifyBytes;
 use crate::ring::{PushError, RingMemory, RingReader, RingWriter, Word};
 use crate::shm::MappedRing;
+use crate::sockets::NotifyBytes;
 use crate::transport::datagram::Received;
 use crate::{ChannelError, ServiceName};
 
@@ -83,7 +83,7 @@ impl ServerShm {
 
     /// Whether there are events in the ring that were not announced.
     pub(super) fn owes_bytes(&self) -> bool {
-        self.notify_bytes.are_owed()
+        self.notify_bytes.has_unsent()
     }
 
     pub(super) fn largest_event(&self) -> u32 {

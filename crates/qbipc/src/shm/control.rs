@@ -2,7 +2,8 @@ use std::sync::atomic::{AtomicI32, AtomicU32, Ordering};
 
 use super::mapping::Shared;
 
-/// The control file of a connection over sockets: how many messages are under way, per channel.
+/// The control file of a connection over sockets, which counts the messages in flight on each
+/// channel.
 #[derive(Debug)]
 #[repr(C)]
 pub(crate) struct Control {
@@ -28,22 +29,23 @@ unsafe impl Shared for Control {}
 const _: () = assert!(size_of::<Control>() == 24);
 
 impl ChannelCounters {
-    /// A message was put in.
+    /// Counts a sent message.
     pub(crate) fn sent(&self) {
         self.sent.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// A message was taken out.
+    /// Counts a received message.
     pub(crate) fn received(&self) {
         self.sent.fetch_sub(1, Ordering::Relaxed);
     }
 
-    /// Whether more messages were counted in than out. A sender counts a message after it has sent it.
+    /// Whether a message is in flight. This lags, because a sender counts a message after sending
+    /// it.
     pub(crate) fn has_messages(&self) -> bool {
         self.sent.load(Ordering::Relaxed) > 0
     }
 
-    /// What the server lets through; used for requests only.
+    /// Returns the flow-control word. Only that of the request channel is used.
     pub(crate) fn flow_control(&self) -> &AtomicU32 {
         &self.flow_control
     }
