@@ -1,20 +1,34 @@
+//! The settings of a client, and the calls that need no client.
+
 use std::env;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_codec::confd_ha::access::AccessCheck;
-use quorate_codec::confd_ha::handshake::{LibraryVersion, ProtocolVersion, Sizes};
+use quorate_codec::confd_ha::frame::FrameError;
+use quorate_codec::confd_ha::handshake::{ClientKind, LibraryVersion, ProtocolVersion, Sizes};
+use quorate_codec::confd_ha::read_only::{ReadOnlyCodec, ReadOnlyReply, SetReadOnly};
+use quorate_codec::confd_ha::session::Closed;
 use quorate_codec::confd_ha::{CONFD_PORT, NSO_PORT};
 use quorate_codec::limits::MAX_FRAME;
+use tokio::time::timeout;
+use tokio_util::codec::Framed;
 use tracing::warn;
 
+use crate::connect::{connect, with_connect_timeout};
 use crate::environment::Environment;
 use crate::error::Cause;
 use crate::events::{EventsBuilder, SubscriptionForm};
-use crate::options::{BadVersion, Options};
 use crate::secret::{Secret, TrailingNewline};
+use crate::socket::{self, Socket};
 use crate::{Client, Endpoint, Error, Reconnect, Token};
+
+/// The largest length that a frame's 32-bit prefix can hold.
+const MAX_FRAME_LEN: usize = u32::MAX as usize;
+
+/// The name of the read-only request in errors.
+const READ_ONLY_REQUEST: &str = "the read-only request";
 
 /// Configures a connection to ConfD or NSO.
 ///
@@ -50,7 +64,7 @@ pub struct Builder {
     token_file: Option<PathBuf>,
     access_file: Option<PathBuf>,
     newline: TrailingNewline,
-    /// Defaults to what the daemon's product speaks.
+    /// `None` selects the product's default.
     access_check: Option<AccessCheck>,
     /// Whether the daemon is NSO.
     nso: bool,
@@ -304,7 +318,7 @@ impl Builder {
     /// Defaults to 1 MiB, enough for a status of more than 10 000 nodes with short ids. Receiving a
     /// larger frame closes the connection.
     pub fn max_frame(mut self, bytes: usize) -> Self {
-        self.options.max_frame = bytes.min(LONGEST_FRAME);
+        self.options.max_frame = bytes.min(MAX_FRAME_LEN);
         self
     }
 
@@ -340,7 +354,7 @@ impl Builder {
             }
             self = self.token(token);
         }
-        let options = self.settle()?;
+        let options = self.into_options()?;
         if options.token.is_none() {
             return Err(Cause::NoToken.into());
         }
@@ -356,10 +370,51 @@ impl Builder {
     /// Returns [`InvalidInput`](crate::ErrorKind::InvalidInput) if a setting is invalid.
     #[doc(alias("confd_notifications_connect", "confd_notifications_connect2"))]
     pub fn events(self) -> Result<EventsBuilder, Error> {
-        Ok(EventsBuilder::new(self.settle()?))
+        Ok(EventsBuilder::new(self.into_options()?))
     }
 
-    pub(crate) fn settle(mut self) -> Result<Arc<Options>, Error> {
+    /// Turns the daemon's read-only mode on or off.
+    ///
+    /// A read-only daemon refuses new write transactions, whatever its role. Set the mode again
+    /// after a restart or a change of role.
+    ///
+    /// The call opens its own connection, needs no token, and does not evict the controller. It
+    /// uses the connect and call timeouts, and does not reconnect. The exchange follows the
+    /// vendor's client sources and has not been tested against a real daemon:
+    /// `quorate confd conformance` checks it against yours.
+    ///
+    /// ```no_run
+    /// # async fn example() -> Result<(), confd_ha::Error> {
+    /// confd_ha::Client::builder().nso().set_read_only(true).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// Fails if the connection cannot be opened, or the daemon refuses or does not confirm the
+    /// request.
+    ///
+    /// # Cancel safety
+    ///
+    /// A cancelled call may have taken effect. The request is idempotent, so it can be repeated.
+    #[doc(alias = "maapi_set_readonly_mode")]
+    pub async fn set_read_only(&self, read_only: bool) -> Result<(), Error> {
+        let options = self.clone().into_options()?;
+        let (framed, _) =
+            with_connect_timeout(&options, connect(&options, ClientKind::Maapi)).await?;
+        let framed = framed.map_codec(|_| ReadOnlyCodec::new(options.max_frame));
+        let call = request_read_only(framed, SetReadOnly(read_only));
+        let result = match options.call_timeout {
+            Some(limit) => {
+                timeout(limit, call).await.unwrap_or(Err(Cause::OrderTimeout(READ_ONLY_REQUEST)))
+            }
+            None => call.await,
+        };
+        result.map_err(|cause| Error::from(cause).sent())
+    }
+
+    fn into_options(mut self) -> Result<Arc<Options>, Error> {
         if let Some(invalid) = self.invalid {
             return Err(invalid);
         }
@@ -370,8 +425,8 @@ impl Builder {
         if let Some(path) = &self.access_file {
             self.options.secret = Some(Secret::of_file(path, self.newline)?);
         }
-        let usual = if self.nso { AccessCheck::Sha256 } else { AccessCheck::Md5 };
-        self.options.access_check = self.access_check.unwrap_or(usual);
+        let default = if self.nso { AccessCheck::Sha256 } else { AccessCheck::Md5 };
+        self.options.access_check = self.access_check.unwrap_or(default);
         Ok(Arc::new(self.options))
     }
 
@@ -380,16 +435,65 @@ impl Builder {
     }
 }
 
-/// What the prefix of a frame can announce.
-const LONGEST_FRAME: usize = u32::MAX as usize;
+/// How to handle a protocol version mismatch in the handshake.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+#[non_exhaustive]
+pub enum BadVersion {
+    /// Return an error that names both versions.
+    Fail,
+    /// Retry once on a new connection, with the daemon's version.
+    ///
+    /// The HA protocol is identical in all known versions.
+    #[default]
+    RetryWithDaemons,
+}
+
+/// The settings of a builder, shared by all connections made from it.
+#[derive(Clone, Debug)]
+pub(crate) struct Options {
+    pub(crate) endpoint: Endpoint,
+    pub(crate) token: Option<Secret>,
+    pub(crate) secret: Option<Secret>,
+    pub(crate) access_check: AccessCheck,
+    pub(crate) protocol: ProtocolVersion,
+    pub(crate) library: LibraryVersion,
+    pub(crate) sizes: Sizes,
+    pub(crate) bad_version: BadVersion,
+    pub(crate) connect_timeout: Duration,
+    pub(crate) call_timeout: Option<Duration>,
+    pub(crate) sync_timeout: Option<Duration>,
+    pub(crate) reconnect: Option<Reconnect>,
+    pub(crate) subscription_form: SubscriptionForm,
+    /// The longest frame, in bytes.
+    pub(crate) max_frame: usize,
+}
+
+async fn request_read_only(
+    mut framed: Framed<Socket, ReadOnlyCodec>,
+    request: SetReadOnly,
+) -> Result<(), Cause> {
+    let failed = |error| match error {
+        FrameError::Io(error) => Cause::Lost(Some(error)),
+        FrameError::Malformed(error) => Cause::Malformed(error),
+        _ => Cause::SessionEnded(Closed::EofInFrame),
+    };
+    socket::send(&mut framed, request).await.map_err(failed)?;
+    match socket::next(&mut framed).await.transpose().map_err(failed)? {
+        Some(ReadOnlyReply::Ok) => Ok(()),
+        Some(ReadOnlyReply::Refused(refusal)) => {
+            Err(Cause::Refused { what: READ_ONLY_REQUEST, refusal })
+        }
+        None => Err(Cause::SessionEnded(Closed::Eof)),
+    }
+}
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn the_access_check_is_that_of_the_product_unless_it_is_set() {
-        let check = |builder: Builder| builder.settle().unwrap().access_check;
+    fn access_check_defaults_by_product() {
+        let check = |builder: Builder| builder.into_options().unwrap().access_check;
         assert_eq!(check(Client::builder()), AccessCheck::Md5);
         assert_eq!(check(Client::builder().nso()), AccessCheck::Sha256);
         for version in [AccessCheck::Md5, AccessCheck::Sha256] {

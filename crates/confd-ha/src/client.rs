@@ -4,18 +4,20 @@ use std::time::Duration;
 use quorate_codec::confd_ha::handshake::HandshakeReply;
 use quorate_codec::confd_ha::session::Answered;
 use quorate_codec::confd_ha::{
-    BePrimary, BeSecondary, Node, NodeId, Order, Reply, SecondaryDead, Status, StatusReply, Wait,
+    BePrimary, BeSecondary, HaEvent, Node, NodeId, Order, Refusal, Reply, SecondaryDead, Status,
+    StatusReply, Wait,
 };
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 use tracing::{Instrument, debug_span};
 
 use crate::Error;
-use crate::builder::Builder;
-use crate::events::EventsBuilder;
+use crate::builder::{Builder, Options};
+use crate::connect::connect_first;
+use crate::error::Cause;
+use crate::events::{Event, Events, EventsBuilder};
 use crate::ha::{Command, Driver, HaSocket, Link, Pending};
-use crate::options::Options;
-use crate::reconnect::connect_first;
+use crate::watch::Watch;
 
 /// A client that controls the HA role of one daemon.
 ///
@@ -271,7 +273,7 @@ impl Client {
     ///
     /// Like every command, this needs the HA socket. Connecting only to query the status evicts the
     /// controller and replaces the daemon's [token](Builder::token). To monitor the role, use
-    /// [`watch`](Self::watch) in the controller, or [`Watch::new`](crate::Watch::new) elsewhere.
+    /// [`watch`](Self::watch) in the controller, or [`Watch::new`] elsewhere.
     ///
     /// # Errors
     ///
@@ -355,22 +357,93 @@ impl Client {
         result.await.unwrap_or_else(|_| Err(Error::runtime_gone()))
     }
 
+    /// Makes the node a secondary of `primary` and waits for the result, leaving the HA socket free
+    /// for other commands.
+    ///
+    /// This method opens an event socket, sends the command with [`Wait::No`], and completes when
+    /// the `BeSecondaryResult` event (type 7) arrives. The whole operation has the same timeout as
+    /// [`be_secondary`](Self::be_secondary) with [`Wait::ForSync`].
+    ///
+    /// The event does not identify its command, so the result of an earlier command that is still
+    /// in progress may be mistaken for this one's.
+    ///
+    /// # Errors
+    ///
+    /// Returns the errors of [`be_secondary`](Self::be_secondary) and of the event socket. If that
+    /// socket is lost before the result arrives, the outcome is unknown. The error is then
+    /// [`Lost`](crate::ErrorKind::Lost) if the client [reconnects](crate::Builder::reconnect), and
+    /// [`Closed`](crate::ErrorKind::Closed) otherwise.
+    ///
+    /// # Cancel safety
+    ///
+    /// Once the command has been sent, dropping the future only closes the event socket. The client
+    /// remains usable, and the daemon continues to synchronise.
+    ///
+    /// # Panics
+    ///
+    /// See [`Client`](Client#panics).
+    #[doc(alias("HA_INFO_BESLAVE_RESULT", "HA_INFO_BESECONDARY_RESULT"))]
+    pub async fn be_secondary_joined(
+        &self,
+        node: impl Into<NodeId>,
+        primary: Node,
+    ) -> Result<(), Error> {
+        let timeout = self.timeout.unwrap_or(self.shared.options.sync_timeout);
+        let address = primary.address.clone();
+        let mut submitted = false;
+        let joined = async {
+            let mut events = self.events().once().subscribe().await?;
+            submitted = true;
+            self.be_secondary(node, primary, Wait::No).await?;
+            be_secondary_result(&mut events).await.map_err(|error| {
+                if !error.is_closed() {
+                    return error.sent().with_primary(&address);
+                }
+                // Only the event stream has ended. The client stays usable if it reconnects.
+                let lost = Error::from(Cause::ResultLost(error)).sent();
+                if self.shared.options.reconnect.is_some() { lost } else { lost.closed() }
+            })
+        };
+        match deadline_after(timeout) {
+            None => joined.await,
+            Some(deadline) => match tokio::time::timeout_at(deadline, joined).await {
+                Ok(result) => result,
+                Err(_elapsed) if submitted => Err(Error::from(Cause::SyncTimeout).sent()),
+                Err(_elapsed) => Err(Cause::SyncTimeout.into()),
+            },
+        }
+    }
+
+    /// Creates a [`Watch`] of the daemon's role and secondaries, and waits for the initial state.
+    ///
+    /// The watch subscribes to events with a 10 s heartbeat, and queries the status on this
+    /// client's HA socket like any other command. With
+    /// [`Builder::reconnect`] it survives daemon restarts, during which
+    /// the state is [`WatchState::Unknown`](crate::WatchState::Unknown).
+    ///
+    /// # Errors
+    ///
+    /// Returns the errors of [`subscribe`](crate::events::EventsBuilder::subscribe) and
+    /// [`status`](Self::status).
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe. Dropping the future ends the subscription.
+    ///
+    /// # Panics
+    ///
+    /// Panics if called outside a tokio runtime with I/O and time enabled.
+    pub async fn watch(&self) -> Result<Watch, Error> {
+        Watch::start(self).await
+    }
+
     /// Waits until the role may have changed without an event.
-    pub(crate) fn role_doubted(&self) -> impl Future<Output = ()> + Send + Sync + use<> {
-        self.shared.link.role_doubted()
-    }
-
-    pub(crate) fn options(&self) -> &Arc<Options> {
-        &self.shared.options
-    }
-
-    /// The timeout that overrides the builder's, if there is one.
-    pub(crate) fn timeout(&self) -> Option<Option<Duration>> {
-        self.timeout
+    pub(crate) fn role_invalidated(&self) -> impl Future<Output = ()> + Send + Sync + use<> {
+        self.shared.link.role_invalidated()
     }
 
     async fn expect_ok(&self, order: Order) -> Result<(), Error> {
-        let name = name(&order);
+        let name = order_name(&order);
         match self.send(order).await? {
             None | Some(Answered::Reply(Reply::Ok)) => Ok(()),
             Some(Answered::Reply(Reply::Refused(refusal))) => Err(Error::refused(name, refusal)),
@@ -382,11 +455,11 @@ impl Client {
         }
     }
 
-    /// Has the order sent, and waits for how it ends: a deadline is judged by the task that reads the
-    /// answer.
+    /// Queues the order, and waits for its outcome. The driver enforces the deadline, because only
+    /// it knows whether the reply has already arrived.
     async fn send(&self, order: Order) -> Result<Option<Answered>, Error> {
         let (reply, answered) = oneshot::channel();
-        let name = name(&order);
+        let name = order_name(&order);
         let deadline = deadline_after(self.timeout_of(&order));
         self.command(Command::Order(Pending { order, name, deadline, reply }))?;
         let span = debug_span!("confd_ha_order", order = name);
@@ -408,12 +481,27 @@ impl Client {
     }
 }
 
-fn name(order: &Order) -> &'static str {
+fn order_name(order: &Order) -> &'static str {
     order.number().name().unwrap_or("a command")
 }
 
-/// The deadline of something that starts now.
-pub(crate) fn deadline_after(patience: Option<Duration>) -> Option<Instant> {
+/// Returns the deadline of an operation that starts now.
+fn deadline_after(timeout: Option<Duration>) -> Option<Instant> {
     // A deadline beyond the range of the clock never passes.
-    patience.and_then(|patience| Instant::now().checked_add(patience))
+    timeout.and_then(|timeout| Instant::now().checked_add(timeout))
+}
+
+/// Waits for the event that reports the outcome of becoming a secondary.
+async fn be_secondary_result(events: &mut Events) -> Result<(), Error> {
+    loop {
+        match events.next().await {
+            Some(Ok(Event::Ha { event: HaEvent::BeSecondaryResult(result), .. })) => {
+                let refused = |code| Error::refused("be-secondary", Refusal::new(code));
+                return result.map_err(refused);
+            }
+            Some(Ok(_)) => {}
+            Some(Err(error)) => return Err(error),
+            None => return Err(Error::events_ended()),
+        }
+    }
 }

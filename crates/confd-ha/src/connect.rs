@@ -1,23 +1,24 @@
-//! A connection, up to where its kinds part.
+//! Connecting and the handshake, which all kinds of socket share, and retries with backoff.
 
 use quorate_codec::confd_ha::handshake::{
     ClientKind, HandshakeReply, HandshakeRequest, ProtocolVersion,
 };
 use quorate_codec::confd_ha::session::{Handshake, HandshakeError, Progress};
-use tokio::time::timeout;
+use quorate_codec::{Backoff, Reconnect};
+use tokio::time::{sleep, timeout};
 use tokio_util::codec::Framed;
 use tracing::{debug, warn};
 
+use crate::builder::{BadVersion, Options};
 use crate::error::Cause;
-use crate::options::{BadVersion, Options};
 use crate::socket::{self, Socket, is_hangup};
 use crate::{Error, ErrorKind};
 
 /// A connection after its handshake.
 pub(crate) type Connection = Framed<Socket, Handshake>;
 
-/// Applies the connect timeout to all of connecting, whatever the kind of socket adds to it.
-pub(crate) async fn in_time<T>(
+/// Applies the connect timeout to `connecting`, which may include steps after the handshake.
+pub(crate) async fn with_connect_timeout<T>(
     options: &Options,
     connecting: impl Future<Output = Result<T, Error>>,
 ) -> Result<T, Error> {
@@ -27,30 +28,31 @@ pub(crate) async fn in_time<T>(
     }
 }
 
-/// Connects and shakes hands, twice if the options allow it.
+/// Connects and performs the handshake. After a version mismatch it retries once, if the options
+/// allow it.
 pub(crate) async fn connect(
     options: &Options,
     kind: ClientKind,
 ) -> Result<(Connection, HandshakeReply), Error> {
-    match shake_hands(options, kind, options.protocol).await {
+    match handshake(options, kind, options.protocol).await {
         Err(error)
             if error.kind() == ErrorKind::BadVersion
                 && options.bad_version == BadVersion::RetryWithDaemons =>
         {
             let Some(daemon) = error.daemon() else { return Err(error) };
             debug!(protocol = daemon.protocol.0, "retrying with the daemon's version");
-            let again = shake_hands(options, kind, daemon.protocol).await;
-            match again.as_ref().map_err(Error::kind) {
-                // It is less specific than the daemon's earlier answer.
+            let retried = handshake(options, kind, daemon.protocol).await;
+            match retried.as_ref().map_err(Error::kind) {
+                // The version mismatch is the more useful error.
                 Err(ErrorKind::Unavailable) => Err(error),
-                _ => again,
+                _ => retried,
             }
         }
         result => result,
     }
 }
 
-async fn shake_hands(
+async fn handshake(
     options: &Options,
     kind: ClientKind,
     protocol: ProtocolVersion,
@@ -61,7 +63,7 @@ async fn shake_hands(
     let request = HandshakeRequest { kind, access, protocol, library, sizes };
     let closed = || {
         let error = Error::from(Cause::ClosedInHandshake { endpoint: endpoint.clone(), access });
-        // A client that connects again may go on like this for ever, if it has no secret for example.
+        // Log it, because a reconnecting client that lacks the secret would fail silently forever.
         warn!(%error, "not admitted");
         error
     };
@@ -73,7 +75,7 @@ async fn shake_hands(
     };
     let socket = socket::open(endpoint).await.map_err(|error| Error::connect(endpoint, error))?;
     let mut framed = Framed::new(socket, Handshake::new());
-    unless_hangup(socket::send(&mut framed, &request).await).map_err(failed)?;
+    ignore_hangup(socket::send(&mut framed, &request).await).map_err(failed)?;
     loop {
         match socket::next(&mut framed).await.transpose().map_err(failed)? {
             Some(Progress::Accepted(reply)) => {
@@ -83,7 +85,7 @@ async fn shake_hands(
             Some(Progress::Challenge(challenge)) => {
                 let secret = options.secret.as_ref();
                 if let Some(response) = secret.and_then(|secret| secret.answer(challenge)) {
-                    unless_hangup(socket::send(&mut framed, response).await).map_err(failed)?;
+                    ignore_hangup(socket::send(&mut framed, response).await).map_err(failed)?;
                 }
             }
             Some(_) => {}
@@ -92,11 +94,48 @@ async fn shake_hands(
     }
 }
 
-/// A daemon that closes at once may do so before everything is written; its answer may have arrived
-/// all the same.
-fn unless_hangup(sent: Result<(), HandshakeError>) -> Result<(), HandshakeError> {
+/// Ignores a hangup while sending. A daemon that rejects the client may close before the request is
+/// written, and its reply can still be read.
+fn ignore_hangup(sent: Result<(), HandshakeError>) -> Result<(), HandshakeError> {
     match sent {
         Err(HandshakeError::Io(error)) if is_hangup(&error) => Ok(()),
         sent => sent,
+    }
+}
+
+/// Makes the first connection. It is retried only if the schedule covers it.
+pub(crate) async fn connect_first<T, F>(
+    schedule: Option<Reconnect>,
+    mut attempt: impl FnMut() -> F,
+) -> Result<T, Error>
+where
+    F: Future<Output = Result<T, Error>>,
+{
+    match schedule.filter(|schedule| schedule.covers_first()) {
+        Some(schedule) => retry_with_backoff(&mut schedule.backoff(), attempt).await,
+        None => attempt().await,
+    }
+}
+
+/// Retries `attempt` until it succeeds, fails permanently, or the backoff is exhausted.
+pub(crate) async fn retry_with_backoff<T, F>(
+    backoff: &mut Backoff,
+    mut attempt: impl FnMut() -> F,
+) -> Result<T, Error>
+where
+    F: Future<Output = Result<T, Error>>,
+{
+    loop {
+        let error = match attempt().await {
+            Ok(connected) => return Ok(connected),
+            Err(error) => error,
+        };
+        match backoff.pause() {
+            Some(pause) if error.is_retryable() => {
+                debug!(?pause, %error, "the daemon is not back yet");
+                sleep(pause).await;
+            }
+            _ => return Err(error),
+        }
     }
 }

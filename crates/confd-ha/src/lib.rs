@@ -88,11 +88,8 @@
 #![forbid(unsafe_code)]
 #![warn(clippy::indexing_slicing, clippy::unwrap_used, clippy::panic)]
 
-// First, because rustdoc lists the methods of a type in the order of the source.
-mod client;
-
-mod be_secondary;
 mod builder;
+mod client;
 mod compat;
 mod connect;
 mod endpoint;
@@ -100,22 +97,18 @@ mod environment;
 mod error;
 pub mod events;
 mod ha;
-mod options;
-mod read_only;
-mod reconnect;
 mod secret;
 mod socket;
 mod timer;
 mod token;
 mod watch;
 
-pub use builder::Builder;
+pub use builder::{BadVersion, Builder};
 pub use client::Client;
 pub use endpoint::Endpoint;
 pub use error::{Error, ErrorKind, Hint, Setting};
 #[doc(inline)]
 pub use events::{Event, Events};
-pub use options::BadVersion;
 pub use quorate_codec::Reconnect;
 #[expect(deprecated, reason = "kept for compatibility")]
 pub use quorate_codec::confd_ha::ShortBytes;

@@ -1,14 +1,19 @@
-mod cause;
+//! The crate's error. Its kind, message and hint are all derived from a private [`Cause`].
+
 mod hint;
 
-use std::fmt;
+use std::path::PathBuf;
 use std::sync::Arc;
+use std::{fmt, io};
 
-use quorate_codec::confd_ha::handshake::HandshakeReply;
-use quorate_codec::confd_ha::session::HandshakeFailure;
+use quorate_codec::DecodeError;
+use quorate_codec::confd_ha::access::AccessCheck;
+use quorate_codec::confd_ha::handshake::{HandshakeReply, HandshakeRequest};
+use quorate_codec::confd_ha::session::{Closed, HandshakeFailure, SessionError};
 use quorate_codec::confd_ha::{Address, ErrorCode, Refusal};
 
-pub(crate) use cause::{Cause, SecretProblem};
+use crate::Endpoint;
+
 pub use hint::{Hint, Setting};
 
 /// An error returned by this crate.
@@ -29,8 +34,8 @@ pub use hint::{Hint, Setting};
 #[derive(Clone)]
 pub struct Error {
     cause: Arc<Cause>,
-    /// The client or the stream of events that returned it has ended.
-    over: bool,
+    /// The client or event stream that returned this error is closed.
+    closed: bool,
     /// The order was sent and its outcome is unknown.
     sent: bool,
     /// The order named its primary by text, not by an IP address.
@@ -80,8 +85,8 @@ impl Error {
     /// Returns the category of this error.
     pub fn kind(&self) -> ErrorKind {
         match self.cause.kind() {
-            // Whether it is connected again is not known where a loss is noticed.
-            ErrorKind::Lost if self.over => ErrorKind::Closed,
+            // The code that detects a loss does not know whether a reconnection follows.
+            ErrorKind::Lost if self.closed => ErrorKind::Closed,
             kind => kind,
         }
     }
@@ -97,7 +102,7 @@ impl Error {
     /// to reopen a client.
     #[doc(alias("CONFD_EOF", "CONFD_ERR_EOF"))]
     pub fn is_closed(&self) -> bool {
-        self.over
+        self.closed
     }
 
     /// Returns `true` if the call is safe to retry and may succeed later.
@@ -106,7 +111,7 @@ impl Error {
     /// client was evicted, or if it lost its connection and does not
     /// [reconnect](crate::Builder::reconnect).
     pub fn is_retryable(&self) -> bool {
-        self.cause.is_transient() && !self.sent && !self.over
+        self.cause.is_transient() && !self.sent && !self.closed
     }
 
     /// Returns `true` if the command may have reached the daemon and its outcome is unknown.
@@ -124,7 +129,7 @@ impl Error {
 
     /// Returns advice on resolving the error, if there is any.
     pub fn hint(&self) -> Option<Hint> {
-        if self.over && self.cause.kind() == ErrorKind::Lost {
+        if self.closed && self.cause.kind() == ErrorKind::Lost {
             return Some(Hint::RECONNECT);
         }
         if self.primary_is_text && self.status() == Some(ErrorCode::HaConnect) {
@@ -165,8 +170,8 @@ impl Error {
     }
 
     /// Marks the client or stream that returns this error as closed.
-    pub(crate) fn over(self) -> Self {
-        Self { over: true, ..self }
+    pub(crate) fn closed(self) -> Self {
+        Self { closed: true, ..self }
     }
 
     /// Marks the order as sent, so that its outcome is unknown unless it was refused.
@@ -177,6 +182,66 @@ impl Error {
     /// Records the address of the primary that the order named, for the hint.
     pub(crate) fn with_primary(self, address: &Address) -> Self {
         Self { primary_is_text: matches!(address, Address::Text(_)), ..self }
+    }
+
+    pub(crate) fn invalid(text: String) -> Self {
+        Cause::Invalid(text).into()
+    }
+
+    pub(crate) fn too_long(what: &'static str, len: usize) -> Self {
+        Cause::TooLong { what, len }.into()
+    }
+
+    pub(crate) fn connect(endpoint: &Endpoint, error: io::Error) -> Self {
+        Cause::Connect { endpoint: endpoint.clone(), error }.into()
+    }
+
+    pub(crate) fn refused(what: &'static str, refusal: Refusal) -> Self {
+        Cause::Refused { what, refusal }.into()
+    }
+
+    pub(crate) fn unexpected(what: &'static str, answer: &dyn fmt::Display) -> Self {
+        Cause::Unexpected { what, answer: escape_and_truncate(&answer.to_string()) }.into()
+    }
+
+    pub(crate) fn malformed_answer(what: &'static str, error: DecodeError) -> Self {
+        Self::from(Cause::MalformedAnswer { what, error }).sent()
+    }
+
+    pub(crate) fn runtime_gone() -> Self {
+        Self::from(Cause::RuntimeGone).closed()
+    }
+
+    pub(crate) fn events_ended() -> Self {
+        Self::session(&Closed::Eof).closed()
+    }
+
+    pub(crate) fn session(closed: &Closed) -> Self {
+        match closed.clone() {
+            Closed::Malformed(error) => Cause::Malformed(error).into(),
+            Closed::Refused(refusal) => Self::refused("the subscription", refusal),
+            Closed::Unsolicited => Cause::Unsolicited.into(),
+            other => Cause::SessionEnded(other).into(),
+        }
+    }
+
+    pub(crate) fn of_session(error: SessionError, what: &'static str) -> Self {
+        match error {
+            SessionError::Io(error) => Cause::Lost(Some(error)).into(),
+            SessionError::Closed(closed) => Self::session(&closed),
+            SessionError::TooLong(len) => Self::too_long(what, len),
+            other => Self::unexpected(what, &other),
+        }
+    }
+
+    pub(crate) fn subscribing(error: SessionError) -> Self {
+        match error {
+            SessionError::Io(error) => Cause::ClosedInSubscription(Some(error)).into(),
+            SessionError::Closed(Closed::Eof | Closed::EofInFrame) => {
+                Cause::ClosedInSubscription(None).into()
+            }
+            other => Self::of_session(other, "the subscription"),
+        }
     }
 }
 
@@ -204,11 +269,11 @@ impl fmt::Display for Error {
 impl fmt::Debug for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if f.alternate() {
-            let Self { cause, over, sent, primary_is_text } = self;
+            let Self { cause, closed, sent, primary_is_text } = self;
             f.debug_struct("Error")
                 .field("cause", cause)
                 .field("sent", sent)
-                .field("over", over)
+                .field("closed", closed)
                 .field("primary_is_text", primary_is_text)
                 .finish()
         } else {
@@ -225,6 +290,291 @@ impl std::error::Error for Error {
 
 impl From<Cause> for Error {
     fn from(cause: Cause) -> Self {
-        Self { cause: Arc::new(cause), over: false, sent: false, primary_is_text: false }
+        Self { cause: Arc::new(cause), closed: false, sent: false, primary_is_text: false }
+    }
+}
+
+#[derive(Debug)]
+pub(crate) enum Cause {
+    Invalid(String),
+    NoToken,
+    Token {
+        path: Option<PathBuf>,
+        problem: SecretProblem,
+    },
+    AccessFile {
+        path: PathBuf,
+        problem: SecretProblem,
+    },
+    TooLong {
+        what: &'static str,
+        len: usize,
+    },
+
+    Connect {
+        endpoint: Endpoint,
+        error: io::Error,
+    },
+    ConnectTimeout(Endpoint),
+    Handshake {
+        failure: HandshakeFailure,
+        request: HandshakeRequest,
+    },
+    ClosedInHandshake {
+        endpoint: Endpoint,
+        access: Option<AccessCheck>,
+    },
+    ClosedInSubscription(Option<io::Error>),
+
+    Refused {
+        what: &'static str,
+        refusal: Refusal,
+    },
+    /// Malformed data that closes the connection.
+    Malformed(DecodeError),
+    MalformedAnswer {
+        what: &'static str,
+        error: DecodeError,
+    },
+    MalformedNotification(DecodeError),
+    Unexpected {
+        what: &'static str,
+        answer: String,
+    },
+    Unsolicited,
+
+    /// The deadline passed while the named order was in flight.
+    Busy(&'static str),
+    /// The deadline passed while reconnecting.
+    Disconnected(Endpoint),
+    OrderTimeout(&'static str),
+    SyncTimeout,
+
+    Lost(Option<io::Error>),
+    SessionEnded(Closed),
+    /// The event socket was lost while an order's result was expected on it.
+    ResultLost(Error),
+    Evicted {
+        answered: bool,
+    },
+    RuntimeGone,
+    AlreadyClosed(Error),
+}
+
+/// Why a token or access secret is unusable.
+#[derive(Debug)]
+pub(crate) enum SecretProblem {
+    Io(io::Error),
+    NotRegular,
+    Mode(u32),
+    TooLong(usize),
+    Empty,
+}
+
+impl Cause {
+    fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Invalid(_)
+            | Self::NoToken
+            | Self::Token { .. }
+            | Self::AccessFile { .. }
+            | Self::TooLong { .. } => ErrorKind::InvalidInput,
+            Self::Connect { error, .. } => match error.kind() {
+                io::ErrorKind::PermissionDenied => ErrorKind::AccessDenied,
+                io::ErrorKind::InvalidInput => ErrorKind::InvalidInput,
+                _ => ErrorKind::Unavailable,
+            },
+            Self::Handshake { failure, .. } => match failure {
+                HandshakeFailure::BadVersion(_) => ErrorKind::BadVersion,
+                HandshakeFailure::BadSizes(_) => ErrorKind::BadSizes,
+                HandshakeFailure::AccessDenied | HandshakeFailure::NotChallenged(_) => {
+                    ErrorKind::AccessDenied
+                }
+                HandshakeFailure::Unavailable => ErrorKind::Unavailable,
+                _ => ErrorKind::Protocol,
+            },
+            Self::ClosedInHandshake { .. } | Self::ClosedInSubscription(_) => {
+                ErrorKind::Unavailable
+            }
+            Self::Refused { .. } => ErrorKind::Refused,
+            Self::Malformed(_)
+            | Self::MalformedAnswer { .. }
+            | Self::MalformedNotification(_)
+            | Self::Unexpected { .. }
+            | Self::Unsolicited => ErrorKind::Protocol,
+            Self::ConnectTimeout(_)
+            | Self::Busy(_)
+            | Self::Disconnected(_)
+            | Self::OrderTimeout(_)
+            | Self::SyncTimeout => ErrorKind::Timeout,
+            Self::Lost(_) | Self::SessionEnded(_) | Self::ResultLost(_) => ErrorKind::Lost,
+            Self::Evicted { .. } => ErrorKind::Evicted,
+            Self::AlreadyClosed(first) if first.kind() == ErrorKind::Evicted => ErrorKind::Evicted,
+            Self::AlreadyClosed(_) | Self::RuntimeGone => ErrorKind::Closed,
+        }
+    }
+
+    /// Whether the condition may clear without intervention.
+    fn is_transient(&self) -> bool {
+        match self {
+            Self::Refused { refusal, .. } => matches!(
+                refusal.code,
+                ErrorCode::BadState
+                    | ErrorCode::InUse
+                    | ErrorCode::Locked
+                    | ErrorCode::HaConnect
+                    | ErrorCode::HaClosed
+                    | ErrorCode::HaNoTick
+                    | ErrorCode::Timeout
+                    | ErrorCode::Unavailable
+                    | ErrorCode::UpgradeInProgress
+            ),
+            Self::ConnectTimeout(_)
+            | Self::Busy(_)
+            | Self::Disconnected(_)
+            | Self::Lost(_)
+            | Self::SessionEnded(Closed::Eof) => true,
+            _ => self.kind() == ErrorKind::Unavailable,
+        }
+    }
+
+    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
+        match self {
+            Self::Connect { endpoint, error } if endpoint.places().len() == 1 => Some(error),
+            Self::Token { problem: SecretProblem::Io(error), .. }
+            | Self::AccessFile { problem: SecretProblem::Io(error), .. }
+            | Self::ClosedInSubscription(Some(error))
+            | Self::Lost(Some(error)) => Some(error),
+            Self::Handshake { failure: HandshakeFailure::Malformed(error), .. }
+            | Self::Malformed(error)
+            | Self::MalformedAnswer { error, .. }
+            | Self::MalformedNotification(error) => Some(error),
+            Self::ResultLost(error) | Self::AlreadyClosed(error) => Some(error),
+            _ => None,
+        }
+    }
+}
+
+impl fmt::Display for Cause {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Invalid(text) => f.write_str(text),
+            Self::NoToken => f.write_str("an HA socket needs the cluster's token"),
+            Self::Token { path: None, problem } => write!(f, "the token {problem}"),
+            Self::Token { path: Some(path), problem } => write!(f, "the token file {} {problem}", path.display()),
+            Self::AccessFile { path, problem } => write!(f, "the access file {} {problem}", path.display()),
+            Self::TooLong { what, len } => write!(f, "{what} exceeds the frame size limit: {len} bytes"),
+            Self::Connect { endpoint, error } => {
+                match endpoint.places() {
+                    [_] => write!(f, "cannot connect to {endpoint}: ")?,
+                    // The error names each address that was tried.
+                    _ => f.write_str("cannot connect: ")?,
+                }
+                match error.kind() {
+                    io::ErrorKind::ConnectionRefused => write!(f, "no daemon listens there: {error}"),
+                    _ => error.fmt(f),
+                }
+            }
+            Self::ConnectTimeout(endpoint) => write!(f, "no answer from {endpoint} within the connect timeout"),
+            Self::Handshake { failure, request } => fmt_handshake(failure, request, f),
+            Self::ClosedInHandshake { endpoint, .. } => write!(f, "the daemon at {endpoint} closed the connection without a reply"),
+            Self::ClosedInSubscription(error) => {
+                f.write_str("the daemon closed the connection before accepting the subscription")?;
+                error.iter().try_for_each(|error| write!(f, ": {error}"))
+            }
+            Self::Refused { what, refusal } => {
+                write!(f, "the daemon refused {what}: {}", refusal.code)?;
+                refusal.reason.iter().try_for_each(|reason| write!(f, " ({})", escape_and_truncate(reason)))
+            }
+            Self::Malformed(error) if error.is_oversized_frame() => write!(f, "the daemon sent an oversized frame ({error}); the connection is closed"),
+            Self::Malformed(error) => write!(f, "the daemon violated the protocol ({error}); the connection is closed"),
+            Self::MalformedAnswer { what, error } => {
+                let field = error.field();
+                let offset = error.offset();
+                let problem = error.problem();
+                write!(f, "malformed answer to {what}: {field} at offset {offset}: {problem}")
+            }
+            Self::MalformedNotification(error) => write!(f, "skipped a malformed notification from the daemon ({error})"),
+            Self::Unexpected { what, answer } => write!(f, "unexpected answer to {what}: {answer}"),
+            Self::Unsolicited => f.write_str("the daemon sent an unsolicited answer; the connection is closed"),
+            Self::Busy(other) => write!(f, "this command was not sent: {other} was still unanswered at the deadline"),
+            Self::Disconnected(endpoint) => write!(f, "this command was not sent: no connection to {endpoint} by the deadline"),
+            Self::OrderTimeout(what) => write!(f, "no answer to {what} within its timeout"),
+            Self::SyncTimeout => f.write_str("the node did not become secondary within the timeout"),
+            Self::Lost(None) => f.write_str("the daemon closed the connection and is no longer reachable"),
+            Self::Lost(Some(error)) => write!(f, "the connection to the daemon was lost: {error}"),
+            Self::SessionEnded(closed) => closed.fmt(f),
+            Self::ResultLost(error) => write!(f, "the event socket was lost before the result arrived ({})", error.cause),
+            Self::Evicted { answered: true } => f.write_str(
+                "the daemon closed the HA socket but is still running: another controller has taken over",
+            ),
+            Self::Evicted { answered: false } => f.write_str(
+                "the daemon closed the HA socket before answering any command: HA may not be enabled \
+                 in its configuration, or another controller has taken over",
+            ),
+            Self::RuntimeGone => f.write_str("the client's runtime has shut down"),
+            Self::AlreadyClosed(first) => write!(f, "the connection is already closed ({})", first.cause),
+        }
+    }
+}
+
+fn fmt_handshake(
+    failure: &HandshakeFailure,
+    request: &HandshakeRequest,
+    f: &mut fmt::Formatter<'_>,
+) -> fmt::Result {
+    match failure {
+        HandshakeFailure::BadVersion(reply) => write!(
+            f,
+            "the daemon ({}) speaks protocol version {}, this client {}",
+            reply.daemon, reply.protocol, request.protocol
+        ),
+        HandshakeFailure::BadSizes(reply) => write!(
+            f,
+            "the daemon's data model needs MAXDEPTH {} and MAXKEYLEN {}, this client sent {} and {}",
+            reply.sizes.max_depth,
+            reply.sizes.max_keys,
+            request.sizes.max_depth,
+            request.sizes.max_keys
+        ),
+        HandshakeFailure::AccessDenied => f.write_str("the daemon rejected the access secret"),
+        HandshakeFailure::NotChallenged(byte) => {
+            write!(f, "the daemon answered {byte} instead of an access challenge")
+        }
+        HandshakeFailure::Unavailable => {
+            f.write_str("the daemon is not available yet: it is starting")
+        }
+        HandshakeFailure::Malformed(error) => {
+            write!(f, "the daemon violated the protocol ({error})")
+        }
+        other => write!(f, "{other}"),
+    }
+}
+
+/// Escapes and truncates a daemon's text to fit one log line.
+fn escape_and_truncate(text: &str) -> String {
+    const MAX_CHARS: usize = 200;
+    let mut short: String = text.chars().take(MAX_CHARS).flat_map(char::escape_debug).collect();
+    if text.chars().nth(MAX_CHARS).is_some() {
+        short.push_str("..");
+    }
+    short
+}
+
+impl fmt::Display for SecretProblem {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Io(error) => write!(f, "cannot be read: {error}"),
+            Self::NotRegular => f.write_str("is not a regular file"),
+            Self::Mode(mode) => write!(f, "is accessible to others (mode {:03o})", mode & 0o777),
+            Self::TooLong(limit) => write!(f, "is longer than {limit} bytes"),
+            Self::Empty => f.write_str("is empty"),
+        }
+    }
+}
+
+impl From<io::Error> for SecretProblem {
+    fn from(error: io::Error) -> Self {
+        Self::Io(error)
     }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 use quorate_codec::confd_ha::{EventMask, Subscription};
 
 use super::Events;
-use crate::options::Options;
+use crate::builder::Options;
 use crate::{Error, Reconnect};
 
 /// Configures an event subscription.

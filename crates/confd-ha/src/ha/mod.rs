@@ -1,18 +1,403 @@
-//! The HA socket: one task owns it for as long as there is a client.
+//! The task that owns the HA socket for as long as there is a client.
 //!
-//! The task reads what arrives whether an order is in progress or not, so the end of the socket is
-//! noticed when it happens, and the answer to an order whose caller went away is taken out of the way
-//! of the next one.
+//! It also reads while idle, so it notices a close at once, and it discards the reply to a cancelled
+//! order before it sends the next one.
 
-mod driver;
-mod ending;
-mod in_flight;
-mod link;
 mod queue;
 mod socket;
-mod witness;
 
-pub(crate) use driver::Driver;
-pub(crate) use link::{Link, LinkState};
+use std::future::{Future, poll_fn};
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use quorate_codec::Backoff;
+use quorate_codec::confd_ha::session::Answered;
+use quorate_codec::confd_ha::{Answer, Order};
+use tokio::sync::{mpsc, oneshot, watch};
+use tokio::time::{Instant, Sleep, sleep};
+use tracing::{debug, info};
+
+use crate::builder::Options;
+use crate::error::{Cause, Error};
+use crate::timer::poll_timer;
+use crate::{ErrorKind, Reconnect};
+use queue::{InFlight, Queue};
+use socket::{End, Witness};
+
 pub(crate) use queue::{Command, Pending};
 pub(crate) use socket::HaSocket;
+
+/// Sends orders on the HA socket, and reopens it when it closes.
+///
+/// ```text
+/// Open ──► Diagnosing ──► Opening ──► Open      Diagnosing, Opening ──► Closed ──► Opening
+/// ```
+///
+/// It ends when the last client is dropped.
+pub(crate) struct Driver {
+    options: Arc<Options>,
+    commands: mpsc::UnboundedReceiver<Command>,
+    state: watch::Sender<LinkState>,
+    phase: Phase,
+    /// The liveness connection, present while the HA socket is open.
+    witness: Witness,
+    queue: Queue,
+    /// The order that awaits its reply.
+    in_flight: Option<InFlight>,
+    /// Callers that wait for a new socket.
+    reconnects: Vec<oneshot::Sender<Result<(), Error>>>,
+    backoff: Option<Backoff>,
+    timer: Option<Pin<Box<Sleep>>>,
+}
+
+enum Phase {
+    Open(Box<HaSocket>),
+    /// The socket has closed, and the cause is being determined.
+    Diagnosing(Pin<Box<dyn Future<Output = Error> + Send>>),
+    Opening(Opening),
+    Closed {
+        reason: Error,
+        /// Whether `reason` has been returned to a caller. Later callers get "already closed".
+        reported: bool,
+    },
+}
+
+/// Opening a socket, now or after a pause.
+struct Opening {
+    pause: Option<Pin<Box<Sleep>>>,
+    attempt: Attempt,
+    /// Whether the backoff started this attempt. One that a caller requested is not retried.
+    scheduled: bool,
+}
+
+type Attempt = Pin<Box<dyn Future<Output = Result<HaSocket, Error>> + Send>>;
+
+impl Driver {
+    /// Starts the task, on the current runtime.
+    pub(crate) fn spawn(
+        options: Arc<Options>,
+        socket: HaSocket,
+    ) -> (mpsc::UnboundedSender<Command>, Link) {
+        let (sender, commands) = mpsc::unbounded_channel();
+        let (state, link) = Link::new();
+        let mut driver = Self {
+            backoff: options.reconnect.map(Reconnect::backoff),
+            witness: Witness::open(&options),
+            options,
+            commands,
+            state,
+            phase: Phase::Open(Box::new(socket)),
+            queue: Queue::default(),
+            in_flight: None,
+            reconnects: Vec::new(),
+            timer: None,
+        };
+        tokio::spawn(async move { poll_fn(|cx| driver.poll(cx)).await });
+        (sender, link)
+    }
+
+    /// Makes all possible progress. Ready once every client is dropped.
+    fn poll(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        loop {
+            while let Poll::Ready(command) = self.commands.poll_recv(cx) {
+                match command {
+                    Some(Command::Order(order)) => self.queue.push(order),
+                    Some(Command::Reconnect(reply)) => self.reconnects.push(reply),
+                    None => return Poll::Ready(()),
+                }
+            }
+            let progress = match &mut self.phase {
+                Phase::Open(_) => self.poll_open(cx),
+                Phase::Diagnosing(reason) => match reason.as_mut().poll(cx) {
+                    Poll::Ready(reason) => {
+                        self.reconnect_or_close(reason);
+                        Poll::Ready(())
+                    }
+                    Poll::Pending => Poll::Pending,
+                },
+                Phase::Opening(_) => self.poll_opening(cx),
+                Phase::Closed { .. } => self.poll_closed(),
+            };
+            if progress.is_pending() && self.poll_deadlines(cx).is_pending() {
+                return Poll::Pending;
+            }
+        }
+    }
+
+    fn poll_open(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        let Phase::Open(socket) = &mut self.phase else { return Poll::Ready(()) };
+        // Read before writing. If the socket has already closed, the next order can then fail as
+        // not sent, instead of with an unknown outcome.
+        match socket.poll_answer(cx) {
+            Poll::Ready(Ok(answered)) => {
+                self.finish(Ok(Some(answered)));
+                return Poll::Ready(());
+            }
+            Poll::Ready(Err(end)) => {
+                self.socket_ended(end);
+                return Poll::Ready(());
+            }
+            Poll::Pending => self.witness.poll(cx, &self.options),
+        }
+        if !self.reconnects.is_empty() {
+            if self.in_flight.as_ref().is_some_and(InFlight::is_abandoned) {
+                debug!("no longer waiting for the outstanding reply");
+                self.in_flight = None;
+                self.open(None);
+                return Poll::Ready(());
+            }
+            // The socket is usable, so there is nothing to reconnect.
+            self.reconnected(&Ok(()));
+        }
+        let Phase::Open(socket) = &mut self.phase else { return Poll::Ready(()) };
+        match socket.poll_flush(cx) {
+            Poll::Ready(Ok(())) => {}
+            Poll::Ready(Err(end)) => {
+                self.socket_ended(end);
+                return Poll::Ready(());
+            }
+            Poll::Pending => return Poll::Pending,
+        }
+        match &self.in_flight {
+            Some(InFlight { answer: Answer::Nothing, .. }) => {
+                self.finish(Ok(None));
+                Poll::Ready(())
+            }
+            Some(_) => Poll::Pending,
+            None => self.poll_next_order(),
+        }
+    }
+
+    /// Passes the next queued order to the socket, which must have none in flight.
+    fn poll_next_order(&mut self) -> Poll<()> {
+        let Phase::Open(socket) = &mut self.phase else { return Poll::Ready(()) };
+        if socket.has_arrived() {
+            // Read that first. The runtime is about to wake this task for it.
+            return Poll::Pending;
+        }
+        let Some(pending) = self.queue.pop() else { return Poll::Pending };
+        match socket.begin(&pending.order) {
+            Ok(()) => {
+                if matches!(pending.order, Order::BeSecondary(_) | Order::BeRelay) {
+                    // No event reports the outcome of these orders; see `Link::role_invalidated`.
+                    self.state.send_replace(LinkState::Open);
+                }
+                self.in_flight = Some(InFlight::new(pending));
+            }
+            Err(End::TooLong(len)) => {
+                let error = Error::too_long(pending.name, len);
+                pending.finish(Err(error));
+            }
+            Err(end) => {
+                self.in_flight = Some(InFlight::new(pending));
+                self.socket_ended(end);
+            }
+        }
+        Poll::Ready(())
+    }
+
+    /// Completes the order in flight.
+    fn finish(&mut self, result: Result<Option<Answered>, Error>) {
+        let Some(in_flight) = self.in_flight.take() else { return };
+        match in_flight.pending {
+            Some(pending) if !pending.reply.is_closed() => {
+                pending.finish(result.map_err(Error::sent));
+            }
+            _ => info!(order = in_flight.name, ?result, "a cancelled command has completed"),
+        }
+    }
+
+    /// Starts to determine why the socket closed.
+    fn socket_ended(&mut self, end: End) {
+        let Phase::Open(socket) = &self.phase else { return };
+        let answered = socket.answered;
+        let uptime = socket.since.elapsed();
+        debug!(?end, "HA socket closed");
+        if let Some(backoff) = &mut self.backoff {
+            backoff.lost_after(uptime);
+        }
+        let options = Arc::clone(&self.options);
+        let witness = std::mem::replace(&mut self.witness, Witness::Absent);
+        self.phase = Phase::Diagnosing(Box::pin(end.reason(options, witness, answered)));
+    }
+
+    /// Reconnects if the daemon stopped and reconnection is enabled. Closes the client otherwise.
+    fn reconnect_or_close(&mut self, reason: Error) {
+        info!(%reason, "HA socket lost");
+        let pause = match &mut self.backoff {
+            Some(backoff) if reason.kind() == ErrorKind::Lost => backoff.pause(),
+            _ => None,
+        };
+        if let Some(pause) = pause {
+            self.finish(Err(reason.clone()));
+            self.state.send_replace(LinkState::Lost(reason));
+            self.open(Some(pause));
+        } else {
+            let reported =
+                self.in_flight.as_ref().is_some_and(|in_flight| !in_flight.is_abandoned());
+            self.finish(Err(reason.clone().closed()));
+            self.close(reason, reported);
+        }
+    }
+
+    /// Starts opening a socket: after the backoff's `pause`, or at once for a caller.
+    fn open(&mut self, pause: Option<Duration>) {
+        let options = Arc::clone(&self.options);
+        self.phase = Phase::Opening(Opening {
+            scheduled: pause.is_some(),
+            pause: pause.map(|pause| Box::pin(sleep(pause))),
+            attempt: Box::pin(async move { HaSocket::open(&options).await }),
+        });
+    }
+
+    fn poll_opening(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        let Phase::Opening(opening) = &mut self.phase else { return Poll::Ready(()) };
+        if !self.reconnects.is_empty() {
+            // An explicit reconnect skips the backoff.
+            opening.pause = None;
+        }
+        if let Some(pause) = &mut opening.pause {
+            std::task::ready!(pause.as_mut().poll(cx));
+            opening.pause = None;
+        }
+        match std::task::ready!(opening.attempt.as_mut().poll(cx)) {
+            Ok(socket) => {
+                self.phase = Phase::Open(Box::new(socket));
+                self.witness = Witness::open(&self.options);
+                self.state.send_replace(LinkState::Open);
+                self.reconnected(&Ok(()));
+            }
+            Err(error) => {
+                let scheduled = opening.scheduled;
+                debug!(%error, "no HA socket yet");
+                let asked = !self.reconnects.is_empty();
+                self.reconnected(&Err(error.clone()));
+                let pause = match &mut self.backoff {
+                    Some(backoff) if scheduled && error.is_retryable() => backoff.pause(),
+                    _ => None,
+                };
+                match pause {
+                    Some(_) => self.open(pause),
+                    None => self.close(error, asked),
+                }
+            }
+        }
+        Poll::Ready(())
+    }
+
+    /// Closes the client until a caller reconnects.
+    fn close(&mut self, reason: Error, reported: bool) {
+        self.state.send_replace(LinkState::Closed(reason.clone().closed()));
+        self.phase = Phase::Closed { reason, reported };
+    }
+
+    fn poll_closed(&mut self) -> Poll<()> {
+        let Phase::Closed { reason, reported } = &mut self.phase else { return Poll::Ready(()) };
+        while let Some(pending) = self.queue.pop() {
+            let error = if *reported {
+                Cause::AlreadyClosed(reason.clone()).into()
+            } else {
+                reason.clone()
+            };
+            *reported = true;
+            pending.finish(Err(error.closed()));
+        }
+        if self.reconnects.is_empty() {
+            return Poll::Pending;
+        }
+        self.open(None);
+        Poll::Ready(())
+    }
+
+    fn reconnected(&mut self, result: &Result<(), Error>) {
+        for reply in self.reconnects.drain(..) {
+            // Ignored if the receiver was dropped.
+            let _ = reply.send(result.clone());
+        }
+    }
+
+    /// Fails the orders whose deadline has passed, unless unread data may hold the reply.
+    fn poll_deadlines(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        let sent = self.in_flight.as_ref().and_then(InFlight::deadline);
+        let Some(deadline) = sent.into_iter().chain(self.queue.deadline()).min() else {
+            return Poll::Pending;
+        };
+        std::task::ready!(poll_timer(&mut self.timer, deadline, cx));
+        if matches!(&self.phase, Phase::Open(socket) if socket.has_arrived()) {
+            // Read that first. The runtime is about to wake this task for it.
+            return Poll::Pending;
+        }
+        let now = Instant::now();
+        if let Some(in_flight) = &mut self.in_flight {
+            in_flight.expire(now);
+        }
+        let busy = self.in_flight.as_ref().map(|in_flight| in_flight.name);
+        self.queue.expire(now, |_| match busy {
+            Some(other) => Cause::Busy(other).into(),
+            None => Cause::Disconnected(self.options.endpoint.clone()).into(),
+        });
+        Poll::Ready(())
+    }
+}
+
+/// The state of the HA socket.
+#[derive(Clone, Debug)]
+pub(crate) enum LinkState {
+    Open,
+    /// The socket was lost, and the driver is reconnecting.
+    Lost(Error),
+    /// The socket stays closed until a caller reconnects.
+    Closed(Error),
+}
+
+/// The state of the HA socket, as clients see it.
+#[derive(Clone, Debug)]
+pub(crate) struct Link(watch::Receiver<LinkState>);
+
+impl Link {
+    fn new() -> (watch::Sender<LinkState>, Self) {
+        let (sender, receiver) = watch::channel(LinkState::Open);
+        (sender, Self(receiver))
+    }
+
+    /// Waits until there is no HA socket, and returns why.
+    pub(crate) async fn lost(&self) -> Error {
+        let mut receiver = self.0.clone();
+        let lost = receiver.wait_for(|state| !matches!(state, LinkState::Open)).await;
+        match lost.as_deref() {
+            Ok(LinkState::Lost(reason) | LinkState::Closed(reason)) => reason.clone(),
+            _ => Error::runtime_gone(),
+        }
+    }
+
+    /// Waits until the role may have changed without an event.
+    ///
+    /// The driver publishes [`LinkState::Open`] for each new socket, since another controller may
+    /// have been connected meanwhile, and for each order whose outcome no event reports.
+    pub(crate) fn role_invalidated(&self) -> impl Future<Output = ()> + Send + Sync + use<> {
+        let mut receiver = self.0.clone();
+        receiver.mark_unchanged();
+        async move {
+            while receiver.changed().await.is_ok() {
+                if matches!(*receiver.borrow_and_update(), LinkState::Open) {
+                    return;
+                }
+            }
+            // The driver has stopped, so no order can change the role.
+            std::future::pending::<()>().await;
+        }
+    }
+
+    /// Waits until the HA socket is open. Fails if it is closed for good.
+    pub(crate) async fn restored(&self) -> Result<(), Error> {
+        let mut receiver = self.0.clone();
+        let restored = receiver.wait_for(|state| !matches!(state, LinkState::Lost(_))).await;
+        match restored.as_deref() {
+            Ok(LinkState::Open) => Ok(()),
+            Ok(LinkState::Closed(reason)) => Err(reason.clone()),
+            _ => Err(Error::runtime_gone()),
+        }
+    }
+}

@@ -1,37 +1,40 @@
+//! Orders from submission to reply: queued, then in flight.
+
 use std::collections::VecDeque;
 
-use quorate_codec::confd_ha::Order;
 use quorate_codec::confd_ha::session::Answered;
+use quorate_codec::confd_ha::{Answer, Order};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use crate::Error;
+use crate::error::Cause;
 
-/// What a client asks of the task that owns its HA socket.
+/// A request from a client to the driver.
 #[derive(Debug)]
 pub(crate) enum Command {
     Order(Pending),
-    /// Open a new socket in place of one that is closed or owes an answer.
+    /// Reopen the socket if it is closed or has an abandoned order in flight.
     Reconnect(oneshot::Sender<Result<(), Error>>),
 }
 
-/// An order on its way, and the caller that waits for it.
+/// A submitted order, and the channel for its reply.
 #[derive(Debug)]
 pub(crate) struct Pending {
     pub(crate) order: Order,
     pub(crate) name: &'static str,
     pub(crate) deadline: Option<Instant>,
-    /// Closed if the caller went away.
+    /// Closed if the call was cancelled.
     pub(crate) reply: oneshot::Sender<Result<Option<Answered>, Error>>,
 }
 
 impl Pending {
     pub(super) fn finish(self, result: Result<Option<Answered>, Error>) {
-        // Without effect if the caller went away.
-        let _gone = self.reply.send(result);
+        // Ignored if the receiver was dropped.
+        let _ = self.reply.send(result);
     }
 
-    fn is_late(&self, now: Instant) -> bool {
+    fn is_expired(&self, now: Instant) -> bool {
         self.deadline.is_some_and(|deadline| deadline <= now)
     }
 }
@@ -43,13 +46,13 @@ pub(super) struct Queue {
 }
 
 impl Queue {
-    /// Adds an order, and forgets those whose callers went away.
+    /// Queues an order. Cancelled ones are dropped, which bounds the queue.
     pub(super) fn push(&mut self, order: Pending) {
         self.orders.retain(|order| !order.reply.is_closed());
         self.orders.push_back(order);
     }
 
-    /// Takes the oldest order whose caller still waits.
+    /// Removes the oldest order that was not cancelled.
     pub(super) fn pop(&mut self) -> Option<Pending> {
         loop {
             let order = self.orders.pop_front()?;
@@ -68,11 +71,46 @@ impl Queue {
     pub(super) fn expire(&mut self, now: Instant, error: impl Fn(&Pending) -> Error) {
         for _ in 0..self.orders.len() {
             let Some(order) = self.orders.pop_front() else { return };
-            if order.is_late(now) {
+            if order.is_expired(now) {
                 let error = error(&order);
                 order.finish(Err(error));
             } else {
                 self.orders.push_back(order);
+            }
+        }
+    }
+}
+
+/// An order that was sent and awaits its reply.
+#[derive(Debug)]
+pub(super) struct InFlight {
+    pub(super) name: &'static str,
+    /// The expected kind of reply. An order without one completes once it is written.
+    pub(super) answer: Answer,
+    /// The caller; `None` after its deadline.
+    pub(super) pending: Option<Pending>,
+}
+
+impl InFlight {
+    pub(super) fn new(pending: Pending) -> Self {
+        Self { name: pending.name, answer: pending.order.answer(), pending: Some(pending) }
+    }
+
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        self.pending.as_ref().and_then(|pending| pending.deadline)
+    }
+
+    /// Whether the call was cancelled or has timed out.
+    pub(super) fn is_abandoned(&self) -> bool {
+        self.pending.as_ref().is_none_or(|pending| pending.reply.is_closed())
+    }
+
+    /// Fails the call if its deadline has passed. The order stays in flight until its reply
+    /// arrives.
+    pub(super) fn expire(&mut self, now: Instant) {
+        if self.deadline().is_some_and(|deadline| deadline <= now) {
+            if let Some(pending) = self.pending.take() {
+                pending.finish(Err(Error::from(Cause::OrderTimeout(self.name)).sent()));
             }
         }
     }
@@ -92,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn orders_of_callers_that_went_away_are_not_kept() {
+    fn queue_drops_cancelled_orders() {
         let mut queue = Queue::default();
         for _ in 0..1000 {
             queue.push(pending("gone", None).0);
@@ -105,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn late_orders_fail_and_the_others_keep_their_order() {
+    fn expire_fails_overdue_orders_and_keeps_the_rest() {
         let now = Instant::now();
         let second = Duration::from_secs(1);
         let mut queue = Queue::default();
@@ -118,7 +156,7 @@ mod tests {
             replies.push(reply);
         }
         assert_eq!(queue.deadline(), Some(now));
-        queue.expire(now, |order| crate::error::Cause::Busy(order.name).into());
+        queue.expire(now, |order| Cause::Busy(order.name).into());
         assert_eq!(queue.deadline(), Some(now + second));
         let left: Vec<_> = std::iter::from_fn(|| queue.pop()).map(|order| order.name).collect();
         assert_eq!(left, ["a", "c"]);

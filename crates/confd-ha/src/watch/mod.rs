@@ -2,18 +2,16 @@
 
 mod model;
 mod source;
-mod view;
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
 use futures_core::Stream;
-use quorate_codec::confd_ha::NodeId;
+use quorate_codec::confd_ha::{HaState, Node, NodeId};
 use quorate_support::watch::Watcher;
 
 use self::source::RoleSource;
-pub use self::view::{HaView, Secondary, Synchronised, WatchState};
 use crate::events::Events;
 use crate::{Client, Error};
 
@@ -84,37 +82,16 @@ pub struct Watch {
     inner: Watcher<RoleSource>,
 }
 
-impl Client {
-    /// Creates a [`Watch`] of the daemon's role and secondaries, and waits for the initial state.
-    ///
-    /// The watch subscribes to events with a 10 s heartbeat, and queries the status on this
-    /// client's HA socket like any other command. With
-    /// [`Builder::reconnect`](crate::Builder::reconnect) it survives daemon restarts, during which
-    /// the state is [`WatchState::Unknown`].
-    ///
-    /// # Errors
-    ///
-    /// Returns the errors of [`subscribe`](crate::events::EventsBuilder::subscribe) and
-    /// [`status`](Self::status).
-    ///
-    /// # Cancel safety
-    ///
-    /// This method is cancel safe. Dropping the future ends the subscription.
-    ///
-    /// # Panics
-    ///
-    /// Panics if called outside a tokio runtime with I/O and time enabled.
-    pub async fn watch(&self) -> Result<Watch, Error> {
-        // Subscribed first: what happens after the status was made is reported.
-        let events = self.events().heartbeat(Duration::from_secs(10)).subscribe().await?;
-        let mut source = RoleSource::new(events);
-        source.ask(self);
-        let initial = source.refresh().await?;
-        Ok(Watch { inner: Watcher::new(source, initial) })
-    }
-}
-
 impl Watch {
+    pub(crate) async fn start(client: &Client) -> Result<Self, Error> {
+        // Subscribe first, so that no change after the status query is missed.
+        let events = client.events().heartbeat(Duration::from_secs(10)).subscribe().await?;
+        let mut source = RoleSource::new(events);
+        source.ask(client);
+        let initial = source.refresh().await?;
+        Ok(Self { inner: Watcher::new(source, initial) })
+    }
+
     /// Creates a watch that relies on `events` alone.
     ///
     /// The state is [`WatchState::Unknown`] until an event reveals the role.
@@ -219,5 +196,94 @@ impl Stream for Watch {
 
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         self.get_mut().inner.poll_next(cx)
+    }
+}
+
+/// The state of a [`Watch`].
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+#[non_exhaustive]
+pub enum WatchState {
+    /// The role is unknown, and any earlier view is stale.
+    ///
+    /// The role has not been reported yet, the connection is down, the daemon is unresponsive, or
+    /// an event left the role undetermined.
+    Unknown,
+    /// The state last reported by the daemon.
+    Known(HaView),
+}
+
+/// A node's role and the nodes that it is connected to.
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
+#[non_exhaustive]
+pub struct HaView {
+    /// The node's role.
+    pub role: HaState,
+    /// The primary of a secondary or relay.
+    ///
+    /// Events do not name the primary, so this is set only by a status query, and cleared when the
+    /// node is initialised again.
+    pub primary: Option<Node>,
+    /// Whether the node, if it is a secondary, has its primary's database.
+    pub synchronised: Synchronised,
+    /// The connected secondaries, in the order in which they joined.
+    ///
+    /// A relay sends no events for its secondaries, so its list is from the last status query.
+    pub secondaries: Vec<Secondary>,
+}
+
+/// A secondary that is connected to its primary.
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
+#[non_exhaustive]
+pub struct Secondary {
+    /// The secondary's id and address.
+    pub node: Node,
+    /// Whether the secondary has the primary's database. Requires
+    /// [`Watch::add_secondary`].
+    pub synchronised: Synchronised,
+}
+
+/// Whether a secondary has its primary's database.
+#[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
+#[cfg_attr(feature = "serde", serde(rename_all = "lowercase"))]
+#[non_exhaustive]
+pub enum Synchronised {
+    /// The secondary's state is not known.
+    #[default]
+    Unknown,
+    /// The secondary is not yet initialised, or is no longer in sync.
+    No,
+    /// The secondary is initialised: it copied the database, or already had it.
+    Yes,
+}
+
+impl WatchState {
+    /// Returns the view, or `None` if the state is unknown.
+    pub fn known(&self) -> Option<&HaView> {
+        match self {
+            Self::Unknown => None,
+            Self::Known(view) => Some(view),
+        }
+    }
+}
+
+impl HaView {
+    fn new(role: HaState) -> Self {
+        Self { role, primary: None, synchronised: Synchronised::Unknown, secondaries: Vec::new() }
+    }
+
+    /// Returns the connected secondaries that are known to have the primary's database.
+    ///
+    /// These can be promoted without losing data.
+    pub fn ready(&self) -> impl Iterator<Item = &Node> {
+        let ready = |secondary: &&Secondary| secondary.synchronised == Synchronised::Yes;
+        self.secondaries.iter().filter(ready).map(|secondary| &secondary.node)
+    }
+
+    /// Returns the connected secondary with the given id.
+    pub fn secondary(&self, id: &NodeId) -> Option<&Secondary> {
+        self.secondaries.iter().find(|secondary| secondary.node.id == *id)
     }
 }

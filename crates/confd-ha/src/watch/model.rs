@@ -5,7 +5,7 @@ use std::time::Duration;
 use quorate_codec::confd_ha::{HaEvent, HaState, Node, NodeId, Status};
 use tokio::time::Instant;
 
-use super::view::{HaView, Secondary, Synchronised, WatchState};
+use super::{HaView, Secondary, Synchronised, WatchState};
 use crate::Event;
 
 /// What one daemon, and those of its secondaries, have reported.

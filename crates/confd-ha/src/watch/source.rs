@@ -59,7 +59,7 @@ impl RoleSource {
     pub(super) fn ask(&mut self, client: &Client) {
         self.inner().controller = Some(Controller {
             client: client.clone(),
-            doubt: Box::pin(unconstrained(client.role_doubted())),
+            doubt: Box::pin(unconstrained(client.role_invalidated())),
             fetch: Refetch::new(RETRY_DELAY),
         });
     }
@@ -184,7 +184,7 @@ impl Inner {
     fn poll_doubt(&mut self) {
         let Some(Controller { client, doubt, .. }) = &mut self.controller else { return };
         while doubt.as_mut().poll(&mut Context::from_waker(&self.waker)).is_ready() {
-            *doubt = Box::pin(unconstrained(client.role_doubted()));
+            *doubt = Box::pin(unconstrained(client.role_invalidated()));
             self.model.doubt();
         }
     }
