@@ -9,6 +9,7 @@ use quorate_codec::cfg::{Cfg, Interface, NodeAddrs, NodeStatus, Reply, Request};
 use quorate_codec::corosync::NodeId;
 use quorate_codec::qb::CsError;
 
+use crate::shutdown::ShutdownRequests;
 use crate::{Builder, Error};
 
 /// A client for the local corosync's cfg service.
@@ -192,13 +193,33 @@ impl Client {
     pub fn with_timeout(&self, timeout: impl Into<Option<Duration>>) -> Self {
         Self { inner: self.inner.with_timeout(timeout) }
     }
+
+    /// Subscribes to shutdown requests for the local corosync.
+    ///
+    /// corosync consults every subscriber, so one that never replies delays each shutdown by
+    /// [`DEFAULT_TIMEOUT`](ShutdownRequests::DEFAULT_TIMEOUT).
+    ///
+    /// Sends `TRACKSTART` (request id 10), unless the client is already subscribed. **This request
+    /// aborts corosync 2.**
+    ///
+    /// # Errors
+    ///
+    /// Returns [`NotSupported`](crate::ErrorKind::NotSupported) if corosync is older than 3.1.1.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe. Dropping the future cancels the subscription.
+    #[doc(alias = "corosync_cfg_trackstart")]
+    pub async fn shutdown_requests(&self) -> Result<ShutdownRequests, Error> {
+        ShutdownRequests::subscribe(self).await
+    }
 }
 
-/// What GET_NODE_ADDRS has in place of the id of the daemon's own node.
+/// The node id that selects the local node in GET_NODE_ADDRS.
 const LOCAL: NodeId = NodeId::new(0);
 
-/// The error for a request that came with corosync 3.1.1: older ones answer that a parameter is not
-/// valid.
+/// Maps `InvalidParam` to "not supported", because corosync before 3.1.1 answers an unknown request
+/// that way.
 pub(crate) fn since_3_1_1(error: Error, request: &'static str) -> Error {
     match error.status() {
         Some(CsError::InvalidParam) => {

@@ -70,8 +70,8 @@ pub enum Event {
 pub struct ShutdownRequests {
     client: Client,
     reader: Reader<Cfg>,
-    /// There as long as this is.
-    listens: Arc<()>,
+    /// Lets a [`ShutdownRequest`] detect that this stream was dropped.
+    subscription: Arc<()>,
     timeout: Duration,
 }
 
@@ -89,45 +89,27 @@ pub struct ShutdownRequests {
 pub struct ShutdownRequest {
     client: Client,
     received: Received,
-    /// Whether the [`ShutdownRequests`] it comes from still listen.
-    listens: Weak<()>,
+    /// Dangles once the [`ShutdownRequests`] that yielded this request is dropped.
+    subscription: Weak<()>,
     kind: ShutdownKind,
     deadline: Instant,
-}
-
-impl Client {
-    /// Subscribes to shutdown requests for the local corosync.
-    ///
-    /// corosync consults every subscriber, so one that never replies delays each shutdown by
-    /// [`DEFAULT_TIMEOUT`](ShutdownRequests::DEFAULT_TIMEOUT).
-    ///
-    /// Sends `TRACKSTART` (request id 10), unless the client is already subscribed. **This request
-    /// aborts corosync 2.**
-    ///
-    /// # Errors
-    ///
-    /// Returns [`NotSupported`](crate::ErrorKind::NotSupported) if corosync is older than 3.1.1.
-    ///
-    /// # Cancel safety
-    ///
-    /// This method is cancel safe. Dropping the future cancels the subscription.
-    #[doc(alias = "corosync_cfg_trackstart")]
-    pub async fn shutdown_requests(&self) -> Result<ShutdownRequests, Error> {
-        const RING: Hint = Hint::new(
-            "a new ring may be forming, or the daemon is stopped or overloaded; allow more time",
-        )
-        .with_setting(crate::Setting::CallTimeout);
-        let explain = |error: Error| if error.is_timeout() { error.with_hint(RING) } else { error };
-        let reader = self.inner.subscribe((), Begin::Now).await.map_err(explain);
-        let reader = reader.map_err(|error| since_3_1_1(error, "TRACKSTART"))?;
-        let timeout = ShutdownRequests::DEFAULT_TIMEOUT;
-        Ok(ShutdownRequests { client: self.clone(), reader, listens: Arc::default(), timeout })
-    }
 }
 
 impl ShutdownRequests {
     /// The time that corosync waits for replies, unless `cfg.shutdown_timeout` is set in cmap.
     pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
+
+    pub(crate) async fn subscribe(client: &Client) -> Result<Self, Error> {
+        const RING: Hint = Hint::new(
+            "a new ring may be forming, or the daemon is stopped or overloaded; allow more time",
+        )
+        .with_setting(crate::Setting::CallTimeout);
+        let explain = |error: Error| if error.is_timeout() { error.with_hint(RING) } else { error };
+        let reader = client.inner.subscribe((), Begin::Now).await.map_err(explain);
+        let reader = reader.map_err(|error| since_3_1_1(error, "TRACKSTART"))?;
+        let timeout = Self::DEFAULT_TIMEOUT;
+        Ok(Self { client: client.clone(), reader, subscription: Arc::default(), timeout })
+    }
 
     /// Sets the timeout used to compute [`ShutdownRequest::deadline`].
     ///
@@ -207,7 +189,7 @@ impl ShutdownRequests {
                 client: self.client.clone(),
                 deadline: Instant::from_std(received.at) + self.timeout,
                 received,
-                listens: Arc::downgrade(&self.listens),
+                subscription: Arc::downgrade(&self.subscription),
                 kind,
             }),
             Item::Lost { reason } => Event::Lost { reason },
@@ -249,7 +231,7 @@ impl ShutdownRequest {
     ///
     /// # Errors
     ///
-    /// - [`CsError::Access`](crate::CsError::Access) if the shutdown has already been decided.
+    /// - [`CsError::Access`] if the shutdown has already been decided.
     /// - [`InvalidInput`](crate::ErrorKind::InvalidInput) if the reply would count for another
     ///   program or a later shutdown, in which case nothing is sent. This happens if the client has
     ///   already replied, corosync has sent a newer request, or the [`ShutdownRequests`] stream was
@@ -283,7 +265,7 @@ impl ShutdownRequest {
     }
 
     async fn answer(self, allow: bool) -> Result<(), Error> {
-        if self.listens.strong_count() == 0 || !self.received.take() {
+        if self.subscription.strong_count() == 0 || !self.received.take() {
             return Err(Error::invalid_input(
                 "the shutdown request was already answered or superseded",
             ));

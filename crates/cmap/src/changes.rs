@@ -14,7 +14,6 @@ use quorate_codec::qb::CsError;
 use tokio::time::{Sleep, sleep};
 use tracing::debug;
 
-use crate::client::prefix_of;
 use crate::get::{Rooms, get};
 use crate::keys::{Entry, entries};
 use crate::{Client, Error, ErrorKind};
@@ -132,12 +131,12 @@ pub struct Changes {
     is_lost: bool,
     reading: Option<Reading>,
     backoff: Option<Pin<Box<Sleep>>>,
-    over: bool,
+    has_ended: bool,
 }
 
-/// The watched values are being read.
+/// A read of the watched values that is in flight.
 struct Reading {
-    /// Why: how many changes were missed, or a new connection.
+    /// The number of changes that the reader missed; `None` after a reconnection.
     missed: Option<u64>,
     values: Values,
 }
@@ -169,6 +168,13 @@ impl Watched {
     pub fn kinds(mut self, kinds: ChangeKinds) -> Self {
         self.kinds = kinds;
         self
+    }
+
+    pub(crate) async fn subscribe(self, client: &Client) -> Result<(Target, Reader<Cmap>), Error> {
+        let target = self.target.ok_or_else(|| Error::invalid_input(InvalidKey))?;
+        let topic =
+            Topic::new(Map::Icmap, target.clone(), self.kinds).map_err(Error::invalid_input)?;
+        Ok((target, client.inner.subscribe(topic, Begin::Now).await?))
     }
 }
 
@@ -203,62 +209,20 @@ impl From<Prefix> for Watched {
     }
 }
 
-impl Client {
-    /// Subscribes to changes to the selected keys.
-    ///
-    /// Changes made after this method returns are reported. Sends `TRACK_ADD` (request id 7).
-    ///
-    /// # Errors
-    ///
-    /// Fails if the call times out or the client is closed.
-    ///
-    /// # Cancel safety
-    ///
-    /// This method is cancel safe. Dropping the future cancels the subscription.
-    #[doc(alias = "cmap_track_add")]
-    pub async fn watch(&self, watched: impl Into<Watched>) -> Result<Changes, Error> {
-        let (target, reader) = self.subscribe(watched.into()).await?;
-        let client = self.clone();
-        Ok(Changes {
-            client,
+impl Changes {
+    pub(crate) async fn start(client: &Client, watched: Watched) -> Result<Self, Error> {
+        let (target, reader) = watched.subscribe(client).await?;
+        Ok(Self {
+            client: client.clone(),
             reader,
             target,
             is_lost: false,
             reading: None,
             backoff: None,
-            over: false,
+            has_ended: false,
         })
     }
 
-    /// Subscribes to changes to all keys that start with `prefix`.
-    ///
-    /// # Errors
-    ///
-    /// Returns the errors of [`watch`](Self::watch), or [`ErrorKind::InvalidInput`] if the prefix
-    /// is invalid.
-    ///
-    /// # Cancel safety
-    ///
-    /// This method is cancel safe. Dropping the future cancels the subscription.
-    pub async fn watch_prefix(
-        &self,
-        prefix: impl TryInto<Prefix, Error = impl Into<Box<dyn std::error::Error + Send + Sync>>>,
-    ) -> Result<Changes, Error> {
-        self.watch(prefix_of(prefix)?).await
-    }
-
-    pub(crate) async fn subscribe(
-        &self,
-        watched: Watched,
-    ) -> Result<(Target, Reader<Cmap>), Error> {
-        let target = watched.target.ok_or_else(|| Error::invalid_input(InvalidKey))?;
-        let topic =
-            Topic::new(Map::Icmap, target.clone(), watched.kinds).map_err(Error::invalid_input)?;
-        Ok((target, self.inner.subscribe(topic, Begin::Now).await?))
-    }
-}
-
-impl Changes {
     /// Receives the next event, or `None` if the stream has ended.
     ///
     /// # Errors
@@ -302,7 +266,7 @@ impl Changes {
     ///
     /// Returns the same errors as [`next`](Self::next).
     pub fn try_next(&mut self) -> Result<Option<Event>, Error> {
-        while !self.over {
+        while !self.has_ended {
             let event = if let Some(reading) = &mut self.reading {
                 self.reader.catch_up();
                 let polled = reading.values.as_mut().poll(&mut Context::from_waker(Waker::noop()));
@@ -321,7 +285,7 @@ impl Changes {
     }
 
     fn poll_event(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Event, Error>>> {
-        while !self.over {
+        while !self.has_ended {
             if let Some(backoff) = &mut self.backoff {
                 ready!(backoff.as_mut().poll(cx));
                 self.backoff = None;
@@ -374,7 +338,7 @@ impl Changes {
                 Ok(None)
             }
             (Err(error), _) => {
-                self.over = true;
+                self.has_ended = true;
                 Err(error)
             }
         }

@@ -9,9 +9,12 @@ use quorate_codec::cmap::set::Set;
 use quorate_codec::cmap::{Cmap, Key, Prefix, Request, Value};
 use quorate_codec::qb::CsError;
 
+use crate::changes::{Changes, Watched};
 use crate::get::{Rooms, get};
 use crate::iterate::Connection;
 use crate::keys::{Entry, Keys, entries};
+use crate::nodes::Nodes;
+use crate::nodes_watch::NodesWatch;
 use crate::pipeline::{DEPTH, Pipeline, start};
 use crate::{Builder, Error, FromValue};
 
@@ -145,16 +148,17 @@ impl Client {
         }
     }
 
-    /// The values of those of the keys that exist.
-    pub(crate) async fn present(&self, keys: Vec<String>) -> Result<Vec<Entry>, Error> {
+    /// Reads `keys` with pipelined requests, and skips those that do not exist.
+    pub(crate) async fn find_all(&self, keys: Vec<String>) -> Result<Vec<Entry>, Error> {
         let mut keys = keys.into_iter();
-        let (mut values, mut present) = (Pipeline::new(), Vec::new());
+        let mut values = Pipeline::new();
+        let mut present = Vec::new();
         poll_fn(|cx| {
             loop {
                 while values.len() < DEPTH {
                     let Some(key) = keys.next() else { break };
-                    let (client, key) =
-                        (self.clone(), Key::new(&key).map_err(Error::invalid_input)?);
+                    let client = self.clone();
+                    let key = Key::new(&key).map_err(Error::invalid_input)?;
                     values.push_back(start(async move { (client.find(&key).await, key) }, cx));
                 }
                 match ready!(values.poll_next_unpin(cx)) {
@@ -290,6 +294,88 @@ impl Client {
     #[must_use]
     pub fn with_timeout(&self, timeout: impl Into<Option<Duration>>) -> Self {
         Self { inner: self.inner.with_timeout(timeout) }
+    }
+
+    /// Subscribes to changes to the selected keys.
+    ///
+    /// Changes made after this method returns are reported. Sends `TRACK_ADD` (request id 7).
+    ///
+    /// # Errors
+    ///
+    /// Fails if the call times out or the client is closed.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe. Dropping the future cancels the subscription.
+    #[doc(alias = "cmap_track_add")]
+    pub async fn watch(&self, watched: impl Into<Watched>) -> Result<Changes, Error> {
+        Changes::start(self, watched.into()).await
+    }
+
+    /// Subscribes to changes to all keys that start with `prefix`.
+    ///
+    /// # Errors
+    ///
+    /// Returns the errors of [`watch`](Self::watch), or [`ErrorKind::InvalidInput`](crate::ErrorKind::InvalidInput) if the prefix
+    /// is invalid.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe. Dropping the future cancels the subscription.
+    pub async fn watch_prefix(
+        &self,
+        prefix: impl TryInto<Prefix, Error = impl Into<Box<dyn std::error::Error + Send + Sync>>>,
+    ) -> Result<Changes, Error> {
+        self.watch(prefix_of(prefix)?).await
+    }
+
+    /// Returns all nodes known to the local daemon.
+    ///
+    /// This iterates over every key to find nodes that are not configured.
+    /// [`configured_nodes`](Self::configured_nodes) avoids that.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the call times out or the client is closed.
+    ///
+    /// # Cancel safety
+    ///
+    /// See [`keys`](Self::keys).
+    pub async fn nodes(&self) -> Result<Nodes, Error> {
+        Nodes::read_all(self).await
+    }
+
+    /// Returns the configured nodes and their runtime state.
+    ///
+    /// Sends one request for each of their keys.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the call times out or the client is closed.
+    ///
+    /// # Cancel safety
+    ///
+    /// See [`keys`](Self::keys).
+    pub async fn configured_nodes(&self) -> Result<Nodes, Error> {
+        Nodes::read_configured(self).await
+    }
+
+    /// Creates a [`NodesWatch`] and waits for the initial list of nodes.
+    ///
+    /// With [`Builder::reconnect`](crate::Builder::reconnect) the watch survives daemon restarts,
+    /// during which the state is [`NodesState::Unknown`](crate::NodesState::Unknown). Set
+    /// [`Builder::keep_alive`](crate::Builder::keep_alive) to detect a paused daemon, which sends
+    /// no notifications.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the call times out or the client is closed.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe. Dropping the future cancels the subscription.
+    pub async fn watch_nodes(&self) -> Result<NodesWatch, Error> {
+        NodesWatch::start(self).await
     }
 }
 

@@ -69,7 +69,6 @@ mod nodes;
 mod nodes_watch;
 mod pipeline;
 mod stats;
-mod stats_changes;
 
 #[doc(no_inline)]
 pub use bytes::Bytes;
@@ -88,8 +87,7 @@ pub use quorate_codec::cmap::{
 };
 pub use quorate_codec::corosync::{InvalidText, NodeId};
 pub use quorate_codec::qb::CsError;
-pub use stats::{Cleared, Stats};
-pub use stats_changes::{StatsChanges, StatsEvent};
+pub use stats::{Cleared, Stats, StatsChanges, StatsEvent};
 
 /// Configures a [`Client`]. Created by [`Client::builder`].
 pub type Builder = qbipc::engine::Builder<Cmap, Client>;

@@ -85,78 +85,17 @@ pub enum MemberStatus {
     Unknown(String),
 }
 
-/// The keys of the configuration.
+/// The prefix of the configured nodes' keys.
 pub(crate) const NODELIST: &str = "nodelist.";
 
-/// The keys of what the daemon has seen.
+/// The prefix of the nodes' runtime keys.
 pub(crate) const MEMBERS: &str = "runtime.members.";
 
-/// What the daemon reports of a node.
-const SEEN: [&str; 4] = ["status", "ip", "join_count", "config_version"];
+/// The runtime keys of each node.
+const RUNTIME_FIELDS: [&str; 4] = ["status", "ip", "join_count", "config_version"];
 
-/// How many rings, or links, a node can have.
-const RINGS: u8 = 8;
-
-impl Client {
-    /// Returns all nodes known to the local daemon.
-    ///
-    /// This iterates over every key to find nodes that are not configured.
-    /// [`configured_nodes`](Self::configured_nodes) avoids that.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the call times out or the client is closed.
-    ///
-    /// # Cancel safety
-    ///
-    /// See [`keys`](Self::keys).
-    pub async fn nodes(&self) -> Result<Nodes, Error> {
-        let (configured, seen) = tokio::try_join!(self.entries(NODELIST), self.entries(MEMBERS))?;
-        Ok(Nodes::of(&configured, &seen))
-    }
-
-    /// Returns the configured nodes and their runtime state.
-    ///
-    /// Sends one request for each of their keys.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the call times out or the client is closed.
-    ///
-    /// # Cancel safety
-    ///
-    /// See [`keys`](Self::keys).
-    pub async fn configured_nodes(&self) -> Result<Nodes, Error> {
-        let mut configured = Vec::new();
-        let mut ids = Vec::new();
-        let mut rings: Vec<u8> = (0..RINGS).collect();
-        for position in 0u32.. {
-            let fields = ["nodeid", "name", "quorum_votes"].map(str::to_owned).into_iter();
-            let fields = fields.chain(rings.iter().map(|ring| format!("ring{ring}_addr")));
-            let keys = fields.map(|field| format!("nodelist.node.{position}.{field}")).collect();
-            let entries = self.present(keys).await?;
-            if entries.is_empty() {
-                break;
-            }
-            for node in &Nodes::of(&entries, &[]) {
-                // corosync requires the same links of all nodes, but tolerates one that has none.
-                if !node.addresses.is_empty() {
-                    rings.retain(|ring| node.addresses.contains_key(ring));
-                }
-                ids.push(node.id);
-            }
-            configured.extend(entries);
-        }
-        let fields = |id| SEEN.iter().map(move |field| format!("{MEMBERS}{id}.{field}"));
-        let seen = self.present(ids.into_iter().flat_map(fields).collect()).await?;
-        let mut nodes = Nodes::of(&configured, &seen);
-        if nodes.may_be_corosync_2() {
-            // A reload can remove every member from the node list.
-            nodes.has_unlisted_members = !self.entries(MEMBERS).await?.is_empty();
-        }
-        Ok(nodes)
-    }
-}
+/// The number of links that a node can have.
+const MAX_LINKS: u8 = 8;
 
 impl Nodes {
     /// Returns the node with the given id.
@@ -193,25 +132,63 @@ impl Nodes {
         !self.has_unlisted_members && self.iter().all(|node| node.status.is_none())
     }
 
-    pub(crate) fn of(configured: &[Entry], seen: &[Entry]) -> Self {
+    pub(crate) async fn read_all(client: &Client) -> Result<Self, Error> {
+        let (configured, runtime) =
+            tokio::try_join!(client.entries(NODELIST), client.entries(MEMBERS))?;
+        Ok(Self::of(&configured, &runtime))
+    }
+
+    /// Reads the keys by name, because an iteration would visit every key of the map.
+    pub(crate) async fn read_configured(client: &Client) -> Result<Self, Error> {
+        let mut configured = Vec::new();
+        let mut ids = Vec::new();
+        let mut rings: Vec<u8> = (0..MAX_LINKS).collect();
+        for position in 0u32.. {
+            let fields = ["nodeid", "name", "quorum_votes"].map(str::to_owned).into_iter();
+            let fields = fields.chain(rings.iter().map(|ring| format!("ring{ring}_addr")));
+            let keys = fields.map(|field| format!("nodelist.node.{position}.{field}")).collect();
+            let entries = client.find_all(keys).await?;
+            if entries.is_empty() {
+                break;
+            }
+            for node in &Self::of(&entries, &[]) {
+                // corosync requires the same links of all nodes, but tolerates one that has none.
+                if !node.addresses.is_empty() {
+                    rings.retain(|ring| node.addresses.contains_key(ring));
+                }
+                ids.push(node.id);
+            }
+            configured.extend(entries);
+        }
+        let fields = |id| RUNTIME_FIELDS.iter().map(move |field| format!("{MEMBERS}{id}.{field}"));
+        let runtime = client.find_all(ids.into_iter().flat_map(fields).collect()).await?;
+        let mut nodes = Self::of(&configured, &runtime);
+        if nodes.may_be_corosync_2() {
+            // A reload can remove every member from the node list.
+            nodes.has_unlisted_members = !client.entries(MEMBERS).await?.is_empty();
+        }
+        Ok(nodes)
+    }
+
+    fn of(configured: &[Entry], runtime: &[Entry]) -> Self {
         let mut nodes = Self::default();
         let mut by_position: BTreeMap<u32, Node> = BTreeMap::new();
         for Entry { key, value } in configured {
-            let Some((position, field)) = numbered(key.as_str(), "nodelist.node.") else {
+            let Some((position, field)) = split_index(key.as_str(), "nodelist.node.") else {
                 continue;
             };
             let node = by_position.entry(position).or_default();
             node.position = Some(position);
             node.set_configured(field, value);
         }
-        // An entry without an id is no node: corosync does not start with one.
+        // Skip entries without an id, which corosync would not start with.
         let with_id = by_position.into_values().filter(|node| node.id != NodeId::default());
         nodes.by_id.extend(with_id.map(|node| (node.id, node)));
-        for Entry { key, value } in seen {
-            let Some((id, field)) = numbered(key.as_str(), MEMBERS) else { continue };
+        for Entry { key, value } in runtime {
+            let Some((id, field)) = split_index(key.as_str(), MEMBERS) else { continue };
             let id = NodeId::new(id);
             let node = nodes.by_id.entry(id).or_insert_with(|| Node { id, ..Node::default() });
-            node.set_seen(field, value);
+            node.set_runtime(field, value);
         }
         nodes
     }
@@ -231,7 +208,7 @@ impl Node {
         }
     }
 
-    fn set_seen(&mut self, field: &str, value: &Value) {
+    fn set_runtime(&mut self, field: &str, value: &Value) {
         match field {
             "status" => self.status = text(value).map(MemberStatus::from),
             "ip" => self.ip = text(value),
@@ -247,8 +224,8 @@ impl Node {
     }
 }
 
-/// The number after a prefix, and what follows the dot behind it.
-fn numbered<'a>(key: &'a str, prefix: &str) -> Option<(u32, &'a str)> {
+/// Splits `{prefix}N.FIELD` into `N` and `FIELD`.
+fn split_index<'a>(key: &'a str, prefix: &str) -> Option<(u32, &'a str)> {
     let (number, field) = key.strip_prefix(prefix)?.split_once('.')?;
     Some((number.parse().ok()?, field))
 }
@@ -257,7 +234,7 @@ fn number<T: TryFrom<i128>>(value: &Value) -> Option<T> {
     value.to_integer()?.try_into().ok()
 }
 
-/// Text, where what is not UTF-8 is replaced.
+/// Returns a string value, with invalid UTF-8 replaced.
 fn text(value: &Value) -> Option<String> {
     match value {
         Value::String(text) => Some(String::from_utf8_lossy(text).into_owned()),
@@ -327,7 +304,7 @@ mod tests {
     }
 
     #[test]
-    fn joined_by_id_and_not_by_position() {
+    fn runtime_keys_match_nodes_by_id() {
         let configured = [
             entry("nodelist.local_node_pos", 0u32),
             entry("nodelist.node.0.nodeid", 7u32),
@@ -338,14 +315,14 @@ mod tests {
             entry("nodelist.node.1.quorum_votes", "3"),
             entry("nodelist.node.2.name", "without id"),
         ];
-        let seen = [
+        let runtime = [
             entry("runtime.members.1.status", "left"),
             entry("runtime.members.7.status", "joined"),
             entry("runtime.members.7.join_count", 2u32),
             entry("runtime.members.9.status", "dreaming"),
             entry("runtime.members.x.status", "joined"),
         ];
-        let nodes = Nodes::of(&configured, &seen);
+        let nodes = Nodes::of(&configured, &runtime);
         let ids: Vec<_> = nodes.iter().map(|node| node.id.get()).collect();
         assert_eq!(ids, [1, 7, 9]);
         let seven = nodes.by_name("seven").unwrap();

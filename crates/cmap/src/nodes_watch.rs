@@ -11,7 +11,7 @@ use tracing::debug;
 use crate::changes::{RETRY_DELAY, is_transient};
 use crate::client::prefix_of;
 use crate::nodes::{MEMBERS, NODELIST};
-use crate::{Client, Error, Nodes};
+use crate::{Client, Error, Nodes, Watched};
 
 /// The state of a [`NodesWatch`].
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -75,38 +75,6 @@ struct NodesSource {
     error: Option<Error>,
 }
 
-impl Client {
-    /// Creates a [`NodesWatch`] and waits for the initial list of nodes.
-    ///
-    /// With [`Builder::reconnect`](crate::Builder::reconnect) the watch survives daemon restarts,
-    /// during which the state is [`NodesState::Unknown`]. Set
-    /// [`Builder::keep_alive`](crate::Builder::keep_alive) to detect a paused daemon, which sends
-    /// no notifications.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the call times out or the client is closed.
-    ///
-    /// # Cancel safety
-    ///
-    /// This method is cancel safe. Dropping the future cancels the subscription.
-    pub async fn watch_nodes(&self) -> Result<NodesWatch, Error> {
-        let (_, configured) = self.subscribe(prefix_of(NODELIST)?.into()).await?;
-        let (_, seen) = self.subscribe(prefix_of(MEMBERS)?.into()).await?;
-        let nodes = self.nodes().await?;
-        let source = NodesSource {
-            client: self.clone(),
-            readers: [configured, seen],
-            nodes: Some(nodes.clone()),
-            version: 0,
-            fetch: Refetch::new(RETRY_DELAY),
-            retrying: false,
-            error: None,
-        };
-        Ok(NodesWatch { inner: Watcher::new(Locked(Mutex::new(source)), NodesState::Known(nodes)) })
-    }
-}
-
 impl NodesState {
     /// Returns the nodes, or `None` if the state is unknown.
     pub fn known(&self) -> Option<&Nodes> {
@@ -118,6 +86,22 @@ impl NodesState {
 }
 
 impl NodesWatch {
+    pub(crate) async fn start(client: &Client) -> Result<Self, Error> {
+        let (_, configured) = Watched::from(prefix_of(NODELIST)?).subscribe(client).await?;
+        let (_, seen) = Watched::from(prefix_of(MEMBERS)?).subscribe(client).await?;
+        let nodes = client.nodes().await?;
+        let source = NodesSource {
+            client: client.clone(),
+            readers: [configured, seen],
+            nodes: Some(nodes.clone()),
+            version: 0,
+            fetch: Refetch::new(RETRY_DELAY),
+            retrying: false,
+            error: None,
+        };
+        Ok(Self { inner: Watcher::new(Locked(Mutex::new(source)), NodesState::Known(nodes)) })
+    }
+
     /// Returns the current state, after processing pending notifications.
     ///
     /// This neither blocks nor rereads the nodes. After a change, the state is
@@ -191,7 +175,10 @@ impl NodesSource {
         for reader in &mut self.readers {
             match reader.try_take_all() {
                 Ok(items) if items.is_empty() => {}
-                Ok(_) => (self.nodes, self.version) = (None, self.version + 1),
+                Ok(_) => {
+                    self.nodes = None;
+                    self.version += 1;
+                }
                 Err(error) => self.error = Some(error),
             }
         }
@@ -202,7 +189,8 @@ impl NodesSource {
             for reader in &mut self.readers {
                 while let Poll::Ready(item) = Pin::new(&mut *reader).poll_next(cx) {
                     item.ok_or_else(|| self.client.inner.close_error())??;
-                    (self.nodes, self.version) = (None, self.version + 1);
+                    self.nodes = None;
+                    self.version += 1;
                 }
             }
             if !self.is_connected() {
@@ -218,7 +206,10 @@ impl NodesSource {
                 async move { client.nodes().await }
             };
             match self.fetch.poll(cx, self.version, true, request) {
-                Poll::Ready(Ok(nodes)) => (self.nodes, self.retrying) = (Some(nodes), false),
+                Poll::Ready(Ok(nodes)) => {
+                    self.nodes = Some(nodes);
+                    self.retrying = false;
+                }
                 Poll::Ready(Err(failure)) if is_transient(&failure.error) => {
                     debug!(error = %failure.error, "retrying the read of the nodes");
                     self.retrying = true;

@@ -1,11 +1,18 @@
 use std::fmt;
+use std::future::poll_fn;
+use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use qbipc::engine::Epoch;
+use futures_core::Stream;
+use qbipc::engine::{Begin, Epoch, Item, LossReason, Reader};
 use quorate_codec::cmap::set::Set;
 use quorate_codec::cmap::set_current_map::SetCurrentMap;
-use quorate_codec::cmap::{Cmap, InvalidKey, Key, Map, Prefix, Request, Value};
+use quorate_codec::cmap::{
+    ChangeKind, ChangeKinds, Cmap, Event as Wire, InvalidKey, Key, Map, Prefix, Request, Target,
+    Topic, Value,
+};
 use quorate_codec::qb::CsError;
 
 use crate::client::{key_of, prefix_of};
@@ -53,25 +60,9 @@ use crate::{Error, FromValue, StatsBuilder};
 #[doc(alias = "cmap_map_t")]
 #[doc(alias = "cmap_set_current_map")]
 pub struct Stats {
-    pub(crate) inner: Connection,
-    /// The connection on which the map was chosen.
-    chosen: Arc<Mutex<Option<Epoch>>>,
-}
-
-/// The statistics that [`Stats::clear`] resets.
-#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-#[non_exhaustive]
-pub enum Cleared {
-    /// Link statistics (`stats.knet.`).
-    Knet,
-    /// Client statistics (`stats.ipcs.`).
-    Ipc,
-    /// Membership protocol statistics (`stats.srp.` and `stats.pg.`).
-    Totem,
-    /// Scheduling delays (`stats.schedmiss.`).
-    SchedMiss,
-    /// All statistics.
-    All,
+    inner: Connection,
+    /// The connection on which the statistics map is selected.
+    selected: Arc<Mutex<Option<Epoch>>>,
 }
 
 impl Stats {
@@ -111,7 +102,7 @@ impl Stats {
         key: impl TryInto<Key, Error = impl Into<Box<dyn std::error::Error + Send + Sync>>>,
     ) -> Result<T, Error> {
         let key = key_of(key)?;
-        let epoch = self.choose().await?;
+        let epoch = self.select_map().await?;
         let value = get(&self.inner, Some(epoch), key.clone(), Rooms::Large).await?;
         T::from_value(value).map_err(|error| Error::invalid_input(error).with_context(key))
     }
@@ -130,7 +121,7 @@ impl Stats {
         prefix: impl TryInto<Prefix, Error = impl Into<Box<dyn std::error::Error + Send + Sync>>>,
     ) -> Result<Keys, Error> {
         let prefix = prefix_of(prefix)?;
-        let epoch = self.choose().await?;
+        let epoch = self.select_map().await?;
         Keys::start(&self.inner, Some(epoch), prefix).await
     }
 
@@ -149,7 +140,7 @@ impl Stats {
         prefix: impl TryInto<Prefix, Error = impl Into<Box<dyn std::error::Error + Send + Sync>>>,
     ) -> Result<Vec<Entry>, Error> {
         let prefix = prefix_of(prefix)?;
-        let epoch = self.choose().await?;
+        let epoch = self.select_map().await?;
         entries(&self.inner, Some(epoch), prefix, Rooms::Large).await
     }
 
@@ -165,7 +156,7 @@ impl Stats {
     pub async fn clear(&self, what: Cleared) -> Result<(), Error> {
         let key = what.key().map_err(Error::invalid_input)?;
         let set = Set::new(key, Value::U8(1)).map_err(Error::invalid_input)?;
-        let epoch = self.choose().await?;
+        let epoch = self.select_map().await?;
         self.inner.send_in(epoch, Request::Set(set)).await
     }
 
@@ -174,7 +165,7 @@ impl Stats {
     /// `None` disables the timeout.
     #[must_use]
     pub fn with_timeout(&self, timeout: impl Into<Option<Duration>>) -> Self {
-        Self { inner: self.inner.with_timeout(timeout), chosen: Arc::clone(&self.chosen) }
+        Self { inner: self.inner.with_timeout(timeout), selected: Arc::clone(&self.selected) }
     }
 
     /// Waits for calls in flight to complete, then closes the connection.
@@ -191,27 +182,98 @@ impl Stats {
         self.inner.close().await
     }
 
-    /// Chooses the map of the statistics, once for each connection; waits for one.
-    async fn choose(&self) -> Result<Epoch, Error> {
+    /// Subscribes to changes to the value of `key`, which the daemon polls periodically.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`InvalidInput`](crate::ErrorKind::InvalidInput) if the key holds a client's process
+    /// name, because tracking such a key corrupts corosync's memory. Also fails if the call times
+    /// out or the client is closed.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe. Dropping the future cancels the subscription.
+    pub async fn watch(
+        &self,
+        key: impl TryInto<Key, Error = impl Into<Box<dyn std::error::Error + Send + Sync>>>,
+    ) -> Result<StatsChanges, Error> {
+        self.track(Target::Key(key_of(key)?), ChangeKinds::MODIFY).await
+    }
+
+    /// Subscribes to the creation and deletion of keys that start with `prefix`.
+    ///
+    /// corosync does not report changes to their values.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the call times out or the client is closed.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe. Dropping the future cancels the subscription.
+    pub async fn watch_keys(
+        &self,
+        prefix: impl TryInto<Prefix, Error = impl Into<Box<dyn std::error::Error + Send + Sync>>>,
+    ) -> Result<StatsChanges, Error> {
+        let kinds = ChangeKinds::ADD | ChangeKinds::DELETE;
+        self.track(Target::Prefix(prefix_of(prefix)?), kinds).await
+    }
+
+    /// Waits for a connection, and selects the statistics map once on each.
+    async fn select_map(&self) -> Result<Epoch, Error> {
         let epoch = match self.inner.epoch() {
             Some(epoch) => epoch,
             None => wait(&self.inner).await?,
         };
-        if *self.chosen.lock().unwrap_or_else(PoisonError::into_inner) == Some(epoch) {
+        if *self.selected.lock().unwrap_or_else(PoisonError::into_inner) == Some(epoch) {
             return Ok(epoch);
         }
-        let choose = Request::SetCurrentMap(SetCurrentMap { map: Map::Stats });
-        match self.inner.send_in(epoch, choose).await {
-            // While anything is tracked or listed; that began with choosing the map.
+        let request = Request::SetCurrentMap(SetCurrentMap { map: Map::Stats });
+        match self.inner.send_in(epoch, request).await {
+            // The daemon is busy while a track or an iteration is open. Opening it has already
+            // selected the map.
             Err(error) if error.status() == Some(CsError::Busy) => {}
             Err(error) if error.status() == Some(CsError::NotExist) => {
                 return Err(Error::not_supported("SET_CURRENT_MAP", "it requires corosync 3.0"));
             }
-            chosen => chosen?,
+            selected => selected?,
         }
-        *self.chosen.lock().unwrap_or_else(PoisonError::into_inner) = Some(epoch);
+        *self.selected.lock().unwrap_or_else(PoisonError::into_inner) = Some(epoch);
         Ok(epoch)
     }
+
+    async fn track(&self, target: Target, kinds: ChangeKinds) -> Result<StatsChanges, Error> {
+        let topic = Topic::new(Map::Stats, target, kinds).map_err(Error::invalid_input)?;
+        Ok(StatsChanges { reader: self.inner.subscribe(topic, Begin::Now).await? })
+    }
+}
+
+impl From<qbipc::engine::Client<Cmap>> for Stats {
+    fn from(inner: Connection) -> Self {
+        Self { inner, selected: Arc::default() }
+    }
+}
+
+impl fmt::Debug for Stats {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Stats").field("inner", &self.inner).finish_non_exhaustive()
+    }
+}
+
+/// The statistics that [`Stats::clear`] resets.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+#[non_exhaustive]
+pub enum Cleared {
+    /// Link statistics (`stats.knet.`).
+    Knet,
+    /// Client statistics (`stats.ipcs.`).
+    Ipc,
+    /// Membership protocol statistics (`stats.srp.` and `stats.pg.`).
+    Totem,
+    /// Scheduling delays (`stats.schedmiss.`).
+    SchedMiss,
+    /// All statistics.
+    All,
 }
 
 impl Cleared {
@@ -226,14 +288,122 @@ impl Cleared {
     }
 }
 
-impl From<qbipc::engine::Client<Cmap>> for Stats {
-    fn from(inner: Connection) -> Self {
-        Self { inner, chosen: Arc::default() }
+/// A [`Stream`] of changes to statistics.
+///
+/// Created by [`Stats::watch`] and [`Stats::watch_keys`]. When the client closes, the stream yields
+/// the reason as an error, then `None`. Dropping the stream unsubscribes.
+///
+/// # Examples
+///
+/// ```
+/// use corosync_cmap::{Stats, StatsEvent};
+/// # use quorate_fixtures::corosync::engine::ServiceName;
+/// # use quorate_fixtures::corosync::FakeCorosync;
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// # let fake = FakeCorosync::start([1, 2, 3])?;
+/// # let builder = Stats::builder().service(fake.name_of(ServiceName::Cmap)).server_uids([fake.uid()]);
+/// # let stats = builder.connect().await?;
+/// // A key comes with each new client of the daemon, and goes with it.
+/// let mut clients = stats.watch_keys("stats.ipcs.").await?;
+/// # let another = Stats::builder().service(fake.name_of(ServiceName::Cmap)).server_uids([fake.uid()]);
+/// # let _another = another.connect().await?;
+/// if let Some(StatsEvent::Changed { key, kind }) = clients.next().await.transpose()? {
+///     println!("{key}: {kind:?}");
+/// }
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Debug)]
+#[must_use = "watching stops when this is dropped"]
+pub struct StatsChanges {
+    reader: Reader<Cmap>,
+}
+
+impl StatsChanges {
+    /// Receives the next event, or `None` if the stream has ended.
+    ///
+    /// # Errors
+    ///
+    /// Yields one error when the client closes, then `None`.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe. No event is lost if the future is dropped.
+    pub async fn next(&mut self) -> Option<Result<StatsEvent, Error>> {
+        poll_fn(|cx| self.poll_event(cx)).await
+    }
+
+    /// Returns the next event if one is ready, without waiting.
+    ///
+    /// This polls the connection itself, so it works while the runtime is not running.
+    ///
+    /// # Errors
+    ///
+    /// Returns the same errors as [`next`](Self::next).
+    pub fn try_next(&mut self) -> Result<Option<StatsEvent>, Error> {
+        while let Some(item) = self.reader.try_next()? {
+            if let Some(event) = Self::event(item) {
+                return Ok(Some(event));
+            }
+        }
+        Ok(None)
+    }
+
+    fn poll_event(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<StatsEvent, Error>>> {
+        while let Some(item) = ready!(Pin::new(&mut self.reader).poll_next(cx)?) {
+            if let Some(event) = Self::event(item) {
+                return Poll::Ready(Some(Ok(event)));
+            }
+        }
+        Poll::Ready(None)
+    }
+
+    fn event(item: Item<Wire>) -> Option<StatsEvent> {
+        Some(match item {
+            Item::Event(Wire::Notify(notify)) => {
+                StatsEvent::Changed { key: notify.key, kind: notify.kind }
+            }
+            Item::Event(Wire::Unknown(_)) => return None,
+            Item::Lagged { missed } => StatsEvent::Lagged { missed },
+            Item::Lost { reason } => StatsEvent::Lost { reason },
+            _ => StatsEvent::Restored,
+        })
     }
 }
 
-impl fmt::Debug for Stats {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Stats").field("inner", &self.inner).finish_non_exhaustive()
+impl Stream for StatsChanges {
+    type Item = Result<StatsEvent, Error>;
+
+    fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        self.get_mut().poll_event(cx)
     }
+}
+
+/// An event yielded by [`StatsChanges`].
+///
+/// Events carry no values, because those that corosync sends for statistics are unreliable. Read
+/// them with [`Stats::get`].
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+#[non_exhaustive]
+pub enum StatsEvent {
+    /// The daemon detected a change to a key.
+    Changed {
+        /// The key that changed.
+        key: Key,
+        /// Whether the key was added, modified or deleted.
+        kind: ChangeKind,
+    },
+    /// The reader fell behind, and changes were dropped.
+    Lagged {
+        /// The number of dropped changes.
+        missed: u64,
+    },
+    /// The connection was lost, so changes may be missed.
+    Lost {
+        /// The cause of the disconnection.
+        reason: LossReason,
+    },
+    /// The connection was restored, and changes resume.
+    Restored,
 }

@@ -1,16 +1,18 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use qbipc::engine::Transport;
+use qbipc::engine::{self, Epoch, Transport};
 use quorate_codec::corosync::NodeId;
-use quorate_codec::cpg::{Address, Call, Cpg, GroupName, Iterated, IterationType, Reply, Request};
+use quorate_codec::cpg::{
+    Address, Call, Cpg, GroupName, Iterated, IterationInitialize, IterationType, Reply, Request,
+};
+use quorate_codec::qb::CsError;
 
 use crate::join::join;
-use crate::snapshot::Snapshot;
 use crate::{Builder, Error, Events, Member};
 
-/// More entries than this a daemon does not have.
-const MOST_ENTRIES: usize = 1 << 20;
+/// Bounds an iteration, in case a faulty daemon never ends it.
+const MAX_ENTRIES: usize = 1 << 20;
 
 /// A client of the cpg service of the local corosync.
 ///
@@ -46,7 +48,7 @@ const MOST_ENTRIES: usize = 1 << 20;
 #[doc(alias = "cpg_handle_t")]
 #[doc(alias = "Handle")]
 pub struct Client {
-    pub(crate) engine: qbipc::engine::Client<Cpg>,
+    pub(crate) engine: engine::Client<Cpg>,
     pub(crate) builder: Builder,
 }
 
@@ -83,7 +85,7 @@ impl Client {
     /// # Errors
     ///
     /// Returns [`InvalidInput`](crate::ErrorKind::InvalidInput) for an invalid name, and
-    /// [`Refused`](crate::ErrorKind::Refused) with [`CsError::Exist`](crate::CsError::Exist) if a
+    /// [`Refused`](crate::ErrorKind::Refused) with [`CsError::Exist`] if a
     /// local member with the same [`pid`](Builder::pid) is still in the group after two seconds. A
     /// [`Timeout`](crate::ErrorKind::Timeout) is safe to retry. See also [`Builder::connect`].
     ///
@@ -154,7 +156,7 @@ impl Client {
         let snapshot = Snapshot::take(&self.engine, over).await?;
         let mut entries = Vec::new();
         while let Some(entry) = snapshot.next().await? {
-            if entries.len() == MOST_ENTRIES {
+            if entries.len() == MAX_ENTRIES {
                 return Err(Error::unexpected_reply("ITERATIONNEXT"));
             }
             entries.push(entry);
@@ -206,4 +208,51 @@ impl Client {
 
 pub(crate) fn group_name(name: &[u8]) -> Result<GroupName, Error> {
     GroupName::new(name.to_vec()).map_err(Error::invalid_input)
+}
+
+/// An iteration handle. The daemon keeps a snapshot of the groups until it is dropped.
+pub(crate) struct Snapshot<'a> {
+    client: &'a engine::Client<Cpg>,
+    /// The handle is valid only on this connection.
+    epoch: Epoch,
+    handle: u64,
+}
+
+impl<'a> Snapshot<'a> {
+    pub(crate) async fn take(
+        client: &'a engine::Client<Cpg>,
+        over: IterationType,
+    ) -> Result<Self, Error> {
+        let epoch = match client.epoch() {
+            Some(epoch) => epoch,
+            None => {
+                // Any call waits for a connection.
+                client.call(Call::Request(Request::LocalGet)).await?;
+                client.epoch().ok_or_else(|| client.close_error())?
+            }
+        };
+        let begin = Request::IterationInitialize(IterationInitialize { over });
+        match client.call_in(epoch, Call::Request(begin)).await? {
+            Reply::IterationInitialize(handle) => Ok(Self { client, epoch, handle }),
+            _ => Err(Error::unexpected_reply("ITERATIONINITIALIZE")),
+        }
+    }
+
+    /// Returns the next entry, or `None` at the end. Another call would restart the iteration.
+    pub(crate) async fn next(&self) -> Result<Option<Iterated>, Error> {
+        let next = Call::Request(Request::IterationNext(self.handle));
+        match self.client.call_in(self.epoch, next).await {
+            Ok(Reply::IterationNext(entry)) => Ok(Some(entry)),
+            Ok(_) => Err(Error::unexpected_reply("ITERATIONNEXT")),
+            Err(error) if error.status() == Some(CsError::NoSections) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+}
+
+impl Drop for Snapshot<'_> {
+    fn drop(&mut self) {
+        let end = Call::Request(Request::IterationFinalize(self.handle));
+        self.client.send_detached(self.epoch, end);
+    }
 }

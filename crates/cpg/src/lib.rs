@@ -86,7 +86,6 @@ mod event;
 mod events;
 mod join;
 mod member;
-mod snapshot;
 pub mod view;
 
 pub use builder::Builder;

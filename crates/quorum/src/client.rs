@@ -1,15 +1,18 @@
 use std::time::Duration;
 
+use quorate_codec::corosync::TrackFlags;
 use quorate_codec::quorum::getquorate::GetQuorate;
 use quorate_codec::quorum::gettype::GetType;
 use quorate_codec::quorum::{Quorum, QuorumType, Reply, Request};
 
+use crate::track::Track;
+use crate::watch::Watch;
 use crate::{Builder, Error};
 
 /// A client for the local corosync's quorum service.
 ///
 /// Clones share one connection. It closes, without blocking, once every clone,
-/// [`Track`](crate::Track) and [`Watch`](crate::Watch) has been dropped.
+/// [`Track`] and [`Watch`] has been dropped.
 ///
 /// # Examples
 ///
@@ -118,6 +121,50 @@ impl Client {
     #[must_use]
     pub fn with_timeout(&self, timeout: impl Into<Option<Duration>>) -> Self {
         Self { inner: self.inner.with_timeout(timeout) }
+    }
+
+    /// Subscribes to membership and quorum notifications.
+    ///
+    /// | flags | yields the current state | yields every change |
+    /// |---|---|---|
+    /// | [`CURRENT`](TrackFlags::CURRENT) | yes | no |
+    /// | [`CHANGES`](TrackFlags::CHANGES) | yes | yes |
+    /// | [`CHANGES_ONLY`](TrackFlags::CHANGES_ONLY) | no | yes |
+    ///
+    /// The current state is an [`Event::Nodelist`](crate::Event::Nodelist) followed by an [`Event::Quorum`](crate::Event::Quorum), or an
+    /// [`Event::V0`](crate::Event::V0) with corosync before 3.1. It is ready to read when this method returns.
+    ///
+    /// Sends `MODEL_GETTYPE` and `TRACKSTART` (request ids 4 and 1), unless the client is already
+    /// subscribed. **The first of these aborts corosync 2.**
+    ///
+    /// # Errors
+    ///
+    /// Fails if the current state does not arrive before the timeout, or the client is closed.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe. Dropping the future cancels the subscription.
+    #[doc(alias = "quorum_trackstart")]
+    pub async fn track(&self, flags: TrackFlags) -> Result<Track, Error> {
+        Track::start(self, flags).await
+    }
+
+    /// Creates a [`Watch`] and waits for the initial state.
+    ///
+    /// With [`Builder::reconnect`](crate::Builder::reconnect) the watch survives daemon restarts,
+    /// during which the state is [`QuorumState::Unknown`](crate::QuorumState::Unknown). Set
+    /// [`Builder::keep_alive`](crate::Builder::keep_alive) to detect a paused daemon, which sends
+    /// no notifications.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the state does not arrive before the timeout, or the client is closed.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe. Dropping the future cancels the subscription.
+    pub async fn watch(&self) -> Result<Watch, Error> {
+        Watch::start(self).await
     }
 }
 

@@ -65,13 +65,11 @@
 #![forbid(unsafe_code)]
 
 mod client;
-mod event;
 mod quorum_state;
 mod track;
 mod watch;
 
 pub use client::Client;
-pub use event::Event;
 pub use qbipc::engine::{Error, ErrorKind, EventFd, Hint, LossReason, Setting, Transport};
 pub use qbipc::{ConnectOptions, SocketNamespace};
 pub use quorate_codec::Reconnect;
@@ -82,7 +80,7 @@ pub use quorate_codec::quorum::{
     V0Notification,
 };
 pub use quorum_state::{QuorumState, QuorumView};
-pub use track::Track;
+pub use track::{Event, Track};
 pub use watch::Watch;
 
 /// Configures a [`Client`]. Created by [`Client::builder`].

@@ -2,11 +2,13 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
 use futures_core::Stream;
-use qbipc::engine::{Begin, Reader};
+use qbipc::engine::{Begin, Item, LossReason, Reader};
 use quorate_codec::corosync::TrackFlags;
-use quorate_codec::quorum::{Model, Quorum};
+use quorate_codec::quorum::{
+    Model, NodelistNotification, Quorum, QuorumNotification, UnknownEvent, V0Notification,
+};
 
-use crate::{Client, Error, Event};
+use crate::{Client, Error};
 
 /// A [`Stream`] of membership and quorum [`Event`]s.
 ///
@@ -47,37 +49,13 @@ pub struct Track {
     flags: TrackFlags,
 }
 
-impl Client {
-    /// Subscribes to membership and quorum notifications.
-    ///
-    /// | flags | yields the current state | yields every change |
-    /// |---|---|---|
-    /// | [`CURRENT`](TrackFlags::CURRENT) | yes | no |
-    /// | [`CHANGES`](TrackFlags::CHANGES) | yes | yes |
-    /// | [`CHANGES_ONLY`](TrackFlags::CHANGES_ONLY) | no | yes |
-    ///
-    /// The current state is an [`Event::Nodelist`] followed by an [`Event::Quorum`], or an
-    /// [`Event::V0`] with corosync before 3.1. It is ready to read when this method returns.
-    ///
-    /// Sends `MODEL_GETTYPE` and `TRACKSTART` (request ids 4 and 1), unless the client is already
-    /// subscribed. **The first of these aborts corosync 2.**
-    ///
-    /// # Errors
-    ///
-    /// Fails if the current state does not arrive before the timeout, or the client is closed.
-    ///
-    /// # Cancel safety
-    ///
-    /// This method is cancel safe. Dropping the future cancels the subscription.
-    #[doc(alias = "quorum_trackstart")]
-    pub async fn track(&self, flags: TrackFlags) -> Result<Track, Error> {
-        let begin = if flags.starts_with_current() { Begin::Snapshot } else { Begin::Now };
-        let reader = self.inner.subscribe(flags, begin).await?;
-        Ok(Track { reader, flags })
-    }
-}
-
 impl Track {
+    pub(crate) async fn start(client: &Client, flags: TrackFlags) -> Result<Self, Error> {
+        let begin = if flags.starts_with_current() { Begin::Snapshot } else { Begin::Now };
+        let reader = client.inner.subscribe(flags, begin).await?;
+        Ok(Self { reader, flags })
+    }
+
     /// Returns the flags that this stream was created with.
     pub fn flags(&self) -> TrackFlags {
         self.flags
@@ -152,5 +130,74 @@ impl Stream for Track {
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let item = ready!(Pin::new(&mut self.get_mut().reader).poll_next(cx));
         Poll::Ready(item.map(|item| item.map(Event::from)))
+    }
+}
+
+/// An event yielded by [`Track`].
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+#[non_exhaustive]
+#[doc(alias = "quorum_callbacks_t")]
+#[doc(alias = "quorum_model_data_t")]
+#[doc(alias = "quorum_model_v0_data_t")]
+#[doc(alias = "quorum_model_v1_data_t")]
+pub enum Event {
+    /// The membership changed (corosync 3.1 and later).
+    ///
+    /// This is the first event of every membership change. In the initial state and after
+    /// [`Lagged`](Self::Lagged), the lists of joined and left nodes are empty, so compare the
+    /// members with the previous ones.
+    #[doc(alias = "quorum_v1_nodelist_notification_fn_t")]
+    Nodelist(NodelistNotification),
+    /// The partition's quorum was decided (corosync 3.1 and later).
+    ///
+    /// This is the last event of every membership change. A client that subscribes during a change
+    /// receives the new members, then the *previous* membership's quorum, so compare the ring ids.
+    #[doc(alias = "quorum_v1_quorum_notification_fn_t")]
+    Quorum(QuorumNotification),
+    /// The members and their quorum, as reported by corosync before 3.1.
+    #[doc(alias = "quorum_notification_fn_t")]
+    V0(V0Notification),
+    /// An unrecognized notification.
+    Unknown(UnknownEvent),
+    /// The reader fell behind, and the oldest notifications were dropped.
+    ///
+    /// The resulting state follows, then the newest notifications in order.
+    Lagged {
+        /// The number of dropped notifications.
+        missed: u64,
+    },
+    /// The connection was lost, and the previous state is stale.
+    ///
+    /// Yielded only if [`Builder::reconnect`](crate::Builder::reconnect) is set. After
+    /// reconnecting, the stream yields the current state, then [`Restored`](Self::Restored).
+    Lost {
+        /// The cause of the disconnection.
+        reason: LossReason,
+    },
+    /// The connection was restored, and the events since [`Lost`](Self::Lost) describe the complete
+    /// current state.
+    Restored,
+}
+
+impl From<quorate_codec::quorum::Event> for Event {
+    fn from(event: quorate_codec::quorum::Event) -> Self {
+        use quorate_codec::quorum::Event as Wire;
+        match event {
+            Wire::Nodelist(message) => Self::Nodelist(message),
+            Wire::Quorum(message) => Self::Quorum(message),
+            Wire::V0(message) => Self::V0(message),
+            Wire::Unknown(message) => Self::Unknown(message),
+        }
+    }
+}
+
+impl From<Item<quorate_codec::quorum::Event>> for Event {
+    fn from(item: Item<quorate_codec::quorum::Event>) -> Self {
+        match item {
+            Item::Event(event) => event.into(),
+            Item::Lagged { missed } => Self::Lagged { missed },
+            Item::Lost { reason } => Self::Lost { reason },
+            _ => Self::Restored,
+        }
     }
 }

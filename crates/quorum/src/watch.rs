@@ -9,7 +9,7 @@ use quorate_support::watch::{Source, Watcher};
 
 use crate::{Client, Error, QuorumState};
 
-/// How many events wait for a watch. It needs only the state they lead to.
+/// The event queue can be short, since only the resulting state matters.
 const CAPACITY: usize = 64;
 
 /// Tracks the current membership and quorum.
@@ -45,37 +45,15 @@ pub struct Watch {
     inner: Watcher<QuorumSource>,
 }
 
-#[derive(Debug)]
-struct QuorumSource {
-    client: Client,
-    reader: Reader<Quorum>,
-}
-
-impl Client {
-    /// Creates a [`Watch`] and waits for the initial state.
-    ///
-    /// With [`Builder::reconnect`](crate::Builder::reconnect) the watch survives daemon restarts,
-    /// during which the state is [`QuorumState::Unknown`]. Set
-    /// [`Builder::keep_alive`](crate::Builder::keep_alive) to detect a paused daemon, which sends
-    /// no notifications.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the state does not arrive before the timeout, or the client is closed.
-    ///
-    /// # Cancel safety
-    ///
-    /// This method is cancel safe. Dropping the future cancels the subscription.
-    pub async fn watch(&self) -> Result<Watch, Error> {
-        let topic = TrackFlags::CHANGES;
-        let reader = self.inner.subscribe_with(topic, Begin::Snapshot, CAPACITY).await?;
-        let source = QuorumSource { client: self.clone(), reader };
-        let initial = source.state();
-        Ok(Watch { inner: Watcher::new(source, initial) })
-    }
-}
-
 impl Watch {
+    pub(crate) async fn start(client: &Client) -> Result<Self, Error> {
+        let topic = TrackFlags::CHANGES;
+        let reader = client.inner.subscribe_with(topic, Begin::Snapshot, CAPACITY).await?;
+        let source = QuorumSource { client: client.clone(), reader };
+        let initial = source.state();
+        Ok(Self { inner: Watcher::new(source, initial) })
+    }
+
     /// Returns the current state.
     ///
     /// This first receives pending notifications, at the cost of a few system calls, so the state
@@ -128,6 +106,12 @@ impl Stream for Watch {
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         self.get_mut().inner.poll_next(cx)
     }
+}
+
+#[derive(Debug)]
+struct QuorumSource {
+    client: Client,
+    reader: Reader<Quorum>,
 }
 
 impl QuorumSource {

@@ -2,17 +2,28 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use quorate_codec::votequorum::Votequorum;
+use quorate_codec::votequorum::getinfo::GetInfo;
+use quorate_codec::votequorum::qdevice_master_wins::QdeviceMasterWins;
+use quorate_codec::votequorum::qdevice_poll::QdevicePoll;
+use quorate_codec::votequorum::qdevice_register::QdeviceRegister;
+use quorate_codec::votequorum::qdevice_unregister::QdeviceUnregister;
+use quorate_codec::votequorum::qdevice_update::QdeviceUpdate;
+use quorate_codec::votequorum::setexpected::SetExpected;
+use quorate_codec::votequorum::setvotes::SetVotes;
+use quorate_codec::votequorum::{
+    MasterWins, NodeId, NodeInfo, QdeviceName, Reply, Request, RingId, TrackFlags, Vote, Votequorum,
+};
 use tokio::runtime::Handle;
+use tokio::time::Instant;
 
-use crate::{Builder, Error};
+use crate::{Builder, Corosync3, Error, ExtraInfo, Track, Watch};
 
 /// A client of the votequorum service of the local corosync.
 ///
 /// Clones share the connection. Calls take `&self` and are pipelined: each request is sent when its future
 /// is first polled, without waiting for earlier replies.
 ///
-/// Dropping the last clone, [`Track`](crate::Track) or [`Watch`](crate::Watch) closes the connection
+/// Dropping the last clone, [`Track`] or [`Watch`] closes the connection
 /// without blocking.
 ///
 /// ```
@@ -95,13 +106,14 @@ impl Client {
     /// deadline.
     #[must_use]
     pub fn with_timeout(&self, timeout: impl Into<Option<Duration>>) -> Self {
-        let (context, runtime) = (Arc::clone(&self.context), self.runtime.clone());
+        let context = Arc::clone(&self.context);
+        let runtime = self.runtime.clone();
         Self { inner: self.inner.with_timeout(timeout), context, runtime }
     }
 
     /// Returns the value set by [`set_context`](Self::set_context), initially 0.
     ///
-    /// It is not sent to the daemon, and is unrelated to the context of a [`Track`](crate::Track).
+    /// It is not sent to the daemon, and is unrelated to the context of a [`Track`].
     #[doc(alias = "votequorum_context_get")]
     #[doc(alias = "context_get")]
     pub fn context(&self) -> u64 {
@@ -113,6 +125,326 @@ impl Client {
     #[doc(alias = "context_set")]
     pub fn set_context(&self, context: u64) {
         self.context.store(context, Ordering::Relaxed);
+    }
+
+    /// Returns the votes, quorum and flags of the local node.
+    ///
+    /// GETINFO, request id 0, for node 0.
+    ///
+    /// # Errors
+    ///
+    /// Fails on timeout, or if the client is closed.
+    ///
+    /// # Cancel safety
+    ///
+    /// See [`Client`].
+    #[doc(alias = "votequorum_getinfo")]
+    pub fn local_info(&self) -> impl Future<Output = Result<NodeInfo, Error>> + Send + '_ {
+        self.info(None)
+    }
+
+    /// Returns the votes, quorum and flags of a node.
+    ///
+    /// GETINFO, request id 0.
+    ///
+    /// # Errors
+    ///
+    /// - [`CsError::NotExist`](crate::CsError::NotExist): the cluster has never seen the node.
+    /// - [`ErrorKind::InvalidInput`](crate::ErrorKind::InvalidInput): `node` is 0, the daemon's alias for the
+    ///   local node; see [`local_info`](Self::local_info).
+    ///
+    /// # Cancel safety
+    ///
+    /// See [`Client`].
+    #[doc(alias = "votequorum_getinfo")]
+    #[doc(alias = "getinfo")]
+    pub async fn get_info(&self, node: impl Into<NodeId>) -> Result<NodeInfo, Error> {
+        let node = node.into();
+        if node.get() == 0 {
+            return Err(Error::invalid_input(
+                "there is no node 0; use `local_info` for the local node",
+            ));
+        }
+        match self.info(Some(node)).await {
+            Err(error) if crate::compat::means_local(node, &error) => self.local_info().await,
+            outcome => outcome,
+        }
+    }
+
+    /// Sends a cheap request, and returns its round-trip time.
+    ///
+    /// A busy daemon replies within milliseconds, even during a membership change. No reply means
+    /// that it is stopped or has exited.
+    ///
+    /// # Errors
+    ///
+    /// Fails on timeout, or if the client is closed.
+    ///
+    /// # Cancel safety
+    ///
+    /// See [`Client`].
+    pub async fn ping(&self) -> Result<Duration, Error> {
+        let start = Instant::now();
+        self.local_info().await?;
+        Ok(start.elapsed())
+    }
+
+    /// Starts tracking cluster changes.
+    ///
+    /// | flags | reports the current state first | then every change |
+    /// |---|---|---|
+    /// | [`CURRENT`](TrackFlags::CURRENT) | yes | no |
+    /// | [`CHANGES`](TrackFlags::CHANGES) | yes | yes |
+    /// | [`CHANGES_ONLY`](TrackFlags::CHANGES_ONLY) | no | yes |
+    ///
+    /// The current state is an [`Event::Nodelist`](crate::Event::Nodelist), then an [`Event::Quorum`](crate::Event::Quorum). It is available when
+    /// this method returns. `context` is a user-defined value that is copied into this track's
+    /// events.
+    ///
+    /// While corosync waits for a quorum device, that first state pairs the new members with the
+    /// previous quorum. A [`Watch`] corrects this; a track reports what was sent.
+    ///
+    /// TRACKSTART, request id 3; nothing is sent if the client is already tracking.
+    ///
+    /// # Errors
+    ///
+    /// Fails on timeout, or if the client is closed.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe.
+    #[doc(alias = "votequorum_trackstart")]
+    #[doc(alias = "trackstart")]
+    pub async fn track(&self, flags: TrackFlags, context: u64) -> Result<Track, Error> {
+        Track::start(self, flags, context).await
+    }
+
+    /// Watches the cluster's quorum. Returns once the initial state is known.
+    ///
+    /// With [`Builder::reconnect`](crate::Builder::reconnect) it survives restarts of the
+    /// daemon; the state is [`QuorumState::Unknown`](crate::QuorumState::Unknown) meanwhile. To detect a stopped daemon, set
+    /// [`Builder::keep_alive`](crate::Builder::keep_alive).
+    ///
+    /// # Errors
+    ///
+    /// Fails on timeout, or if the client is closed.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe.
+    pub async fn watch(&self) -> Result<Watch, Error> {
+        Watch::start(self).await
+    }
+
+    /// Sets the expected votes, at least 1, on every node.
+    ///
+    /// Returns before the change has propagated to all nodes; an
+    /// [`Event::ExpectedVotes`](crate::Event::ExpectedVotes) reports when it has. If more votes are
+    /// present, the daemon raises the value to match.
+    ///
+    /// SETEXPECTED, request id 1.
+    ///
+    /// # Errors
+    ///
+    /// - [`CsError::InvalidParam`](crate::CsError::InvalidParam): the value is below the votes
+    ///   present, or so high that a quorate cluster would lose quorum.
+    /// - [`CsError::NoResources`](crate::CsError::NoResources): the daemon could not send the
+    ///   change to the cluster.
+    /// - [`ErrorKind::InvalidInput`](crate::ErrorKind::InvalidInput): `u32::MAX - 1` or more, which
+    ///   overflows in the daemon.
+    ///
+    /// # Cancel safety
+    ///
+    /// See [`Client`].
+    #[doc(alias = "votequorum_setexpected")]
+    #[doc(alias = "setexpected")]
+    pub async fn set_expected(&self, expected_votes: u32) -> Result<(), Error> {
+        if expected_votes >= u32::MAX - 1 {
+            return Err(Error::invalid_input(
+                "expected votes must be less than u32::MAX - 1: larger values overflow in the daemon",
+            ));
+        }
+        self.inner.send(Request::SetExpected(SetExpected { expected_votes })).await
+    }
+
+    /// Sets the votes of a node.
+    ///
+    /// Returns before the change has propagated to all nodes. It may raise the expected
+    /// votes, but never lowers them.
+    ///
+    /// SETVOTES, request id 2.
+    ///
+    /// # Errors
+    ///
+    /// - [`CsError::NameNotFound`](crate::CsError::NameNotFound): the cluster has never seen the
+    ///   node.
+    /// - [`CsError::InvalidParam`](crate::CsError::InvalidParam): the resulting quorum would be
+    ///   less than half of the votes present, or more than all of them.
+    /// - [`CsError::NoResources`](crate::CsError::NoResources): the daemon could not send the
+    ///   change to the cluster.
+    /// - [`ErrorKind::InvalidInput`](crate::ErrorKind::InvalidInput): node 0, which is the
+    ///   quorum device here; see [`set_qdevice_votes`](Self::set_qdevice_votes).
+    ///
+    /// # Cancel safety
+    ///
+    /// See [`Client`].
+    #[doc(alias = "votequorum_setvotes")]
+    #[doc(alias = "setvotes")]
+    pub async fn set_votes(&self, node: impl Into<NodeId>, votes: u32) -> Result<(), Error> {
+        let node = node.into();
+        if node == NodeId::QDEVICE {
+            return Err(Error::invalid_input(
+                "node 0 is the quorum device here, not the local node; pass the node's id, or use \
+                 `set_qdevice_votes`",
+            ));
+        }
+        self.inner.send(Request::SetVotes(SetVotes { node, votes })).await
+    }
+
+    /// Sets the votes of the quorum device.
+    ///
+    /// SETVOTES, request id 2, for node 0. The daemon accepts it even if no device is configured.
+    ///
+    /// # Errors
+    ///
+    /// See [`set_votes`](Self::set_votes). The device is never reported as unknown.
+    ///
+    /// # Cancel safety
+    ///
+    /// See [`Client`].
+    pub async fn set_qdevice_votes(&self, votes: u32) -> Result<(), Error> {
+        self.inner.send(Request::SetVotes(SetVotes { node: NodeId::QDEVICE, votes })).await
+    }
+
+    /// Returns a handle to the extra information of quorum devices. **The daemon has to be
+    /// corosync 3.0 or later**: see [`Corosync3`].
+    pub fn extra_info(&self, _version: Corosync3) -> ExtraInfo<'_> {
+        ExtraInfo { client: self }
+    }
+
+    async fn info(&self, node: Option<NodeId>) -> Result<NodeInfo, Error> {
+        match self.inner.call(Request::GetInfo(GetInfo { node })).await? {
+            Reply::GetInfo(info) => Ok(info),
+            _ => Err(Error::unexpected_reply("GETINFO")),
+        }
+    }
+}
+
+/// Low-level quorum device calls. [`QuorumDevice`](crate::QuorumDevice) wraps them.
+///
+/// A device is registered with the daemon, not with the connection: it stays registered when the
+/// connection closes, and any connection may poll in its name. A name must be 1 to 254 bytes long,
+/// without NUL. Invalid names are rejected before anything is sent.
+impl Client {
+    /// Registers a quorum device.
+    ///
+    /// Returns when the registration has propagated to all nodes. Other calls on this connection
+    /// wait until then, because their replies would overtake this one and could not be told from
+    /// it.
+    ///
+    /// QDEVICE_REGISTER, request id 5.
+    ///
+    /// # Errors
+    ///
+    /// - [`CsError::Exist`](crate::CsError::Exist): a device with a different name is registered, here or on another node.
+    /// - [`CsError::TryAgain`](crate::CsError::TryAgain): another registration is in progress on this node.
+    /// - [`CsError::Access`](crate::CsError::Access): the daemon's device configuration is not valid.
+    ///
+    /// # Cancel safety
+    ///
+    /// The device may be registered even if the future is dropped.
+    #[doc(alias = "votequorum_qdevice_register")]
+    pub async fn qdevice_register(&self, name: &str) -> Result<(), Error> {
+        let name = Self::device_name(name)?;
+        self.inner.send(Request::QdeviceRegister(QdeviceRegister { name })).await
+    }
+
+    /// Unregisters a quorum device.
+    ///
+    /// QDEVICE_UNREGISTER, request id 6.
+    ///
+    /// # Errors
+    ///
+    /// - [`CsError::NotExist`](crate::CsError::NotExist): no device is registered.
+    /// - [`CsError::InvalidParam`](crate::CsError::InvalidParam): the registered device has a different name.
+    ///
+    /// # Cancel safety
+    ///
+    /// See [`Client`].
+    #[doc(alias = "votequorum_qdevice_unregister")]
+    pub async fn qdevice_unregister(&self, name: &str) -> Result<(), Error> {
+        let name = Self::device_name(name)?;
+        self.inner.send(Request::QdeviceUnregister(QdeviceUnregister { name })).await
+    }
+
+    /// Renames a quorum device.
+    ///
+    /// Returns before the new name has propagated to all nodes.
+    ///
+    /// QDEVICE_UPDATE, request id 7.
+    ///
+    /// # Errors
+    ///
+    /// - [`CsError::NotExist`](crate::CsError::NotExist): no device is registered.
+    /// - [`CsError::InvalidParam`](crate::CsError::InvalidParam): the registered device is not named `old_name`.
+    ///
+    /// # Cancel safety
+    ///
+    /// See [`Client`].
+    #[doc(alias = "votequorum_qdevice_update")]
+    pub async fn qdevice_update(&self, old_name: &str, new_name: &str) -> Result<(), Error> {
+        let old_name = Self::device_name(old_name)?;
+        let new_name = Self::device_name(new_name)?;
+        self.inner.send(Request::QdeviceUpdate(QdeviceUpdate { old_name, new_name })).await
+    }
+
+    /// Reports that the quorum device is alive, and casts its vote.
+    ///
+    /// Must be repeated within `quorum.device.timeout`, which defaults to 10 s. After a membership
+    /// change the daemon waits for a poll with the new ring id, which arrives in an
+    /// [`Event::Nodelist`](crate::Event::Nodelist), before it decides on quorum: at most for
+    /// `quorum.device.sync_timeout`, which defaults to 30 s.
+    ///
+    /// QDEVICE_POLL, request id 8.
+    ///
+    /// # Errors
+    ///
+    /// - [`CsError::NotExist`](crate::CsError::NotExist): no device is registered.
+    /// - [`CsError::MessageError`](crate::CsError::MessageError): `ring_id` is not the current one.
+    /// - [`CsError::InvalidParam`](crate::CsError::InvalidParam): the registered device has a different name.
+    /// - [`CsError::Access`](crate::CsError::Access): the daemon's device configuration is not valid.
+    ///
+    /// # Cancel safety
+    ///
+    /// See [`Client`].
+    #[doc(alias = "votequorum_qdevice_poll")]
+    pub async fn qdevice_poll(&self, name: &str, vote: Vote, ring_id: RingId) -> Result<(), Error> {
+        let name = Self::device_name(name)?;
+        self.inner.send(Request::QdevicePoll(QdevicePoll { name, vote, ring_id })).await
+    }
+
+    /// Sets whether the quorum device's vote alone makes a partition quorate.
+    ///
+    /// QDEVICE_MASTER_WINS, request id 9.
+    ///
+    /// # Errors
+    ///
+    /// - [`CsError::NotExist`](crate::CsError::NotExist): no device is registered.
+    /// - [`CsError::InvalidParam`](crate::CsError::InvalidParam): the registered device has a different name.
+    /// - [`CsError::Access`](crate::CsError::Access): the daemon's device configuration is not valid.
+    ///
+    /// # Cancel safety
+    ///
+    /// See [`Client`].
+    #[doc(alias = "votequorum_qdevice_master_wins")]
+    pub async fn qdevice_master_wins(&self, name: &str, allow: MasterWins) -> Result<(), Error> {
+        let name = Self::device_name(name)?;
+        self.inner.send(Request::QdeviceMasterWins(QdeviceMasterWins { name, allow })).await
+    }
+
+    /// Validates a device's name.
+    fn device_name(name: &str) -> Result<QdeviceName, Error> {
+        QdeviceName::new(name).map_err(Error::invalid_input)
     }
 }
 

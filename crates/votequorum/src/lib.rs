@@ -90,29 +90,25 @@
 
 #![forbid(unsafe_code)]
 
-// First, because rustdoc lists the methods of a type in the order of the source.
 mod client;
-mod info;
-mod track;
-mod watch;
-
 mod compat;
 mod decided;
-mod event;
+mod extra_info;
 mod monitor;
 mod qdevice;
 mod quorum_state;
 mod sibling;
-mod votes;
+mod track;
+mod watch;
 
 pub use client::Client;
 #[expect(deprecated, reason = "kept for compatibility")]
 pub use compat::{GapReason, Options, UnknownNotification};
-pub use event::Event;
+pub use extra_info::{Corosync3, ExtraInfo};
 pub use monitor::{Monitor, MonitorBuilder, Reason, Verdict};
 pub use qbipc::engine::{Error, ErrorKind, EventFd, Hint, LossReason, Setting, Transport};
 pub use qbipc::{ConnectOptions, SocketNamespace};
-pub use qdevice::{Corosync3, ExtraInfo, Membership, QuorumDevice};
+pub use qdevice::{Membership, QuorumDevice};
 pub use quorate_codec::Reconnect;
 pub use quorate_codec::qb::CsError;
 pub use quorate_codec::votequorum::{
@@ -122,7 +118,7 @@ pub use quorate_codec::votequorum::{
     UnknownEvent, Vote, Votequorum,
 };
 pub use quorum_state::{QuorumState, QuorumView};
-pub use track::Track;
+pub use track::{Event, Track};
 pub use watch::Watch;
 
 /// Configures a [`Client`]. Created by [`Client::builder`].

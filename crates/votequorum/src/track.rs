@@ -3,10 +3,13 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
 use futures_core::Stream;
-use qbipc::engine::{Begin, Reader};
-use quorate_codec::votequorum::{TrackFlags, Votequorum};
+use qbipc::engine::{Begin, Item, LossReason, Reader, Service};
+use quorate_codec::votequorum::{
+    Event as Wire, ExpectedVotesNotification, NodelistNotification, QdeviceExtraInfoNotification,
+    QuorumNotification, TrackFlags, UnknownEvent, Votequorum,
+};
 
-use crate::{Client, Error, Event};
+use crate::{Client, Error};
 
 /// A [`Stream`] of membership and quorum [`Event`]s.
 ///
@@ -53,42 +56,17 @@ pub struct Track {
     flags: TrackFlags,
 }
 
-impl Client {
-    /// Starts tracking cluster changes.
-    ///
-    /// | flags | reports the current state first | then every change |
-    /// |---|---|---|
-    /// | [`CURRENT`](TrackFlags::CURRENT) | yes | no |
-    /// | [`CHANGES`](TrackFlags::CHANGES) | yes | yes |
-    /// | [`CHANGES_ONLY`](TrackFlags::CHANGES_ONLY) | no | yes |
-    ///
-    /// The current state is an [`Event::Nodelist`], then an [`Event::Quorum`]. It is available when
-    /// this method returns. `context` is a user-defined value that is copied into this track's
-    /// events.
-    ///
-    /// While corosync waits for a quorum device, that first state pairs the new members with the
-    /// previous quorum. A [`Watch`](crate::Watch) corrects this; a track reports what was sent.
-    ///
-    /// TRACKSTART, request id 3; nothing is sent if the client is already tracking.
-    ///
-    /// # Errors
-    ///
-    /// Fails on timeout, or if the client is closed.
-    ///
-    /// # Cancel safety
-    ///
-    /// This method is cancel safe.
-    #[doc(alias = "votequorum_trackstart")]
-    #[doc(alias = "trackstart")]
-    pub async fn track(&self, flags: TrackFlags, context: u64) -> Result<Track, Error> {
-        let tells_state = flags.intersects(TrackFlags::CURRENT | TrackFlags::CHANGES);
-        let begin = if tells_state { Begin::Snapshot } else { Begin::Now };
-        let reader = self.inner.subscribe(flags, begin).await?;
-        Ok(Track { reader, context, flags })
-    }
-}
-
 impl Track {
+    pub(crate) async fn start(
+        client: &Client,
+        flags: TrackFlags,
+        context: u64,
+    ) -> Result<Self, Error> {
+        let begin = if flags.starts_with_current() { Begin::Snapshot } else { Begin::Now };
+        let reader = client.inner.subscribe(flags, begin).await?;
+        Ok(Self { reader, context, flags })
+    }
+
     /// Returns the context that is copied into every event.
     pub fn context(&self) -> u64 {
         self.context
@@ -129,7 +107,7 @@ impl Track {
     #[doc(alias = "CS_DISPATCH_ONE_NONBLOCKING")]
     pub fn try_next(&mut self) -> Result<Option<Event>, Error> {
         let context = self.context;
-        Ok(self.reader.try_next()?.map(|item| Event::of(item, context)))
+        Ok(self.reader.try_next()?.map(|item| Event::from_item(item, context)))
     }
 
     /// Returns all pending events without waiting.
@@ -143,7 +121,7 @@ impl Track {
     #[doc(alias = "CS_DISPATCH_ALL")]
     pub fn try_take_all(&mut self) -> Result<Vec<Event>, Error> {
         let items = self.reader.try_take_all()?;
-        Ok(items.into_iter().map(|item| Event::of(item, self.context)).collect())
+        Ok(items.into_iter().map(|item| Event::from_item(item, self.context)).collect())
     }
 
     /// Stops tracking, and waits for the daemon's confirmation. Other tracks and watches continue.
@@ -170,6 +148,75 @@ impl Stream for Track {
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let this = self.get_mut();
         let item = ready!(Pin::new(&mut this.reader).poll_next(cx));
-        Poll::Ready(item.map(|item| item.map(|item| Event::of(item, this.context))))
+        Poll::Ready(item.map(|item| item.map(|item| Event::from_item(item, this.context))))
+    }
+}
+
+/// An event of a [`Track`].
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+#[non_exhaustive]
+#[doc(alias = "votequorum_callbacks_t")]
+#[doc(alias = "Callbacks")]
+pub enum Event {
+    /// The membership has changed (NODELIST_NOTIFICATION, id 5).
+    ///
+    /// The first event of every membership change.
+    #[doc(alias = "votequorum_nodelist_notification_fn_t")]
+    Nodelist(NodelistNotification),
+    /// The quorum status, and the state of every known node (QUORUM_NOTIFICATION, id 3).
+    ///
+    /// Sent at the end of every membership change, and whenever the cluster gains or loses quorum
+    /// for another reason.
+    #[doc(alias = "votequorum_quorum_notification_fn_t")]
+    Quorum(QuorumNotification),
+    /// The expected votes have changed (EXPECTEDVOTES_NOTIFICATION, id 4).
+    #[doc(alias = "votequorum_expectedvotes_notification_fn_t")]
+    ExpectedVotes(ExpectedVotesNotification),
+    /// The extra information of a quorum device has changed (QDEVICE_EXTRA_INFO_NOTIFICATION, id 7,
+    /// corosync after 3.1.10).
+    #[doc(alias = "votequorum_qdevice_extra_info_notification_fn_t")]
+    QdeviceExtraInfo(QdeviceExtraInfoNotification),
+    /// An unrecognized notification.
+    Unknown(UnknownEvent),
+    /// `missed` notifications were dropped because the reader fell behind.
+    ///
+    /// The resulting state follows, then the newest notifications in order.
+    Lagged {
+        /// The number of dropped notifications.
+        missed: u64,
+    },
+    /// The connection was lost, so the previous state is stale.
+    ///
+    /// Occurs only with [`Builder::reconnect`](crate::Builder::reconnect). The state of the new
+    /// connection follows, then [`Restored`](Self::Restored).
+    Lost {
+        /// The cause.
+        reason: LossReason,
+    },
+    /// The client has reconnected. The events since [`Lost`](Self::Lost) hold the complete current state.
+    Restored,
+}
+
+impl Event {
+    /// Converts an item of the shared subscription, and sets the track's own context in it.
+    fn from_item(item: Item<<Votequorum as Service>::Event>, context: u64) -> Self {
+        match item {
+            Item::Event(notification) => notification.with_context(context).into(),
+            Item::Lagged { missed } => Self::Lagged { missed },
+            Item::Lost { reason } => Self::Lost { reason },
+            _ => Self::Restored,
+        }
+    }
+}
+
+impl From<Wire> for Event {
+    fn from(notification: Wire) -> Self {
+        match notification {
+            Wire::Nodelist(message) => Self::Nodelist(message),
+            Wire::Quorum(message) => Self::Quorum(message),
+            Wire::ExpectedVotes(message) => Self::ExpectedVotes(message),
+            Wire::QdeviceExtraInfo(message) => Self::QdeviceExtraInfo(message),
+            Wire::Unknown(message) => Self::Unknown(message),
+        }
     }
 }

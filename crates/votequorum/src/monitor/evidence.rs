@@ -8,7 +8,7 @@ use super::token::{Sample, Token};
 use super::{Reason, Verdict};
 use crate::{Error, NodeId, QuorumView, RingId};
 
-/// What the default limit allows beyond corosync's own timeouts: a poll interval, and a second for the
+/// The default limit's margin over corosync's own timeouts: a poll interval, and a second for the
 /// new ring to form.
 const MARGIN: Duration = Duration::from_millis(1500);
 
@@ -53,7 +53,7 @@ pub(super) struct Evidence {
     timed_out: bool,
 }
 
-/// What was observed on one connection.
+/// The observations of one connection.
 #[derive(Debug)]
 struct Connection {
     view: Arc<QuorumView>,
@@ -112,7 +112,7 @@ impl Evidence {
     }
 
     fn ready(&self) -> Option<&Connection> {
-        self.connection.as_ref().filter(|it| it.statistics != Statistics::NotAsked)
+        self.connection.as_ref().filter(|connection| connection.statistics != Statistics::NotAsked)
     }
 
     fn token_deadline(&self, connection: &Connection) -> Time {
@@ -165,8 +165,9 @@ impl Evidence {
 
     /// Polls are more frequent near a deadline, where the precision of the evidence matters.
     pub(super) fn poll_interval(&self, now: Time) -> Duration {
-        let sampled = self.ready().filter(|it| it.token.is_sampled());
-        let left = sampled.map_or(Time::MAX, |it| self.token_deadline(it).saturating_sub(now));
+        let sampled = self.ready().filter(|connection| connection.token.is_sampled());
+        let left = sampled
+            .map_or(Time::MAX, |connection| self.token_deadline(connection).saturating_sub(now));
         let interval = (left / 4).clamp(POLL_INTERVAL / 5, POLL_INTERVAL);
         interval.min(self.max_silence() / 4).max(Duration::from_millis(10))
     }
@@ -190,13 +191,15 @@ impl Evidence {
 
     /// The latest ring, decided or not.
     pub(super) fn ring(&self) -> RingId {
-        self.connection.as_ref().map(|it| latest_ring(&it.view)).unwrap_or_default()
+        self.connection.as_ref().map(|connection| latest_ring(&connection.view)).unwrap_or_default()
     }
 
     /// Whether a yes stands in for a decision.
     pub(super) fn is_provisional(&self) -> bool {
         let connection = self.connection.as_ref();
-        connection.is_some_and(|it| it.view.quorate && matches!(it.decision, Decision::Pending(_)))
+        connection.is_some_and(|connection| {
+            connection.view.quorate && matches!(connection.decision, Decision::Pending(_))
+        })
     }
 
     /// The daemon answered a request made at `asked`, and `view` is current.
@@ -206,12 +209,14 @@ impl Evidence {
         if self.timed_out || now.saturating_sub(asked) > self.token_timeout() {
             token.daemon_resumed(now);
         }
-        let (view, statistics) = (Arc::new(view), Statistics::NotAsked);
+        let view = Arc::new(view);
+        let statistics = Statistics::NotAsked;
         self.connection = Some(Connection { view, heard: asked, decision, token, statistics });
     }
 
     pub(super) fn disconnected(&mut self, error: Error) {
-        (self.connection, self.timed_out) = (None, error.is_timeout());
+        self.connection = None;
+        self.timed_out = error.is_timeout();
         self.error = Some(error);
     }
 
@@ -245,10 +250,10 @@ impl Evidence {
         connection.view = Arc::new(view);
     }
 
-    /// The undecided `ring` cannot be quorate.
-    pub(super) fn hopeless(&mut self, ring: RingId) {
+    /// Drops the previous verdict early, because the undecided `ring` cannot become quorate.
+    pub(super) fn mark_quorum_unreachable(&mut self, ring: RingId) {
         if let Some(connection) =
-            self.connection.as_mut().filter(|it| it.view.forming == Some(ring))
+            self.connection.as_mut().filter(|connection| connection.view.forming == Some(ring))
         {
             connection.decision = Decision::Missing;
         }
@@ -257,7 +262,9 @@ impl Evidence {
     pub(super) fn sampled(&mut self, sample: Sample) {
         let Some(connection) = &mut self.connection else { return };
         connection.token.record(sample);
-        (connection.statistics, self.error, self.timed_out) = (Statistics::Read, None, false);
+        connection.statistics = Statistics::Read;
+        self.error = None;
+        self.timed_out = false;
     }
 
     /// Reading the statistics failed. `is_absent` says that the daemon seems to have none.
@@ -265,7 +272,8 @@ impl Evidence {
         let Some(connection) = &mut self.connection else { return };
         let is_absent = is_absent && !connection.token.is_sampled();
         connection.statistics = if is_absent { Statistics::Absent } else { Statistics::Failed };
-        (self.error, self.timed_out) = (Some(error), false);
+        self.error = Some(error);
+        self.timed_out = false;
     }
 }
 

@@ -203,7 +203,8 @@ impl Follower<'_> {
                 if let Some(latest) = self.subscription.latest_nodelist() {
                     if let Ok(false) = is_attainable(&self.subscription.client, &latest.nodes).await
                     {
-                        self.shared.update(|evidence, _| evidence.hopeless(latest.ring_id));
+                        self.shared
+                            .update(|evidence, _| evidence.mark_quorum_unreachable(latest.ring_id));
                     }
                 }
                 sleep(DECISION_TIME).await;

@@ -1,5 +1,3 @@
-mod checker;
-mod shared_reader;
 mod source;
 
 use std::fmt;
@@ -66,28 +64,13 @@ pub struct Watch {
     inner: Watcher<VoteSource>,
 }
 
-impl Client {
-    /// Watches the cluster's quorum. Returns once the initial state is known.
-    ///
-    /// With [`Builder::reconnect`](crate::Builder::reconnect) it survives restarts of the
-    /// daemon; the state is [`QuorumState::Unknown`] meanwhile. To detect a stopped daemon, set
-    /// [`Builder::keep_alive`](crate::Builder::keep_alive).
-    ///
-    /// # Errors
-    ///
-    /// Fails on timeout, or if the client is closed.
-    ///
-    /// # Cancel safety
-    ///
-    /// This method is cancel safe.
-    pub async fn watch(&self) -> Result<Watch, Error> {
-        let mut source = VoteSource::subscribe(self).await?;
-        let initial = source.refresh().await?;
-        Ok(Watch { inner: Watcher::new(source, initial) })
-    }
-}
-
 impl Watch {
+    pub(crate) async fn start(client: &Client) -> Result<Self, Error> {
+        let mut source = VoteSource::subscribe(client).await?;
+        let initial = source.refresh().await?;
+        Ok(Self { inner: Watcher::new(source, initial) })
+    }
+
     /// Returns the current state.
     ///
     /// It first receives pending notifications, which takes a few system calls at most, so the

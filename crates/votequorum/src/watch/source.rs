@@ -1,15 +1,21 @@
-//! Combines votequorum's notifications with what only a request reveals.
+//! The state behind a watch: votequorum's notifications, plus the node information that only a
+//! request returns.
 
-use std::task::{Context, Poll};
+use std::pin::Pin;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::task::{Context, Poll, Wake, Waker, ready};
 use std::time::Duration;
 
-use qbipc::engine::{Begin, Epoch};
-use quorate_codec::votequorum::{NodeInfo, StateView, TrackFlags};
+use futures_core::Stream;
+use qbipc::engine::{Begin, Epoch, Reader};
+use quorate_codec::votequorum::{NodeInfo, StateView, TrackFlags, Votequorum};
 use quorate_support::watch::{Failure, Refetch, Source};
+use tokio::sync::Notify;
+use tokio::sync::futures::OwnedNotified;
+use tokio::task::JoinSet;
+use tokio::time::sleep;
 use tracing::debug;
 
-use super::checker::{self, Checker};
-use super::shared_reader::SharedReader;
 use crate::decided::Decided;
 use crate::{Client, Error, QuorumState};
 
@@ -21,6 +27,11 @@ const CAPACITY: usize = 64;
 /// A connection, and the number of notifications received on it.
 type Version = (Epoch, u64);
 
+/// A connection, and the last decided membership according to the quorum service.
+type Checked = (Epoch, Option<Decided>);
+
+type Fetched = (NodeInfo, Option<Decided>);
+
 #[derive(Clone, Debug)]
 pub(super) struct VoteSource {
     client: Client,
@@ -30,19 +41,6 @@ pub(super) struct VoteSource {
     checked: Option<Checked>,
     checker: Checker,
     fetch: Refetch<Version, Fetched, Error>,
-}
-
-pub(super) type Checked = (Epoch, Option<Decided>);
-
-type Fetched = (NodeInfo, Option<Decided>);
-
-async fn fetch(client: Client, check: bool) -> Result<Fetched, Error> {
-    let info = client.local_info().await?;
-    // Without a quorum device, corosync decides within one exchange of messages.
-    if !check || info.qdevice_name.is_none() {
-        return Ok((info, None));
-    }
-    Ok((info, checker::check(client).await?))
 }
 
 impl VoteSource {
@@ -60,7 +58,7 @@ impl VoteSource {
     }
 
     pub(super) fn now(&self) -> QuorumState {
-        // Before the view, which must not be older than the check.
+        // Read the check's result first, so that the view is at least as new.
         let background = self.checker.latest();
         self.reader.lock().catch_up();
         let Some((version, view)) = self.view() else { return QuorumState::Unknown };
@@ -108,11 +106,12 @@ impl VoteSource {
 
     /// Whether `view` may pair new members with the previous quorum.
     fn is_unchecked(&self, (epoch, _): Version, view: &StateView) -> bool {
-        view.is_snapshot() && self.checked.as_ref().is_none_or(|(of, _)| *of != epoch)
+        view.is_snapshot()
+            && self.checked.as_ref().is_none_or(|(checked_epoch, _)| *checked_epoch != epoch)
     }
 
     fn info(&self, version: Version) -> Option<&NodeInfo> {
-        self.info.as_ref().filter(|(of, _)| *of == version).map(|(_, info)| info)
+        self.info.as_ref().filter(|(fetched_at, _)| *fetched_at == version).map(|(_, info)| info)
     }
 
     fn state(&self, version: Version, view: &StateView) -> QuorumState {
@@ -174,7 +173,8 @@ impl Source for VoteSource {
                 self.fetch.cancel();
                 return Poll::Ready(Ok(QuorumState::Unknown));
             };
-            let (check, stale) = (self.is_unchecked(version, &view), self.info(version).is_none());
+            let check = self.is_unchecked(version, &view);
+            let stale = self.info(version).is_none();
             match self.fetch.poll(cx, version, stale, || fetch(self.client.clone(), check)) {
                 Poll::Ready(Ok(fetched)) => self.store(version, check, fetched),
                 Poll::Ready(Err(failure)) => self.failed(&failure),
@@ -201,4 +201,142 @@ impl Source for VoteSource {
             Some((version, view)) => Poll::Ready(self.state(version, &view)),
         }
     }
+}
+
+async fn fetch(client: Client, check: bool) -> Result<Fetched, Error> {
+    let info = client.local_info().await?;
+    // Without a quorum device, corosync decides within one exchange of messages.
+    if !check || info.qdevice_name.is_none() {
+        return Ok((info, None));
+    }
+    Ok((info, check_once(client).await?))
+}
+
+/// One subscription that the clones of a watch share. An event wakes all of them, whichever one
+/// consumes it.
+#[derive(Debug)]
+struct SharedReader {
+    reader: Arc<Mutex<Reader<Votequorum>>>,
+    wake_all: Arc<WakeAll>,
+    notified: Pin<Box<OwnedNotified>>,
+}
+
+#[derive(Debug, Default)]
+struct WakeAll(Arc<Notify>);
+
+impl SharedReader {
+    fn new(reader: Reader<Votequorum>) -> Self {
+        Self::attach(Arc::new(Mutex::new(reader)), Arc::default())
+    }
+
+    fn attach(reader: Arc<Mutex<Reader<Votequorum>>>, wake_all: Arc<WakeAll>) -> Self {
+        let notified = Box::pin(Arc::clone(&wake_all.0).notified_owned());
+        Self { reader, wake_all, notified }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Reader<Votequorum>> {
+        self.reader.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Discards pending events, which the reader has already applied to its view. Ready when the
+    /// subscription ends.
+    fn poll_end(&mut self, cx: &mut Context<'_>) -> Poll<Option<Error>> {
+        while self.notified.as_mut().poll(cx).is_ready() {
+            self.notified.set(Arc::clone(&self.wake_all.0).notified_owned());
+        }
+        let all = Waker::from(Arc::clone(&self.wake_all));
+        let mut reader = self.lock();
+        loop {
+            match ready!(Pin::new(&mut *reader).poll_next(&mut Context::from_waker(&all))) {
+                Some(Ok(_)) => {}
+                end => return Poll::Ready(end.and_then(Result::err)),
+            }
+        }
+    }
+}
+
+impl Clone for SharedReader {
+    fn clone(&self) -> Self {
+        Self::attach(Arc::clone(&self.reader), Arc::clone(&self.wake_all))
+    }
+}
+
+impl Wake for WakeAll {
+    fn wake(self: Arc<Self>) {
+        self.0.notify_waiters();
+    }
+}
+
+/// A background task that checks the first snapshot of each connection, for `Watch::now`. The
+/// clones of a watch share it, and start it once they see a quorum device.
+#[derive(Clone, Debug, Default)]
+struct Checker {
+    latest: Latest,
+    task: Arc<OnceLock<JoinSet<()>>>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Latest(Arc<Mutex<Option<Checked>>>);
+
+impl Latest {
+    fn lock(&self) -> MutexGuard<'_, Option<Checked>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Checker {
+    /// Starts the task unless it is running. `checked` saves it the first request.
+    fn start(&self, client: &Client, checked: Option<&Checked>) {
+        self.task.get_or_init(|| {
+            *self.latest.lock() = checked.cloned();
+            let mut task = JoinSet::new();
+            if let Some(runtime) = &client.runtime {
+                task.spawn_on(run_checker(client.clone(), self.latest.clone()), runtime);
+            }
+            task
+        });
+    }
+
+    fn is_started(&self) -> bool {
+        self.task.get().is_some()
+    }
+
+    fn latest(&self) -> Option<Checked> {
+        self.latest.lock().clone()
+    }
+}
+
+async fn run_checker(client: Client, latest: Latest) {
+    let untimed = client.inner.with_timeout(None);
+    let mut reader = loop {
+        match untimed.subscribe_with(TrackFlags::CHANGES, Begin::Snapshot, CAPACITY).await {
+            Ok(reader) => break reader,
+            Err(error) if error.is_closed() => return,
+            Err(_) => sleep(RETRY_DELAY).await,
+        }
+    };
+    loop {
+        let checked = latest.lock().as_ref().map(|(epoch, _)| *epoch);
+        match client.inner.epoch() {
+            Some(epoch) if Some(epoch) != checked => {
+                match Box::pin(Decided::fetch(&client, true)).await {
+                    Ok(decided) => *latest.lock() = Some((epoch, decided)),
+                    Err(_) => sleep(RETRY_DELAY).await,
+                }
+            }
+            _ if matches!(reader.next().await, Some(Ok(_))) => {}
+            _ => return,
+        }
+    }
+}
+
+/// Checks once, on the client's runtime: the caller may be polled by another executor.
+async fn check_once(client: Client) -> Result<Option<Decided>, Error> {
+    let Some(runtime) = &client.runtime else {
+        return Box::pin(Decided::fetch(&client, true)).await;
+    };
+    let mut task = JoinSet::new();
+    let task_client = client.clone();
+    task.spawn_on(async move { Box::pin(Decided::fetch(&task_client, true)).await }, runtime);
+    task.join_next().await.and_then(Result::ok).unwrap_or_else(|| Err(client.inner.close_error()))
 }

@@ -39,15 +39,7 @@ pub struct Corosync3;
 /// ```
 #[derive(Clone, Copy, Debug)]
 pub struct ExtraInfo<'a> {
-    client: &'a Client,
-}
-
-impl Client {
-    /// Returns a handle to the extra information of quorum devices. **The daemon has to be
-    /// corosync 3.0 or later**: see [`Corosync3`].
-    pub fn extra_info(&self, _version: Corosync3) -> ExtraInfo<'_> {
-        ExtraInfo { client: self }
-    }
+    pub(crate) client: &'a Client,
 }
 
 impl ExtraInfo<'_> {
