@@ -3,7 +3,7 @@
 use clap::value_parser;
 use corosync_cmap::{Client, CsError, Key, Prefix, Value};
 
-use super::types;
+use super::format::type_name;
 use crate::failure::{Exit, Failure};
 
 /// Deletes keys.
@@ -72,7 +72,7 @@ impl Step {
         let about = |error| Failure::from(error).about(&self.key);
         let value: Value = client.get(&self.key).await.map_err(about)?;
         if value.as_integer().is_none() {
-            let value_type = types::name(value.value_type());
+            let value_type = type_name(value.value_type());
             let text = format!("{} is of type {value_type}, not an integer", self.key);
             return Err(Failure::new(Exit::Failed, CsError::InvalidParam, text));
         }

@@ -9,8 +9,8 @@ use corosync_cmap::{Client, Key, Prefix, Value, ValueType};
 use quorate_codec::cmap::set::Set;
 
 use super::change::{check_deletion, delete};
+use super::format::parse_type;
 use super::set::{self, set};
-use super::types;
 use crate::bytes::quoted;
 use crate::failure::Failure;
 use crate::input;
@@ -72,7 +72,7 @@ impl Load {
             check_deletion(&name, prefix)?;
             // corosync-cmapctl documents an ignored type and value here.
             let (next, _) = if rest.starts_with(b"#") { ("", rest) } else { word(rest)? };
-            if !next.is_empty() && types::named(next).is_err() {
+            if !next.is_empty() && parse_type(next).is_err() {
                 return Err(Failure::usage(format!(
                     "unexpected {next:?} after {:?}",
                     name.as_str()
@@ -83,7 +83,7 @@ impl Load {
         let key =
             Key::new(name).map_err(|error| Failure::usage(error).about(format!("{name:?}")))?;
         let (name, value) = word(rest)?;
-        let value_type = types::named(name).map_err(Failure::usage)?;
+        let value_type = parse_type(name).map_err(Failure::usage)?;
         if value.is_empty() {
             return Err(Failure::usage(format!("the value of {key} is missing")));
         }

@@ -1,13 +1,10 @@
 //! `quorate cmap`: the configuration, the state and the statistics of a node, as `corosync-cmapctl` has them.
 
 mod change;
-mod json;
+mod format;
 mod load;
-mod map;
 mod set;
 mod show;
-mod text;
-mod types;
 mod watch;
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};

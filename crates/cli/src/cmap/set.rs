@@ -7,7 +7,8 @@ use std::str::FromStr;
 
 use corosync_cmap::{Client, CsError, Key, Value, ValueType};
 
-use super::{one_of, types};
+use super::format::{TYPES, parse_type, type_name};
+use super::one_of;
 use crate::bytes::quoted;
 use crate::failure::{Exit, Failure};
 use crate::input;
@@ -24,7 +25,7 @@ pub(crate) struct Set {
     /// The name of the key.
     key: Key,
     /// Defaults to the type that the key has.
-    #[arg(value_parser = one_of(&types::TYPES), allow_negative_numbers = true)]
+    #[arg(value_parser = one_of(&TYPES), allow_negative_numbers = true)]
     r#type: Option<ValueType>,
     /// The value. For bin, the name of a file, or - for standard input.
     #[arg(allow_negative_numbers = true)]
@@ -37,7 +38,7 @@ impl Set {
         let value_type = match r#type {
             Some(value_type) => *value_type,
             // Usually an empty shell variable: `set KEY str $VALUE`.
-            None if value.to_str().is_some_and(|word| types::named(word).is_ok()) => {
+            None if value.to_str().is_some_and(|word| parse_type(word).is_ok()) => {
                 let word = value.to_string_lossy();
                 let text = format!(
                     "the value is missing after the type; to store that word, use `str {word}`"
@@ -67,7 +68,8 @@ pub(super) fn check_type(
     wanted: ValueType,
 ) -> Result<(), Failure> {
     if let Some(present) = present.filter(|present| *present != wanted) {
-        let (present, wanted) = (types::name(present), types::name(wanted));
+        let present = type_name(present);
+        let wanted = type_name(wanted);
         let text =
             format!("{key} is of type {present}, not {wanted}; to change that, delete it first");
         return Err(Failure::new(Exit::Failed, CsError::InvalidParam, text));
@@ -100,7 +102,7 @@ pub(super) fn read(value_type: ValueType, text: &OsStr) -> Result<Value, Failure
         ValueType::Binary => Some(Value::Binary(input::read(Path::new(text), MAX_VALUE)?.into())),
         _ => None,
     };
-    let name = types::name(value_type);
+    let name = type_name(value_type);
     value
         .ok_or_else(|| Failure::usage(format!("{} is not a valid {name}", quoted(text.as_bytes()))))
 }

@@ -1,10 +1,9 @@
 //! `quorate cmap get` and `quorate cmap list`.
 
-use corosync_cmap::{CsError, Entry, Key, Prefix};
+use corosync_cmap::{Client, CsError, Entry, Error, Key, Prefix, Stats, Value};
 use serde_json::json;
 
-use super::map::Map;
-use super::{json, text};
+use super::format::{bare_value, cmapctl_line, entries_json, entry_json};
 use crate::cluster::Cluster;
 use crate::failure::{Exit, Failure};
 use crate::output::{print, write};
@@ -21,6 +20,25 @@ pub(crate) struct Get {
     options: Options,
 }
 
+impl Get {
+    pub(super) async fn run(&self, cluster: &Cluster, json: bool) -> Result<(), Failure> {
+        let map = Map::open(cluster, self.options.stats).await?;
+        for key in &self.keys {
+            let value = map.get(key).await.map_err(|error| {
+                let is_missing = error.status() == Some(CsError::NotExist);
+                let failure = Failure::from(error).about(key);
+                if is_missing { self.options.suggest_map(key.as_str(), failure) } else { failure }
+            })?;
+            match (json, self.quiet) {
+                (true, _) => print(entry_json(key, &value))?,
+                (false, true) => write(&bare_value(&value))?,
+                (false, false) => write(&cmapctl_line(key, &value, self.options.binary))?,
+            }
+        }
+        Ok(())
+    }
+}
+
 /// Prints all keys, or those that begin with a prefix, as `corosync-cmapctl`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct List {
@@ -28,6 +46,29 @@ pub(crate) struct List {
     prefixes: Vec<Prefix>,
     #[command(flatten)]
     options: Options,
+}
+
+impl List {
+    pub(super) async fn run(&self, cluster: &Cluster, json: bool) -> Result<(), Failure> {
+        let map = Map::open(cluster, self.options.stats).await?;
+        let all = [Prefix::all()];
+        let prefixes = if self.prefixes.is_empty() { &all[..] } else { &self.prefixes };
+        let mut entries: Vec<Entry> = Vec::new();
+        for prefix in prefixes {
+            entries.extend(map.entries(prefix).await?);
+        }
+        if entries.is_empty() {
+            let prefixes: Vec<_> = prefixes.iter().map(Prefix::as_str).collect();
+            let text = format!("no key begins with {}", prefixes.join(" or "));
+            let failure = Failure::new(Exit::Failed, CsError::NotExist, text);
+            return Err(self.options.suggest_map(prefixes[0], failure));
+        }
+        if json {
+            return print(json!({ "keys": entries_json(&entries) }));
+        }
+        let line = |Entry { key, value, .. }: &Entry| cmapctl_line(key, value, self.options.binary);
+        write(&entries.iter().flat_map(line).collect::<Vec<_>>())
+    }
 }
 
 #[derive(Debug, clap::Args)]
@@ -51,44 +92,34 @@ impl Options {
     }
 }
 
-impl Get {
-    pub(super) async fn run(&self, cluster: &Cluster, json: bool) -> Result<(), Failure> {
-        let map = Map::open(cluster, self.options.stats).await?;
-        for key in &self.keys {
-            let value = map.get(key).await.map_err(|error| {
-                let is_missing = error.status() == Some(CsError::NotExist);
-                let failure = Failure::from(error).about(key);
-                if is_missing { self.options.suggest_map(key.as_str(), failure) } else { failure }
-            })?;
-            match (json, self.quiet) {
-                (true, _) => print(json::entry(key, &value))?,
-                (false, true) => write(&text::alone(&value))?,
-                (false, false) => write(&text::line(key, &value, self.options.binary))?,
-            }
-        }
-        Ok(())
-    }
+/// One of the two maps of a daemon.
+pub(super) enum Map {
+    /// The configuration and the runtime state.
+    Icmap(Client),
+    /// The statistics, which are read-only.
+    Stats(Stats),
 }
 
-impl List {
-    pub(super) async fn run(&self, cluster: &Cluster, json: bool) -> Result<(), Failure> {
-        let map = Map::open(cluster, self.options.stats).await?;
-        let all = [Prefix::all()];
-        let prefixes = if self.prefixes.is_empty() { &all[..] } else { &self.prefixes };
-        let mut entries: Vec<Entry> = Vec::new();
-        for prefix in prefixes {
-            entries.extend(map.entries(prefix).await?);
+impl Map {
+    pub(super) async fn open(cluster: &Cluster, stats: bool) -> Result<Self, Failure> {
+        let opened = match stats {
+            true => cluster.stats().connect().await.map(Self::Stats),
+            false => cluster.cmap().connect().await.map(Self::Icmap),
+        };
+        opened.map_err(Failure::or_embedded)
+    }
+
+    pub(super) async fn get(&self, key: &Key) -> Result<Value, Error> {
+        match self {
+            Self::Icmap(client) => client.get(key).await,
+            Self::Stats(stats) => stats.get(key).await,
         }
-        if entries.is_empty() {
-            let prefixes: Vec<_> = prefixes.iter().map(Prefix::as_str).collect();
-            let text = format!("no key begins with {}", prefixes.join(" or "));
-            let failure = Failure::new(Exit::Failed, CsError::NotExist, text);
-            return Err(self.options.suggest_map(prefixes[0], failure));
+    }
+
+    pub(super) async fn entries(&self, prefix: &Prefix) -> Result<Vec<Entry>, Error> {
+        match self {
+            Self::Icmap(client) => client.entries(prefix.as_str()).await,
+            Self::Stats(stats) => stats.entries(prefix.as_str()).await,
         }
-        if json {
-            return print(json!({ "keys": json::entries(&entries) }));
-        }
-        let line = |Entry { key, value, .. }: &Entry| text::line(key, value, self.options.binary);
-        write(&entries.iter().flat_map(line).collect::<Vec<_>>())
     }
 }

@@ -1,16 +1,19 @@
 //! The daemon that a command talks to, and how to connect to it.
 
-use std::path::PathBuf;
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
+use std::{env, io};
 
 use clap::ValueEnum;
-use confd_ha::{AccessCheck, Builder, Client, Error, ProtocolVersion, Reconnect, Sizes};
+use confd_ha::{AccessCheck, Builder, Client, Error, ProtocolVersion, Reconnect, Sizes, Token};
 
-use super::{failure, token};
+use super::failure;
 use crate::embedded::EmbeddedConfd;
 use crate::failure::Failure;
-use crate::log;
-use crate::seconds;
+use crate::{log, seconds};
+
+const TOKEN_VARIABLE: &str = "CONFD_HA_TOKEN";
 
 /// Where the daemon is, and how to talk to it.
 ///
@@ -49,31 +52,17 @@ pub(crate) struct Target {
     #[arg(long, value_name = "N", global = true)]
     protocol: Option<u16>,
     /// The sizes to send: MAXDEPTH/MAXKEYLEN. Defaults to 0/0, which is not checked.
-    #[arg(long, value_name = "DEPTH/KEYS", value_parser = sizes, global = true)]
+    #[arg(long, value_name = "DEPTH/KEYS", value_parser = parse_sizes, global = true)]
     sizes: Option<Sizes>,
 }
 
-#[derive(Clone, Copy, Debug, ValueEnum)]
-enum Check {
-    Md5,
-    Sha256,
-}
-
-/// A daemon, and how to connect to it.
-#[derive(Debug)]
-pub(crate) struct Daemon {
-    pub(crate) builder: Builder,
-    /// The fake one of `--embedded`.
-    pub(crate) fake: Option<EmbeddedConfd>,
-}
-
 impl Target {
-    /// How many lines of standard input the token takes.
+    /// Returns how many lines of standard input hold the token.
     pub(crate) fn token_lines(&self) -> usize {
         self.token_file.as_ref().is_some_and(|path| path.as_os_str() == "-").into()
     }
 
-    /// The daemon. Only `--embedded` starts a fake one.
+    /// Applies the options to a builder. With `--embedded`, it also starts the fake daemon.
     pub(crate) async fn open(&self, sends_token: bool) -> Result<Daemon, Failure> {
         let fake = if self.embedded { Some(EmbeddedConfd::start().await?) } else { None };
         let mut builder = match &fake {
@@ -91,7 +80,7 @@ impl Target {
             builder = builder.unix(path);
         }
         if sends_token {
-            if let Some(token) = token::read(self.token_file.as_deref())? {
+            if let Some(token) = read_token(self.token_file.as_deref())? {
                 builder = builder.token(&token);
             }
         }
@@ -114,9 +103,23 @@ impl Target {
     }
 }
 
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum Check {
+    Md5,
+    Sha256,
+}
+
+/// A daemon, and how to connect to it.
+#[derive(Debug)]
+pub(crate) struct Daemon {
+    pub(crate) builder: Builder,
+    /// The fake daemon of `--embedded`.
+    pub(crate) fake: Option<EmbeddedConfd>,
+}
+
 impl Daemon {
-    /// Connects. With `reconnect` it waits for a daemon that does not run yet, and what `connect`
-    /// returns survives restarts of the daemon.
+    /// Connects. With `reconnect`, it waits for the daemon to start, and the result of `connect`
+    /// survives restarts of the daemon.
     pub(crate) async fn connect<T>(
         &self,
         reconnect: bool,
@@ -136,9 +139,27 @@ impl Daemon {
     }
 }
 
-fn sizes(text: &str) -> Result<Sizes, &'static str> {
+fn parse_sizes(text: &str) -> Result<Sizes, &'static str> {
     let sizes = text.split_once('/').and_then(|(depth, keys)| {
         Some(Sizes { max_depth: depth.parse().ok()?, max_keys: keys.parse().ok()? })
     });
     sizes.ok_or("expected two numbers up to 255, as 60/18")
+}
+
+/// Reads the token from a file or from the environment, if either has one.
+///
+/// There is no argument for the token, because every user of the machine can read arguments.
+fn read_token(file: Option<&Path>) -> Result<Option<Token>, Failure> {
+    let token = match (file, env::var_os(TOKEN_VARIABLE)) {
+        // The buffer is shared by the whole process, so later lines are left for `run -`.
+        (Some(path), _) if path == Path::new("-") => Token::from_line(io::stdin().lock())?,
+        (Some(path), _) => Token::from_file(path)?,
+        (None, Some(value)) => Token::new(value.as_bytes())
+            .map_err(|error| Failure::from(error).about(TOKEN_VARIABLE))?,
+        (None, None) => return Ok(None),
+    };
+    if let Some(warning) = token.warning() {
+        log::warn(format_args!("warning: {warning}"));
+    }
+    Ok(Some(token))
 }

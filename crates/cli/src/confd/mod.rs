@@ -1,15 +1,11 @@
 //! `quorate confd`: the HA role of a ConfD or NSO daemon, and its HA events.
 
-mod check_role;
 mod conformance;
 mod daemon;
 mod failure;
 mod ids;
 mod order;
-mod primary_address;
-mod read_only;
 mod run;
-mod token;
 mod watch;
 
 use crate::confd::order::Order;
@@ -30,8 +26,8 @@ pub(crate) struct Args {
 enum Command {
     #[command(flatten)]
     Order(Order),
-    CheckRole(check_role::Args),
-    ReadOnly(read_only::Args),
+    CheckRole(order::CheckRole),
+    ReadOnly(order::ReadOnly),
     Run(run::Args),
     Watch(watch::Args),
     Conformance(conformance::Args),
@@ -42,8 +38,8 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
     let daemon = args.target.open(!matches!(args.command, Command::Watch(_))).await?;
     match &args.command {
         Command::Order(order) => order::run(daemon, order, json).await,
-        Command::CheckRole(args) => check_role::run(daemon, args, json).await,
-        Command::ReadOnly(args) => read_only::run(daemon, args, json).await,
+        Command::CheckRole(args) => order::check_role(daemon, args, json).await,
+        Command::ReadOnly(args) => order::set_read_only(daemon, args, json).await,
         Command::Run(args) => run::run(daemon, args, token_lines).await,
         Command::Watch(args) => watch::run(daemon, args, json).await,
         Command::Conformance(args) => conformance::run(daemon, args, json).await,

@@ -112,5 +112,5 @@ fn invalid(text: impl Display) -> Failure {
 async fn send(client: &Client, words: &[&str]) -> Result<Value, Failure> {
     let line = parse(words)?;
     let status = line.order.send(client).await?;
-    Ok(line.order.obeyed(status.as_ref()))
+    Ok(line.order.success_json(status.as_ref()))
 }

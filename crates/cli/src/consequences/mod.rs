@@ -1,9 +1,8 @@
-//! What follows from a reload, a restart or a change of votes.
+//! Predicts the consequences of a reload, a restart or a change of votes.
 //!
 //! [`predict`] is the only place that decides this. `doctor`, `reload` and `votes` present its answer.
 
 mod daemon;
-mod text;
 
 use std::collections::BTreeSet;
 
@@ -12,12 +11,13 @@ use votequorum::{NodeId, NodeInfoFlags, Reason};
 
 use self::daemon::{Daemon, Message};
 use crate::conf::{Checked, Difference, Outcome, Takes};
+use crate::output::join;
 use crate::state::{Config, Links, Map, Observed, Partition, Quorate, Quorum, Rules, Split};
 
 /// The members send in the order of the ring, and any of them may be first. This many are tried.
 const MAX_ORDERS: usize = 16;
 
-/// What the local corosync reports.
+/// The state that the local corosync reports.
 #[derive(Clone, Copy)]
 pub(crate) struct Running<'a> {
     pub(crate) map: &'a Map,
@@ -47,20 +47,31 @@ pub(crate) enum Edit {
     RemoveNodes(BTreeSet<NodeId>),
 }
 
-/// What follows from a change. `None` means that this node cannot tell, unless a field says otherwise.
+impl Edit {
+    /// Whether the edit removes the link or the node that differs.
+    fn removes(&self, difference: &Difference) -> bool {
+        match self {
+            Self::RemoveLinks(links) => difference.link.is_some_and(|link| links.contains(&link)),
+            Self::RemoveNodes(nodes) => difference.node.is_some_and(|node| nodes.contains(&node)),
+            _ => false,
+        }
+    }
+}
+
+/// The consequences of a change. `None` means unknown, unless a field says otherwise.
 #[derive(Debug, Default)]
 pub(crate) struct Consequences {
     pub(crate) refusal: Refusal,
     /// Why corosync would not start with the file; `None` if it would.
     pub(crate) start_error: Option<String>,
     /// `None` unless a node runs a newer file.
-    pub(crate) outdated: Option<Outdated>,
+    outdated: Option<Outdated>,
     /// The members that the file does not list.
     pub(crate) unlisted: Vec<NodeId>,
     /// Those of them that leave the membership.
     pub(crate) expelled: Vec<NodeId>,
     /// The members that are reached only over links that the file removes.
-    pub(crate) stranded: Vec<NodeId>,
+    stranded: Vec<NodeId>,
     /// The configured nodes that are not members, and so do not take part.
     pub(crate) missing: Vec<NodeId>,
     /// The nodes that the file adds. They join if they run, and the prediction is for the time until then.
@@ -72,9 +83,9 @@ pub(crate) struct Consequences {
     pub(crate) is_quorate: Option<bool>,
     pub(crate) expected_votes: Option<u64>,
     /// Whether this node loses its quorum only if the other members' files lack the change.
-    pub(crate) needs_same_file: bool,
+    needs_same_file: bool,
     /// Whether the quorum is lost while a member restarts.
-    pub(crate) is_interrupted: bool,
+    is_interrupted: bool,
     /// Whether two partitions can be quorate afterwards.
     pub(crate) split: Split,
     /// Whether the change makes that possible, or easier.
@@ -92,14 +103,27 @@ pub(crate) enum Refusal {
 
 /// A file whose `config_version` is lower than one that a node has announced.
 #[derive(Debug)]
-pub(crate) struct Outdated {
+struct Outdated {
     version: u64,
     newest: u64,
     /// Another node that has the newest version.
     source: Option<NodeId>,
 }
 
-/// Returns what follows from `change`, if every member has the same file.
+impl Outdated {
+    fn text(&self, running: Running<'_>) -> String {
+        let Self { version, newest, source } = self;
+        let fix = match source {
+            Some(node) => format!("Fetch the current file from {}", running.config.name(*node)),
+            None => "Restore the current file, or raise config_version in this one".into(),
+        };
+        format!(
+            "the file is outdated: it has config_version {version}, and the cluster runs {newest}. {fix}"
+        )
+    }
+}
+
+/// Predicts the consequences of `change`, assuming that every member has the same file.
 pub(crate) fn predict(running: Running<'_>, change: Change<'_>) -> Consequences {
     let members = running.members();
     let configured = running.config.nodes.iter().map(|node| node.id);
@@ -156,7 +180,7 @@ impl Running<'_> {
         match quorum.quorate {
             Quorate::Yes => Some(true),
             Quorate::No => Some(false),
-            // Nothing speaks against votequorum's own answer, and it acts on that.
+            // The token's age is unknown, so votequorum's own answer is the best evidence.
             Quorate::Undecided(Reason::NoToken | Reason::TokenUnreadable)
                 if quorum.token_age.is_none() =>
             {
@@ -165,11 +189,15 @@ impl Running<'_> {
             Quorate::Undecided(_) => None,
         }
     }
+
+    pub(crate) fn names(&self, nodes: &[NodeId]) -> String {
+        join(nodes.iter().map(|node| self.config.name(*node)), ", ")
+    }
 }
 
 impl Consequences {
     /// Whether this partition lacks quorum, and may have it afterwards.
-    pub(crate) fn may_gain(&self) -> bool {
+    fn may_gain(&self) -> bool {
         self.was_quorate != Some(true) && self.is_quorate != Some(false)
     }
 
@@ -185,7 +213,7 @@ impl Consequences {
         !self.removed.is_empty() && self.may_gain()
     }
 
-    /// Records what follows from the file alone, and returns its rules.
+    /// Records the consequences that depend only on the file, and returns its rules.
     fn read_file(
         &mut self,
         running: Running<'_>,
@@ -222,7 +250,7 @@ impl Consequences {
         rules
     }
 
-    /// Records what follows for the quorum. `daemons` are the states that the daemon may be in.
+    /// Records the effect on the quorum. `daemons` are the states that the daemon may be in.
     fn count_votes(
         &mut self,
         quorum: &Quorum,
@@ -259,7 +287,7 @@ impl Consequences {
         if !self.expelled.is_empty()
             && quorum.local.flags.contains(NodeInfoFlags::LAST_MAN_STANDING)
         {
-            // They fall again after `last_man_standing_window`.
+            // The expected votes drop again after `last_man_standing_window`.
             self.expected_votes = None;
         }
         match change {
@@ -282,7 +310,7 @@ impl Consequences {
         self.was_quorate == Some(true) && self.is_quorate == Some(true)
     }
 
-    /// Whether the replay covers what happens.
+    /// Whether the simulation models this case.
     fn is_predictable(&self, quorum: &Quorum, daemon: &Daemon) -> bool {
         // corosync finds its entry by name or address, and may take that of another id.
         let has_other_entry = self.unlisted.contains(&quorum.local.node_id)
@@ -332,6 +360,100 @@ impl Consequences {
             self.split = self.split.max(split);
         }
     }
+
+    /// Describes the problems that should stop the file from being applied, each with its fix.
+    pub(crate) fn obstacles(&self, running: Running<'_>) -> Vec<String> {
+        let mut obstacles = Vec::new();
+        obstacles.extend(self.outdated.as_ref().map(|outdated| outdated.text(running)));
+        if !self.unlisted.is_empty() {
+            obstacles.push(self.unlisted_text(running));
+        }
+        if !self.stranded.is_empty() {
+            obstacles.push(format!(
+                "a reload may expel {}, which only the removed links reach: repair another link",
+                running.names(&self.stranded)
+            ));
+        }
+        obstacles
+    }
+
+    fn unlisted_text(&self, running: Running<'_>) -> String {
+        let nodes = running.names(&self.unlisted);
+        let ids = join(&self.unlisted, ", ");
+        let effect = match self.expelled.is_empty() {
+            true => format!("corosync would go on running on {nodes}"),
+            false => format!("a reload expels {nodes}"),
+        };
+        format!(
+            "{effect}, as the file has no nodeid {ids}. Restore that; or, to remove or renumber a node, \
+             stop its corosync first"
+        )
+    }
+
+    /// Describes the loss of quorum and the risk of split brain that the change brings.
+    pub(crate) fn costs(&self, running: Running<'_>) -> Vec<String> {
+        let loss = match (self.was_quorate, self.is_quorate) {
+            _ if self.is_interrupted => {
+                Some("this partition may lose its quorum while a node is down")
+            }
+            (Some(true), Some(false)) if !self.added.is_empty() => {
+                Some("this partition loses its quorum until enough other nodes join")
+            }
+            (Some(true), Some(false)) => Some("this partition loses its quorum"),
+            (Some(true), None) => Some("this partition may lose its quorum"),
+            (None, _) => Some("the effect on the quorum is unknown, because it is not decided"),
+            _ => None,
+        };
+        loss.map(String::from).into_iter().chain(self.split_text(running)).collect()
+    }
+
+    fn split_text(&self, running: Running<'_>) -> Option<String> {
+        const KEEP_OFF: &str = "Keep the missing nodes off until they can join this partition";
+        let is_gain = self.was_quorate == Some(false) && self.may_gain();
+        let gain = match self.is_quorate {
+            Some(true) => "this partition gains quorum",
+            _ => "this partition may gain quorum",
+        };
+        let absent = [&self.missing[..], &self.removed].concat();
+        let risk = match self.split {
+            Split::Now if self.adds_split => {
+                "two partitions may be quorate at once (split brain)".to_owned()
+            }
+            Split::Later if self.adds_split => {
+                "two partitions can both be quorate if nodes lose each other (split brain)"
+                    .to_owned()
+            }
+            _ if is_gain && !absent.is_empty() => {
+                let missing = running.names(&absent);
+                return Some(format!(
+                    "{gain} without {missing}, whose votes cannot be seen from here"
+                ));
+            }
+            _ => return None,
+        };
+        let risk = if is_gain { format!("{gain}, and {risk}") } else { risk };
+        Some(if self.missing.is_empty() { risk } else { format!("{risk}. {KEEP_OFF}") })
+    }
+
+    /// Returns all warnings about the change.
+    pub(crate) fn warnings(&self, running: Running<'_>) -> Vec<String> {
+        if let Refusal::Certain(reason) = &self.refusal {
+            return vec![format!("corosync refuses this: {reason}")];
+        }
+        let mut warnings = Vec::new();
+        if let Some(error) = &self.start_error {
+            warnings.push(format!("corosync would not start with this file: {error}"));
+        }
+        warnings.extend(self.obstacles(running));
+        // Without votequorum there is no quorum to lose.
+        if running.quorum.is_some() {
+            warnings.extend(self.costs(running));
+        }
+        if self.needs_same_file {
+            warnings.push("this node may lose its quorum unless every member has this file".into());
+        }
+        warnings
+    }
 }
 
 /// Why corosync would refuse to reload a file.
@@ -358,17 +480,6 @@ fn refusal(running: Running<'_>, file: Option<&Checked>, edit: &Edit) -> Refusal
         }
         (None, Outcome::Rejected(_)) => Refusal::Possible("`corosync -t` rejects the file".into()),
         (None, _) => Refusal::No,
-    }
-}
-
-impl Edit {
-    /// Whether the edit removes the link or the node that differs.
-    fn removes(&self, difference: &Difference) -> bool {
-        match self {
-            Self::RemoveLinks(links) => difference.link.is_some_and(|link| links.contains(&link)),
-            Self::RemoveNodes(nodes) => difference.node.is_some_and(|node| nodes.contains(&node)),
-            _ => false,
-        }
     }
 }
 
@@ -441,7 +552,7 @@ fn reloaded(daemons: &[Daemon], own: &Rules, others: &Rules, expelled: &[NodeId]
         }
     }
     if !expelled.is_empty() {
-        // The quorum device votes anew on the smaller membership.
+        // The quorum device votes again on the smaller membership.
         let revoted: Vec<_> = outcomes.iter().filter_map(Daemon::with_other_device_vote).collect();
         outcomes.extend(revoted);
     }

@@ -1,12 +1,14 @@
-//! `quorate cpg listen`: what happens in a group, a line for each event.
+//! `quorate cpg listen`: prints a line for each event of a group.
 
 use std::time::Duration;
 
 use clap::value_parser;
-use corosync_cpg::{ErrorKind, Event};
+use corosync_cpg::{Address, Configuration, ErrorKind, Event, Message, Reason};
+use serde_json::{Map, Value, json};
 
 use super::join::Join;
-use super::show;
+use super::pair;
+use crate::bytes::{quoted, text_or_base64};
 use crate::cluster::Cluster;
 use crate::ending::Ending;
 use crate::failure::Failure;
@@ -17,7 +19,7 @@ use crate::seconds;
 ///
 /// This process is a member of the group until it ends, and the others see it join and leave.
 #[derive(Debug, clap::Args)]
-#[command(after_help = show::HELP)]
+#[command(after_help = HELP)]
 pub(crate) struct Listen {
     #[command(flatten)]
     join: Join,
@@ -35,6 +37,17 @@ pub(crate) struct Listen {
     timestamps: Timestamps,
 }
 
+/// Documents the keys of [`event_json`]. Keys may be added, but not removed.
+const HELP: &str = "\
+With --json every line is an object. Its key `event` says what happened. A process is a list of its
+node and its process id. What other keys there are depends on the event:
+  config   members [[node, pid]]; joined and left [[node, pid, reason]]
+  message  from [node, pid]; len; text, or base64 if it is not UTF-8
+  ring     ring (as 1.14, hexadecimal), ring_id { node, seq }, nodes [ids]: the cluster's membership
+  missed   from, len: a fragmented message that began before this process joined
+  evicted  events were missed, so this process is out of the group; an error follows
+  unknown  id, bytes (how many)";
+
 impl Listen {
     pub(super) async fn run(&self, cluster: &Cluster, json: bool) -> Result<(), Failure> {
         let group = self.join.confirmed()?;
@@ -49,22 +62,100 @@ impl Listen {
             Ok(client.join(group).await?)
         };
         let (member, mut events) = ending.or_fail(join).await?;
-        let shown = async {
-            let mut left = self.count;
-            while left != Some(0) {
+        let printing = async {
+            let mut remaining = self.count;
+            while remaining != Some(0) {
                 let Some(event) = events.next().await else { break };
                 if event.as_ref().is_err_and(|error| error.kind() == ErrorKind::Overflowed) {
-                    stream(self.timestamps.add(show::evicted(json), json)).await?;
+                    stream(self.timestamps.add(evicted_line(json), json)).await?;
                 }
                 let event = event?;
-                stream(self.timestamps.add(show::line(&event, json), json)).await?;
+                stream(self.timestamps.add(format_event(&event, json), json)).await?;
                 if let Event::Message(_) = event {
-                    left = left.map(|left| left - 1);
+                    remaining = remaining.map(|remaining| remaining - 1);
                 }
             }
             Ok(())
         };
-        ending.or(shown).await.unwrap_or(Ok::<_, Failure>(()))?;
+        ending.or(printing).await.unwrap_or(Ok::<_, Failure>(()))?;
         Ok(member.leave().await?)
     }
+}
+
+/// Formats the line that reports an overflow of the event queue.
+fn evicted_line(json: bool) -> String {
+    let line = if json { r#"{"event":"evicted"}"# } else { "evicted from the group" };
+    line.into()
+}
+
+/// Formats an event as JSON or as text.
+fn format_event(event: &Event, json: bool) -> String {
+    if json { event_json(event).to_string() } else { event_text(event) }
+}
+
+fn event_json(event: &Event) -> Value {
+    match event {
+        Event::Configuration(Configuration { members, joined, left, .. }) => json!({
+            "event": "config",
+            "members": members.iter().map(pair).collect::<Vec<_>>(),
+            "joined": joined.iter().map(change_json).collect::<Vec<_>>(),
+            "left": left.iter().map(change_json).collect::<Vec<_>>(),
+        }),
+        Event::Message(Message { from, payload, .. }) => Map::from_iter([
+            ("event".into(), "message".into()),
+            ("from".into(), json!(pair(from))),
+            ("len".into(), payload.len().into()),
+            text_or_base64("text", payload),
+        ])
+        .into(),
+        Event::Missed { from, len, .. } => {
+            json!({ "event": "missed", "from": pair(from), "len": len })
+        }
+        Event::Ring(ring) => json!({
+            "event": "ring",
+            "ring": ring.ring_id.to_string(),
+            "ring_id": { "node": ring.ring_id.node.get(), "seq": ring.ring_id.seq },
+            "nodes": ring.nodes.iter().map(|node| node.get()).collect::<Vec<_>>(),
+        }),
+        Event::Unknown(event) => {
+            json!({ "event": "unknown", "id": event.id, "bytes": event.body.len() })
+        }
+        _ => json!({ "event": "other" }),
+    }
+}
+
+fn change_json((process, reason): &(Address, Reason)) -> Value {
+    json!([process.node.get(), process.pid, reason_name(*reason)])
+}
+
+fn event_text(event: &Event) -> String {
+    let process =
+        |(process, reason): &(Address, Reason)| format!("{process} ({})", reason_name(*reason));
+    match event {
+        Event::Configuration(Configuration { members, joined, left, .. }) => {
+            let members = labelled_list("members", members.iter().map(ToString::to_string));
+            let joined = labelled_list("; joined", joined.iter().map(process));
+            members + &joined + &labelled_list("; left", left.iter().map(process))
+        }
+        Event::Message(Message { from, payload, .. }) => format!("{from}: {}", quoted(payload)),
+        Event::Missed { from, len, .. } => {
+            format!("{from}: missed {len} bytes, sent while this process was joining")
+        }
+        Event::Ring(ring) => {
+            let nodes = labelled_list("nodes", ring.nodes.iter().map(ToString::to_string));
+            format!("ring {}: {nodes}", ring.ring_id)
+        }
+        Event::Unknown(event) => format!("unknown event {}", event.id),
+        other => format!("{other:?}"),
+    }
+}
+
+/// Lists the items after a heading. An empty list has no heading.
+fn labelled_list(heading: &str, items: impl Iterator<Item = String>) -> String {
+    let items: String = items.map(|item| format!(" {item}")).collect();
+    if items.is_empty() { items } else { heading.to_owned() + &items }
+}
+
+fn reason_name(reason: Reason) -> String {
+    reason.name().map_or_else(|| format!("reason {}", reason.code()), str::to_owned)
 }

@@ -4,7 +4,6 @@ mod groups;
 mod join;
 mod listen;
 mod send;
-mod show;
 
 use std::os::unix::ffi::OsStringExt;
 

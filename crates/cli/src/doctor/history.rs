@@ -1,13 +1,16 @@
-//! What went wrong since corosync started. These are notes: the counts stay after the cause is gone.
+//! Past faults: link downs, token losses, rejoins, retransmits and scheduling pauses.
+//!
+//! They are notes rather than problems, because the counts remain after the cause is gone.
 
 use std::cmp::Reverse;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use qbipc::engine::Error;
 
 use super::answers::Answers;
 use super::finding::{Check, Finding, counted};
 use crate::output::join;
-use crate::state::{Config, Links, Totem, rejoins};
+use crate::state::{Config, Links, Pause, Totem, rejoins};
 
 /// How many nodes or links a finding names.
 const MAX_NAMED: usize = 8;
@@ -46,7 +49,7 @@ pub(crate) fn check(
     findings.extend(links.as_ref().err().map(|error| unknown("link downs", error)));
     findings.extend(totem.as_ref().err().map(|error| unknown("token losses", error)));
     if findings.is_empty() {
-        // Only knet counts them.
+        // Only knet counts link downs.
         let downs = if has_links { "link downs, " } else { "" };
         let what = format!("no {downs}token losses, rejoins or retransmits are on record");
         findings.push(Finding::ok(Check::History, what));
@@ -63,6 +66,64 @@ fn worst(mut counts: Vec<(String, u64)>) -> Option<String> {
     (!counts.is_empty()).then(|| join(named.take(MAX_NAMED).chain(more), ", "))
 }
 
-pub(super) fn times(count: u64) -> String {
+fn times(count: u64) -> String {
     if count == 1 { "once".into() } else { format!("{count} times") }
+}
+
+/// Reports the times that corosync was not scheduled. `token` is the token timeout in milliseconds,
+/// and `raise_advice` explains how to raise it.
+pub(crate) fn pauses(
+    pauses: &[Pause],
+    token: Option<i128>,
+    raise_advice: impl FnOnce() -> String,
+) -> Finding {
+    let Some(last) = pauses.first() else {
+        return Finding::ok(Check::Pauses, "corosync was always scheduled in time");
+    };
+    let longest = pauses.iter().map(|pause| pause.length).max().unwrap_or_default().as_millis();
+    let at_least = if pauses.len() < Pause::KEPT { "" } else { "at least " };
+    let times = times(pauses.len() as u64);
+    let ago = ago(last.ended);
+    let mut what = format!(
+        "corosync was not scheduled in time {at_least}{times}, the last time {ago}, for up to {longest} ms"
+    );
+    if let Some(token) = token {
+        what += &format!("; after {token} ms the other nodes go on without it");
+    }
+    Finding::note(Check::Pauses, what).remedy(format!(
+        "check for overload, swapping, and suspension or migration of the machine. Otherwise, {}",
+        raise_advice()
+    ))
+}
+
+/// Formats how long ago a Unix time was.
+fn ago(time: Duration) -> String {
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let seconds = now.saturating_sub(time).as_secs();
+    match seconds {
+        0..120 => format!("{seconds} s ago"),
+        120..7200 => format!("{} minutes ago", seconds / 60),
+        7200..172_800 => format!("{} hours ago", seconds / 3600),
+        _ => format!("{} days ago", seconds / 86_400),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pause_finding_reports_the_count_the_longest_and_the_latest() {
+        assert!(pauses(&[], None, String::new).to_string().starts_with("ok "));
+        let pauses = [(1000, 900), (500, 3185)].map(|(ended, length)| Pause {
+            ended: Duration::from_millis(ended),
+            length: Duration::from_millis(length),
+        });
+        let found = super::pauses(&pauses, Some(1000), String::new).to_string();
+        assert!(found.contains("time 2 times") && found.contains("for up to 3185 ms"), "{found}");
+        assert!(found.contains(" days ago") && found.contains("after 1000 ms"), "{found}");
+        assert!(
+            super::pauses(&[pauses[0]; 10], None, String::new).what.contains("at least 10 times")
+        );
+    }
 }

@@ -11,14 +11,11 @@ mod finding;
 mod generated;
 mod ghosts;
 mod history;
-mod leftovers;
+mod host;
 pub(crate) mod nagios;
 mod nodes;
-mod pauses;
-mod place;
 mod services;
 mod terminal;
-mod version;
 mod votes;
 
 use std::io::{IsTerminal, stdout};
@@ -155,14 +152,14 @@ async fn examine(
     if let Some(own) = Process::own(cluster.shm_root()).filter(|_| is_corosync) {
         let corosyncs = Process::corosyncs();
         is_here = corosyncs.iter().any(|process| process.network == own.network);
-        findings.extend(place::check(&own, &corosyncs, answers.is_there()));
+        findings.extend(host::process(&own, &corosyncs, answers.is_there()));
     }
     findings.extend(services::user(answers));
     // What is wrong so far is the reason why they do not answer.
     if !findings.iter().any(Finding::is_problem) {
         findings.extend(services::services(answers, is_here));
     }
-    findings.extend(version::check().filter(|_| is_corosync));
+    findings.extend(host::version().filter(|_| is_corosync));
     let file = Box::pin(conf::read(cluster, file, answers)).await;
     let adviser = answers.running().map(|running| Adviser { running, file: file.as_ref().ok() });
     if let Ok(quorum) = &answers.votequorum {
@@ -193,7 +190,7 @@ async fn examine(
             findings.extend(why.as_ref().map(unread));
         }
     }
-    findings.extend(leftovers::check(cluster.shm_root()).filter(|_| is_corosync));
+    findings.extend(host::leftovers(cluster.shm_root()).filter(|_| is_corosync));
     doubt_quorum_without_delivery(&mut findings);
     findings
 }
@@ -283,7 +280,7 @@ async fn configured(
         Ok(pauses) if pauses.is_empty() && !answers.is_recent() => {
             Finding::not_checked(Check::Pauses, answers.doubt_about("3.0.4"))
         }
-        Ok(pauses) => pauses::check(pauses, map.number(Config::TOKEN), || {
+        Ok(pauses) => history::pauses(pauses, map.number(Config::TOKEN), || {
             adviser.reload(&Edit::None, &format!("raise `totem.token`, {RELOAD}"))
         }),
         Err(error) => not_checked(Check::Pauses, error),

@@ -76,7 +76,8 @@ fn enter_node(args: &Args) -> Result<(), Failure> {
 fn way_out() -> Option<PathBuf> {
     let force = Some(PathBuf::from(FORCE_FILESYSTEM)).filter(|path| path.exists());
     let in_dir = |dir| ServiceName::ALL.map(|service| Path::new(dir).join(service.as_str()));
-    let is_socket = |path: &PathBuf| fs::metadata(path).is_ok_and(|it| it.file_type().is_socket());
+    let is_socket =
+        |path: &PathBuf| fs::metadata(path).is_ok_and(|metadata| metadata.file_type().is_socket());
     force.or_else(|| SOCKET_DIRS.into_iter().flat_map(in_dir).find(is_socket))
 }
 

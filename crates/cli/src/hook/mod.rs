@@ -3,7 +3,6 @@
 //! Each run has a [`supervisor`] process, whose standard input is a socket to this one. A byte on it
 //! means that time is up, and its end that this process is gone. The supervisor answers with a report.
 
-mod explain;
 mod family;
 pub(crate) mod supervisor;
 

@@ -8,11 +8,11 @@ use corosync_cmap::Prefix;
 use futures::FutureExt;
 use tokio::sync::watch::Sender;
 use tokio::time::sleep;
-use votequorum::{Error, Reason, Verdict};
+use votequorum::{Error, MonitorBuilder, Reason, Verdict};
 
-use super::limits::Limits;
 use super::state::{Quorum, State};
 use crate::cluster::Cluster;
+use crate::seconds;
 use crate::state::{Config, warn_of_unknown_age};
 
 const RETRY_DELAY: Duration = Duration::from_millis(500);
@@ -92,11 +92,46 @@ impl Follower<'_> {
         self.latest.send_modify(|state| state.quorum = quorum);
     }
 
-    /// Changes what the next action sees, without causing one.
+    /// Updates the state for the next action, without triggering one.
     fn update(&self, change: impl FnOnce(&mut State)) {
         self.latest.send_if_modified(|state| {
             change(state);
             false
         });
     }
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct Limits {
+    /// How long this node may be without the token before the quorum is unknown.
+    ///
+    /// Defaults to the cluster's token and consensus timeouts plus 1.5s. A shorter limit also interrupts
+    /// healthy nodes whenever another node fails. It caps the defaults of the other two limits.
+    #[arg(long, value_name = "DURATION", value_parser = parse_limit)]
+    max_age: Option<Duration>,
+    /// How long corosync may be unresponsive before the quorum is unknown. Defaults to the cluster's token
+    /// timeout, and to at least 1s.
+    #[arg(long, value_name = "DURATION", value_parser = parse_limit)]
+    max_silence: Option<Duration>,
+    /// How long the previous state holds while the quorum of a new membership is undecided.
+    ///
+    /// A short limit interrupts the partition that wins; a long one keeps the loser running. Defaults to
+    /// --max-silence if that is given, else to quorum.device.sync_timeout plus the token timeout.
+    /// A partition that lacks quorum even with the device's votes does not wait.
+    #[arg(long, value_name = "DURATION", value_parser = seconds::parse)]
+    max_undecided: Option<Duration>,
+}
+
+impl Limits {
+    fn apply(&self, monitor: MonitorBuilder) -> MonitorBuilder {
+        monitor
+            .max_age(self.max_age)
+            .max_silence(self.max_silence)
+            .max_undecided(self.max_undecided.or(self.max_silence))
+    }
+}
+
+fn parse_limit(text: &str) -> Result<Duration, &'static str> {
+    let time = Some(seconds::parse(text)?).filter(|time| *time >= Duration::from_millis(100));
+    time.ok_or("must be at least 100ms")
 }

@@ -1,11 +1,9 @@
 //! `quorate notify`: has a command run, or keeps a file, at each change of quorum or membership.
 
-mod exec;
+mod action;
 mod follow;
-mod limits;
 mod state;
 mod systemd;
-mod track_file;
 
 use std::ffi::OsString;
 use std::future::pending;
@@ -17,12 +15,10 @@ use sd_notify::NotifyState;
 use serde_json::json;
 use tokio::sync::watch::{self, Receiver};
 
-use self::exec::Exec;
-use self::follow::Follower;
-use self::limits::Limits;
+use self::action::{Exec, TrackFile};
+use self::follow::{Follower, Limits};
 use self::state::{News, Quorum, State};
 use self::systemd::Systemd;
-use self::track_file::TrackFile;
 use crate::cluster::Target;
 use crate::embedded::Demo;
 use crate::ending::interrupted;

@@ -1,9 +1,9 @@
-//! `quorate qdevice`: a quorum device, and each call of one by itself.
+//! `quorate qdevice`: runs a quorum device, or sends a single request as one.
 
-mod check;
-mod name;
 mod run;
-mod tail;
+
+use std::ffi::OsString;
+use std::os::unix::ffi::OsStringExt;
 
 use clap::ValueEnum;
 use qbipc::engine::{self, Builder};
@@ -12,13 +12,12 @@ use quorate_codec::votequorum::qdevice_poll::QdevicePoll;
 use quorate_codec::votequorum::qdevice_register::QdeviceRegister;
 use quorate_codec::votequorum::qdevice_unregister::QdeviceUnregister;
 use quorate_codec::votequorum::qdevice_update::QdeviceUpdate;
-use quorate_codec::votequorum::{Request, Votequorum};
+use quorate_codec::votequorum::{QdeviceName, Request, Votequorum};
 use votequorum::{
     Client, Corosync3, Error, Event, ExtraInfo, MasterWins, RingId, TrackFlags, Vote,
 };
 
-use self::name::Name;
-use crate::bytes::unhex;
+use crate::bytes::{printable, unescaped, unhex};
 use crate::cluster::{Cluster, Target};
 use crate::extra_info;
 use crate::failure::Failure;
@@ -105,7 +104,8 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
             send(&cluster, Request::QdeviceUnregister(QdeviceUnregister { name })).await?;
         }
         Command::Update { old, new } => {
-            let (old_name, new_name) = (old.checked()?, new.checked()?);
+            let old_name = old.checked()?;
+            let new_name = new.checked()?;
             send(&cluster, Request::QdeviceUpdate(QdeviceUpdate { old_name, new_name })).await?;
         }
         Command::Poll { name, vote, ring } => {
@@ -151,7 +151,7 @@ async fn send(cluster: &Cluster, request: Request) -> Result<(), Error> {
     builder.connect().await?.send(request).await
 }
 
-/// The ring id comes in notifications only.
+/// Returns the current ring id, which votequorum reports only in notifications.
 async fn current_ring(client: &Client) -> Result<RingId, Error> {
     let mut current = client.track(TrackFlags::CURRENT, 0).await?;
     let mut ring_id = RingId::default();
@@ -178,7 +178,33 @@ async fn print_extra_info(all: ExtraInfo<'_>, node: u32, json: bool) -> Result<(
     if !json {
         return print(extra_info::as_text(&info));
     }
-    let mut shown = extra_info::as_json(node, &info);
-    shown["ok"] = true.into();
-    print(shown)
+    let mut object = extra_info::as_json(node, &info);
+    object["ok"] = true.into();
+    print(object)
+}
+
+/// The name of a quorum device as an argument. The escapes that `status` prints, in text or JSON,
+/// are decoded; any other argument is taken literally.
+#[derive(Clone, Debug)]
+struct Name(Vec<u8>);
+
+impl From<OsString> for Name {
+    fn from(word: OsString) -> Self {
+        let word = word.into_vec();
+        let bytes = unescaped(&word);
+        let is_printed = QdeviceName::new(&bytes).is_ok_and(|name| {
+            [name.to_string(), printable(&name)].iter().any(|text| text.as_bytes() == word)
+        });
+        Self(if is_printed { bytes } else { word })
+    }
+}
+
+impl Name {
+    fn checked(&self) -> Result<QdeviceName, Error> {
+        QdeviceName::new(&self.0).map_err(Error::invalid_input)
+    }
+
+    fn as_str(&self) -> Option<&str> {
+        std::str::from_utf8(&self.0).ok()
+    }
 }

@@ -1,25 +1,46 @@
-//! `quorate qdevice run`: a whole quorum device.
+//! `quorate qdevice run`: a quorum device whose vote depends on a command or a file.
 
 use std::cell::Cell;
+use std::convert::Infallible;
 use std::ffi::OsString;
-use std::future::Future;
+use std::future::{Future, pending};
+use std::io;
 use std::path::PathBuf;
 use std::pin::{Pin, pin};
 use std::time::Duration;
 
 use clap::ArgGroup;
 use serde_json::{Value, json};
+use tokio::net::unix::pipe::Receiver;
+use tokio::process::Command;
 use tokio::time::sleep;
 use votequorum::{Client, CsError, QuorumDevice, Vote};
 
-use super::check::{Check, Verdict};
-use super::name::Name;
+use super::Name;
 use crate::bytes::printable;
 use crate::cluster::Cluster;
 use crate::ending::interrupted;
 use crate::failure::{Exit, Failure};
+use crate::hook::{self, Problem};
 use crate::output::Timestamps;
 use crate::{log, seconds};
+
+/// The delay between attempts to connect to corosync.
+const RETRY_DELAY: Duration = Duration::from_millis(500);
+
+/// The default capacity of a pipe on Linux, so that one read empties it.
+const PIPE_CAPACITY: usize = 64 * 1024;
+
+/// How many bytes of output a [`Tail`] keeps.
+const TAIL_LEN: usize = 1024;
+
+const NOT_CONFIGURED: &str = "\
+corosync has no votes for a quorum device. In corosync.conf of every node, the section `quorum` needs
+  device {
+    model: net
+    votes: 1
+  }
+and no `two_node`; `quorate reload` loads it";
 
 /// Runs a quorum device whose vote is decided by a command or a file.
 ///
@@ -45,34 +66,24 @@ pub(super) struct Args {
     timestamps: Timestamps,
 }
 
-/// How long to wait before corosync is looked for again.
-const PAUSE: Duration = Duration::from_millis(500);
-
-const NOT_CONFIGURED: &str = "\
-corosync has no votes for a quorum device. In corosync.conf of every node, the section `quorum` needs
-  device {
-    model: net
-    votes: 1
-  }
-and no `two_node`; `quorate reload` loads it";
-
 pub(super) async fn run(args: &Args, cluster: &Cluster, json: bool) -> Result<(), Failure> {
     log::detach();
-    let (interrupted, is_over) = (interrupted()?, Cell::new(false));
+    let interrupted = interrupted()?;
+    let is_interrupted = Cell::new(false);
     let mut shutdown = pin!(async {
         interrupted.await;
-        is_over.set(true);
+        is_interrupted.set(true);
     });
-    let mut last = String::new();
+    let mut last_problem = String::new();
     loop {
         match args.serve(cluster, json, shutdown.as_mut()).await {
-            Err(failure) if failure.is_not_there() && !is_over.get() => {
+            Err(failure) if failure.is_not_there() && !is_interrupted.get() => {
                 let problem = failure.to_string();
-                if problem != last {
+                if problem != last_problem {
                     log::warn(format_args!("{problem}; waiting for it"));
-                    last = problem;
+                    last_problem = problem;
                 }
-                sleep(PAUSE).await;
+                sleep(RETRY_DELAY).await;
             }
             ended => return ended,
         }
@@ -80,7 +91,7 @@ pub(super) async fn run(args: &Args, cluster: &Cluster, json: bool) -> Result<()
 }
 
 impl Args {
-    /// Serves one run of corosync, until that or `shutdown`.
+    /// Runs the device until corosync exits or `shutdown` completes.
     async fn serve(
         &self,
         cluster: &Cluster,
@@ -89,7 +100,7 @@ impl Args {
     ) -> Result<(), Failure> {
         let name = self.name.as_str().ok_or_else(|| Failure::usage("NAME is not UTF-8"))?;
         let (client, timeout) = tokio::select! {
-            found = find(cluster) => found?,
+            found = connect(cluster) => found?,
             () = shutdown.as_mut() => return Ok(()),
         };
         let check = match &self.file {
@@ -105,8 +116,9 @@ impl Args {
     }
 }
 
-/// Finds a corosync that takes a quorum device, and how long that may be silent.
-async fn find(cluster: &Cluster) -> Result<(Client, Duration), Failure> {
+/// Connects to a corosync that is configured for a quorum device. Also returns the device's
+/// timeout.
+async fn connect(cluster: &Cluster) -> Result<(Client, Duration), Failure> {
     let client = cluster.votequorum().connect().await?;
     if client.local_info().await?.qdevice_votes == 0 {
         return Err(Failure::new(Exit::Failed, CsError::Access, NOT_CONFIGURED));
@@ -116,7 +128,7 @@ async fn find(cluster: &Cluster) -> Result<(Client, Duration), Failure> {
     Ok((client, timeout))
 }
 
-/// Votes as a check says, and shows each vote that is another than the last one.
+/// Votes by the result of a check, and logs each change of the vote.
 struct Voter {
     check: Check,
     last: Cell<Option<Vote>>,
@@ -128,18 +140,114 @@ impl Voter {
     async fn vote(&self) -> Vote {
         let verdict = self.check.verdict().await;
         if self.last.replace(Some(verdict.vote)) != Some(verdict.vote) {
-            let line = if self.json { to_json(&verdict).to_string() } else { to_text(&verdict) };
+            let line =
+                if self.json { verdict_json(&verdict).to_string() } else { verdict_text(&verdict) };
             log::line(self.timestamps.add(line, self.json));
         }
         verdict.vote
     }
 }
 
-fn to_json(Verdict { vote, reason, output }: &Verdict) -> Value {
+fn verdict_json(Verdict { vote, reason, output }: &Verdict) -> Value {
     json!({ "event": "vote", "vote": vote.to_string(), "reason": reason, "output": output })
 }
 
-fn to_text(Verdict { vote, reason, output }: &Verdict) -> String {
+fn verdict_text(Verdict { vote, reason, output }: &Verdict) -> String {
     let output = output.as_ref().map_or_else(String::new, |output| format!(": {output}"));
     printable(format_args!("votes {vote} ({reason}){output}"))
+}
+
+/// The check that decides the vote.
+#[derive(Debug)]
+enum Check {
+    /// Votes yes when it exits with status 0.
+    Command { words: Vec<OsString>, timeout: Duration },
+    /// Votes yes while it exists.
+    File(PathBuf),
+}
+
+/// A vote and its reason.
+struct Verdict {
+    vote: Vote,
+    reason: String,
+    /// The last line that the command has printed.
+    output: Option<String>,
+}
+
+impl Check {
+    async fn verdict(&self) -> Verdict {
+        match self {
+            Self::File(path) => {
+                let (vote, exists) = if path.exists() {
+                    (Vote::Yes, "exists")
+                } else {
+                    (Vote::No, "does not exist")
+                };
+                Verdict { vote, reason: format!("{} {exists}", path.display()), output: None }
+            }
+            Self::Command { words, timeout } => {
+                let (outcome, output) = run_command(words, *timeout).await;
+                let (vote, reason) = match outcome {
+                    Ok(()) => (Vote::Yes, "success".to_owned()),
+                    Err(problem) => (Vote::No, problem.to_string()),
+                };
+                let reason = format!("{}: {reason}", words[0].to_string_lossy());
+                Verdict { vote, reason, output }
+            }
+        }
+    }
+}
+
+/// Runs a command. Also returns the last line of its output.
+async fn run_command(
+    words: &[OsString],
+    timeout: Duration,
+) -> (Result<(), Problem>, Option<String>) {
+    let mut command = hook::command(words);
+    let mut tail = match Tail::capture(&mut command) {
+        Ok(tail) => tail,
+        Err(error) => return (Err(Problem::NotRun(error)), None),
+    };
+    let outcome = tokio::select! {
+        outcome = hook::run(command, sleep(timeout)) => outcome,
+        never = tail.read() => match never {},
+    };
+    (outcome, tail.last_line())
+}
+
+/// Drains a command's output, so that the command never blocks, and keeps the end of it.
+struct Tail {
+    pipe: Receiver,
+    buffer: Vec<u8>,
+    kept: Vec<u8>,
+}
+
+impl Tail {
+    /// Captures the standard output and standard error of a command before it is spawned.
+    fn capture(command: &mut Command) -> io::Result<Self> {
+        let pipe = hook::capture(command)?;
+        Ok(Self { pipe, buffer: vec![0; PIPE_CAPACITY], kept: Vec::new() })
+    }
+
+    /// Reads the output. Never returns, even at its end.
+    async fn read(&mut self) -> Infallible {
+        while self.pipe.readable().await.is_ok() && self.read_available() != Some(0) {}
+        pending().await
+    }
+
+    /// Returns the last non-blank line, after the command has exited.
+    fn last_line(mut self) -> Option<String> {
+        self.read_available();
+        let text = String::from_utf8_lossy(&self.kept);
+        let mut lines = text.split(['\n', '\r']).map(str::trim);
+        lines.rfind(|line| !line.is_empty()).map(str::to_owned)
+    }
+
+    /// Empties the pipe, and returns the number of bytes; `None` if the read would block.
+    fn read_available(&mut self) -> Option<usize> {
+        let read = self.pipe.try_read(&mut self.buffer).ok()?;
+        self.kept.extend_from_slice(&self.buffer[..read]);
+        self.kept.drain(..self.kept.len().saturating_sub(TAIL_LEN));
+        Some(read)
+    }
 }

@@ -1,3 +1,5 @@
+//! The votes and the quorum of the local partition.
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -7,7 +9,8 @@ use votequorum::{
     Verdict,
 };
 
-use super::pipelined;
+use super::split::{Partition, configured_votes};
+use super::{Config, pipelined};
 use crate::cluster::Cluster;
 use crate::{advice, log};
 
@@ -56,7 +59,9 @@ impl Quorum {
     /// Reads the current votes, and takes the verdict on them from `monitor`.
     pub(crate) async fn read(client: &Client, monitor: &mut Monitor) -> Result<Self, Error> {
         let mut track = client.track(TrackFlags::CHANGES, 0).await?;
-        let (mut ring_id, mut members, mut seen) = (RingId::default(), Arc::default(), Vec::new());
+        let mut ring_id = RingId::default();
+        let mut members = Arc::default();
+        let mut seen = Vec::new();
         let mut events = track.try_take_all()?;
         loop {
             for event in events {
@@ -67,8 +72,8 @@ impl Quorum {
                 }
             }
             seen.sort_unstable();
-            // Before the votes, so that they are no older than the decision.
-            let verdict = reachable(monitor).await?;
+            // Read the verdict first, so that the votes are no older than it.
+            let verdict = reachable_verdict(monitor).await?;
             let mut local = client.local_info().await?;
             let mut nodes = pipelined(seen.clone(), |id| client.get_info(id)).await?;
             events = track.try_take_all()?;
@@ -89,7 +94,8 @@ impl Quorum {
             for node in nodes.iter_mut().chain([&mut local]) {
                 node.flags.set(NodeInfoFlags::QUORATE, quorate == Quorate::Yes);
             }
-            let (token_age, max_token_age) = (monitor.token_age(), monitor.max_age());
+            let token_age = monitor.token_age();
+            let max_token_age = monitor.max_age();
             let token_error = monitor.last_error();
             return Ok(Self {
                 quorate,
@@ -105,27 +111,27 @@ impl Quorum {
         }
     }
 
-    /// Reads the state, waiting up to `patience` for a decision.
+    /// Reads the state, waiting up to `max_wait` for a decision.
     pub(crate) async fn settled(
         client: &Client,
         monitor: &mut Monitor,
-        patience: Duration,
+        max_wait: Duration,
     ) -> Result<Self, Error> {
         let start = Instant::now();
         loop {
             let quorum = Self::read(client, monitor).await?;
             let is_stuck = quorum.token_age > Some(quorum.max_token_age + MONITOR_LAG);
-            if quorum.undecided().is_none() || is_stuck || start.elapsed() >= patience {
+            if quorum.undecided().is_none() || is_stuck || start.elapsed() >= max_wait {
                 return Ok(quorum);
             }
             sleep(Duration::from_millis(100)).await;
         }
     }
 
-    /// Connects, and waits up to `patience` for a decision.
-    pub(crate) async fn fetch(cluster: &Cluster, patience: Duration) -> Result<Self, Error> {
+    /// Connects, and waits up to `max_wait` for a decision.
+    pub(crate) async fn fetch(cluster: &Cluster, max_wait: Duration) -> Result<Self, Error> {
         let client = cluster.votequorum().connect().await?;
-        Self::settled(&client, &mut cluster.monitor().start().await, patience).await
+        Self::settled(&client, &mut cluster.monitor().start().await, max_wait).await
     }
 
     /// Whether corosync has counted no token, as on an idle ring after its statistics were cleared.
@@ -200,10 +206,40 @@ impl Quorum {
     pub(crate) fn members(&self) -> impl Iterator<Item = &NodeInfo> {
         self.members.iter().filter_map(|id| self.node(*id))
     }
+
+    /// The option that may have made corosync lower the expected votes.
+    pub(crate) fn lowered_by(&self) -> Option<&'static str> {
+        let has = |flag| self.local.flags.contains(flag);
+        // Only a tie breaker takes the last step, from two nodes to one.
+        let is_reachable = self.local.expected_votes > 1 || has(NodeInfoFlags::AUTO_TIE_BREAKER);
+        if has(NodeInfoFlags::LAST_MAN_STANDING) && is_reachable {
+            Some("last_man_standing")
+        } else {
+            has(NodeInfoFlags::ALLOW_DOWNSCALE).then_some("allow_downscale")
+        }
+    }
+
+    /// Whether the current quorum is so low that two partitions can reach it.
+    pub(crate) fn is_too_low(&self, config: &Config) -> bool {
+        self.partition().is_too_low(&configured_votes(config))
+    }
+
+    pub(crate) fn partition(&self) -> Partition {
+        let has = |flag| self.local.flags.contains(flag);
+        Partition {
+            votes: self.members().map(|member| (member.node_id, member.votes.into())).collect(),
+            device_votes: self.local.qdevice_votes.into(),
+            has_device_vote: has(NodeInfoFlags::QDEVICE_CAST_VOTE),
+            quorum: self.local.quorum.into(),
+            is_quorate: self.quorate == Quorate::Yes,
+            two_node: has(NodeInfoFlags::TWONODE),
+            dropped_nodes_wait: self.lowered_by().is_some() && has(NodeInfoFlags::WAIT_FOR_ALL),
+        }
+    }
 }
 
-/// The verdict on a daemon that has just answered another connection.
-async fn reachable(monitor: &mut Monitor) -> Result<Verdict, Error> {
+/// Waits for the monitor to reach a daemon that has just answered on another connection.
+async fn reachable_verdict(monitor: &mut Monitor) -> Result<Verdict, Error> {
     let verdict = monitor
         .wait_for(|now| !matches!(now, Verdict::Unknown(Reason::Disconnected | Reason::Silent)));
     let verdict = timeout(MONITOR_LAG, verdict).await;

@@ -6,7 +6,7 @@ use corosync_cmap::Node;
 use quorate_codec::cmap::conf::Conf;
 use votequorum::{NodeId, NodeInfoFlags, NodeState};
 
-use super::{Config, Map, Quorate, Quorum};
+use super::{Config, Map, Quorum};
 
 /// How many sums of votes are compared. With more, one of them is assumed to divide the cluster.
 const MAX_SUMS: usize = 4096;
@@ -68,44 +68,12 @@ impl Ballot {
     }
 }
 
-impl Quorum {
-    /// The option by which corosync has lowered the expected votes, if it can have.
-    pub(crate) fn lowered_by(&self) -> Option<&'static str> {
-        let has = |flag| self.local.flags.contains(flag);
-        // Only a tie breaker takes the last step, from two nodes to one.
-        let is_reachable = self.local.expected_votes > 1 || has(NodeInfoFlags::AUTO_TIE_BREAKER);
-        if has(NodeInfoFlags::LAST_MAN_STANDING) && is_reachable {
-            Some("last_man_standing")
-        } else {
-            has(NodeInfoFlags::ALLOW_DOWNSCALE).then_some("allow_downscale")
-        }
-    }
-
-    /// Whether the current quorum is so low that two partitions can reach it.
-    pub(crate) fn is_too_low(&self, config: &Config) -> bool {
-        self.partition().is_too_low(&configured_votes(config))
-    }
-
-    pub(crate) fn partition(&self) -> Partition {
-        let has = |flag| self.local.flags.contains(flag);
-        Partition {
-            votes: self.members().map(|member| (member.node_id, member.votes.into())).collect(),
-            device_votes: self.local.qdevice_votes.into(),
-            has_device_vote: has(NodeInfoFlags::QDEVICE_CAST_VOTE),
-            quorum: self.local.quorum.into(),
-            is_quorate: self.quorate == Quorate::Yes,
-            two_node: has(NodeInfoFlags::TWONODE),
-            dropped_nodes_wait: self.lowered_by().is_some() && has(NodeInfoFlags::WAIT_FOR_ALL),
-        }
-    }
-}
-
-fn configured_votes(config: &Config) -> Votes {
+pub(super) fn configured_votes(config: &Config) -> Votes {
     config.nodes.iter().map(|node| (node.id, node.votes.unwrap_or(1).into())).collect()
 }
 
 /// The votes of nodes.
-type Votes = BTreeMap<NodeId, u64>;
+pub(super) type Votes = BTreeMap<NodeId, u64>;
 
 /// The settings of a corosync.conf that decide on the quorum.
 #[derive(Clone, Debug)]
@@ -331,7 +299,7 @@ impl Partition {
     }
 
     /// Whether two partitions can reach the quorum of this one.
-    fn is_too_low(&self, configured: &Votes) -> bool {
+    pub(super) fn is_too_low(&self, configured: &Votes) -> bool {
         let mut votes = configured.clone();
         votes.extend(&self.votes);
         if self.is_low_by_design(votes.len()) {
@@ -374,7 +342,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_lowest_safe_expected_votes() {
+    fn lowest_expected_votes_without_a_split_depend_on_the_votes() {
         for (nodes, device, safe) in [
             (&[1][..], 0, 1),
             (&[1, 0], 0, 1),

@@ -19,8 +19,7 @@ use crate::cluster::{Cluster, Target};
 use crate::embedded::Demo;
 use crate::ending::Ending;
 use crate::failure::Failure;
-use crate::nodes::json::{missing, nodes};
-use crate::nodes::table::or_absent;
+use crate::nodes::{missing_json, nodes_json, or_absent};
 use crate::output::{BAD, join, now, stream, stream_styled};
 use crate::seconds;
 use crate::state::State;
@@ -104,8 +103,8 @@ fn as_json(state: &State) -> String {
         "time": now(),
         "quorum_state": state.quorum.quorate.as_str(),
         "ring_id": state.quorum.ring_id.to_string(),
-        "nodes": nodes(state),
-        "missing": missing(state),
+        "nodes": nodes_json(state),
+        "missing": missing_json(state),
     });
     frame.to_string()
 }
@@ -121,6 +120,6 @@ fn as_text(state: &State) -> String {
         quorum.ring_id,
         quorum.quorate.as_str(),
         quorum.why_undecided().unwrap_or_else(|| quorum.votes()),
-        crate::nodes::table::of(state),
+        crate::nodes::full_table(state),
     )
 }

@@ -6,11 +6,12 @@ use anstyle::{AnsiColor, Style};
 
 use super::line::Line;
 use crate::advice;
-use crate::nodes::table::or_absent;
+use crate::nodes::or_absent;
 use crate::output::{BAD, join};
 use crate::state::{Device, State};
 
 const GOOD: Style = AnsiColor::Green.on_default();
+
 const WARNING: Style = AnsiColor::Yellow.on_default();
 
 pub(super) fn unknown(why: impl Display, width: usize) -> Vec<Line> {

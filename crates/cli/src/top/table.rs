@@ -5,7 +5,7 @@ use unicode_width::UnicodeWidthStr;
 
 use super::line::{Line, elided};
 use crate::bytes::printable;
-use crate::nodes::table::or_absent;
+use crate::nodes::or_absent;
 use crate::output::{BAD, join};
 use crate::state::{Link, Node, State};
 

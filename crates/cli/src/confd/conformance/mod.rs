@@ -2,29 +2,22 @@
 
 mod args;
 mod checks;
-mod commands;
-mod data;
-mod events;
-mod member;
-mod observer;
-mod orders;
 mod pair;
 #[cfg(feature = "fake")]
 mod record;
 mod report;
-mod silence;
-mod start;
 
 use clap::ValueEnum;
 use confd_ha::Builder;
 
-pub(crate) use self::args::Args;
 use self::checks::Check;
 use self::pair::Pair;
-use self::report::{Finding, Outcome, Report};
+use self::report::Report;
 use super::daemon::Daemon;
 use crate::ending::Ending;
 use crate::failure::{Exit, Failure};
+
+pub(crate) use self::args::Args;
 
 pub(crate) async fn run(daemon: Daemon, args: &Args, json: bool) -> Result<(), Failure> {
     if daemon.fake.is_some() {
@@ -56,40 +49,7 @@ async fn check(pair: &mut Pair<'_>, args: &Args, json: bool) -> Result<(), Failu
         Report::start([&pair.one, &pair.two].map(|member| member.client.daemon()), json)?;
     let checks = if args.only.is_empty() { Check::value_variants() } else { &args.only };
     for check in checks {
-        report.add(*check, &Box::pin(run_check(*check, pair)).await)?;
+        report.add(*check, &Box::pin(check.run(pair)).await)?;
     }
     report.finish()
-}
-
-async fn run_check(check: Check, pair: &mut Pair<'_>) -> Outcome {
-    pair.reset().await.map_err(Finding::in_setup)?;
-    match check {
-        Check::BePrimary => orders::be_primary(pair).await,
-        Check::BeSecondary => orders::be_secondary(pair).await,
-        Check::BeSecondaryResult => events::be_secondary_result(pair).await,
-        Check::BeSecondaryReconnect => orders::be_secondary_reconnect(pair).await,
-        Check::BeNone => orders::be_none(pair).await,
-        Check::BeRelay => orders::be_relay(pair).await,
-        Check::SecondaryDead => orders::secondary_dead(pair).await,
-        Check::PrimaryLost => orders::primary_lost(pair).await,
-        Check::Switchover => orders::switchover(pair).await,
-        Check::RepeatedOrder => orders::repeated(pair).await,
-        Check::WrongToken => orders::wrong_token(pair).await,
-        Check::NewController => orders::new_controller(pair).await,
-        Check::Heartbeat => events::heartbeat(pair).await,
-        Check::SyncEvent => events::sync(pair).await,
-        Check::SecondaryWrites => data::secondary_writes(pair).await,
-        Check::Replication => data::replication(pair, false).await,
-        Check::ReadOnlyRequest => data::read_only_request(pair).await,
-        Check::ReadOnly => data::read_only(pair).await,
-        Check::ReadOnlyRoles => data::read_only_roles(pair).await,
-        Check::ReadOnlyReplication => data::replication(pair, true).await,
-        Check::StartRoles => start::roles(pair).await,
-        Check::StartReadOnly => start::read_only(pair).await,
-        Check::SilentPrimary => silence::primary(pair).await,
-        Check::SilentSecondary if pair.args.tick.is_zero() => {
-            silence::secondary_without_ticks(pair).await
-        }
-        Check::SilentSecondary => silence::secondary(pair).await,
-    }
 }
