@@ -23,7 +23,7 @@ async fn a_lost_connection_ends_a_client_that_does_not_reconnect() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn calls_under_way_are_lost_and_later_ones_wait() {
+async fn calls_in_flight_fail_and_later_calls_wait_for_the_new_connection() {
     let wire = Wire::idle();
     let port = Port::accepting(&wire);
     let client = reconnecting(&port, FAST).await;
@@ -48,7 +48,7 @@ async fn calls_under_way_are_lost_and_later_ones_wait() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn readers_are_told_of_the_loss_and_then_of_the_new_state() {
+async fn readers_receive_lost_then_the_new_state_then_restored() {
     let wire = Wire::served();
     let port = Port::accepting(&wire);
     let client = reconnecting(&port, FAST).await;
@@ -83,7 +83,7 @@ async fn the_first_connection_is_waited_for_if_asked_for() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn no_first_connection_is_waited_for_that_waiting_does_not_bring() {
+async fn waiting_for_the_first_connection_ends_when_access_is_denied() {
     let port = Port::open([Attempt::NoDaemon, Attempt::Denied]);
     let builder = port.builder::<Made<Tracked>>().reconnect(FAST.including_first());
     let error = timeout(60 * SECOND, builder.connect()).await.unwrap().unwrap_err();
@@ -91,7 +91,7 @@ async fn no_first_connection_is_waited_for_that_waiting_does_not_bring() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn attempts_come_to_an_end() {
+async fn client_closes_after_the_last_failed_attempt() {
     let wire = Wire::idle();
     let port = Port::open([Attempt::Accepted(wire.clone()), Attempt::NoDaemon, Attempt::Denied]);
     let client = reconnecting(&port, Reconnect::new().attempts(2)).await;
@@ -108,9 +108,9 @@ async fn attempts_come_to_an_end() {
     assert!(get(&client, 1).await.unwrap_err().is_closed());
 }
 
-/// A daemon that starts may refuse users for a while.
+/// A starting daemon may refuse users for a while.
 #[tokio::test(start_paused = true)]
-async fn a_daemon_that_was_there_is_waited_for_whatever_it_says() {
+async fn reconnecting_continues_when_access_is_denied() {
     let wire = Wire::served();
     let port = Port::open([Attempt::Accepted(wire.clone()), Attempt::Denied, Attempt::NoDaemon]);
     let client = reconnecting(&port, FAST).await;
@@ -120,7 +120,7 @@ async fn a_daemon_that_was_there_is_waited_for_whatever_it_says() {
     assert_eq!(get(&client, 1).await.unwrap().number, 1);
 }
 
-/// Nothing rings, and the driver has no deadline to keep.
+/// No notification arrives and no timeout is set, so only the call can wake the driver.
 #[tokio::test(start_paused = true)]
 async fn a_call_that_finds_the_connection_lost_wakes_the_driver() {
     let wire = Wire::served();
@@ -133,9 +133,9 @@ async fn a_call_that_finds_the_connection_lost_wakes_the_driver() {
     assert_eq!(port.under_way(), 1, "it connects again");
 }
 
-/// It is lost while the first one is being told of it.
+/// The connection ends before `connect` has returned it.
 #[tokio::test(start_paused = true)]
-async fn a_connection_is_lost_that_was_hardly_there() {
+async fn connection_lost_during_the_first_connect_is_replaced() {
     let wire = Wire::served();
     wire.end();
     let port = Port::accepting(&wire);
