@@ -81,7 +81,8 @@ impl Target {
         } else if may_be_fake {
             options = options.server_uids([0, rustix::process::geteuid().as_raw()]);
         }
-        let (shm_root, embedded) = (self.shm_root.clone(), embedded.map(Arc::new));
+        let shm_root = self.shm_root.clone();
+        let embedded = embedded.map(Arc::new);
         Ok(Cluster { service, timeout, options, may_be_fake, shm_root, embedded })
     }
 }

@@ -176,7 +176,8 @@ impl Device<'_> {
                 self.register().await?;
                 registered = true;
             }
-            let (current, vote_at) = (membership.clone(), next_vote);
+            let current = membership.clone();
+            let vote_at = next_vote;
             let voting = async {
                 if current.ring_id == RingId::default() {
                     // No membership is known yet.

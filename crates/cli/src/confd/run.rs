@@ -49,7 +49,8 @@ pub(crate) async fn run(daemon: Daemon, args: &Args, skipped: usize) -> Result<(
     };
     let connected = daemon.connect(args.reconnect, Builder::connect).await;
     let client = connected.map_err(|error| Failure::from(error).with("order", "connect"))?;
-    let (mut all_obeyed, mut number) = (true, skipped);
+    let mut all_obeyed = true;
+    let mut number = skipped;
     // No read that blocks: the client looks after its connection while it waits for the next line.
     let mut lines = input::in_background(lines);
     while let Some(line) = lines.recv().await.transpose().map_err(invalid)? {
@@ -73,7 +74,8 @@ fn checked(
     lines: impl Iterator<Item = Result<Vec<u8>, Failure>>,
     skipped: usize,
 ) -> Result<Vec<Vec<u8>>, Failure> {
-    let (mut all, mut size) = (Vec::new(), 0);
+    let mut all = Vec::new();
+    let mut size = 0;
     for (number, line) in (skipped + 1..).zip(lines) {
         let line = line.map_err(invalid)?;
         size += line.len() + 1;

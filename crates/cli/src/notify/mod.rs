@@ -144,7 +144,8 @@ impl Notifier<'_> {
         news: &News<'_>,
         cancelled: impl Future<Output = ()>,
     ) -> Result<(), Failure> {
-        let (text, json) = (news.state.to_string(), self.json);
+        let text = news.state.to_string();
+        let json = self.json;
         let stamp = |line: String| self.args.timestamps.add(line, json);
         self.systemd.tell(NotifyState::Status(&text));
         log::line(stamp(if json { news.to_json().to_string() } else { text }));
@@ -153,7 +154,8 @@ impl Notifier<'_> {
             Action::Exec(exec) => exec,
         };
         if let Err(problem) = exec.run(news, cancelled).await {
-            let (command, problem) = (exec.words[0].to_string_lossy(), problem.to_string());
+            let command = exec.words[0].to_string_lossy();
+            let problem = problem.to_string();
             if json {
                 let event = json!({ "event": "failed", "command": command, "problem": problem });
                 log::line(stamp(event.to_string()));

@@ -130,7 +130,8 @@ mod tests {
 
     #[test]
     fn a_narrow_table_keeps_the_node_and_its_states() {
-        let (name, address) = ("database-17.frankfurt.example.org", "2001:db8:1234:5678:9abc::17");
+        let name = "database-17.frankfurt.example.org";
+        let address = "2001:db8:1234:5678:9abc::17";
         for width in 36..140 {
             let row = row(name, address, width);
             assert!(row.starts_with(" 2 ") && row.ends_with(" disconnected"), "{width}: {row}");

@@ -36,7 +36,8 @@ pub enum SubscriptionForm {
 
 impl EventsBuilder {
     pub(crate) fn new(options: Arc<Options>) -> Self {
-        let (reconnect, form) = (options.reconnect, options.subscription_form);
+        let reconnect = options.reconnect;
+        let form = options.subscription_form;
         let subscription = Subscription::new(EventMask::HA_INFO);
         Self { options, subscription, silence: None, reconnect, grace: None }.with_form(form)
     }

@@ -230,7 +230,8 @@ mod tests {
         let fake = fake();
         let cpg = crate::Builder::new().service(fake.name_of(ServiceName::Cpg));
         let quorum = corosync_quorum::Builder::new().service(fake.name_of(ServiceName::Quorum));
-        let (trusted, stranger) = ([fake.uid(), u32::MAX - 1], [fake.uid() + 1]);
+        let trusted = [fake.uid(), u32::MAX - 1];
+        let stranger = [fake.uid() + 1];
         let own = (cpg.clone().server_uids(trusted), quorum.clone().server_uids(trusted));
         let base = Builder::new().connect_options(ConnectOptions::default().server_uids(stranger));
         base.clone().cpg(cpg).quorum(own.1.clone()).join("g").await.unwrap_err();

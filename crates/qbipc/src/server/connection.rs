@@ -239,7 +239,8 @@ impl ServerConnection {
             }
         }
         // One that can never be sent would hold up all others in the queue.
-        let (len, most) = (message.len(), self.largest_event());
+        let len = message.len();
+        let most = self.largest_event();
         if u32::try_from(len).map_or(true, |len| len > most) {
             return Err(TransmitError::TooLong { len, most });
         }

@@ -173,7 +173,8 @@ impl Follower<'_> {
     async fn sample(&self, totem: &mut Totem) -> Infallible {
         loop {
             self.answered.notified().await;
-            let (asked, ring) = (self.shared.clock.now(), self.shared.evidence().ring());
+            let asked = self.shared.clock.now();
+            let ring = self.shared.evidence().ring();
             let reading = totem.read().await;
             self.shared.update(|evidence, _| match reading {
                 Ok(Reading { timeouts, counters }) => {
