@@ -1,4 +1,4 @@
-//! Deprecated names. `docs/upgrading.md` lists their replacements.
+//! Deprecated names. Each deprecation note names the replacement.
 
 use std::panic::{RefUnwindSafe, UnwindSafe};
 

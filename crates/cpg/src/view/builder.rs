@@ -66,8 +66,8 @@ impl Builder {
 
     /// Sets the options of all connections.
     ///
-    /// A service name in `options` selects the daemon: it can be that of any of its services, and the
-    /// others are named to match. So this call alone points a group at a fake corosync.
+    /// A service name in `options` selects the daemon: it can be that of its votequorum, cpg or quorum
+    /// service, and the others are named to match. So this call alone points a group at a fake corosync.
     ///
     /// The options also apply to builders passed to [`cpg`](Self::cpg) and [`quorum`](Self::quorum)
     /// later, except to one that selects a daemon itself: by namespace, shared-memory root or server
