@@ -209,3 +209,15 @@ pub fn json_lines(output: &Output) -> Vec<Value> {
 fn parse_json(line: &str) -> Value {
     serde_json::from_str(line).unwrap_or_else(|error| panic!("{error}: {line}"))
 }
+
+/// Runs a process to its end, with `input` on a pipe as its standard input.
+pub fn output_with_input(command: &mut Command, input: &[u8]) -> Output {
+    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut child = command.spawn().unwrap_or_else(|error| panic!("{command:?}: {error}"));
+    let mut stdin = child.stdin.take().expect("standard input is piped");
+    thread::scope(|scope| {
+        // The write fails if the process exits early, which its status then shows.
+        scope.spawn(move || stdin.write_all(input).is_ok());
+        child.wait_with_output().expect("the process is a child")
+    })
+}
