@@ -11,10 +11,9 @@ use quorate_fixtures::confd::FakeConfd;
 use quorate_fixtures::corosync::engine::{Config, Direction, ServiceName};
 use quorate_fixtures::live::{self, Namespace, QbIpcType, Signal};
 use quorate_tests::live::{Cluster, Node, has_corosync};
-use quorate_tests::{fake, program, root};
+use quorate_tests::process::{Running, stderr};
+use quorate_tests::{fake, program, root, runtime};
 use tokio::time::{sleep, timeout};
-
-use crate::command::process::{Running, complaint};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -24,7 +23,7 @@ macro_rules! from_page {
         $($code)*
 
         #[test]
-        fn is_the_code_on_the_page() {
+        fn code_matches_the_manual() {
             super::assert_on_page($page, stringify!($($code)*));
         }
     };
@@ -92,12 +91,12 @@ fn the_controller_names_a_wrong_option() {
         let mut controller = Command::new(program("controller"));
         controller.current_dir(&directory).args(["--token-file", "no-token"]);
         let output = controller.args(options.split(' ')).output().unwrap();
-        assert!(!output.status.success() && complaint(&output).contains(cause), "{output:?}");
+        assert!(!output.status.success() && stderr(&output).contains(cause), "{output:?}");
     }
 }
 
 #[test]
-fn the_controller_opens_a_real_node_and_closes_it_when_corosync_or_itself_stops() {
+fn controller_makes_a_node_read_only_when_corosync_or_itself_stops() {
     if !has_corosync() {
         return;
     }
@@ -106,7 +105,7 @@ fn the_controller_opens_a_real_node_and_closes_it_when_corosync_or_itself_stops(
     fs::write(&token, "secret\n").unwrap();
     fs::set_permissions(&token, fs::Permissions::from_mode(0o600)).unwrap();
     let socket = directory.path().join("ipc");
-    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let runtime = runtime::multi_thread(1);
     let confd = runtime.block_on(FakeConfd::builder().unix(&socket).start()).unwrap();
     let is_writable = || confd.write("key", "value").is_ok();
 
@@ -167,7 +166,7 @@ fn follow_waits_for_corosync_and_reports_its_restart() {
 }
 
 #[test]
-fn step_down_is_told_before_corosync_stops_and_then_allows_it() {
+fn step_down_runs_before_corosync_shuts_down() {
     if !has_corosync() {
         return;
     }
@@ -201,7 +200,7 @@ mod service_while_quorate {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn is_dropped_after_every_fault_and_starts_again() {
+    async fn service_stops_during_each_fault_and_restarts() {
         let builder = FakeCorosync::builder(Config::new([1, 2, 3]).realistic_timing());
         let fake = builder.unique_name().services(ServiceName::ALL).start().unwrap();
         let quorum = Monitor::builder().connect_options(fake.node(1).connect_options());
@@ -259,7 +258,7 @@ mod reconnecting_client {
     }
 
     #[test]
-    fn waits_for_corosync_and_is_not_quorate_while_it_hangs_or_is_down() {
+    fn client_is_quorate_only_while_corosync_answers() {
         if !has_corosync() {
             return;
         }
@@ -307,7 +306,7 @@ mod step_down_before_shutdown {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn finishes_while_corosync_still_runs() {
+    async fn step_down_finishes_while_corosync_still_runs() {
         let fake = fake::start(Config::new([1]), ConnectionType::Shm);
         let cfg = Client::builder().service(fake.name_of(ServiceName::Cfg));
         let cfg = cfg.server_uids([fake.uid()]);
@@ -340,7 +339,7 @@ mod sender_of_a_large_state {
     }
 
     #[test]
-    fn stays_a_member_although_it_reads_nothing_meanwhile() {
+    fn sender_stays_a_member_while_it_does_not_read() {
         /// Together they exceed the default limit of 64 MiB.
         const PARTS: usize = 160;
         if !has_corosync() {

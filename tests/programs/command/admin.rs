@@ -1,15 +1,15 @@
 //! `reload`, `reopen-logs`, `kill` and `shutdown`, on real daemons.
 
 use quorate_fixtures::live::{Signal, available};
+use quorate_tests::process::{Running, stderr};
 
-use crate::command::broken_clusters::{finds, measures};
+use crate::command::broken_clusters::{wait_for_metric, wait_for_problem};
 use crate::command::corosync::{json, output, stable_cluster, text};
 use crate::command::exporter_process::Exporter;
-use crate::command::notify::Fake;
-use crate::command::process::{Running, complaint, quorate, service};
+use crate::command::support::quorate;
 
 #[test]
-fn reloads_and_then_the_end_of_both_nodes() {
+fn reload_kill_and_shutdown_take_effect_on_corosync() {
     if !available(&["corosync", "corosync-quorumtool"]) {
         return;
     }
@@ -20,34 +20,34 @@ fn reloads_and_then_the_end_of_both_nodes() {
     second.edit_config("totem {", "totem {\nconfig_version: 4");
     text(node, "reload --timeout 1min");
     assert_eq!(json(node, "status")["config_version"], 5);
-    finds(second, "config", "4 on n2; 5 on n1");
+    wait_for_problem(second, "config", "4 on n2; 5 on n1");
     for (good, bad) in [("10.9.8.2", "10.9.8.7"), ("logging {", "}\nlogging {")] {
         first.edit_config(good, bad);
         assert_eq!(output(node, "reload").status.code(), Some(1));
-        finds(first, "config", "reload was refused");
-        measures(first, "quorate_config_reload_failed", &[], 1.0);
+        wait_for_problem(first, "config", "reload was refused");
+        wait_for_metric(first, "quorate_config_reload_failed", &[], 1.0);
         first.edit_config(bad, good);
         text(node, "reload --timeout 1min");
-        measures(first, "quorate_config_reload_failed", &[], 0.0);
+        wait_for_metric(first, "quorate_config_reload_failed", &[], 0.0);
     }
     text(node, "reopen-logs");
     for words in ["kill n2", "shutdown"] {
         let refused = output(node, words);
         assert!(
-            refused.status.code() == Some(2) && complaint(&refused).contains("--yes"),
+            refused.status.code() == Some(2) && stderr(&refused).contains("--yes"),
             "{refused:?}"
         );
     }
     node.wait_for_members(2);
     text(node, "kill n2 --yes --reason maintenance");
     second.wait();
-    finds(first, "nodes", "it last had config_version 4, and this node has 5");
+    wait_for_problem(first, "nodes", "it last had config_version 4, and this node has 5");
     text(node, "shutdown --yes");
     assert!(first.wait().success());
 }
 
 #[test]
-fn nodes_are_renamed_removed_and_added() {
+fn commands_follow_renamed_removed_and_added_nodes() {
     if !available(&["corosync", "corosync-quorumtool"]) {
         return;
     }
@@ -58,15 +58,15 @@ fn nodes_are_renamed_removed_and_added() {
     let mut notify = first
         .namespace()
         .run(|| Running::start(&mut quorate("notify --max-silence 1min --exec true")));
-    while !notify.line().unwrap().ends_with("members n1 n2") {}
+    notify.skip_to("members n1 n2");
 
     let warns = |warning| {
         let reload = output(node, "reload --timeout 1min");
-        assert!(reload.status.success() && complaint(&reload).contains(warning), "{reload:?}");
+        assert!(reload.status.success() && stderr(&reload).contains(warning), "{reload:?}");
     };
     // Node 1 loses its name, and node 16 replaces node 2.
     second.end(Signal::TERM);
-    first.wait_until("it has left", || json(node, "nodes")["nodes"][1]["state"] == "dead");
+    first.wait_until("node 2 has left", || json(node, "nodes")["nodes"][1]["state"] == "dead");
     first.edit_config(
         "  node {\n    ring0_addr: 10.9.8.2\n    nodeid: 2\n    name: n2\n  }",
         "#gap",
@@ -79,7 +79,7 @@ fn nodes_are_renamed_removed_and_added() {
         each.edit_config("name: n2", "name: n\x1b[2J");
     }
     warns("this partition loses its quorum");
-    first.wait_until("it is removed", || json(node, "nodes")["nodes"][1]["state"] == "removed");
+    first.wait_until("node 2 is removed", || json(node, "nodes")["nodes"][1]["state"] == "removed");
     first.wait_until("the exporter has node 16 in place of node 2", || {
         let metrics = exporter.scrape();
         let state = |labels| metrics.value("quorate_node_state", labels);
@@ -89,7 +89,7 @@ fn nodes_are_renamed_removed_and_added() {
     assert!(!output(node, "doctor").stdout.contains(&0x1b));
 
     second.start();
-    while !notify.line().unwrap().ends_with(r"members 10.9.8.1 n\x1b[2J") {}
+    notify.skip_to(r"members 10.9.8.1 n\x1b[2J");
     node.wait_for_members(2);
     for words in ["status", "nodes", "top --count 1", "watch --count 2"] {
         let text = text(node, &format!("{words} --timeout 1min"));
@@ -99,26 +99,4 @@ fn nodes_are_renamed_removed_and_added() {
         assert_eq!(json(node, &format!("status --node {name}"))["node_id"], 16, "{name}");
     }
     assert_eq!(json(node, "status --node 10.9.8.1")["node_id"], 1);
-}
-
-#[test]
-fn kill_names_the_node() {
-    let fake = Fake::start(&service("kill-names"));
-    for (node, expected) in [
-        ("0", "0 is not a node id; `quorate nodes` lists them"),
-        ("2", "use --yes to kill corosync on node 2 (n2)"),
-        ("9", "use --yes to kill corosync on node 9"),
-    ] {
-        let output = fake.output(&format!("kill {node}"));
-        assert_eq!(
-            (output.status.code(), complaint(&output)),
-            (Some(2), &*format!("quorate: {expected}\n"))
-        );
-    }
-    fake.cluster.leave(3).unwrap();
-    let output = fake.output("kill n3 --yes");
-    assert_eq!(
-        (output.status.code(), complaint(&output)),
-        (Some(1), "quorate: node 3 (n3) is not a member\n")
-    );
 }

@@ -1,34 +1,32 @@
 //! Real clusters with a faulty network or quorum device.
 
 use std::os::unix::fs::symlink;
-use std::process::{Child, Stdio};
+use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_fixtures::live::{
-    Config, Corosync, Namespace, Network, Pid, QbIpcType, Signal, available,
-};
-use rustix::process::kill_process;
+use quorate_fixtures::live::{Config, Corosync, Namespace, Network, QbIpcType, Signal, available};
+use quorate_tests::live::Node;
+use quorate_tests::process::{Running, json_lines};
 use serde_json::json;
 
 use crate::command::doctor::Report;
 use crate::command::exporter_process::Exporter;
-use crate::command::process::{Running, json_lines, quorate};
 use crate::command::remedies::{follow, shell};
-use quorate_tests::live::Node;
+use crate::command::support::quorate;
 
 /// Waits until `doctor` reports a problem.
-pub(crate) fn finds(node: &Corosync, check: &str, words: &str) {
+pub(crate) fn wait_for_problem(node: &Corosync, check: &str, words: &str) {
     node.wait_until(words, || Report::of_node(node).has_problem(check, words));
 }
 
 /// Waits until the exporter reports a value.
-pub(crate) fn measures(node: &Corosync, name: &str, labels: &[(&str, &str)], value: f64) {
+pub(crate) fn wait_for_metric(node: &Corosync, name: &str, labels: &[(&str, &str)], value: f64) {
     let exporter = Exporter::start_in(node.namespace(), "");
     node.wait_until(name, || exporter.scrape().value(name, labels) == Some(value));
 }
 
-pub(crate) fn is_healthy(node: &Corosync) {
+pub(crate) fn wait_until_healthy(node: &Corosync) {
     node.wait_until("doctor finds no problem", || Report::of_node(node).exit == Some(0));
 }
 
@@ -45,39 +43,24 @@ pub(crate) fn two_nodes(
     })
 }
 
-/// Two nodes without knet. A token loss on a loaded machine would end a jam of retransmits.
+/// Starts two nodes on udpu. The token timeout is long, since a token loss would end a retransmit storm.
 pub(crate) fn udpu(network: &Network) -> [Corosync; 2] {
     let config = Config::cluster(QbIpcType::Shm, 2).token(Duration::from_secs(3));
     two_nodes(network, &config, &[("knet", "udpu"), ("aes256", "none"), ("sha256", "none")])
 }
 
-/// corosync-qdevice or corosync-qnetd with its own `/run`; killed on drop.
-struct Daemon(Child);
-
-impl Daemon {
-    fn start(namespace: &Namespace, program: &str, arguments: &str) -> Self {
-        let script = format!(
-            "mount -t tmpfs none /run && mkdir /run/{program} && exec {program} -f {arguments}"
-        );
-        Self(namespace.command("sh").args(["-c", &script]).stderr(Stdio::null()).spawn().unwrap())
-    }
-
-    fn signal(&self, signal: Signal) {
-        kill_process(Pid::from_child(&self.0), signal).unwrap();
-    }
-}
-
-impl Drop for Daemon {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
+/// Starts corosync-qdevice or corosync-qnetd with its own `/run`.
+fn start_daemon(namespace: &Namespace, program: &str, arguments: &str) -> Running {
+    let script = format!(
+        "mount -t tmpfs none /run && mkdir /run/{program} && exec {program} -f {arguments}"
+    );
+    Running::redirected(namespace.command("sh").args(["-c", &script]).stderr(Stdio::null()))
 }
 
 /// Two nodes with corosync-qdevice, and qnetd on a third host.
 struct WithQnetd {
-    devices: [Daemon; 2],
-    qnetd: Daemon,
+    devices: [Running; 2],
+    qnetd: Running,
     nodes: [Corosync; 2],
     network: Network,
 }
@@ -93,14 +76,23 @@ impl WithQnetd {
             &config.qdevice(device_timeout_ms, 140_000),
             &[("model: net", net)],
         );
-        let qnetd = Daemon::start(network.namespace(3), "corosync-qnetd", "-s off");
+        let qnetd = start_daemon(network.namespace(3), "corosync-qnetd", "-s off");
         let devices =
             [(1, "not registered on n1, n2"), (2, "not registered on n2")].map(|(id, before)| {
-                finds(&nodes[0], "quorum_device", before);
-                Daemon::start(network.namespace(id), "corosync-qdevice", "")
+                wait_for_problem(&nodes[0], "quorum_device", before);
+                start_daemon(network.namespace(id), "corosync-qdevice", "")
             });
-        is_healthy(&nodes[0]);
+        wait_until_healthy(&nodes[0]);
         Some(Self { devices, qnetd, nodes, network })
+    }
+}
+
+impl Drop for WithQnetd {
+    fn drop(&mut self) {
+        // On SIGTERM, a device would first unregister from a corosync that may not be answering.
+        for device in &mut self.devices {
+            device.kill();
+        }
     }
 }
 
@@ -110,7 +102,7 @@ fn the_losing_side_of_a_split_is_not_quorate() {
     let loser = &cluster.nodes[1];
     let exporter = Exporter::start_in(loser.namespace(), "");
     exporter.scrape_all();
-    is_healthy(loser);
+    wait_until_healthy(loser);
     // This holds the undecided state for sync_timeout, instead of a few seconds.
     cluster.devices[1].signal(Signal::STOP);
     cluster.network.cut(2);
@@ -161,28 +153,28 @@ fn qnetd_decides_without_interrupting_the_winner() {
 }
 
 #[test]
-fn a_quorum_device_that_fails() {
+fn doctor_reports_a_dead_qnetd_and_a_dead_qdevice() {
     let Some(cluster) = WithQnetd::start(6000) else { return };
     let node = &cluster.nodes[0];
     cluster.qnetd.signal(Signal::KILL);
-    finds(node, "quorum_device", "does not vote on n1, n2");
+    wait_for_problem(node, "quorum_device", "does not vote on n1, n2");
     let tool = Report::of_node(node).command("quorum_device", "corosync-qdevice-tool");
     let shown =
-        shell(node, &format!("nsenter --mount --target {} {tool}", cluster.devices[0].0.id()));
+        shell(node, &format!("nsenter --mount --target {} {tool}", cluster.devices[0].id()));
     assert!(String::from_utf8_lossy(&shown.stdout).contains("State:"), "{shown:?}");
-    measures(node, "quorate_qdevice_state", &[("node", "n1"), ("state", "not_voting")], 1.0);
+    wait_for_metric(node, "quorate_qdevice_state", &[("node", "n1"), ("state", "not_voting")], 1.0);
     cluster.devices[0].signal(Signal::KILL);
-    finds(node, "quorum_device", "is not alive on n1");
+    wait_for_problem(node, "quorum_device", "is not alive on n1");
 }
 
 #[test]
-fn a_small_mtu_and_then_an_interface_that_is_down() {
+fn doctor_reports_a_small_mtu_and_a_disabled_interface() {
     if !available(&["corosync", "ping"]) {
         return;
     }
     let network = Network::new(2);
     let [sender, receiver] = &udpu(&network);
-    is_healthy(sender);
+    wait_until_healthy(sender);
     network.set_mtu(2, 1200);
     sender.namespace().run(|| quorate("cpg send g").arg("x".repeat(8000)).output().unwrap());
     let mut report = None;
@@ -199,16 +191,16 @@ fn a_small_mtu_and_then_an_interface_that_is_down() {
             .contains("problem  delivery       a test message was not")
     });
     network.set_mtu(2, 1500);
-    [sender, receiver].into_iter().for_each(is_healthy);
+    [sender, receiver].into_iter().for_each(wait_until_healthy);
     assert!(shell(sender, "ip link set eth0 down").status.success());
-    measures(sender, "quorate_local_link_fault", &[("fault", "disabled")], 1.0);
-    measures(sender, "ha_cluster_corosync_ring_errors", &[], 1.0);
-    finds(sender, "links", "link 0 is disabled on this node");
+    wait_for_metric(sender, "quorate_local_link_fault", &[("fault", "disabled")], 1.0);
+    wait_for_metric(sender, "ha_cluster_corosync_ring_errors", &[], 1.0);
+    wait_for_problem(sender, "links", "link 0 is disabled on this node");
     follow(sender, &Report::of_node(sender), "links", "ip address");
 }
 
 #[test]
-fn a_node_whose_name_resolves_to_loopback() {
+fn doctor_reports_a_name_that_resolves_to_loopback() {
     if !available(&["corosync"]) {
         return;
     }
@@ -216,15 +208,15 @@ fn a_node_whose_name_resolves_to_loopback() {
     node.edit_config("10.9.8.1", "localhost");
     node.edit_config("totem {", "totem {\nip_version: ipv4");
     node.start();
-    finds(&node, "links", "loopback address 127.0.0.1");
-    finds(&node, "nodes", "the fault is on this node");
-    measures(&node, "quorate_local_link_fault", &[("fault", "loopback")], 1.0);
-    measures(&node, "quorate_node_state", &[("node", "n2"), ("state", "not_seen")], 1.0);
+    wait_for_problem(&node, "links", "loopback address 127.0.0.1");
+    wait_for_problem(&node, "nodes", "the fault is on this node");
+    wait_for_metric(&node, "quorate_local_link_fault", &[("fault", "loopback")], 1.0);
+    wait_for_metric(&node, "quorate_node_state", &[("node", "n2"), ("state", "not_seen")], 1.0);
     assert!(shell(&node, "ip address add 10.9.8.1/32 dev lo").status.success());
     node.edit_config("localhost", "10.9.8.1");
     node.end(Signal::KILL);
     node.start();
-    finds(&node, "nodes", "this node has no route to it");
+    wait_for_problem(&node, "nodes", "this node has no route to it");
     let report = Report::of_node(&node);
     assert!(!report.problems().contains(&"links"));
     for command in ["ip link", "ip route"] {
@@ -233,14 +225,15 @@ fn a_node_whose_name_resolves_to_loopback() {
 }
 
 #[test]
-fn a_client_whose_name_is_truncated_inside_a_character() {
+fn exporter_accepts_a_client_name_with_invalid_utf8() {
     if !available(&["corosync", "corosync-quorumtool"]) {
         return;
     }
-    let (node, dir) = (Node::start(&Config::single(QbIpcType::Shm)), tempfile::tempdir().unwrap());
+    let node = Node::start(&Config::single(QbIpcType::Shm));
+    let dir = tempfile::tempdir().unwrap();
     let program = dir.path().join("clusterwache-täglich");
     symlink(quorate_tests::program("quorate"), &program).unwrap();
     let _client = Running::start(node.corosync().namespace().command(program).arg("watch"));
     let labels = [("program", "clusterwache-t\u{fffd}"), ("service", "votequorum")];
-    measures(node.corosync(), "quorate_ipc_connections", &labels, 1.0);
+    wait_for_metric(node.corosync(), "quorate_ipc_connections", &labels, 1.0);
 }

@@ -6,17 +6,19 @@ use std::time::Duration;
 
 use quorate_fixtures::corosync::engine::{Config, Device, Version};
 use quorate_fixtures::live::wait_until;
+use quorate_tests::fake::Fake;
+use quorate_tests::process::{Running, json_lines};
 use serde_json::json;
 
 use crate::command::doctor::Report;
 use crate::command::exporter_process::Exporter;
-use crate::command::notify::{Fake, notify, wait_for};
-use crate::command::process::{Running, json_lines, quorate, service};
+use crate::command::notify::{notify, wait_for};
+use crate::command::support::{RunCommand, quorate, service, start_fake, start_fake_with};
 
 fn with_voting_device(service: &str, config: Config) -> Fake {
     let long = Duration::from_secs(600);
     let device = Device::new().votes(1).timeout(long).sync_timeout(long);
-    let fake = Fake::with(service, config.device(device));
+    let fake = start_fake_with(service, config.device(device));
     fake.text("qdevice register D --timeout 1min");
     fake.text("qdevice poll D yes --timeout 1min");
     fake
@@ -28,7 +30,7 @@ fn an_undecided_quorum_is_never_reported_as_quorate() {
         let service = service(&format!("undecided-{version:?}"));
         let fake = with_voting_device(&service, Config::new([1, 2]).version(version));
         assert_eq!(fake.text("status --check --quiet"), "");
-        fake.cluster.partition(&[vec![1], vec![2]]).unwrap();
+        fake.partition(&[vec![1], vec![2]]).unwrap();
 
         wait_until("status reports within its timeout", || {
             let output = fake.output("status --check --json --timeout 300ms");
@@ -56,17 +58,17 @@ fn an_undecided_quorum_is_never_reported_as_quorate() {
 fn a_slow_decision_does_not_interrupt_the_survivor() {
     let service = service("survivor");
     let fake = with_voting_device(&service, Config::new([1, 2]).version(Version::Head));
-    let [mut patient, mut hasty] = ["10min", "100ms"].map(|limit| {
+    let [mut long_limit, mut short_limit] = ["10min", "100ms"].map(|limit| {
         let mut notify =
             Running::start(notify(&service).args(["--max-undecided", limit, "--exec", "true"]));
         wait_for(&mut notify, "yes", "start");
         notify
     });
-    fake.cluster.crash(2).unwrap();
-    wait_for(&mut hasty, "unknown", "undecided");
+    fake.crash(2).unwrap();
+    wait_for(&mut short_limit, "unknown", "undecided");
     fake.text("qdevice poll D yes --timeout 1min");
-    wait_for(&mut hasty, "yes", "quorum");
-    assert_eq!(patient.wait_for("a state", |_| true)["reason"], "membership");
+    wait_for(&mut short_limit, "yes", "quorum");
+    assert_eq!(long_limit.wait_for("a state", |_| true)["reason"], "membership");
 }
 
 /// Five nodes and the device have six votes, of which four are needed.
@@ -80,18 +82,18 @@ fn only_a_partition_that_can_win_keeps_its_quorum_while_undecided() {
         let service = service(&format!("can-win-{index}"));
         let fake = with_voting_device(&service, Config::new(1..=5));
         fake.text(&format!("qdevice master-wins D {master_wins}"));
-        let [mut patient, mut clock] = ["10min", "1s"].map(|limit| {
+        let [mut long_limit, mut short_limit] = ["10min", "1s"].map(|limit| {
             let mut notify =
                 Running::start(notify(&service).args(["--max-undecided", limit, "--exec", "true"]));
             wait_for(&mut notify, "yes", "start");
             notify
         });
-        fake.cluster.partition(&[(1..=members).collect(), (members + 1..=5).collect()]).unwrap();
-        wait_for(&mut clock, "unknown", "undecided");
+        fake.partition(&[(1..=members).collect(), (members + 1..=5).collect()]).unwrap();
+        wait_for(&mut short_limit, "unknown", "undecided");
         if can_win {
             fake.text("qdevice poll D yes --timeout 1min");
         }
-        let next = patient.wait_for("a state", |_| true);
+        let next = long_limit.wait_for("a state", |_| true);
         let expected = if can_win { ["yes", "membership"] } else { ["unknown", "undecided"] };
         assert_eq!([&next["quorate"], &next["reason"]], expected, "case {index}");
     }
@@ -128,12 +130,12 @@ fn wait_and_nagios_follow_the_quorum() {
     assert_eq!(run("doctor --nagios --nonsense").status.code(), Some(3));
     nagios(2, "COROSYNC CRITICAL");
     let mut waiting = Running::start(quorate("wait --quorate --service").arg(&service));
-    let fake = Fake::start(&service);
+    let fake = start_fake(&service);
     assert_eq!(waiting.wait(), Some(0));
     nagios(0, "COROSYNC OK - no problems found | members=3 votes=3;;2:;0;3\n");
-    fake.cluster.crash(3).unwrap();
+    fake.crash(3).unwrap();
     nagios(1, "COROSYNC WARNING - node 3");
-    fake.cluster.crash(2).unwrap();
+    fake.crash(2).unwrap();
     nagios(2, "COROSYNC CRITICAL - this partition is not quorate");
     wait_until("wait gets an answer within its timeout", || {
         let output = run("wait --quorate --timeout 300ms");
@@ -143,16 +145,16 @@ fn wait_and_nagios_follow_the_quorum() {
 }
 
 #[test]
-fn link_changes_with_timestamps() {
+fn watch_reports_link_changes_with_timestamps() {
     let service = service("link-changes");
-    let fake = Fake::start(&service);
+    let fake = start_fake(&service);
     let mut watch =
         Running::start(quorate("watch --links --timestamps --json --service").arg(&service));
-    fake.cluster.crash(3).unwrap();
+    fake.crash(3).unwrap();
     let down = watch.wait_for("a link", |line| line["event"] == "link");
     assert_eq!([&down["node"], &down["connected"]], [&json!(3), &json!(false)]);
     chrono::DateTime::parse_from_rfc3339(down["time"].as_str().unwrap()).unwrap();
-    fake.cluster.join(3).unwrap();
+    fake.join(3).unwrap();
     watch.wait_for("its return", |line| line["connected"] == true);
 }
 

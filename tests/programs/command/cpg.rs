@@ -1,56 +1,59 @@
-//! `quorate cpg`, against fakes and against real corosyncs next to `corosync-cpgtool`.
+//! `quorate cpg` on the fake, and on real daemons beside `corosync-cpgtool`.
 
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 use std::thread;
 
 use quorate_fixtures::live::{QbIpcType, available, wait_until};
+use quorate_tests::lab::Lab;
+use quorate_tests::live::{Cluster, Node};
+use quorate_tests::process::{Running, json_lines, stderr};
 use serde_json::{Value, json};
 
-use crate::command::process::{Running, complaint, json_lines};
-use crate::command::target::Target;
-use quorate_tests::live::{Cluster, Node, on_live_nodes};
+use crate::command::support::{Subcommand, on_fake_labs, on_live_labs};
 
 #[test]
-fn on_a_fake() {
-    Target::on_fakes("cpg", |cpg| {
-        groups(cpg, || ());
-        messages(cpg);
-        too_slow(cpg);
-        refusals(cpg);
-        everywhere_the_same(&[cpg, cpg]);
+fn groups_are_listed_and_messages_delivered_on_the_fake() {
+    on_fake_labs(|lab| {
+        let cpg = &Subcommand::new(lab, 1, "cpg");
+        check_groups(cpg, || ());
+        check_messages(cpg);
+        check_slow_listener(cpg);
+        check_invalid_groups(cpg);
+        check_total_order(&[cpg, cpg]);
     });
 }
 
 #[test]
-fn on_a_real_corosync() {
-    on_live_nodes(|node| {
-        let cpg = &Target::real(node, "cpg");
-        let as_cpgtool = || groups_are_those_of_cpgtool(node, cpg);
-        as_cpgtool();
-        groups(cpg, as_cpgtool);
-        messages(cpg);
-        too_slow(cpg);
-        refusals(cpg);
+fn groups_are_listed_and_messages_delivered_on_corosync() {
+    on_live_labs(|lab| {
+        let cpg = &Subcommand::new(lab, 1, "cpg");
+        let compare = || check_groups_against_cpgtool(lab.cluster().node(1), cpg);
+        compare();
+        check_groups(cpg, compare);
+        check_messages(cpg);
+        check_slow_listener(cpg);
+        check_invalid_groups(cpg);
     });
 }
 
 #[test]
-fn on_three_nodes() {
+fn three_nodes_agree_on_order_and_report_a_lost_member() {
     if !available(&["corosync", "corosync-quorumtool", "corosync-cpgtool"]) {
         return;
     }
-    let cluster = Cluster::start(3, QbIpcType::Shm);
+    let lab = Lab::from(Cluster::start(3, QbIpcType::Shm));
+    let cluster = lab.cluster();
     let nodes = [1, 2, 3].map(|id| cluster.node(id));
-    let targets = nodes.map(|node| Target::real(node, "cpg"));
+    let targets = [1, 2, 3].map(|node| Subcommand::new(&lab, node, "cpg"));
     let [one, two, three] = &targets;
-    everywhere_the_same(&[one, two, three]);
+    check_total_order(&[one, two, three]);
     let (mut listener, _) = listen(one, b"group", &[]);
     let (_other, address) = listen(three, b"group", &[]);
-    listener.wait_for("the other", |event| {
+    listener.wait_for("the second listener", |event| {
         event["members"].as_array().is_some_and(|all| all.len() == 2)
     });
-    nodes.into_iter().zip(&targets).for_each(|(node, cpg)| groups_are_those_of_cpgtool(node, cpg));
+    nodes.into_iter().zip(&targets).for_each(|(node, cpg)| check_groups_against_cpgtool(node, cpg));
     cluster.network().cut(3);
     let change = listener.wait_for("the loss of a node", |event| event["event"] == "config");
     assert_eq!(change["left"], json!([[address[0], address[1], "nodedown"]]));
@@ -58,8 +61,8 @@ fn on_three_nodes() {
     assert_eq!(ring["nodes"], json!([1, 2]));
 }
 
-/// Joins a group. Returns the member too, as it joined: its node, its process id, the reason.
-fn listen(cpg: &Target<'_>, group: &[u8], arguments: &[&str]) -> (Running, Value) {
+/// Starts a listener. Also returns its entry in `joined`: node, process id and reason.
+fn listen(cpg: &Subcommand<'_>, group: &[u8], arguments: &[&str]) -> (Running, Value) {
     let mut command = cpg.command(&["listen", "--json"]);
     let mut listener = Running::start(command.arg(OsStr::from_bytes(group)).args(arguments));
     let first = listener.wait_for("the first configuration", |_| true);
@@ -67,8 +70,8 @@ fn listen(cpg: &Target<'_>, group: &[u8], arguments: &[&str]) -> (Running, Value
     (listener, first["joined"][0].clone())
 }
 
-/// Names and members of groups; `check` is called while there are some.
-fn groups(cpg: &Target<'_>, check: impl Fn()) {
+/// Checks the names and members of groups, and calls `check` while they exist.
+fn check_groups(cpg: &Subcommand<'_>, check: impl Fn()) {
     let odd = b"\x01odd\\\xff";
     let (_one, one) = listen(cpg, b"text", &[]);
     let (_two, two) = listen(cpg, b"text", &[]);
@@ -90,13 +93,13 @@ fn groups(cpg: &Target<'_>, check: impl Fn()) {
     assert!(names.lines().any(|name| name.starts_with(r"\x01odd\\\x")), "{names}");
 }
 
-fn groups_are_those_of_cpgtool(node: &Node, cpg: &Target<'_>) {
+fn check_groups_against_cpgtool(node: &Node, cpg: &Subcommand<'_>) {
     assert_eq!(cpg.text(&["groups"]), node.tool("corosync-cpgtool", &[]));
     assert_eq!(cpg.text(&["groups", "--names"]), node.tool("corosync-cpgtool", &["-n"]));
 }
 
-/// Text, lines, and whole files; what is not text is not changed.
-fn messages(cpg: &Target<'_>) {
+/// Sends an argument, lines and whole files. Binary payloads must arrive unchanged.
+fn check_messages(cpg: &Subcommand<'_>) {
     let long = vec![b'x'; 1 << 21];
     let (mut listener, us) = listen(cpg, b"group", &["--count", "9"]);
     cpg.text(&["send", "group", "hello"]);
@@ -107,12 +110,12 @@ fn messages(cpg: &Target<'_>) {
     let from = json!([sender[0], sender[1]]);
     let hello = json!({ "event": "message", "from": from, "len": 5, "text": "hello" });
     assert_eq!(message, hello);
-    let left = listener.wait_for("the end of the sender", |event| event["event"] == "config");
+    let left = listener.wait_for("the sender's leave", |event| event["event"] == "config");
     assert_eq!(left["left"], json!([[sender[0], sender[1], "leave"]]));
     assert_eq!(left["members"], json!([[us[0], us[1]]]));
-    cpg.fed(&["send", "group"], b"one\n\nt\xffo\nthree");
-    cpg.fed(&["send", "group", "--whole", "-"], b"one\ntwo\n");
-    cpg.fed(&["send", "group", "--whole"], &long);
+    cpg.run_with_input(&["send", "group"], b"one\n\nt\xffo\nthree");
+    cpg.run_with_input(&["send", "group", "--whole", "-"], b"one\ntwo\n");
+    cpg.run_with_input(&["send", "group", "--whole"], &long);
     assert_eq!(
         cpg.json(&["send", "group", "again", "--count", "2"]),
         json!({ "ok": true, "sent": 2 })
@@ -132,7 +135,7 @@ fn messages(cpg: &Target<'_>) {
         assert!(message[name] == body, "{name} {body:.20}: {message:.200}");
     }
     assert_eq!(listener.wait(), Some(0));
-    // For people.
+    // Without `--json`.
     let mut listener = Running::start(&mut cpg.command(&["listen", "group", "--count", "1"]));
     let first = listener.line().unwrap();
     assert!(first.starts_with("members ") && first.ends_with(" (join)"), "{first}");
@@ -141,20 +144,20 @@ fn messages(cpg: &Target<'_>) {
     assert!(message.ends_with(r#": "it's\na \"text\"""#), "{message}");
 }
 
-/// A listener whose output is not read is out of the group, and shows all up to what it missed.
-fn too_slow(cpg: &Target<'_>) {
+/// A listener whose output is not read is evicted, and prints every message up to the gap.
+fn check_slow_listener(cpg: &Subcommand<'_>) {
     let (mut listener, _) = listen(cpg, b"group", &["--event-capacity", "10"]);
     let lines: String = (0..1000).map(|number| format!("{number:0500}\n")).collect();
-    cpg.fed(&["send", "group"], lines.as_bytes());
-    // Nothing has read its output yet.
-    wait_until("it is out of the group", || cpg.json(&["members", "group"])["ok"] == false);
-    let is_news = |event: &Value| event["event"] != "config" && event["event"] != "ring";
+    cpg.run_with_input(&["send", "group"], lines.as_bytes());
+    // The listener is blocked on its output until the test reads it.
+    wait_until("the listener is evicted", || cpg.json(&["members", "group"])["ok"] == false);
+    let is_message_or_end = |event: &Value| event["event"] != "config" && event["event"] != "ring";
     let mut next = 0;
-    let mut event = listener.wait_for("a message", is_news);
+    let mut event = listener.wait_for("a message", is_message_or_end);
     while event["event"] == "message" {
         assert_eq!(event["text"], format!("{next:0500}"));
         next += 1;
-        event = listener.wait_for("a message or the end", is_news);
+        event = listener.wait_for("a message or the end", is_message_or_end);
     }
     assert!(next < 1000 && event == json!({ "event": "evicted" }), "{next}: {event}");
     let error = listener.wait_for("the error", |_| true);
@@ -162,20 +165,24 @@ fn too_slow(cpg: &Target<'_>) {
     assert_eq!((listener.line(), listener.wait()), (None, Some(1)));
 }
 
-fn refusals(cpg: &Target<'_>) {
+fn check_invalid_groups(cpg: &Subcommand<'_>) {
     let long = "x".repeat(128);
-    let words = "no process is in the group \"none\"";
-    cpg.refuses(&["members", "none"], 1, "CS_ERR_NOT_EXIST", words);
+    let output = cpg.command(&["members", "none", "--json"]).output().unwrap();
+    assert_eq!(output.status.code(), Some(1), "{output:?}");
+    let error = json_lines(&output).remove(0);
+    assert_eq!((&error["ok"], &error["name"]), (&json!(false), &json!("CS_ERR_NOT_EXIST")));
+    let message = error["error"].as_str().unwrap();
+    assert!(message.contains("no process is in the group \"none\""), "{message}");
+
     for arguments in [["members", ""], ["listen", &long], ["send", ""]] {
         let output = cpg.command(&arguments).output().unwrap();
         assert_eq!(output.status.code(), Some(2), "{output:?}");
-        assert!(complaint(&output).contains("1 to 127 bytes"), "{output:?}");
+        assert!(stderr(&output).contains("1 to 127 bytes"), "{output:?}");
     }
 }
 
-/// Messages of several senders at a time come to all listeners in the same order, and so does who joined and
-/// left in between.
-fn everywhere_the_same(targets: &[&Target<'_>]) {
+/// All listeners see concurrent messages and membership changes in the same order.
+fn check_total_order(targets: &[&Subcommand<'_>]) {
     const LINES: u64 = 200;
     let count = (LINES * targets.len() as u64).to_string();
     let listeners: Vec<_> =
@@ -184,7 +191,7 @@ fn everywhere_the_same(targets: &[&Target<'_>]) {
         for (number, cpg) in targets.iter().enumerate() {
             scope.spawn(move || {
                 let lines: String = (0..LINES).map(|line| format!("{number} {line}\n")).collect();
-                cpg.fed(&["send", "order"], lines.as_bytes());
+                cpg.run_with_input(&["send", "order"], lines.as_bytes());
             });
         }
     });

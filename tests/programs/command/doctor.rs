@@ -1,4 +1,4 @@
-//! `quorate doctor`: what it finds wrong with a fake, and with a real corosync that is treated badly.
+//! `quorate doctor`: its findings on the fake, and on real daemons with injected faults.
 
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::CommandExt;
@@ -9,13 +9,13 @@ use quorate_fixtures::corosync::engine;
 use quorate_fixtures::live::{
     Config, Corosync, Namespace, Network, QbIpcType, Signal, available, wait_until,
 };
+use quorate_tests::live::Node;
+use quorate_tests::process::{Running, json_lines};
 use serde_json::Value;
 
 use crate::command::harm::on_terminal;
-use crate::command::notify::Fake;
-use crate::command::process::{Running, json_lines, quorate, service};
 use crate::command::remedies::{follow, shell};
-use quorate_tests::live::Node;
+use crate::command::support::{RunCommand, quorate, service, start_fake, start_fake_with};
 
 /// The report of `doctor --json`, and the exit status.
 #[derive(Debug)]
@@ -32,17 +32,17 @@ impl Report {
         Self { findings, exit: output.status.code() }
     }
 
-    /// Of the fake with this name.
+    /// Runs `doctor` against the fake with this service name.
     pub(crate) fn of_fake(service: &str) -> Self {
         Self::of(&quorate("doctor --json").args(["--service", service]).output().unwrap())
     }
 
-    /// As seen from a node.
+    /// Runs `doctor` in a node's namespace.
     pub(crate) fn of_node(node: &Corosync) -> Self {
         Self::of(&node.namespace().run(|| quorate("doctor --json").output().unwrap()))
     }
 
-    /// The problems by name, in their order.
+    /// Returns the checks that found a problem, in order.
     pub(crate) fn problems(&self) -> Vec<&str> {
         self.with_verdict("problem")
     }
@@ -68,7 +68,7 @@ impl Report {
         found.map(|finding| finding["check"].as_str().unwrap()).collect()
     }
 
-    /// What it says about a check, with the remedy.
+    /// Returns the first finding of a check, with its remedy.
     pub(crate) fn text(&self, check: &str) -> String {
         let finding = self.findings.iter().find(|finding| finding["check"] == check);
         let finding = finding.unwrap_or_else(|| panic!("no {check} in {:?}", self.findings));
@@ -107,14 +107,14 @@ impl Report {
 }
 
 #[test]
-fn a_fake_that_is_well() {
+fn healthy_cluster_passes_every_check() {
     let service = service("doctor-well");
     let _fake = Running::serving(quorate("fake corosync").args(["--service", &service]));
     let report = Report::of_fake(&service);
     report.assert(0, &[]);
     let all = ["user", "services", "quorum", "nodes", "links", "delivery", "history", "pauses"];
     assert_eq!(report.with_verdict("ok"), all);
-    // People see the same, a line for each.
+    // The text has one line for each finding.
     let output = quorate("doctor").args(["--service", &service]).output().unwrap();
     let text = String::from_utf8(output.stdout).unwrap();
     assert_eq!(text.lines().count(), all.len(), "{text}");
@@ -122,7 +122,7 @@ fn a_fake_that_is_well() {
 }
 
 #[test]
-fn a_fake_without_its_other_nodes() {
+fn isolated_node_reports_quorum_and_missing_nodes() {
     let dir = tempfile::tempdir().unwrap();
     let script = dir.path().join("script");
     std::fs::write(&script, "wait 1ms\npartition 1 / 2,3\n").unwrap();
@@ -136,13 +136,13 @@ fn a_fake_without_its_other_nodes() {
 }
 
 #[test]
-fn on_a_terminal() {
+fn terminal_report_is_coloured_wrapped_and_summarised() {
     if !available(&["script"]) {
         return;
     }
     let service = service("doctor-terminal");
-    let fake = Fake::with(&service, engine::Config::new(1..=32));
-    (18..=32).for_each(|node| fake.cluster.crash(node).unwrap());
+    let fake = start_fake_with(&service, engine::Config::new(1..=32));
+    (18..=32).for_each(|node| fake.crash(node).unwrap());
     let (exit, shown) = on_terminal(&format!("doctor --service {service}"), "");
     assert_eq!(exit, Some(1), "{shown}");
     assert!(shown.contains("\x1b[31mproblem") && shown.contains("\x1b[32mok"), "{shown}");
@@ -160,30 +160,30 @@ fn on_a_terminal() {
 }
 
 #[test]
-fn nodes_that_are_off_on_purpose() {
+fn allow_offline_excuses_missing_nodes_but_not_lost_quorum() {
     let service = service("doctor-offline");
-    let fake = Fake::with(&service, engine::Config::new(1..=6).node_votes(6, 0));
-    fake.cluster.crash(6).unwrap();
+    let fake = start_fake_with(&service, engine::Config::new(1..=6).node_votes(6, 0));
+    fake.crash(6).unwrap();
     Report::of_fake(&service).assert(0, &[]);
-    fake.cluster.crash(4).unwrap();
-    fake.cluster.crash(5).unwrap();
+    fake.crash(4).unwrap();
+    fake.crash(5).unwrap();
     let report =
         |nodes| Report::of(&fake.output(&format!("doctor --json --allow-offline {nodes}")));
     report("n4").assert(1, &["nodes"]);
     report("n4,5").assert(0, &[]);
     // It does not excuse the loss of quorum.
-    fake.cluster.crash(3).unwrap();
+    fake.crash(3).unwrap();
     report("n3,n4,n5").assert(1, &["quorum"]);
     assert_eq!(fake.output("doctor --nagios --allow-offline n9").status.code(), Some(3));
 }
 
 #[test]
-fn a_node_that_came_back() {
+fn rejoins_are_counted_without_a_problem() {
     let service = service("doctor-history");
-    let fake = Fake::start(&service);
+    let fake = start_fake(&service);
     for _ in 0..4 {
-        fake.cluster.crash(3).unwrap();
-        fake.cluster.join(3).unwrap();
+        fake.crash(3).unwrap();
+        fake.join(3).unwrap();
     }
     let nagios = fake.text("doctor --nagios");
     assert!(
@@ -193,10 +193,10 @@ fn a_node_that_came_back() {
 }
 
 #[test]
-fn what_an_old_corosync_cannot_tell_is_not_checked() {
+fn unsupported_checks_are_reported_as_not_checked() {
     let service = service("doctor-old");
     let fake =
-        Fake::with(&service, engine::Config::new([1, 2, 3]).version(engine::Version::V3_0_3));
+        start_fake_with(&service, engine::Config::new([1, 2, 3]).version(engine::Version::V3_0_3));
     let report = Report::of_fake(&service);
     report.assert(0, &[]);
     for check in ["config", "links", "history", "pauses"] {
@@ -206,7 +206,7 @@ fn what_an_old_corosync_cannot_tell_is_not_checked() {
 }
 
 #[test]
-fn settings_for_two_nodes() {
+fn two_node_setups_get_a_note_unless_they_have_a_device() {
     for (arguments, verdict, text) in [
         (&["--nodes", "2", "--two-node"][..], "note", "needs fencing"),
         (&["--nodes", "2"], "note", "add a quorum device"),
@@ -218,18 +218,18 @@ fn settings_for_two_nodes() {
         let mut fake = quorate("fake corosync");
         let _fake = Running::serving(fake.args(["--service", &service]).args(arguments));
         let report = Report::of_fake(&service);
-        let is_told = report.with_verdict(verdict).contains(&"two_nodes");
-        assert_eq!(is_told, verdict == "note", "{arguments:?}: {:?}", report.findings);
-        assert!(!is_told || report.text("two_nodes").contains(text), "{:?}", report.findings);
+        let is_reported = report.with_verdict(verdict).contains(&"two_nodes");
+        assert_eq!(is_reported, verdict == "note", "{arguments:?}: {:?}", report.findings);
+        assert!(!is_reported || report.text("two_nodes").contains(text), "{:?}", report.findings);
     }
 }
 
 #[test]
-fn two_nodes_with_unequal_votes() {
+fn note_names_the_node_with_more_votes() {
     for (heavy, problems) in [(1, &["nodes"][..]), (2, &["quorum", "nodes"])] {
         let service = service(&format!("doctor-unequal-{heavy}"));
-        let fake = Fake::with(&service, engine::Config::new([1, 2]).node_votes(heavy, 2));
-        fake.cluster.crash(2).unwrap();
+        let fake = start_fake_with(&service, engine::Config::new([1, 2]).node_votes(heavy, 2));
+        fake.crash(2).unwrap();
         let report = Report::of_fake(&service);
         report.assert(1, problems);
         let text = report.text("two_nodes");
@@ -238,7 +238,7 @@ fn two_nodes_with_unequal_votes() {
 }
 
 #[test]
-fn a_quorum_device() {
+fn quorum_device_is_a_problem_until_it_votes() {
     let service = service("doctor-device");
     let mut fake = quorate("fake corosync --device-votes 1 --device-timeout 600000");
     let _fake = Running::serving(fake.args(["--service", &service]));
@@ -256,14 +256,14 @@ fn a_quorum_device() {
 }
 
 #[test]
-fn no_corosync() {
+fn missing_daemon_exits_with_3() {
     let report = Report::of_fake(&service("doctor-none"));
     report.assert(3, &["services"]);
     assert!(report.text("services").contains("corosync is not running"), "{:?}", report.findings);
 }
 
 #[test]
-fn a_corosync_that_is_treated_badly() {
+fn unreachable_corosync_is_diagnosed_by_cause() {
     if !available(&["corosync", "corosync-quorumtool"]) {
         return;
     }
@@ -328,7 +328,7 @@ fn a_corosync_that_is_treated_badly() {
     node.wait_until("it runs again", || Report::of_node(node).exit == Some(0));
 }
 
-/// The report that a user without rights gets.
+/// Runs `doctor` as `nobody`.
 fn as_another_user(node: &Corosync) -> Report {
     // The directory of the build may be closed to others.
     let dir = tempfile::tempdir().unwrap();
@@ -343,14 +343,14 @@ fn as_another_user(node: &Corosync) -> Report {
 }
 
 #[test]
-fn a_corosync_without_a_provider() {
+fn missing_provider_is_fixed_as_advised() {
     if !available(&["corosync"]) {
         return;
     }
     let config = Config::single(QbIpcType::Shm).without_provider();
     let node = Corosync::new(&config, Arc::new(Namespace::new()));
     node.start();
-    node.wait_until("nothing else is missing", || {
+    node.wait_until("only the provider is missing", || {
         let report = Report::of_node(&node);
         report.problems() == ["services"] && report.text("services").contains("quorum.provider")
     });
@@ -364,7 +364,7 @@ fn a_corosync_without_a_provider() {
 }
 
 #[test]
-fn two_corosyncs_that_lose_each_other() {
+fn partition_of_two_nodes_reports_the_missing_peer() {
     if !available(&["corosync"]) {
         return;
     }
@@ -384,16 +384,16 @@ fn two_corosyncs_that_lose_each_other() {
 }
 
 #[test]
-fn a_group_member_of_a_node_that_is_gone() {
+fn ghost_group_member_is_reported_until_a_restart() {
     let service = service("doctor-ghost");
-    let fake = Fake::start(&service);
-    fake.cluster.leave(3).unwrap();
+    let fake = start_fake(&service);
+    fake.leave(3).unwrap();
     assert!(!Report::of_fake(&service).has_problem("nodes", "ghosts"));
     let ghost = corosync_cpg::Address::new(3.into(), 9);
-    fake.cluster.add_cpg_member(&"g".try_into().unwrap(), ghost).unwrap();
+    fake.add_cpg_member(&"g".try_into().unwrap(), ghost).unwrap();
     assert!(Report::of_fake(&service).has_problem("nodes", "3:9"));
-    fake.cluster.leave(1).unwrap();
-    fake.cluster.join(1).unwrap();
+    fake.leave(1).unwrap();
+    fake.join(1).unwrap();
     wait_until("the restart has removed it", || Report::of_fake(&service).problems() == ["nodes"]);
     assert!(!Report::of_fake(&service).has_problem("nodes", "ghosts"));
 }

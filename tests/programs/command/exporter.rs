@@ -1,14 +1,17 @@
 //! The exporter on fake clusters.
 
-use std::path::Path;
+use std::io::Read;
+use std::net::TcpStream;
+use std::time::Duration;
 
 use quorate_fixtures::live::wait_until;
+use quorate_tests::process::Running;
 
 use crate::command::exporter_process::{Exporter, Metrics};
-use crate::command::process::{Running, complaint, quorate, service};
+use crate::command::support::{quorate, service};
 
-/// What ha_cluster_exporter has about corosync, with the labels of each.
-const OF_HA_CLUSTER_EXPORTER: [(&str, &[&str]); 7] = [
+/// The corosync metrics of ha_cluster_exporter, and their labels.
+const HA_CLUSTER_METRICS: [(&str, &[&str]); 7] = [
     ("ha_cluster_corosync_member_votes", &["local", "node", "node_id"]),
     ("ha_cluster_corosync_quorate", &[]),
     ("ha_cluster_corosync_quorum_votes", &["type"]),
@@ -23,13 +26,13 @@ fn fake(service: &str, arguments: &[&str]) -> Running {
 }
 
 #[test]
-fn a_cluster_over_both_transports() {
+fn metrics_describe_a_healthy_cluster_over_both_transports() {
     for transport in ["shm", "socket"] {
         let service = service(&format!("exporter-{transport}"));
         let _fake = fake(&service, &["--transport", transport]);
         let exporter = Exporter::start(&format!("--service {service}"));
         let metrics = exporter.scrape_all();
-        for (name, labels) in OF_HA_CLUSTER_EXPORTER {
+        for (name, labels) in HA_CLUSTER_METRICS {
             assert_eq!(metrics.types.get(name).map(String::as_str), Some("gauge"), "{name}");
             assert_eq!(metrics.labels(name), labels.iter().copied().collect(), "{name}");
         }
@@ -76,11 +79,11 @@ fn a_quorum_device_is_node_0() {
 }
 
 #[test]
-fn nodes_that_leave_and_memberships_that_are_missed() {
+fn counters_follow_a_node_that_leaves_repeatedly() {
     let directory = tempfile::tempdir().unwrap();
     let script = directory.path().join("script");
     std::fs::write(&script, "wait 1s\nleave 3\nwait 100ms\njoin 3\nrepeat").unwrap();
-    // The old one reports only who is a member.
+    // corosync 3.0 reports only the members, and not which nodes left.
     for version in [&["--transport", "shm"][..], &["--old"]] {
         let service = service("exporter-leaving");
         let _fake = fake(&service, &[version, &["--script", script.to_str().unwrap()]].concat());
@@ -94,19 +97,13 @@ fn nodes_that_leave_and_memberships_that_are_missed() {
     }
 }
 
-/// corosync 2 aborts when it gets a request that it does not know. It is told by keys that it lacks.
+/// corosync 2 aborts on an unknown request. It is recognised by the keys that its cmap lacks.
 #[test]
-fn corosync_2_gets_no_request_that_it_does_not_know() {
+fn corosync_2_gets_no_unsupported_request() {
     let service = service("exporter-2");
     let _fake = fake(&service, &[]);
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    runtime.block_on(async {
-        let cmap = corosync_cmap::Client::builder().service(format!("{service}-cmap"));
-        let cmap = cmap.server_uids([rustix::process::geteuid().as_raw()]).connect().await.unwrap();
-        for key in cmap.keys("runtime.members.").await.unwrap().collect().await.unwrap() {
-            cmap.delete(&key).await.unwrap();
-        }
-    });
+    let mut delete = quorate("cmap delete --prefix runtime.members. --service");
+    assert!(delete.arg(&service).status().unwrap().success());
     let metrics = Exporter::start(&format!("--service {service} --timeout 1min")).scrape();
     assert!(metrics.types.contains_key("ha_cluster_corosync_member_votes"), "{metrics:?}");
     for name in ["quorate_link_connected", "quorate_retransmits_total", "quorate_memberships_total"]
@@ -117,7 +114,7 @@ fn corosync_2_gets_no_request_that_it_does_not_know() {
 }
 
 #[test]
-fn what_an_old_corosync_lacks_is_omitted_and_no_failure() {
+fn scrape_of_corosync_3_0_omits_unsupported_metrics() {
     let service = service("exporter-old");
     let _fake = fake(&service, &["--old"]);
     let metrics = Exporter::start(&format!("--service {service} --timeout 1min")).scrape();
@@ -131,7 +128,7 @@ fn what_an_old_corosync_lacks_is_omitted_and_no_failure() {
 }
 
 #[test]
-fn a_corosync_that_comes_later() {
+fn exporter_becomes_ready_when_corosync_starts() {
     let service = service("exporter-later");
     let exporter = Exporter::start(&format!("--service {service}"));
     assert_eq!(exporter.scrape().value("quorate_up", &[]), Some(0.0));
@@ -139,14 +136,14 @@ fn a_corosync_that_comes_later() {
     assert!(ready(" 503 "));
     let _fake = fake(&service, &[]);
     let success = [("collector", "corosync")];
-    wait_until("all is read", || {
+    wait_until("a scrape succeeds", || {
         exporter.scrape().value("ha_cluster_scrape_success", &success) == Some(1.0)
     });
     assert!(ready(" 200 "));
 }
 
 #[test]
-fn pages_for_people_and_machines() {
+fn index_health_and_metrics_pages_are_served() {
     let exporter = Exporter::start("--embedded");
     let get = |path| exporter.get(path, "accept: */*");
     let metrics = get("/metrics");
@@ -158,7 +155,7 @@ fn pages_for_people_and_machines() {
 }
 
 #[test]
-fn several_scrapes_at_once() {
+fn concurrent_scrapes_all_succeed() {
     let exporter = Exporter::start("--embedded --timeout 1min");
     std::thread::scope(|scope| {
         let scrapes: Vec<_> = (0..8).map(|_| scope.spawn(|| exporter.scrape())).collect();
@@ -171,35 +168,26 @@ fn several_scrapes_at_once() {
 }
 
 #[test]
-fn a_file_for_the_textfile_collector() {
+fn textfile_is_rewritten_and_removed_on_exit() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("corosync.prom");
     let words = format!("exporter --embedded --interval 0.1 --textfile {}", path.display());
     let mut exporter = Running::start(&mut quorate(&words));
     let read = || std::fs::read_to_string(&path).ok();
-    wait_until("the file is there", || read().is_some());
+    wait_until("the file exists", || read().is_some());
     let first = read().unwrap();
     assert_eq!(Metrics::parse(&first).value("quorate_up", &[]), Some(1.0));
-    wait_until("it is written again", || read().is_some_and(|text| text != first));
+    wait_until("the file is rewritten", || read().is_some_and(|text| text != first));
     exporter.terminate();
     assert_eq!(exporter.wait(), Some(0));
-    assert_eq!(directory.path().read_dir().unwrap().count(), 0, "nothing old is left");
+    assert_eq!(directory.path().read_dir().unwrap().count(), 0, "a stale file is left");
 }
 
 #[test]
-fn what_cannot_be_served() {
+fn idle_connections_do_not_block_scrapes() {
     let exporter = Exporter::start("--embedded");
-    let nowhere = Path::new("/nonexistent/corosync.prom").display();
-    for (words, status, text) in [
-        (String::new(), 2, "--listen"),
-        ("--listen nonsense".into(), 2, "expected ADDRESS:PORT or :PORT"),
-        ("--listen :port".into(), 2, "expected ADDRESS:PORT or :PORT"),
-        (format!("--listen {}", exporter.address()), 1, "another program listens there"),
-        ("--textfile corosync.txt".into(), 2, ".prom"),
-        (format!("--textfile {nowhere}"), 1, "/nonexistent/corosync.prom"),
-    ] {
-        let output = quorate(&format!("exporter --embedded {words}")).output().unwrap();
-        assert_eq!(output.status.code(), Some(status), "{words}: {output:?}");
-        assert!(complaint(&output).contains(text), "{words}: {output:?}");
-    }
+    let idle: Vec<_> = (0..200).map(|_| TcpStream::connect(exporter.address()).unwrap()).collect();
+    assert_eq!(exporter.scrape().value("quorate_up", &[]), Some(1.0));
+    idle[0].set_read_timeout(Some(Duration::from_secs(60))).unwrap();
+    (&idle[0]).read_to_end(&mut Vec::new()).expect("the exporter closes the oldest connection");
 }

@@ -1,15 +1,14 @@
-//! What goes with the exporter names only metrics that it has: the documentation, the dashboard and the
-//! alert rules.
+//! The documentation, the dashboard and the alert rules use only metrics that the exporter has.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::Write;
 use std::path::PathBuf;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use quorate_fixtures::live::available;
+use quorate_tests::process::{Running, output_with_input};
 
 use crate::command::exporter_process::Exporter;
-use crate::command::process::{Running, quorate, service};
+use crate::command::support::{quorate, service};
 
 fn path(name: &str) -> PathBuf {
     quorate_tests::root().join(name)
@@ -19,7 +18,7 @@ fn text(name: &str) -> String {
     std::fs::read_to_string(path(name)).unwrap()
 }
 
-/// The type and the labels of each metric in the documentation's table.
+/// Returns the type and the labels of each metric in the documentation's table.
 fn documented() -> BTreeMap<String, (String, BTreeSet<String>)> {
     let text = text("docs/monitoring.md");
     let section = text.split("\n## ").find(|section| section.starts_with("Metrics\n")).unwrap();
@@ -46,14 +45,14 @@ fn the_documentation_has_every_metric() {
     assert_eq!(documented(), found.collect());
 }
 
-/// The names of metrics in a text: words with the prefixes that they have.
+/// Returns the words of `text` that have the prefix of a metric.
 fn names(text: &str) -> BTreeSet<&str> {
     let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
     words.filter(|word| word.starts_with("quorate_") || word.starts_with("ha_cluster_")).collect()
 }
 
 #[test]
-fn the_dashboard_and_the_rules_name_metrics_that_there_are() {
+fn dashboard_and_rules_use_only_documented_metrics() {
     let documented = documented();
     let exists = |name: &str| {
         let of_histogram = name.strip_suffix("_bucket").map(|name| documented.get(name));
@@ -83,19 +82,15 @@ fn stat_panels_show_only_current_values() {
     );
 }
 
-/// Prometheus' own tool has nothing to say about any of it.
 #[test]
-fn promtool_is_content() {
+fn promtool_accepts_the_metrics_and_the_rules() {
     if !available(&["promtool"]) {
         return;
     }
     let promtool = |arguments: &[&str], input: &str| {
         let mut promtool = Command::new("promtool");
-        let promtool = promtool.args(arguments).current_dir(path("packaging/prometheus"));
-        let promtool = promtool.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut promtool = promtool.spawn().unwrap();
-        promtool.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
-        let output = promtool.wait_with_output().unwrap();
+        promtool.args(arguments).current_dir(path("packaging/prometheus"));
+        let output = output_with_input(&mut promtool, input.as_bytes());
         assert!(output.status.success(), "{arguments:?}: {output:?}");
         output
     };

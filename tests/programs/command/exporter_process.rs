@@ -1,4 +1,4 @@
-//! An exporter that runs, and what it answers.
+//! A running exporter, and a parser for its metrics.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Read, Write};
@@ -6,14 +6,15 @@ use std::net::TcpStream;
 use std::time::Duration;
 
 use quorate_fixtures::live::{Namespace, wait_until};
+use quorate_tests::process::Running;
 
-use crate::command::process::{Running, quorate};
+use crate::command::support::quorate;
 
-/// An exporter that listens at a port of its own.
+/// An exporter that listens on an ephemeral port.
 pub(crate) struct Exporter<'a> {
     process: Running,
     address: String,
-    /// Where it runs, if not where the test does.
+    /// The exporter's network namespace, if it differs from the test's.
     namespace: Option<&'a Namespace>,
 }
 
@@ -29,7 +30,7 @@ impl<'a> Exporter<'a> {
     fn started(listen: &str, words: &str, namespace: Option<&'a Namespace>) -> Self {
         let mut process =
             Running::start(&mut quorate(&format!("exporter --listen {listen} {words}")));
-        let line = process.line().expect("it says where it listens");
+        let line = process.line().expect("the exporter prints its address");
         let address =
             line.strip_prefix("serving http://").and_then(|url| url.strip_suffix("/metrics"));
         let address = address.unwrap_or_else(|| panic!("no address: {line}")).to_owned();
@@ -40,28 +41,28 @@ impl<'a> Exporter<'a> {
         &self.address
     }
 
-    /// What it answers to a request for a path, with another line of a header.
-    pub(crate) fn get(&self, path: &str, header: &str) -> Answer {
+    /// Sends a GET request with one header line.
+    pub(crate) fn get(&self, path: &str, header: &str) -> Response {
         let get = || {
             let mut stream = TcpStream::connect(&self.address).unwrap();
             stream.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
             write!(stream, "GET {path} HTTP/1.0\r\n{header}\r\n\r\n").unwrap();
-            let mut answer = String::new();
-            stream.read_to_string(&mut answer).expect("it answers within a minute");
-            answer
+            let mut response = String::new();
+            stream.read_to_string(&mut response).expect("the exporter responds");
+            response
         };
-        let answer = self.namespace.map_or_else(get, |namespace| namespace.run(get));
-        let (head, body) = answer.split_once("\r\n\r\n").expect("it has a head");
-        Answer { head: head.to_lowercase(), body: body.to_owned() }
+        let response = self.namespace.map_or_else(get, |namespace| namespace.run(get));
+        let (head, body) = response.split_once("\r\n\r\n").expect("the response has headers");
+        Response { head: head.to_lowercase(), body: body.to_owned() }
     }
 
     pub(crate) fn scrape(&self) -> Metrics {
-        let answer = self.get("/metrics", "accept: */*");
-        assert!(answer.head.starts_with("http/1.0 200"), "{}", answer.head);
-        Metrics::parse(&answer.body)
+        let response = self.get("/metrics", "accept: */*");
+        assert!(response.head.starts_with("http/1.0 200"), "{}", response.head);
+        Metrics::parse(&response.body)
     }
 
-    /// The metrics when it has seen the membership, which it does in the background.
+    /// Scrapes once the background task has seen the first membership.
     pub(crate) fn scrape_all(&self) -> Metrics {
         wait_until("the membership is seen", || {
             self.scrape().types.contains_key("quorate_nodes_left_total")
@@ -69,16 +70,16 @@ impl<'a> Exporter<'a> {
         self.scrape()
     }
 
-    /// Ends it as systemd does, and returns its exit status.
+    /// Sends SIGTERM, and returns the exit code.
     pub(crate) fn terminate(mut self) -> Option<i32> {
         self.process.terminate();
         self.process.wait()
     }
 }
 
-/// An answer over HTTP.
-pub(crate) struct Answer {
-    /// In lower case.
+/// An HTTP response.
+pub(crate) struct Response {
+    /// The status line and the headers, in lower case.
     pub(crate) head: String,
     pub(crate) body: String,
 }
@@ -101,22 +102,24 @@ impl Metrics {
         Self { types, samples }
     }
 
-    /// The value of a metric that has one sample with these labels; `None` if it has none.
+    /// Returns the value of the sample with these labels. Panics if several match.
     pub(crate) fn value(&self, name: &str, labels: &[(&str, &str)]) -> Option<f64> {
-        let mut samples = self.samples.iter().filter(|(of, has, _)| {
-            of == name
-                && labels.iter().all(|(key, value)| has.get(*key).is_some_and(|has| has == value))
-        });
+        let has_labels = |all: &Labels| {
+            labels.iter().all(|(key, value)| all.get(*key).is_some_and(|found| found == value))
+        };
+        let mut samples =
+            self.samples.iter().filter(|(metric, all, _)| metric == name && has_labels(all));
         let value = samples.next().map(|(_, _, value)| *value);
         assert!(samples.next().is_none(), "{name} has several values for {labels:?}: {self:?}");
         value
     }
 
-    /// The names of a metric's labels, besides that of the buckets of a histogram.
+    /// Returns the names of a metric's labels, without a histogram's `le`.
     pub(crate) fn labels(&self, name: &str) -> BTreeSet<&str> {
-        let samples = self.samples.iter().filter(|(of, ..)| {
-            of == name || of.strip_suffix("_count").is_some_and(|of| of == name)
-        });
+        let samples = self
+            .samples
+            .iter()
+            .filter(|(metric, ..)| metric == name || metric.strip_suffix("_count") == Some(name));
         samples.flat_map(|(_, labels, _)| labels.keys().map(String::as_str)).collect()
     }
 }

@@ -3,13 +3,15 @@
 use std::fs;
 use std::process::{Command, Output};
 
-use crate::command::process::{complaint, quorate};
+use quorate_tests::process::stderr;
+
+use crate::command::support::quorate;
 
 fn help(command: &str) -> String {
     String::from_utf8(quorate(command).arg("--help").output().unwrap().stdout).unwrap()
 }
 
-/// The headings of a help that list subcommands, and their names.
+/// Returns each heading of a command's help that lists subcommands, with their names.
 fn groups_of(command: &str) -> Vec<(String, Vec<String>)> {
     let group = |paragraph: &str| {
         let (heading, list) = paragraph.split_once('\n')?;
@@ -27,7 +29,7 @@ fn subcommands_of(command: &str) -> Vec<String> {
     groups_of(command).into_iter().flat_map(|(_, names)| names).collect()
 }
 
-/// All commands that have subcommands, and these.
+/// Returns every command that has subcommands, with their names.
 fn families() -> Vec<(String, Vec<String>)> {
     let mut families = Vec::new();
     let mut commands = vec![String::new()];
@@ -42,7 +44,7 @@ fn families() -> Vec<(String, Vec<String>)> {
     families
 }
 
-/// What a tool prints; `None` if it is not installed.
+/// Runs a tool, or skips the test and returns `None` if it is not installed.
 fn tool(command: &mut Command) -> Option<Output> {
     match command.output() {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
@@ -74,7 +76,7 @@ fn every_subcommand_has_a_page_that_renders() {
     let dir = tempfile::tempdir().unwrap();
     let pages = dir.path().join("share/man1");
     let written = quorate("man").arg(&pages).output().unwrap();
-    assert!(written.status.success() && complaint(&written).is_empty(), "{written:?}");
+    assert!(written.status.success() && stderr(&written).is_empty(), "{written:?}");
     for (command, subcommands) in families() {
         for name in subcommands {
             let page = format!("quorate{command} {name}.1").replace(' ', "-");
@@ -85,7 +87,7 @@ fn every_subcommand_has_a_page_that_renders() {
     let files = fs::read_dir(&pages).unwrap().map(|entry| entry.unwrap().path());
     let mut groff = Command::new("groff");
     if let Some(output) = tool(groff.args(["-man", "-ww", "-Tutf8", "-z"]).args(files)) {
-        assert!(output.status.success() && complaint(&output).is_empty(), "{output:?}");
+        assert!(output.status.success() && stderr(&output).is_empty(), "{output:?}");
     }
     let mut groff = Command::new("groff");
     groff.args(["-man", "-Tascii", "-P-cbou"]).arg(pages.join("quorate-notify.1"));
@@ -100,19 +102,19 @@ fn every_subcommand_has_a_page_that_renders() {
     fs::write(&file, "").unwrap();
     let refused = quorate("man").arg(&file).output().unwrap();
     assert_eq!(refused.status.code(), Some(1));
-    assert!(complaint(&refused).contains(file.to_str().unwrap()), "{refused:?}");
+    assert!(stderr(&refused).contains(file.to_str().unwrap()), "{refused:?}");
 }
 
-/// As bash does when the tabulator is pressed after each command.
+/// Calls the completion function as bash does when Tab is pressed after each command.
 #[test]
 fn bash_completes_every_subcommand() {
     let dir = tempfile::tempdir().unwrap();
     let script = dir.path().join("quorate");
     let written = quorate("completions bash").output().unwrap();
-    assert!(written.status.success() && complaint(&written).is_empty(), "{written:?}");
+    assert!(written.status.success() && stderr(&written).is_empty(), "{written:?}");
     fs::write(&script, written.stdout).unwrap();
     let Some(read) = tool(Command::new("bash").arg("-n").arg(&script)) else { return };
-    assert!(read.status.success() && complaint(&read).is_empty(), "{read:?}");
+    assert!(read.status.success() && stderr(&read).is_empty(), "{read:?}");
     let values = [("cmap clear", "schedmiss"), ("cmap set app.weight", "u8")];
     let values = values.map(|(command, value)| (command.to_owned(), vec![value.to_owned()]));
     for (command, subcommands) in families().into_iter().chain(values) {

@@ -6,15 +6,16 @@ use std::time::Duration;
 
 use quorate_fixtures::corosync::engine::Direction;
 use quorate_fixtures::live::{Config, Corosync, Network, QbIpcType, available, wait_until};
+use quorate_tests::process::{Running, json_lines};
 use serde_json::json;
 
 use crate::command::doctor::Report;
 use crate::command::exporter_process::Exporter;
-use crate::command::notify::{Fake, wait_for};
-use crate::command::process::{Running, json_lines, quorate, service};
+use crate::command::notify::wait_for;
 use crate::command::remedies::shell;
+use crate::command::support::{RunCommand, quorate, service, start_fake};
 
-fn every_command_reports_it(
+fn assert_all_commands_report_undecided(
     run: impl Fn(&str) -> Output,
     mut notify: Running,
     exporter: &Exporter<'_>,
@@ -47,21 +48,21 @@ fn notify() -> Command {
 }
 
 #[test]
-fn on_the_fake() {
+fn lost_token_is_undecided_on_the_fake() {
     let service = service("no-token");
-    let fake = Fake::start(&service);
-    every_command_reports_it(
+    let fake = start_fake(&service);
+    assert_all_commands_report_undecided(
         |words| fake.output(words),
         Running::start(notify().args(["--service", &service, "--exec", "true"])),
         &Exporter::start(&format!("--service {service}")),
-        || fake.cluster.firewall(1, Direction::Incoming).unwrap(),
+        || fake.firewall(1, Direction::Incoming).unwrap(),
     );
-    fake.cluster.merge();
+    fake.merge();
     fake.text("wait");
 }
 
 #[test]
-fn behind_a_firewall_with_udpu() {
+fn lost_token_is_undecided_behind_a_real_firewall() {
     if !available(&["corosync", "nft"]) {
         return;
     }
@@ -78,7 +79,7 @@ fn behind_a_firewall_with_udpu() {
     let namespace = nodes[2].namespace();
     nodes[2].wait_until("all are members", || Report::of_node(&nodes[2]).exit == Some(0));
     let rule = "add table inet f { chain c { type filter hook input priority 0; meta l4proto udp drop; }; }";
-    every_command_reports_it(
+    assert_all_commands_report_undecided(
         |words| namespace.run(|| quorate(words).output().unwrap()),
         namespace.run(|| Running::start(notify().args(["--exec", "true"]))),
         &Exporter::start_in(namespace, ""),

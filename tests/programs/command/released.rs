@@ -6,24 +6,25 @@
 use std::collections::BTreeSet;
 
 use quorate_fixtures::live::wait_until;
+use quorate_tests::process::{Running, json_lines, stderr};
 use serde_json::Value;
 
 use crate::command::exporter_process::{Exporter, Metrics};
 use crate::command::fake_exec::corosync_conf;
-use crate::command::process::{Running, complaint, json_lines, quorate, service};
+use crate::command::support::{quorate, service};
 
 /// The keys whose values scripts branch on.
 const WORDS: [&str; 8] =
     [".check", ".event", ".flags[]", ".kind", ".order", ".state", ".type", ".undecided_reason"];
 
 #[test]
-fn subcommands_and_options() {
+fn released_options_still_parse() {
     // Arguments before `--help` are parsed, but not checked for conflicts.
     let parse = |words| quorate(words).arg("--help").output().unwrap();
     assert_eq!(parse("status --no-such-option").status.code(), Some(2));
     for words in include_str!("released/options.txt").lines() {
         let output = parse(words);
-        assert!(output.status.success(), "{words}: {}", complaint(&output));
+        assert!(output.status.success(), "{words}: {}", stderr(&output));
     }
 }
 
@@ -60,24 +61,25 @@ fn fake_corosync(service: &str) -> Running {
 }
 
 #[test]
-fn json_keys_and_exit_statuses_of_b95c2f1() {
+fn json_keys_and_exit_statuses_match_b95c2f1() {
     replay("b95c2f1", include_str!("released/session.txt"));
 }
 
 #[test]
-fn json_keys_and_exit_statuses_of_232b1cbe() {
+fn json_keys_and_exit_statuses_match_232b1cbe() {
     replay("232b1cbe", include_str!("released/session-232b1cbe.txt"));
 }
 
 #[test]
-fn json_keys_and_exit_statuses_of_ee8ed0c9() {
+fn json_keys_and_exit_statuses_match_ee8ed0c9() {
     replay("ee8ed0c9", include_str!("released/session-ee8ed0c9.txt"));
 }
 
 /// Runs the commands of a session. SERVICE is a fake corosync with a quorum device, DIR the directory
 /// of one with a corosync.conf, and SOCKET a fake ConfD.
 fn replay(release: &str, session: &str) {
-    let (service, directory) = (service(release), tempfile::tempdir().unwrap());
+    let service = service(release);
+    let directory = tempfile::tempdir().unwrap();
     let socket = directory.path().join("confd");
     let _corosync = fake_corosync(&service);
     let file = directory.path().join("corosync.conf");
@@ -85,13 +87,14 @@ fn replay(release: &str, session: &str) {
     let mut configured = quorate("fake corosync --socket-dir");
     let _configured = Running::serving(configured.arg(directory.path()).arg("--config").arg(file));
     let mut confd = Running::start(quorate("fake confd --peer p=127.0.0.1 --unix").arg(&socket));
-    confd.line().expect("it says where it listens");
+    confd.line().expect("the fake prints its address");
 
     let json = |line: &str| serde_json::from_str(line).unwrap();
     let mut streams = Vec::new();
     for step in session["$ ".len()..].split("\n$ ") {
         let mut lines = step.lines();
-        let (words, end) = (lines.next().unwrap(), lines.next().unwrap());
+        let words = lines.next().unwrap();
+        let end = lines.next().unwrap();
         let expected = shapes(lines.map(json));
         let words = words
             .replace("DIR", directory.path().to_str().unwrap())
@@ -122,7 +125,7 @@ fn replay(release: &str, session: &str) {
 }
 
 #[test]
-fn metric_names_types_and_labels() {
+fn released_metrics_keep_their_types_and_labels() {
     let released = [
         include_str!("released/metrics.txt"),
         include_str!("released/metrics-232b1cbe.txt"),

@@ -1,4 +1,4 @@
-//! What `doctor` advises is done as printed, on real daemons, and the finding goes away.
+//! Each of `doctor`'s remedies is run as printed on real daemons, and must clear its finding.
 
 use std::path::Path;
 use std::process::Output;
@@ -7,11 +7,12 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use quorate_fixtures::live::{Config, Corosync, Namespace, Network, QbIpcType, Signal, available};
+use quorate_tests::process::{Running, stderr};
 
-use crate::command::broken_clusters::{finds, is_healthy, two_nodes, udpu};
+use crate::command::broken_clusters::{two_nodes, udpu, wait_for_problem, wait_until_healthy};
 use crate::command::doctor::Report;
 use crate::command::exporter_process::Exporter;
-use crate::command::process::{Running, complaint, quorate};
+use crate::command::support::quorate;
 
 /// Runs a command line on a node, whose peer is node 2.
 pub(crate) fn shell(node: &Corosync, line: &str) -> Output {
@@ -27,14 +28,14 @@ pub(crate) fn follow(node: &Corosync, report: &Report, check: &str, start: &str)
     assert!(output.status.success(), "{start}: {output:?}");
 }
 
-/// Waits for a report that says this about a check.
-fn says(node: &Corosync, check: &str, words: &str) -> Report {
+/// Waits for a report in which a finding of `check` contains `words`.
+fn wait_for_finding(node: &Corosync, check: &str, words: &str) -> Report {
     let mut report = None;
     node.wait_until(words, || report.insert(Report::of_node(node)).says(check, words));
     report.unwrap()
 }
 
-fn no_longer_says(node: &Corosync, check: &str, words: &str) {
+fn wait_for_no_finding(node: &Corosync, check: &str, words: &str) {
     node.wait_until(words, || {
         let report = Report::of_node(node);
         report.says("services", "votequorum answer") && !report.says(check, words)
@@ -42,7 +43,7 @@ fn no_longer_says(node: &Corosync, check: &str, words: &str) {
 }
 
 #[test]
-fn a_partition_a_forced_quorum_and_their_history() {
+fn remedies_fix_a_partition_a_forced_quorum_and_a_pause() {
     if !available(&["corosync", "nft", "ping"]) {
         return;
     }
@@ -53,10 +54,10 @@ fn a_partition_a_forced_quorum_and_their_history() {
     let edit = |from, to| nodes.iter().for_each(|node| node.edit_config(from, to));
     let exporter = Exporter::start_in(node.namespace(), "--timeout 1min");
     let metric = |name: &str| exporter.scrape().value(name, &[]);
-    is_healthy(node);
+    wait_until_healthy(node);
 
     network.cut(2);
-    let report = says(node, "nodes", "corosync is not running there");
+    let report = wait_for_finding(node, "nodes", "corosync is not running there");
     follow(node, &report, "nodes", "nft");
     for file in ["authkey", "corosync.conf"] {
         let line = report.command("nodes", &format!("sha256sum /etc/corosync/{file}"));
@@ -66,61 +67,66 @@ fn a_partition_a_forced_quorum_and_their_history() {
     let there = shell(&nodes[1], &report.command("nodes", "quorate doctor"));
     assert!(String::from_utf8_lossy(&there.stdout).contains("corosync runs"), "{there:?}");
     let force = || {
-        says(node, "quorum", "not quorate: 1 of 2 votes is present, 2 are needed");
-        assert!(complaint(&shell(node, "quorate votes set-expected 1")).contains("split brain"));
-        says(node, "expected_votes", "two partitions can both")
+        wait_for_finding(node, "quorum", "not quorate: 1 of 2 votes is present, 2 are needed");
+        assert!(stderr(&shell(node, "quorate votes set-expected 1")).contains("split brain"));
+        wait_for_finding(node, "expected_votes", "two partitions can both")
     };
     follow(node, &force(), "expected_votes", "quorate reload");
     force();
     network.heal(2);
-    is_healthy(node);
+    wait_until_healthy(node);
     follow(node, &report, "nodes", "ping");
 
     for words in ["link 0 to n2", "the token was lost", "rejoined: n2"] {
-        says(node, "history", words);
+        wait_for_finding(node, "history", words);
     }
-    // The pause itself.
+    // This sleep is the fault: corosync is stopped for longer than its token timeout.
     node.signal(Signal::STOP);
     sleep(Duration::from_millis(1500));
     node.signal(Signal::CONT);
-    says(node, "pauses", "was not scheduled");
+    wait_for_finding(node, "pauses", "was not scheduled");
     for name in ["link_downs_total", "node_rejoins_total", "pauses_total", "last_pause_seconds"] {
         node.wait_until(name, || metric(&format!("quorate_{name}")) > Some(0.5));
     }
     // A reload is not advised while the other node is missing.
-    let report = says(node, "pauses", "raise `totem.token`");
-    is_healthy(node);
+    let report = wait_for_finding(node, "pauses", "raise `totem.token`");
+    wait_until_healthy(node);
     edit("token: 1000", "token: 5000");
     follow(node, &report, "pauses", "quorate reload");
-    says(node, "pauses", "after 5000 ms");
-    is_healthy(node);
+    wait_for_finding(node, "pauses", "after 5000 ms");
+    wait_until_healthy(node);
     follow(node, &report, "history", "quorate cmap clear");
-    no_longer_says(node, "history", "link 0");
-    no_longer_says(node, "history", "the token was lost");
-    says(node, "pauses", "always scheduled in time");
+    wait_for_no_finding(node, "history", "link 0");
+    wait_for_no_finding(node, "history", "the token was lost");
+    wait_for_finding(node, "pauses", "always scheduled in time");
     assert_eq!(metric("quorate_link_downs_total"), Some(0.0));
 
     assert!(shell(node, "quorate votes set-expected 3").status.success());
-    follow(node, &says(node, "expected_votes", "expects 3"), "expected_votes", "quorate votes");
-    no_longer_says(node, "expected_votes", "");
+    follow(
+        node,
+        &wait_for_finding(node, "expected_votes", "expects 3"),
+        "expected_votes",
+        "quorate votes",
+    );
+    wait_for_no_finding(node, "expected_votes", "");
     for (line, words) in [("expected_votes: 1", "start apart"), ("expected_votes: 3", "expects 3")]
     {
         let with = format!("quorum {{\n{line}");
         nodes.iter().for_each(|node| node.edit_config("quorum {", &with));
         assert!(shell(node, "quorate reload").status.success());
-        let report = says(node, "expected_votes", words);
+        let report = wait_for_finding(node, "expected_votes", words);
         edit(line, "");
         follow(node, &report, "expected_votes", "quorate reload");
-        no_longer_says(node, "expected_votes", "");
+        wait_for_no_finding(node, "expected_votes", "");
     }
-    let report = says(node, "two_nodes", "neither stays quorate alone");
+    let report = wait_for_finding(node, "two_nodes", "neither stays quorate alone");
     edit("quorum {", "quorum {\ntwo_node: 1");
     follow(node, &report, "two_nodes", "quorate reload");
-    says(node, "two_nodes", "both stay quorate");
+    wait_for_finding(node, "two_nodes", "both stay quorate");
 }
 
 #[test]
-fn a_spare_link_and_then_an_outdated_node() {
+fn doctor_reports_a_failed_spare_link_and_an_outdated_node() {
     if !available(&["corosync", "nft"]) {
         return;
     }
@@ -136,27 +142,31 @@ fn a_spare_link_and_then_an_outdated_node() {
     ];
     let config = Config::cluster(QbIpcType::Shm, 2).token(Duration::from_secs(2));
     let [node, peer] = &two_nodes(&network, &config, &edits);
-    says(node, "links", "are up (2)");
+    wait_for_finding(node, "links", "are up (2)");
     let rule = "nft 'add table inet f { chain c { type filter hook input priority 0; \
         ip saddr 10.9.9.2 drop; }; }'";
     assert!(shell(node, rule).status.success());
-    finds(node, "links", "link 1 to node 2 is down");
+    wait_for_problem(node, "links", "link 1 to node 2 is down");
     assert!(shell(node, "nft flush ruleset").status.success());
-    is_healthy(node);
-    says(node, "history", "link 1 to n2");
+    wait_until_healthy(node);
+    wait_for_finding(node, "history", "link 1 to n2");
 
     peer.end(Signal::TERM);
-    says(node, "nodes", "not a member");
+    wait_for_finding(node, "nodes", "not a member");
     node.edit_config("config_version: 1", "config_version: 2");
     assert!(shell(node, "quorate reload --timeout 1min").status.success());
-    says(node, "nodes", "copy corosync.conf there, then start it. Other possible causes");
+    wait_for_finding(
+        node,
+        "nodes",
+        "copy corosync.conf there, then start it. Other possible causes",
+    );
     peer.edit_config("config_version: 1", "config_version: 2");
     peer.start();
-    is_healthy(node);
+    wait_until_healthy(node);
 }
 
 #[test]
-fn two_node_where_it_does_not_belong() {
+fn remedies_remove_a_misplaced_two_node() {
     if !available(&["corosync"]) {
         return;
     }
@@ -169,29 +179,29 @@ fn two_node_where_it_does_not_belong() {
     };
     for (count, line, words) in [(2, "auto_tie_breaker: 1", "conflicts"), (3, "", "nodes is 3")] {
         let node = start(count, line);
-        says(&node, "nodes", "not a member");
-        let report = says(&node, "two_nodes", words);
+        wait_for_finding(&node, "nodes", "not a member");
+        let report = wait_for_finding(&node, "two_nodes", words);
         assert!(report.has_problem("two_nodes", words) && !report.says("two_nodes", "both stay"));
         node.edit_config("two_node: 1", "");
         follow(&node, &report, "two_nodes", "quorate reload");
-        no_longer_says(&node, "two_nodes", words);
+        wait_for_no_finding(&node, "two_nodes", words);
     }
     let node = start(2, "wait_for_all: 0");
-    says(&node, "two_nodes", "remove `wait_for_all: 0`, restart");
+    wait_for_finding(&node, "two_nodes", "remove `wait_for_all: 0`, restart");
     node.edit_config("wait_for_all: 0", "");
     node.end(Signal::KILL);
     node.start();
-    finds(&node, "quorum", "start all other nodes");
+    wait_for_problem(&node, "quorum", "start all other nodes");
 }
 
 #[test]
-fn loss_that_is_survived_is_a_warning() {
+fn recovered_packet_loss_is_a_warning() {
     if !available(&["corosync", "nft"]) {
         return;
     }
     let network = Network::new(2);
     let [sender, receiver] = &udpu(&network);
-    is_healthy(sender);
+    wait_until_healthy(sender);
     let rule = "nft 'add table inet f { chain c { type filter hook input priority 0; \
         iifname eth0 meta l4proto udp meta length > 600 numgen inc mod 10 0 drop; }; }'";
     assert!(shell(receiver, rule).status.success());
@@ -203,7 +213,7 @@ fn loss_that_is_survived_is_a_warning() {
         std::thread::scope(|scope| {
             let doctor = scope.spawn(|| shell(sender, "quorate doctor --nagios --timeout 1min"));
             while !doctor.is_finished() {
-                send.tell(&"x".repeat(1000));
+                send.write_line(&"x".repeat(1000));
                 sleep(Duration::from_millis(5));
             }
             nagios = String::from_utf8(doctor.join().unwrap().stdout).unwrap();
@@ -215,5 +225,5 @@ fn loss_that_is_survived_is_a_warning() {
     let line = nagios.split('`').nth(1).unwrap();
     assert!(line.starts_with("ip ") && shell(receiver, line).status.success(), "{nagios}");
     assert!(shell(receiver, "nft flush ruleset").status.success());
-    is_healthy(sender);
+    wait_until_healthy(sender);
 }

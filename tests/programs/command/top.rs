@@ -10,8 +10,7 @@ use quorate_tests::live::Node;
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::{TempDir, tempdir};
 
-use crate::command::notify::Fake;
-use crate::command::process::service;
+use crate::command::support::{RunCommand, service, start_fake, start_fake_with};
 
 /// A tmux server of its own, with an interactive `sh`.
 struct Tmux(TempDir);
@@ -109,7 +108,7 @@ impl Drop for Tmux {
     }
 }
 
-/// With a timeout that no test reaches.
+/// Returns the command line of `top`, with a timeout that no test reaches.
 fn top(service: &str) -> String {
     format!("sh top --interval 200ms --timeout 10min --service {service}")
 }
@@ -118,7 +117,7 @@ fn top(service: &str) -> String {
 fn faults_come_first_and_the_table_scrolls() {
     let Some(tmux) = Tmux::start() else { return };
     let service = service("top-large");
-    let fake = Fake::with(&service, Config::new(1..=32));
+    let fake = start_fake_with(&service, Config::new(1..=32));
     tmux.enter(&top(&service));
     let header = "\nId Name State Votes Joins Link Address MTU Latency Downs Link state\n";
     tmux.shows(&[
@@ -129,7 +128,7 @@ fn faults_come_first_and_the_table_scrolls() {
         "1-19 of 32",
     ]);
 
-    fake.cluster.crash(30).unwrap();
+    fake.crash(30).unwrap();
     let summary = ["Quorate: yes (31 of 32", "\nMissing nodes (1): n30\n", header];
     tmux.shows(&[&summary[..], &["30 n30 dead", " disconnected\n1 n1 ", "1-18 of 32"]].concat());
     for (key, first, rows) in [
@@ -165,7 +164,7 @@ fn faults_come_first_and_the_table_scrolls() {
 fn the_terminal_is_restored() {
     let Some(tmux) = Tmux::start() else { return };
     let service = service("top-restored");
-    let _fake = Fake::start(&service);
+    let _fake = start_fake(&service);
     let start = |line: &str| {
         tmux.enter(line);
         tmux.shows(&["Quorate: yes", "\n3 n3 member"]);
@@ -203,17 +202,17 @@ fn the_terminal_is_restored() {
 fn a_reading_expires_while_corosync_hangs() {
     let Some(tmux) = Tmux::start() else { return };
     let service = service("top-stale");
-    let fake = Fake::start(&service);
+    let fake = start_fake(&service);
     tmux.enter(&top(&service));
     tmux.shows(&["Quorate: yes"]);
-    fake.cluster.partition(&[vec![1], vec![2, 3]]).unwrap();
+    fake.partition(&[vec![1], vec![2, 3]]).unwrap();
     tmux.shows(&["Quorate: no (1 of 3", "Missing nodes (2): n2, n3"]);
     fake.text("votes set-expected 1 --timeout 1min");
     tmux.shows(&["Quorate: yes (1 of 1", "\nExpected votes are too low"]);
-    fake.cluster.merge();
+    fake.merge();
     tmux.shows(&["Quorate: yes (3 of 3"]);
-    fake.cluster.pause(1).unwrap();
-    tmux.wait_for("nothing is claimed", |screen| {
+    fake.pause(1).unwrap();
+    tmux.wait_for("the stale state is gone", |screen| {
         screen.starts_with("Quorate: unknown\n") && !screen.contains("member")
     });
     tmux.press("q");
@@ -223,7 +222,7 @@ fn a_reading_expires_while_corosync_hangs() {
 #[test]
 fn scripts_get_plain_tables() {
     let service = service("top-plain");
-    let _fake = Fake::start(&service);
+    let _fake = start_fake(&service);
     for (rest, text) in
         [("--count 9999", "Nodeid"), ("--json", "quorum_state"), ("| cat", "Nodeid")]
     {
@@ -237,7 +236,7 @@ fn scripts_get_plain_tables() {
 }
 
 #[test]
-fn a_real_corosync_is_stopped_and_restarted() {
+fn top_follows_a_real_corosync_through_a_restart() {
     if !available(&["corosync", "corosync-quorumtool", "tmux"]) {
         return;
     }

@@ -6,10 +6,11 @@ use std::process::{Command, Stdio};
 use quorate_fixtures::captures::Recording;
 use quorate_fixtures::live::{Config, Namespace, QbIpcType, Signal};
 use quorate_tests::live::{Node, has_corosync};
+use quorate_tests::process::Running;
 use quorate_tests::program;
 use tempfile::TempDir;
 
-use crate::command::process::{Running, quorate, service};
+use crate::command::support::{quorate, service};
 
 fn capture(verb: &str, file: &Path, words: &str) -> Command {
     let mut command = Command::new(program("capture"));
@@ -17,16 +18,16 @@ fn capture(verb: &str, file: &Path, words: &str) -> Command {
     command
 }
 
-/// Starts `capture`, and returns the last word of its first line: where it listens.
+/// Starts `capture`, and returns the endpoint that its first line ends with.
 fn start(mut command: Command) -> (Running, String) {
-    let mut running = Running::start_with_complaints(&mut command);
-    let said = running.line().unwrap_or_else(|| panic!("{:?}", running.complaint()));
-    (running, said.rsplit(' ').next().unwrap().to_owned())
+    let mut running = Running::start_with_stderr(&mut command);
+    let line = running.line().unwrap_or_else(|| panic!("{:?}", running.stderr_line()));
+    (running, line.rsplit(' ').next().unwrap().to_owned())
 }
 
 fn stop(mut recorder: Running, signal: Signal) {
     recorder.signal(signal);
-    assert_eq!(recorder.wait(), Some(0), "{:?}", recorder.complaint());
+    assert_eq!(recorder.wait(), Some(0), "{:?}", recorder.stderr_line());
 }
 
 fn new_file() -> (TempDir, PathBuf) {
@@ -60,7 +61,7 @@ fn names(file: &Path) -> Vec<String> {
 }
 
 #[test]
-fn a_signal_writes_what_was_seen_while_the_client_is_connected() {
+fn signal_saves_the_recording_of_an_open_connection() {
     let (_fake, daemon) = fake_corosync("signal");
     for (mode, signal) in
         [("", Signal::INT), ("", Signal::TERM), ("--all", Signal::INT), ("--all", Signal::TERM)]
@@ -85,13 +86,13 @@ fn a_recording_without_traffic_keeps_the_older_capture() {
         let (mut recorder, _) = start(capture("record", &file, &words));
         recorder.terminate();
         assert_eq!(recorder.wait(), Some(1));
-        assert!(recorder.complaint().unwrap().contains("nothing was recorded"));
+        assert!(recorder.stderr_line().unwrap().contains("nothing was recorded"));
         assert_eq!(std::fs::read_to_string(&file).unwrap(), "older");
     }
 }
 
 #[tokio::test]
-async fn at_the_limit_it_writes_a_valid_file_and_says_so() {
+async fn size_limit_ends_the_recording_with_a_valid_file() {
     let (_fake, daemon) = fake_corosync("limit");
     for mode in ["", "--all"] {
         let (_directory, file) = new_file();
@@ -103,7 +104,7 @@ async fn at_the_limit_it_writes_a_valid_file_and_says_so() {
         let batch = || futures::future::try_join_all((0..64).map(|_| client.local_info()));
         while batch().await.is_ok() {}
         assert_eq!(recorder.wait(), Some(1));
-        assert!(recorder.complaint().unwrap().contains("reached its limit of 1048576 bytes"));
+        assert!(recorder.stderr_line().unwrap().contains("reached its limit of 1048576 bytes"));
         assert!(names(&file).len() > 1000);
     }
 }
@@ -130,7 +131,7 @@ fn commands_print_the_same_from_a_timed_replay_of_all_services() {
     let (mut replay, name) = timed();
     assert!(!client("cmap get unrecorded.key", &name).output().unwrap().status.success());
     assert_eq!(replay.wait(), Some(1));
-    let complaint = replay.complaint().unwrap();
+    let complaint = replay.stderr_line().unwrap();
     assert!(complaint.contains("never recorded: cmap GET"), "{complaint}");
     assert!(complaint.contains("unrecorded.key"), "{complaint}");
 }
@@ -163,7 +164,7 @@ fn confd_is_recorded_and_replayed_over_tcp_and_unix_sockets() {
 }
 
 #[test]
-fn options_that_do_not_fit_are_named_and_leave_no_file() {
+fn conflicting_options_are_rejected_without_a_file() {
     let (directory, file) = new_file();
     let absent = directory.path().join("absent").display().to_string();
     let confd = format!("--confd {absent} --listen {absent}2");
@@ -178,14 +179,14 @@ fn options_that_do_not_fit_are_named_and_leave_no_file() {
         ("--limit 0".into(), "1..=256"),
     ] {
         let output = capture("record", &file, &words).output().unwrap();
-        let said = String::from_utf8_lossy(&output.stderr);
-        assert!(!output.status.success() && said.contains(expected), "{words}: {said}");
+        let line = String::from_utf8_lossy(&output.stderr);
+        assert!(!output.status.success() && line.contains(expected), "{words}: {line}");
         assert!(!file.exists(), "{words}");
     }
 }
 
 #[test]
-fn a_client_in_c_is_recorded_in_a_network_namespace_and_replayed() {
+fn c_client_is_recorded_in_a_namespace_and_replayed() {
     if !has_corosync() {
         return;
     }

@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use quorate_fixtures::live::{available, wait_until};
-use quorate_tests::history::{HOSTS, History, Mix, check, seeds};
+use quorate_tests::history::{Conf, HOSTS, History, Mix, check, seeds};
+use quorate_tests::process::Running;
 use serde_json::json;
 
-use super::operator::{Daemons, Operator};
-use crate::command::process::Running;
+use super::operator::Operator;
 
 /// The time that Prometheus is told each step takes. An outage of a minute is rightly an alert.
 const STEP_SECONDS: usize = 2;
@@ -25,14 +25,14 @@ const RESTARTS: &str = "nodes 1 2 3; start 1 2 3; stop 1; start 1; stop 2; start
 #[test]
 fn planned_histories_end_without_a_problem() {
     check(seeds(6), Mix::Planned, |history| {
-        assert_healthy(&Operator::replay(Daemons::Fake, &history.conf, &history.steps));
+        assert_healthy(&Operator::fake(&history.conf).after(&history.steps));
     });
 }
 
 #[test]
 fn planned_histories_fire_no_alert_on_the_fake() {
     if available(&["promtool"]) {
-        check(seeds(1), Mix::Planned, |history| assert_no_alert(Daemons::Fake, history));
+        check(seeds(1), Mix::Planned, |history| assert_no_alert(Operator::fake, history));
     }
 }
 
@@ -41,9 +41,9 @@ fn planned_restarts_fire_no_alert_on_corosync() {
     if !available(&["promtool", "corosync"]) {
         return;
     }
-    assert_no_alert(Daemons::Real, &History::parse(RESTARTS));
+    assert_no_alert(Operator::live, &History::parse(RESTARTS));
     for seed in seeds(0) {
-        assert_no_alert(Daemons::Real, &History::generate(seed, Mix::Planned));
+        assert_no_alert(Operator::live, &History::generate(seed, Mix::Planned));
     }
 }
 
@@ -53,7 +53,7 @@ fn a_crash_and_a_pause_fire_their_alerts() {
         return;
     }
     let history = History::parse("nodes 1 2 3; start 1 2 3; crash 3; start 3; pause 2; resume 2");
-    let alerts = unexpected_alerts(Daemons::Fake, &history).unwrap_err();
+    let alerts = unexpected_alerts(Operator::fake, &history).unwrap_err();
     for alert in ["CorosyncTokenLost", "CorosyncNodeRejoined", "CorosyncNodeWasOut"] {
         assert!(alerts.contains(alert), "{alerts}");
     }
@@ -65,16 +65,16 @@ fn assert_healthy(operator: &Operator) {
     }
 }
 
-fn assert_no_alert(daemons: Daemons, history: &History) {
-    if let Err(alerts) = unexpected_alerts(daemons, history) {
+fn assert_no_alert(create: fn(&Conf) -> Operator, history: &History) {
+    if let Err(alerts) = unexpected_alerts(create, history) {
         panic!("{history}\n{alerts}");
     }
 }
 
 /// Runs a history beside an exporter on each host, and has promtool evaluate the shipped rules.
-fn unexpected_alerts(daemons: Daemons, history: &History) -> Result<(), String> {
+fn unexpected_alerts(create: fn(&Conf) -> Operator, history: &History) -> Result<(), String> {
     let directory = tempfile::tempdir().unwrap();
-    let mut operator = Operator::new(daemons, &history.conf);
+    let mut operator = create(&history.conf);
     let exporters = HOSTS.map(|host| Exporter::start(&operator, host, directory.path()));
     let mut samples = Samples::default();
     for step in &history.steps {
@@ -111,7 +111,7 @@ struct Exporter {
 impl Exporter {
     fn start(operator: &Operator, host: u32, directory: &Path) -> Self {
         let path = directory.join(format!("n{host}.prom"));
-        // A scrape that is under way when corosync stops takes the whole timeout.
+        // A scrape that is in flight when corosync stops takes the whole timeout.
         let mut command = operator.command(host, "exporter --interval 200ms --timeout 2s");
         command.arg("--textfile").arg(&path).stderr(Stdio::null());
         Self { host, path, _process: Running::redirected(&mut command) }
@@ -125,7 +125,7 @@ impl Exporter {
             false => "quorate_up 0",
         };
         let mut text = read();
-        // The duration of the scrape makes each text differ. The first may have been under way.
+        // The duration of the scrape makes each text differ. The first may have been in flight.
         let mut updates = 0;
         wait_until("the exporter has caught up", || {
             let last = std::mem::replace(&mut text, read());

@@ -1,26 +1,32 @@
 //! Situations in which the obvious advice does harm.
 
-use quorate_tests::history::{HOSTS, Step};
+use quorate_tests::history::{HOSTS, History, Step};
 use quorate_tests::live::has_corosync;
+use quorate_tests::process::stderr;
 use serde_json::json;
 
 use super::histories::Plan;
-use super::operator::{Daemons, Operator};
-use crate::command::process::complaint;
+use super::operator::Operator;
 
 /// Runs a case on the fake, and on corosync if it is installed.
 fn on_both(history: &str, case: impl Fn(&mut Operator)) {
-    case(&mut Operator::after(Daemons::Fake, history));
+    case(&mut fake_after(history));
     if has_corosync() {
-        case(&mut Operator::after(Daemons::Real, history));
+        let history = History::parse(history);
+        case(&mut Operator::live(&history.conf).after(&history.steps));
     }
+}
+
+fn fake_after(history: &str) -> Operator {
+    let history = History::parse(history);
+    Operator::fake(&history.conf).after(&history.steps)
 }
 
 /// Runs a command that must succeed without output, and returns its warnings.
 fn warnings(operator: &Operator, node: u32, words: &str) -> String {
     let output = operator.output(node, words);
     assert!(output.status.success() && output.stdout.is_empty(), "{output:?}");
-    complaint(&output).into()
+    stderr(&output).into()
 }
 
 #[test]
@@ -122,7 +128,7 @@ fn votes_warns_only_of_a_split_that_can_occur() {
         ("nodes 1 2 3; start 1 2 3", "votes set n1 2", false),
         ("nodes 1 2 two_node; start 1 2", "votes set-expected 2", false),
     ] {
-        let warning = warnings(&Operator::after(Daemons::Fake, history), 1, words);
+        let warning = warnings(&fake_after(history), 1, words);
         assert_eq!(warning.contains("split brain"), may_split, "{history}: {words}: {warning}");
         assert_eq!(warning.is_empty(), !may_split, "{history}: {words}: {warning}");
     }
@@ -130,7 +136,7 @@ fn votes_warns_only_of_a_split_that_can_occur() {
 
 #[test]
 fn a_dry_run_says_when_it_cannot_read_the_file() {
-    let operator = Operator::after(Daemons::Fake, "nodes 1; start 1");
+    let operator = fake_after("nodes 1; start 1");
     for (words, status, reason) in [
         ("reload --dry-run", 1, "name its corosync.conf with --config"),
         ("reload --dry-run --config /nonexistent", 2, "/nonexistent: No such file"),
@@ -138,6 +144,6 @@ fn a_dry_run_says_when_it_cannot_read_the_file() {
     ] {
         let output = operator.output(1, words);
         assert_eq!(output.status.code(), Some(status), "{output:?}");
-        assert!(complaint(&output).contains(reason), "{output:?}");
+        assert!(stderr(&output).contains(reason), "{output:?}");
     }
 }

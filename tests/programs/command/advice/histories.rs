@@ -7,11 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_tests::history::{Conf, HOSTS, History, Mix, Outcome, Step, check, node_list, seeds};
 use quorate_tests::live::has_corosync;
+use quorate_tests::process::stderr;
 use serde_json::{Value, json};
 
-use super::operator::{Daemons, Operator, Views};
+use super::operator::{Operator, Views};
 use crate::command::doctor::Report;
-use crate::command::process::complaint;
 
 /// How much a run has checked.
 #[derive(Debug, Default)]
@@ -46,7 +46,7 @@ fn remedies_are_safe_and_predictions_true_on_corosync() {
     for seed in seeds(1) {
         let history = History::generate(seed, Mix::Live);
         println!("seed {seed}:\n{history}");
-        let mut operator = Operator::new(Daemons::Real, &history.conf);
+        let mut operator = Operator::live(&history.conf);
         for step in &history.steps {
             run_step(&mut operator, step, &counts);
             ask_every_node(&operator, &counts);
@@ -70,13 +70,13 @@ fn remedies_are_safe_and_predictions_true_on_corosync() {
 
 /// After each step, tries every remedy and a reload of every file, each on a copy of the cluster.
 fn check_every_step(history: &History, counts: &Counts) {
-    let mut operator = Operator::new(Daemons::Fake, &history.conf);
+    let mut operator = Operator::fake(&history.conf);
     for (index, step) in history.steps.iter().enumerate() {
         match step {
             Step::SetExpected { .. } | Step::SetVotes { .. } => change_votes(&mut operator, step),
             _ => run_step(&mut operator, step, counts),
         }
-        let copy = || Operator::replay(Daemons::Fake, &history.conf, &history.steps[..=index]);
+        let copy = || Operator::fake(&history.conf).after(&history.steps[..=index]);
         let views = operator.views();
         // Members with one file get the same advice.
         let mut tried = BTreeSet::new();
@@ -227,7 +227,7 @@ fn change_votes(operator: &mut Operator, step: &Step) {
     let output = operator.output(at, &words);
     operator.settle();
     let after = operator.views();
-    let warning = complaint(&output);
+    let warning = stderr(&output);
     let has_lost = before.0[&at].is_quorate && !after.0[&at].is_quorate;
     assert!(!has_lost || warning.contains("its quorum"), "{words}: {warning}");
     assert!(has_lost || !warning.contains("loses its quorum"), "{words}: {warning}");

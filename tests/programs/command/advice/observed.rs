@@ -7,15 +7,17 @@ use std::time::Duration;
 use quorate_fixtures::corosync::engine;
 use quorate_fixtures::live::{Config, Corosync, Namespace, Network, QbIpcType, Signal, available};
 use quorate_tests::live::{Node, has_corosync};
+use quorate_tests::process::{Running, json_lines};
 use serde_json::{Value, json};
 
-use crate::command::broken_clusters::{finds, is_healthy, measures, two_nodes};
+use crate::command::broken_clusters::{
+    two_nodes, wait_for_metric, wait_for_problem, wait_until_healthy,
+};
 use crate::command::doctor::Report;
 use crate::command::exporter_process::Exporter;
 use crate::command::harm::on_terminal;
-use crate::command::notify::Fake;
-use crate::command::process::{Running, json_lines, quorate, service};
 use crate::command::remedies::shell;
+use crate::command::support::{quorate, service, start_fake_with};
 
 fn succeeds(node: &Corosync, line: &str) {
     let output = shell(node, line);
@@ -34,7 +36,7 @@ fn a_node_that_is_cut_off_during_the_check_is_not_ok() {
     let network = Network::new(2);
     let config = Config::cluster(QbIpcType::Shm, 2).token(Duration::from_secs(2));
     let [node, _peer] = &two_nodes(&network, &config, &[]);
-    is_healthy(node);
+    wait_until_healthy(node);
     network.cut(1);
     // The first gives up on its test message. The second waits for it, and so for the new ring.
     let hasty = Report::of(&shell(node, "quorate doctor --json --timeout 500ms"));
@@ -74,8 +76,8 @@ fn an_address_that_this_host_lacks_is_named() {
     node.edit_config("name: n1\n", &format!("name: {host}"));
     node.edit_config("10.9.8.1", "10.9.8.15");
     node.start();
-    finds(&node, "links", "10.9.8.15 is not an address of this host");
-    finds(&node, "nodes", "the fault is on this node");
+    wait_for_problem(&node, "links", "10.9.8.15 is not an address of this host");
+    wait_for_problem(&node, "nodes", "the fault is on this node");
 
     let copy = tempfile::NamedTempFile::new().unwrap();
     let path = format!("/proc/{}/root/run/node/corosync.conf", node.pid().as_raw_nonzero());
@@ -112,7 +114,7 @@ fn an_address_changes_without_a_restart_as_advised() {
     let nodes = two_nodes(&network, &config, &edits);
     let node = &nodes[0];
     let edit = |from, to| nodes.iter().for_each(|node| node.edit_config(from, to));
-    is_healthy(node);
+    wait_until_healthy(node);
     edit("10.9.9.2", "10.9.9.7");
     edit("config_version: 1", "config_version: 2");
     let report = Report::of_node(node);
@@ -134,9 +136,9 @@ fn an_address_changes_without_a_restart_as_advised() {
     });
     edit("#link", "ring1_addr");
     succeeds(node, "quorate reload --timeout 1min");
-    is_healthy(node);
+    wait_until_healthy(node);
     // knet counts enabling the new link as a down.
-    measures(node, "quorate_link_downs_total", &[("link", "1")], 0.0);
+    wait_for_metric(node, "quorate_link_downs_total", &[("link", "1")], 0.0);
 }
 
 #[test]
@@ -149,7 +151,7 @@ fn faults_of_one_setting_are_named_and_hide_nothing() {
     node.edit_config("ring0_addr: 127.0.0.3", "ring_addr: 127.0.0.3");
     node.edit_config("crypto_cipher: aes256\n  crypto_hash: sha256", "secauth: on # encrypt");
     node.start();
-    finds(&node, "nodes", "node 3 (n3) has no address");
+    wait_for_problem(&node, "nodes", "node 3 (n3) has no address");
     let report = Report::of_node(&node);
     assert!(
         report.has_problem("config", "takes for `off`: messages are not encrypted"),
@@ -166,8 +168,8 @@ fn faults_of_one_setting_are_named_and_hide_nothing() {
         &format!("nsenter --mount --target {} sh -c '{read_only}'", node.pid().as_raw_nonzero()),
     );
     node.edit_config("to_syslog: no", "to_logfile: yes\nlogfile: /run/node/logs/log");
-    finds(&node, "config", "/run/node/logs/log");
-    finds(&node, "config", "would not start");
+    wait_for_problem(&node, "config", "/run/node/logs/log");
+    wait_for_problem(&node, "config", "would not start");
 }
 
 #[test]
@@ -188,7 +190,7 @@ fn a_daemon_whose_id_was_reloaded_away_is_told_to_restart() {
     }
     node.end(Signal::TERM);
     node.restart();
-    is_healthy(&node);
+    wait_until_healthy(&node);
 }
 
 #[test]
@@ -219,7 +221,7 @@ fn a_dscp_class_equals_its_number_on_every_version() {
 fn two_node_on_three_nodes_is_too_low_before_any_split() {
     for (count, is_too_low) in [(2, 0.0), (3, 1.0)] {
         let service = service(&format!("advice-two-node-{count}"));
-        let _fake = Fake::with(&service, engine::Config::new(1..=count).two_node());
+        let _fake = start_fake_with(&service, engine::Config::new(1..=count).two_node());
         let metrics = Exporter::start(&format!("--service {service} --timeout 1min")).scrape();
         assert_eq!(metrics.value("quorate_quorum_too_low", &[]), Some(is_too_low));
     }
@@ -242,7 +244,7 @@ fn status_fits_a_small_terminal_and_ends_with_the_verdict() {
     );
     fs::write(&file, text).unwrap();
     let service = service("advice-terminal");
-    let _fake = Fake::with(&service, engine::Config::from_file(file.path()).unwrap());
+    let _fake = start_fake_with(&service, engine::Config::from_file(file.path()).unwrap());
     let (exit, shown) = on_terminal(&format!("status --service {service}"), "");
     assert_eq!(exit, Some(0), "{shown}");
     assert!(shown.lines().all(|line| line.len() <= 80), "{shown}");

@@ -6,31 +6,25 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use quorate_fixtures::corosync::engine::ServiceName;
-use quorate_tests::history::{Conf, History, Lab, Outcome, Step};
+use quorate_tests::history::{Conf, Lab, Outcome, Step};
+use quorate_tests::process::json_lines;
+use quorate_tests::runtime;
 use serde_json::Value;
-use tokio::runtime::{Builder, Runtime};
+use tokio::runtime::Runtime;
 
 use crate::command::doctor::Report;
-use crate::command::process::json_lines;
 
 /// The token timeout of real daemons.
 const TOKEN: Duration = Duration::from_secs(1);
 
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Daemons {
-    Fake,
-    Real,
-}
-
-/// A cluster, and somebody who has a shell on each of its hosts.
+/// A cluster on whose hosts a test can run the command.
 pub(super) struct Operator {
     // Dropped before its runtime.
     lab: Lab,
     runtime: Runtime,
-    daemons: Daemons,
 }
 
-/// What the daemon of one node reports.
+/// The membership and quorum that one daemon reports.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) struct View {
     pub(super) members: Vec<u32>,
@@ -56,31 +50,28 @@ impl Views {
 }
 
 impl Operator {
-    /// Creates a cluster whose daemons are stopped.
-    pub(super) fn new(daemons: Daemons, conf: &Conf) -> Self {
-        let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
-        let lab = runtime.block_on(async {
-            match daemons {
-                Daemons::Fake => Lab::fake(conf, Duration::ZERO),
-                Daemons::Real => Lab::live(conf, TOKEN),
-            }
-        });
-        Self { lab, runtime, daemons }
+    /// Creates a fake cluster whose daemons are stopped.
+    pub(super) fn fake(conf: &Conf) -> Self {
+        Self::new(|| Lab::fake(conf, Duration::ZERO))
     }
 
-    /// Creates a cluster that has gone through `steps`.
-    pub(super) fn replay(daemons: Daemons, conf: &Conf, steps: &[Step]) -> Self {
-        let mut operator = Self::new(daemons, conf);
+    /// Creates a real cluster whose daemons are stopped.
+    pub(super) fn live(conf: &Conf) -> Self {
+        Self::new(|| Lab::live(conf, TOKEN))
+    }
+
+    fn new(create: impl FnOnce() -> Lab) -> Self {
+        let runtime = runtime::multi_thread(1);
+        let lab = runtime.block_on(async { create() });
+        Self { lab, runtime }
+    }
+
+    /// Runs `steps`, and returns the resulting cluster.
+    pub(super) fn after(mut self, steps: &[Step]) -> Self {
         for step in steps {
-            operator.run(step);
+            self.run(step);
         }
-        operator
-    }
-
-    /// Creates a cluster that has gone through a history in its text form.
-    pub(super) fn after(daemons: Daemons, history: &str) -> Self {
-        let history = History::parse(history);
-        Self::replay(daemons, &history.conf, &history.steps)
+        self
     }
 
     /// Applies a step, and waits until the cluster has settled.
@@ -110,14 +101,14 @@ impl Operator {
         &self.lab
     }
 
-    /// The command on a host, with a subcommand's words.
+    /// Returns the command on a host, with `words` as its arguments.
     pub(super) fn command(&self, host: u32, words: &str) -> Command {
         let mut command = self.lab.command(host, &quorate_tests::program("quorate"));
         command.args(words.split_whitespace());
         if !words.contains("--timeout") {
             command.args(["--timeout", "1min"]);
         }
-        if self.daemons == Daemons::Fake {
+        if !self.lab.is_live() {
             let options = self.lab.options(host, ServiceName::Votequorum);
             command.args(["--service", options.service_name()]);
         }
@@ -131,7 +122,7 @@ impl Operator {
     /// Runs a subcommand that reads corosync.conf. It finds that of a real daemon by itself.
     pub(super) fn output_with_file(&self, host: u32, words: &str) -> Output {
         let mut command = self.command(host, words);
-        if self.daemons == Daemons::Fake {
+        if !self.lab.is_live() {
             command.arg("--config").arg(self.lab.path(host));
         }
         command.output().unwrap()
@@ -149,12 +140,12 @@ impl Operator {
         prediction
     }
 
-    /// What the daemons report, once that has stopped changing.
+    /// Returns the daemons' views, once they have stopped changing.
     pub(super) fn views(&self) -> Views {
         let read =
             || Views(self.running().into_iter().map(|node| (node, self.view(node))).collect());
         let mut views = read();
-        if self.daemons == Daemons::Fake {
+        if !self.lab.is_live() {
             return views;
         }
         loop {
@@ -168,7 +159,7 @@ impl Operator {
     }
 
     fn view(&self, node: u32) -> View {
-        if self.daemons == Daemons::Fake {
+        if !self.lab.is_live() {
             return self.lab.inspect(|cluster| View {
                 members: cluster.membership(node).unwrap().1.iter().map(|id| id.get()).collect(),
                 is_quorate: cluster.is_quorate(node).unwrap(),

@@ -1,4 +1,4 @@
-//! `fake corosync --config`, and what `doctor` and `reload` say about its file.
+//! `fake corosync --config`, with `doctor` and `reload` on its file.
 
 use std::fs;
 use std::path::PathBuf;
@@ -6,28 +6,30 @@ use std::process::Output;
 use std::time::Duration;
 
 use quorate_fixtures::corosync::engine::{Cluster, Config, Version};
+use quorate_tests::process::{Running, json_lines, stderr};
 use serde_json::{Value, json};
 
 use super::{edited, sample};
 use crate::command::doctor::Report;
 use crate::command::exporter_process::Exporter;
-use crate::command::fake_exec::corosync_conf;
-use crate::command::process::{Running, complaint, json_lines, quorate, service};
+use crate::command::support::{quorate, service};
 
-struct Fake {
+/// A fake corosync, and the file that it was started with.
+struct Configured {
     process: Running,
     service: String,
     path: PathBuf,
     _directory: tempfile::TempDir,
 }
 
-impl Fake {
+impl Configured {
     fn start(name: &str, text: &str, options: &str) -> Self {
-        let (directory, service) = (tempfile::tempdir().unwrap(), service(name));
+        let directory = tempfile::tempdir().unwrap();
+        let service = service(name);
         let path = directory.path().join("corosync.conf");
         fs::write(&path, text).unwrap();
         let mut command = quorate(&format!("fake corosync {options} --service {service} --config"));
-        let mut process = Running::start_with_complaints(command.arg(&path));
+        let mut process = Running::start_with_stderr(command.arg(&path));
         assert!(process.line().unwrap().starts_with("serving "));
         Self { process, service, path, _directory: directory }
     }
@@ -48,7 +50,7 @@ impl Fake {
         Report::of(&self.run(&format!("doctor --json --config {}", self.path.display())))
     }
 
-    fn finds(&self, words: &[&str]) {
+    fn assert_problems(&self, words: &[&str]) {
         let report = self.doctor();
         for words in words {
             assert!(report.has_problem("config", words), "{words}: {:?}", self.config_findings());
@@ -71,38 +73,42 @@ impl Fake {
 #[test]
 fn every_sample_matches_its_own_fake() {
     for name in ["device", "links", "pcs", "proxmox", "two-nodes"] {
-        Fake::start(&format!("conf-{name}"), &sample(name), "").assert_matches();
+        Configured::start(&format!("conf-{name}"), &sample(name), "").assert_matches();
     }
 }
 
 #[test]
-fn what_the_fake_substitutes_is_named() {
+fn fake_logs_the_settings_that_it_substitutes() {
     let text = edited(&sample("two-nodes"), "nodeid: 1", "");
-    let mut fake = Fake::start("conf-named", &edited(&text, "10.9.8.2", "b.invalid"), "");
-    let named = fake.process.complaint().unwrap();
+    let mut fake = Configured::start("conf-named", &edited(&text, "10.9.8.2", "b.invalid"), "");
+    let named = fake.process.stderr_line().unwrap();
     for entry in ["1.ring0_addr (not resolved)", "transport (always knet)", "node.0.nodeid ("] {
         assert!(named.contains(entry), "{named}");
     }
-    // The id is the address.
+    // Without a nodeid, the id is derived from the IPv4 address.
     assert_eq!(fake.status()["node_id"], 0x0a09_0801);
     fake.assert_matches();
 }
 
 #[test]
 fn a_reload_applies_the_file() {
-    let mut fake = Fake::start("conf-reload", &sample("proxmox"), "");
-    let named = fake.process.complaint().unwrap();
+    let mut fake = Configured::start("conf-reload", &sample("proxmox"), "");
+    let named = fake.process.stderr_line().unwrap();
     assert!(named.contains("not simulated: logging.debug,") && named.contains("totem.secauth"));
     let status = fake.status();
     assert_eq!((&status["cluster_name"], &status["node_id"]), (&json!("homelab"), &json!(2)));
 
     fake.edit("config_version: 7", "config_version: 8\nwindow_size: 60");
     fake.edit("nodelist {", "nodelist {\nnode {\nnodeid: 9\nring0_addr: 10.9.8.9\n}");
-    fake.finds(&["config_version (line 37: 8; running: 7)", "node 9 (only in", "needs a reload"]);
+    fake.assert_problems(&[
+        "config_version (line 37: 8; running: 7)",
+        "node 9 (only in",
+        "needs a reload",
+    ]);
     assert!(!fake.doctor().has_problem("config", "restart"));
     assert!(fake.run("reload").status.success());
-    assert!(fake.process.complaint().unwrap().contains("node 9 is added"));
-    assert!(fake.process.complaint().unwrap().ends_with("not simulated: totem.window_size"));
+    assert!(fake.process.stderr_line().unwrap().contains("node 9 is added"));
+    assert!(fake.process.stderr_line().unwrap().ends_with("not simulated: totem.window_size"));
     fake.assert_matches();
     let status = fake.status();
     assert_eq!((&status["config_version"], &status["expected_votes"]), (&json!(8), &json!(5)));
@@ -113,9 +119,9 @@ fn a_reload_applies_the_file() {
     ] {
         fake.edit(good, bad);
         assert_eq!(fake.run("reload").status.code(), Some(1), "{bad}");
-        let complaint = fake.process.complaint().unwrap();
-        assert!(complaint.contains(logged), "{complaint}");
-        fake.finds(&["reload was refused"]);
+        let line = fake.process.stderr_line().unwrap();
+        assert!(line.contains(logged), "{line}");
+        fake.assert_problems(&["reload was refused"]);
         fake.edit(bad, good);
     }
     fake.edit("node {\nnodeid: 9\nring0_addr: 10.9.8.9\n}", "");
@@ -125,9 +131,9 @@ fn a_reload_applies_the_file() {
 }
 
 #[test]
-fn doctor_says_what_a_difference_takes() {
+fn doctor_says_how_to_apply_each_difference() {
     let text = sample("links");
-    let fake = Fake::start("conf-takes", &text, "");
+    let fake = Configured::start("conf-takes", &text, "");
     let with_key = format!("secauth: on\nkey: {}", "secret".repeat(30));
     for (from, to, expected) in [
         ("10.9.9.2", "10.9.9.7", ["ring1_addr of node 12 (line 31: 10.9.9.7;", "remove link 1"]),
@@ -147,80 +153,32 @@ fn doctor_says_what_a_difference_takes() {
         ),
     ] {
         fs::write(&fake.path, edited(&text, from, to)).unwrap();
-        fake.finds(&expected);
+        fake.assert_problems(&expected);
     }
-    // Defaults that are spelled out are no difference.
+    // An explicit default is not a difference.
     fs::write(&fake.path, edited(&text, "secauth", "transport: knet\nsecauth")).unwrap();
     fake.edit("nodeid: 12", "nodeid: 12\nquorum_votes: 1");
     fake.assert_matches();
     // A reload puts this into cmap, but only a restart applies it.
     fake.edit("_votequorum", "_votequorum\nwait_for_all: 1");
     assert!(fake.run("reload").status.success());
-    fake.finds(&["quorum.wait_for_all (line 40: 1; running: 0)", "needs a restart"]);
+    fake.assert_problems(&["quorum.wait_for_all (line 40: 1; running: 0)", "needs a restart"]);
 }
 
 #[test]
 fn a_reload_that_knet_cannot_apply_fails() {
-    let fake = Fake::start("conf-knet", &sample("pcs"), "--head");
+    let fake = Configured::start("conf-knet", &sample("pcs"), "--head");
     let exporter = Exporter::start(&format!("--service {}", fake.service));
     let has_failed = || exporter.scrape().value("quorate_config_reload_failed", &[]);
     fake.edit("version: 2", "version: 2\ncrypto_model: gcrypt");
     let output = fake.run("reload");
     assert_eq!(output.status.code(), Some(1));
-    assert!(complaint(&output).contains("Failed to set knet crypto"), "{output:?}");
-    fake.finds(&["could not be applied: Failed to set knet crypto"]);
+    assert!(stderr(&output).contains("Failed to set knet crypto"), "{output:?}");
+    fake.assert_problems(&["could not be applied: Failed to set knet crypto"]);
     assert_eq!(has_failed(), Some(1.0));
     fake.edit("gcrypt", "openssl");
     assert!(fake.run("reload").status.success());
     assert_eq!(has_failed(), Some(0.0));
-}
-
-#[test]
-fn corosync_3_0_records_no_outcome_of_a_reload() {
-    let fake = Fake::start("conf-old", &sample("pcs"), "--old");
-    assert!(fake.run("reload").status.success());
-    fake.edit("totem {", "}");
-    assert_eq!(json_lines(&fake.run("reload --json"))[0]["name"], "CS_ERR_LIBRARY");
-    assert_eq!(fake.run("cmap get config.reload_status").status.code(), Some(1));
-}
-
-fn cipher_without_hash() -> String {
-    edited(&corosync_conf(2), "version: 2", "version: 2\ncrypto_cipher: aes128\nip_dscp: af41")
-}
-
-#[test]
-fn development_branch_has_its_own_rules_and_types() {
-    let fake = Fake::start("conf-head", &cipher_without_hash(), "--head");
-    let class = json_lines(&fake.run("cmap get totem.ip_dscp --json")).remove(0);
-    assert_eq!((&class["type"], &class["value"]), (&json!("u8"), &json!(34)));
-    fake.edit("af41", "af99");
-    assert_eq!(fake.run("reload").status.code(), Some(1));
-}
-
-#[test]
-fn files_that_the_fake_refuses() {
-    let file = tempfile::NamedTempFile::new().unwrap();
-    for (text, expected) in [
-        (edited(&sample("pcs"), "nodeid: 3", "nodeid: x"), "line 26: nodeid must be an integer"),
-        (
-            edited(&sample("two-nodes"), "token: 5000", "token: 100"),
-            "line 7: a token timeout of 100",
-        ),
-        (cipher_without_hash(), "totem.crypto_hash must not be none"),
-        (edited(&sample("pcs"), "provider", "#"), "the fake needs `provider: corosync_votequorum`"),
-        (
-            edited(&sample("two-nodes"), "10.9.8.2\n\t\tnodeid: 2", "b"),
-            "line 33: the fake needs the node's nodeid",
-        ),
-    ] {
-        fs::write(&file, text).unwrap();
-        let mut fake = quorate(&format!("fake corosync --service {}", service("conf-refused")));
-        let output = fake.arg("--config").arg(file.path()).output().unwrap();
-        assert_eq!(output.status.code(), Some(2), "{output:?}");
-        assert!(complaint(&output).contains(expected), "{output:?}");
-    }
-    let endless = Config::from_file("/dev/zero").unwrap_err();
-    assert_eq!(endless.to_string(), "/dev/zero: exceeds the limit of 1048576 bytes");
 }
 
 #[test]

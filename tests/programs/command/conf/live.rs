@@ -4,30 +4,31 @@ use std::fs;
 
 use quorate_fixtures::live::{Config, Namespace, QbIpcType, Signal, available};
 use quorate_tests::live::Node;
+use quorate_tests::process::stderr;
 
 use super::{edited, sample};
 use crate::command::corosync::{output, text};
 use crate::command::doctor::Report;
-use crate::command::process::{complaint, quorate};
 use crate::command::remedies::follow;
+use crate::command::support::quorate;
 
-fn finds(node: &Node, words: &str) {
+fn assert_problem(node: &Node, words: &str) {
     assert!(Report::of_node(node).has_problem("config", words), "{:?}", output(node, "doctor"));
 }
 
-fn matches(node: &Node) {
+fn assert_file_matches(node: &Node) {
     let report = text(node, "doctor --timeout 1min");
     assert!(report.contains("/run/node/corosync.conf matches the running"), "{report}");
     assert!(!report.contains("corosync -t"), "{report}");
 }
 
 #[test]
-fn the_file_of_a_running_daemon() {
+fn doctor_compares_the_file_with_a_running_daemon() {
     if !available(&["corosync", "corosync-quorumtool"]) {
         return;
     }
     let node = Node::start(&Config::single(QbIpcType::Shm));
-    matches(&node);
+    assert_file_matches(&node);
     for (good, bad, expected) in [
         ("nodelist {", "}\nnodelist {", "line 11: unexpected closing brace"),
         ("node/authkey", "node/lost", "Could not open /run/node/lost"),
@@ -50,35 +51,36 @@ fn the_file_of_a_running_daemon() {
     );
 
     node.edit_config("token: 60000", "token: 50000");
-    finds(&node, "totem.token (line 8: 50000; running: 60000)");
+    assert_problem(&node, "totem.token (line 8: 50000; running: 60000)");
     follow(&node, &Report::of_node(&node), "config", "quorate reload");
-    matches(&node);
+    assert_file_matches(&node);
 
     node.edit_config("transport: knet", "transport: udpu");
     node.edit_config("aes256", "none");
     node.edit_config("sha256", "none");
     let reload = output(&node, "reload --timeout 1min");
     assert!(reload.status.success(), "{reload:?}");
-    assert!(complaint(&reload).contains("a reload does not apply totem.transport"), "{reload:?}");
-    finds(&node, "needs a restart of all nodes");
+    assert!(stderr(&reload).contains("a reload does not apply totem.transport"), "{reload:?}");
+    assert_problem(&node, "needs a restart of all nodes");
     node.end(Signal::TERM);
     node.restart();
-    matches(&node);
+    assert_file_matches(&node);
 
     // These reloads leave no trace of the running values in cmap.
     node.edit_config("transport: udpu", "");
     node.edit_config("quorum {", "quorum {\nwait_for_all: 1");
     assert!(output(&node, "reload --timeout 1min").status.success());
-    finds(&node, "totem.transport (file: knet; running: udp or udpu)");
-    finds(&node, "quorum.wait_for_all");
+    assert_problem(&node, "totem.transport (file: knet; running: udp or udpu)");
+    assert_problem(&node, "quorum.wait_for_all");
 }
 
 #[test]
-fn the_file_of_a_daemon_that_does_not_start() {
+fn doctor_checks_the_file_without_a_daemon() {
     if !available(&["corosync"]) {
         return;
     }
-    let (namespace, file) = (Namespace::new(), tempfile::NamedTempFile::new().unwrap());
+    let namespace = Namespace::new();
+    let file = tempfile::NamedTempFile::new().unwrap();
     let good = edited(&sample("two-nodes"), "10.9.8.1", "127.0.0.1");
     for (text, expected) in [
         (good.clone(), "`corosync -t` accepts"),

@@ -1,7 +1,9 @@
-//! `conformance` and `read-only`, against fakes that hold or break each assumption.
+//! `confd conformance` and its packaged script, against fakes that keep or break each assumption.
 
+use std::fs::{self, Permissions};
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::os::unix::fs::{PermissionsExt, symlink};
 use std::process::Command;
 use std::sync::{Arc, mpsc};
 use std::thread;
@@ -10,12 +12,13 @@ use std::time::Duration;
 use quorate_codec::confd_ha::{ErrorCode, HaEventType, HaState, Order, OrderNumber, Refusal};
 use quorate_fixtures::captures::Recording;
 use quorate_fixtures::confd::{FakeConfd, Quirk, Reaction, StartPhase};
+use quorate_tests::loopback::own_address;
+use quorate_tests::process::{Running, json_lines, stderr};
+use quorate_tests::{program, root, runtime};
 use serde_json::{Value, json};
-use tokio::runtime::{Builder, Runtime};
+use tokio::runtime::Runtime;
 
 use super::confd;
-use crate::command::process::{Running, complaint, json_lines};
-use quorate_tests::loopback::own_address;
 
 /// A fake on a thread of its own, and a port through which shell commands act on it.
 struct Scratch {
@@ -25,9 +28,10 @@ struct Scratch {
 
 impl Scratch {
     fn start(quirk: Option<Quirk>, tick: Duration) -> Self {
-        let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
+        let runtime = runtime::multi_thread(1);
         let address = own_address();
-        let builder = quirk.into_iter().fold(FakeConfd::builder(), |it, quirk| it.quirk(quirk));
+        let builder =
+            quirk.into_iter().fold(FakeConfd::builder(), |builder, quirk| builder.quirk(quirk));
         let builder = builder.tcp(address.to_string()).ha_port((address.ip(), 4571).into());
         let fake = Arc::new(runtime.block_on(builder.tick_timeout(tick).start()).unwrap());
         let listener = TcpListener::bind(address).unwrap();
@@ -51,7 +55,8 @@ impl Scratch {
 
 impl Drop for Scratch {
     fn drop(&mut self) {
-        let _ended = TcpStream::connect(self.control).and_then(|mut it| it.write_all(b"quit \n"));
+        let _ended =
+            TcpStream::connect(self.control).and_then(|mut stream| stream.write_all(b"quit \n"));
     }
 }
 
@@ -88,22 +93,33 @@ fn serve(listener: &TcpListener, runtime: &Runtime, fake: &FakeConfd) {
     }
 }
 
-struct Pair([Scratch; 2], Duration);
+/// The two daemons of a run.
+struct Pair {
+    daemons: [Scratch; 2],
+    /// The tick timeout that is passed to the command. The daemons may have another.
+    tick: Duration,
+}
 
 impl Pair {
     fn new(quirk: Option<Quirk>, tick_seconds: u64) -> Self {
         let tick = Duration::from_secs(tick_seconds);
-        Self([(); 2].map(|()| Scratch::start(quirk, tick)), tick)
+        Self { daemons: [(); 2].map(|()| Scratch::start(quirk, tick)), tick }
+    }
+
+    fn assert_clean(&self) {
+        self.daemons.iter().for_each(Scratch::assert_clean);
     }
 
     fn bare(&self, words: &str) -> Command {
-        let Self([one, two], tick) = self;
-        let (ip, peer_ip, peer) = (one.control.ip(), two.control.ip(), two.ipc());
+        let Self { daemons: [one, two], tick } = self;
+        let ip = one.control.ip();
+        let peer_ip = two.control.ip();
+        let peer = two.ipc();
         let addresses = format!("--peer-addr {peer} --ha-address {ip} --peer-ha-address {peer_ip}");
         one.confd(&format!("conformance {addresses} --tick {} {words}", tick.as_secs()))
     }
 
-    /// With every shell command that `words` does not replace.
+    /// Returns the command with every shell command that `words` does not replace.
     fn command(&self, words: &str) -> Command {
         let mut command = self.bare(&format!("--overwrite-databases {words}"));
         command.env("PATH", "/usr/bin:/bin");
@@ -118,7 +134,8 @@ impl Pair {
 
     /// A shell command that sends this request to the selected daemon's control port.
     fn script(&self, name: &str) -> String {
-        let [one, two] = self.0.each_ref().map(|it| it.control.to_string().replace(':', "/"));
+        let [one, two] =
+            self.daemons.each_ref().map(|daemon| daemon.control.to_string().replace(':', "/"));
         let script = format!(
             r#"exec 3<>/dev/tcp/${{!QUORATE_DAEMON}}; echo "{name} $QUORATE_VALUE" >&3; read -r ok <&3; echo private; [ "$ok" = true ]"#
         );
@@ -132,7 +149,7 @@ impl Pair {
         let line = &json_lines(&output)[2];
         assert!(line["result"] == result && line["detail"].to_string().contains(detail), "{line}");
         assert_eq!(output.status.code(), Some(1));
-        self.0.iter().for_each(Scratch::assert_clean);
+        self.assert_clean();
     }
 }
 
@@ -171,20 +188,20 @@ fn the_fake_passes_and_checks_without_their_commands_are_skipped() {
     let writes =
         "--only secondary-writes,replication,read-only,read-only-replication,read-only-roles";
     assert_eq!(totals(&mut pair.command(writes))["passed"], 5);
-    pair.0.iter().for_each(Scratch::assert_clean);
+    pair.assert_clean();
     let nothing = pair.bare("--overwrite-databases --only silent-secondary").output().unwrap();
     assert_eq!(nothing.status.code(), Some(1));
 }
 
 #[test]
-fn a_recorded_run_passes_and_holds_both_daemons_without_the_token() {
+fn recording_covers_both_daemons_and_omits_the_token() {
     let pair = Pair::new(None, LONG_TICK);
     let file = tempfile::NamedTempFile::new().unwrap();
     let checks = "be-secondary,be-secondary-reconnect,wrong-token,new-controller,start-read-only";
     let words = format!("--only {checks} --record {}", file.path().display());
     assert_eq!(totals(&mut pair.command(&words))["passed"], 5);
 
-    let text = std::fs::read_to_string(&file).unwrap();
+    let text = fs::read_to_string(&file).unwrap();
     assert!(text.contains(r#""daemon":1"#) && text.contains(r#""daemon":2"#));
     assert!(!text.contains("127.") && !text.contains(&hex::encode("private")));
     let decoded = Recording::load(&file).unwrap().decode().unwrap();
@@ -194,7 +211,7 @@ fn a_recorded_run_passes_and_holds_both_daemons_without_the_token() {
 }
 
 #[test]
-fn only_an_explicit_selection_excuses_the_decisive_check() {
+fn decisive_check_is_required_unless_excluded() {
     let pair = Pair::new(None, LONG_TICK);
     let only = |checks| pair.bare(&format!("--overwrite-databases --only {checks}"));
     assert_eq!(totals(&mut only("be-primary,replication"))["decisive"], "excluded");
@@ -204,13 +221,14 @@ fn only_an_explicit_selection_excuses_the_decisive_check() {
 }
 
 #[test]
-fn start_phases() {
+fn start_phase_checks_pass_and_detect_a_broken_restart() {
     let pair = Pair::new(None, LONG_TICK);
     assert_eq!(totals(&mut pair.command("--only start-roles,start-read-only"))["passed"], 2);
-    pair.0.iter().for_each(Scratch::assert_clean);
+    pair.assert_clean();
     pair.assert_finds("start-roles --restart true", "inconclusive", "did not stop daemon 1");
     pair.assert_finds("start-roles --restart false", "inconclusive", "--restart failed");
-    let has_started = || pair.0.iter().all(|it| it.fake.start_phase() == StartPhase::Two);
+    let has_started =
+        || pair.daemons.iter().all(|daemon| daemon.fake.start_phase() == StartPhase::Two);
     assert!(has_started());
 
     let mut stuck = pair.bare(&format!("--overwrite-databases --wait {WAIT} --only start-roles"));
@@ -222,15 +240,15 @@ fn start_phases() {
         "{line}"
     );
     assert!(has_started(), "the cleanup completes the start");
-    pair.0.iter().for_each(Scratch::assert_clean);
+    pair.assert_clean();
 }
 
 #[test]
-fn silent_daemons() {
+fn silence_checks_pass_and_detect_quirks() {
     let passes = |check| {
         let pair = Pair::new(None, SHORT_TICK);
         assert_eq!(totals(&mut pair.command(&format!("--only {check}")))["passed"], 1);
-        pair.0.iter().for_each(Scratch::assert_clean);
+        pair.assert_clean();
     };
     let fails = |quirk, check, detail| {
         Pair::new(Some(quirk), SHORT_TICK).assert_finds(check, "failed", detail);
@@ -241,10 +259,11 @@ fn silent_daemons() {
         scope.spawn(|| fails(Quirk::AsyncReplication, "silent-secondary", "the commit succeeded"));
         scope.spawn(|| fails(Quirk::StaysSecondary, "silent-primary", "not none"));
         scope.spawn(|| {
-            let impatient = Pair(Pair::new(None, SHORT_TICK).0, Duration::from_secs(LONG_TICK));
+            let impatient =
+                Pair { tick: Duration::from_secs(LONG_TICK), ..Pair::new(None, SHORT_TICK) };
             impatient.assert_finds("silent-secondary", "failed", "the commit succeeded");
         });
-        let pair = Pair(Pair::new(None, LONG_TICK).0, Duration::from_secs(2));
+        let pair = Pair { tick: Duration::from_secs(2), ..Pair::new(None, LONG_TICK) };
         pair.assert_finds("silent-secondary --pause true --resume true", "inconclusive", "--pause");
     });
 }
@@ -258,19 +277,19 @@ fn without_ticks_a_commit_waits_for_secondary_dead() {
             pair.assert_finds(check, "failed", "before secondary-dead");
         });
         scope.spawn(|| {
-            let ticking = Pair(Pair::new(None, SHORT_TICK).0, Duration::ZERO);
+            let ticking = Pair { tick: Duration::ZERO, ..Pair::new(None, SHORT_TICK) };
             ticking.assert_finds(&format!("{check} --wait 120"), "failed", "before secondary-dead");
         });
         scope.spawn(|| {
             let pair = Pair::new(None, 0);
-            pair.0[0].fake.react_always(OrderNumber::SecondaryDead, Some(without_effect()));
+            pair.daemons[0].fake.react_always(OrderNumber::SecondaryDead, Some(without_effect()));
             pair.assert_finds(check, "failed", "did not release");
         });
         let pair = Pair::new(None, 0);
         let totals =
             totals(&mut pair.command(&format!("--wait {WAIT} --only {check},silent-primary")));
         assert_eq!([&totals["passed"], &totals["skipped"]], [1, 1]);
-        pair.0.iter().for_each(Scratch::assert_clean);
+        pair.assert_clean();
     });
 }
 
@@ -322,18 +341,18 @@ fn requests_without_effect_fail_their_checks() {
     concurrently(cases, |(index, order, check, detail)| {
         let pair = Pair::new(None, LONG_TICK);
         match order {
-            Some(order) => pair.0[index].fake.react_always(order, Some(without_effect())),
-            None => pair.0[index].fake.hang(),
+            Some(order) => pair.daemons[index].fake.react_always(order, Some(without_effect())),
+            None => pair.daemons[index].fake.hang(),
         }
         pair.assert_finds(check, "failed", detail);
     });
 }
 
 #[test]
-fn a_join_that_is_lost_with_its_socket_fails_only_the_check_that_reconnects() {
+fn join_lost_with_its_socket_fails_only_the_reconnect_check() {
     let pair = Pair::new(None, LONG_TICK);
     let slow = Reaction::Delay(Duration::from_secs(1));
-    pair.0[1].fake.react_always(OrderNumber::BeSecondary, Some(slow));
+    pair.daemons[1].fake.react_always(OrderNumber::BeSecondary, Some(slow));
     assert_eq!(totals(&mut pair.command("--only be-secondary-result"))["passed"], 1);
     pair.assert_finds("be-secondary-reconnect", "failed", "not secondary");
 }
@@ -342,17 +361,17 @@ fn a_join_that_is_lost_with_its_socket_fails_only_the_check_that_reconnects() {
 fn a_refusal_is_reported_without_the_text_of_the_daemon() {
     let pair = Pair::new(None, LONG_TICK);
     let refusal = Refusal { code: ErrorCode::HaBind, reason: Some("private".into()) };
-    pair.0[0].fake.react_always(OrderNumber::BePrimary, Some(Reaction::Refuse(refusal)));
+    pair.daemons[0].fake.react_always(OrderNumber::BePrimary, Some(Reaction::Refuse(refusal)));
     let output = pair.command("--only be-primary,be-none").output().unwrap();
     let lines = json_lines(&output);
     assert_eq!([&lines[2]["result"], &lines[3]["result"]], ["failed", "inconclusive"]);
     assert!(!String::from_utf8_lossy(&output.stdout).contains("private"));
-    pair.0[0].fake.set_start_phase(StartPhase::Zero);
+    pair.daemons[0].fake.set_start_phase(StartPhase::Zero);
     pair.assert_finds("read-only-request", "failed", "BADSTATE");
 }
 
 #[test]
-fn a_broken_command_proves_nothing() {
+fn broken_shell_command_makes_a_check_inconclusive() {
     let pair = Pair::new(None, LONG_TICK);
     pair.assert_finds("read-only-roles --write false", "inconclusive", "--write failed");
     pair.assert_finds("read-only --write /nonexistent", "inconclusive", "127");
@@ -360,12 +379,12 @@ fn a_broken_command_proves_nothing() {
 }
 
 #[test]
-fn it_needs_consent_and_two_daemons_without_a_role() {
+fn run_needs_consent_and_two_daemons_without_a_role() {
     let pair = Pair::new(None, LONG_TICK);
-    let [one, two] = &pair.0;
+    let [one, two] = &pair.daemons;
     let refuses = |mut command: Command, code, reason| {
         let output = command.output().unwrap();
-        let text = String::from_utf8_lossy(&output.stdout) + complaint(&output);
+        let text = String::from_utf8_lossy(&output.stdout) + stderr(&output);
         assert!(output.status.code() == Some(code) && text.contains(reason), "{output:?}");
     };
     refuses(pair.bare(""), 2, "--overwrite-databases");
@@ -383,11 +402,11 @@ fn it_needs_consent_and_two_daemons_without_a_role() {
 #[test]
 fn an_interrupted_run_resumes_and_resets_the_daemons() {
     let pair = Pair::new(None, LONG_TICK);
-    let mut running = Running::start_with_complaints(&mut pair.command("--only silent-primary"));
-    assert_eq!(running.complaint().as_deref(), Some("private"), "the output of --pause");
+    let mut running = Running::start_with_stderr(&mut pair.command("--only silent-primary"));
+    assert_eq!(running.stderr_line().as_deref(), Some("private"), "the output of --pause");
     running.terminate();
     assert_eq!(running.wait(), Some(1));
-    pair.0.iter().for_each(Scratch::assert_clean);
+    pair.assert_clean();
 }
 
 #[test]
@@ -397,5 +416,60 @@ fn read_only_needs_no_token() {
         let output = daemon.confd(words).env_clear().output().unwrap();
         assert_eq!(json_lines(&output), [json!({ "order": "read-only", "ok": true })]);
         assert_eq!(daemon.fake.is_read_only(), expected);
+    }
+}
+
+const SCRIPT: &str = "packaging/conformance/quorate-confd-conformance";
+
+// Stand-ins for the vendor's tools that the script runs.
+const COMPILER: &str = r#"test -s "$4" && touch "$3""#;
+
+const CMD: &str = r#"set -- $2
+case $1 in
+mset) exec fake-confd tell --timeout 120 cdb write "$2" "$3" ;;
+get) fake-confd tell cdb read "$2" || echo unset ;;
+*) exit 127 ;;
+esac"#;
+
+const SETUP: &str = r#"mkdir -p "$2/cdb"
+cat >"$2/ncs.conf" <<XML
+<ncs-config xmlns="http://tail-f.com/yang/tailf-ncs-config">
+  <cdb><db-dir>./cdb</db-dir></cdb>
+</ncs-config>
+XML"#;
+
+#[test]
+fn the_script_runs_every_check_and_leaves_nothing() {
+    let tools = tempfile::tempdir().unwrap();
+    let scratch = tempfile::tempdir().unwrap();
+    symlink(program("quorate"), tools.path().join("quorate")).unwrap();
+    for name in ["fake-confd", "confd", "ncs"] {
+        symlink(program("fake-confd"), tools.path().join(name)).unwrap();
+    }
+    let stand_ins = [
+        ("confdc", COMPILER),
+        ("ncsc", COMPILER),
+        ("confd_cmd", CMD),
+        ("ncs_cmd", CMD),
+        ("ncs-setup", SETUP),
+    ];
+    for (name, text) in stand_ins {
+        let path = tools.path().join(name);
+        fs::write(&path, format!("#!/bin/sh\n{text}\n")).unwrap();
+        fs::set_permissions(path, Permissions::from_mode(0o755)).unwrap();
+    }
+    for words in ["confd --tick 4", "nso --tick 0 --wait 10"] {
+        let mut command = Command::new(root().join(SCRIPT));
+        command.args(words.split(' ')).arg("--json").env_clear().env("TMPDIR", scratch.path());
+        command.env("PATH", format!("{}:/usr/bin:/bin:/usr/sbin", tools.path().display()));
+        command.envs(["CONFD_DIR", "NCS_DIR"].map(|name| (name, tools.path())));
+        let output = command.output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        let lines = json_lines(&output);
+        assert_eq!(lines.last().unwrap()["decisive"], "passed");
+        for line in lines.iter().filter(|line| line["result"] == "skipped") {
+            assert!(!line["detail"].to_string().contains("needs --"), "{line}");
+        }
+        assert_eq!(fs::read_dir(scratch.path()).unwrap().count(), 0);
     }
 }

@@ -1,22 +1,24 @@
+//! The hook of `notify --exec`: its environment, its timeout and its failures.
+
 use std::time::Duration;
 
 use quorate_fixtures::corosync::engine::{Config, Device};
 use quorate_fixtures::live::{Signal, wait_until};
+use quorate_tests::process::Running;
 use serde_json::json;
 use tempfile::tempdir;
 
-use super::{Fake, lines, notify, wait_for, with_enough_time};
-use crate::command::mark::Mark;
-use crate::command::process::{Running, quorate, service};
+use super::{lines, notify, wait_for, with_enough_time};
+use crate::command::support::{Mark, quorate, service, start_fake, start_fake_with};
 
-/// What a script sees of each change.
 #[test]
-fn each_change_is_in_the_environment() {
-    let (service, dir) = (service("notify-changes"), tempdir().unwrap());
+fn hook_gets_each_change_in_its_environment() {
+    let service = service("notify-changes");
+    let dir = tempdir().unwrap();
     let log = dir.path().join("log");
     let script = r#"echo "$QUORATE $REASON, $NODE_ID=$NODE_NAME, $MEMBERS=$MEMBER_NAMES, ${RING_ID%.*}" \
         >>"$LOG""#;
-    let mut fake = Fake::start(&service);
+    let mut fake = start_fake(&service);
     let mut notify = notify(&service);
     let notify = notify.env("LOG", &log).args(["--exec", "sh", "-c", script]);
     let mut notify = Running::start(notify);
@@ -24,16 +26,16 @@ fn each_change_is_in_the_environment() {
     assert_eq!((&first["node_id"], &first["node_name"]), (&json!(1), &json!("n1")));
     assert_eq!(first["members"], json!([1, 2, 3]));
     first["ring_id"].as_str().unwrap().parse::<votequorum::RingId>().unwrap();
-    fake.cluster.leave(3).unwrap();
+    fake.leave(3).unwrap();
     wait_for(&mut notify, "yes", "membership");
-    fake.cluster.partition(&[vec![1], vec![2]]).unwrap();
+    fake.partition(&[vec![1], vec![2]]).unwrap();
     wait_for(&mut notify, "no", "quorum");
-    fake.cluster.merge();
+    fake.merge();
     wait_for(&mut notify, "yes", "quorum");
     drop(fake);
     let lost = wait_for(&mut notify, "unknown", "lost");
     assert_eq!((&lost["members"], &lost["node_id"]), (&json!(null), &json!(1)));
-    fake = Fake::start(&service);
+    fake = start_fake(&service);
     wait_for(&mut notify, "yes", "quorum");
     let expected = [
         "yes start, 1=n1, 1 2 3=n1 n2 n3, 1",
@@ -48,28 +50,30 @@ fn each_change_is_in_the_environment() {
     drop(fake);
 }
 
-/// The latest state wins, however many there are while the command runs, and no two commands run at once.
+/// Changes that arrive while the hook runs are coalesced, and two hooks never run at once.
 #[test]
-fn a_thousand_quick_changes() {
-    let (service, dir) = (service("notify-flood"), tempdir().unwrap());
-    let (mark, log) = (Mark::new("flood"), dir.path().join("log"));
+fn hook_ends_on_the_latest_state_after_a_burst() {
+    let service = service("notify-flood");
+    let dir = tempdir().unwrap();
+    let mark = Mark::new("flood");
+    let log = dir.path().join("log");
     let script = r#"mkdir "$LOG.lock" || echo "two at once" >>"$LOG"
         echo "$QUORATE $MEMBERS, $RING_ID" >>"$LOG"
         rmdir "$LOG.lock""#;
-    let fake = Fake::start(&service);
+    let fake = start_fake(&service);
     let mut notify = notify(&service);
     let notify = mark.put_on(&mut notify).env("LOG", &log).args(["--exec", "sh", "-c", script]);
     let mut notify = Running::start(notify);
     wait_for(&mut notify, "yes", "start");
     for _ in 0..500 {
-        fake.cluster.partition(&[vec![1], vec![2, 3]]).unwrap();
-        fake.cluster.merge();
+        fake.partition(&[vec![1], vec![2, 3]]).unwrap();
+        fake.merge();
     }
-    fake.cluster.leave(3).unwrap();
-    let (ring, _) = fake.cluster.membership().unwrap();
+    fake.leave(3).unwrap();
+    let (ring, _) = fake.membership().unwrap();
     assert!(ring.seq > 4 * 1000, "{ring}");
     let expected = format!("yes 1 2, {ring}");
-    wait_until("the last state has come", || lines(&log).last() == Some(&expected));
+    wait_until("the hook has run for the last state", || lines(&log).last() == Some(&expected));
     drop(notify);
     mark.wait_until_gone();
     let lines = lines(&log);
@@ -78,27 +82,27 @@ fn a_thousand_quick_changes() {
     println!("{} commands for 1001 changes", lines.len());
 }
 
-/// A node that was stopped while others went on without it may never be told that it had lost its quorum.
+/// A paused node may never see that it was without quorum while the others formed new rings.
 #[test]
-fn memberships_that_were_missed() {
+fn missed_memberships_are_reported() {
     let service = service("notify-missed");
-    let fake = Fake::start(&service);
+    let fake = start_fake(&service);
     let mut notify = Running::start(notify(&service).args(["--exec", "true"]));
     wait_for(&mut notify, "yes", "start");
-    fake.cluster.pause(1).unwrap();
-    fake.cluster.leave(3).unwrap();
-    fake.cluster.join(3).unwrap();
-    fake.cluster.resume(1).unwrap();
+    fake.pause(1).unwrap();
+    fake.leave(3).unwrap();
+    fake.join(3).unwrap();
+    fake.resume(1).unwrap();
     wait_for(&mut notify, "yes", "missed");
 }
 
 /// While it waits for its quorum device, a corosync in a new partition reports the quorum it had before.
 #[test]
-fn a_quorum_that_is_not_decided() {
+fn undecided_quorum_is_reported_as_unknown() {
     let service = service("notify-undecided");
     let long = Duration::from_secs(600);
     let device = Device::new().votes(1).timeout(long).sync_timeout(long);
-    let fake = Fake::with(&service, Config::new([1, 2, 3]).device(device));
+    let fake = start_fake_with(&service, Config::new([1, 2, 3]).device(device));
     let call = |words: &str| {
         let output = quorate(words).args(["--service", &service]).output().unwrap();
         assert!(output.status.success(), "{output:?}");
@@ -109,22 +113,24 @@ fn a_quorum_that_is_not_decided() {
     let notify = notify.args(["--max-undecided", "500ms", "--exec", "true"]);
     let mut notify = Running::start(notify);
     wait_for(&mut notify, "yes", "start");
-    fake.cluster.partition(&[vec![1, 2], vec![3]]).unwrap();
+    fake.partition(&[vec![1, 2], vec![3]]).unwrap();
     wait_for(&mut notify, "unknown", "undecided");
     call("qdevice poll Example no");
     wait_for(&mut notify, "no", "quorum");
 }
 
-/// It ignores that it is terminated, and has started something that goes on without it.
+/// A hook that ignores SIGTERM, and starts a child that would outlive it.
 const HANGS: &str =
     r#"trap "" TERM; sleep 600 & echo "$MEMBERS" >>"$LOG"; while :; do sleep 600; done"#;
 
 #[test]
-fn a_command_that_hangs_is_ended_with_all_it_has_started() {
+fn hung_hook_is_killed_with_its_children() {
     with_enough_time(|limit| {
-        let (service, dir) = (service(&format!("notify-hangs-{limit}")), tempdir().unwrap());
-        let (mark, log) = (Mark::new("hangs"), dir.path().join("log"));
-        let fake = Fake::start(&service);
+        let service = service(&format!("notify-hangs-{limit}"));
+        let dir = tempdir().unwrap();
+        let mark = Mark::new("hangs");
+        let log = dir.path().join("log");
+        let fake = start_fake(&service);
         let mut notify = notify(&service);
         let notify = mark.put_on(&mut notify).env("LOG", &log);
         let mut notify =
@@ -135,17 +141,17 @@ fn a_command_that_hangs_is_ended_with_all_it_has_started() {
             wait_until("only notify is left", || mark.count() == 1);
         };
         times_out();
-        fake.cluster.leave(3).unwrap();
+        fake.leave(3).unwrap();
         times_out();
         lines(&log) == ["1 2 3", "1 2"]
     });
 }
 
-/// Whichever way notify ends, its command ends too.
 #[test]
-fn no_command_outlives_notify() {
-    let (service, dir) = (service("notify-ends"), tempdir().unwrap());
-    let _fake = Fake::start(&service);
+fn hook_does_not_outlive_notify() {
+    let service = service("notify-ends");
+    let dir = tempdir().unwrap();
+    let _fake = start_fake(&service);
     for signal in [Signal::INT, Signal::TERM, Signal::KILL] {
         let log = dir.path().join(format!("{signal:?}"));
         let mark = Mark::new("ends");
@@ -160,9 +166,9 @@ fn no_command_outlives_notify() {
 }
 
 #[test]
-fn a_command_that_fails_is_reported_and_run_again() {
+fn failed_hook_is_reported_and_run_again() {
     let service = service("notify-fails");
-    let fake = Fake::start(&service);
+    let fake = start_fake(&service);
     for (command, problem) in [
         (&["sh", "-c", "exit 7"][..], "exit status: 7"),
         (&["/nonexistent"], "cannot be run: No such file or directory (os error 2)"),
@@ -170,8 +176,8 @@ fn a_command_that_fails_is_reported_and_run_again() {
         let mut notify = Running::start(notify(&service).arg("--exec").args(command));
         let expected = json!({ "event": "failed", "command": command[0], "problem": problem });
         notify.wait_for("its failure", |line| *line == expected);
-        fake.cluster.leave(3).unwrap();
+        fake.leave(3).unwrap();
         notify.wait_for("its next failure", |line| *line == expected);
-        fake.cluster.join(3).unwrap();
+        fake.join(3).unwrap();
     }
 }

@@ -1,55 +1,21 @@
-//! `quorate notify`, on fake clusters that do what they are told.
+//! `quorate notify` on fake clusters.
 
 mod exec;
-mod file;
 mod safety;
 mod systemd;
 
+use std::fs;
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Command;
 
-use quorate_fixtures::corosync::FakeCorosync;
-use quorate_fixtures::corosync::engine::{Config, ServiceName};
+use quorate_fixtures::live::wait_until;
+use quorate_tests::process::Running;
 use serde_json::Value;
-use tokio::runtime::{Builder, Runtime};
+use tempfile::tempdir;
 
-use crate::command::process::{Running, quorate};
+use crate::command::support::{quorate, service, start_fake};
 
-/// A fake cluster of three nodes in this process.
-pub(crate) struct Fake {
-    // Before what it runs on.
-    pub(crate) cluster: FakeCorosync,
-    _runtime: Runtime,
-}
-
-impl Fake {
-    pub(crate) fn start(service: &str) -> Self {
-        Self::with(service, Config::new([1, 2, 3]))
-    }
-
-    pub(crate) fn with(service: &str, config: Config) -> Self {
-        let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
-        let entered = runtime.enter();
-        let builder = FakeCorosync::builder(config);
-        let cluster = builder.service(service).services(ServiceName::ALL).start().unwrap();
-        drop(entered);
-        Self { cluster, _runtime: runtime }
-    }
-
-    /// Runs a subcommand on the first node.
-    pub(crate) fn output(&self, words: &str) -> Output {
-        quorate(words).args(["--service", self.cluster.service()]).output().unwrap()
-    }
-
-    /// Runs a subcommand that must succeed, and returns what it prints.
-    pub(crate) fn text(&self, words: &str) -> String {
-        let output = self.output(words);
-        assert!(output.status.success(), "{words}: {output:?}");
-        String::from_utf8(output.stdout).unwrap()
-    }
-}
-
-/// `quorate notify`, yet to be given what it does.
+/// Returns `quorate notify` without an action.
 pub(crate) fn notify(service: &str) -> Command {
     // A loaded machine can stall a fake for longer than its token timeout.
     let mut notify = notify_with_defaults(service);
@@ -63,7 +29,7 @@ fn notify_with_defaults(service: &str) -> Command {
     notify
 }
 
-/// Waits for a state, whose quorum and reason these are.
+/// Waits for a state with this quorum and this reason.
 pub(crate) fn wait_for(notify: &mut Running, quorate: &str, reason: &str) -> Value {
     notify.wait_for(&format!("{quorate}, {reason}"), |line| {
         line["event"] == "state" && line["quorate"] == quorate && line["reason"] == reason
@@ -76,8 +42,38 @@ fn with_enough_time(case: impl FnMut(&str) -> bool) {
     assert!(["300ms", "2s", "8s", "30s"].into_iter().any(case), "the hook did not start in time");
 }
 
-/// The lines that a command has written to a file.
+/// Returns the lines of a file, or none if it does not exist.
 fn lines(file: &Path) -> Vec<String> {
-    let text = std::fs::read_to_string(file).unwrap_or_default();
+    let text = fs::read_to_string(file).unwrap_or_default();
     text.lines().map(str::to_owned).collect()
+}
+
+/// To keepalived, 0 means healthy, and -254 means a fault for any weight that is not negative.
+#[test]
+fn file_for_keepalived_follows_the_quorum() {
+    let service = service("notify-file");
+    let dir = tempdir().unwrap();
+    let path = dir.path().join("quorum");
+    let wait_for_value = |value: &str| {
+        wait_until(value, || fs::read_to_string(&path).is_ok_and(|text| text == value));
+    };
+    let mut notify = notify(&service);
+    let notify = notify.arg("--file").arg(&path);
+    let mut running = Running::start(notify);
+    // The file must exist even without corosync, since keepalived treats a missing one as healthy.
+    running.wait_for("the first state", |line| line["quorate"] == "unknown");
+    wait_for_value("-254\n");
+    let fake = start_fake(&service);
+    wait_for_value("0\n");
+    fake.partition(&[vec![1], vec![2, 3]]).unwrap();
+    wait_for_value("-254\n");
+    fake.merge();
+    wait_for_value("0\n");
+    drop(fake);
+    wait_for_value("-254\n");
+    let _fake = start_fake(&service);
+    wait_for_value("0\n");
+    drop(running);
+    assert_eq!(fs::read_to_string(&path).unwrap(), "-254\n");
+    assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1, "a temporary file is left");
 }

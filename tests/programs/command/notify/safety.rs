@@ -8,11 +8,11 @@ use std::path::Path;
 use std::process::Command;
 
 use quorate_fixtures::live::{Signal, wait_until};
+use quorate_tests::process::Running;
 use tempfile::tempdir;
 
-use super::{Fake, lines, notify, wait_for, with_enough_time};
-use crate::command::mark::Mark;
-use crate::command::process::{Running, quorate, service};
+use super::{lines, notify, wait_for, with_enough_time};
+use crate::command::support::{Mark, quorate, service, start_fake};
 
 /// Starts a process whose standard output and error are full. Returns their reading end too.
 fn with_full_output(command: &mut Command) -> (Running, UnixStream) {
@@ -24,16 +24,18 @@ fn with_full_output(command: &mut Command) -> (Running, UnixStream) {
     (Running::redirected(command.stdout(writer.try_clone().unwrap()).stderr(writer)), reader)
 }
 
-fn holds(path: &Path, line: &str) {
+fn wait_for_line(path: &Path, line: &str) {
     wait_until(line, || lines(path) == [line]);
 }
 
 #[test]
-fn output_that_is_full_or_closed() {
+fn actions_run_while_output_is_full_or_closed() {
     for is_closed in [false, true] {
-        let (service, dir) = (service(&format!("unread-{is_closed}")), tempdir().unwrap());
-        let (file, log) = (dir.path().join("file"), dir.path().join("log"));
-        let fake = Fake::start(&service);
+        let service = service(&format!("unread-{is_closed}"));
+        let dir = tempdir().unwrap();
+        let file = dir.path().join("file");
+        let log = dir.path().join("log");
+        let fake = start_fake(&service);
         let hook =
             r#"set -e; echo noise; head -c 200000 /dev/zero >&2; echo "$QUORATE" >"$0"; exit 1"#;
         let mut running = [
@@ -41,11 +43,11 @@ fn output_that_is_full_or_closed() {
             with_full_output(notify(&service).args(["--exec", "sh", "-c", hook]).arg(&log)),
         ]
         .map(|(process, reader)| (process, (!is_closed).then_some(reader)));
-        holds(&file, "0");
-        holds(&log, "yes");
-        fake.cluster.partition(&[vec![1], vec![2, 3]]).unwrap();
-        holds(&file, "-254");
-        holds(&log, "no");
+        wait_for_line(&file, "0");
+        wait_for_line(&log, "yes");
+        fake.partition(&[vec![1], vec![2, 3]]).unwrap();
+        wait_for_line(&file, "-254");
+        wait_for_line(&log, "no");
         running.iter().for_each(|(process, _)| process.terminate());
         running.iter_mut().for_each(|(process, _)| assert_eq!(process.wait(), Some(0)));
     }
@@ -53,7 +55,8 @@ fn output_that_is_full_or_closed() {
 
 #[test]
 fn a_device_votes_and_the_exporter_reports_with_full_output() {
-    let (service, dir) = (service("unread-others"), tempdir().unwrap());
+    let service = service("unread-others");
+    let dir = tempdir().unwrap();
     let path = dir.path().join("a.prom");
     let fake = Running::serving(quorate("fake corosync --device-votes 1 --service").arg(&service));
     let _device = with_full_output(quorate("qdevice run D --file / --service").arg(&service));
@@ -67,10 +70,12 @@ fn a_device_votes_and_the_exporter_reports_with_full_output() {
 }
 
 #[test]
-fn no_signal_leaves_quorum_behind() {
-    let (service, dir) = (service("signals"), tempdir().unwrap());
-    let (file, metrics) = (dir.path().join("file"), dir.path().join("a.prom"));
-    let _fake = Fake::start(&service);
+fn every_fatal_signal_withdraws_the_reported_quorum() {
+    let service = service("signals");
+    let dir = tempdir().unwrap();
+    let file = dir.path().join("file");
+    let metrics = dir.path().join("a.prom");
+    let _fake = start_fake(&service);
     // The tests may run under nohup.
     let start = |command: &mut Command| {
         let mut env = Command::new("env");
@@ -83,24 +88,26 @@ fn no_signal_leaves_quorum_behind() {
             start(notify(&service).arg("--file").arg(&file)),
             start(quorate("exporter --textfile").arg(&metrics).args(["--service", &service])),
         ];
-        holds(&file, "0");
+        wait_for_line(&file, "0");
         wait_until("the metrics are written", || metrics.exists());
         for mut process in processes {
             process.signal(signal);
             assert_eq!(process.wait(), (signal != Signal::KILL).then_some(0));
         }
-        holds(&file, "-254");
+        wait_for_line(&file, "-254");
         wait_until("the metrics are removed", || !metrics.exists());
     }
 }
 
 #[test]
-fn a_last_run_on_exit() {
-    let (service, dir) = (service("last-run"), tempdir().unwrap());
-    let (_fake, log) = (Fake::start(&service), dir.path().join("log"));
+fn exec_on_exit_runs_the_hook_a_last_time() {
+    let service = service("last-run");
+    let dir = tempdir().unwrap();
+    let _fake = start_fake(&service);
+    let log = dir.path().join("log");
     let words = ["--exec-on-exit", "--exec", "sh", "-c", r#"echo "$QUORATE $REASON" >>"$0""#];
     let running = Running::start(notify(&service).args(words).arg(&log));
-    holds(&log, "yes start");
+    wait_for_line(&log, "yes start");
     drop(running);
     assert_eq!(lines(&log), ["yes start", "unknown exit"]);
 }
@@ -122,8 +129,10 @@ fn escaping_hooks() -> [String; 6] {
 
 #[test]
 fn a_timeout_reaches_processes_outside_the_group() {
-    let (service, dir) = (service("hook-timeout"), tempdir().unwrap());
-    let (_fake, mark) = (Fake::start(&service), Mark::new("timeout"));
+    let service = service("hook-timeout");
+    let dir = tempdir().unwrap();
+    let _fake = start_fake(&service);
+    let mark = Mark::new("timeout");
     for (index, script) in escaping_hooks().iter().enumerate() {
         let started = dir.path().join(index.to_string());
         with_enough_time(|limit| {
@@ -139,8 +148,10 @@ fn a_timeout_reaches_processes_outside_the_group() {
 
 #[test]
 fn sigkill_reaches_processes_outside_the_group() {
-    let (service, dir) = (service("hook-killed"), tempdir().unwrap());
-    let (_fake, mark) = (Fake::start(&service), Mark::new("killed"));
+    let service = service("hook-killed");
+    let dir = tempdir().unwrap();
+    let _fake = start_fake(&service);
+    let mark = Mark::new("killed");
     for (index, script) in escaping_hooks().iter().enumerate() {
         let started = dir.path().join(index.to_string());
         let words = ["--exec", "sh", "-c", script];
@@ -152,9 +163,11 @@ fn sigkill_reaches_processes_outside_the_group() {
 }
 
 #[test]
-fn a_hook_that_ends_leaves_nothing_behind() {
-    let (service, dir) = (service("hook-exits"), tempdir().unwrap());
-    let (_fake, mark) = (Fake::start(&service), Mark::new("exits"));
+fn exited_hook_leaves_no_process_behind() {
+    let service = service("hook-exits");
+    let dir = tempdir().unwrap();
+    let _fake = start_fake(&service);
+    let mark = Mark::new("exits");
     for (end, problem) in [
         ("exit 7", "exit status: 7"),
         ("kill -s TERM 0", "signal: 15 (SIGTERM)"),
@@ -175,8 +188,10 @@ fn a_hook_that_ends_leaves_nothing_behind() {
 
 #[test]
 fn a_daemon_outlives_the_hook_that_started_it() {
-    let (service, dir) = (service("hook-daemon"), tempdir().unwrap());
-    let (_fake, file) = (Fake::start(&service), dir.path().join("file"));
+    let service = service("hook-daemon");
+    let dir = tempdir().unwrap();
+    let _fake = start_fake(&service);
+    let file = dir.path().join("file");
     let daemon = r#"sh -c ': >"$0"; while [ -e "$0" ]; do sleep .01; done; : >"$0.done"' "$0""#;
     let script = format!(r#"setsid {daemon} & until [ -e "$0" ]; do sleep .01; done; exit 7"#);
     let mut running =
@@ -187,7 +202,7 @@ fn a_daemon_outlives_the_hook_that_started_it() {
 }
 
 #[test]
-fn a_hook_that_cannot_run_is_explained() {
+fn hook_that_cannot_start_is_reported_with_the_cause() {
     let dir = tempdir().unwrap();
     // Written by another process: one forked by a parallel test would keep it open, and so busy.
     let make = r"printf '#!/bin/sh\r\n' >hook && echo true >bare && chmod +x hook bare";

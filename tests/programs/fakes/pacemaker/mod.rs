@@ -8,11 +8,12 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use quorate_fixtures::live::{available, skip};
+use quorate_tests::process::Running;
 use quorate_tests::program;
 use tempfile::TempDir;
 
 use crate::command::fake_exec::corosync_conf;
-use crate::command::process::{Running, quorate};
+use crate::command::support::quorate;
 
 pub(crate) struct Cluster {
     nodes: Vec<Running>,
