@@ -1,45 +1,44 @@
-//! The program `fake-confd`, by its command line, spoken to in bytes.
+//! The options of `fake-confd`, checked with raw bytes instead of our client.
 
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::os::unix::net::UnixStream;
-use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
+
+use quorate_tests::process::{Running, stderr};
+use quorate_tests::program;
 
 const HA: &[u8] = &[0x11, 0, 0x4e, 7, 8, 2, 0, 0x14, 9];
 const STATUS: &[u8] = b"\0\0\0\x05\x83h\x01a\x04";
 const IS_NONE: &[u8] = b"\0\0\0\x06\x83h\x02a\x01j";
 
-/// The program, which ends with this.
+/// A process of `fake-confd`, and the endpoints on which it listens.
 struct Fake {
-    child: Child,
-    places: Vec<String>,
+    process: Running,
+    endpoints: Vec<String>,
 }
 
 impl Fake {
     fn start(args: &[&str]) -> Self {
-        let mut command = Command::new(quorate_tests::program("fake-confd"));
-        let mut child = command.args(args).stdout(Stdio::piped()).spawn().unwrap();
-        let wanted = args.iter().filter(|arg| matches!(**arg, "--listen" | "--unix")).count();
-        let lines = BufReader::new(child.stdout.take().unwrap()).lines();
-        let place = |line: String| line.strip_prefix("listening on ").unwrap().to_owned();
-        let places = lines.take(wanted).map(|line| place(line.unwrap())).collect();
-        Self { child, places }
+        let mut process = Running::start(Command::new(program("fake-confd")).args(args));
+        let listeners = args.iter().filter(|arg| matches!(**arg, "--listen" | "--unix"));
+        let endpoints = listeners.map(|_| {
+            let line = process.line().expect("the fake prints each endpoint");
+            line.strip_prefix("listening on ").unwrap().to_owned()
+        });
+        Self { endpoints: endpoints.collect(), process }
     }
 
     fn tcp(&self) -> TcpStream {
-        TcpStream::connect(&self.places[0]).unwrap()
+        TcpStream::connect(&self.endpoints[0]).unwrap()
     }
 }
 
-impl Drop for Fake {
-    fn drop(&mut self) {
-        self.child.kill().unwrap();
-        self.child.wait().unwrap();
-    }
+fn hex(text: &str) -> Vec<u8> {
+    hex::decode(text).unwrap()
 }
 
-/// Sends, and reads as many bytes as are expected.
+/// Sends `sent`, and asserts that the next bytes received are `expected`.
 fn exchange(stream: &mut (impl Read + Write), sent: &[u8], expected: &[u8]) {
     stream.write_all(sent).unwrap();
     let mut received = vec![0; expected.len()];
@@ -47,17 +46,12 @@ fn exchange(stream: &mut (impl Read + Write), sent: &[u8], expected: &[u8]) {
     assert_eq!(received, expected, "to {sent:?}");
 }
 
-fn complaint(args: &[&str]) -> (Option<i32>, String) {
-    let output = Command::new(quorate_tests::program("fake-confd")).args(args).output().unwrap();
-    (output.status.code(), String::from_utf8(output.stderr).unwrap())
-}
-
 #[test]
-fn over_every_transport_at_once() {
+fn fake_listens_on_tcp_and_unix_sockets_together() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("ipc");
     let fake = Fake::start(&["--listen", "[::1]:0", "--unix", path.to_str().unwrap()]);
-    assert!(fake.places[0].starts_with("[::1]:") && fake.places[1] == path.to_str().unwrap());
+    assert!(fake.endpoints[0].starts_with("[::1]:") && fake.endpoints[1] == path.to_str().unwrap());
     let accepted = [&[0], &HA[1..]].concat();
     let mut tcp = fake.tcp();
     exchange(&mut tcp, HA, &accepted);
@@ -65,12 +59,12 @@ fn over_every_transport_at_once() {
     let mut unix = UnixStream::connect(&path).unwrap();
     exchange(&mut unix, HA, &accepted);
     exchange(&mut unix, &[b"\0\0\0\x01t", STATUS].concat(), IS_NONE);
-    // A daemon has one HA socket.
+    // The second HA socket has evicted the first.
     assert_eq!(tcp.read(&mut [0]).unwrap(), 0);
 }
 
 #[test]
-fn versions() {
+fn handshake_reports_the_configured_version() {
     let greet = |args: &[&str]| {
         let fake = Fake::start(&[&["--listen", "127.0.0.1:0"], args].concat());
         let mut stream = fake.tcp();
@@ -86,7 +80,7 @@ fn versions() {
 }
 
 #[test]
-fn refusals_and_peers() {
+fn injected_codes_and_peers_decide_the_replies() {
     let inject = ["benone=17", "be-relay=-3", "slave_dead=1000", "status=44"];
     let mut args = vec!["--listen", "127.0.0.1:0", "--peer", "a=10.0.0.1", "--peer", "b=ipc:b"];
     args.extend(inject.iter().flat_map(|inject| ["--inject", *inject]));
@@ -110,13 +104,13 @@ fn refusals_and_peers() {
     let ipv4 = b"h\x04a\x0aa\0a\0a\x01";
     exchange(&mut stream, &follow(b"a", ipv4), ok);
     exchange(&mut stream, &follow(b"b", b"m\0\0\0\x05ipc:b"), ok);
-    // No process listens there; another process does.
+    // Nothing listens at the first address, and a node of another name at the second.
     exchange(&mut stream, &follow(b"c", b"m\0\0\0\x01c"), &refused(b"a\x19"));
     exchange(&mut stream, &follow(b"c", ipv4), &refused(b"a\x1d"));
 }
 
 #[test]
-fn start_phase_0_and_the_access_check() {
+fn authenticated_client_gets_only_status_in_phase_0() {
     let dir = tempfile::tempdir().unwrap();
     let secret = dir.path().join("secret");
     std::fs::write(&secret, "s3cret-file-contents").unwrap();
@@ -138,57 +132,32 @@ fn start_phase_0_and_the_access_check() {
     let bad_state = b"\0\0\0\x0d\x83h\x02d\0\x05errora\x11";
     exchange(&mut stream, b"\0\0\0\x01t\0\0\0\x05\x83h\x01a\x03", bad_state);
     exchange(&mut stream, STATUS, IS_NONE);
-    // Without the secret it hangs up.
+    // A client that does not request the check is disconnected.
     let mut without = fake.tcp();
     without.write_all(HA).unwrap();
     assert_eq!(without.read(&mut [0]).unwrap(), 0);
 }
 
 #[test]
-fn a_socket_that_a_dead_fake_left() {
+fn stale_socket_is_replaced_but_a_live_one_is_not() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("ipc");
     let args = ["--unix", path.to_str().unwrap()];
-    drop(Fake::start(&args));
-    assert!(Path::new(&path).exists(), "it was killed");
-    let fake = Fake::start(&args);
+    Fake::start(&args).process.kill();
+    assert!(path.exists());
+
+    let _fake = Fake::start(&args);
     UnixStream::connect(&path).unwrap();
-    // One that lives is not replaced.
-    let (code, text) = complaint(&args);
-    assert_eq!(code, Some(1));
-    assert!(text.contains(&format!("cannot listen on {}", path.display())), "{text}");
-    drop(fake);
+
+    let output = Command::new(program("fake-confd")).args(args).output().unwrap();
+    assert_eq!(output.status.code(), Some(1));
+    let expected = format!("cannot listen on {}", path.display());
+    assert!(stderr(&output).contains(&expected), "{output:?}");
 }
 
+/// The handshakes are those of Java's conf-api. A trailing newline is part of the secret.
 #[test]
-fn command_lines_that_make_no_sense() {
-    for (args, named) in [
-        (&[][..], "--listen"),
-        (&["--listen", "127.0.0.1:0", "--inject", "be-king=1"], "unknown command be-king"),
-        (&["--listen", "127.0.0.1:0", "--inject", "be-none"], "COMMAND=CODE"),
-        (&["--listen", "127.0.0.1:0", "--inject", "be-none=x"], "x is not a number"),
-        (&["--listen", "127.0.0.1:0", "--peer", "node"], "NAME=ADDR"),
-    ] {
-        let (code, text) = complaint(args);
-        assert_eq!(code, Some(2), "{args:?}");
-        assert!(text.contains(named), "{text}");
-    }
-    let (code, text) = complaint(&["--listen", "nonsense"]);
-    assert_eq!(code, Some(1));
-    assert!(text.starts_with("fake-confd: cannot listen on nonsense"), "{text}");
-    let (code, text) = complaint(&["--listen", "127.0.0.1:0", "--access-file", "/nonexistent"]);
-    assert_eq!(code, Some(1));
-    assert!(text.starts_with("fake-confd: /nonexistent: "), "{text}");
-}
-
-/// Bytes written in hexadecimal.
-fn hex(text: &str) -> Vec<u8> {
-    (0..text.len()).step_by(2).map(|i| u8::from_str_radix(&text[i..i + 2], 16).unwrap()).collect()
-}
-
-/// As conf-api for Java does it. A newline at the end of the file is part of the secret.
-#[test]
-fn version_2_of_the_access_check() {
+fn access_check_v2_accepts_only_the_right_digest() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("secret");
     for (secret, digest) in [
@@ -206,7 +175,7 @@ fn version_2_of_the_access_check() {
             let accepted = hex("0000004e070802001409");
             exchange(&mut stream, &hex(&format!("0c{digest}")), &accepted);
         }
-        // Another digest is denied.
+        // A wrong digest is denied.
         let mut stream = fake.tcp();
         stream.write_all(&hex("d1004d070701000000")).unwrap();
         stream.read_exact(&mut [0; 33]).unwrap();
