@@ -1,44 +1,38 @@
 //! The program `capture`, playing the daemon's side of a recording to a client.
 
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::os::unix::net::UnixStream;
 use std::path::Path;
-use std::process::{Child, ChildStdout, Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus};
 
 use quorate_fixtures::captures::{
     Direction,
     confd::{self, Capture},
     corosync,
 };
+use quorate_tests::process::Running;
 
-/// `capture replay`, which has said that it serves.
+/// A process of `capture replay`, and the endpoint on which it listens.
 struct Replay {
-    child: Child,
-    stdout: BufReader<ChildStdout>,
-    place: String,
+    process: Running,
+    endpoint: String,
 }
 
 impl Replay {
     fn start(file: &Path, args: &[&str]) -> Self {
         let mut command = Command::new(quorate_tests::program("capture"));
-        command.arg("replay").arg(file).args(args);
-        let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-        let mut stdout = BufReader::new(child.stdout.take().unwrap());
-        let mut said = String::new();
-        stdout.read_line(&mut said).unwrap();
-        let place = said.trim().rsplit(' ').next().unwrap().to_owned();
-        assert!(said.starts_with("serving "), "{said:?}");
-        Self { child, stdout, place }
+        let mut process = Running::start_with_stderr(command.arg("replay").arg(file).args(args));
+        let line = process.line().expect("the replay prints its endpoint");
+        assert!(line.starts_with("serving "), "{line:?}");
+        Self { process, endpoint: line.rsplit(' ').next().unwrap().to_owned() }
     }
 
-    /// How it ended, and what it complained of.
+    /// Waits for the exit, and returns its status and standard error.
     fn end(mut self) -> (ExitStatus, String) {
-        let mut complaint = String::new();
-        self.child.stderr.take().unwrap().read_to_string(&mut complaint).unwrap();
-        let status = self.child.wait().unwrap();
-        assert_eq!(self.stdout.read_line(&mut String::new()).unwrap(), 0, "it says nothing more");
-        (status, complaint)
+        let stderr: Vec<_> = std::iter::from_fn(|| self.process.stderr_line()).collect();
+        assert_eq!(self.process.line(), None);
+        (self.process.exit_status(), stderr.join("\n"))
     }
 }
 
@@ -52,9 +46,10 @@ trait Stream: Read + Write {}
 
 impl<S: Read + Write> Stream for S {}
 
-/// Does what the recorded client did, but for what `change` makes of each thing it sends. Gives up
-/// when the daemon does.
-fn act(
+/// Plays the recorded client, and passes each message through `change` before it is sent.
+///
+/// Fails if the replay closes a connection early.
+fn play_client(
     capture: &Capture,
     mut connect: impl FnMut() -> Box<dyn Stream>,
     mut change: impl FnMut(usize, Vec<u8>) -> Vec<u8>,
@@ -80,12 +75,12 @@ fn act(
     Ok(())
 }
 
-fn tcp(place: &str) -> Box<dyn Stream> {
-    Box::new(TcpStream::connect(place).unwrap())
+fn tcp(endpoint: &str) -> Box<dyn Stream> {
+    Box::new(TcpStream::connect(endpoint).unwrap())
 }
 
 #[test]
-fn clients_of_confd_that_send_what_was_recorded() {
+fn confd_replay_accepts_the_recorded_client() {
     for scenario in [
         "bemaster_buf",
         "second_connect_replaces_first",
@@ -102,25 +97,24 @@ fn clients_of_confd_that_send_what_was_recorded() {
     ] {
         let (file, capture) = confd(scenario);
         let replay = Replay::start(&file, &["--listen", "127.0.0.1:0"]);
-        let place = replay.place.clone();
-        act(&capture, || tcp(&place), |_, bytes| bytes).unwrap();
-        let (status, complaint) = replay.end();
-        assert!(status.success(), "{scenario}: {complaint}");
+        play_client(&capture, || tcp(&replay.endpoint), |_, bytes| bytes).unwrap();
+        let (status, stderr) = replay.end();
+        assert!(status.success(), "{scenario}: {stderr}");
     }
 }
 
 #[test]
-fn over_ipv6_and_a_unix_socket() {
+fn confd_replay_listens_on_ipv6_and_unix_sockets() {
     let (file, capture) = confd("notif_unix_socket");
     let replay = Replay::start(&file, &["--listen", "[::1]:0"]);
-    let place = replay.place.clone();
-    act(&capture, || tcp(&place), |_, bytes| bytes).unwrap();
+    play_client(&capture, || tcp(&replay.endpoint), |_, bytes| bytes).unwrap();
     assert!(replay.end().0.success());
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("ipc");
     let replay = Replay::start(&file, &["--unix", path.to_str().unwrap()]);
-    assert_eq!(replay.place, path.to_str().unwrap());
-    act(&capture, || Box::new(UnixStream::connect(&path).unwrap()), |_, bytes| bytes).unwrap();
+    assert_eq!(replay.endpoint, path.to_str().unwrap());
+    play_client(&capture, || Box::new(UnixStream::connect(&path).unwrap()), |_, bytes| bytes)
+        .unwrap();
     assert!(replay.end().0.success());
     assert!(!path.exists());
 }
@@ -129,34 +123,32 @@ fn over_ipv6_and_a_unix_socket() {
 fn versions_of_the_handshake_are_not_compared() {
     let (file, capture) = confd("bemaster_buf");
     let replay = Replay::start(&file, &["--listen", "127.0.0.1:0"]);
-    let place = replay.place.clone();
     let newer = |index, bytes: Vec<u8>| match index {
         0 => vec![17, 0, 87, 8, 7, 0, 0, 60, 18],
         _ => bytes,
     };
-    act(&capture, || tcp(&place), newer).unwrap();
-    let (status, complaint) = replay.end();
-    assert!(status.success(), "{complaint}");
+    play_client(&capture, || tcp(&replay.endpoint), newer).unwrap();
+    let (status, stderr) = replay.end();
+    assert!(status.success(), "{stderr}");
 }
 
 #[test]
-fn what_the_erlang_client_sent_may_be_written_as_libconfd_does() {
+fn erlang_capture_accepts_the_encoding_of_libconfd() {
     let (file, capture) = confd("econfd_notif_heartbeat");
     let replay = Replay::start(&file, &["--listen", "127.0.0.1:0"]);
-    let place = replay.place.clone();
     let undefined = |bytes: Vec<u8>| {
         let at = bytes.windows(3).position(|window| window == b"d\0\x09").unwrap();
         let term = [&bytes[4..at], b"w\x09", &bytes[at + 3..]].concat();
         [&u32::try_from(term.len()).unwrap().to_be_bytes(), &term[..]].concat()
     };
     let libconfds = |index, bytes| if index == 2 { undefined(bytes) } else { bytes };
-    act(&capture, || tcp(&place), libconfds).unwrap();
-    let (status, complaint) = replay.end();
-    assert!(status.success(), "{complaint}");
+    play_client(&capture, || tcp(&replay.endpoint), libconfds).unwrap();
+    let (status, stderr) = replay.end();
+    assert!(status.success(), "{stderr}");
 }
 
 #[test]
-fn clients_of_confd_that_send_something_else() {
+fn confd_replay_names_the_first_difference() {
     let replace = |from: &'static [u8], to: &'static [u8]| {
         move |bytes: Vec<u8>| {
             let at = bytes.windows(from.len()).position(|window| window == from).unwrap();
@@ -165,7 +157,7 @@ fn clients_of_confd_that_send_something_else() {
     };
     type Change = Box<dyn Fn(Vec<u8>) -> Vec<u8>>;
     let cases: [(&str, usize, Change, &str); 11] = [
-        // Another client, another token, another name, a name of another length.
+        // A different client type, token, node name, and name length.
         (
             "bemaster_buf",
             0,
@@ -190,7 +182,7 @@ fn clients_of_confd_that_send_something_else() {
             Box::new(|_| b"\0\0\0\x0b\x83h\x02a\x01m\0\0\0\x01n".to_vec()),
             "message 4: node differs: recorded \"node0\", received \"n\"",
         ),
-        // Another order, no order at all, half of one.
+        // A different order, and a malformed one.
         (
             "bemaster_buf",
             3,
@@ -203,7 +195,7 @@ fn clients_of_confd_that_send_something_else() {
             Box::new(|_| b"\0\0\0\x02\x83\x50".to_vec()),
             "message 4: order differs: recorded be-primary",
         ),
-        // A part of a node, the mask of a subscription, the proof of a secret.
+        // A different address, subscription mask, and access digest.
         (
             "beslave_wait_ok_ipv4",
             3,
@@ -240,49 +232,47 @@ fn clients_of_confd_that_send_something_else() {
     for (scenario, which, change, expected) in cases {
         let (file, capture) = confd(scenario);
         let replay = Replay::start(&file, &["--listen", "127.0.0.1:0"]);
-        let place = replay.place.clone();
-        // The daemon hangs up, wherever the client is then.
-        let _ended = act(
+        // The replay closes the connection, so the client may fail at any later message.
+        let _ended = play_client(
             &capture,
-            || tcp(&place),
+            || tcp(&replay.endpoint),
             |index, bytes| match index == which {
                 true => change(bytes),
                 false => bytes,
             },
         );
-        let (status, complaint) = replay.end();
+        let (status, stderr) = replay.end();
         assert_eq!(status.code(), Some(1), "{scenario}: {expected}");
-        assert!(complaint.contains(expected), "{scenario}: {complaint}");
+        assert!(stderr.contains(expected), "{scenario}: {stderr}");
     }
 }
 
 #[test]
-fn clients_of_confd_that_say_too_little_or_too_much() {
+fn confd_replay_reports_missing_and_extra_messages() {
     let (file, capture) = confd("bemaster_buf");
     let replay = Replay::start(&file, &["--listen", "127.0.0.1:0"]);
-    let mut stream = TcpStream::connect(&replay.place).unwrap();
+    let mut stream = TcpStream::connect(&replay.endpoint).unwrap();
     stream.write_all(&capture.transcript[0].bytes).unwrap();
     stream.read_exact(&mut [0; 9]).unwrap();
     drop(stream);
-    let (status, complaint) = replay.end();
+    let (status, stderr) = replay.end();
     assert_eq!(status.code(), Some(1));
-    assert!(complaint.contains("message 3: the client closed the connection"), "{complaint}");
+    assert!(stderr.contains("message 3: the client closed the connection"), "{stderr}");
 
     let replay = Replay::start(&file, &["--listen", "127.0.0.1:0"]);
-    let place = replay.place.clone();
     let last = capture.transcript.iter().rposition(|chunk| chunk.dir == Direction::ClientToServer);
     let twice = |index, bytes: Vec<u8>| match Some(index) == last {
         true => [bytes.clone(), bytes].concat(),
         false => bytes,
     };
-    act(&capture, || tcp(&place), twice).unwrap();
-    let (status, complaint) = replay.end();
+    play_client(&capture, || tcp(&replay.endpoint), twice).unwrap();
+    let (status, stderr) = replay.end();
     assert_eq!(status.code(), Some(1));
-    assert!(complaint.contains("more than was recorded: status (00000005"), "{complaint}");
+    assert!(stderr.contains("more than was recorded: status (00000005"), "{stderr}");
 }
 
-/// The start of a recording of corosync: the handshake, one question and its answer.
-fn one_question(name: &str) -> (tempfile::TempDir, std::path::PathBuf) {
+/// Writes a copy of a corosync capture that ends after its first reply.
+fn truncate_to_first_call(name: &str) -> (tempfile::TempDir, std::path::PathBuf) {
     let text = std::fs::read_to_string(corosync::directory().join(name)).unwrap();
     let mut recording: serde_json::Value = serde_json::from_str(&text).unwrap();
     let messages = recording["messages"].as_array_mut().unwrap();
@@ -295,10 +285,10 @@ fn one_question(name: &str) -> (tempfile::TempDir, std::path::PathBuf) {
 }
 
 #[tokio::test]
-async fn clients_of_corosync() {
+async fn corosync_replay_accepts_only_the_recorded_request() {
     let uid = rustix::process::geteuid().as_raw();
     for name in ["single-shm.json", "single-socket.json"] {
-        let (_dir, file) = one_question(name);
+        let (_dir, file) = truncate_to_first_call(name);
         for (node, differs) in [(1, None), (2, Some("nodeid differs: recorded 1, received 2"))] {
             let service = format!("quorate-capture-{}-{node}-{name}", std::process::id());
             let replay = Replay::start(&file, &["--service", &service]);
@@ -307,11 +297,11 @@ async fn clients_of_corosync() {
             let answer = client.get_info(node).await;
             assert_eq!(answer.is_ok(), differs.is_none(), "{answer:?}");
             drop(client);
-            // The client leaves when its tasks have ended.
+            // The connection closes only when the client's tasks run, so this must not block them.
             let ended = tokio::task::spawn_blocking(|| replay.end());
-            let (status, complaint) = ended.await.unwrap();
-            assert_eq!(status.success(), differs.is_none(), "{complaint}");
-            assert!(complaint.contains(differs.unwrap_or_default()), "{complaint}");
+            let (status, stderr) = ended.await.unwrap();
+            assert_eq!(status.success(), differs.is_none(), "{stderr}");
+            assert!(stderr.contains(differs.unwrap_or_default()), "{stderr}");
         }
     }
 }

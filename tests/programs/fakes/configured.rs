@@ -1,25 +1,24 @@
 //! The fake with a corosync.conf, beside real daemons with the same file.
 
 use std::fs;
-use std::process::{Child, Stdio};
+use std::process::Stdio;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use quorate_fixtures::live::{
-    Config, Corosync, Namespace, Network, Pid, QbIpcType, Signal, available,
-};
+use quorate_fixtures::live::{Config, Corosync, Namespace, Network, QbIpcType, available};
+use quorate_tests::process::Running;
 use quorate_tests::{program, root};
-use rustix::process::kill_process;
 
-/// Where the real daemons have their files.
+/// The paths that the real daemons need, appended to each sample.
 const FILES: &str =
     "totem {\nkeyfile: /run/node/authkey\n}\nsystem {\nstate_dir: /run/node/state\n}\n";
 
 /// Lines that depend on time, traffic or the host.
 const VOLATILE: [&str; 5] = ["Date:", "Ring ID:", "runtime.services.", "resources.", ".join_count"];
 
+/// A fake and a real cluster that were started from the same file.
 struct Pair {
-    fake: Child,
+    _fake: Running,
     namespace: Namespace,
     directory: tempfile::TempDir,
     daemons: Vec<Corosync>,
@@ -51,15 +50,16 @@ impl Pair {
             daemon
         };
         let daemons = (1..=count).map(start).collect();
-        let (directory, namespace) = (tempfile::tempdir().unwrap(), Namespace::new());
+        let directory = tempfile::tempdir().unwrap();
+        let namespace = Namespace::new();
         let path = directory.path().join("corosync.conf");
         fs::write(&path, &text).unwrap();
         let mut fake = namespace.command(program("fake-corosync"));
         fake.arg("--config").arg(path).stdout(Stdio::null()).stderr(Stdio::null());
-        Some(Self { fake: fake.spawn().unwrap(), namespace, directory, daemons, network })
+        Some(Self { _fake: Running::redirected(&mut fake), namespace, directory, daemons, network })
     }
 
-    /// What a program prints on the first node: of the fake, then of the real cluster.
+    /// Returns the output of a shell command on node 1 of the fake, and of the real cluster.
     fn run(&self, command: &str) -> [Vec<String>; 2] {
         [&self.namespace, self.network.namespace(1)].map(|namespace| {
             let output = namespace.command("sh").args(["-c", command]).output().unwrap();
@@ -71,7 +71,7 @@ impl Pair {
     }
 
     /// Waits until both print the same, including a line with `expected`.
-    fn agree(&self, command: &str, expected: &str) {
+    fn assert_same_output(&self, command: &str, expected: &str) {
         let deadline = Instant::now() + Duration::from_secs(60);
         self.daemons[0].wait_until(command, || {
             let [fake, real] = self.run(command);
@@ -89,9 +89,9 @@ impl Pair {
         });
     }
 
-    fn are_alike(&self, status: &str, key: &str) {
-        self.agree("corosync-quorumtool -s", status);
-        self.agree("corosync-cmapctl", key);
+    fn assert_same_state(&self, status: &str, key: &str) {
+        self.assert_same_output("corosync-quorumtool -s", status);
+        self.assert_same_output("corosync-cmapctl", key);
     }
 
     /// Edits all files, reloads, and asserts that both clusters accept that or that both refuse it.
@@ -107,17 +107,10 @@ impl Pair {
     }
 }
 
-impl Drop for Pair {
-    fn drop(&mut self) {
-        let _ = kill_process(Pid::from_child(&self.fake), Signal::TERM);
-        let _ = self.fake.wait();
-    }
-}
-
 #[test]
-fn proxmox_and_its_reloads() {
+fn proxmox_file_and_its_reloads_match_corosync() {
     let Some(pair) = Pair::start("proxmox") else { return };
-    pair.are_alike("Total votes:      4", "runtime.members.4.config_version (u64) = 7");
+    pair.assert_same_state("Total votes:      4", "runtime.members.4.config_version (u64) = 7");
     let node = "node {\nname: pve-d\nnodeid: 3\nring0_addr: 10.9.8.4\n}\n}\n\nquorum {";
     let edits = [
         ("config_version: 7", "config_version: 8\ntoken: 6000"),
@@ -127,38 +120,41 @@ fn proxmox_and_its_reloads() {
         ("}\n\nquorum {", node),
     ];
     pair.reload(&edits, true);
-    pair.are_alike("Expected votes:   6", "runtime.members.4.config_version (u64) = 8");
+    pair.assert_same_state("Expected votes:   6", "runtime.members.4.config_version (u64) = 8");
     pair.reload(&[("logging {", "}\nlogging {")], false);
-    pair.are_alike("Expected votes:   6", "config.totemconfig_reload_in_progress (u8) = 1");
+    pair.assert_same_state("Expected votes:   6", "config.totemconfig_reload_in_progress (u8) = 1");
     pair.reload(&[("}\nlogging {", "logging {"), ("10.9.8.2", "10.9.8.7")], false);
-    pair.agree("corosync-cmapctl config.", "config.reload_status (i32) = 7");
+    pair.assert_same_output("corosync-cmapctl config.", "config.reload_status (i32) = 7");
 }
 
 #[test]
-fn pcs() {
+fn pcs_file_matches_corosync() {
     let Some(pair) = Pair::start("pcs") else { return };
-    pair.are_alike("WaitForAll LastManStanding AutoTieBreaker", "totem.token (u32) = 3650");
+    pair.assert_same_state("WaitForAll LastManStanding AutoTieBreaker", "totem.token (u32) = 3650");
 }
 
 #[test]
-fn two_nodes() {
+fn two_node_file_matches_corosync() {
     let Some(pair) = Pair::start("two-nodes") else { return };
-    pair.are_alike("2Node Quorate WaitForAll", "runtime.config.totem.consensus (u32) = 7000");
+    pair.assert_same_state(
+        "2Node Quorate WaitForAll",
+        "runtime.config.totem.consensus (u32) = 7000",
+    );
 }
 
 #[test]
-fn a_quorum_device() {
+fn file_with_a_device_matches_corosync() {
     let Some(pair) = Pair::start("device") else { return };
-    pair.are_alike("Total votes:      2", "quorum.device.net.algorithm (str) = ffsplit");
+    pair.assert_same_state("Total votes:      2", "quorum.device.net.algorithm (str) = ffsplit");
 }
 
 #[test]
-fn several_links() {
+fn file_with_several_links_matches_corosync() {
     let Some(pair) = Pair::start("links") else { return };
-    pair.are_alike("Total votes:      2", "r(1) ip(10.9.9.2) r(2) ip(fd00:9:8::2)");
-    pair.agree("corosync-cfgtool -a 12", "10.9.9.2");
+    pair.assert_same_state("Total votes:      2", "r(1) ip(10.9.9.2) r(2) ip(fd00:9:8::2)");
+    pair.assert_same_output("corosync-cfgtool -a 12", "10.9.9.2");
     // knet needs a while to find the MTU, and appends the interface to an IPv6 address.
-    pair.agree(
+    pair.assert_same_output(
         "corosync-cfgtool -n | sed 's/mtu.*//; s/%[0-9]*//g'",
         "(fd00:9:8::1->fd00:9:8::2) enabled connected",
     );

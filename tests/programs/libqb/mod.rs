@@ -1,4 +1,4 @@
-//! libqb's own client as the judge of our server, over both transports.
+//! libqb's own client against our server, over both transports.
 //!
 //! The cases are those of libqb's `tests/check_ipc.c`. They need gcc and libqb's headers; where
 //! these are missing they print that and pass, unless `QUORATE_LIVE=required` is in the
@@ -9,14 +9,15 @@ mod pacemaker;
 
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::ExitStatusExt;
-use std::process::{ExitStatus, Stdio};
+use std::process::{Command, ExitStatus};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use qbipc::server::{FlowControl, Incoming, ListenOptions, ServerConnection};
 use quorate_codec::qb::auth::ConnectionType;
 use quorate_codec::qb::header::RESPONSE_LEN;
-use tokio::io::{AsyncBufReadExt, BufReader};
+use quorate_tests::process::{Running, run_only};
+use quorate_tests::runtime;
 
 use self::judge::Judge;
 
@@ -28,13 +29,13 @@ enum Greeting {
     Refusal,
 }
 
-/// Runs a case of the client against a server of ours.
+/// Runs one case of `client.c` against our server.
 async fn case(connection_type: ConnectionType, greeting: Greeting, args: &[&str]) -> ExitStatus {
-    let judge = Judge::get().expect("asked before");
+    let judge = Judge::get().expect("the caller has checked for libqb");
     run(tokio::process::Command::new(judge.client()), connection_type, greeting, args).await
 }
 
-/// Runs a case, by a client that may be run in a way of its own.
+/// Like [`case`], with a client command that the caller has prepared.
 async fn run(
     mut client: tokio::process::Command,
     connection_type: ConnectionType,
@@ -81,7 +82,7 @@ async fn serve(mut connection: ServerConnection) {
                 answer.resize(answer.len().max(RESPONSE_LEN), 0);
                 let header = message(1, answer.len());
                 answer[..RESPONSE_LEN].copy_from_slice(&header[..RESPONSE_LEN]);
-                // A client that was killed is not there for its answer.
+                // This fails if the client has been killed.
                 let _ = connection.respond(&answer);
             }
             2 => {}
@@ -110,7 +111,7 @@ async fn serve(mut connection: ServerConnection) {
     }
 }
 
-/// A response or event, with a success of 0.
+/// Returns a response or event whose status is 0.
 fn message(id: i32, len: usize) -> Vec<u8> {
     let mut bytes: Vec<u8> = (0..len).map(|index| u8::try_from(index % 251).unwrap()).collect();
     bytes[0..4].copy_from_slice(&id.to_ne_bytes());
@@ -153,9 +154,8 @@ cases! {
     stress_connections: None, "comeandgo", "1000";
 }
 
-/// A client that dies in the middle of requests: the server goes on, and nothing stays behind.
 #[tokio::test]
-async fn a_client_that_is_killed() {
+async fn server_survives_killed_clients_without_leaks() {
     if Judge::get().is_none() {
         return;
     }
@@ -170,16 +170,16 @@ async fn a_client_that_is_killed() {
     judge::wait_until_clean();
 }
 
-/// A client of another user, which lacks root's privileges: what it needs is given to it.
+/// The server has to make such a client the owner of the connection's files.
 #[tokio::test]
-async fn permissions_of_another_user() {
+async fn unprivileged_client_is_served() {
     const NOBODY: u32 = 65534;
     let Some(judge) = Judge::get() else { return };
     if !rustix::process::geteuid().is_root() {
         judge::skip("only root can run clients of other users");
         return;
     }
-    // Where our own programs are, others may not look.
+    // Other users may have no access to the build directory.
     let dir = std::env::temp_dir().join(format!("quorate-libqb-{}", std::process::id()));
     std::fs::create_dir(&dir).unwrap();
     std::fs::set_permissions(&dir, std::fs::Permissions::from_mode(0o755)).unwrap();
@@ -196,7 +196,7 @@ async fn permissions_of_another_user() {
     std::fs::remove_dir_all(&dir).unwrap();
 }
 
-/// Such a server cannot give its files away, and root does not need it to.
+/// Such a server cannot change the owner of its files, and root does not need that.
 #[test]
 fn a_server_that_is_not_root_serves_root() {
     let Some(judge) = Judge::get() else { return };
@@ -209,23 +209,21 @@ fn a_server_that_is_not_root_serves_root() {
         let (listening, listens) = std::sync::mpsc::channel();
         let server = std::thread::spawn(move || {
             rustix::thread::set_thread_uid(rustix::process::Uid::from_raw(1234)).unwrap();
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-            runtime.unwrap().block_on(async {
+            runtime::block_on(async {
                 let mut listener = options.listen().unwrap();
                 listening.send(()).unwrap();
                 greet(listener.accept().await.unwrap(), Greeting::None).await;
             });
         });
         listens.recv().unwrap();
-        let status = std::process::Command::new(judge.client()).args(["block", &service]).status();
+        let status = Command::new(judge.client()).args(["block", &service]).status();
         assert!(status.unwrap().success(), "over {connection_type:?}");
         server.join().unwrap();
     }
 }
 
-/// Messages as large as a connection can carry.
 #[tokio::test]
-async fn the_largest_messages() {
+async fn messages_of_the_maximum_size_round_trip() {
     if Judge::get().is_none() {
         return;
     }
@@ -239,10 +237,14 @@ async fn the_largest_messages() {
     }
 }
 
-/// In the environment of a process that is to serve one client: the name, and how.
+/// The ids of the requests that end a server; see [`serve`].
+const CLOSE_SERVER: &str = "7";
+const KILL_SERVER: &str = "8";
+
+/// The variable that makes this program serve one client. Its value is `TRANSPORT:SERVICE`.
 const SERVE: &str = "QUORATE_LIBQB_SERVE";
 
-/// Not a test, but the server of those below: this program runs itself.
+/// The server of the two tests below, which start this program again to run it.
 #[tokio::test]
 async fn serve_one_client() {
     let Some(serve_as) = std::env::var_os(SERVE) else { return };
@@ -253,51 +255,45 @@ async fn serve_one_client() {
     };
     let options = ListenOptions::new(service).connection_type(connection_type);
     let mut listener = options.listen().unwrap();
-    // On a line of its own, whatever the harness has said.
-    eprintln!("\nserving");
+    println!("serving");
     serve(listener.accept().await.unwrap().accept().await.unwrap()).await;
 }
 
-/// Runs a server in a process of its own and a client that outlives it.
-async fn outlived(how: &str, kind: &str) {
-    let service = format!("quorate-libqb-{}-outlived-{how}-{kind}", std::process::id());
-    let mut server = tokio::process::Command::new(std::env::current_exe().unwrap());
-    server.args(["--exact", "libqb::serve_one_client", "--nocapture"]);
-    server.env(SERVE, format!("{kind}:{service}")).kill_on_drop(true);
-    server.stdout(Stdio::null()).stderr(Stdio::piped());
-    let mut server = server.spawn().unwrap();
-    let pid = server.id().unwrap();
-    let mut lines = BufReader::new(server.stderr.take().unwrap()).lines();
-    while lines.next_line().await.unwrap().expect("it serves") != "serving" {}
-    let mut client = tokio::process::Command::new(Judge::get().unwrap().client());
-    let client = client.args(["outlive", &service, how]).kill_on_drop(true).status();
-    let status = tokio::time::timeout(Duration::from_secs(60), client).await;
-    let status = status.expect("the client ends").unwrap();
-    assert!(status.success(), "{how} over {kind}: {status}");
-    let end = server.wait().await.unwrap();
-    assert_eq!(end.signal(), (how == "8").then_some(9), "{end}");
-    if how == "8" {
-        // libqb's client removes the files if it finds in time that the server is dead, and not
-        // their directory.
-        judge::remove_remains_of(pid);
+/// Runs a server in its own process, and a client whose `request` makes that server exit.
+fn run_until_server_exits(request: &str, transport: &str) {
+    let service = format!("quorate-libqb-{}-outlived-{request}-{transport}", std::process::id());
+    let mut command = Command::new(std::env::current_exe().unwrap());
+    run_only(&mut command, "libqb::serve_one_client").env(SERVE, format!("{transport}:{service}"));
+    let mut server = Running::start(&mut command);
+    server.skip_to("serving");
+
+    let mut command = Command::new(Judge::get().unwrap().client());
+    let status = Running::redirected(command.args(["outlive", &service, request])).exit_status();
+    assert!(status.success(), "request {request} over {transport}: {status}");
+
+    let status = server.exit_status();
+    assert_eq!(status.signal(), (request == KILL_SERVER).then_some(9), "{status}");
+    if request == KILL_SERVER {
+        // libqb's client removes the files if it notices the death in time, but never their directory.
+        judge::remove_remains_of(server.id());
     }
-    judge::wait_until_clean_of(pid);
+    judge::wait_until_clean_of(server.id());
 }
 
-#[tokio::test]
-async fn server_exit() {
+#[test]
+fn client_detects_that_the_server_exited() {
     if Judge::get().is_none() {
         return;
     }
-    outlived("7", "shm").await;
-    outlived("7", "socket").await;
+    run_until_server_exits(CLOSE_SERVER, "shm");
+    run_until_server_exits(CLOSE_SERVER, "socket");
 }
 
-#[tokio::test]
-async fn server_failure() {
+#[test]
+fn client_detects_that_the_server_was_killed() {
     if Judge::get().is_none() {
         return;
     }
-    outlived("8", "shm").await;
-    outlived("8", "socket").await;
+    run_until_server_exits(KILL_SERVER, "shm");
+    run_until_server_exits(KILL_SERVER, "socket");
 }

@@ -12,6 +12,7 @@ use qbipc::engine::service::{Answer, Class, Request, Service};
 use quorate_codec::qb::CsError;
 use quorate_codec::qb::header::{RESPONSE_LEN, ResponseHeader};
 use quorate_codec::{DecodeError, Fields};
+use quorate_tests::runtime;
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
 use crate::fakes::pacemaker::Cluster;
@@ -101,7 +102,6 @@ fn attribute(xml: &str, name: &str) -> i64 {
     rest.split('"').next().unwrap().parse().unwrap()
 }
 
-#[tokio::main(flavor = "current_thread")]
 async fn query_and_update(options: ConnectOptions) {
     let builder = Client::<Cib>::builder().connect_options(options.clone());
     let client = builder.call_timeout(LONG).connect().await.unwrap();
@@ -131,5 +131,7 @@ async fn query_and_update(options: ConnectOptions) {
 fn the_cib_is_queried_and_updated() {
     let Some(cluster) = Cluster::start(1) else { return };
     let process = cluster.process(1);
-    std::thread::spawn(move || query_and_update(enter(&process))).join().unwrap();
+    std::thread::spawn(move || runtime::block_on(query_and_update(enter(&process))))
+        .join()
+        .unwrap();
 }

@@ -5,7 +5,7 @@ use std::fmt::Write;
 use std::time::Duration;
 
 use quorate_tests::history::{History, Lab, Outcome, Step};
-use tokio::runtime::{self, Runtime};
+use quorate_tests::runtime;
 use tokio::time::{Instant, sleep};
 use votequorum::{Error, NodeId};
 
@@ -39,17 +39,13 @@ struct Observed {
 }
 
 pub(super) fn compare(history: &History) -> Result<(), Difference> {
-    let expected = runtime(true).block_on(observe_fake(history));
-    runtime(false).block_on(follow_live(history, &expected))
+    let expected = runtime::paused().block_on(observe_fake(history));
+    runtime::block_on(follow_live(history, &expected))
 }
 
 /// Returns what the clients of the fake see of the last step.
 pub(super) fn last_facts_on_fake(history: &History) -> Facts {
-    runtime(true).block_on(observe_fake(history)).pop().unwrap().facts
-}
-
-fn runtime(is_paused: bool) -> Runtime {
-    runtime::Builder::new_current_thread().enable_all().start_paused(is_paused).build().unwrap()
+    runtime::paused().block_on(observe_fake(history)).pop().unwrap().facts
 }
 
 async fn observe_fake(history: &History) -> Vec<Observation> {

@@ -1,30 +1,31 @@
-//! A namespace in which a daemon serves, real or fake.
+//! A real or fake daemon in its own network namespace.
 
-use std::io::Write;
-use std::process::{Child, Command, Stdio};
+use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_fixtures::live::{Config, Corosync, Namespace, QbIpcType, available, wait_until};
+use quorate_tests::process::Running;
 
-/// The programs that judge.
+/// The programs that these tests need.
 pub(crate) const TOOLS: [&str; 5] =
     ["corosync", "corosync-quorumtool", "corosync-cmapctl", "corosync-cpgtool", "corosync-cfgtool"];
 
-/// Whatever answers in a namespace.
+/// A daemon that corosync's tools can be run against.
 pub(crate) trait Judged {
     fn namespace(&self) -> &Namespace;
 
-    /// What a program prints, whatever it returns.
+    /// Returns a program's standard output and standard error, whatever its exit status.
     fn run(&self, program: &str, args: &[&str]) -> String {
-        let output = self.namespace().command(program).args(args).output().expect("it can be run");
+        let output =
+            self.namespace().command(program).args(args).output().expect("the tool is installed");
         let [out, err] =
             [output.stdout, output.stderr].map(|text| String::from_utf8_lossy(&text).into_owned());
         out + &err
     }
 
     fn wait_for_quorum(&self) {
-        wait_until("it is quorate", || {
+        wait_until("the daemon is quorate", || {
             self.run("corosync-quorumtool", &["-s"]).contains("Quorate:          Yes")
         });
     }
@@ -39,7 +40,7 @@ pub(crate) struct Live {
 impl Live {
     pub(crate) fn start(qb_ipc_type: QbIpcType) -> Self {
         let namespace = Arc::new(Namespace::new());
-        // As the fake's, which prints it.
+        // This is the fake's token timeout, which appears in the compared output.
         let config = Config::single(qb_ipc_type).token(Duration::from_millis(600));
         let corosync = Corosync::new(&config, Arc::clone(&namespace));
         corosync.start();
@@ -55,10 +56,10 @@ impl Judged for Live {
     }
 }
 
-/// `fake-corosync`, as a process; killed when this is dropped.
+/// A process of `fake-corosync`, in its own namespace.
 pub(crate) struct Fake {
+    _process: Running,
     namespace: Namespace,
-    process: Child,
 }
 
 impl Fake {
@@ -66,25 +67,20 @@ impl Fake {
         Self::play(qb_ipc_type, nodes, "")
     }
 
-    /// Starts it with a script.
+    /// Starts the fake with a script.
     pub(crate) fn play(qb_ipc_type: QbIpcType, nodes: u32, script: &str) -> Self {
         let namespace = Namespace::new();
         let transport = match qb_ipc_type {
             QbIpcType::Shm => "shm",
             QbIpcType::Socket => "socket",
         };
-        let mut process = Command::new("ip")
-            .args(["netns", "exec", namespace.name(), &quorate_tests::program("fake-corosync")])
-            .args(["--transport", transport, "--nodes", &nodes.to_string(), "--script", "-"])
-            .stdin(Stdio::piped())
-            .stdout(Stdio::null())
-            .spawn()
-            .expect("it can be run");
-        // It reads to the end, which is here.
-        let mut stdin = process.stdin.take().expect("it is piped");
-        stdin.write_all(script.as_bytes()).expect("it reads");
-        drop(stdin);
-        let fake = Self { namespace, process };
+        let mut command = namespace.command(quorate_tests::program("fake-corosync"));
+        command.args(["--transport", transport, "--nodes", &nodes.to_string(), "--script", "-"]);
+        let mut process = Running::redirected(command.stdin(Stdio::piped()).stdout(Stdio::null()));
+        // The fake starts once it has read the whole script.
+        process.write_line(script);
+        process.close_stdin();
+        let fake = Self { _process: process, namespace };
         fake.wait_for_quorum();
         fake
     }
@@ -96,16 +92,7 @@ impl Judged for Fake {
     }
 }
 
-impl Drop for Fake {
-    fn drop(&mut self) {
-        // Its files are removed if it ends by itself.
-        let pid = rustix::process::Pid::from_child(&self.process);
-        let _ = rustix::process::kill_process(pid, rustix::process::Signal::TERM);
-        let _ = self.process.wait();
-    }
-}
-
-/// Compares what a program prints of a real daemon and of a fake, over both transports.
+/// Asserts that a program prints the same for corosync and for the fake, over both transports.
 pub(crate) fn prints_the_same(program: &str, args: &[&str], comparable: impl Fn(&str) -> String) {
     if !available(&TOOLS) {
         return;

@@ -1,17 +1,13 @@
 //! corosync-vqsim: the real engine of every node, in a process each, without a network.
 
 use std::collections::BTreeMap;
-use std::io::{BufRead, BufReader, Write};
-use std::process::{Child, ChildStdin, Command, Stdio};
-use std::sync::mpsc::{self, Receiver};
-use std::time::{Duration, Instant};
+use std::process::{Command, Stdio};
+
+use quorate_tests::process::Running;
 
 use crate::fakes::engine_against_daemons::vqsim::world::Scenario;
 
-/// How long the simulator may take for anything.
-const PATIENCE: Duration = Duration::from_secs(60);
-
-/// A comment, which does nothing.
+/// A comment. Its echo marks the end of the previous command's output.
 const END: &str = "# end";
 
 /// What the simulator shows of each node.
@@ -22,15 +18,13 @@ pub(crate) struct NodeShown {
     pub(crate) quorate: bool,
     pub(crate) ring_node: u32,
     pub(crate) ring_seq: u64,
-    /// In the order in which they came to their partition.
+    /// In the order in which they joined their partition.
     pub(crate) members: Vec<u32>,
 }
 
 #[derive(Debug)]
 pub(crate) struct Simulator {
-    child: Child,
-    input: Option<ChildStdin>,
-    lines: Receiver<String>,
+    process: Running,
     _folder: tempfile::TempDir,
 }
 
@@ -40,38 +34,25 @@ impl Simulator {
         let folder = tempfile::Builder::new().prefix("quorate-vqsim-").tempdir().unwrap();
         let config = folder.path().join("corosync.conf");
         std::fs::write(&config, configuration(scenario)).unwrap();
-        // Its option for another configuration file does nothing in 3.1.7.
+        // vqsim's option for a configuration file has no effect in 3.1.7.
         let script = "mount --bind \"$0\" /etc/corosync/corosync.conf && exec corosync-vqsim 2>&1";
-        let mut child = Command::new("unshare")
-            .args(["--mount", "sh", "-c", script])
-            .arg(config)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .spawn()
-            .unwrap();
-        let input = child.stdin.take();
-        let output = BufReader::new(child.stdout.take().unwrap());
-        let (sender, lines) = mpsc::channel();
-        std::thread::spawn(move || {
-            output.lines().map_while(Result::ok).try_for_each(|line| sender.send(line))
-        });
-        Self { child, input, lines, _folder: folder }
+        let mut command = Command::new("unshare");
+        command.args(["--mount", "sh", "-c", script]).arg(config).stdin(Stdio::piped());
+        Self { process: Running::start(&mut command), _folder: folder }
     }
 
     pub(crate) fn command(&mut self, command: &str) {
-        let input = self.input.as_mut().unwrap();
-        writeln!(input, "{command}").unwrap();
-        input.flush().unwrap();
+        self.process.write_line(command);
     }
 
-    /// The state of all nodes that run and have printed theirs.
+    /// Returns the state of every running node that has printed one.
     pub(crate) fn show(&mut self) -> Shown {
         self.command("show");
         self.command(END);
         let mut shown = Shown::new();
         loop {
-            let line = self.lines.recv_timeout(PATIENCE).expect("vqsim shows its state");
-            // Commands are echoed. What was shown before ours is of no interest.
+            let line = self.process.line().expect("vqsim shows its state");
+            // Commands are echoed, and any state before the echo of `show` is stale.
             if line.ends_with("show") {
                 shown.clear();
             } else if line.ends_with(END) {
@@ -84,25 +65,13 @@ impl Simulator {
 }
 
 impl Drop for Simulator {
+    /// Unlike SIGTERM, `exit` also ends the processes of the nodes.
     fn drop(&mut self) {
-        if let Some(mut input) = self.input.take() {
-            let _ = writeln!(input, "exit");
+        if self.process.is_running() {
+            self.process.write_line("exit");
+            self.process.wait();
         }
-        reap(&mut self.child, PATIENCE);
     }
-}
-
-/// Waits for a program to end, and ends it if it does not.
-fn reap(child: &mut Child, within: Duration) {
-    let deadline = Instant::now() + within;
-    while Instant::now() < deadline {
-        if !matches!(child.try_wait(), Ok(None)) {
-            return;
-        }
-        std::thread::sleep(Duration::from_millis(10));
-    }
-    let _ = child.kill();
-    let _ = child.wait();
 }
 
 fn configuration(scenario: &Scenario) -> String {
