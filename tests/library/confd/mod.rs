@@ -7,7 +7,6 @@ mod controller;
 mod deadlines;
 mod events;
 mod eviction;
-mod faults;
 mod liveness;
 mod orders;
 mod read_only;

@@ -14,21 +14,22 @@ use std::time::Duration;
 use confd_ha::{Builder, Client, Error, ErrorKind, Event, Events};
 use quorate_codec::confd_ha::Notification;
 use quorate_fixtures::confd::FakeConfd;
+use quorate_tests::runtime;
 use tempfile::TempDir;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use crate::leaks::{Holdings, alone};
 
-/// Longer than anything takes that does not hang.
+/// A timeout that only a hang can reach.
 const LONG: Duration = Duration::from_secs(60);
 
-/// The deadline of what is expected not to happen.
+/// The timeout of calls that are expected to time out.
 const SHORT: Duration = Duration::from_millis(50);
 
 /// How often a future may be polled. One that reads a frame of 1 MiB in small pieces needs some
 /// hundreds; one that spins until its deadline needs tens of thousands.
-const MOST_POLLS: usize = 2000;
+const MAX_POLLS: usize = 2000;
 
 /// How a client reaches the daemon.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -38,15 +39,13 @@ enum Transport {
     Unix,
 }
 
-/// Runs all cases at the same time, each with a daemon of its own, and counts what is left.
+/// Runs all cases concurrently, and then checks for leaks.
 fn run<C, F>(cases: Vec<C>, test: impl Fn(C, PathBuf) -> F)
 where
     F: Future<Output = ()> + Send + 'static,
 {
     let _alone = alone();
-    let runtime =
-        tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
-    runtime.unwrap().block_on(async {
+    runtime::multi_thread(2).block_on(async {
         let root = tempfile::tempdir().unwrap();
         let before = Holdings::now(root.path());
         let mut running = JoinSet::new();
@@ -81,7 +80,7 @@ impl Daemon {
         match (self.fake.tcp_addr(), self.fake.unix_path()) {
             (Some(address), _) => builder.tcp(address.to_string()),
             (None, Some(path)) => builder.unix(path),
-            (None, None) => unreachable!("it listens somewhere"),
+            (None, None) => unreachable!("the fake has an endpoint"),
         }
     }
 
@@ -97,7 +96,7 @@ impl Daemon {
         self.builder().events().unwrap().subscribe().await.unwrap()
     }
 
-    /// Ends the daemon, once it is certain that no other client was disturbed.
+    /// Asserts that the other clients still work, and stops the daemon.
     async fn end(self, controller: Option<Client>, subscriber: Option<Events>, case: &str) {
         if let Some(controller) = controller {
             let status = controller.status().await;
@@ -108,7 +107,7 @@ impl Daemon {
             loop {
                 let event = timeout(LONG, subscriber.next()).await;
                 let event = event.unwrap_or_else(|_| panic!("{case}: the subscriber waits"));
-                match event.expect("it has not ended") {
+                match event.expect("the stream is open") {
                     Ok(Event::HealthCheck) => break,
                     Ok(_) => {}
                     Err(error) => panic!("{case}: the subscriber is disturbed: {error}"),
@@ -119,7 +118,7 @@ impl Daemon {
     }
 }
 
-/// Waits for it: not forever, and without spinning.
+/// Awaits a future, and fails if it hangs or busy-polls.
 async fn patiently<F: Future>(future: F, case: &str) -> F::Output {
     let mut polls = 0;
     let mut future = pin!(future);
@@ -128,8 +127,8 @@ async fn patiently<F: Future>(future: F, case: &str) -> F::Output {
         future.as_mut().poll(cx)
     });
     let output = timeout(LONG, counted).await;
-    let output = output.unwrap_or_else(|_| panic!("{case}: it hangs"));
-    assert!(polls <= MOST_POLLS, "{case}: polled {polls} times");
+    let output = output.unwrap_or_else(|_| panic!("{case}: the future hangs"));
+    assert!(polls <= MAX_POLLS, "{case}: polled {polls} times");
     output
 }
 

@@ -1,12 +1,15 @@
-//! A daemon that goes wrong with an order.
+//! Every faulty reaction of a daemon to every order.
 
+use std::error::Error as _;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use confd_ha::ErrorKind::{Closed, Evicted, Protocol, Refused, Timeout};
 use confd_ha::{Client, Error, ErrorCode, ErrorKind, Node, Wait};
 use quorate_codec::confd_ha::{OrderNumber, Refusal};
-use quorate_fixtures::confd::Reaction;
+use quorate_fixtures::confd::{FakeConfd, Reaction};
 
+use self::Outcome::{Answered, Ends, EndsAfterwards, Fails};
 use super::{Daemon, LONG, SHORT, Transport, expect, patiently, run};
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -14,9 +17,9 @@ enum Order {
     Status,
     BePrimary,
     BeSecondary,
-    /// Without waiting: it is not answered, and the next order is the first to notice anything.
-    BeSecondaryAtOnce,
-    /// Without waiting, and its result is taken from the events.
+    /// With `Wait::No`. It has no reply, so only the next order can notice a fault.
+    BeSecondaryNoWait,
+    /// With `Wait::No`, and the result is read from the event socket.
     BeSecondaryJoined,
     BeNone,
     BeRelay,
@@ -27,191 +30,265 @@ const ORDERS: [Order; 8] = [
     Order::Status,
     Order::BePrimary,
     Order::BeSecondary,
-    Order::BeSecondaryAtOnce,
+    Order::BeSecondaryNoWait,
     Order::BeSecondaryJoined,
     Order::BeNone,
     Order::BeRelay,
     Order::SecondaryDead,
 ];
 
-/// What becomes of an order, and of the connection.
+/// The expected result of an order that has a reply, and of the orders after it.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Outcome {
-    /// It is answered, if only by a refusal, and the connection goes on.
+    /// The order succeeds or is refused, and the connection stays usable.
     Answered,
-    /// It fails like this, and the connection goes on.
+    /// The order fails with this kind, and the connection stays usable.
     Fails(ErrorKind),
-    /// It fails like this, and so does everything after it, like that.
+    /// The order fails with the first kind, and every later order with the second.
     Ends(ErrorKind, ErrorKind),
-    /// It is answered; what comes after it is not.
+    /// The order is answered, and a later one fails on a surplus reply.
     EndsAfterwards,
 }
 
-fn reactions() -> Vec<(Reaction, Outcome)> {
-    use ErrorKind::{Closed, Evicted, Protocol, Refused, Timeout};
-    let refusal = Refusal::new(ErrorCode::Internal);
+/// A reaction, its outcome, and texts that the result of [`describe`] has to contain.
+type Row = (Reaction, Outcome, &'static [&'static str]);
+
+fn reactions_to_any_order() -> Vec<Row> {
     vec![
-        (Reaction::Refuse(refusal), Outcome::Fails(Refused)),
-        (Reaction::Delay(SHORT), Outcome::Answered),
-        (Reaction::AnswerAnyway, Outcome::Answered),
-        (Reaction::Repeat(1000), Outcome::EndsAfterwards),
-        (Reaction::Silent, Outcome::Ends(Timeout, Timeout)),
-        (Reaction::Delay(LONG), Outcome::Ends(Timeout, Timeout)),
-        (Reaction::HalfFrame, Outcome::Ends(Timeout, Timeout)),
-        // The daemon is still there: it is taken for one that prefers another controller.
-        (Reaction::Close, Outcome::Ends(Evicted, Evicted)),
-        (Reaction::CloseMidFrame, Outcome::Ends(Closed, Closed)),
-        (Reaction::Garbage, Outcome::Fails(Protocol)),
-        (Reaction::HugeLength, Outcome::Ends(Protocol, Closed)),
-        (Reaction::DeepNesting, Outcome::Fails(Protocol)),
-        (Reaction::Send(b"\0\0\0\0".to_vec()), Outcome::Fails(Protocol)),
-        (Reaction::WrongShape, Outcome::Fails(Protocol)),
+        (Reaction::Refuse(Refusal::new(ErrorCode::Internal)), Fails(Refused), &["refused"]),
+        (Reaction::Delay(SHORT), Answered, &[]),
+        (Reaction::AnswerAnyway, Answered, &[]),
+        (Reaction::Repeat(1000), EndsAfterwards, &[]),
+        (Reaction::Silent, Ends(Timeout, Timeout), &["timeout"]),
+        (Reaction::Delay(LONG), Ends(Timeout, Timeout), &["timeout"]),
+        (Reaction::HalfFrame, Ends(Timeout, Timeout), &["timeout"]),
+        // The daemon still accepts connections, so the close looks like an eviction.
+        (Reaction::Close, Ends(Evicted, Evicted), &["another controller"]),
+        (Reaction::CloseMidFrame, Ends(Closed, Closed), &["inside a frame"]),
+        (Reaction::Garbage, Fails(Protocol), &["malformed answer", "found 222"]),
+        (
+            Reaction::HugeLength,
+            Ends(Protocol, Closed),
+            &["source: frame: length at offset 0: found 4294967295"],
+        ),
+        (Reaction::DeepNesting, Fails(Protocol), &["at most 16 levels of nesting"]),
+        (send(b"\0\0\0\0"), Fails(Protocol), &["1 bytes needed, 0 left"]),
+        (Reaction::WrongShape, Fails(Protocol), &["unexpected answer"]),
     ]
 }
 
-#[test]
-fn every_reaction_to_every_order_over_tcp() {
-    run(cases(Transport::Tcp), meet);
+/// Reactions whose error names the order, or a field of its reply.
+fn reactions_to(order: Order) -> Vec<Row> {
+    const NOT_A_TERM: &str = "malformed answer to status: status reply";
+    match order {
+        Order::Status => vec![
+            (
+                Reaction::Garbage,
+                Fails(Protocol),
+                &[NOT_A_TERM, "source: status reply: status reply at offset 0: found 222"],
+            ),
+            (Reaction::DeepNesting, Fails(Protocol), &[NOT_A_TERM]),
+            (send(b"\0\0\0\0"), Fails(Protocol), &[NOT_A_TERM]),
+            (
+                send(b"\0\0\0\x08\x83h\x02a\x01a\x05j"),
+                Fails(Protocol),
+                &["malformed answer to status: nodes at offset 5"],
+            ),
+            (
+                send(b"\0\0\0\x0f\x83h\x02d\0\x05errorw\x02no"),
+                Fails(Protocol),
+                &["malformed answer to status: error code at offset 11"],
+            ),
+            (
+                send(b"\0\0\0\x1b\x83h\x02a\x03l\0\0\0\x01h\x02h\x03a\x01a\x02a\x03m\0\0\0\x01aj"),
+                Fails(Protocol),
+                &["malformed answer to status: node id at offset 12"],
+            ),
+            (Reaction::WrongShape, Fails(Protocol), &["unexpected answer to status: ok"]),
+        ],
+        Order::BeNone => vec![
+            (Reaction::WrongShape, Fails(Protocol), &["unexpected answer to be-none: {1,[]}"]),
+            // `ok` is the only atom that means success.
+            (send(b"\0\0\0\x09\x83d\0\x05error"), Fails(Protocol), &["be-none"]),
+        ],
+        _ => Vec::new(),
+    }
+}
+
+fn send(bytes: &[u8]) -> Reaction {
+    Reaction::Send(bytes.to_vec())
 }
 
 #[test]
-fn every_reaction_to_every_order_over_tcp6() {
-    run(cases(Transport::Tcp6), meet);
+fn every_reaction_has_its_outcome_over_ipv4() {
+    run(cases(Transport::Tcp), check);
 }
 
 #[test]
-fn every_reaction_to_every_order_over_unix_sockets() {
-    run(cases(Transport::Unix), meet);
+fn every_reaction_has_its_outcome_over_ipv6() {
+    run(cases(Transport::Tcp6), check);
 }
 
-type Case = (Transport, Order, Reaction, Outcome);
+#[test]
+fn every_reaction_has_its_outcome_over_unix_sockets() {
+    run(cases(Transport::Unix), check);
+}
+
+#[test]
+fn unsolicited_ok_fails_one_of_the_next_two_orders() {
+    run(vec![()], async |(), _root| {
+        let fake = FakeConfd::builder().tcp("127.0.0.1:0").peer(primary()).start().await.unwrap();
+        fake.react(OrderNumber::BeSecondary, Reaction::AnswerAnyway);
+        let builder = Client::builder().token("token").tcp(fake.tcp_addr().unwrap().to_string());
+        let client = builder.connect_timeout(LONG).connect().await.unwrap().with_timeout(LONG);
+        Order::BeSecondaryNoWait.send(&client).await.unwrap();
+
+        // The reply may still be in flight when the first status is answered.
+        let result = match client.status().await {
+            Ok(_) => client.status().await,
+            failed => failed,
+        };
+        expect(result, Protocol, "unsolicited ok");
+        fake.stop().await;
+    });
+}
+
+type Case = (Transport, Order, Row);
 
 fn cases(transport: Transport) -> Vec<Case> {
-    let with =
-        |order| reactions().into_iter().map(move |(r, outcome)| (transport, order, r, outcome));
-    ORDERS.into_iter().flat_map(with).collect()
+    let mut cases = Vec::new();
+    for order in ORDERS {
+        let rows = reactions_to_any_order().into_iter().chain(reactions_to(order));
+        cases.extend(rows.map(|row| (transport, order, row)));
+    }
+    cases
 }
 
-async fn meet((transport, order, reaction, outcome): Case, root: PathBuf) {
+async fn check((transport, order, row): Case, root: PathBuf) {
+    let (reaction, outcome, _) = &row;
     let case = &format!("{reaction:?} to {order:?} over {transport:?}");
     let daemon = Daemon::start(transport, &root).await;
     let subscriber = daemon.subscriber().await;
     let client = daemon.builder().connect().await.unwrap();
     let client = client.with_timeout(match outcome {
-        Outcome::Ends(ErrorKind::Timeout, _) => SHORT,
+        Ends(Timeout, _) => SHORT,
         _ => LONG,
     });
     daemon.fake.react(order.number(), reaction.clone());
     match order {
-        Order::BeSecondaryAtOnce => {
-            patiently(order.give(&client), case).await.unwrap();
+        Order::BeSecondaryNoWait => {
+            patiently(order.send(&client), case).await.unwrap();
             daemon.fake.wait_for_orders(1).await;
-            afterwards(&client, &reaction, case).await;
+            check_next_order(&client, reaction, case).await;
         }
-        Order::BeSecondaryJoined => joined(&client, &reaction, case).await,
-        _ => answered(&daemon, &client, order, outcome, case).await,
+        Order::BeSecondaryJoined => check_join(&client, reaction, case).await,
+        _ => check_outcome(&daemon, &client, order, &row, case).await,
     }
-    // However it ended, another connection can be made.
+    // The daemon has to accept a new controller after any outcome.
     drop(client);
     daemon.controller().await;
     daemon.end(None, Some(subscriber), case).await;
 }
 
-/// Of an order that is to be answered.
-async fn answered(daemon: &Daemon, client: &Client, order: Order, outcome: Outcome, case: &str) {
-    let result = patiently(order.give(client), case).await;
-    let after = || patiently(client.status(), case);
+/// Sends an order that has a reply, and compares the result with its row.
+async fn check_outcome(daemon: &Daemon, client: &Client, order: Order, row: &Row, case: &str) {
+    let (_, outcome, texts) = *row;
+    let connections = daemon.fake.connections();
+    let result = patiently(order.send(client), case).await;
+    let description = result.as_ref().err().map(describe).unwrap_or_default();
+    for text in texts {
+        assert!(description.contains(text), "{case}: no {text:?} in {description:?}");
+    }
+
+    let next_order = async || patiently(client.status(), case).await.map(drop);
     match outcome {
-        Outcome::Answered => {
-            check_answered(result, case);
-            after().await.unwrap_or_else(|error| panic!("{case}: then {error}"));
+        Answered => {
+            assert!(is_answered(&result), "{case}: {result:?}");
+            next_order().await.unwrap_or_else(|error| panic!("{case}: then {error}"));
         }
-        Outcome::Fails(kind) => {
-            expect(result, kind, case);
-            after().await.unwrap_or_else(|error| panic!("{case}: then {error}"));
+        Fails(kind) => {
+            assert!(!expect(result, kind, case).is_closed(), "{case}");
+            next_order().await.unwrap_or_else(|error| panic!("{case}: then {error}"));
+            assert_eq!(daemon.fake.connections(), connections, "{case}: the client reconnected");
         }
-        Outcome::Ends(kind, then) => {
+        Ends(kind, later_kind) => {
             let error = expect(result, kind, case);
-            // One that was sent at the last moment is still to be read.
+            // After a short timeout, the daemon may not have read the order yet.
             daemon.fake.wait_for_orders(1).await;
-            // Whether the order was obeyed is not known.
+            // The order may have been executed.
             assert!(!error.is_retryable(), "{case}: {error}");
             for _ in 0..2 {
-                expect(after().await, then, case);
+                // A timeout leaves the connection open, and later orders unsent.
+                let error = expect(next_order().await, later_kind, case);
+                assert_eq!(error.is_closed(), later_kind != Timeout, "{case}: {error}");
+                assert_eq!(error.is_retryable(), later_kind == Timeout, "{case}: {error}");
             }
         }
-        Outcome::EndsAfterwards => {
-            check_answered(result, case);
-            // That to the first may be taken for that to the second, if it comes late enough; but
-            // there are more.
-            let mut then = after().await.map(drop);
-            while is_answered(&then) {
-                then = after().await.map(drop);
+        EndsAfterwards => {
+            assert!(is_answered(&result), "{case}: {result:?}");
+            // A surplus reply that arrives late enough passes for that of the next order.
+            let mut result = next_order().await;
+            while is_answered(&result) {
+                result = next_order().await;
             }
-            expect(then, ErrorKind::Protocol, case);
-            expect(after().await, ErrorKind::Closed, case);
+            expect(result, Protocol, case);
+            expect(next_order().await, Closed, case);
         }
     }
 }
 
-/// Of an order that is not to be answered: what the next one meets.
-async fn afterwards(client: &Client, reaction: &Reaction, case: &str) {
-    let mut next = patiently(client.status(), case).await.map(drop);
-    match reaction {
-        Reaction::Refuse(_) | Reaction::Repeat(_) | Reaction::Delay(SHORT) => {
-            next.unwrap_or_else(|error| panic!("{case}: {error}"));
-            return;
-        }
-        _ => {}
+/// Checks the order that follows one without a reply.
+async fn check_next_order(client: &Client, reaction: &Reaction, case: &str) {
+    let mut result = patiently(client.status(), case).await.map(drop);
+    if matches!(reaction, Reaction::Refuse(_) | Reaction::Repeat(_) | Reaction::Delay(SHORT)) {
+        return result.unwrap_or_else(|error| panic!("{case}: {error}"));
     }
-    // What was sent may come after the next order is; then, looking like an answer, it is taken for
-    // the answer, and found out when it is not the last.
-    while is_answered(&next) {
+    // A stray frame can pass for the reply to this order. The real reply then exposes it.
+    while is_answered(&result) {
         tokio::time::sleep(Duration::from_millis(1)).await;
-        next = patiently(client.status(), case).await.map(drop);
+        result = patiently(client.status(), case).await.map(drop);
     }
-    match reaction {
-        Reaction::Silent | Reaction::Delay(_) => drop(expect(next, ErrorKind::Timeout, case)),
-        Reaction::Close => drop(expect(next, ErrorKind::Evicted, case)),
-        // The first half may come before the order, or after it.
-        Reaction::HalfFrame | Reaction::CloseMidFrame => {
-            let error = next.expect_err(case);
-            let kinds =
-                [ErrorKind::Protocol, ErrorKind::Timeout, ErrorKind::Closed, ErrorKind::Evicted];
-            assert!(kinds.contains(&error.kind()), "{case}: {error}");
-        }
-        _ => drop(expect(next, ErrorKind::Protocol, case)),
+    let kinds: &[ErrorKind] = match reaction {
+        Reaction::Silent | Reaction::Delay(_) => &[Timeout],
+        Reaction::Close => &[Evicted],
+        // The kind depends on whether the partial frame arrives before the order is sent.
+        Reaction::HalfFrame | Reaction::CloseMidFrame => &[Protocol, Timeout, Closed, Evicted],
+        _ => &[Protocol],
+    };
+    let error = result.expect_err(case);
+    assert!(kinds.contains(&error.kind()), "{case}: {error}");
+}
+
+/// Checks an order whose result is an event.
+async fn check_join(client: &Client, reaction: &Reaction, case: &str) {
+    let (timeout, kind) = match reaction {
+        // The event arrives, and reports that there is no such primary.
+        Reaction::Refuse(_)
+        | Reaction::Delay(SHORT)
+        | Reaction::AnswerAnyway
+        | Reaction::Repeat(_) => (LONG, Refused),
+        // A fault on the HA socket does not prove that no event will follow.
+        _ => (SHORT, Timeout),
+    };
+    let client = client.with_timeout(timeout);
+    expect(patiently(Order::BeSecondaryJoined.send(&client), case).await, kind, case);
+}
+
+/// Returns the text of an error, followed by that of its source.
+fn describe(error: &Error) -> String {
+    match error.source() {
+        Some(source) => format!("{error}; source: {source}"),
+        None => error.to_string(),
     }
 }
 
-/// Of an order whose result is an event, which need not come.
-async fn joined(client: &Client, reaction: &Reaction, case: &str) {
-    match reaction {
-        // It is obeyed, or refused by an event: there is no such primary.
-        Reaction::Refuse(_) | Reaction::Delay(SHORT) | Reaction::AnswerAnyway => {
-            let result = patiently(Order::BeSecondaryJoined.give(client), case).await;
-            expect(result, ErrorKind::Refused, case);
-        }
-        Reaction::Repeat(_) => {
-            let result = patiently(Order::BeSecondaryJoined.give(client), case).await;
-            expect(result, ErrorKind::Refused, case);
-        }
-        // Nothing of what goes wrong with the HA socket tells that there will be no event.
-        _ => {
-            let client = client.with_timeout(SHORT);
-            let result = patiently(Order::BeSecondaryJoined.give(&client), case).await;
-            expect(result, ErrorKind::Timeout, case);
-        }
-    }
-}
-
-fn check_answered(result: Result<(), Error>, case: &str) {
-    assert!(is_answered(&result), "{case}: {result:?}");
-}
-
-/// Whether it was answered, if only by a refusal.
+/// Returns `true` for a success or a refusal.
 fn is_answered(result: &Result<(), Error>) -> bool {
-    result.as_ref().err().is_none_or(|error| error.kind() == ErrorKind::Refused)
+    result.as_ref().err().is_none_or(|error| error.kind() == Refused)
+}
+
+fn primary() -> Node {
+    Node::new("node0", "127.0.0.1")
 }
 
 impl Order {
@@ -219,7 +296,7 @@ impl Order {
         match self {
             Self::Status => OrderNumber::Status,
             Self::BePrimary => OrderNumber::BePrimary,
-            Self::BeSecondary | Self::BeSecondaryAtOnce | Self::BeSecondaryJoined => {
+            Self::BeSecondary | Self::BeSecondaryNoWait | Self::BeSecondaryJoined => {
                 OrderNumber::BeSecondary
             }
             Self::BeNone => OrderNumber::BeNone,
@@ -228,13 +305,12 @@ impl Order {
         }
     }
 
-    async fn give(self, client: &Client) -> Result<(), Error> {
-        let primary = || Node::new("node0", "127.0.0.1");
+    async fn send(self, client: &Client) -> Result<(), Error> {
         match self {
             Self::Status => client.status().await.map(drop),
             Self::BePrimary => client.be_primary("node1").await,
             Self::BeSecondary => client.be_secondary("node1", primary(), Wait::ForSync).await,
-            Self::BeSecondaryAtOnce => client.be_secondary("node1", primary(), Wait::No).await,
+            Self::BeSecondaryNoWait => client.be_secondary("node1", primary(), Wait::No).await,
             Self::BeSecondaryJoined => client.be_secondary_joined("node1", primary()).await,
             Self::BeNone => client.be_none().await,
             Self::BeRelay => client.be_relay().await,
