@@ -125,7 +125,8 @@ const HANGS: &str =
 
 #[test]
 fn hung_hook_is_killed_with_its_children() {
-    with_enough_time(|limit| {
+    let expected = ["1 2 3", "1 2"];
+    let members = with_enough_time(|limit| {
         let service = service(&format!("notify-hangs-{limit}"));
         let dir = tempdir().unwrap();
         let mark = Mark::new("hangs");
@@ -143,8 +144,12 @@ fn hung_hook_is_killed_with_its_children() {
         times_out();
         fake.leave(3).unwrap();
         times_out();
-        lines(&log) == ["1 2 3", "1 2"]
+
+        let members = lines(&log);
+        assert!(members.iter().all(|line| expected.contains(&line.as_str())), "{members:?}");
+        (members.len() >= expected.len()).then_some(members)
     });
+    assert_eq!(members, expected);
 }
 
 #[test]

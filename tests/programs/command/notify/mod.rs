@@ -36,10 +36,13 @@ pub(crate) fn wait_for(notify: &mut Running, quorate: &str, reason: &str) -> Val
     })
 }
 
-/// Runs a case with longer and longer time limits for its hook, until it reports that the hook got as far
-/// as the case needs. On a loaded machine, a shell can take seconds to start.
-fn with_enough_time(case: impl FnMut(&str) -> bool) {
-    assert!(["300ms", "2s", "8s", "30s"].into_iter().any(case), "the hook did not start in time");
+/// Calls `run` with growing timeouts for its hook, until it returns `Some`.
+///
+/// On a loaded machine, a shell can time out before it has started. `run` returns `None` only for that.
+/// It must not retry a wrong result, which would then pass if one of the runs were right.
+fn with_enough_time<T>(run: impl FnMut(&str) -> Option<T>) -> T {
+    let timeouts = ["300ms", "2s", "8s", "30s"];
+    timeouts.into_iter().find_map(run).expect("the hook starts within the longest timeout")
 }
 
 /// Returns the lines of a file, or none if it does not exist.

@@ -141,7 +141,7 @@ fn a_timeout_reaches_processes_outside_the_group() {
                 Running::start(mark.put_on(&mut notify(&service)).args(words).arg(&started));
             running.wait_for("the timeout", |line| line["problem"] == "timed out");
             wait_until(script, || mark.count() == 1);
-            started.exists()
+            started.exists().then_some(())
         });
     }
 }
