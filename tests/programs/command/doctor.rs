@@ -171,7 +171,7 @@ fn allow_offline_excuses_missing_nodes_but_not_lost_quorum() {
         |nodes| Report::of(&fake.output(&format!("doctor --json --allow-offline {nodes}")));
     report("n4").assert(1, &["nodes"]);
     report("n4,5").assert(0, &[]);
-    // It does not excuse the loss of quorum.
+    // A loss of quorum is still a problem.
     fake.crash(3).unwrap();
     report("n3,n4,n5").assert(1, &["quorum"]);
     assert_eq!(fake.output("doctor --nagios --allow-offline n9").status.code(), Some(3));
@@ -330,11 +330,11 @@ fn unreachable_corosync_is_diagnosed_by_cause() {
 
 /// Runs `doctor` as `nobody`.
 fn as_another_user(node: &Corosync) -> Report {
-    // The directory of the build may be closed to others.
+    // Other users may have no access to the build directory.
     let dir = tempfile::tempdir().unwrap();
     std::fs::set_permissions(dir.path(), PermissionsExt::from_mode(0o755)).unwrap();
     let program = dir.path().join("quorate");
-    // Written by another process: one forked by a parallel test would keep it open, and so busy.
+    // A child writes the file. If we did, a parallel fork could hold it open and cause ETXTBSY.
     let copied = Command::new("cp").arg(quorate_tests::program("quorate")).arg(&program).status();
     assert!(copied.unwrap().success());
     let mut command = Command::new(program);

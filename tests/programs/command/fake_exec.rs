@@ -37,7 +37,7 @@ impl Sandbox {
         let mut sandbox = Self::new();
         if geteuid().is_root() {
             let bin = tempfile::tempdir().unwrap();
-            // A child of another test could inherit a descriptor that this process writes the copy with.
+            // A child writes the copy. If we did, a parallel fork could hold it open and cause ETXTBSY.
             let mut copy = Command::new("install");
             assert!(copy.arg(program("quorate")).arg(bin.path()).status().unwrap().success());
             fs::set_permissions(&bin, Permissions::from_mode(0o755)).unwrap();
@@ -156,7 +156,7 @@ fn corosyncs_tools_run_on_each_node_without_root() {
     }
 }
 
-/// Returns a block of the guide, counted among those of its language.
+/// Returns the guide's code block number `index` in `language`.
 fn guide_block(language: &str, index: usize) -> String {
     let page = fs::read_to_string(root().join("docs/guide/other-languages.md")).unwrap();
     let rest = page.split(&format!("```{language}\n")).nth(index + 1).unwrap();

@@ -199,7 +199,7 @@ fn the_terminal_is_restored() {
 }
 
 #[test]
-fn a_reading_expires_while_corosync_hangs() {
+fn state_becomes_unknown_while_corosync_hangs() {
     let Some(tmux) = Tmux::start() else { return };
     let service = service("top-stale");
     let fake = start_fake(&service);
@@ -220,7 +220,7 @@ fn a_reading_expires_while_corosync_hangs() {
 }
 
 #[test]
-fn scripts_get_plain_tables() {
+fn count_json_and_pipes_disable_the_full_screen() {
     let service = service("top-plain");
     let _fake = start_fake(&service);
     for (rest, text) in

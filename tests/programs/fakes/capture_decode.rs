@@ -1,26 +1,22 @@
-//! The program `capture`: its reports on recordings that are sound, and on those that are not.
+//! `capture decode`, on valid and on corrupt recordings.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use quorate_fixtures::captures::{confd, corosync};
+use quorate_tests::process::{json_lines, stderr};
 use serde_json::{Value, json};
 
 fn decode(files: &[&Path]) -> Output {
     Command::new(quorate_tests::program("capture")).arg("decode").args(files).output().unwrap()
 }
 
-fn lines(output: &Output) -> Vec<Value> {
-    let text = std::str::from_utf8(&output.stdout).unwrap();
-    text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
-}
-
 fn recordings(directory: &Path) -> Vec<PathBuf> {
     fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()).collect()
 }
 
-/// Everything that is recorded, without the closing of connections.
+/// Returns the messages of a recording, as they are in its file.
 fn recorded(file: &Path) -> Vec<Value> {
     let recording: Value = serde_json::from_str(&fs::read_to_string(file).unwrap()).unwrap();
     let messages = recording.get("messages").or_else(|| recording.get("transcript")).unwrap();
@@ -28,7 +24,7 @@ fn recorded(file: &Path) -> Vec<Value> {
 }
 
 #[test]
-fn every_recording_is_a_line_per_message() {
+fn every_recording_decodes_to_one_line_per_message() {
     let directories = recordings(corosync::directory().parent().unwrap());
     assert_eq!(directories.len(), 7, "ConfD, five services and whole programs");
     let files: Vec<_> = directories.iter().flat_map(|directory| recordings(directory)).collect();
@@ -37,7 +33,7 @@ fn every_recording_is_a_line_per_message() {
         let output = decode(&[&file]);
         assert_eq!(output.status.code(), Some(0), "{}", file.display());
         assert_eq!(output.stderr, b"", "{}", file.display());
-        let lines = lines(&output);
+        let lines = json_lines(&output);
         let mut bytes = 0;
         for line in &lines {
             assert!(line["n"].is_u64() && line["conn"].is_u64(), "{line}");
@@ -59,11 +55,11 @@ fn every_recording_is_a_line_per_message() {
 }
 
 #[test]
-fn what_a_client_refused_is_an_invalid_line() {
+fn message_that_the_client_rejected_is_marked_invalid() {
     let file = confd::directory().join("status_atom_reply.json");
     let output = decode(&[&file]);
     assert_eq!(output.status.code(), Some(0));
-    let lines = lines(&output);
+    let lines = json_lines(&output);
     let invalid = lines.iter().find(|line| line["name"] == "invalid").unwrap();
     assert_eq!((&invalid["taken_for"], &invalid["dir"]), (&"status_reply".into(), &"s2c".into()));
     let file = confd::directory().join("reject_deep_nesting.json");
@@ -76,26 +72,26 @@ fn what_a_client_refused_is_an_invalid_line() {
 }
 
 fn lines_of(file: &Path) -> Vec<Value> {
-    lines(&decode(&[file]))
+    json_lines(&decode(&[file]))
 }
 
-/// Spoils a recording, and what `capture decode` says of that.
-fn complaint(file: &Path, spoil: impl FnOnce(&mut Value)) -> String {
+/// Edits a copy of a recording, and returns the error that `capture decode` prints for it.
+fn error_after_edit(file: &Path, edit: impl FnOnce(&mut Value)) -> String {
     let mut recording = serde_json::from_str(&fs::read_to_string(file).unwrap()).unwrap();
-    spoil(&mut recording);
-    complaint_about(&recording.to_string())
+    edit(&mut recording);
+    decode_error(&recording.to_string())
 }
 
-fn complaint_about(text: &str) -> String {
+fn decode_error(text: &str) -> String {
     let dir = tempfile::tempdir().unwrap();
-    let file = dir.path().join("spoilt.json");
+    let file = dir.path().join("corrupt.json");
     fs::write(&file, text).unwrap();
     let output = decode(&[&file]);
     assert_eq!(output.status.code(), Some(1), "{text}");
-    let complaint = String::from_utf8(output.stderr).unwrap();
-    assert_eq!(complaint.lines().count(), 1, "{complaint}");
-    let said = complaint.strip_prefix(&format!("capture: {}: ", file.display()));
-    said.unwrap_or_else(|| panic!("{complaint}")).trim_end().to_owned()
+    let line = stderr(&output);
+    assert_eq!(line.lines().count(), 1, "{line}");
+    let error = line.strip_prefix(&format!("capture: {}: ", file.display()));
+    error.unwrap_or_else(|| panic!("{line}")).trim_end().to_owned()
 }
 
 fn flip(message: &mut Value, digit: usize, to: &str) {
@@ -105,62 +101,63 @@ fn flip(message: &mut Value, digit: usize, to: &str) {
 }
 
 #[test]
-fn spoilt_recordings_of_confd() {
+fn corrupt_confd_message_is_reported_with_its_offset() {
     let file = confd::directory().join("status_master_3_mixed.json");
     let status = |recording: &mut Value| recording["transcript"][4].take();
-    // The length of the frame, in both directions.
-    let said = complaint(&file, |recording| {
+    // The frame length exceeds first the content, and then the limit.
+    let error = error_after_edit(&file, |recording| {
         let mut message = status(recording);
         flip(&mut message, 6, "ff");
         recording["transcript"][4] = message;
     });
-    assert!(said.contains("message 5: frame: content at offset 4: 255 bytes needed"), "{said}");
-    let said = complaint(&file, |recording| {
+    assert!(error.contains("message 5: frame: content at offset 4: 255 bytes needed"), "{error}");
+    let error = error_after_edit(&file, |recording| {
         let mut message = status(recording);
         flip(&mut message, 0, "7f");
         recording["transcript"][4] = message;
     });
-    assert!(said.contains("message 5: frame: length at offset 0"), "{said}");
-    // The message is cut, and its frame says so.
-    let said = complaint(&file, |recording| {
+    assert!(error.contains("message 5: frame: length at offset 0"), "{error}");
+    // The term is truncated, and the frame length matches that.
+    let error = error_after_edit(&file, |recording| {
         let mut message = status(recording);
         let hex = message["hex"].as_str().unwrap();
         let half = &hex[8..hex.len() / 2 / 2 * 2];
         message["hex"] = format!("{:08x}{half}", half.len() / 2).into();
         recording["transcript"][4] = message;
     });
-    assert!(said.contains("message 5: status: address at offset"), "{said}");
-    assert!(said.contains("bytes needed"), "{said}");
+    assert!(error.contains("message 5: status: address at offset"), "{error}");
+    assert!(error.contains("bytes needed"), "{error}");
 }
 
 #[test]
-fn spoilt_recordings_of_corosync() {
+fn corrupt_corosync_message_is_reported_with_its_offset() {
     let file = corosync::directory().join("single-shm.json");
     let messages = recorded(&file);
     let event = messages.iter().position(|message| message["channel"] == "event").unwrap();
     let number = &messages[event]["n"];
-    // The size in the header; a message that ends early.
-    let said = complaint(&file, |recording| flip(&mut recording["messages"][event], 16, "ff"));
+    // First a wrong size in the header, then a truncated message.
+    let error =
+        error_after_edit(&file, |recording| flip(&mut recording["messages"][event], 16, "ff"));
     assert!(
-        said.contains(&format!("message {number}: ")) && said.contains("size at offset 8"),
-        "{said}"
+        error.contains(&format!("message {number}: ")) && error.contains("size at offset 8"),
+        "{error}"
     );
-    let said = complaint(&file, |recording| {
+    let error = error_after_edit(&file, |recording| {
         let message = &mut recording["messages"][event];
         let hex = message["hex"].as_str().unwrap();
         message["hex"] = hex[..40].into();
     });
-    assert!(said.contains(&format!("message {number}: ")) && said.contains("offset"), "{said}");
+    assert!(error.contains(&format!("message {number}: ")) && error.contains("offset"), "{error}");
 }
 
 #[test]
-fn files_that_are_no_recordings() {
-    let said = complaint_about("{\"scenario\": ");
-    assert!(said.contains("not a capture") && said.contains("line 1"), "{said}");
-    let said = complaint_about("[1, 2]");
-    assert!(said.contains("not a capture"), "{said}");
-    let said = complaint_about("{}");
-    assert!(said.contains("missing field"), "{said}");
+fn malformed_file_is_rejected_with_the_cause() {
+    let error = decode_error("{\"scenario\": ");
+    assert!(error.contains("not a capture") && error.contains("line 1"), "{error}");
+    let error = decode_error("[1, 2]");
+    assert!(error.contains("not a capture"), "{error}");
+    let error = decode_error("{}");
+    assert!(error.contains("missing field"), "{error}");
     let missing = decode(&[Path::new("/nonexistent/capture.json")]);
     assert_eq!(missing.status.code(), Some(1));
     assert!(String::from_utf8_lossy(&missing.stderr).contains("/nonexistent/capture.json"));
@@ -174,7 +171,7 @@ fn files_that_are_no_recordings() {
             ("hex", "000".into(), "hex: half a byte at offset 1"),
             ("dir", "sideways".into(), "unknown variant `sideways`"),
         ] {
-            let said = complaint(file, |recording| {
+            let error = error_after_edit(file, |recording| {
                 let message = recording[list][2].as_object_mut().unwrap();
                 match wrong {
                     Value::Null => drop(message.remove(key)),
@@ -182,37 +179,37 @@ fn files_that_are_no_recordings() {
                 }
             });
             let number = format!("message {number}: ");
-            assert!(said.contains(&number) && said.contains(expected), "{said}");
+            assert!(error.contains(&number) && error.contains(expected), "{error}");
         }
     }
-    let said = complaint(&corosync, |recording| {
+    let error = error_after_edit(&corosync, |recording| {
         recording["messages"][2]["channel"] = "telepathy".into();
     });
-    assert!(said.contains("message 2: unknown variant `telepathy`"), "{said}");
+    assert!(error.contains("message 2: unknown variant `telepathy`"), "{error}");
     for key in ["transcript", "scenario"] {
-        let said = complaint(&confd, |recording| {
+        let error = error_after_edit(&confd, |recording| {
             recording.as_object_mut().unwrap().remove(key);
         });
-        assert!(said.contains(&format!("missing field `{key}`")), "{said}");
+        assert!(error.contains(&format!("missing field `{key}`")), "{error}");
     }
 }
 
 #[test]
-fn several_files_and_the_first_that_is_spoilt() {
+fn decoding_stops_at_the_first_corrupt_file() {
     let good = confd::directory().join("benone_ok.json");
     let both = decode(&[&good, &corosync::directory().join("single-socket.json")]);
     assert_eq!(both.status.code(), Some(0));
-    assert!(lines(&both).len() > 50);
+    assert!(json_lines(&both).len() > 50);
     let dir = tempfile::tempdir().unwrap();
     let bad = dir.path().join("bad.json");
     fs::write(&bad, "{}").unwrap();
     let output = decode(&[&good, &bad]);
     assert_eq!(output.status.code(), Some(1));
-    assert_eq!(lines(&output), lines_of(&good));
+    assert_eq!(json_lines(&output), lines_of(&good));
 }
 
 #[test]
-fn fields_are_those_that_the_c_clients_sent_and_received() {
+fn decoded_fields_match_the_c_clients() {
     for (file, number, name, field, value) in [
         ("cfg/c-client", 5, "GET_NODE_ADDRS", "addresses", json!(["127.0.0.1"])),
         ("cmap/c-client", 2, "SET", "value", json!(-1)),
@@ -234,16 +231,16 @@ fn fields_are_those_that_the_c_clients_sent_and_received() {
 fn an_ambiguous_service_has_to_be_named() {
     let request = recorded(&corosync::directory().with_file_name("cfg/single-shm.json")).remove(0);
     let unnamed = json!({ "messages": [request] }).to_string();
-    let said = complaint_about(&unnamed);
-    assert!(said.ends_with("cfg or quorum; choose one with --service"), "{said}");
-    let said = complaint_about(&json!({ "service": "cgp", "messages": [request] }).to_string());
-    assert!(said.contains("unknown service \"cgp\""), "{said}");
+    let error = decode_error(&unnamed);
+    assert!(error.ends_with("cfg or quorum; choose one with --service"), "{error}");
+    let error = decode_error(&json!({ "service": "cgp", "messages": [request] }).to_string());
+    assert!(error.contains("unknown service \"cgp\""), "{error}");
 
     let file = tempfile::NamedTempFile::new().unwrap();
     for (service, name) in [("cfg", "RINGSTATUSGET"), ("quorum", "GETQUORATE")] {
         fs::write(&file, &unnamed).unwrap();
         let output = decode(&[file.path(), "--service".as_ref(), service.as_ref()]);
-        assert_eq!(lines(&output)[0]["name"], name);
+        assert_eq!(json_lines(&output)[0]["name"], name);
         fs::write(&file, json!({ "service": service, "messages": [request] }).to_string()).unwrap();
         assert_eq!(lines_of(file.path())[0]["name"], name);
     }
@@ -252,7 +249,8 @@ fn an_ambiguous_service_has_to_be_named() {
 #[test]
 fn each_connection_has_its_own_service() {
     let handshake = &recorded(&corosync::directory().join("single-shm.json"))[..2];
-    let (mut messages, mut expected) = (Vec::new(), Vec::new());
+    let mut messages = Vec::new();
+    let mut expected = Vec::new();
     for (connection, service) in [(1, "quorum"), (2, "cfg")] {
         let file = corosync::directory().with_file_name(service).join("single-shm.json");
         messages.extend_from_slice(handshake);
@@ -267,8 +265,8 @@ fn each_connection_has_its_own_service() {
     let line = |line: &Value| json!([line["conn"], line["name"], line["fields"]]);
     assert_eq!(lines.iter().map(line).collect::<Vec<_>>(), expected);
 
-    let said = corosync::Capture::load(file.path()).unwrap().service().unwrap_err().to_string();
-    assert!(said.ends_with("different services, cfg or quorum; split it by service"), "{said}");
+    let error = corosync::Capture::load(file.path()).unwrap().service().unwrap_err().to_string();
+    assert!(error.ends_with("different services, cfg or quorum; split it by service"), "{error}");
 }
 
 #[test]
@@ -282,8 +280,8 @@ fn every_shipped_capture_has_the_service_of_its_directory() {
 
 #[test]
 fn endless_input_stops_at_a_limit() {
-    let said = String::from_utf8(decode(&[Path::new("/dev/zero")]).stderr).unwrap();
-    assert!(said.starts_with("capture: /dev/zero: larger than 128 MiB"), "{said}");
+    let error = String::from_utf8(decode(&[Path::new("/dev/zero")]).stderr).unwrap();
+    assert!(error.starts_with("capture: /dev/zero: larger than 128 MiB"), "{error}");
 }
 
 #[test]

@@ -131,9 +131,9 @@ fn commands_print_the_same_from_a_timed_replay_of_all_services() {
     let (mut replay, name) = timed();
     assert!(!client("cmap get unrecorded.key", &name).output().unwrap().status.success());
     assert_eq!(replay.wait(), Some(1));
-    let complaint = replay.stderr_line().unwrap();
-    assert!(complaint.contains("never recorded: cmap GET"), "{complaint}");
-    assert!(complaint.contains("unrecorded.key"), "{complaint}");
+    let warning = replay.stderr_line().unwrap();
+    assert!(warning.contains("never recorded: cmap GET"), "{warning}");
+    assert!(warning.contains("unrecorded.key"), "{warning}");
 }
 
 #[test]

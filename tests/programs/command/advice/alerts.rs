@@ -12,10 +12,10 @@ use serde_json::json;
 
 use super::operator::Operator;
 
-/// The time that Prometheus is told each step takes. An outage of a minute is rightly an alert.
+/// The simulated duration of a step. It is short, since an outage of a minute should fire an alert.
 const STEP_SECONDS: usize = 2;
 
-/// For how many steps the last state lasts: longer than any rule waits.
+/// How many steps the final state lasts, which is longer than any rule's `for`.
 const AFTERMATH: usize = 11 * 60 / STEP_SECONDS;
 
 /// A rolling restart, and then a restart of all nodes in the order in which they stopped.

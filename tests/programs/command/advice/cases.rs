@@ -77,7 +77,7 @@ fn a_reload_warns_that_it_undoes_a_forced_quorum() {
 }
 
 #[test]
-fn a_file_that_is_outdated_or_drops_a_member_is_not_to_be_copied() {
+fn doctor_advises_no_reload_of_a_file_that_expels_a_member() {
     on_both("nodes 1 2 3 version=7; start 1 2 3", |operator| {
         let current = operator.file(1).clone();
         for (version, new_id, advice) in [

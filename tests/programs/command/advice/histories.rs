@@ -19,7 +19,7 @@ struct Counts {
     reports: Cell<u32>,
     remedies: Cell<u32>,
     predictions: Cell<u32>,
-    /// Predictions that left the quorum open.
+    /// Predictions that reported the quorum as unknown.
     unknown: Cell<u32>,
 }
 
@@ -134,8 +134,8 @@ fn ask_every_node(operator: &Operator, counts: &Counts) -> BTreeMap<u32, Report>
     reports
 }
 
-/// Whether two nodes run different node lists, and one has never met the other. Each is then right by
-/// all that it can know.
+/// Whether two nodes run different node lists, and one has never seen the other. Neither can then
+/// detect the conflict.
 fn are_unrelated(operator: &Operator, one: u32, other: u32) -> bool {
     operator.lab().inspect(|cluster| {
         let has_met = |at: u32, node: u32| {

@@ -38,7 +38,7 @@ fn a_node_that_is_cut_off_during_the_check_is_not_ok() {
     let [node, _peer] = &two_nodes(&network, &config, &[]);
     wait_until_healthy(node);
     network.cut(1);
-    // The first gives up on its test message. The second waits for it, and so for the new ring.
+    // The first run's test message times out. The second run waits for it, and so sees the new ring.
     let hasty = Report::of(&shell(node, "quorate doctor --json --timeout 500ms"));
     assert!(!hasty.with_verdict("ok").contains(&"quorum"), "{hasty:?}");
     let patient = Report::of(&shell(node, "quorate doctor --json --timeout 1min"));
@@ -53,7 +53,7 @@ fn cleared_statistics_on_an_idle_ring_are_no_problem() {
     if !has_corosync() {
         return;
     }
-    // Alone, it holds the token for a fifth of a minute.
+    // A single idle node holds the token for about 12 s.
     let node = Node::start(&Config::single(QbIpcType::Shm));
     for _ in 0..2 {
         node.wait_until("the ring is idle after the statistics were cleared", || {
@@ -142,7 +142,7 @@ fn an_address_changes_without_a_restart_as_advised() {
 }
 
 #[test]
-fn faults_of_one_setting_are_named_and_hide_nothing() {
+fn invalid_setting_is_named_and_hides_no_other_finding() {
     if !has_corosync() {
         return;
     }

@@ -119,7 +119,7 @@ impl Operator {
         self.command(host, words).output().unwrap()
     }
 
-    /// Runs a subcommand that reads corosync.conf. It finds that of a real daemon by itself.
+    /// Runs a subcommand that reads corosync.conf. The command finds a real daemon's file by itself.
     pub(super) fn output_with_file(&self, host: u32, words: &str) -> Output {
         let mut command = self.command(host, words);
         if !self.lab.is_live() {

@@ -153,11 +153,11 @@ impl Pair {
     }
 }
 
-/// In seconds: a tick that never expires, and one that leaves a loaded machine time for two commands.
+/// Tick timeouts in seconds. The long one never expires; the short one allows for two commands under load.
 const LONG_TICK: u64 = 600;
 const SHORT_TICK: u64 = 6;
 
-/// In seconds. A check that fails waits this long, and so may each step of its setup.
+/// The `--wait` in seconds. A failing check takes this long, and it also limits each setup step.
 const WAIT: u64 = 12;
 
 /// Runs the cases at once, since they mostly wait.

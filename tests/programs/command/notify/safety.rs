@@ -204,7 +204,7 @@ fn a_daemon_outlives_the_hook_that_started_it() {
 #[test]
 fn hook_that_cannot_start_is_reported_with_the_cause() {
     let dir = tempdir().unwrap();
-    // Written by another process: one forked by a parallel test would keep it open, and so busy.
+    // A child writes the file. If we did, a parallel fork could hold it open and cause ETXTBSY.
     let make = r"printf '#!/bin/sh\r\n' >hook && echo true >bare && chmod +x hook bare";
     assert!(Command::new("sh").args(["-c", make]).current_dir(&dir).status().unwrap().success());
     let hook = fs::canonicalize(dir.path().join("hook")).unwrap();
