@@ -1,35 +1,12 @@
 //! The supervisor's state machine.
 //!
 //! This module dispatches events and runs tasks. Each of the others keeps one part of the node as
-//! the policy wants it:
-//!
-//! | module | part | states |
-//! |---|---|---|
-//! | [`process`] | the daemon's process, and what is known of it | [`Process`], [`Polling`], [`Subscription`] |
-//! | [`gate`] | northbound access | [`Northbound`] |
-//! | [`leadership`] | the ledger, promotion and demotion | [`Transition`], [`Transfer`] |
-//! | [`replication`] | following a primary | [`Link`] |
-//! | [`storage`] | the stored state and the database's identity | [`Check`] |
-//! | [`pacemaker`] | the CIB, the promotion score, failures | [`Readback`], [`Failure`] |
-//! | [`warnings`] | what an operator should fix | |
-//! | [`requests`] | answers to actions and operators | |
-//!
-//! [`Process`]: super::view::Process
-//! [`Subscription`]: super::protocol::Subscription
-//! [`Northbound`]: super::view::Northbound
-//! [`Transition`]: super::view::Transition
-//! [`Transfer`]: super::view::Transfer
-//! [`Check`]: super::view::Check
-//! [`Readback`]: super::view::Readback
+//! the policy wants it: [`process`] the daemon, [`roles`] its role, and [`pacemaker`] the cluster
+//! manager's view of both.
 
-mod gate;
-mod leadership;
 mod pacemaker;
 mod process;
-mod replication;
-mod requests;
-mod storage;
-mod warnings;
+mod roles;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -89,7 +66,8 @@ impl Supervisor {
         position: Position,
         now: Now,
     ) -> Self {
-        let (state, acknowledged) = (stored.clone(), stored.ledger.clone());
+        let state = stored.clone();
+        let acknowledged = stored.ledger.clone();
         let view = View { me, rules, marks, state, acknowledged, position, ..View::default() };
         let mut this = Self { view, on_disk: stored, ..Self::default() };
         this.view.timers.advance(now.monotonic);
@@ -110,7 +88,7 @@ impl Supervisor {
         self.actions.pop_front()
     }
 
-    /// When to deliver [`Event::Timeout`], on the monotonic clock.
+    /// Returns when to deliver [`Event::Timeout`], on the monotonic clock.
     pub(super) fn poll_timeout(&self) -> Option<Duration> {
         self.view.timers.next()
     }
@@ -135,8 +113,8 @@ impl Supervisor {
             }
             Event::Topology(topology) => {
                 let nodes = topology.nodes;
-                if self.view.cluster.topology.replace(topology).is_some_and(|it| it.nodes != nodes)
-                {
+                let previous = self.view.cluster.topology.replace(topology);
+                if previous.is_some_and(|previous| previous.nodes != nodes) {
                     self.view.cluster.stopped.clear();
                     self.invalidate_cib();
                 }
@@ -147,7 +125,7 @@ impl Supervisor {
             Event::Cancelled(id) => drop(self.requests.remove(&id)),
             Event::Finished(lane, result) => self.on_finished(lane, result),
         }
-        // An answer can change what is wanted.
+        // Answering a request can change the desired state.
         self.reconcile();
         while self.answer_one() {
             self.reconcile();
@@ -183,8 +161,10 @@ impl Supervisor {
             }
         }
         let view = &mut self.view;
-        if let Some(join) = view.secondary.join.as_mut().filter(|it| it.primary == report.node) {
-            join.admitted = !report.says(|it| it.admitted.get(&view.me) != Some(&join.ticket));
+        if let Some(join) = view.secondary.join.as_mut().filter(|join| join.primary == report.node)
+        {
+            join.admitted =
+                !report.says(|details| details.admitted.get(&view.me) != Some(&join.ticket));
         }
         // An operator has just forced this node, by a command on the sender.
         let is_news = before.is_some_and(|before| before.ledger != report.ledger);
@@ -223,7 +203,7 @@ impl Supervisor {
         }
     }
 
-    /// Starts whatever brings the node closer to what the policy wants.
+    /// Starts the tasks that bring the node closer to the desired state.
     fn reconcile(&mut self) {
         self.update_transition();
         self.update_gate();
@@ -234,7 +214,10 @@ impl Supervisor {
         self.view.state.behind = promotion::newer_database(&self.view).cloned();
         for (timer, condition) in [
             (Timer::Redundancy, health::lacks_redundancy(&self.view)),
-            (Timer::Spare, agreement::headcount(&self.view).is_some_and(|it| !it.has_spare())),
+            (
+                Timer::Spare,
+                agreement::headcount(&self.view).is_some_and(|count| !count.has_spare()),
+            ),
             (Timer::Vacancy, promotion::is_vacant(&self.view)),
         ] {
             self.view.timers.track(timer, condition);
@@ -295,7 +278,7 @@ impl Supervisor {
             _ => false,
         };
         let is_retry =
-            self.view.errors.get(&task.lane()).is_some_and(|it| it.contains(task.name()));
+            self.view.errors.get(&task.lane()).is_some_and(|text| text.contains(task.name()));
         if !is_routine && !is_retry {
             self.log(task.to_string());
         }
