@@ -24,6 +24,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         &[
             "corosync-cfg",
             "corosync-cmap",
+            "corosync-cpg",
             "corosync-quorum",
             "qbipc",
             "quorate",

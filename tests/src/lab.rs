@@ -24,6 +24,7 @@ pub const THREE: Setup = Setup { nodes: 3, device: false, token: TOKEN, transpor
 
 /// Describes a cluster that both the fake and corosync can run. Its node ids start at 1.
 #[derive(Clone, Copy, Debug)]
+#[expect(clippy::exhaustive_structs, reason = "tests write `Setup { nodes: 5, ..THREE }`")]
 pub struct Setup {
     pub nodes: u32,
     /// Whether a quorum device is configured. The scenario has to register it.
@@ -158,6 +159,10 @@ impl Lab {
     }
 
     /// Joins a cpg group on `node`, with a builder that `adapt` has changed.
+    ///
+    /// # Errors
+    ///
+    /// Returns the error of connecting or joining.
     pub async fn join(
         &self,
         node: u32,

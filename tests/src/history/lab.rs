@@ -44,7 +44,7 @@ pub struct Lab {
 }
 
 enum Backend {
-    Fake { lab: lab::Lab, files: Files, _ports: Vec<JoinSet<()>> },
+    Fake { lab: Box<lab::Lab>, files: Files, _ports: Vec<JoinSet<()>> },
     Live(Box<Live>),
 }
 
@@ -76,7 +76,7 @@ impl Lab {
             fake.publish(host.into(), options).expect("the names are free")
         };
         let ports = HOSTS.into_iter().filter(|host| *host != first).map(publish).collect();
-        Self::new(Backend::Fake { lab: Fake::from(fake).into(), files, _ports: ports })
+        Self::new(Backend::Fake { lab: Box::new(Fake::from(fake).into()), files, _ports: ports })
     }
 
     /// Creates hosts for real daemons. Check [`has_corosync`](crate::live::has_corosync) first.

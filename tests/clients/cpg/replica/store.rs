@@ -361,7 +361,7 @@ fn the_store_is_linearizable_under_random_faults_of_the_fake() {
         let nodes = random.choice([3, 3, 3, 4, 5]).unwrap();
         let config = Config::new(1..=nodes).realistic_timing().bus_delay(Duration::from_millis(2));
         simulate(config, ConnectionType::Socket, async |lab| {
-            run_schedule(lab, nodes, random).await
+            run_schedule(lab, nodes, random).await;
         });
     }
 }
