@@ -1,10 +1,10 @@
 //! A real or fake daemon in its own network namespace.
 
 use std::process::Stdio;
-use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_fixtures::live::{Config, Corosync, Namespace, QbIpcType, available, wait_until};
+use quorate_fixtures::live::{Config, Namespace, QbIpcType, available, wait_until};
+use quorate_tests::live::Node;
 use quorate_tests::process::Running;
 
 /// The programs that these tests need.
@@ -16,7 +16,7 @@ pub(crate) trait Judged {
     fn namespace(&self) -> &Namespace;
 
     /// Returns a program's standard output and standard error, whatever its exit status.
-    fn run(&self, program: &str, args: &[&str]) -> String {
+    fn run_tool(&self, program: &str, args: &[&str]) -> String {
         let output =
             self.namespace().command(program).args(args).output().expect("the tool is installed");
         let [out, err] =
@@ -26,33 +26,20 @@ pub(crate) trait Judged {
 
     fn wait_for_quorum(&self) {
         wait_until("the daemon is quorate", || {
-            self.run("corosync-quorumtool", &["-s"]).contains("Quorate:          Yes")
+            self.run_tool("corosync-quorumtool", &["-s"]).contains("Quorate:          Yes")
         });
     }
 }
 
-/// A corosync of one node.
-pub(crate) struct Live {
-    namespace: Arc<Namespace>,
-    _corosync: Corosync,
+/// Starts a corosync of one node.
+pub(crate) fn start_live(qb_ipc_type: QbIpcType) -> Node {
+    // This is the fake's token timeout, which appears in the compared output.
+    Node::start(&Config::single(qb_ipc_type).token(Duration::from_millis(600)))
 }
 
-impl Live {
-    pub(crate) fn start(qb_ipc_type: QbIpcType) -> Self {
-        let namespace = Arc::new(Namespace::new());
-        // This is the fake's token timeout, which appears in the compared output.
-        let config = Config::single(qb_ipc_type).token(Duration::from_millis(600));
-        let corosync = Corosync::new(&config, Arc::clone(&namespace));
-        corosync.start();
-        let live = Self { namespace, _corosync: corosync };
-        live.wait_for_quorum();
-        live
-    }
-}
-
-impl Judged for Live {
+impl Judged for Node {
     fn namespace(&self) -> &Namespace {
-        &self.namespace
+        self.corosync().namespace()
     }
 }
 
@@ -98,8 +85,8 @@ pub(crate) fn prints_the_same(program: &str, args: &[&str], comparable: impl Fn(
         return;
     }
     for qb_ipc_type in [QbIpcType::Shm, QbIpcType::Socket] {
-        let live = comparable(&Live::start(qb_ipc_type).run(program, args));
-        let fake = comparable(&Fake::start(qb_ipc_type, 1).run(program, args));
+        let live = comparable(&start_live(qb_ipc_type).run_tool(program, args));
+        let fake = comparable(&Fake::start(qb_ipc_type, 1).run_tool(program, args));
         assert_eq!(fake, live, "{program} {args:?} over {qb_ipc_type:?}");
         assert!(!live.is_empty());
     }

@@ -1,6 +1,6 @@
 use quorate_fixtures::live::{QbIpcType, available, c_program};
 
-use super::daemon::{Fake, Judged, Live, TOOLS};
+use super::daemon::{Fake, Judged, TOOLS, start_live};
 
 /// The program; `None` if it cannot be built here, which is printed.
 fn program() -> Option<String> {
@@ -10,7 +10,7 @@ fn program() -> Option<String> {
 
 /// Without what libcpg itself prints when it waits.
 fn story(daemon: &impl Judged, program: &str) -> String {
-    let said = daemon.run(program, &[]);
+    let said = daemon.run_tool(program, &[]);
     let lines = said.lines().filter(|line| !line.is_empty() && !line.starts_with("sleep."));
     lines.map(|line| format!("{line}\n")).collect()
 }
@@ -20,7 +20,7 @@ fn story(daemon: &impl Judged, program: &str) -> String {
 fn a_member_sees_the_same() {
     let Some(program) = program() else { return };
     for qb_ipc_type in [QbIpcType::Shm, QbIpcType::Socket] {
-        let live = story(&Live::start(qb_ipc_type), &program);
+        let live = story(&start_live(qb_ipc_type), &program);
         let fake = story(&Fake::start(qb_ipc_type, 1), &program);
         assert!(live.ends_with("finalize 1\n"), "a real corosync over {qb_ipc_type:?}:\n{live}");
         assert_eq!(fake, live, "over {qb_ipc_type:?}");
