@@ -107,7 +107,7 @@ fn script_injects_faults() {
 }
 
 #[test]
-fn script_warns_once_of_a_fault_that_reaches_nobody() {
+fn script_warns_once_of_a_fault_that_reaches_no_client() {
     let dir = tempfile::tempdir().unwrap();
     let text = "fault die\nfault die\nfault congest\nfault 2 flood 1\nwait 10ms\nrepeat";
     let mut command = quorate("fake corosync --service");

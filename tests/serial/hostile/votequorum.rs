@@ -266,7 +266,7 @@ async fn probe(calls: &Client, outcome: Outcome, case: &str) {
     loop {
         let result = timeout(2 * LONG, calls.get_info(1)).await;
         let result = result.unwrap_or_else(|_| panic!("{case}: a call hangs"));
-        // What the daemon does wrong may show only after many events, or in the next call.
+        // A fault may show only after many events, or in the next call.
         if outcome == Outcome::GoesOn || result.is_err() || Instant::now() > deadline {
             return check(result, outcome, case);
         }

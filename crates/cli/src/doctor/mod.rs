@@ -124,7 +124,7 @@ async fn examine_until_stable(
     }
 }
 
-/// Replaces the verdict on the quorum, and drops what else was found to be well with that membership.
+/// Replaces the verdict on the quorum, and drops the other good findings about that membership.
 fn withdraw(findings: &mut Vec<Finding>, quorum: &Finding) {
     if let Some(verdict) = findings.iter_mut().find(|finding| finding.check == Check::Quorum) {
         verdict.clone_from(quorum);
@@ -138,7 +138,7 @@ fn withdraw(findings: &mut Vec<Finding>, quorum: &Finding) {
     });
 }
 
-/// All that there is to say, in the order in which one would look.
+/// Returns all findings, in the order in which an operator would check them.
 async fn examine(
     cluster: &Cluster,
     answers: &Answers,
@@ -146,7 +146,7 @@ async fn examine(
     file: Option<&Path>,
 ) -> Vec<Finding> {
     let mut findings = Vec::new();
-    // A fake has neither a process nor a program of that name, and removes its files.
+    // The checks of the host apply only to corosync itself, not to a fake.
     let is_corosync = cluster.is_corosync();
     let mut is_here = false;
     if let Some(own) = Process::own(cluster.shm_root()).filter(|_| is_corosync) {
@@ -155,7 +155,7 @@ async fn examine(
         findings.extend(host::process(&own, &corosyncs, answers.is_there()));
     }
     findings.extend(services::user(answers));
-    // What is wrong so far is the reason why they do not answer.
+    // An earlier problem explains why the services do not answer.
     if !findings.iter().any(Finding::is_problem) {
         findings.extend(services::services(answers, is_here));
     }
@@ -197,7 +197,7 @@ async fn examine(
 
 fn vote_settings(quorum: &Quorum, adviser: Adviser<'_>) -> impl Iterator<Item = Finding> + use<> {
     let expected = expected::check(quorum, adviser);
-    // What it says about two nodes does not hold if too few votes are expected.
+    // A good verdict on two nodes does not hold if too few votes are expected.
     let holds = !expected.as_ref().is_some_and(Finding::is_problem);
     let two_nodes =
         votes::two_nodes(quorum, adviser).filter(|finding| holds || finding.is_problem());

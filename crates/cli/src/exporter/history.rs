@@ -15,7 +15,7 @@ use super::page::{Labels, node_labels};
 use super::reading::Clients;
 use crate::state::Config;
 
-/// What has happened to the membership since the exporter was started.
+/// The membership changes since the exporter started.
 #[derive(Clone, Debug, Default)]
 pub(super) struct History {
     memberships: Counter,
@@ -44,7 +44,7 @@ impl History {
             if cmap.configured_nodes().await.is_ok_and(|nodes| !nodes.may_be_corosync_2()) {
                 if let Ok(mut track) = quorum.track(TrackFlags::CHANGES).await {
                     let history = known.get_or_init(Self::default);
-                    // It goes on when corosync is restarted.
+                    // The watch survives restarts of corosync.
                     while let Some(Ok(event)) = track.next().await {
                         history.count(event, &mut seen, cmap).await;
                     }
@@ -73,7 +73,7 @@ impl History {
             }
             _ => return,
         };
-        // A node that starts brings the ring numbers of its last run, and the others bring theirs to it.
+        // A node that joins can raise the ring number by any amount, so that gap is no missed ring.
         let has_newcomer = members.iter().any(|node| !seen.known.contains(node));
         seen.known.extend(members.iter());
         if let Some(last) = seen.ring_id.replace(ring_id).filter(|last| *last != ring_id) {

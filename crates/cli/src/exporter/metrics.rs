@@ -17,7 +17,7 @@ use crate::cluster::Cluster;
 use crate::log;
 use crate::state::{Quorate, Quorum};
 
-/// The metrics of corosync, which are read when they are asked for.
+/// The metrics of corosync, read at scrape time.
 #[derive(Clone, Debug)]
 pub(super) struct Metrics {
     cluster: Cluster,
@@ -30,7 +30,7 @@ pub(super) struct Metrics {
     /// How long corosync took to answer.
     answers: Histogram,
     pub(super) timeout: Duration,
-    /// What was wrong the last time.
+    /// The problems of the previous scrape.
     problem: Arc<Mutex<Option<String>>>,
 }
 
@@ -59,8 +59,7 @@ impl Metrics {
         }
     }
 
-    /// The metrics as text for Prometheus. Takes no longer than `within`, if that is less than an answer
-    /// of corosync may take.
+    /// Returns the metrics in Prometheus' text format. `within` shortens the timeout of the scrape.
     pub(super) async fn text(&self, within: Duration) -> String {
         let began = Instant::now();
         let deadline = began + within.min(self.timeout);
@@ -139,7 +138,7 @@ impl Metrics {
         }
     }
 
-    /// Writes to standard error what is wrong, when that changes.
+    /// Logs the problems to standard error when they change.
     fn report(&self, problem: Option<String>) {
         let mut last = self.problem.lock().unwrap_or_else(PoisonError::into_inner);
         if *last != problem {

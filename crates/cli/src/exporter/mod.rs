@@ -82,14 +82,14 @@ fn parse_textfile(text: &str) -> Result<PathBuf, &'static str> {
 /// cannot be written: what is in it would be read forever.
 async fn write_textfile(path: &Path, every: Duration, metrics: &Metrics) -> Result<(), Failure> {
     let _file = Removed(path);
-    // For SIGKILL. A container without a shell does without it.
+    // This process removes the file if the exporter gets SIGKILL. Without a shell it does not start.
     let _guard = guard::command(r#"rm -f -- "$1""#).arg(path).kill_on_drop(true).spawn();
     let mut ticks = interval(every.max(Duration::from_millis(100)));
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
         let text = metrics.text(Duration::MAX).await;
-        // node_exporter is another user.
+        // node_exporter runs as another user.
         replace(path, &text, |file| file.set_permissions(Permissions::from_mode(0o644)))?;
     }
 }

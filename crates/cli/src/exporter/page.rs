@@ -25,7 +25,7 @@ const STATES: [(&str, Presence); 4] = [
     ("not_seen", Presence::NotSeen),
 ];
 
-/// What one scrape has found.
+/// The results of one scrape.
 #[derive(Debug)]
 pub(super) struct Scrape {
     pub(super) quorate: Result<bool, Silence>,
@@ -329,7 +329,7 @@ fn encode_programs(programs: &Programs, page: &mut Page<'_>) -> fmt::Result {
 /// The names of labels, with their values.
 pub(super) type Labels<const N: usize> = [(&'static str, String); N];
 
-/// Where metrics are written, each with its samples. One without samples is left out.
+/// The encoder of metrics. A metric without samples is omitted.
 #[derive(Debug)]
 struct Page<'a>(DescriptorEncoder<'a>);
 

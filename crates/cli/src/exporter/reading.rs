@@ -18,8 +18,8 @@ use crate::cluster::Cluster;
 use crate::state::{Config, Links, Pause, Quorum, Totem, pipelined, text_of};
 use crate::{advice, log};
 
-/// What was read from corosync for one scrape. What could not be read is `None`. So is what its
-/// version lacks, which is no problem.
+/// The values read from corosync for one scrape. A value is `None` if reading it failed, or if this version
+/// of corosync lacks it, which is not an error.
 #[derive(Debug, Default)]
 pub(super) struct Reading {
     pub(super) config: Option<Config>,
@@ -182,7 +182,7 @@ impl<T> From<Result<T, Error>> for Kept<T> {
 }
 
 impl<T: Send + Sync + 'static> Kept<T> {
-    /// Connects. If that fails it returns the reason too, and goes on trying in a task.
+    /// Connects. On failure, it also returns the error, and keeps retrying in a task.
     async fn connect<S: Service>(builder: Builder<S, T>) -> (Self, Option<Error>)
     where
         T: From<Client<S>>,
@@ -323,7 +323,7 @@ fn service(key: &str) -> String {
     name.map_or_else(|| number.to_owned(), |name| (*name).to_owned())
 }
 
-/// The pauses of corosync. It keeps only the last few, so the count goes on from scrape to scrape.
+/// Counts corosync's scheduling pauses across scrapes, since it keeps only the last few.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Pauses {
     pub(super) count: usize,

@@ -95,7 +95,7 @@ impl crate::qb::service::Request<Votequorum> for Request {
     fn class(&self) -> Class {
         let answer = Answer { id: self.expects().code(), max_len: self.max_reply_len() };
         match self {
-            // Answered when the registration has gone round the cluster; later replies overtake it.
+            // The reply comes once the registration has been multicast, so later replies overtake it.
             Self::QdeviceRegister(_) => Class::Late(answer),
             _ => Class::Ordinary(answer),
         }

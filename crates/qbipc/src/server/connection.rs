@@ -48,7 +48,7 @@ pub(super) enum ServerTransport {
     Socket(Box<ServerSocket>),
 }
 
-/// What one connection may take.
+/// The resource limits of one connection.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Limits {
     pub(super) max_msg_size: u32,

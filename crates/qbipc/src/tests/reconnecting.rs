@@ -41,7 +41,7 @@ async fn calls_in_flight_fail_and_later_calls_wait_for_the_new_connection() {
     let next = Wire::served();
     port.decide(Attempt::Accepted(next.clone()));
     assert_eq!(later.await.unwrap().unwrap().number, 2);
-    // What means something on the lost connection only never goes out.
+    // A request that is bound to the lost connection is never sent.
     let error = client.call_in(epoch, Request::Get(3)).await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Lost);
     assert_eq!(next.with(|state| state.writes.iter().sum::<usize>()), 1);

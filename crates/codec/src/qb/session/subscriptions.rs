@@ -533,7 +533,7 @@ impl<S: Service> Subscriptions<S> {
         error: CallError,
         calls: &mut Calls<S>,
     ) {
-        // The daemon may have sent events all the same.
+        // The daemon may still have sent events.
         self.drain(id, Ok(()), calls);
         let Some(subscription) = self.by_id.get(&id) else { return };
         for key in subscription.readers.clone() {

@@ -206,7 +206,7 @@ impl<M: StateMachine> Core<M> {
                 self.unconfirmed_sync += usize::from(protocol.send(message).is_ok());
             }
         }
-        // What is held back during a stall can still fail as not applied.
+        // A request that is held back during a stall can still fail as not applied.
         while self.status.is_serving() && protocol.stalled().is_empty() {
             let Some(request) = self.next_request(protocol) else { break };
             self.send(request, protocol);
