@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use corosync_cpg::view::{Replica, Reset};
 use quorate_fixtures::corosync::engine::{Config, Device, ServiceName};
+use quorate_fixtures::live::Signal;
 use quorate_tests::fake::{self, Fake};
 use quorate_tests::lab::Lab;
 use quorate_tests::process::Running;
@@ -137,6 +138,36 @@ async fn one_new_replica_makes_old_ones_wait_for_all_nodes() {
         }
         all.push(Program::old(&path, &lab, 4));
         write_on(&mut all, &mut String::new()).await;
+    };
+    timeout(PATIENCE, Box::pin(scenario)).await.unwrap();
+}
+
+/// The old replica obeys the new one's wait for node 3, while the new one would serve because the old one
+/// never lost sight of that node. They agree again when the wait has expired.
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_mixed_group_serves_after_waiting_for_a_replica_that_does_not_rejoin() {
+    let Some(path) = build("ee8ed0c9", "replica") else { return };
+    let lab = Lab::from(Fake::start(fake::builder(Config::new([1, 2, 3]))));
+    let scenario = async {
+        let mut all = [
+            Program::new(&lab, 1).await,
+            Program::old(&path, &lab, 2),
+            Program::new(&lab, 3).await,
+        ];
+        let mut expected = String::new();
+        write_on(&mut all, &mut expected).await;
+        all[2].stop().await;
+        write_on(&mut all[..2], &mut expected).await;
+
+        // Only node 1 applies this command, so its report is the one that counts.
+        let Program::New(one) = &all[0] else { unreachable!() };
+        lab.fake().lose_cpg(1, 2, u32::MAX).unwrap();
+        one.with_timeout(Duration::from_secs(1)).submit("!").await.unwrap_err();
+        expected.push('!');
+        lab.signal(1, Signal::KILL);
+        lab.fake().lose_cpg(1, 2, 0).unwrap();
+        lab.start(1);
+        write_on(&mut all[..2], &mut expected).await;
     };
     timeout(PATIENCE, Box::pin(scenario)).await.unwrap();
 }

@@ -170,7 +170,13 @@ impl<M: StateMachine> Core<M> {
     }
 
     /// Returns whether the view does not serve, and a new census could change that.
-    pub(super) fn lacks_nodes(&self) -> bool {
+    pub(super) fn is_blocked(&self, protocol: &Protocol) -> bool {
+        // A replica of ee8ed0c9 may refuse a view that waits for a voter, while the others begin to sync.
+        let is_stalled = self.status == Status::Syncing && !protocol.stalled().is_empty();
+        self.lacks_nodes() || (is_stalled && self.census.is_settling)
+    }
+
+    fn lacks_nodes(&self) -> bool {
         use Status::{NoMajority, UnknownNodes, WaitingForNodes};
         matches!(self.status, NoMajority(_) | UnknownNodes | WaitingForNodes { .. })
     }

@@ -21,7 +21,7 @@ use crate::view::View;
 use crate::view::builder::sibling;
 use crate::{Address, ConnectOptions, Error, NodeId, RingId};
 
-/// How often a view that lacks nodes takes a census. corosync does not announce it when
+/// How often a blocked view takes a census. corosync does not announce it when
 /// `last_man_standing` lowers the expected votes.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -90,8 +90,8 @@ impl Daemon {
     /// Returns the next census. While the view `is_blocked`, one is taken at intervals.
     pub(super) fn poll(&mut self, is_blocked: bool, cx: &mut Context<'_>) -> Option<Census> {
         let Demand { view, is_polling } = *self.demand.borrow();
-        if is_blocked && !is_polling {
-            self.demand.send_replace(Demand { view, is_polling: true });
+        if is_blocked != is_polling {
+            self.demand.send_replace(Demand { view, is_polling: is_blocked });
         }
         while let Poll::Ready(Some((taken_for, census))) = self.results.poll_recv(cx) {
             if taken_for == view {

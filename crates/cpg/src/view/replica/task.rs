@@ -222,8 +222,8 @@ impl<M: StateMachine> Task<M> {
 
     /// Returns whether there was a new census.
     fn poll_census(&mut self, worker: &mut Worker<M>, cx: &mut Context<'_>) -> bool {
-        let lacks_nodes = worker.core.lacks_nodes();
-        let Some(census) = self.daemon.as_mut().and_then(|daemon| daemon.poll(lacks_nodes, cx))
+        let is_blocked = worker.core.is_blocked(&worker.group.protocol);
+        let Some(census) = self.daemon.as_mut().and_then(|daemon| daemon.poll(is_blocked, cx))
         else {
             return false;
         };
