@@ -258,7 +258,11 @@ impl Judge {
 
     /// Only an operator can make a side start over while a replica that has served is running elsewhere.
     fn check_fork(&mut self, side: &Side, replicas: &BTreeMap<u32, Observed>, seen: &mut Coverage) {
-        let has_rival = self.services.keys().any(|node| !side.nodes.contains(node));
+        // The rival may have served for the first time in this very step.
+        let has_served = |node: &u32| {
+            self.services.contains_key(node) || replicas.get(node).is_some_and(|now| now.has_served)
+        };
+        let has_rival = HOSTS.iter().any(|node| !side.nodes.contains(node) && has_served(node));
         if has_rival && self.has_started_over(side, replicas) {
             let mut known = self.participants.iter().chain(self.services.keys());
             let has_removed = known.any(|node| side.has_removed(*node));
