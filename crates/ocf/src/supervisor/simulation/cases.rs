@@ -162,6 +162,15 @@ fn a_second_bootstrap_does_not_overwrite_a_stale_survivor() {
 }
 
 #[test]
+fn a_reinstalled_node_is_not_taken_for_the_in_sync_one_that_it_was() {
+    let setup =
+        Setup { managed: false, tick: 1000, detection: 3600, fencing: 25_000, ..Setup::NORMAL };
+    let faults = vec![(0, (Unplug, 1)), (12_846, (Standby, 0)), (70_146, (Reinstall, 2))];
+    let world = World::play(&Schedule { seed: 2367, setup, faults, aftermath: 26_570 });
+    assert_eq!(world.violation, None);
+}
+
+#[test]
 fn a_node_that_never_closes_leads_alone_until_the_others_follow() {
     let mut world = World::new(Setup { stays_open: true, ..Setup::NORMAL }, 1);
     world.inject((Unplug, 0));
