@@ -105,7 +105,7 @@ impl Connection {
     /// Starts a batch of requests, which is sent when the guard is dropped or
     /// [finished](Transmit::finish).
     pub fn transmit(&mut self) -> Transmit<'_> {
-        Transmit { connection: self, finished: false }
+        Transmit::new(self)
     }
 
     /// Waits for the next response, which replaces the contents of `out`.
@@ -355,7 +355,11 @@ pub struct Transmit<'a> {
     finished: bool,
 }
 
-impl Transmit<'_> {
+impl<'a> Transmit<'a> {
+    fn new(connection: &'a mut Connection) -> Self {
+        Self { connection, finished: false }
+    }
+
     /// Adds a request: `head`, followed by `body`, which may be empty. Both are copied once.
     ///
     /// # Errors
