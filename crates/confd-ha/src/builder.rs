@@ -66,8 +66,6 @@ pub struct Builder {
     newline: TrailingNewline,
     /// `None` selects the product's default.
     access_check: Option<AccessCheck>,
-    /// Whether the daemon is NSO.
-    nso: bool,
     /// The first setting that is invalid.
     invalid: Option<Error>,
 }
@@ -76,6 +74,7 @@ impl Builder {
     pub(crate) fn new() -> Self {
         let options = Options {
             endpoint: Endpoint::localhost(CONFD_PORT),
+            nso: false,
             token: None,
             secret: None,
             access_check: AccessCheck::Md5,
@@ -96,7 +95,6 @@ impl Builder {
             access_file: None,
             newline: TrailingNewline::Keep,
             access_check: None,
-            nso: false,
             invalid: None,
         }
     }
@@ -123,7 +121,7 @@ impl Builder {
         match Environment::read(|name| env::var_os(name)) {
             Ok(environment) => {
                 self.options.endpoint = environment.endpoint;
-                self.nso = environment.nso;
+                self.options.nso = environment.nso;
                 self.access_file = environment.access_file.or(self.access_file);
             }
             Err(error) => self.set_invalid(error),
@@ -139,7 +137,7 @@ impl Builder {
     /// Defaults to `127.0.0.1:4565`, ConfD's default address.
     pub fn tcp(mut self, address: impl AsRef<str>) -> Self {
         let address = address.as_ref();
-        let port = if self.nso { NSO_PORT } else { CONFD_PORT };
+        let port = if self.options.nso { NSO_PORT } else { CONFD_PORT };
         match Endpoint::parse_tcp_or(address, port) {
             Some(endpoint) => self.options.endpoint = endpoint,
             None => self.set_invalid(Error::invalid(format!("{address:?} is not HOST:PORT"))),
@@ -162,7 +160,7 @@ impl Builder {
     /// its `aaa` configuration.
     #[doc(alias = "NCS_IPC_PATH")]
     pub fn nso(mut self) -> Self {
-        self.nso = true;
+        self.options.nso = true;
         self.endpoint(Endpoint::nso())
     }
 
@@ -404,7 +402,7 @@ impl Builder {
         let (framed, _) =
             with_connect_timeout(&options, connect(&options, ClientKind::Maapi)).await?;
         let framed = framed.map_codec(|_| ReadOnlyCodec::new(options.max_frame));
-        let call = request_read_only(framed, SetReadOnly(read_only));
+        let call = request_read_only(framed, SetReadOnly(read_only), options.nso);
         let result = match options.call_timeout {
             Some(limit) => {
                 timeout(limit, call).await.unwrap_or(Err(Cause::OrderTimeout(READ_ONLY_REQUEST)))
@@ -425,7 +423,7 @@ impl Builder {
         if let Some(path) = &self.access_file {
             self.options.secret = Some(Secret::of_file(path, self.newline)?);
         }
-        let default = if self.nso { AccessCheck::Sha256 } else { AccessCheck::Md5 };
+        let default = if self.options.nso { AccessCheck::Sha256 } else { AccessCheck::Md5 };
         self.options.access_check = self.access_check.unwrap_or(default);
         Ok(Arc::new(self.options))
     }
@@ -452,6 +450,8 @@ pub enum BadVersion {
 #[derive(Clone, Debug)]
 pub(crate) struct Options {
     pub(crate) endpoint: Endpoint,
+    /// Whether the caller or the environment has selected NSO.
+    pub(crate) nso: bool,
     pub(crate) token: Option<Secret>,
     pub(crate) secret: Option<Secret>,
     pub(crate) access_check: AccessCheck,
@@ -471,6 +471,7 @@ pub(crate) struct Options {
 async fn request_read_only(
     mut framed: Framed<Socket, ReadOnlyCodec>,
     request: SetReadOnly,
+    is_nso: bool,
 ) -> Result<(), Cause> {
     let failed = |error| match error {
         FrameError::Io(error) => Cause::Lost(Some(error)),
@@ -481,7 +482,7 @@ async fn request_read_only(
     match socket::next(&mut framed).await.transpose().map_err(failed)? {
         Some(ReadOnlyReply::Ok) => Ok(()),
         Some(ReadOnlyReply::Refused(refusal)) => {
-            Err(Cause::Refused { what: READ_ONLY_REQUEST, refusal })
+            Err(Cause::Refused { what: READ_ONLY_REQUEST, refusal, is_nso })
         }
         None => Err(Cause::SessionEnded(Closed::Eof)),
     }

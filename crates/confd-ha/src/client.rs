@@ -4,8 +4,8 @@ use std::time::Duration;
 use quorate_codec::confd_ha::handshake::HandshakeReply;
 use quorate_codec::confd_ha::session::Answered;
 use quorate_codec::confd_ha::{
-    BePrimary, BeSecondary, HaEvent, Node, NodeId, Order, Refusal, Reply, SecondaryDead, Status,
-    StatusReply, Wait,
+    BePrimary, BeSecondary, ErrorCode, HaEvent, Node, NodeId, Order, Refusal, Reply, SecondaryDead,
+    Status, StatusReply, Wait,
 };
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
@@ -291,7 +291,7 @@ impl Client {
         match self.send(Order::Status).await? {
             Some(Answered::Status(StatusReply::Status(status))) => Ok(status),
             Some(Answered::Status(StatusReply::Refused(refusal))) => {
-                Err(Error::refused("status", refusal))
+                Err(self.refused("status", refusal))
             }
             Some(Answered::Status(StatusReply::Unexpected(term))) => {
                 Err(Error::unexpected("status", &term).sent())
@@ -395,13 +395,16 @@ impl Client {
             let mut events = self.events().once().subscribe().await?;
             submitted = true;
             self.be_secondary(node, primary, Wait::No).await?;
-            be_secondary_result(&mut events).await.map_err(|error| {
+            let result = be_secondary_result(&mut events).await.map_err(|error| {
                 if !error.is_closed() {
-                    return error.sent().with_primary(&address);
+                    return error.sent();
                 }
                 // Only the event stream has ended. The client stays usable if it reconnects.
                 let lost = Error::from(Cause::ResultLost(error)).sent();
                 if self.shared.options.reconnect.is_some() { lost } else { lost.closed() }
+            })?;
+            result.map_err(|code| {
+                self.refused("be-secondary", Refusal::new(code)).with_primary(&address)
             })
         };
         match deadline_after(timeout) {
@@ -442,11 +445,15 @@ impl Client {
         self.shared.link.role_invalidated()
     }
 
+    fn refused(&self, what: &'static str, refusal: Refusal) -> Error {
+        Error::refused(what, refusal, self.shared.options.nso)
+    }
+
     async fn expect_ok(&self, order: Order) -> Result<(), Error> {
         let name = order_name(&order);
         match self.send(order).await? {
             None | Some(Answered::Reply(Reply::Ok)) => Ok(()),
-            Some(Answered::Reply(Reply::Refused(refusal))) => Err(Error::refused(name, refusal)),
+            Some(Answered::Reply(Reply::Refused(refusal))) => Err(self.refused(name, refusal)),
             Some(Answered::Reply(Reply::Unexpected(term))) => {
                 Err(Error::unexpected(name, &term).sent())
             }
@@ -492,12 +499,11 @@ fn deadline_after(timeout: Option<Duration>) -> Option<Instant> {
 }
 
 /// Waits for the event that reports the outcome of becoming a secondary.
-async fn be_secondary_result(events: &mut Events) -> Result<(), Error> {
+async fn be_secondary_result(events: &mut Events) -> Result<Result<(), ErrorCode>, Error> {
     loop {
         match events.next().await {
             Some(Ok(Event::Ha { event: HaEvent::BeSecondaryResult(result), .. })) => {
-                let refused = |code| Error::refused("be-secondary", Refusal::new(code));
-                return result.map_err(refused);
+                return Ok(result);
             }
             Some(Ok(_)) => {}
             Some(Err(error)) => return Err(error),

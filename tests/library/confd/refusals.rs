@@ -70,3 +70,29 @@ async fn the_daemons_words_are_cut_and_tamed_in_the_text_only() {
     let text = error.to_string();
     assert!(text.contains("line\\nbreak") && text.len() < 400, "{text}");
 }
+
+#[tokio::test]
+async fn hints_name_the_likely_cause_in_the_words_of_the_product() {
+    let fake = FakeConfd::builder().tcp("127.0.0.1:0").start().await.unwrap();
+    let address = fake.tcp_addr().unwrap().to_string();
+    let either = Client::builder().tcp(&address).token("t");
+    let nso = Client::builder().nso().tcp(&address).token("t");
+    let cases = [
+        (&either, ErrorCode::BadState, "ha/enabled in confd.conf or ncs.conf"),
+        (&either, ErrorCode::HaBadConfig, "tickTimeout in confd.conf, ha/tick-timeout in ncs.conf"),
+        (&either, ErrorCode::HaClosed, "no other node has this node id"),
+        (&nso, ErrorCode::BadState, "/ncs-config/ha/enabled"),
+        (&nso, ErrorCode::HaBadConfig, "/ncs-config/ha/tick-timeout"),
+    ];
+    for (builder, code, cause) in cases {
+        let client = builder.clone().connect().await.unwrap();
+        fake.react_always(OrderNumber::BeSecondary, Some(Reaction::Refuse(Refusal::new(code))));
+        let replied = client.be_secondary("n", node0(), Wait::ForSync).await;
+        let notified = client.be_secondary_joined("n", node0()).await;
+        for result in [replied, notified] {
+            let hint = result.unwrap_err().hint().unwrap().text();
+            assert!(hint.contains(cause), "{hint}");
+            assert!(!(cause.starts_with("/ncs-config") && hint.contains("confd")), "{hint}");
+        }
+    }
+}

@@ -113,7 +113,7 @@ pub(super) fn for_cause(cause: &Cause) -> Option<Hint> {
             Setting::SubscriptionForm,
             "unless the daemon is stopping, try the older four-field subscription format",
         ),
-        Cause::Refused { refusal, .. } => for_refusal(refusal.code)?,
+        Cause::Refused { refusal, is_nso, .. } => for_refusal(refusal.code, *is_nso)?,
         Cause::OrderTimeout(_) => {
             Hint::new("check the status, or reconnect if the daemon is unresponsive")
         }
@@ -185,11 +185,18 @@ fn for_access_mismatch(requested: Option<AccessCheck>) -> Hint {
     }
 }
 
-fn for_refusal(code: ErrorCode) -> Option<Hint> {
+/// A daemon that is not known to be NSO may be either product, so its hints name both.
+fn for_refusal(code: ErrorCode, is_nso: bool) -> Option<Hint> {
     Some(Hint::new(match code {
+        ErrorCode::BadState if is_nso => {
+            "HA is disabled (set /ncs-config/ha/enabled, and disable ha-raft), or the daemon is \
+             still in start phase 0 or starting phase 2 (wait until it has started), or its role \
+             does not allow this command"
+        }
         ErrorCode::BadState => {
-            "the daemon is still in start phase 0, or starting phase 2 (wait until it has \
-             started), or its role does not allow this command"
+            "HA is disabled (set ha/enabled in confd.conf or ncs.conf), or the daemon is still in \
+             start phase 0 or starting phase 2 (wait until it has started), or its role does not \
+             allow this command"
         }
         ErrorCode::HaConnect => {
             "the primary cannot be reached; check that its daemon is primary, its address, and \
@@ -197,7 +204,7 @@ fn for_refusal(code: ErrorCode) -> Option<Hint> {
         }
         ErrorCode::HaClosed => {
             "the primary closed the connection, or did not answer the synchronisation in time; \
-             see its log, then try again"
+             check that no other node has this node id, and see the primary's log"
         }
         ErrorCode::HaNoTick => {
             "the other node was silent for three ticks; check it and the network between the \
@@ -209,9 +216,13 @@ fn for_refusal(code: ErrorCode) -> Option<Hint> {
         ErrorCode::HaBadName => "the node at that address has another id",
         ErrorCode::HaBind => "the daemon cannot bind its HA port; check which process uses it",
         ErrorCode::HaBadVsn => "run compatible versions on both nodes",
+        ErrorCode::HaBadConfig if is_nso => {
+            "give both nodes the same /ncs-config/ha/tick-timeout and notification streams"
+        }
         ErrorCode::HaBadConfig => {
-            "give both nodes the same notification streams, and the same \
-             /confdConfig/cdb/operational/persistent"
+            "give both nodes the same tick timeout (ha/tickTimeout in confd.conf, ha/tick-timeout \
+             in ncs.conf) and notification streams, and on ConfD the same \
+             cdb/operational/persistent"
         }
         ErrorCode::HaWithUpgrade => "finish the upgrade first, even an in-service one",
         ErrorCode::NotImplemented => {

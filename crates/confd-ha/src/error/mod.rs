@@ -196,8 +196,8 @@ impl Error {
         Cause::Connect { endpoint: endpoint.clone(), error }.into()
     }
 
-    pub(crate) fn refused(what: &'static str, refusal: Refusal) -> Self {
-        Cause::Refused { what, refusal }.into()
+    pub(crate) fn refused(what: &'static str, refusal: Refusal, is_nso: bool) -> Self {
+        Cause::Refused { what, refusal, is_nso }.into()
     }
 
     pub(crate) fn unexpected(what: &'static str, answer: &dyn fmt::Display) -> Self {
@@ -219,7 +219,7 @@ impl Error {
     pub(crate) fn session(closed: &Closed) -> Self {
         match closed.clone() {
             Closed::Malformed(error) => Cause::Malformed(error).into(),
-            Closed::Refused(refusal) => Self::refused("the subscription", refusal),
+            Closed::Refused(refusal) => Self::refused("the subscription", refusal, false),
             Closed::Unsolicited => Cause::Unsolicited.into(),
             other => Cause::SessionEnded(other).into(),
         }
@@ -329,6 +329,8 @@ pub(crate) enum Cause {
     Refused {
         what: &'static str,
         refusal: Refusal,
+        /// Whether the daemon is known to be NSO.
+        is_nso: bool,
     },
     /// Malformed data that closes the connection.
     Malformed(DecodeError),
@@ -482,7 +484,7 @@ impl fmt::Display for Cause {
                 f.write_str("the daemon closed the connection before accepting the subscription")?;
                 error.iter().try_for_each(|error| write!(f, ": {error}"))
             }
-            Self::Refused { what, refusal } => {
+            Self::Refused { what, refusal, .. } => {
                 write!(f, "the daemon refused {what}: {}", refusal.code)?;
                 refusal.reason.iter().try_for_each(|reason| write!(f, " ({})", escape_and_truncate(reason)))
             }
