@@ -6,7 +6,10 @@ use std::time::Duration;
 use std::{env, io};
 
 use clap::ValueEnum;
-use confd_ha::{AccessCheck, Builder, Client, Error, ProtocolVersion, Reconnect, Sizes, Token};
+use confd_ha::{
+    AccessCheck, BadVersion, Builder, Client, Error, ErrorKind, ProtocolVersion, Reconnect, Sizes,
+    Token,
+};
 
 use super::failure;
 use crate::embedded::EmbeddedConfd;
@@ -125,10 +128,11 @@ impl Daemon {
         reconnect: bool,
         connect: impl AsyncFn(Builder) -> Result<T, Error>,
     ) -> Result<T, Error> {
-        let builder = self.builder.clone();
         if !reconnect {
-            return connect(builder).await;
+            return negotiate(&self.builder, connect).await;
         }
+        // The client negotiates by itself, since the daemon may return as another release.
+        let builder = self.builder.clone();
         match connect(builder.clone().reconnect(Reconnect::new())).await {
             Err(error) if error.is_retryable() => {
                 log::warn(format_args!("{}; waiting for it", failure::text(&error)));
@@ -136,6 +140,37 @@ impl Daemon {
             connected => return connected,
         }
         connect(builder.reconnect(Reconnect::new().including_first())).await
+    }
+}
+
+/// Calls `connect`, and repeats it with the daemon's protocol version if ours is refused.
+///
+/// The client would do that silently. A daemon logs each refusal as an error, so this says how to
+/// avoid it.
+pub(crate) async fn negotiate<T>(
+    builder: &Builder,
+    connect: impl AsyncFn(Builder) -> Result<T, Error>,
+) -> Result<T, Error> {
+    let builder = builder.clone().bad_version(BadVersion::Fail);
+    let refusal = match connect(builder.clone()).await {
+        Err(error) if error.kind() == ErrorKind::BadVersion => error,
+        result => return result,
+    };
+    let Some(protocol) = refusal.daemon().map(|daemon| daemon.protocol) else {
+        return Err(refusal);
+    };
+    match connect(builder.protocol(protocol)).await {
+        Ok(connected) => {
+            log::warn(format_args!(
+                "note: the daemon refused the first handshake, and may log that as an error; \
+                 --protocol {} avoids it",
+                protocol.0
+            ));
+            Ok(connected)
+        }
+        // The version mismatch is the more useful error.
+        Err(error) if error.kind() == ErrorKind::Unavailable => Err(refusal),
+        Err(error) => Err(error),
     }
 }
 

@@ -1,12 +1,12 @@
 //! The subcommands that send one request: the HA orders, `check-role` and `read-only`.
 
-use std::net::SocketAddr;
+use std::net::{Ipv6Addr, SocketAddr};
 
-use confd_ha::{Address, Client, Error, HaState, Node, NodeId, Status, Wait};
+use confd_ha::{Address, Builder, Client, Error, HaState, Node, NodeId, Status, Wait};
 use serde_json::{Value, json};
 use tokio::net::lookup_host;
 
-use super::daemon::Daemon;
+use super::daemon::{Daemon, negotiate};
 use super::ids::{for_terminal, parse_address, parse_id, show_address, show_id};
 use crate::failure::Failure;
 use crate::log;
@@ -54,7 +54,7 @@ pub(crate) enum Order {
 /// Sends one order.
 pub(crate) async fn run(daemon: Daemon, order: &Order, json: bool) -> Result<(), Failure> {
     let with_order = |error| Failure::from(error).with("order", order.name());
-    let client = daemon.builder.connect().await.map_err(with_order)?;
+    let client = negotiate(&daemon.builder, Builder::connect).await.map_err(with_order)?;
     if matches!(order, Order::Status) && daemon.fake.is_none() {
         warn_of_eviction(order.name());
     }
@@ -119,6 +119,10 @@ pub(crate) enum PrimaryAddress {
 
 impl PrimaryAddress {
     pub(super) fn parse(text: &str) -> Result<Self, String> {
+        let bracketed = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
+        if let Some(ip) = bracketed.and_then(|ip| ip.parse::<Ipv6Addr>().ok()) {
+            return Ok(Self::Exact(Address::V6(ip)));
+        }
         Ok(match parse_address(text)? {
             Address::Text(bytes) if bytes == text.as_bytes() => Self::Unmarked(text.to_owned()),
             address => Self::Exact(address),
@@ -192,7 +196,7 @@ pub(crate) async fn check_role(
     json: bool,
 ) -> Result<(), Failure> {
     let with_order = |error| Failure::from(error).with("order", CHECK_ROLE);
-    let client = daemon.builder.connect().await.map_err(with_order)?;
+    let client = negotiate(&daemon.builder, Builder::connect).await.map_err(with_order)?;
     if daemon.fake.is_none() {
         warn_of_eviction(CHECK_ROLE);
     }
@@ -227,7 +231,8 @@ pub(crate) async fn set_read_only(
     args: &ReadOnly,
     json: bool,
 ) -> Result<(), Failure> {
-    let result = daemon.builder.set_read_only(args.mode == Mode::On).await;
+    let set = async |builder: Builder| builder.set_read_only(args.mode == Mode::On).await;
+    let result = negotiate(&daemon.builder, set).await;
     result.map_err(|error| Failure::from(error).with("order", "read-only"))?;
     if json { print(json!({ "order": "read-only", "ok": true })) } else { Ok(()) }
 }
