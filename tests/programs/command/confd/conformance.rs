@@ -306,6 +306,9 @@ fn every_quirk_fails_its_check() {
         (omits(HaEventType::SecondaryArrived), "be-secondary", "ARRIVED"),
         (omits(HaEventType::SecondaryInitialized), "be-secondary", "INITIALIZED"),
         (omits(HaEventType::BeSecondaryResult), "be-secondary-result", "RESULT"),
+        (omits(HaEventType::SecondaryInitialized), "be-secondary-result", "INITIALIZED"),
+        (Quirk::EarlyJoinResult, "be-secondary-result", "before SECONDARY_INITIALIZED"),
+        (Quirk::SkipsCopy, "be-secondary-result", "the data were missing"),
         (omits(HaEventType::IsNone), "be-none", "IS_NONE"),
         (omits(HaEventType::SecondaryDied), "be-none", "DIED"),
         (omits(HaEventType::NoPrimary), "primary-lost", "NOPRIMARY"),
@@ -326,6 +329,21 @@ fn every_quirk_fails_its_check() {
     concurrently(cases, |(quirk, check, detail)| {
         Pair::new(Some(quirk), LONG_TICK).assert_finds(check, "failed", detail);
     });
+}
+
+#[test]
+fn join_result_is_compared_with_the_end_of_the_copy() {
+    let detail =
+        |command: &mut Command| json_lines(&command.output().unwrap())[2]["detail"].clone();
+    let pair = Pair::new(None, LONG_TICK);
+    let checked = detail(&mut pair.command("--only be-secondary-result")).to_string();
+    assert!(checked.contains("after SECONDARY_INITIALIZED; the data were there"), "{checked}");
+    let unchecked = detail(&mut pair.bare("--overwrite-databases --only be-secondary-result"));
+    assert!(unchecked.to_string().contains("a copy is not checked"), "{unchecked}");
+
+    let early = Pair::new(Some(Quirk::EarlyJoinResult), LONG_TICK);
+    early.daemons[1].fake.set_sync_delay(Duration::from_secs(WAIT / 2));
+    early.assert_finds("be-secondary-result", "failed", "INITIALIZED; the data were missing");
 }
 
 #[test]

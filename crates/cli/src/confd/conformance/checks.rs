@@ -10,7 +10,7 @@ use quorate_codec::confd_ha::HaEventType;
 use tokio::time::timeout;
 
 use super::args::{Action, Args, fresh_value};
-use super::pair::{Pair, find, link, of_type};
+use super::pair::{Observer, Pair, find, link, of_type};
 use super::report::{Finding, Outcome, ensure};
 
 /// How long an acknowledgement is withheld: long enough for a slow daemon to change its role.
@@ -23,7 +23,8 @@ pub(super) enum Check {
     BePrimary,
     /// be-secondary links the nodes and sends SECONDARY_ARRIVED and SECONDARY_INITIALIZED.
     BeSecondary,
-    /// be-secondary without waiting reports failure and success as BESECONDARY_RESULT.
+    /// be-secondary without waiting reports failure and success as BESECONDARY_RESULT, and success
+    /// only after the copy has ended.
     BeSecondaryResult,
     /// be-secondary without waiting is executed even if a new HA socket is opened at once.
     BeSecondaryReconnect,
@@ -239,15 +240,68 @@ async fn be_secondary_result(Pair { one, two, .. }: &Pair<'_>) -> Outcome {
     else {
         return Err(Finding::Failed("following a node without a role succeeded".into()));
     };
+    // A new value forces a copy.
+    let value = unless_skipped(one.write().await)?;
     one.be_primary().await?;
     two.follow(one, Wait::No).await?;
-    if let HaEvent::BeSecondaryResult(Err(code)) =
-        events.expect(HaEventType::BeSecondaryResult).await?
-    {
-        return Err(Finding::Failed(format!("following the primary failed: {code}")));
-    }
+    let order = join_order(&mut events, async || match &value {
+        Some(value) => unless_skipped(two.run(Action::Verify(value)).await),
+        None => Ok(None),
+    });
+    let order = order.await?;
     two.reaches(HaState::Secondary, Some(one)).await?;
-    Ok(Some(format!("without a primary: {code}")))
+    Ok(Some(format!("without a primary: {code}; {order}")))
+}
+
+/// Follows a join to its end, and describes the order of its two events. Fails if the result comes
+/// first, or if `has_data`, which is called when the result arrives, returns `false`.
+async fn join_order(
+    events: &mut Observer,
+    has_data: impl AsyncFn() -> Result<Option<bool>, Finding>,
+) -> Result<String, Finding> {
+    let mut initialized_at = None;
+    let result = find(&mut events.events, events.limit, |event| match event {
+        Event::Ha { event: HaEvent::BeSecondaryResult(result), .. } => Some(result),
+        Event::Ha { event: HaEvent::SecondaryInitialized(_), .. } => {
+            initialized_at = Some(Instant::now());
+            None
+        }
+        _ => None,
+    });
+    result
+        .await?
+        .ok_or_else(|| events.missing(HaEventType::BeSecondaryResult))?
+        .map_err(|code| Finding::Failed(format!("following the primary failed: {code}")))?;
+    let result_at = Instant::now();
+    let initialized = async {
+        match initialized_at {
+            Some(time) => Ok(time),
+            None => events.expect(HaEventType::SecondaryInitialized).await.map(|_| Instant::now()),
+        }
+    };
+    let (initialized, has_data) = tokio::try_join!(initialized, has_data())?;
+    let data = match has_data {
+        Some(true) => "the data were there",
+        Some(false) => "the data were missing",
+        None => "a copy is not checked without --write and --verify",
+    };
+    if initialized_at.is_none() {
+        let gap = initialized - result_at;
+        let text = format!("the result came {gap:.1?} before SECONDARY_INITIALIZED; {data}");
+        return Err(Finding::Failed(text));
+    }
+    let gap = (result_at - initialized).as_secs() + 1;
+    let text = format!("the result came within {gap} s after SECONDARY_INITIALIZED; {data}");
+    ensure(has_data != Some(false), &text)?;
+    Ok(text)
+}
+
+/// Returns `None` if the shell command for this step was not given.
+fn unless_skipped<T>(step: Result<T, Finding>) -> Result<Option<T>, Finding> {
+    match step {
+        Err(Finding::Skipped(_)) => Ok(None),
+        step => step.map(Some),
+    }
 }
 
 async fn heartbeat(Pair { one, args, .. }: &Pair<'_>) -> Outcome {

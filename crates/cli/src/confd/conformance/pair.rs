@@ -10,6 +10,7 @@ use tokio::time::{sleep, timeout};
 
 use super::args::{Action, Args, fresh_value};
 use super::report::{Finding, ensure};
+use crate::confd::daemon::negotiate;
 use crate::failure::{Exit, Failure};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -93,7 +94,7 @@ impl<'a> Member<'a> {
         args: &'a Args,
     ) -> Result<Self, Failure> {
         let named = |error: Error| Failure::from(error).about(format_args!("daemon {number}"));
-        let client = builder.clone().connect().await.map_err(named)?;
+        let client = negotiate(&builder, Builder::connect).await.map_err(named)?;
         let role = client.status().await.map_err(named)?.state;
         if role != HaState::None {
             let text = format!("daemon {number} is {role}; use scratch daemons without a role");
@@ -254,8 +255,12 @@ impl Observer {
     /// Waits for an event of this type, skipping others.
     pub(super) async fn expect(&mut self, kind: HaEventType) -> Result<HaEvent, Finding> {
         let event = find(&mut self.events, self.limit, of_type(kind)).await?;
+        event.ok_or_else(|| self.missing(kind))
+    }
+
+    pub(super) fn missing(&self, kind: HaEventType) -> Finding {
         let name = kind.name().unwrap_or_default();
-        event.ok_or_else(|| Finding::Failed(format!("daemon {} sent no {name}", self.daemon)))
+        Finding::Failed(format!("daemon {} sent no {name}", self.daemon))
     }
 
     pub(super) async fn arrives_soon(&mut self, kind: HaEventType) -> Result<bool, Finding> {
@@ -274,7 +279,7 @@ pub(super) fn of_type(kind: HaEventType) -> impl Fn(Event) -> Option<HaEvent> {
 pub(super) async fn find<T>(
     events: &mut Events,
     limit: Duration,
-    select: impl Fn(Event) -> Option<T>,
+    mut select: impl FnMut(Event) -> Option<T>,
 ) -> Result<Option<T>, Finding> {
     let search = async {
         while let Some(event) = events.next().await {
