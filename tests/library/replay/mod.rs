@@ -5,6 +5,7 @@ mod confd;
 mod incident;
 mod of_c;
 mod playback;
+mod read_only;
 mod votequorum_calls;
 
 use std::sync::atomic::{AtomicU32, Ordering};
