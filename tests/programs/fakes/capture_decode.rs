@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use quorate_fixtures::captures::{confd, corosync};
+use quorate_fixtures::captures::{Recording, confd, corosync};
 use quorate_tests::process::{json_lines, stderr};
 use serde_json::{Value, json};
 
@@ -312,5 +312,26 @@ fn captures_of_releases_open_whole() {
         assert_eq!(capture.decode().unwrap().len(), recorded(&file).len());
         let written: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
         assert_eq!(serde_json::to_value(&capture).unwrap(), written);
+    }
+}
+
+/// `capture record --all --confd` of 0.1.1 wrote this file, through a restart of both daemons.
+#[test]
+fn program_captures_of_releases_open_whole() {
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("programs/fakes/released/program.json");
+    let recording = Recording::load(&file).unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let copy = directory.path().join("copy.json");
+    recording.save(&copy).unwrap();
+    let parse = |file: &Path| serde_json::from_slice::<Value>(&fs::read(file).unwrap()).unwrap();
+    assert_eq!(parse(&copy), parse(&file));
+
+    let expected = fs::read_to_string(file.with_extension("decoded")).unwrap();
+    let decoded = json_lines(&decode(&[&file]));
+    assert_eq!(decoded.len(), expected.lines().count());
+    for (line, expected) in decoded.iter().zip(expected.lines()) {
+        for (key, value) in serde_json::from_str::<serde_json::Map<_, _>>(expected).unwrap() {
+            assert_eq!(line[&key], value, "{key} of {expected}");
+        }
     }
 }
