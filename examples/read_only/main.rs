@@ -1,6 +1,6 @@
 //! Keeps the local ConfD or NSO read-only unless this node is known to be quorate.
 //!
-//! It elects nobody and needs no HA token, so it can run beside the program that assigns the roles.
+//! It elects nobody, needs no HA token, and leaves the HA socket to whoever assigns the roles.
 //! ConfD is found as its own tools find it, by `CONFD_IPC_ADDR` and the like. `guard.rs` has the
 //! logic, and `cargo test --example read_only` replays a recorded incident against it.
 
