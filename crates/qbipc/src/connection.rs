@@ -102,6 +102,20 @@ impl Connection {
         self.transport.flow_control() != 0
     }
 
+    /// Returns `true` if the server has not yet taken all published requests from shared memory.
+    /// Always `false` over sockets.
+    ///
+    /// A process that is stopped in the instant between publishing a request and writing its
+    /// notification byte blocks a libqb server that is busy with its earlier requests. To rule that
+    /// out, [transmit](Self::transmit) only while this is `false`. [`poll_rung`](Self::poll_rung)
+    /// wakes when the server has caught up.
+    pub fn has_unread(&self) -> bool {
+        match &self.transport {
+            Transport::Shm(shm) => shm.has_unread(),
+            Transport::Socket(_) => false,
+        }
+    }
+
     /// Starts a batch of requests, which is sent when the guard is dropped or
     /// [finished](Transmit::finish).
     pub fn transmit(&mut self) -> Transmit<'_> {
@@ -154,9 +168,7 @@ impl Connection {
         Ok(())
     }
 
-    async fn ready(&mut self) -> Result<(), ChannelError> {
-        // Retry the notification bytes that did not fit into the socket buffer.
-        self.commit()?;
+    async fn ready(&self) -> Result<(), ChannelError> {
         poll_fn(|cx| self.poll_rung(cx)).await.map(drop)
     }
 
@@ -170,6 +182,7 @@ impl Connection {
     /// Fails if the connection is unusable.
     #[inline(always)]
     pub fn pop_response(&mut self, out: &mut BytesMut) -> Result<bool, ChannelError> {
+        self.flush_backlog();
         self.transport.pop_response(out)
     }
 
@@ -180,6 +193,7 @@ impl Connection {
     /// Fails if the connection is unusable.
     #[inline(always)]
     pub fn pop_event(&mut self, out: &mut BytesMut) -> Result<bool, ChannelError> {
+        self.flush_backlog();
         self.transport.pop_event(out)
     }
 
@@ -206,6 +220,7 @@ impl Connection {
     /// Returns [`ChannelError::Closed`] if the server has closed the connection. Earlier messages
     /// may still be pending.
     pub fn drain_wakeups(&mut self) -> Result<(), ChannelError> {
+        self.flush_backlog();
         if let Transport::Socket(sockets) = &self.transport {
             // A foreign event loop does not say which socket is readable, so check both.
             sockets.announce_response();
@@ -252,7 +267,13 @@ impl Connection {
     pub fn poll_rung(&self, cx: &mut Context<'_>) -> Poll<Result<Rung, ChannelError>> {
         let announced = poll_bytes(&self.setup, cx)?;
         let (any, response) = match &self.transport {
-            Transport::Shm(_) => (announced | stream_writable(&self.setup, cx)?, false),
+            Transport::Shm(shm) => {
+                let has_room = stream_writable(&self.setup, cx)?;
+                if has_room {
+                    shm.flush(self.setup.as_fd());
+                }
+                (announced | has_room, false)
+            }
             Transport::Socket(sockets) => {
                 let event = datagram_readable(sockets.event_socket(), cx)?;
                 let response = datagram_readable(sockets.response_socket(), cx)?;
@@ -283,6 +304,15 @@ impl Connection {
             Transport::Socket(_) => Ok(()),
         }
     }
+
+    #[inline(always)]
+    fn flush_backlog(&mut self) {
+        if let Transport::Shm(shm) = &mut self.transport {
+            if shm.has_backlog() {
+                shm.flush(self.setup.as_fd());
+            }
+        }
+    }
 }
 
 /// Readiness hints for the engine. They make no system call.
@@ -295,14 +325,6 @@ impl Connection {
         match &self.transport {
             Transport::Shm(_) => true,
             Transport::Socket(sockets) => sockets.may_have_response(),
-        }
-    }
-
-    /// Whether the server has requests in the ring that it has not read yet.
-    pub(crate) fn has_unread(&self) -> bool {
-        match &self.transport {
-            Transport::Shm(shm) => shm.has_unread(),
-            Transport::Socket(_) => false,
         }
     }
 
@@ -348,6 +370,10 @@ pub enum Rung {
 /// Over shared memory, a server that has read a request blocks until its notification byte arrives.
 /// So this guard commits the requests and sends their bytes in one step, on
 /// [`finish`](Self::finish) or on drop, even during a panic.
+///
+/// If the server is hundreds of requests behind, the socket may have no room for the bytes. The
+/// requests then wait in the ring, hidden from the server, and are sent by a later call that
+/// transmits, receives or polls. They are lost if the connection is dropped first.
 #[derive(Debug)]
 #[must_use = "requests are sent when this is finished or dropped"]
 pub struct Transmit<'a> {
@@ -371,9 +397,7 @@ impl<'a> Transmit<'a> {
         self.connection.stage(head, body)
     }
 
-    /// Sends the requests.
-    ///
-    /// Also retries notification bytes that the kernel did not accept earlier.
+    /// Sends the requests, after any that had to wait.
     ///
     /// # Errors
     ///

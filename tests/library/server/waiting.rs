@@ -85,3 +85,38 @@ async fn messages_are_received_before_the_close() {
         assert!(matches!(client.recv_response(&mut message).await, Err(ChannelError::Closed)));
     }
 }
+
+/// Each request takes a write, and the setup socket has room for far fewer.
+#[tokio::test]
+async fn requests_that_had_to_wait_are_sent_by_any_use_of_the_connection() {
+    const COUNT: i32 = 5000;
+    let uses: [fn(&mut Connection, &mut std::task::Context<'_>); 5] = [
+        |client, _| client.transmit().finish().unwrap(),
+        |client, _| assert!(!client.pop_response(&mut BytesMut::new()).unwrap()),
+        |client, _| assert!(!client.pop_event(&mut BytesMut::new()).unwrap()),
+        |client, _| client.drain_wakeups().unwrap(),
+        |client, cx| drop(client.poll_rung(cx)),
+    ];
+    for use_connection in uses {
+        let (mut client, mut server) = connected(ConnectionType::Shm, 1 << 20).await;
+        (0..COUNT).for_each(|id| send(&mut client, &request(id, 24)));
+        assert!(client.has_unread());
+        let receive = async {
+            let mut received = Vec::new();
+            for id in 0..COUNT {
+                server.recv(&mut received).await.unwrap();
+                assert_eq!(received, request(id, 24));
+            }
+        };
+        let keep_using = poll_fn(|cx| {
+            use_connection(&mut client, cx);
+            cx.waker().wake_by_ref();
+            Poll::<()>::Pending
+        });
+        tokio::select! {
+            received = timeout(Duration::from_secs(60), receive) => received.unwrap(),
+            () = keep_using => {}
+        }
+        assert!(!client.has_unread());
+    }
+}

@@ -290,7 +290,7 @@ async fn handshake(
     }
     let transport = match accepted.connection_type {
         ConnectionType::Shm => {
-            Transport::Shm(ShmTransport::open(&accepted, options, service, &peer)?)
+            Transport::Shm(ShmTransport::open(&accepted, options, service, &peer, setup.as_fd())?)
         }
         ConnectionType::Socket => {
             Transport::Socket(SocketTransport::open(&accepted, options, service, &peer)?)

@@ -208,16 +208,31 @@ impl<M: RingMemory> RingWriter<M> {
 
     /// Returns `true` if the reader has not consumed all committed messages.
     pub fn has_unread(&self) -> bool {
-        token_count(&self.memory) > 0
+        self.unread() > 0
+    }
+
+    /// Returns the number of committed messages that the reader has not taken.
+    pub(crate) fn unread(&self) -> u32 {
+        token_count(&self.memory)
     }
 
     /// Makes the staged messages visible to the reader, and returns their number.
     pub fn commit(&mut self) -> u32 {
-        let count = std::mem::take(&mut self.staged);
+        let count = self.take_staged();
         if count > 0 {
-            post_tokens(&self.memory, count);
+            self.publish(count);
         }
         count
+    }
+
+    /// Returns the number of staged messages, which the caller then has to [publish](Self::publish).
+    pub(crate) fn take_staged(&mut self) -> u32 {
+        std::mem::take(&mut self.staged)
+    }
+
+    /// Makes the oldest `count` messages that were [taken](Self::take_staged) visible to the reader.
+    pub(crate) fn publish(&self, count: u32) {
+        post_tokens(&self.memory, count);
     }
 
     fn free_words(&self) -> Result<u32, RingError> {

@@ -140,7 +140,11 @@ impl ServerConnection {
         out: &mut Vec<u8>,
     ) -> Poll<Result<(), ChannelError>> {
         for _ in 0..ROUNDS {
-            self.flush_events()?;
+            match self.flush_events() {
+                // The requests that the client sent before it left come first.
+                Ok(()) | Err(ChannelError::Closed) => {}
+                Err(error) => return Poll::Ready(Err(error)),
+            }
             if self.flow_control == FlowControl::Open {
                 match self.pop_request(out)? {
                     Received::Message => return Poll::Ready(Ok(())),

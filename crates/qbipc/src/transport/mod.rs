@@ -1,5 +1,6 @@
 //! The two ways messages travel.
 
+mod backlog;
 pub(crate) mod datagram;
 mod inbox;
 mod shm;
