@@ -2,9 +2,9 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::{Command, Output, Stdio};
 
-use quorate_fixtures::captures::{Recording, confd, corosync};
+use quorate_fixtures::captures::{Recording, confd, corosync, programs};
 use quorate_tests::process::{json_lines, stderr};
 use serde_json::{Value, json};
 
@@ -285,6 +285,64 @@ fn endless_input_stops_at_a_limit() {
 }
 
 #[test]
+fn each_message_has_its_recorded_time_or_null() {
+    let times = |messages: Vec<Value>| -> Vec<_> {
+        messages.iter().map(|message| message["t"].as_f64()).collect()
+    };
+    for file in [
+        programs().join("incident.json"),
+        programs().join("failover.json"),
+        corosync::directory().with_file_name("cpg/c-client-cpg-shm.json"),
+    ] {
+        assert_eq!(times(lines_of(&file)), times(recorded(&file)), "{}", file.display());
+    }
+}
+
+#[test]
+fn times_out_of_order_are_refused_and_missing_ones_are_not() {
+    for (file, list, number) in [
+        (programs().join("incident.json"), "messages", 4),
+        (programs().join("failover.json"), "transcript", 5),
+        (corosync::directory().join("single-shm.json"), "messages", 4),
+    ] {
+        let error = error_after_edit(&file, |recording| recording[list][4]["t"] = 99.into());
+        assert!(error.contains(&format!("follows message {number} at 99 s")), "{error}");
+        let last = recorded(&file).len() - 1;
+        let error = error_after_edit(&file, |recording| recording[list][last]["t"] = 0.into());
+        assert!(error.contains("at 0 s follows message"), "{error}");
+
+        let mut recording: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
+        recording[list][last]["t"] = Value::Null;
+        let edited = tempfile::NamedTempFile::new().unwrap();
+        fs::write(&edited, recording.to_string()).unwrap();
+        assert_eq!(lines_of(edited.path())[last]["t"], recording[list][last - 1]["t"]);
+    }
+}
+
+#[test]
+fn a_deleted_message_is_reported() {
+    let file = programs().join("incident.json");
+    let mut recording: Value = serde_json::from_slice(&fs::read(file).unwrap()).unwrap();
+    recording["messages"].as_array_mut().unwrap().remove(40);
+    let edited = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&edited, recording.to_string()).unwrap();
+    let output = decode(&[edited.path()]);
+    assert!(output.status.success());
+    assert!(stderr(&output).ends_with(": message 40 is missing\n"), "{output:?}");
+}
+
+#[test]
+fn a_reader_that_stops_early_is_no_error() {
+    let mut command = Command::new(quorate_tests::program("capture"));
+    command.arg("decode").arg(programs().join("incident.json"));
+    // The output is longer than a pipe holds.
+    let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    drop(child.stdout.take());
+    let output = child.wait_with_output().unwrap();
+    assert_eq!((output.status.code(), stderr(&output)), (Some(0), ""));
+}
+
+#[test]
 fn a_byte_order_mark_is_skipped() {
     let marked = tempfile::NamedTempFile::new().unwrap();
     for file in
@@ -303,7 +361,12 @@ fn captures_of_releases_open_whole() {
     for name in ["votequorum", "named"] {
         let output = decode(&[&released.join(name).with_extension("json")]);
         let expected = fs::read_to_string(released.join(name).with_extension("decoded")).unwrap();
-        assert_eq!(String::from_utf8_lossy(&output.stdout), expected);
+        // The times are newer than these files.
+        let without_time = |mut line: Value| {
+            assert!(line.as_object_mut().unwrap().shift_remove("t").unwrap().is_f64());
+            format!("{line}\n")
+        };
+        assert_eq!(json_lines(&output).into_iter().map(without_time).collect::<String>(), expected);
     }
     for (name, service) in [("votequorum", "votequorum"), ("cmap", "cmap"), ("named", "cmap")] {
         let file = released.join(name).with_extension("json");

@@ -12,50 +12,59 @@ use tempfile::TempDir;
 
 use crate::command::support::{quorate, service};
 
-fn capture(verb: &str, file: &Path, words: &str) -> Command {
+pub(super) fn capture(verb: &str, file: &Path, words: &str) -> Command {
     let mut command = Command::new(program("capture"));
     command.arg(verb).arg(file).args(words.split_whitespace());
     command
 }
 
 /// Starts `capture`, and returns the endpoint that its first line ends with.
-fn start(mut command: Command) -> (Running, String) {
+pub(super) fn start(mut command: Command) -> (Running, String) {
     let mut running = Running::start_with_stderr(&mut command);
     let line = running.line().unwrap_or_else(|| panic!("{:?}", running.stderr_line()));
     (running, line.rsplit(' ').next().unwrap().to_owned())
 }
 
-fn stop(mut recorder: Running, signal: Signal) {
+pub(super) fn stop(mut recorder: Running, signal: Signal) {
     recorder.signal(signal);
     assert_eq!(recorder.wait(), Some(0), "{:?}", recorder.stderr_line());
 }
 
-fn new_file() -> (TempDir, PathBuf) {
+pub(super) fn new_file() -> (TempDir, PathBuf) {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("capture.json");
     (directory, file)
 }
 
-fn fake_corosync(test: &str) -> (Running, String) {
+pub(super) fn fake_corosync(test: &str) -> (Running, String) {
     let name = service(test);
     let mut command = quorate(&format!("fake corosync --service {name}"));
     (Running::serving(command.stdin(Stdio::piped())), name)
 }
 
-fn client(words: &str, name: &str) -> Command {
+/// Starts a fake ConfD, and returns the path of its socket.
+pub(super) fn fake_confd(directory: &Path) -> (Running, String) {
+    let socket = directory.join("daemon").display().to_string();
+    let mut fake =
+        Running::start(quorate(&format!("fake confd --unix {socket}")).stdin(Stdio::piped()));
+    assert!(fake.line().unwrap().starts_with("listening"));
+    (fake, socket)
+}
+
+pub(super) fn client(words: &str, name: &str) -> Command {
     let uid = rustix::process::geteuid().as_raw();
     quorate(&format!("{words} --service {name} --server-uid {uid}"))
 }
 
 /// Returns what a command prints, without the date.
-fn printed(command: &mut Command) -> String {
+pub(super) fn printed(command: &mut Command) -> String {
     let output = command.output().unwrap();
     assert!(output.status.success(), "{output:?}");
     let text = String::from_utf8(output.stdout).unwrap();
     text.split_inclusive('\n').filter(|line| !line.starts_with("Date:")).collect()
 }
 
-fn names(file: &Path) -> Vec<String> {
+pub(super) fn names(file: &Path) -> Vec<String> {
     let decoded = Recording::load(file).unwrap().decode().unwrap();
     decoded.iter().map(|decoded| decoded.message().name.clone()).collect()
 }
@@ -63,8 +72,9 @@ fn names(file: &Path) -> Vec<String> {
 #[test]
 fn signal_saves_the_recording_of_an_open_connection() {
     let (_fake, daemon) = fake_corosync("signal");
+    let signals = [Signal::INT, Signal::TERM, Signal::HUP];
     for (mode, signal) in
-        [("", Signal::INT), ("", Signal::TERM), ("--all", Signal::INT), ("--all", Signal::TERM)]
+        ["", "--all"].into_iter().flat_map(|mode| signals.map(|signal| (mode, signal)))
     {
         let (_directory, file) = new_file();
         let words = format!("{mode} --service {daemon} --as {daemon}-p");
@@ -92,7 +102,7 @@ fn a_recording_without_traffic_keeps_the_older_capture() {
 }
 
 #[tokio::test]
-async fn size_limit_ends_the_recording_with_a_valid_file() {
+async fn at_the_size_limit_the_recorder_keeps_forwarding() {
     let (_fake, daemon) = fake_corosync("limit");
     for mode in ["", "--all"] {
         let (_directory, file) = new_file();
@@ -102,10 +112,15 @@ async fn size_limit_ends_the_recording_with_a_valid_file() {
         let builder = votequorum::Client::builder().service(name).server_uids([uid]);
         let client = builder.connect().await.unwrap();
         let batch = || futures::future::try_join_all((0..64).map(|_| client.local_info()));
-        while batch().await.is_ok() {}
-        assert_eq!(recorder.wait(), Some(1));
+        for _ in 0..50 {
+            batch().await.unwrap();
+        }
         assert!(recorder.stderr_line().unwrap().contains("reached its limit of 1048576 bytes"));
-        assert!(names(&file).len() > 1000);
+        batch().await.unwrap();
+        builder.connect().await.unwrap().local_info().await.unwrap();
+        recorder.terminate();
+        assert_eq!(recorder.wait(), Some(1));
+        assert!((1000..2 * 50 * 64).contains(&names(&file).len()));
     }
 }
 
@@ -140,10 +155,7 @@ fn commands_print_the_same_from_a_timed_replay_of_all_services() {
 fn confd_is_recorded_and_replayed_over_tcp_and_unix_sockets() {
     let (directory, file) = new_file();
     let path = |name: &str| directory.path().join(name).display().to_string();
-    let daemon = path("daemon");
-    let mut fake = quorate(&format!("fake confd --unix {daemon}"));
-    let mut fake = Running::start(fake.stdin(Stdio::piped()));
-    assert!(fake.line().unwrap().starts_with("listening"));
+    let (_fake, daemon) = fake_confd(directory.path());
     for (flag, listen) in [("--addr", "127.0.0.1:0".to_owned()), ("--unix", path("proxy"))] {
         let status = |address: &str, token: &str| {
             printed(quorate(&format!("confd {flag} {address} status")).env("CONFD_HA_TOKEN", token))
@@ -177,6 +189,8 @@ fn conflicting_options_are_rejected_without_a_file() {
         ("--all --service cmap".into(), "the name of votequorum's socket"),
         (format!("--all --service {}", service("absent")), "absent"),
         ("--limit 0".into(), "1..=256"),
+        (format!("{confd} --admit no-such-user"), "no such user"),
+        (format!("--admit 1 --service {}", service("absent")), "--admit needs --all"),
     ] {
         let output = capture("record", &file, &words).output().unwrap();
         let line = String::from_utf8_lossy(&output.stderr);

@@ -1,8 +1,11 @@
 //! The binaries of the fixtures, and the fakes beside corosync and its tools.
 
+mod capture_bursts;
 mod capture_decode;
+mod capture_files;
 mod capture_record;
 mod capture_replay;
+mod capture_secrets;
 mod confd_command;
 mod configured;
 mod engine_against_daemons;

@@ -3,7 +3,7 @@
 use std::fs::{self, Permissions};
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::os::unix::fs::{PermissionsExt, symlink};
+use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::process::Command;
 use std::sync::{Arc, mpsc};
 use std::thread;
@@ -197,10 +197,12 @@ fn the_fake_passes_and_checks_without_their_commands_are_skipped() {
 fn recording_covers_both_daemons_and_omits_the_token() {
     let pair = Pair::new(None, LONG_TICK);
     let file = tempfile::NamedTempFile::new().unwrap();
+    fs::set_permissions(&file, Permissions::from_mode(0o644)).unwrap();
     let checks = "be-secondary,be-secondary-reconnect,wrong-token,new-controller,start-read-only";
     let words = format!("--only {checks} --record {}", file.path().display());
     assert_eq!(totals(&mut pair.command(&words))["passed"], 5);
 
+    assert_eq!(fs::metadata(&file).unwrap().mode() & 0o777, 0o600);
     let text = fs::read_to_string(&file).unwrap();
     assert!(text.contains(r#""daemon":1"#) && text.contains(r#""daemon":2"#));
     assert!(!text.contains("127.") && !text.contains(&hex::encode("private")));

@@ -1,13 +1,12 @@
 //! `--record`: a proxy between the checks and both daemons.
 
-use std::fs::File;
+use std::fmt::Display;
 use std::io;
 use std::path::Path;
 
 use confd_ha::{Builder, Endpoint};
-use futures::FutureExt;
 use quorate_fixtures::captures::Recording;
-use quorate_fixtures::record::Proxy;
+use quorate_fixtures::record::{Output, Proxy};
 use quorate_fixtures::replay::Place;
 use tempfile::TempDir;
 use tokio::net::lookup_host;
@@ -15,58 +14,70 @@ use tokio::net::lookup_host;
 use crate::failure::{Exit, Failure};
 use crate::log;
 
-pub(super) struct Recorder<'a> {
-    file: &'a Path,
+pub(super) struct Recorder {
     proxy: Proxy,
+    output: Output,
     /// Holds the proxy's sockets.
-    directory: TempDir,
+    _directory: TempDir,
 }
 
-impl<'a> Recorder<'a> {
+impl Recorder {
     /// Returns the recorder, and builders that connect through it.
     pub(super) async fn start(
-        file: &'a Path,
+        file: &Path,
         builders: [Builder; 2],
     ) -> Result<(Self, [Builder; 2]), Failure> {
-        let mut recorder = Self { file, proxy: Proxy::new(), directory: tempfile::tempdir()? };
+        let mut proxy = Proxy::new();
+        let directory = tempfile::tempdir()?;
         let [first, second] = builders;
-        let builders = [recorder.forward(1, first).await?, recorder.forward(2, second).await?];
-        // Fails before the daemons are touched, and keeps an older recording until there is a new one.
-        let writable = File::options().create(true).append(true).open(file);
-        writable.map_err(|error| Failure::from(error).about(file.display()))?;
-        Ok((recorder, builders))
-    }
-
-    /// Puts the proxy in front of the first of a daemon's addresses that accepts a connection.
-    async fn forward(&mut self, number: u8, builder: Builder) -> Result<Builder, Failure> {
-        let unreachable = |text: String| {
-            Failure::without_code(Exit::NotThere, text).about(format_args!("daemon {number}"))
-        };
-        // A builder keeps an invalid address to itself until it is used, and selects the default.
-        drop(builder.clone().events()?);
-        let socket = self.directory.path().join(number.to_string());
-        let places = resolve(builder.selected_endpoint()).await;
-        let mut errors = Vec::new();
-        for place in places.map_err(|error| unreachable(error.to_string()))? {
-            match self.proxy.confd(place, Place::Unix(socket.clone())).await {
-                Ok(_) => return Ok(builder.unix(socket)),
-                Err(error) => errors.push(error.to_string()),
-            }
-        }
-        Err(unreachable(errors.join("; ")))
+        let first = forward(&mut proxy, directory.path(), 1, first).await?;
+        let second = forward(&mut proxy, directory.path(), 2, second).await?;
+        // Fails before the daemons are touched.
+        let output = proxy.output(file, describe, |warning| log::warn(warning)).map_err(failed)?;
+        Ok((Self { proxy, output, _directory: directory }, [first, second]))
     }
 
     pub(super) fn finish(self) -> Result<(), Failure> {
-        if let Some(reason) = self.proxy.stopped().now_or_never() {
-            log::warn(format_args!("{reason}; the rest of the run is not in the file"));
-        }
         let mut recording = self.proxy.finish();
-        if let Recording::Confd(capture) = &mut recording {
-            capture.scenario = "conformance".into();
-            capture.client = concat!("quorate ", env!("CARGO_PKG_VERSION")).into();
-        }
-        recording.save(self.file).map_err(|error| Failure::without_code(Exit::Failed, error))
+        describe(&mut recording);
+        // A recording that stopped early has warned of it, and the checks are still valid.
+        self.output.finish(recording).map(drop).map_err(failed)
     }
+}
+
+fn describe(recording: &mut Recording) {
+    if let Recording::Confd(capture) = recording {
+        capture.scenario = "conformance".into();
+        capture.client = concat!("quorate ", env!("CARGO_PKG_VERSION")).into();
+    }
+}
+
+fn failed(error: impl Display) -> Failure {
+    Failure::without_code(Exit::Failed, error)
+}
+
+/// Puts the proxy in front of the first of a daemon's addresses that accepts a connection.
+async fn forward(
+    proxy: &mut Proxy,
+    directory: &Path,
+    number: u8,
+    builder: Builder,
+) -> Result<Builder, Failure> {
+    let unreachable = |text: String| {
+        Failure::without_code(Exit::NotThere, text).about(format_args!("daemon {number}"))
+    };
+    // A builder keeps an invalid address to itself until it is used, and selects the default.
+    drop(builder.clone().events()?);
+    let socket = directory.join(number.to_string());
+    let places = resolve(builder.selected_endpoint()).await;
+    let mut errors = Vec::new();
+    for place in places.map_err(|error| unreachable(error.to_string()))? {
+        match proxy.confd(place, Place::Unix(socket.clone())).await {
+            Ok(_) => return Ok(builder.unix(socket)),
+            Err(error) => errors.push(error.to_string()),
+        }
+    }
+    Err(unreachable(errors.join("; ")))
 }
 
 async fn resolve(endpoint: &Endpoint) -> io::Result<Vec<Place>> {
