@@ -1,33 +1,36 @@
 //! Gives the local ConfD its role, from corosync's quorum and the reports of the other controllers.
 //!
-//! Each pass of the loop observes ConfD, [decides](Controller::decide) on one action, and performs
+//! Each pass of the loop observes ConfD, [decides](Situation::decide) on one action, and performs
 //! it. ConfD is read-only unless that action is [`Action::Serve`].
-//!
-//! A primary serves in a *term*, which a majority of the nodes has promised to follow and has then
-//! stored as in sync. Any two majorities share a node, so the next primary learns of the latest
-//! term, and is chosen among the nodes that have its writes.
 //!
 //! Nothing here fences: `docs/guide/controller.md` lists what can still be lost.
 
-use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::fmt;
-use std::future::pending;
 use std::net::IpAddr;
-use std::pin::Pin;
 use std::time::Duration;
 
-use quorate::confd_ha::{self, Client, ErrorKind, HaState, Watch};
+use quorate::confd_ha::{self, ErrorKind, HaState};
 use quorate::cpg::view::ViewId;
-use quorate::votequorum::{ConnectOptions, Monitor, NodeId, Verdict};
+use quorate::votequorum::{ConnectOptions, Monitor, Verdict};
 use tokio::sync::watch;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
-use super::reports::{Error, Exchange, Facts, RecordFile, Report, Term};
+use super::Error;
+use super::confd::{Change, Confd, Session, name};
+use super::election::{Action, Situation};
+use super::record::{RecordFile, Term};
+use super::reports::{Exchange, Facts, Report};
 
 /// How often ConfD is checked when nothing happens, and how long to wait after an error.
 const INTERVAL: Duration = Duration::from_secs(1);
+
+/// A controller that has not seen ConfD's role for this long has lost track of it.
+const MAX_GAP: Duration = Duration::from_secs(3);
+
+/// The pause after a failed copy. During it, the node can take over from a primary that is cut off.
+const COPY_BACKOFF: Duration = Duration::from_secs(3);
 
 #[derive(Clone)]
 pub(crate) struct Settings {
@@ -46,270 +49,232 @@ pub(crate) struct Settings {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum State {
     Primary,
-    Secondary { primary: u32 },
-    Copying { primary: u32 },
+    Secondary {
+        primary: u32,
+    },
+    Copying {
+        primary: u32,
+    },
+    /// ConfD is read-only or stopped, for this reason.
     Blocked(String),
+    /// ConfD could not be made read-only, for this reason.
+    Unknown(String),
 }
 
-/// Controls one node, and publishes its state. Returns only on a permanent error from corosync.
+/// Controls one node and publishes its state, until `shutdown` or a permanent error from corosync.
+/// Then it makes ConfD read-only.
 pub(crate) async fn run(
     settings: Settings,
     state: watch::Sender<State>,
+    shutdown: impl Future<Output = ()>,
+) -> Result<(), Error> {
+    let mut confd = Confd::new(settings.confd.clone());
+    let result = tokio::select! {
+        result = supervise(&settings, &state, &mut confd) => result.map(drop),
+        () = shutdown => Ok(()),
+    };
+    let blocked = confd.block_writes().await.map_err(|error| {
+        format!("ConfD could not be made read-only, and may take writes: {error}").into()
+    });
+    result.and(blocked)
+}
+
+/// Connects to ConfD and controls it, and starts again after every error.
+async fn supervise(
+    settings: &Settings,
+    state: &watch::Sender<State>,
+    confd: &mut Confd,
 ) -> Result<Infallible, Error> {
+    let wait_for_corosync = async {
+        loop {
+            show(state, stand_by(settings, confd, "waiting for corosync".to_owned()).await.0);
+            sleep(INTERVAL).await;
+        }
+    };
     let mut controller = tokio::select! {
-        controller = Controller::join(settings.clone(), state.clone()) => controller?,
-        never = block_until_joined(&settings, &state) => match never {},
+        controller = Controller::join(settings, state) => controller?,
+        never = wait_for_corosync => never,
     };
     loop {
-        let connect = Confd::connect(&settings.confd);
-        let error = match controller.exchange.during(connect).await? {
-            Ok(confd) => controller.control(confd).await,
-            Err(error) => error,
+        let error = match controller.exchange.during(confd.connect()).await? {
+            Ok(session) => controller.control(session).await,
+            Err(error) => error.into(),
         };
-        controller.show(State::Blocked(error.to_string()));
-        let report = controller.exchange.during(block_writes(&settings)).await?;
+        let standing_by = stand_by(settings, confd, error.to_string());
+        let (new_state, report) = controller.exchange.during(standing_by).await?;
+        show(state, new_state);
         controller.exchange.publish(report);
         controller.exchange.during(sleep(INTERVAL)).await?;
     }
 }
 
-async fn block_until_joined(settings: &Settings, state: &watch::Sender<State>) -> Infallible {
-    state.send_replace(State::Blocked("waiting for corosync".to_owned()));
-    loop {
-        block_writes(settings).await;
-        sleep(INTERVAL).await;
+/// Blocks writes while the node cannot take part. Returns what to tell the operator and the others.
+async fn stand_by(settings: &Settings, confd: &mut Confd, reason: String) -> (State, Report) {
+    // A deleted database shows only until ConfD creates a new one. `observe` reports any error.
+    let _checked = settings.record.check_database();
+    match confd.block_writes().await {
+        Ok(()) => (State::Blocked(reason), Report::Closed),
+        Err(error) => out_of_control(&error.into()),
     }
 }
 
-/// Makes ConfD read-only, and returns whether the other nodes can rely on that.
-pub(crate) async fn block_writes(settings: &Settings) -> Report {
-    match settings.confd.set_read_only(true).await {
-        Ok(()) => Report::Closed,
-        // A daemon that is not running takes no writes either.
-        Err(error) if error.kind() == ErrorKind::Unavailable => Report::Closed,
-        Err(_) => Report::Unknown,
-    }
+fn out_of_control(error: &Error) -> (State, Report) {
+    let report = if is_kind(error, ErrorKind::Timeout) { Report::Hung } else { Report::Unknown };
+    (State::Unknown(error.to_string()), report)
 }
 
-enum Action {
-    /// Give up the role and any copy, for this reason.
-    StepDown(String),
-    /// Keep the role, for this reason.
-    Wait(String),
-    /// Begin this term, or promise to follow its primary.
-    Promise(Term),
-    Promote,
-    /// Accept writes, without waiting for these secondaries.
-    Serve {
-        absent: Vec<u32>,
-    },
-    /// Start or continue a copy from the primary of this term.
-    Copy(Term),
-    /// Record that this secondary has stayed in sync into the promised term.
-    Confirm,
-    Follow(Term),
-}
-
-/// The nodes whose ConfD is under control.
-type Nodes = BTreeMap<u32, Facts>;
-
-struct Controller {
-    settings: Settings,
-    state: watch::Sender<State>,
+struct Controller<'a> {
+    settings: &'a Settings,
+    state: &'a watch::Sender<State>,
     id: u32,
     quorum: Monitor,
     exchange: Exchange,
-    /// See [`Facts::uninterrupted`].
-    uninterrupted: bool,
     /// The view in which this node last began a term.
     began_in: Option<ViewId>,
+    /// See [`Facts::outlasted`]. It is `None` once the node may have fewer writes than another.
+    outlasted: Option<BTreeSet<u32>>,
+    /// When the last successful observation began, and how many rings the node had missed by then.
+    observed: Instant,
+    missed_rings: u64,
 }
 
-impl Controller {
-    async fn join(settings: Settings, state: watch::Sender<State>) -> Result<Self, Error> {
+impl<'a> Controller<'a> {
+    async fn join(settings: &'a Settings, state: &'a watch::Sender<State>) -> Result<Self, Error> {
         let quorum = Monitor::builder().connect_options(settings.corosync.clone());
         let quorum = quorum.connect().await?;
         let id = quorum.node_id().ok_or("corosync has not named the local node")?.get();
         if !settings.nodes.contains_key(&id) {
             return Err(format!("this is node {id}, which has no --node option").into());
         }
-        let exchange = Exchange::join(settings.corosync.clone()).await?;
-        Ok(Self { settings, state, id, quorum, exchange, uninterrupted: false, began_in: None })
+        Ok(Self {
+            settings,
+            state,
+            id,
+            quorum,
+            exchange: Exchange::join(settings.corosync.clone()).await?,
+            began_in: None,
+            outlasted: None,
+            observed: Instant::now(),
+            missed_rings: 0,
+        })
     }
 
     /// Reconciles until something fails.
-    async fn control(&mut self, mut confd: Confd) -> Error {
-        loop {
-            if let Err(error) = self.reconcile(&mut confd).await {
-                self.uninterrupted = false;
-                self.exchange.publish(Report::Unknown);
-                return error;
+    async fn control(&mut self, confd: &mut Session) -> Error {
+        let error = loop {
+            let Err(error) = self.reconcile(confd).await else { continue };
+            // Only an eviction, as by `quorate confd status`, leaves the role and the term alone.
+            if !is_kind(&error, ErrorKind::Evicted) || self.observed.elapsed() > MAX_GAP {
+                break error;
             }
-        }
+            // Unless the primary has seen this node join, the command may be lost with the socket.
+            if !self.peers().any(|peer| peer.secondaries.contains(&self.id)) {
+                confd.copy = None;
+            }
+            if let Err(error) = confd.client.reconnect().await {
+                break error.into();
+            }
+        };
+        self.outlasted = None;
+        let (state, report) = out_of_control(&error);
+        show(self.state, state);
+        self.exchange.publish(report);
+        error
     }
 
-    async fn reconcile(&mut self, confd: &mut Confd) -> Result<(), Error> {
-        let own = self.observe(confd).await?;
-        let verdict = self.quorum.now();
-        let action = self.decide(&own, &verdict);
+    async fn reconcile(&mut self, confd: &mut Session) -> Result<(), Error> {
+        let (own, verdict) = self.observe(confd).await?;
+        let situation = Situation {
+            id: self.id,
+            configured: &self.settings.nodes,
+            first: self.settings.first,
+            own: &own,
+            verdict: &verdict,
+            reports: self.exchange.reports(),
+            has_begun_term: self.began_in == self.exchange.view(),
+        };
+        let action = situation.decide();
 
         // Set on every pass, because a restart or a change of role may have cleared it.
         let serves = matches!(action, Action::Serve { .. });
         self.settings.confd.set_read_only(!serves).await?;
-        let report =
-            if verdict.is_quorate() { Report::Running(own.clone()) } else { Report::Closed };
+        let takes_part = verdict.is_quorate() && !matches!(action, Action::StepDown(_));
+        let report = if takes_part { Report::Running(own.clone()) } else { Report::Closed };
         self.exchange.publish(report);
         let Some(state) = self.perform(action, &own, confd).await? else { return Ok(()) };
-        self.show(state);
+        show(self.state, state);
 
+        let record = &self.settings.record;
         tokio::select! {
             changed = self.quorum.changed() => drop(changed?),
             changed = self.exchange.changed() => changed?,
-            changed = confd.watch.changed() => drop(changed?),
-            copied = finished(&mut confd.copy) => self.settings.record.finish_copy(copied?)?,
+            change = confd.changed() => match change? {
+                Change::Copied(term) => record.finish_copy(term)?,
+                Change::Untouched => record.update(|record| record.copying = false)?,
+                Change::Other => {}
+            },
             () = sleep(INTERVAL) => {}
         }
         Ok(())
     }
 
-    async fn observe(&mut self, confd: &mut Confd) -> Result<Facts, Error> {
+    async fn observe(&mut self, confd: &mut Session) -> Result<(Facts, Verdict), Error> {
+        let began = Instant::now();
         let state = confd.watch.refresh().await?;
         let view = state.known().ok_or("the role of ConfD is unknown")?;
-        let record = self.settings.record.load()?;
+        let record = self.settings.record.check_database()?;
+        let verdict = self.quorum.now();
+
         let source = view.primary.as_ref().map(|primary| &primary.id);
         let following = !record.copying && source == Some(&name(record.synced.primary));
-        self.uninterrupted |= following;
+        let was_away = self.was_away(began, &verdict);
+        if following {
+            self.note_outlasted();
+        } else if was_away || self.is_outlasted(record.synced) {
+            self.outlasted = None;
+        }
+
         let is_accepted = self.settings.accept_term == Some(record.synced.number);
         let is_connected = |id: &u32| view.secondary(&name(*id)).is_some();
-        Ok(Facts {
+        let facts = Facts {
             record,
             is_primary: view.role == HaState::Primary && record.synced.primary == self.id,
             following,
-            uninterrupted: self.uninterrupted || is_accepted,
+            uninterrupted: following || self.outlasted.is_some() || is_accepted,
+            outlasted: self.outlasted.clone().unwrap_or_default(),
+            cannot_join: confd.cannot_join,
             secondaries: self.settings.nodes.keys().copied().filter(is_connected).collect(),
-        })
+        };
+        Ok((facts, verdict))
     }
 
-    fn decide(&self, own: &Facts, verdict: &Verdict) -> Action {
-        let quorum = match verdict {
-            Verdict::Yes(quorum) if quorum.forming.is_none() => quorum,
-            Verdict::Yes(_) => return Action::Wait("the quorum is undecided".to_owned()),
-            _ => return Action::StepDown(verdict.to_string()),
-        };
-        let is_member = |id: u32| quorum.members.contains(&NodeId::new(id));
-        // Votes can be forced, and then two partitions are quorate. Only one has most nodes.
-        if !self.is_majority(self.settings.nodes.keys().filter(|id| is_member(**id)).count()) {
-            return Action::StepDown("quorate, but without a majority of the nodes".to_owned());
-        }
-
-        let reports = match self.exchange.reports() {
-            Ok(reports) => reports,
-            Err(reason) => return Action::Wait(reason.to_owned()),
-        };
-        let facts = |id: &u32| Some((*id, reports.get(id)?.facts()?.clone()));
-        let mut nodes: Nodes = self.settings.nodes.keys().filter_map(facts).collect();
-        nodes.insert(self.id, own.clone());
-
-        if !self.is_majority(nodes.len()) {
-            let ids: Vec<_> = nodes.keys().collect();
-            return Action::Wait(format!("too few nodes can take part: only {ids:?}"));
-        }
-        // Its controller is gone, or cannot make ConfD read-only.
-        let last = latest_term(&nodes).primary;
-        let is_accounted_for =
-            nodes.contains_key(&last) || reports.get(&last) == Some(&Report::Closed);
-        if is_member(last) && !is_accounted_for {
-            return Action::Wait(format!("node {last} was primary, and may still take writes"));
-        }
-        match self.choose_primary(&nodes) {
-            Ok(primary) if primary == self.id => self.lead(own, &nodes, is_member),
-            Ok(primary) => self.follow(own, primary, &nodes[&primary]),
-            Err(reason) => Action::Wait(reason),
-        }
+    /// Whether the controller was paused, or the node missed a ring, since the last observation.
+    fn was_away(&mut self, began: Instant, verdict: &Verdict) -> bool {
+        let missed_rings = verdict.known().map_or(self.missed_rings, |quorum| quorum.missed_rings);
+        let was_away = self.observed.elapsed() > MAX_GAP || missed_rings != self.missed_rings;
+        self.observed = began;
+        self.missed_rings = missed_rings;
+        was_away
     }
 
-    /// Returns a node that has every write of the latest term, or why there is none.
-    fn choose_primary(&self, nodes: &Nodes) -> Result<u32, String> {
-        let latest = latest_term(nodes);
-        let is_candidate = |(id, node): &(&u32, &Facts)| {
-            // A secondary that was away may have missed writes before its primary noticed.
-            let missed_nothing = **id == latest.primary || node.uninterrupted;
-            let is_complete = node.record.synced == latest && !node.record.copying;
-            is_complete && (missed_nothing || latest == Term::NONE)
-        };
-        let mut candidates = nodes.iter().filter(is_candidate);
-
-        // An empty node may have lost the only evidence here of a later term, so it does not count.
-        let witnesses = nodes.values().filter(|node| node.record.synced != Term::NONE).count();
-        if !self.is_majority(witnesses) {
-            let all_present = nodes.len() == self.settings.nodes.len();
-            return match self.settings.first {
-                Some(first) if all_present && candidates.any(|(id, _)| *id == first) => Ok(first),
-                _ => Err("most nodes are absent or have never been in sync; a first start needs \
-                          every node, and --first to name the latest database"
-                    .to_owned()),
-            };
-        }
-
-        let best = candidates
-            .max_by_key(|(id, node)| (**id == latest.primary, node.following, Reverse(**id)));
-        best.map(|(id, _)| *id).ok_or_else(|| {
-            let Term { number, primary } = latest;
-            format!("no node is known to have all writes of term {number}; node {primary} had them")
-        })
+    /// Notes the nodes that lost the primary before this one did, if it loses the primary next.
+    ///
+    /// A primary goes on committing without a secondary, so the last to follow has the most writes.
+    /// The reports arrived before ConfD was seen to follow, which proves the order.
+    fn note_outlasted(&mut self) {
+        let Ok(reports) = self.exchange.reports() else { return };
+        let others = self.settings.nodes.keys().copied().filter(|id| *id != self.id);
+        let follows =
+            |id: &u32| reports.get(id).and_then(Report::facts).is_some_and(|peer| peer.following);
+        // A majority without controllers could outlast this node, and nobody would report it.
+        let is_unwatched = |id: &u32| !reports.get(id).is_some_and(Report::is_under_control);
+        let is_watched =
+            others.clone().filter(is_unwatched).count() <= self.settings.nodes.len() / 2;
+        self.outlasted = is_watched.then(|| others.filter(|id| !follows(id)).collect());
     }
 
-    fn lead(&self, own: &Facts, nodes: &Nodes, is_member: impl Fn(u32) -> bool) -> Action {
-        let term = own.record.promised;
-        let highest = nodes.values().map(|node| node.record.promised).fold(term, Term::max);
-        let in_sync: Vec<_> = nodes.iter().filter(|(_, node)| node.record.synced == term).collect();
-
-        // A node that drops out keeps its record, so later writes have to be in a later term.
-        let has_dropped_out = |(id, node): &(&u32, &Facts)| {
-            **id != self.id && !(node.following && own.secondaries.contains(id))
-        };
-        let is_current = term == highest && self.began_in == self.exchange.view();
-        if term.primary != self.id || !is_current || in_sync.iter().any(has_dropped_out) {
-            return Action::Promise(Term {
-                number: highest.number.saturating_add(1),
-                primary: self.id,
-            });
-        }
-
-        if own.record.synced != term || !own.is_primary {
-            // Only those that have promised count: another may yet be in sync in an earlier term.
-            let mut promised = nodes.clone();
-            promised.retain(|_, node| node.record.promised == term);
-            return match self.choose_primary(&promised) {
-                Ok(primary) if primary == self.id => Action::Promote,
-                _ => Action::Wait("waiting for the others to follow this node".to_owned()),
-            };
-        }
-        if !self.is_majority(in_sync.len()) {
-            return Action::Wait("primary, waiting until most nodes are in sync".to_owned());
-        }
-        let absent = own.secondaries.iter().copied().filter(|id| !is_member(*id)).collect();
-        Action::Serve { absent }
-    }
-
-    fn follow(&self, own: &Facts, id: u32, primary: &Facts) -> Action {
-        let term = primary.record.promised;
-        if term.primary == id && term > own.record.promised {
-            return Action::Promise(term);
-        }
-        if term != own.record.promised || term != primary.record.synced || !primary.is_primary {
-            return Action::Wait(format!("waiting for node {id} to become primary"));
-        }
-        // Both ends have to agree: a secondary can be slow to notice that it was dropped.
-        let is_linked = own.following && primary.secondaries.contains(&self.id);
-        match (own.record.synced == term, is_linked) {
-            (true, true) => Action::Follow(term),
-            // If the primary is dead, starting a copy would spoil the database that has to take
-            // over. If it is alive, it begins a new term.
-            (true, false) => Action::Wait(format!("lost the connection to node {id}")),
-            (false, true) => Action::Confirm,
-            (false, false) => Action::Copy(term),
-        }
+    fn is_outlasted(&self, term: Term) -> bool {
+        self.peers().any(|peer| peer.record.synced == term && peer.outlasted.contains(&self.id))
     }
 
     /// Returns the node's state, or `None` if the record has changed and another pass is due.
@@ -317,22 +282,24 @@ impl Controller {
         &mut self,
         action: Action,
         own: &Facts,
-        confd: &mut Confd,
+        confd: &mut Session,
     ) -> Result<Option<State>, Error> {
         let record = &self.settings.record;
         match action {
             Action::StepDown(reason) => {
-                self.uninterrupted = false;
+                self.outlasted = None;
                 confd.leave().await?;
                 return Ok(Some(State::Blocked(reason)));
             }
             Action::Wait(reason) => return Ok(Some(State::Blocked(reason))),
+            Action::Promise(term) if term.primary == self.id => {
+                record.update(|record| record.promised = term)?;
+                self.began_in = self.exchange.view();
+            }
             Action::Promise(term) => {
                 // The others leave the former primary first, so its successor misses no write
                 // that they have.
-                if term.primary == self.id {
-                    self.began_in = self.exchange.view();
-                } else if term.primary != own.record.promised.primary {
+                if term.primary != own.record.promised.primary {
                     confd.leave().await?;
                 }
                 record.update(|record| record.promised = term)?;
@@ -342,84 +309,55 @@ impl Controller {
                     confd.client.be_primary(name(self.id)).await?;
                 }
                 record.update(|record| record.synced = record.promised)?;
+                self.outlasted = None;
             }
-            Action::Serve { absent } => {
-                for id in absent {
+            Action::Serve { dead } => {
+                for id in dead {
                     confd.client.secondary_dead(name(id)).await?;
                 }
                 return Ok(Some(State::Primary));
             }
-            Action::Copy(term) if confd.copy.is_some() => {
-                return Ok(Some(State::Copying { primary: term.primary }));
-            }
-            Action::Copy(term) => {
-                confd.leave().await?;
-                // Stored first, so that half a database is never promoted.
-                record.update(|record| record.copying = true)?;
-                confd.start_copy(self.id, term, self.settings.nodes[&term.primary]);
-            }
+            Action::Copy(term) => return self.copy(term, own, confd).await,
             Action::Confirm => record.update(|record| record.synced = record.promised)?,
             Action::Follow(term) => return Ok(Some(State::Secondary { primary: term.primary })),
         }
         Ok(None)
     }
 
-    fn is_majority(&self, count: usize) -> bool {
-        count > self.settings.nodes.len() / 2
+    async fn copy(
+        &self,
+        term: Term,
+        own: &Facts,
+        confd: &mut Session,
+    ) -> Result<Option<State>, Error> {
+        if confd.copy.is_some() {
+            return Ok(Some(State::Copying { primary: term.primary }));
+        }
+        let recent_refusal = confd.refusal.as_ref().filter(|(at, _)| at.elapsed() < COPY_BACKOFF);
+        if let Some((_, error)) = recent_refusal {
+            return Ok(Some(State::Blocked(error.to_string())));
+        }
+        confd.client.be_none().await?;
+        // Stored first, so that half a database is never promoted.
+        self.settings.record.update(|record| record.copying = true)?;
+        confd.start_copy(self.id, term, self.settings.nodes[&term.primary], !own.record.copying);
+        Ok(None)
     }
 
-    fn show(&self, new: State) {
-        self.state.send_if_modified(|state| std::mem::replace(state, new) != *state);
-    }
-}
-
-fn latest_term(nodes: &Nodes) -> Term {
-    nodes.values().map(|node| node.record.synced).fold(Term::NONE, Term::max)
-}
-
-/// A node's id in ConfD.
-fn name(id: u32) -> confd_ha::NodeId {
-    format!("node{id}").into()
-}
-
-/// A copy in progress. It yields the term in which it began.
-type RunningCopy = Pin<Box<dyn Future<Output = Result<Term, confd_ha::Error>> + Send>>;
-
-/// The connections to one run of ConfD. They do not reconnect, so no restart goes unnoticed.
-struct Confd {
-    client: Client,
-    watch: Watch,
-    copy: Option<RunningCopy>,
-}
-
-impl Confd {
-    async fn connect(builder: &confd_ha::Builder) -> Result<Self, Error> {
-        let client = builder.clone().connect().await?;
-        let watch = client.watch().await?;
-        Ok(Self { client, watch, copy: None })
-    }
-
-    fn start_copy(&mut self, id: u32, term: Term, address: IpAddr) {
-        let client = self.client.clone();
-        let primary = confd_ha::Node::new(name(term.primary), address);
-        // Unlike `be_secondary`, this leaves the HA socket free for `leave`.
-        let copy =
-            async move { client.be_secondary_joined(name(id), primary).await.map(|()| term) };
-        self.copy = Some(Box::pin(copy));
-    }
-
-    async fn leave(&mut self) -> Result<(), confd_ha::Error> {
-        self.copy = None;
-        self.client.be_none().await
+    /// Returns what the other nodes that take part have reported.
+    fn peers(&self) -> impl Iterator<Item = &Facts> {
+        let reports = self.exchange.reports().into_iter().flatten();
+        let others = reports.filter(|(id, _)| **id != self.id);
+        others.filter_map(|(_, report)| report.facts())
     }
 }
 
-/// Waits for the end of the copy, or for ever if there is none.
-async fn finished(copy: &mut Option<RunningCopy>) -> Result<Term, confd_ha::Error> {
-    let Some(running) = copy else { return pending().await };
-    let result = running.await;
-    *copy = None;
-    result
+fn is_kind(error: &Error, kind: ErrorKind) -> bool {
+    error.downcast_ref().map(confd_ha::Error::kind) == Some(kind)
+}
+
+fn show(state: &watch::Sender<State>, new: State) {
+    state.send_if_modified(|state| std::mem::replace(state, new) != *state);
 }
 
 impl fmt::Display for State {
@@ -429,6 +367,7 @@ impl fmt::Display for State {
             Self::Secondary { primary } => write!(f, "secondary of node {primary}"),
             Self::Copying { primary } => write!(f, "copying from node {primary}"),
             Self::Blocked(reason) => write!(f, "blocked: {reason}"),
+            Self::Unknown(reason) => write!(f, "may take writes: {reason}"),
         }
     }
 }

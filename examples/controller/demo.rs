@@ -1,6 +1,7 @@
 //! Three controllers on fake daemons, through a partition and a merge.
 
 use std::collections::BTreeMap;
+use std::future::pending;
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -12,8 +13,8 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use crate::controller::{self, Settings, State};
-use crate::printer;
-use crate::reports::{Error, RecordFile};
+use crate::record::RecordFile;
+use crate::{Error, printer};
 
 const NODES: [u32; 3] = [1, 2, 3];
 const COPY_TIME: Duration = Duration::from_millis(300);
@@ -51,7 +52,7 @@ pub(crate) async fn run() -> Result<(), Error> {
         };
         let state = printer(format!("  node {id}: "));
         nodes.insert(id, Node { confd, state: state.subscribe() });
-        controllers.spawn(controller::run(settings, state));
+        controllers.spawn(controller::run(settings, state, pending()));
     }
     settle(&mut nodes, &NODES).await?;
     write_everywhere(&nodes, "before");
@@ -80,7 +81,7 @@ async fn settle(nodes: &mut BTreeMap<u32, Node>, majority: &[u32]) -> Result<(),
         let is_settled = |state: &State| match state {
             State::Primary => majority.contains(id),
             State::Secondary { primary } => majority.contains(primary),
-            State::Copying { .. } => false,
+            State::Copying { .. } | State::Unknown(_) => false,
             State::Blocked(_) => !majority.contains(id),
         };
         let settled = timeout(PATIENCE, node.state.wait_for(is_settled)).await;

@@ -1,10 +1,13 @@
 //! A controller that elects the primary of a ConfD or NSO cluster with corosync.
 //!
 //! `cargo run --example controller` shows three simulated nodes. With options it controls one real
-//! node. The logic is in `controller.rs`, and `docs/guide/controller.md` walks through it.
+//! node. Start reading in `controller.rs`; `docs/guide/controller.md` walks through it.
 
+mod confd;
 mod controller;
 mod demo;
+mod election;
+mod record;
 mod reports;
 
 use std::collections::BTreeMap;
@@ -23,7 +26,9 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 
 use self::controller::{Settings, State};
-use self::reports::{Error, RecordFile, Report};
+use self::record::RecordFile;
+
+type Error = Box<dyn std::error::Error + Send + Sync>;
 
 /// A node is blocked for a moment at every step of an election. Shorter blocks are not printed.
 const BRIEF: Duration = Duration::from_millis(200);
@@ -67,15 +72,13 @@ async fn control(options: Options) -> Result<(), Error> {
     let settings = options.into_settings()?;
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
-    let result = tokio::select! {
-        result = controller::run(settings.clone(), printer(String::new())) => result.map(drop),
-        _ = terminate.recv() => Ok(()),
-        _ = interrupt.recv() => Ok(()),
+    let shutdown = async {
+        tokio::select! {
+            _ = terminate.recv() => {}
+            _ = interrupt.recv() => {}
+        }
     };
-    match controller::block_writes(&settings).await {
-        Report::Closed => result,
-        _ => result.and(Err("ConfD could not be made read-only, and may take writes".into())),
-    }
+    controller::run(settings, printer(String::new()), shutdown).await
 }
 
 impl Options {
@@ -115,8 +118,8 @@ fn printer(prefix: String) -> watch::Sender<State> {
         let mut printed = None;
         while states.changed().await.is_ok() {
             let state = states.borrow_and_update().clone();
-            if matches!(state, State::Blocked(_)) && timeout(BRIEF, states.changed()).await.is_ok()
-            {
+            let may_be_brief = matches!(state, State::Blocked(_) | State::Unknown(_));
+            if may_be_brief && timeout(BRIEF, states.changed()).await.is_ok() {
                 states.mark_changed();
             } else if printed.as_ref() != Some(&state) {
                 // The node stays under control even if nobody reads this.

@@ -1,44 +1,22 @@
-//! What a node stores about its database, and what it tells the other nodes. No decisions.
+//! What the controllers tell each other. No decisions.
+//!
+//! Nodes are upgraded one at a time, so a new field needs a default. A report that cannot be read
+//! counts as [`Report::Unknown`].
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File};
-use std::io::{self, Read, Write};
-use std::path::PathBuf;
 use std::pin::pin;
 
 use quorate::cpg::view::{Event, Group, ViewId};
 use quorate::cpg::{Address, Bytes, ConnectOptions, Reconnect};
 use serde::{Deserialize, Serialize};
 
-pub(crate) type Error = Box<dyn std::error::Error + Send + Sync>;
+use super::Error;
+use super::record::Record;
 
 const GROUP: &str = "confd-controller";
 
-/// A record takes about 100 bytes.
-const MAX_RECORD: u64 = 4096;
-
-/// A period with one primary, in which no node has dropped out. Later terms are greater.
-#[derive(Clone, Copy, Debug, Default, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
-pub(crate) struct Term {
-    pub(crate) number: u64,
-    pub(crate) primary: u32,
-}
-
-impl Term {
-    /// Before the first term. No node has the id 0.
-    pub(crate) const NONE: Self = Self { number: 0, primary: 0 };
-}
-
-/// What has to survive a restart.
-#[derive(Clone, Copy, Debug, Default, Deserialize, PartialEq, Serialize)]
-pub(crate) struct Record {
-    /// The node follows no other primary of an earlier term.
-    pub(crate) promised: Term,
-    /// The last term in which the node was in sync.
-    pub(crate) synced: Term,
-    /// A copy has begun since then, so the database may be incomplete.
-    pub(crate) copying: bool,
-}
+/// The latest report of each controller, by node.
+pub(crate) type Reports = BTreeMap<u32, Report>;
 
 /// What a controller knows of its node.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
@@ -47,8 +25,14 @@ pub(crate) struct Facts {
     pub(crate) is_primary: bool,
     /// ConfD is a secondary of the primary of `record.synced`, and its copy is complete.
     pub(crate) following: bool,
-    /// Since it was last following, the node has lost neither ConfD, its controller, nor the majority.
+    /// The node followed for as long as any other secondary, so it may replace the primary.
     pub(crate) uninterrupted: bool,
+    /// The nodes that were not known to follow when this node last did.
+    #[serde(default)]
+    pub(crate) outlasted: BTreeSet<u32>,
+    /// The last attempt to join the promised primary has failed.
+    #[serde(default)]
+    pub(crate) cannot_join: bool,
     /// The secondaries that are connected, whether or not they are in sync.
     pub(crate) secondaries: BTreeSet<u32>,
 }
@@ -60,72 +44,20 @@ pub(crate) enum Report {
     Closed,
     /// The node cannot take part, and may take writes.
     Unknown,
+    /// Like `Unknown`, and ConfD does not answer in time, so it may hold up the primary's commits.
+    Hung,
 }
 
 impl Report {
+    pub(crate) fn is_under_control(&self) -> bool {
+        matches!(self, Self::Running(_) | Self::Closed)
+    }
+
     pub(crate) fn facts(&self) -> Option<&Facts> {
         match self {
             Self::Running(facts) => Some(facts),
-            Self::Closed | Self::Unknown => None,
+            Self::Closed | Self::Unknown | Self::Hung => None,
         }
-    }
-}
-
-/// The file of a [`Record`]. It is read anew each time, because it is deleted with the database.
-#[derive(Clone)]
-pub(crate) struct RecordFile {
-    directory: PathBuf,
-}
-
-impl RecordFile {
-    pub(crate) fn in_directory(directory: impl Into<PathBuf>) -> Self {
-        Self { directory: directory.into() }
-    }
-
-    pub(crate) fn path(&self) -> PathBuf {
-        self.directory.join("controller.json")
-    }
-
-    pub(crate) fn load(&self) -> Result<Record, Error> {
-        self.read()
-            .map_err(|error| format!("cannot read {}: {error}", self.path().display()).into())
-    }
-
-    /// Changes the record, and returns once that is on the disk.
-    pub(crate) fn update(&self, change: impl FnOnce(&mut Record)) -> Result<(), Error> {
-        let mut record = self.load()?;
-        change(&mut record);
-        let written = self.write(&record);
-        written.map_err(|error| format!("cannot write {}: {error}", self.path().display()).into())
-    }
-
-    /// Records a complete copy, unless the database has been deleted since it began.
-    pub(crate) fn finish_copy(&self, term: Term) -> Result<(), Error> {
-        self.update(|record| {
-            if record.copying {
-                record.synced = term;
-                record.copying = false;
-            }
-        })
-    }
-
-    fn read(&self) -> io::Result<Record> {
-        let mut json = Vec::new();
-        match File::open(self.path()) {
-            Ok(file) => file.take(MAX_RECORD).read_to_end(&mut json)?,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Record::default()),
-            Err(error) => return Err(error),
-        };
-        Ok(serde_json::from_slice(&json)?)
-    }
-
-    fn write(&self, record: &Record) -> io::Result<()> {
-        let new = self.path().with_extension("new");
-        let mut file = File::create(&new)?;
-        file.write_all(&serde_json::to_vec(record)?)?;
-        file.sync_all()?;
-        fs::rename(new, self.path())?;
-        File::open(&self.directory)?.sync_all()
     }
 }
 
@@ -136,7 +68,7 @@ pub(crate) struct Exchange {
     /// The last report that was sent in this view.
     sent: Option<Report>,
     /// The reports by node, or why there are none.
-    reports: Result<BTreeMap<u32, Report>, String>,
+    reports: Result<Reports, String>,
 }
 
 impl Exchange {
@@ -153,7 +85,7 @@ impl Exchange {
         self.group.view().map(|view| view.id)
     }
 
-    pub(crate) fn reports(&self) -> Result<&BTreeMap<u32, Report>, &str> {
+    pub(crate) fn reports(&self) -> Result<&Reports, &str> {
         self.reports.as_ref().map_err(String::as_str)
     }
 
@@ -176,6 +108,11 @@ impl Exchange {
                     if let Ok(reports) = &mut self.reports {
                         reports.insert(message.from.node.get(), decode(&message.payload));
                     }
+                }
+                Event::Stalled(members)
+                    if self.reports.is_err() && members.contains(&self.group.address()) =>
+                {
+                    self.reports = Err("the ring is broken, or corosync is congested".to_owned());
                 }
                 Event::Stalled(members) if self.reports.is_err() => {
                     let nodes: Vec<_> = members.iter().map(|member| member.node.get()).collect();
@@ -213,7 +150,7 @@ impl Exchange {
     }
 }
 
-fn by_node(states: &BTreeMap<Address, Bytes>) -> Result<BTreeMap<u32, Report>, String> {
+fn by_node(states: &BTreeMap<Address, Bytes>) -> Result<Reports, String> {
     let mut reports = BTreeMap::new();
     for (member, state) in states {
         if reports.insert(member.node.get(), decode(state)).is_some() {

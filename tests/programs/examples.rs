@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
@@ -56,6 +57,28 @@ fn single_node() -> live::Config {
     live::Config::single(QbIpcType::Shm).token(Duration::from_secs(1))
 }
 
+fn write_token(directory: &Path) -> PathBuf {
+    let token = directory.join("token");
+    fs::write(&token, "secret\n").unwrap();
+    fs::set_permissions(&token, fs::Permissions::from_mode(0o600)).unwrap();
+    token
+}
+
+/// Every option of the controller of version 0.1.1.
+const RELEASED_OPTIONS: &str = "--node 1=10.0.0.1 --node 2=fd00::2 --node=3=10.0.0.3 \
+    --token-file token --db-dir . --first 1 --accept-term 7";
+
+#[test]
+fn the_controller_parses_the_released_options() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut controller = Command::new(program("controller"));
+    let output = controller.current_dir(&directory).args(RELEASED_OPTIONS.split(' ')).output();
+    // The token file is the last thing that it checks before it connects.
+    let output = output.unwrap();
+    assert_eq!(output.status.code(), Some(1), "{output:?}");
+    assert!(stderr(&output).contains("the token file token cannot be read"), "{output:?}");
+}
+
 #[test]
 fn the_controller_shows_a_failover_that_keeps_every_write() {
     let output = Command::new(program("controller")).output().unwrap();
@@ -96,14 +119,29 @@ fn the_controller_names_a_wrong_option() {
 }
 
 #[test]
+fn the_controller_fails_at_sigterm_if_it_has_never_reached_its_daemon() {
+    if !has_corosync() {
+        return;
+    }
+    let directory = tempfile::tempdir().unwrap();
+    write_token(directory.path());
+    let namespace = Namespace::new();
+    let mut command = namespace.command(program("controller"));
+    command.current_dir(&directory).env("NCS_IPC_PATH", directory.path().join("missing"));
+    command.args(RELEASED_OPTIONS.split(' '));
+    let mut controller = Running::start(&mut command);
+    read_until(&mut controller, "may take writes: cannot connect");
+    controller.terminate();
+    assert_eq!(controller.wait(), Some(1));
+}
+
+#[test]
 fn controller_makes_a_node_read_only_when_corosync_or_itself_stops() {
     if !has_corosync() {
         return;
     }
     let directory = tempfile::tempdir().unwrap();
-    let token = directory.path().join("token");
-    fs::write(&token, "secret\n").unwrap();
-    fs::set_permissions(&token, fs::Permissions::from_mode(0o600)).unwrap();
+    let token = write_token(directory.path());
     let socket = directory.path().join("ipc");
     let runtime = runtime::multi_thread(1);
     let confd = runtime.block_on(FakeConfd::builder().unix(&socket).start()).unwrap();

@@ -3,29 +3,33 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::fs;
+use std::future::pending;
 use std::net::IpAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use confd_ha::{Client, ErrorCode, HaState};
 use quorate_fixtures::confd::{self, FakeConfd, Quirk};
-use quorate_fixtures::corosync::engine::ServiceName;
-use quorate_tests::history::{Conf, History, Lab, Step};
+use quorate_fixtures::corosync::engine::{Direction, ServiceName};
+use quorate_tests::history::{Conf, HOSTS, History, Lab, Step};
+use quorate_tests::live::TOKEN;
 use tempfile::TempDir;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
 use super::example::{self, Settings, State};
-use super::reports::{Error, RecordFile};
+use super::record::RecordFile;
+use super::{Error, released};
 
 pub(super) const SECOND: Duration = Duration::from_secs(1);
 const WRITE_INTERVAL: Duration = Duration::from_millis(50);
 const COPY_TIME: Duration = Duration::from_millis(200);
 
 /// Reasons that an election passes through. None of them explains why there is no primary.
-const TRANSIENT: [&str; 6] = [
+const TRANSIENT: [&str; 7] = [
     "starting",
+    "waiting for a successor",
     "waiting for the other",
     "waiting for node",
     "primary, waiting",
@@ -58,6 +62,8 @@ pub(super) struct Cluster {
     /// The options of the controllers that start from now on.
     pub(super) first: Option<u32>,
     pub(super) accept_term: Option<u64>,
+    /// The nodes on which the controller of version 0.1.1 starts from now on.
+    pub(super) released: BTreeSet<u32>,
     /// The deviation of the ConfDs that start from now on.
     pub(super) quirk: Option<Quirk>,
     replication: confd::Cluster,
@@ -69,6 +75,8 @@ pub(super) struct Hosts {
     by_id: BTreeMap<u32, Host>,
     /// The sides of the current partition.
     sides: Vec<Vec<u32>>,
+    /// The replication links that are cut, each in both directions.
+    cuts: BTreeSet<(u32, u32)>,
     attempts: u64,
     /// The acknowledged writes that most nodes had.
     durable: BTreeSet<String>,
@@ -84,14 +92,15 @@ struct Host {
     /// The database, while ConfD is stopped.
     disk: BTreeMap<String, String>,
     is_hung: bool,
-    /// A copy has begun and not ended. The fake copies at once; a real daemon might not.
-    is_partial: bool,
+    /// The keys that the latest copy has to bring. The fake copies at once; a real daemon might
+    /// hold half a database until they have arrived.
+    awaited: Vec<String>,
     controller: Option<Controller>,
 }
 
 struct Controller {
-    task: JoinHandle<Result<Infallible, Error>>,
-    state: watch::Receiver<State>,
+    task: JoinHandle<Result<(), Error>>,
+    state: Box<dyn Fn() -> State>,
 }
 
 impl Drop for Controller {
@@ -116,10 +125,23 @@ impl Cluster {
             lab,
             first: Some(1),
             accept_term: None,
+            released: BTreeSet::new(),
             quirk: None,
             replication: confd::Cluster::new(),
             _directory: directory,
         }
+    }
+
+    /// Starts the nodes of `conf` on a fake corosync, and waits until node 1 is the primary of all.
+    pub(super) async fn in_sync(conf: &str, released: &[u32]) -> Self {
+        let conf = Conf::parse(conf);
+        let mut cluster = Self::new(Lab::fake(&conf, TOKEN), &conf);
+        cluster.released.extend(released);
+        for id in cluster.ids() {
+            cluster.power_on(id).await;
+        }
+        assert_eq!(cluster.settle_complete().await, 1);
+        cluster
     }
 
     pub(super) fn ids(&self) -> Vec<u32> {
@@ -134,15 +156,19 @@ impl Cluster {
         self.hosts.by_id[&id].confd.is_some()
     }
 
+    pub(super) fn directory(&self, id: u32) -> &Path {
+        &self.hosts.by_id[&id].directory
+    }
+
     pub(super) fn record(&self, id: u32) -> RecordFile {
-        RecordFile::in_directory(&self.hosts.by_id[&id].directory)
+        RecordFile::in_directory(self.directory(id))
     }
 
     /// Returns `None` unless the node's controller runs.
     pub(super) fn state(&self, id: u32) -> Option<State> {
         let controller = self.hosts.by_id[&id].controller.as_ref()?;
         assert!(!controller.task.is_finished(), "the controller of node {id} has ended");
-        Some(controller.state.borrow().clone())
+        Some((controller.state)())
     }
 
     /// Starts ConfD and the controller, unless they run.
@@ -159,6 +185,7 @@ impl Cluster {
             let builder = self.quirk.into_iter().fold(builder, confd::Builder::quirk);
             let builder = builder.sync_delay(COPY_TIME).data(host.disk.clone());
             host.confd = Some(builder.start().await.unwrap());
+            self.hosts.apply_cuts();
         }
     }
 
@@ -168,16 +195,22 @@ impl Cluster {
         if let Some(confd) = host.confd.take() {
             host.disk = confd.data();
             confd.stop().await;
+            let _absent = fs::remove_file(host.directory.join("hidden"));
         }
     }
 
     /// Stops ConfD, and deletes its directory's contents.
     pub(super) async fn wipe(&mut self, id: u32) {
-        self.stop_confd(id).await;
+        self.delete_data(id).await;
         let _absent = fs::remove_file(self.record(id).path());
+    }
+
+    /// Stops ConfD, and deletes its data, but not the controller's record.
+    pub(super) async fn delete_data(&mut self, id: u32) {
+        self.stop_confd(id).await;
         let host = self.hosts.get(id);
         host.disk.clear();
-        host.is_partial = false;
+        host.awaited.clear();
         let databases: Vec<_> = self.hosts.by_id.values().map(Host::data).collect();
         self.hosts.durable.retain(|key| databases.iter().any(|data| data.contains_key(key)));
     }
@@ -190,21 +223,94 @@ impl Cluster {
         if is_hung { confd.hang() } else { confd.recover() }
     }
 
-    pub(super) fn start_controller(&mut self, id: u32) {
-        let host = &self.hosts.by_id[&id];
-        if host.controller.is_some() {
-            return;
+    /// Moves ConfD's socket file away or back. Its open connections stay.
+    pub(super) fn set_reachable(&self, id: u32, is_reachable: bool) {
+        let socket = self.directory(id).join("ipc");
+        let hidden = self.directory(id).join("hidden");
+        let (from, to) = if is_reachable { (hidden, socket) } else { (socket, hidden) };
+        if from.exists() {
+            fs::rename(from, to).unwrap();
         }
-        let settings = Settings {
+    }
+
+    /// Cuts the replication link between two nodes. corosync is not affected.
+    pub(super) fn cut_link(&mut self, one: u32, other: u32) {
+        self.hosts.cuts.extend([(one, other), (other, one)]);
+        self.hosts.apply_cuts();
+    }
+
+    pub(super) fn cut_all_links(&mut self, id: u32) {
+        self.ids().into_iter().for_each(|other| self.cut_link(id, other));
+    }
+
+    /// Does what `quorate confd status` does, and returns whether it got an answer.
+    pub(super) async fn query_status(&mut self, id: u32) -> bool {
+        let builder = self.settings(id).confd;
+        let status = async { builder.connect().await?.status().await };
+        tokio::select! {
+            biased;
+            status = status => status.is_ok(),
+            never = self.hosts.keep_writing() => match never {},
+        }
+    }
+
+    /// Starts what is stopped and ends every fault, except those of corosync and its network.
+    pub(super) async fn repair(&mut self) {
+        self.hosts.cuts.clear();
+        self.hosts.apply_cuts();
+        for id in self.ids() {
+            self.set_hung(id, false);
+            self.set_reachable(id, true);
+            self.start(id).await;
+        }
+    }
+
+    pub(super) async fn power_off(&mut self, id: u32) {
+        self.kill_controller(id).await;
+        self.stop_confd(id).await;
+        self.run(&Step::Crash(id)).await;
+    }
+
+    pub(super) async fn power_on(&mut self, id: u32) {
+        self.start(id).await;
+        self.run(&Step::Start(id)).await;
+    }
+
+    /// Switches a node off, and delays the others' next ring until their verdicts have expired.
+    pub(super) async fn power_off_with_late_ring(&mut self, id: u32) {
+        self.kill_controller(id).await;
+        self.stop_confd(id).await;
+        for host in HOSTS {
+            self.lab.apply(&Step::Firewall(host, Direction::Incoming)).await;
+        }
+        self.lab.apply(&Step::Crash(id)).await;
+        self.pass(6 * TOKEN).await;
+        self.run(&Step::Merge).await;
+    }
+
+    pub(super) fn settings(&self, id: u32) -> Settings {
+        Settings {
             nodes: self.ids().into_iter().map(|id| (id, address(id))).collect(),
             first: self.first,
             accept_term: self.accept_term,
             record: self.record(id),
             corosync: self.lab.options(id, ServiceName::Votequorum),
-            confd: Client::builder().unix(host.directory.join("ipc")).token("secret"),
+            confd: Client::builder().unix(self.directory(id).join("ipc")).token("secret"),
+        }
+    }
+
+    pub(super) fn start_controller(&mut self, id: u32) {
+        if self.hosts.by_id[&id].controller.is_some() {
+            return;
+        }
+        let (task, state): (_, Box<dyn Fn() -> State>) = if self.released.contains(&id) {
+            let (run, state) = released::controller(self.settings(id), self.directory(id).into());
+            (self.lab.spawn(id, run), Box::new(state))
+        } else {
+            let (sender, state) = watch::channel(State::Blocked("starting".to_owned()));
+            let run = example::run(self.settings(id), sender, pending());
+            (self.lab.spawn(id, run), Box::new(move || state.borrow().clone()))
         };
-        let (sender, state) = watch::channel(State::Blocked("starting".to_owned()));
-        let task = self.lab.spawn(id, example::run(settings, sender));
         self.hosts.get(id).controller = Some(Controller { task, state });
     }
 
@@ -266,20 +372,33 @@ impl Cluster {
 
     /// Waits until one node is primary, and all others are its secondaries.
     pub(super) async fn settle_complete(&mut self) -> u32 {
-        self.until(|cluster| {
-            cluster.at_rest()?;
-            let primary = cluster.primary().ok_or("there is no primary")?;
-            let follows = |id: &u32| cluster.state(*id) == Some(State::Secondary { primary });
-            let outsider = cluster.ids().into_iter().find(|id| *id != primary && !follows(id));
-            outsider.map_or(Ok(()), |id| Err(format!("node {id} is not a secondary")))
-        })
-        .await;
+        self.until(Self::complete).await;
         assert!(!self.hosts.durable.is_empty());
         self.ids().into_iter().for_each(|id| self.hosts.assert_has_durable_writes(id));
         self.primary().unwrap()
     }
 
-    fn primary(&self) -> Option<u32> {
+    /// Succeeds if one node is primary, and all others are its secondaries.
+    pub(super) fn complete(&self) -> Result<(), String> {
+        self.at_rest()?;
+        let primary = self.primary().ok_or("there is no primary")?;
+        let follows = |id: &u32| self.state(*id) == Some(State::Secondary { primary });
+        let outsider = self.ids().into_iter().find(|id| *id != primary && !follows(id));
+        outsider.map_or(Ok(()), |id| Err(format!("node {id} is not a secondary")))
+    }
+
+    /// Returns the nodes whose ConfD would take a write.
+    pub(super) fn writable(&self) -> Vec<u32> {
+        let is_writable =
+            |confd: &FakeConfd| !confd.is_read_only() && confd.status().state != HaState::Secondary;
+        let hosts = self.hosts.by_id.iter();
+        hosts
+            .filter(|(_, host)| host.responsive().is_some_and(is_writable))
+            .map(|(id, _)| *id)
+            .collect()
+    }
+
+    pub(super) fn primary(&self) -> Option<u32> {
         self.ids().into_iter().find(|id| self.state(*id) == Some(State::Primary))
     }
 
@@ -302,7 +421,11 @@ impl Cluster {
                     let is_served = self.primary() == Some(*primary);
                     is_served && !is_writable && role == Some(HaState::Secondary)
                 }
-                State::Copying { .. } => false,
+                // Its attempts fail at once.
+                State::Copying { primary } => {
+                    !is_writable && self.hosts.cuts.contains(&(*id, *primary))
+                }
+                State::Unknown(_) => confd.is_none() || host.directory.join("hidden").exists(),
                 State::Blocked(reason) => {
                     !is_writable && !TRANSIENT.iter().any(|start| reason.starts_with(start))
                 }
@@ -320,6 +443,23 @@ impl Cluster {
 impl Hosts {
     fn get(&mut self, id: u32) -> &mut Host {
         self.by_id.get_mut(&id).expect("the host exists")
+    }
+
+    fn apply_cuts(&mut self) {
+        for (id, host) in &self.by_id {
+            let peers = self.cuts.iter().filter(|(from, _)| from == id);
+            let peers = peers.map(|(_, peer)| address(*peer).into());
+            host.confd.iter().for_each(|confd| confd.set_unreachable(peers.clone()));
+        }
+        self.follow_links();
+    }
+
+    /// Lets an operator choose this node's database, at the cost of the writes that it lacks.
+    pub(super) fn accept_database(&mut self, id: u32) {
+        let host = self.get(id);
+        host.awaited.clear();
+        let data = host.data();
+        self.durable.retain(|key| data.contains_key(key));
     }
 
     async fn keep_writing(&mut self) -> Infallible {
@@ -351,13 +491,14 @@ impl Hosts {
 
     fn assert_has_durable_writes(&self, id: u32) {
         let host = &self.by_id[&id];
-        assert!(!host.is_partial, "node {id} serves half a database");
         let data = host.data();
+        let is_whole = host.awaited.iter().all(|key| data.contains_key(key));
+        assert!(is_whole, "node {id} serves half a database");
         let lost: Vec<_> = self.durable.iter().filter(|key| !data.contains_key(*key)).collect();
         assert!(lost.is_empty(), "node {id} lacks writes that most nodes had: {lost:?}");
     }
 
-    /// Notes the copies in progress, and breaks the links that cross the partition.
+    /// Notes the copies in progress, and breaks the links that are cut or cross the partition.
     ///
     /// They break at once, so the primary goes on committing. A real one would first block.
     fn follow_links(&mut self) {
@@ -371,16 +512,18 @@ impl Hosts {
             let is_linked = |other: &u32| {
                 status.nodes.iter().any(|node| node.address == address(*other).into())
             };
+            let is_broken = |other| side(other) != side(*id) || self.cuts.contains(&(other, *id));
             let secondaries = self.by_id.keys().copied().filter(is_linked);
-            links.extend(secondaries.map(|secondary| (secondary, side(secondary) != side(*id))));
+            links.extend(secondaries.map(|secondary| (secondary, *id, is_broken(secondary))));
         }
-        for (id, crosses) in links {
-            let host = self.get(id);
-            let Some(confd) = &host.confd else { continue };
-            host.is_partial = confd.status().state == HaState::None;
-            if crosses {
+        for (id, primary, is_broken) in links {
+            let Some(confd) = &self.by_id[&id].confd else { continue };
+            let is_copying = confd.status().state == HaState::None;
+            if is_broken {
                 confd.lose_primary(ErrorCode::HaClosed);
             }
+            let source = if is_copying { self.by_id[&primary].data() } else { BTreeMap::new() };
+            self.get(id).awaited = source.into_keys().collect();
         }
     }
 }

@@ -1,55 +1,82 @@
 //! Generated histories, with faults of ConfD and of the controllers between their steps.
+//!
+//! Each one ends with every fault repaired, one [`Trial`], and a primary that all nodes follow.
 
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::fs;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
 use fastrand::Rng;
 use quorate_fixtures::confd::Quirk;
-use quorate_tests::history::{HOSTS, History, Lab, Mix, Step, check, seeds};
+use quorate_tests::history::{Conf, HOSTS, History, Lab, Mix, Step, check, seeds};
 use quorate_tests::live::{TOKEN, has_corosync};
-use quorate_tests::thorough::repetitions;
+use quorate_tests::thorough::is_thorough;
 
 use super::cluster::{Cluster, SECOND, with_paused_clock, with_real_clock};
+use super::trials::Trial;
 
 #[derive(Clone, Copy, Debug)]
 enum Fault {
     StopConfd,
     RestartConfd,
     Hang,
+    /// ConfD runs, but its socket file is gone.
+    Unreachable,
     LoseSubscriptions,
     LoseHaSocket,
+    /// Another client takes the HA socket.
+    Status,
+    /// The replication link to one other node fails.
+    CutLink,
+    CutAllLinks,
+    /// The node reboots, and the ring without it is late.
+    LateRing,
     KillController,
     RestartController,
     Wipe,
-    /// Starts what is stopped and ends the hangs, on all nodes, and lets them recover.
+    /// Ends all of these on all nodes, and lets them recover.
     Repair,
 }
 
-const FAULTS: [(usize, Fault); 9] = [
+const FAULTS: [(usize, Fault); 14] = [
     (2, Fault::StopConfd),
     (4, Fault::RestartConfd),
     (2, Fault::Hang),
+    (2, Fault::Unreachable),
     (3, Fault::LoseSubscriptions),
     (1, Fault::LoseHaSocket),
-    (2, Fault::KillController),
+    (2, Fault::Status),
+    (3, Fault::CutLink),
+    (2, Fault::CutAllLinks),
+    (2, Fault::LateRing),
+    (3, Fault::KillController),
     (3, Fault::RestartController),
     (1, Fault::Wipe),
-    (8, Fault::Repair),
+    (14, Fault::Repair),
 ];
 
 /// Most pauses end in the middle of an election or a copy.
 const PAUSES_MS: [u64; 7] = [0, 30, 100, 250, 500, 1500, 3000];
 
+/// What a history has exercised.
+struct Coverage {
+    /// The failovers before the final repair.
+    failovers: usize,
+    trial: Option<Trial>,
+}
+
 #[test]
-fn generated_histories_lose_no_write_and_end_with_a_primary_or_a_reason() {
-    // Fewer than three nodes never fail over, so most of those histories are left out.
-    let is_telling =
-        |seed: &u64| seed % 5 == 0 || History::generate(*seed, Mix::All).conf.nodes.len() >= 3;
-    for seed in seeds(repetitions(35).into()).filter(is_telling) {
-        check(seed..seed + 1, Mix::All, |history| {
-            with_paused_clock(async { run(Lab::fake(&history.conf, TOKEN), history, seed).await });
-        });
-    }
+fn generated_histories_lose_no_write_and_end_with_a_primary() {
+    let reached = run_seeds(if is_thorough() { 35 } else { 10 }, false);
+    let trials: BTreeSet<_> = reached.iter().filter_map(|history| history.trial).collect();
+    assert_eq!(trials.len(), Trial::ALL.len(), "only {trials:?} were tried");
+}
+
+#[test]
+fn generated_histories_with_released_controllers_lose_no_write_and_end_with_a_primary() {
+    run_seeds(if is_thorough() { 12 } else { 4 }, true);
 }
 
 #[test]
@@ -59,59 +86,91 @@ fn generated_histories_on_real_corosync() {
         for seed in seeds(1) {
             let history = History::generate(seed, Mix::Live);
             println!("{}", history.conf);
-            with_real_clock(run(Lab::live(&history.conf, TOKEN), &history, seed));
+            with_real_clock(async {
+                run(Lab::live(&history.conf, TOKEN), &history, seed, false, Trial::CutPrimary)
+                    .await;
+            });
         }
     }
 }
 
-async fn run(lab: Lab, history: &History, seed: u64) {
+/// Runs the histories of `count` seeds, and asserts that enough of them fail over.
+fn run_seeds(count: u64, is_mixed: bool) -> Vec<Coverage> {
+    let can_fail_over = |seed: u64| History::generate(seed, Mix::All).conf.nodes.len() >= 3;
+    let reached = RefCell::new(Vec::<Coverage>::new());
+    // Most histories of one or two nodes are left out.
+    for seed in seeds(count).filter(|seed| seed % 5 == 0 || can_fail_over(*seed)) {
+        let tried = reached.borrow().iter().filter(|history| history.trial.is_some()).count();
+        let trial = Trial::ALL[tried % Trial::ALL.len()];
+        println!("seed {seed}");
+        check(seed..seed + 1, Mix::All, |history| {
+            let lab = || Lab::fake(&history.conf, TOKEN);
+            let coverage =
+                with_paused_clock(async { run(lab(), history, seed, is_mixed, trial).await });
+            reached.borrow_mut().push(coverage);
+        });
+    }
+    let reached = reached.into_inner();
+    let failing_over = reached.iter().filter(|history| history.failovers > 0).count();
+    println!("{failing_over} of {} histories fail over before their repair", reached.len());
+    assert!(2 * failing_over >= reached.len(), "fewer than half of the histories fail over");
+    reached
+}
+
+/// With `is_mixed`, every other node runs the released controller until the final repair.
+async fn run(lab: Lab, history: &History, seed: u64, is_mixed: bool, trial: Trial) -> Coverage {
     let mut cluster = Cluster::new(lab, &history.conf);
     let ids = cluster.ids();
     // The option stays for all later starts, as it would in a unit file.
     cluster.first = Rng::with_seed(seed).choice(ids.iter().copied());
     cluster.quirk = (seed % 4 == 3).then_some(Quirk::RoleChangeClearsReadOnly);
-    for id in &ids {
-        cluster.start(*id).await;
-    }
+    cluster.released.extend(ids.iter().filter(|id| is_mixed && u64::from(**id) % 2 == seed % 2));
+
+    // A first start needs every node, also one that the history leaves stopped.
     let is_start = |step: &&Step| matches!(step, Step::Start(_) | Step::Device(_));
     let starts = history.steps.iter().take_while(is_start).count();
-    for step in &history.steps[..starts] {
-        cluster.run(step).await;
+    for id in &ids {
+        cluster.power_on(*id).await;
     }
     cluster.settle().await;
+    // Few steps leave a quorum, so the first faults strike while corosync is sound.
+    let mut was_wiped = inject_some(&mut cluster, 8, &mut Rng::with_seed(!seed)).await;
+    for id in ids.iter().filter(|id| !history.steps[..starts].contains(&Step::Start(**id))) {
+        cluster.run(&Step::Stop(*id)).await;
+    }
 
-    let mut was_wiped = false;
-    for (position, step) in history.steps.iter().enumerate().skip(starts) {
+    for (position, step) in history.steps.iter().enumerate() {
         println!("{step}");
         cluster.run(step).await;
-        let mut random = random_after(&history.steps[..=position], seed);
-        for _ in 0..random.usize(0..=2) {
-            cluster.pass(Duration::from_millis(random.choice(PAUSES_MS).unwrap())).await;
-            let weighted = FAULTS.iter().flat_map(|(weight, fault)| vec![*fault; *weight]);
-            let fault = random.choice(Vec::from_iter(weighted)).unwrap();
-            was_wiped |= matches!(fault, Fault::Wipe);
-            let any_node = random.choice(ids.iter().copied()).unwrap();
-            let primary = cluster.hosts.writer.filter(|_| random.bool());
-            inject(&mut cluster, fault, primary.unwrap_or(any_node)).await;
+        if matches!(step, Step::Start(_)) && position < starts {
+            continue;
         }
-        cluster.pass(Duration::from_millis(random.choice(PAUSES_MS).unwrap())).await;
+        let mut random = random_after(&history.steps[..=position], seed);
+        was_wiped |= inject_some(&mut cluster, random.usize(0..=2), &mut random).await;
     }
 
-    // A node is under control only while its controller runs and ConfD answers.
-    for id in &ids {
-        cluster.set_hung(*id, false);
-        cluster.start_controller(*id);
-    }
+    // corosync is still as the history has left it. Each node has a role, or says why not.
+    cluster.repair().await;
     cluster.pass(SECOND).await;
-    println!("after the last fault, the primary is {:?}", cluster.settle().await);
+    println!("after the last step, the primary is {:?}", cluster.settle().await);
+    let failovers = cluster.hosts.failovers;
 
-    heal(&mut cluster).await;
-    cluster.settle().await;
-    // Only the loss of a database can leave a whole cluster without a primary.
-    if is_whole(&cluster) && !was_wiped {
-        println!("the whole cluster follows node {}", cluster.settle_complete().await);
+    for id in std::mem::take(&mut cluster.released) {
+        cluster.kill_controller(id).await;
+        cluster.start_controller(id);
     }
-    println!("{} failovers", cluster.hosts.failovers);
+    repair_corosync(&mut cluster).await;
+    // Only the loss of a database can leave a whole cluster without a primary.
+    if was_wiped && cluster.settle().await.is_none() {
+        start_over(&mut cluster).await;
+    }
+    println!("the whole cluster follows node {}", cluster.settle_complete().await);
+
+    let trial = (ids.len() >= 3).then_some(trial);
+    if let Some(trial) = trial {
+        trial.run(&mut cluster).await;
+    }
+    Coverage { failovers, trial }
 }
 
 /// Depends on no other kind of step, so that shrinking leaves the remaining faults as they were.
@@ -123,8 +182,25 @@ fn random_after(steps: &[Step], seed: u64) -> Rng {
     Rng::with_seed(hasher.finish())
 }
 
-async fn inject(cluster: &mut Cluster, fault: Fault, id: u32) {
-    println!("{fault:?} on node {id}");
+/// Injects faults, with pauses around them. Returns whether a database was deleted.
+async fn inject_some(cluster: &mut Cluster, count: usize, random: &mut Rng) -> bool {
+    let mut was_wiped = false;
+    for _ in 0..count {
+        cluster.pass(Duration::from_millis(random.choice(PAUSES_MS).unwrap())).await;
+        let weighted = FAULTS.iter().flat_map(|(weight, fault)| vec![*fault; *weight]);
+        let fault = random.choice(Vec::from_iter(weighted)).unwrap();
+        was_wiped |= matches!(fault, Fault::Wipe);
+        let any_node = random.choice(cluster.ids()).unwrap();
+        let primary = cluster.hosts.writer.filter(|_| random.bool());
+        let peer = random.choice(cluster.ids()).unwrap();
+        inject(cluster, fault, primary.unwrap_or(any_node), peer).await;
+    }
+    cluster.pass(Duration::from_millis(random.choice(PAUSES_MS).unwrap())).await;
+    was_wiped
+}
+
+async fn inject(cluster: &mut Cluster, fault: Fault, id: u32, peer: u32) {
+    println!("{fault:?} on node {id}, with {peer}");
     match fault {
         Fault::StopConfd => cluster.stop_confd(id).await,
         Fault::RestartConfd => {
@@ -132,9 +208,20 @@ async fn inject(cluster: &mut Cluster, fault: Fault, id: u32) {
             cluster.start_confd(id).await;
         }
         Fault::Hang => cluster.set_hung(id, true),
+        Fault::Unreachable => cluster.set_reachable(id, false),
         Fault::LoseSubscriptions | Fault::LoseHaSocket if !cluster.has_confd(id) => {}
         Fault::LoseSubscriptions => cluster.confd(id).close_event_sockets(),
         Fault::LoseHaSocket => cluster.confd(id).close_ha_socket(),
+        Fault::Status => println!("answered: {}", cluster.query_status(id).await),
+        Fault::CutLink => cluster.cut_link(id, peer),
+        Fault::CutAllLinks => cluster.cut_all_links(id),
+        // It needs firewalls, which only the fake has.
+        Fault::LateRing if cluster.lab.is_live() => {}
+        Fault::LateRing => {
+            cluster.power_off_with_late_ring(id).await;
+            cluster.pass(SECOND).await;
+            cluster.power_on(id).await;
+        }
         Fault::KillController => cluster.kill_controller(id).await,
         Fault::RestartController => {
             cluster.kill_controller(id).await;
@@ -145,26 +232,52 @@ async fn inject(cluster: &mut Cluster, fault: Fault, id: u32) {
             cluster.start_confd(id).await;
         }
         Fault::Repair => {
-            for id in cluster.ids() {
-                cluster.set_hung(id, false);
-                cluster.start(id).await;
-            }
+            cluster.repair().await;
             cluster.pass(3 * SECOND).await;
         }
     }
 }
 
-async fn heal(cluster: &mut Cluster) {
-    println!("healing");
+/// Brings all nodes into one quorate ring. If their files prevent that, it replaces the files.
+async fn repair_corosync(cluster: &mut Cluster) {
+    println!("repairing corosync");
     cluster.run(&Step::Merge).await;
     for host in HOSTS {
         cluster.run(&Step::Resume(host)).await;
     }
     for id in cluster.ids() {
         cluster.run(&Step::Start(id)).await;
-        cluster.start_confd(id).await;
     }
     cluster.run(&Step::Device(Some(1))).await;
+    let has_same_file = |id: u32| cluster.lab.file(id) == cluster.lab.file(cluster.ids()[0]);
+    if is_whole(cluster) && cluster.ids().into_iter().all(has_same_file) {
+        return;
+    }
+    let nodes = cluster.ids().into_iter().map(|id| (id, 1)).collect();
+    cluster.run(&Step::Write(HOSTS.to_vec(), Conf { nodes, ..Conf::default() })).await;
+    for host in HOSTS {
+        cluster.run(&Step::Stop(host)).await;
+    }
+    for id in cluster.ids() {
+        cluster.run(&Step::Start(id)).await;
+    }
+}
+
+/// Follows the guide's last resort: names the latest database with `--first`, and deletes the records.
+async fn start_over(cluster: &mut Cluster) {
+    let rank = |id: &u32| {
+        let record = cluster.record(*id).load().unwrap();
+        (!record.copying, record.synced, record.synced.primary == *id)
+    };
+    let first = cluster.ids().into_iter().max_by_key(rank).unwrap();
+    println!("starting over with node {first}");
+    cluster.first = Some(first);
+    cluster.hosts.accept_database(first);
+    for id in cluster.ids() {
+        cluster.kill_controller(id).await;
+        let _absent = fs::remove_file(cluster.record(id).path());
+    }
+    cluster.repair().await;
 }
 
 /// Whether all nodes are quorate in one ring. An edited corosync.conf can prevent that.
