@@ -69,9 +69,10 @@ struct Coverage {
 
 #[test]
 fn generated_histories_lose_no_write_and_end_with_a_primary() {
-    let reached = run_seeds(if is_thorough() { 35 } else { 10 }, false);
-    let trials: BTreeSet<_> = reached.iter().filter_map(|history| history.trial).collect();
-    assert_eq!(trials.len(), Trial::ALL.len(), "only {trials:?} were tried");
+    if let Some(reached) = run_seeds(if is_thorough() { 35 } else { 10 }, false) {
+        let trials: BTreeSet<_> = reached.iter().filter_map(|history| history.trial).collect();
+        assert_eq!(trials.len(), Trial::ALL.len(), "only {trials:?} were tried");
+    }
 }
 
 #[test]
@@ -87,38 +88,39 @@ fn generated_histories_on_real_corosync() {
             let history = History::generate(seed, Mix::Live);
             println!("{}", history.conf);
             with_real_clock(async {
-                run(Lab::live(&history.conf, TOKEN), &history, seed, false, Trial::CutPrimary)
-                    .await;
+                run(Lab::live(&history.conf, TOKEN), &history, seed, false).await;
             });
         }
     }
 }
 
 /// Runs the histories of `count` seeds, and asserts that enough of them fail over.
-fn run_seeds(count: u64, is_mixed: bool) -> Vec<Coverage> {
+///
+/// Returns `None` if `QUORATE_HISTORIES` selects too few for that, as to repeat a single one.
+fn run_seeds(count: u64, is_mixed: bool) -> Option<Vec<Coverage>> {
     let can_fail_over = |seed: u64| History::generate(seed, Mix::All).conf.nodes.len() >= 3;
-    let reached = RefCell::new(Vec::<Coverage>::new());
+    let reached = RefCell::new(Vec::new());
     // Most histories of one or two nodes are left out.
     for seed in seeds(count).filter(|seed| seed % 5 == 0 || can_fail_over(*seed)) {
-        let tried = reached.borrow().iter().filter(|history| history.trial.is_some()).count();
-        let trial = Trial::ALL[tried % Trial::ALL.len()];
         println!("seed {seed}");
         check(seed..seed + 1, Mix::All, |history| {
             let lab = || Lab::fake(&history.conf, TOKEN);
-            let coverage =
-                with_paused_clock(async { run(lab(), history, seed, is_mixed, trial).await });
+            let coverage = with_paused_clock(async { run(lab(), history, seed, is_mixed).await });
             reached.borrow_mut().push(coverage);
         });
     }
     let reached = reached.into_inner();
     let failing_over = reached.iter().filter(|history| history.failovers > 0).count();
     println!("{failing_over} of {} histories fail over before their repair", reached.len());
+    if seeds(count).end - seeds(count).start < count {
+        return None;
+    }
     assert!(2 * failing_over >= reached.len(), "fewer than half of the histories fail over");
-    reached
+    Some(reached)
 }
 
 /// With `is_mixed`, every other node runs the released controller until the final repair.
-async fn run(lab: Lab, history: &History, seed: u64, is_mixed: bool, trial: Trial) -> Coverage {
+async fn run(lab: Lab, history: &History, seed: u64, is_mixed: bool) -> Coverage {
     let mut cluster = Cluster::new(lab, &history.conf);
     let ids = cluster.ids();
     // The option stays for all later starts, as it would in a unit file.
@@ -166,7 +168,9 @@ async fn run(lab: Lab, history: &History, seed: u64, is_mixed: bool, trial: Tria
     }
     println!("the whole cluster follows node {}", cluster.settle_complete().await);
 
-    let trial = (ids.len() >= 3).then_some(trial);
+    let trial = Trial::ALL[usize::try_from(seed).unwrap() % Trial::ALL.len()];
+    let is_possible = ids.len() >= 3 && !(trial == Trial::LateRing && cluster.lab.is_live());
+    let trial = is_possible.then_some(trial);
     if let Some(trial) = trial {
         trial.run(&mut cluster).await;
     }
