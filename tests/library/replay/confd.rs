@@ -258,8 +258,11 @@ async fn a_restart_closes_and_refuses_connections_and_resets_the_role() {
         start_fake(recorded.directory.path()).await
     };
     let _restarted = tokio::join!(program(builder), restart);
-    let playback = Playback::start(saved(recorded.proxy.finish())).unwrap();
+    let recording = saved(recorded.proxy.finish());
+    let playback = Playback::start(recording.clone()).unwrap();
     playback.run(program(builder_for(&playback))).await.unwrap();
+    let playback = Playback::start(recording).unwrap();
+    assert_eq!(playback.verify(program(builder_for(&playback))).await.unwrap(), Some(()));
 }
 
 #[tokio::test(start_paused = true)]
@@ -292,6 +295,9 @@ async fn one_capture_holds_corosync_and_confd_on_one_clock() {
     let requests = requests.filter(|message| message.direction == Direction::ClientToServer);
     let names: Vec<_> = requests.map(|message| message.name.as_str()).collect();
     assert!(names.contains(&"TRACKSTART") && names.contains(&"be-none"), "{names:?}");
-    let playback = Playback::start(recording).unwrap();
+    let playback = Playback::start(recording.clone()).unwrap();
     playback.run(program(playback.service(), builder_for(&playback))).await.unwrap();
+    let playback = Playback::start(recording).unwrap();
+    let verified = playback.verify(program(playback.service(), builder_for(&playback))).await;
+    assert_eq!(verified.unwrap(), Some(()));
 }

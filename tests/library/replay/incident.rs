@@ -149,10 +149,8 @@ fn replay(recording: Recording) -> Report {
     let report = Report::default();
     quorate_tests::runtime::paused().block_on(async {
         let playback = Playback::start(recording).unwrap();
-        tokio::select! {
-            finished = playback.finished() => finished.unwrap(),
-            () = program(playback.service(), &report) => unreachable!("it runs for ever"),
-        }
+        let output = playback.verify(program(playback.service(), &report)).await.unwrap();
+        assert_eq!(output, None, "it runs for ever");
     });
     report
 }
@@ -168,6 +166,25 @@ fn the_shipped_incident_replays_as_it_happened_100_times() {
     let expected = std::fs::read_to_string(shipped_report()).unwrap();
     for run in 1..=100 {
         assert_eq!(replay(recording.clone()).text(), expected, "run {run}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_shipped_incident_is_verified_with_other_settings_and_late_parts() {
+    let recording = Recording::load(programs().join("incident.json")).unwrap();
+    for (millis, max_age) in [(0, 700), (330, 1300), (1100, 5000), (4700, 2000), (7300, 900)] {
+        let playback = Playback::start(recording.clone()).unwrap();
+        let service = playback.service();
+        let report = Report::default();
+        let late = async {
+            sleep(Duration::from_millis(millis)).await;
+            let builder = Monitor::builder().service(service).server_uids(our_uid());
+            let _monitor = builder.max_age(Duration::from_millis(max_age)).start().await;
+            Box::pin(member(service, &report)).await;
+        };
+        let program = async { tokio::join!(Box::pin(late), Box::pin(watch(service, &report))) };
+        let verified = playback.verify(program).await;
+        assert!(matches!(verified, Ok(None)), "{millis} ms late: {verified:?}");
     }
 }
 

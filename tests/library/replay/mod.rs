@@ -2,10 +2,14 @@
 //! are told.
 
 mod confd;
+mod guard;
 mod incident;
+mod manual;
 mod of_c;
+mod payloads;
 mod playback;
 mod read_only;
+mod verify;
 mod votequorum_calls;
 
 use std::sync::atomic::{AtomicU32, Ordering};

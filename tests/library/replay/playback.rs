@@ -17,7 +17,7 @@ use super::{connect, our_uid, service_name};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-async fn proxy_for(fake: &FakeCorosync) -> (Proxy, String) {
+pub(super) async fn proxy_for(fake: &FakeCorosync) -> (Proxy, String) {
     let name = service_name();
     let mut proxy = Proxy::new();
     let daemon = ConnectOptions::new(fake.service()).server_uids(our_uid());
@@ -34,20 +34,24 @@ pub(super) fn saved(recording: Recording) -> Recording {
     loaded
 }
 
-/// Records a program on node 1 of three, and starts to replay it.
-async fn replay_of(program: impl AsyncFnOnce(&FakeCorosync, &str)) -> Playback {
+/// Records a program on node 1 of three.
+pub(super) async fn recording_of(program: impl AsyncFnOnce(&FakeCorosync, &str)) -> Recording {
     let fake = FakeCorosync::start([1, 2, 3]).unwrap();
     let (proxy, name) = proxy_for(&fake).await;
     Box::pin(program(&fake, &name)).await;
-    Playback::start(saved(proxy.finish())).unwrap()
+    saved(proxy.finish())
 }
 
-async fn cmap_client(service: &str) -> cmap::Client {
+async fn replay_of(program: impl AsyncFnOnce(&FakeCorosync, &str)) -> Playback {
+    Playback::start(recording_of(program).await).unwrap()
+}
+
+pub(super) async fn cmap_client(service: &str) -> cmap::Client {
     let builder = cmap::Client::builder().service(ServiceName::Cmap.beside(service));
     builder.server_uids(our_uid()).connect().await.unwrap()
 }
 
-async fn cpg_client(service: &str, pid: u32) -> cpg::Client {
+pub(super) async fn cpg_client(service: &str, pid: u32) -> cpg::Client {
     let builder = cpg::Client::builder().service(ServiceName::Cpg.beside(service));
     builder.server_uids(our_uid()).pid(pid).connect().await.unwrap()
 }
@@ -92,7 +96,11 @@ async fn an_unrecorded_request_fails_the_replay_at_once_and_is_named() {
     assert!(client.get_info(3).await.unwrap_err().is_closed());
     let error = playback.finished().await.unwrap_err();
     assert!(matches!(error, ReplayError::Unrecorded { .. }));
-    assert!(error.to_string().ends_with(r#"recorded: votequorum GETINFO {"nodeid":3}"#), "{error}");
+    let expected = concat!(
+        r#"never recorded: votequorum GETINFO {"nodeid":3}; "#,
+        r#"the nearest recorded request is at 0.000s: votequorum GETINFO {"nodeid":1}"#,
+    );
+    assert!(error.to_string().ends_with(expected), "{error}");
     assert_eq!(start.elapsed(), Duration::ZERO);
 }
 
@@ -175,8 +183,11 @@ async fn connections_are_lost_and_refused_while_the_daemon_is_down() {
         };
         let (proxy, name) = proxy_for(&fake).await;
         tokio::join!(program(&name), restart);
-        let playback = Playback::start(saved(proxy.finish())).unwrap();
+        let recording = saved(proxy.finish());
+        let playback = Playback::start(recording.clone()).unwrap();
         playback.run(program(playback.service())).await.unwrap();
+        let playback = Playback::start(recording).unwrap();
+        assert_eq!(playback.verify(program(playback.service())).await.unwrap(), Some(()));
     }
 }
 
@@ -208,7 +219,7 @@ async fn a_daemon_that_was_stopped_is_silent_for_as_long() {
     }
 }
 
-async fn count_up(service: &str) {
+pub(super) async fn count_up(service: &str) {
     let client = cmap_client(service).await;
     let mut changes = client.watch(cmap::Watched::prefix("app.").unwrap()).await.unwrap();
     for count in 1..=5_u32 {
@@ -249,6 +260,7 @@ async fn an_iteration_can_be_repeated() {
     for _ in 0..3 {
         assert_eq!(playback.run(list(playback.service())).await.unwrap(), live);
     }
+    assert_eq!(playback.verify(list(playback.service())).await.unwrap(), Some(live));
 }
 
 #[tokio::test(start_paused = true)]

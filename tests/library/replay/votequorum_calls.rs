@@ -159,6 +159,13 @@ async fn the_client_repeats_each_capture_in_a_timed_replay() {
         let playback = Playback::start(Recording::Corosync(capture.clone())).unwrap();
         let played = playback.run(Box::pin(act(&capture, playback.service()))).await;
         played.unwrap_or_else(|error| panic!("{}: {error}", capture.name));
+        if PIPELINED.contains(&capture.name.as_str()) {
+            continue;
+        }
+
+        let playback = Playback::start(Recording::Corosync(capture.clone())).unwrap();
+        let verified = playback.verify(Box::pin(act(&capture, playback.service()))).await;
+        assert!(matches!(verified, Ok(Some(()))), "{}: {verified:?}", capture.name);
     }
 }
 

@@ -11,7 +11,11 @@ use quorate_fixtures::captures::{
     confd::{self, Capture},
     corosync,
 };
-use quorate_tests::process::Running;
+use quorate_fixtures::confd::{Cluster, FakeConfd};
+use quorate_tests::process::{Running, json_lines, stderr, stdout};
+use quorate_tests::runtime;
+
+use crate::command::support::quorate;
 
 /// A process of `capture replay`, and the endpoint on which it listens.
 struct Replay {
@@ -303,5 +307,79 @@ async fn corosync_replay_accepts_only_the_recorded_request() {
             assert_eq!(status.success(), differs.is_none(), "{stderr}");
             assert!(stderr.contains(differs.unwrap_or_default()), "{stderr}");
         }
+    }
+}
+
+/// Runs every check that needs no shell command, on the daemons at `1` and `2` in a directory.
+fn conformance(directory: &Path) -> Command {
+    let addresses = "--ha-address 10.0.0.1 --peer-ha-address 10.0.0.2";
+    let mut command =
+        quorate(&format!("confd --json conformance --overwrite-databases {addresses}"));
+    command.arg("--unix").arg(directory.join("1")).arg("--peer-unix").arg(directory.join("2"));
+    command.args(["--timeout", "30"]).env("CONFD_HA_TOKEN", "scratch");
+    command
+}
+
+#[test]
+fn conformance_run_replays_to_the_same_report_20_times() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("run.json");
+    let runtime = runtime::multi_thread(1);
+    let cluster = Cluster::new();
+    let _daemons = [1, 2].map(|number| {
+        let fake =
+            FakeConfd::builder().cluster(&cluster).ha_address(format!("10.0.0.{number}").as_str());
+        runtime.block_on(fake.unix(directory.path().join(number.to_string())).start()).unwrap()
+    });
+    let live = conformance(directory.path()).arg("--record").arg(&file).output().unwrap();
+    assert_eq!(json_lines(&live).pop().unwrap()["passed"], 15, "{live:?}");
+
+    let replay = || {
+        let directory = tempfile::tempdir().unwrap();
+        let [one, two] = ["1", "2"].map(|name| directory.path().join(name).display().to_string());
+        let replay = Replay::start(&file, &["--verify", "--listen", &one, "--listen", &two]);
+        let replayed = conformance(directory.path()).output().unwrap();
+        let (status, errors) = replay.end();
+        assert!(status.success() && errors.is_empty(), "{errors}");
+        assert_eq!(stdout(&replayed), stdout(&live), "{}", stderr(&replayed));
+    };
+    // They mostly wait, and at once they also keep each other from running on time.
+    std::thread::scope(|scope| (0..20).for_each(|_| drop(scope.spawn(replay))));
+}
+
+#[test]
+fn omitted_write_fails_a_verified_replay_and_is_a_warning_in_a_timed_one() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = |name: &str| directory.path().join(name).display().to_string();
+    let confd = |socket: &str, words: &str| {
+        let mut command = quorate(&format!("confd --unix {} {words}", path(socket)));
+        command.env("CONFD_HA_TOKEN", "scratch").output().unwrap()
+    };
+    let file = directory.path().join("promotion.json");
+    let runtime = runtime::multi_thread(1);
+    let _daemon = runtime.block_on(FakeConfd::builder().unix(path("daemon")).start()).unwrap();
+    let mut recorder = Command::new(quorate_tests::program("capture"));
+    recorder.arg("record").arg(&file).args([
+        "--confd",
+        &path("daemon"),
+        "--listen",
+        &path("proxy"),
+    ]);
+    let mut recorder = Running::start(&mut recorder);
+    recorder.line().unwrap();
+    assert!(confd("proxy", "status").status.success());
+    assert!(confd("proxy", "be-primary node1").status.success());
+    recorder.terminate();
+    assert_eq!(recorder.wait(), Some(0));
+
+    for (flag, code) in [("--timed", 0), ("--verify", 1)] {
+        let replay = Replay::start(&file, &[flag, "--listen", &path("replay")]);
+        assert!(confd("replay", "status").status.success());
+        let (status, errors) = replay.end();
+        assert!(
+            errors.contains("did not make the write") && errors.contains("be-primary"),
+            "{errors}"
+        );
+        assert_eq!(status.code(), Some(code), "{errors}");
     }
 }

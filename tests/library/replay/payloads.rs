@@ -1,0 +1,135 @@
+//! Programs whose payloads differ from run to run.
+
+use std::time::Duration;
+
+use qbipc::ConnectOptions;
+use quorate::cpg::view::{self, StateMachine};
+use quorate::{cmap, cpg};
+use quorate_fixtures::replay::{Playback, ReplayError};
+use tokio::time::sleep;
+
+use super::our_uid;
+use super::playback::{cmap_client, cpg_client, recording_of};
+
+/// Compares what follows the first space.
+fn ignore_stamp(recorded: &[u8], live: &[u8]) -> bool {
+    let rest = |payload: &[u8]| {
+        payload.iter().skip_while(|byte| **byte != b' ').copied().collect::<Vec<_>>()
+    };
+    rest(recorded) == rest(live)
+}
+
+/// Sends all messages at once, and returns the first `count` that it receives.
+async fn exchange(service: &str, pid: u32, messages: &[&str], count: usize) -> Vec<String> {
+    let (member, mut events) = cpg_client(service, pid).await.join("stamps").await.unwrap();
+    for message in messages {
+        member.send(message.to_string()).await.unwrap();
+    }
+    let mut received = Vec::new();
+    while received.len() < count {
+        if let cpg::Event::Message(message) = events.next().await.unwrap().unwrap() {
+            received.push(String::from_utf8(message.payload.to_vec()).unwrap());
+        }
+    }
+    received
+}
+
+#[tokio::test(start_paused = true)]
+async fn member_gets_its_own_payloads_back_and_those_of_peers_as_recorded() {
+    let recording = recording_of(async |fake, service| {
+        let peer = async {
+            let group = cpg::GroupName::new("stamps").unwrap();
+            let address = cpg::Address::new(2.into(), 100);
+            fake.join_cpg(&group, address).unwrap();
+            sleep(Duration::from_secs(1)).await;
+            fake.send_cpg(&group, address, "7 tick").unwrap();
+        };
+        tokio::join!(exchange(service, 100, &["7 tick", "7 tick", "8 tock"], 4), peer);
+    })
+    .await;
+    let live = ["1000 tick", "1001 tick", "1002 tock"];
+    let start = || Playback::start(recording.clone()).unwrap();
+
+    let playback = start().match_payloads(ignore_stamp);
+    let received = playback.verify(exchange(playback.service(), 200, &live, 4)).await.unwrap();
+    assert_eq!(received.unwrap(), ["1000 tick", "1001 tick", "1002 tock", "7 tick"]);
+
+    let playback = start().match_payloads(ignore_stamp);
+    let received = playback.run(exchange(playback.service(), 200, &live, 3)).await.unwrap();
+    assert_eq!(received, live);
+
+    for (playback, message) in
+        [(start(), "9 tick"), (start().match_payloads(ignore_stamp), "7 tack")]
+    {
+        let error =
+            playback.verify(exchange(playback.service(), 200, &[message], 1)).await.unwrap_err();
+        let ReplayError::Unrecorded { request, .. } = &error else { panic!("{error}") };
+        assert!(request.contains(message) && error.to_string().contains("7 tick"), "{error}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn fragmented_message_comes_back_with_its_own_stamp() {
+    let [recorded, live] = [1, 2].map(|stamp| format!("{stamp} {}", "x".repeat(1_200_000)));
+    let recording =
+        recording_of(async |_, service| drop(exchange(service, 100, &[&recorded], 1).await)).await;
+    let playback = Playback::start(recording).unwrap();
+    let playback = playback.match_payloads(|recorded, live| recorded[1..] == live[1..]);
+    let received = playback.verify(exchange(playback.service(), 100, &[&live], 1)).await.unwrap();
+    assert!(received.unwrap() == [live]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn cmap_values_come_back_in_replies_and_notifications() {
+    let program = async |service: &str, values: [cmap::Value; 2]| {
+        let client = cmap_client(service).await;
+        let mut changes = client.watch(cmap::Watched::prefix("app.").unwrap()).await.unwrap();
+        let mut old = None;
+        for value in values {
+            client.set("app.stamp", value.clone()).await.unwrap();
+            assert_eq!(client.get::<cmap::Value>("app.stamp").await.unwrap(), value);
+            let Some(Ok(cmap::Event::Changed(change))) = changes.next().await else { panic!() };
+            assert_eq!((change.old, change.new), (old.replace(value.clone()), Some(value)));
+        }
+    };
+    for (recorded, live) in [
+        ([1_u64, 2].map(cmap::Value::from), [1000_u64, 2000].map(cmap::Value::from)),
+        (["1", "2"].map(cmap::Value::from), ["1000", "2000"].map(cmap::Value::from)),
+    ] {
+        let recording = recording_of(async |_, service| program(service, recorded).await).await;
+        let playback = Playback::start(recording).unwrap();
+        let playback = playback.match_payloads(|recorded, live| live.starts_with(recorded));
+        assert_eq!(playback.verify(program(playback.service(), live)).await.unwrap(), Some(()));
+    }
+}
+
+struct Stateless;
+
+impl StateMachine for Stateless {
+    type Output = ();
+
+    fn apply(&mut self, _: &[u8]) {}
+
+    fn snapshot(&self) -> Vec<u8> {
+        Vec::new()
+    }
+
+    fn restore(&mut self, _: &[u8]) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
+        Ok(())
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn error_says_that_a_replica_cannot_be_replayed() {
+    let program = async |service: &str| {
+        let options = ConnectOptions::new(service).server_uids(our_uid());
+        let _replica =
+            view::Builder::new().connect_options(options).replica("state", Stateless).await;
+        sleep(Duration::from_secs(5)).await;
+    };
+    let playback =
+        Playback::start(recording_of(async |_, service| program(service).await).await).unwrap();
+    let error =
+        playback.verify(Box::pin(program(playback.service()))).await.unwrap_err().to_string();
+    assert!(error.contains("`Replica` cannot be replayed"), "{error}");
+}
