@@ -217,8 +217,13 @@ fn guard_that_was_recorded_on_real_corosync_passes_only_unchanged() {
         verify(&recording, Edit::None).await.unwrap();
         for edit in [Edit::Removed, Edit::NeverBlocks, Edit::IgnoresUnknown, Edit::ForgetsRestarts]
         {
-            let verified = verify(&recording, edit).await;
-            assert!(matches!(verified, Err(ReplayError::Omitted { .. })), "{edit:?}: {verified:?}");
+            let error = verify(&recording, edit).await.expect_err(&format!("{edit:?}"));
+            let is_about_a_write =
+                matches!(error, ReplayError::Omitted { .. } | ReplayError::Premature { .. });
+            assert!(
+                is_about_a_write && error.to_string().contains("read-only"),
+                "{edit:?}: {error}"
+            );
         }
     });
 }

@@ -9,6 +9,7 @@ use quorate_fixtures::captures::{Recording, programs};
 use quorate_fixtures::corosync::engine::ServiceName;
 use quorate_fixtures::replay::{Playback, ReplayError};
 use tokio::time::sleep;
+use votequorum::{Monitor, Reason, Verdict};
 
 use self::Step::{BePrimary, BeSecondary, Sleep, Status, WaitFor, Watch};
 
@@ -73,6 +74,19 @@ fn the_manual_has_no_other_writes_than_those_mutated_here() {
     });
     assert_eq!(calls.collect::<Vec<_>>(), ["send", "be_secondary", "be_primary", "status"]);
     assert!(!manual.contains("playback.run(") && !manual.contains("playback.finished("));
+}
+
+#[tokio::test(start_paused = true)]
+async fn monitor_owes_no_write_to_a_service_that_it_does_not_use() {
+    let playback = shipped("incident.json");
+    let corosync = Monitor::builder().service(playback.service()).server_uids([playback.uid()]);
+    let program = async {
+        let mut quorum = corosync.connect().await?;
+        quorum.wait_for(|now| *now == Verdict::Unknown(Reason::NoToken)).await?;
+        quorum.wait_for(|now| now.known().is_some()).await
+    };
+    let afterwards = playback.verify(program).await.unwrap().expect("the program ends");
+    assert!(!afterwards.unwrap().is_quorate());
 }
 
 #[tokio::test(start_paused = true)]
@@ -206,15 +220,10 @@ async fn member_fails_if_a_greeting_is_removed_or_moved() {
             }
             let mutant = (greeting, mutation);
             let error = verify_greetings(Some(mutant)).await.expect_err(&format!("{mutant:?}"));
-            let request = match (&error, mutation) {
-                (ReplayError::Premature { request, .. }, Mutation::Advance)
-                | (ReplayError::Omitted { request, .. }, Mutation::Remove | Mutation::Defer) => {
-                    request
-                }
-                _ => panic!("{mutant:?}: {error}"),
-            };
-            assert!(request.contains(&format!("hello to {size}")), "{mutant:?}: {error}");
-            assert!(error.to_string().contains("recorded at "), "{mutant:?}: {error}");
+            let kind = if mutation == Mutation::Advance { "too early" } else { "did not make" };
+            for part in [kind, &format!("hello to {size}"), "recorded at "] {
+                assert!(error.to_string().contains(part), "{mutant:?}: {error}");
+            }
         }
     }
 }

@@ -193,7 +193,7 @@ async fn writes_on_one_connection_keep_their_order_and_number() {
     for (keys, expected) in [
         (&["app.b", "app.a"][..], "too early"),
         (&["app.a"], "did not make the write"),
-        (&["app.a", "app.b", "app.a"], "recorded only at other times"),
+        (&["app.a", "app.b", "app.a"], "but not once more"),
         (&["app.a", "app.c"], r#""key":"app.b""#),
     ] {
         let playback = replay(&recording);
