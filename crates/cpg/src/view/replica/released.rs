@@ -1,10 +1,13 @@
-//! Replicas of every version have to read and write the bytes in `released.hex`.
+//! Replicas of every version have to read and write the bytes in `released.hex` and `released_0_1_1.hex`.
 
 use std::collections::BTreeSet;
 use std::error::Error;
 use std::num::NonZeroU32;
+use std::time::Duration;
 
-use super::{Census, Core, Request, StateMachine};
+use quorate_codec::votequorum::NodeInfo;
+
+use super::{Census, Core, NodeConfig, Request, StateMachine};
 use crate::view::Event;
 use crate::view::protocol::Protocol;
 use crate::{Address, Configuration, Delivered, Message, NodeId, RingId, TotemConfchg};
@@ -29,32 +32,58 @@ impl StateMachine for Register {
     }
 }
 
-/// Two replicas, and every report and message that they have exchanged.
+/// The replicas of nodes 1 and 2, and every report and message that they have exchanged.
 struct Pair {
-    replicas: [(Protocol, Core<Register>); 2],
+    replicas: Vec<(Protocol, Core<Register>)>,
+    census: Census,
     payloads: BTreeSet<Vec<u8>>,
 }
 
+fn replica(node: u32, id: u64, max_payload: usize) -> (Protocol, Core<Register>) {
+    let mut protocol = Protocol::new(max_payload, 1 << 20);
+    protocol.joined(Address::new(NodeId::new(node), 7), false);
+    (protocol, Core::new(Register(vec![0xab; 81]), id))
+}
+
+/// Returns what a daemon says that lists these nodes and votes, and expects all of them.
+fn listing(nodes: &[(u32, u32)]) -> Census {
+    let mut info = NodeInfo::default();
+    info.votes = 1;
+    info.highest_expected = nodes.iter().map(|(_, votes)| votes).sum();
+    let nodes = nodes.iter().map(|(node, votes)| (NodeId::new(*node), *votes)).collect();
+    let config = NodeConfig { nodes, ..NodeConfig::default() };
+    Census { info: Some(info), config: Some(config), is_settling: true, ..Census::default() }
+}
+
 impl Pair {
-    fn new() -> Self {
-        let addresses = [1, 2].map(|node| Address::new(NodeId::new(node), 7));
-        let replicas = addresses.map(|us| {
-            // The limit splits the snapshot in two.
-            let mut protocol = Protocol::new(80, 1 << 20);
-            protocol.joined(us, false);
-            protocol.handle_event(crate::Event::Configuration(Configuration::new(addresses)));
-            (protocol, Core::new(Register(vec![0xab; 81]), 0x0a00 + u64::from(us.node.get())))
-        });
-        Self { replicas, payloads: BTreeSet::new() }
+    fn new(census: Census, max_payload: usize) -> Self {
+        let replicas = vec![replica(1, 0x0a01, max_payload), replica(2, 0x0a02, max_payload)];
+        Self { replicas, census, payloads: BTreeSet::new() }
     }
 
-    fn form_ring(&mut self, seq: u64) {
-        let nodes = [1, 2].map(NodeId::new);
+    fn announce_members(&mut self) {
+        let members = Vec::from_iter(self.replicas.iter().map(|(protocol, _)| protocol.address()));
         for (protocol, _) in &mut self.replicas {
-            let ring = TotemConfchg::new(RingId::new(nodes[0], seq), nodes);
+            protocol.handle_event(crate::Event::Configuration(Configuration::new(&*members)));
+        }
+    }
+
+    fn form_ring(&mut self, seq: u64, nodes: &[u32]) {
+        let nodes = Vec::from_iter(nodes.iter().copied().map(NodeId::new));
+        for (protocol, _) in &mut self.replicas {
+            let ring = TotemConfchg::new(RingId::new(nodes[0], seq), nodes.clone());
             protocol.handle_event(crate::Event::Ring(ring));
         }
         self.run_until_idle();
+    }
+
+    fn assert_has_sent(&self, hex: &str) {
+        for line in hex.lines().filter(|line| !line.starts_with('#')) {
+            let digits = line.replace(' ', "");
+            let byte = |at| u8::from_str_radix(&digits[at..at + 2], 16).unwrap();
+            let payload: Vec<_> = (0..digits.len()).step_by(2).map(byte).collect();
+            assert!(self.payloads.contains(&payload), "{line} is not in {:02x?}", self.payloads);
+        }
     }
 
     fn run_until_idle(&mut self) {
@@ -85,8 +114,7 @@ impl Pair {
                 let begins = matches!(event, Event::View(_));
                 core.handle_event(event, protocol);
                 if begins {
-                    let census = Census { replicas: NonZeroU32::new(2), ..Census::default() };
-                    core.handle_census(census, protocol);
+                    core.handle_census(self.census.clone(), protocol);
                 }
             }
         }
@@ -94,24 +122,58 @@ impl Pair {
 }
 
 #[test]
-fn released_reports_and_messages_are_unchanged() {
-    let mut pair = Pair::new();
-    pair.form_ring(4);
+fn reports_and_messages_of_ee8ed0c9_are_unchanged() {
+    // The limit splits the snapshot in two.
+    let mut pair = Pair::new(Census { replicas: NonZeroU32::new(2), ..Census::default() }, 80);
+    pair.announce_members();
+    pair.form_ring(4, &[1, 2]);
     let (command, _output) = Request::command(b"set", None);
     let (read, _value) = Request::read(Box::new(|_| {}), None);
     pair.replicas[1].1.submit(command);
     pair.replicas[1].1.submit(read);
     pair.run_until_idle();
-    pair.form_ring(8);
+    pair.form_ring(8, &[1, 2]);
 
-    for line in include_str!("released.hex").lines().filter(|line| !line.starts_with('#')) {
-        let digits = line.replace(' ', "");
-        let byte = |at| u8::from_str_radix(&digits[at..at + 2], 16).unwrap();
-        let payload: Vec<_> = (0..digits.len()).step_by(2).map(byte).collect();
-        assert!(pair.payloads.contains(&payload), "{line} is not in {:02x?}", pair.payloads);
-    }
+    pair.assert_has_sent(include_str!("released.hex"));
     for (protocol, core) in &pair.replicas {
         assert!(core.status(protocol).is_serving());
         assert_eq!(core.machine.0, b"set");
     }
+}
+
+#[test]
+fn reports_and_messages_of_0_1_1_are_unchanged() {
+    let mut pair = Pair::new(Census::default(), 1000);
+    for (protocol, _) in &mut pair.replicas {
+        protocol.set_time(Duration::from_secs(0x6000_0000));
+    }
+    // The nodes are unknown. Then one without votes has just entered the ring, and then it is removed.
+    pair.announce_members();
+    pair.form_ring(4, &[1, 2]);
+    pair.census = listing(&[(1, 1), (2, 1), (3, 0)]);
+    pair.form_ring(8, &[1, 2, 3]);
+    pair.census = listing(&[(1, 1), (2, 1)]);
+    pair.form_ring(12, &[1, 2]);
+    let (command, _output) = Request::command(b"set", None);
+    pair.replicas[1].1.submit(command);
+    pair.run_until_idle();
+
+    // Node 1 reboots.
+    pair.replicas[0] = replica(1, 0x0b01, 1000);
+    pair.announce_members();
+    pair.form_ring(16, &[1, 2]);
+    assert_eq!(pair.replicas[0].1.machine.0, b"set");
+
+    // Both daemons restart, and the replica of node 1 rejoins first. Then node 2 is removed.
+    pair.replicas.pop();
+    let (protocol, core) = &mut pair.replicas[0];
+    protocol.disconnected();
+    core.handle_event(protocol.poll_event().unwrap(), protocol);
+    core.handle_event(Event::Disconnected(crate::Error::missed("the daemon is gone")), protocol);
+    pair.announce_members();
+    pair.form_ring(20, &[1, 2]);
+    pair.census = listing(&[(1, 1)]);
+    pair.form_ring(24, &[1]);
+
+    pair.assert_has_sent(include_str!("released_0_1_1.hex"));
 }
