@@ -18,7 +18,7 @@ mod counter;
 const IDLE: Duration = Duration::from_secs(2);
 
 /// Waits until a replica serves with this many members.
-async fn serving<M: StateMachine>(replica: &Replica<M>, members: usize) -> ReplicaState {
+pub(super) async fn serving<M: StateMachine>(replica: &Replica<M>, members: usize) -> ReplicaState {
     let mut watch = replica.watch_state();
     let wanted = |state: &ReplicaState| state.status.is_serving() && state.members.len() == members;
     watch.wait_for(wanted).await.unwrap()

@@ -1,7 +1,8 @@
 //! How a replica's task tells the program about its state, without ever waiting for the program.
 
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
 use std::time::Duration;
 use std::{fmt, mem, thread};
@@ -165,6 +166,8 @@ struct Published {
     error: Option<Error>,
     /// The channels of [`Replica::watch`](super::Replica::watch) that have the current status.
     senders: Vec<watch::Sender<Status>>,
+    /// Those that wait for a [`Delivery`].
+    outdated: Vec<watch::Sender<Status>>,
 }
 
 impl Shared {
@@ -200,6 +203,14 @@ impl Shared {
             published.senders.push(sender);
         }
         receiver
+    }
+
+    /// Brings channels up to date until none is left.
+    fn deliver_all(&self) {
+        loop {
+            let Some(sender) = self.lock().outdated.pop() else { return };
+            self.deliver(sender);
+        }
     }
 
     /// Brings one channel up to date. This blocks while its receiver is borrowed.
@@ -242,14 +253,15 @@ impl Publisher {
         if published.state == state {
             return None;
         }
-        let is_new_status = published.state.status != state.status;
-        let mut senders =
-            if is_new_status { mem::take(&mut published.senders) } else { Vec::new() };
+        if published.state.status != state.status {
+            let senders = mem::take(&mut published.senders);
+            published.outdated.extend(senders.into_iter().filter(|sender| !sender.is_closed()));
+        }
+        let must_deliver = !published.outdated.is_empty();
         published.state = state;
         drop(published);
         self.0.changed.notify_waiters();
-        senders.retain(|sender| !sender.is_closed());
-        (!senders.is_empty()).then(|| Delivery::start(&self.0, senders))
+        must_deliver.then(|| Delivery::start(&self.0))
     }
 }
 
@@ -266,31 +278,50 @@ impl Drop for Publisher {
 
 /// A new status on its way to tokio's receivers.
 ///
-/// Sending blocks while a receiver is borrowed, and tokio has no `try_send` for this channel. So each
-/// send has a thread. Blocking tasks would not do: one that never ends keeps a paused clock from
-/// advancing, and a runtime from shutting down.
+/// Sending blocks while a receiver is borrowed, and tokio has no `try_send` for this channel. So a thread
+/// sends, and others take over if it is stuck. Blocking tasks would not do: one that never ends keeps a
+/// paused clock from advancing, and a runtime from shutting down.
 pub(super) struct Delivery {
-    /// Disconnected when all threads have finished.
+    shared: Arc<Shared>,
+    /// Disconnected when the threads that were started last have finished.
     finished: mpsc::Receiver<()>,
 }
 
 impl Delivery {
-    fn start(shared: &Arc<Shared>, senders: Vec<watch::Sender<Status>>) -> Self {
-        let (running, finished) = mpsc::channel();
-        for sender in senders {
-            let shared = Arc::clone(shared);
-            let running = running.clone();
-            // Without a thread the channel closes, so its receiver does not wait in vain.
-            let _detached = thread::Builder::new().name("replica-status".into()).spawn(move || {
-                shared.deliver(sender);
-                drop(running);
-            });
-        }
-        Self { finished }
+    fn start(shared: &Arc<Shared>) -> Self {
+        Self { shared: Arc::clone(shared), finished: spawn_senders(shared, 1) }
     }
 
-    /// Waits briefly, so that a receiver that is not borrowed has the status before anything follows from it.
-    pub(super) fn wait(self) {
-        let _ = self.finished.recv_timeout(DELIVERY_TIMEOUT);
+    /// Waits until every receiver that is not borrowed has the status, before anything follows from it.
+    pub(super) fn wait(mut self) {
+        let mut threads = 1;
+        let mut outdated = usize::MAX;
+        while self.finished.recv_timeout(DELIVERY_TIMEOUT) == Err(RecvTimeoutError::Timeout) {
+            let before = mem::replace(&mut outdated, self.shared.lock().outdated.len());
+            if outdated == 0 {
+                return;
+            }
+            if outdated == before {
+                // Doubling bounds the delay if many receivers are borrowed.
+                threads = outdated.min(2 * threads);
+                self.finished = spawn_senders(&self.shared, threads);
+            }
+        }
+        // Channels are left only if no thread could be started.
+        self.shared.deliver_all();
     }
+}
+
+/// Starts threads that deliver the status. The result is disconnected when all have finished.
+fn spawn_senders(shared: &Arc<Shared>, count: usize) -> mpsc::Receiver<()> {
+    let (running, finished) = mpsc::channel();
+    for _ in 0..count {
+        let shared = Arc::clone(shared);
+        let running = running.clone();
+        let _detached = thread::Builder::new().name("replica-status".into()).spawn(move || {
+            shared.deliver_all();
+            drop(running);
+        });
+    }
+    finished
 }
