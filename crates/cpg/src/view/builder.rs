@@ -82,7 +82,8 @@ impl Builder {
     /// Sets the backoff for rejoining. Defaults to [`Reconnect::new`], which never gives up.
     ///
     /// For a [`Replica`], keep the longest delay at the default of 5 s or below. Replicas that may lack
-    /// its latest commands wait only 10 s for it, and then serve without them.
+    /// its latest commands wait for it until its node has been in the ring for 10 s, and then serve
+    /// without them.
     pub fn rejoin(mut self, rejoin: Reconnect) -> Self {
         self.rejoin = rejoin;
         self

@@ -27,12 +27,18 @@ pub enum Event {
     /// or the daemon is unresponsive or gone. An unconfirmed message may have reached all, some or
     /// none of the members.
     Ended,
-    /// The view has been waiting for these members for two seconds or more. While the ring is
-    /// broken, that includes this one. [`Group::stalled`](super::Group::stalled) reports when the
-    /// stall ends.
+    /// The view has been waiting for these members for two seconds or more, although the ring delivers
+    /// messages. [`Group::stalled`](super::Group::stalled) reports when the stall ends.
     Stalled(Vec<Address>),
     /// The membership was lost, or an attempt to rejoin failed. Another attempt follows.
     Disconnected(Error),
+    /// The view has made no progress for two seconds or more, and this member's own messages do not come
+    /// back. No member is at fault: a node has failed and the new ring has not formed yet, or the local
+    /// daemon hangs or is congested.
+    ///
+    /// Meanwhile an earlier [`Stalled`](Self::Stalled) is suspended.
+    /// [`Group::is_ring_broken`](super::Group::is_ring_broken) reports when it ends.
+    RingBroken,
 }
 
 /// The members of a group and their quorum status. Equal on all members.

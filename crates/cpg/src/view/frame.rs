@@ -13,17 +13,29 @@ const CHUNKS: u8 = 1;
 const ACK: u8 = 2;
 const PROBE: u8 = 3;
 const GHOSTS: u8 = 4;
+const ECHO: u8 = 5;
 
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) enum Frame {
-    /// The view that the sender wants next, with its own daemon's quorum status, and the longest
-    /// payload that it accepts. Members of 232b1cbe state no limit.
-    Propose(View, Option<u64>),
+    /// The view that the sender wants next, with its own daemon's quorum status.
+    Propose(View, Offer),
     /// Processes that another member has proposed, and that the sender knows to be dead. The id is that
     /// of the sender's own proposal.
     Ghosts(ViewId, Vec<Address>),
     /// `seq` counts the sender's frames in the view.
     InView { view: ViewId, seq: u64, body: Body },
+    /// Shows its sender that the ring delivers messages. The number counts the sender's echoes.
+    Echo(ViewId, u64),
+}
+
+/// What the sender of a proposal can receive.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) struct Offer {
+    /// The longest payload. Members of 232b1cbe state no limit.
+    pub(super) limit: Option<u64>,
+    /// The highest version of the payloads, from 1. It shares a byte with the quorum status, so it is 0 in
+    /// a proposal without quorum.
+    pub(super) version: u8,
 }
 
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -69,21 +81,26 @@ impl Frame {
         let mut out = BytesMut::with_capacity(64);
         let (Self::Propose(View { id, .. }, _)
         | Self::Ghosts(id, _)
+        | Self::Echo(id, _)
         | Self::InView { view: id, .. }) = self;
         out.put_u32(MAGIC);
         out.put_u32(id.ring.node.get());
         out.put_u64(id.ring.seq);
         out.put_u64(id.number);
         match self {
-            Self::Propose(view, limit) => {
-                out.put_u64(limit.map_or(0, |limit| limit.saturating_add(1)));
-                out.put_slice(&[PROPOSE, view.quorate.into()]);
+            Self::Propose(view, offer) => {
+                out.put_u64(offer.limit.map_or(0, |limit| limit.saturating_add(1)));
+                out.put_slice(&[PROPOSE, if view.quorate { offer.version } else { 0 }]);
                 put_addresses(&view.members, &mut out);
             }
             Self::Ghosts(_, ghosts) => {
                 out.put_u64(0);
                 out.put_slice(&[GHOSTS, 0]);
                 put_addresses(ghosts, &mut out);
+            }
+            Self::Echo(_, number) => {
+                out.put_u64(*number);
+                out.put_slice(&[ECHO, 0]);
             }
             Self::InView { seq, body, .. } => {
                 out.put_u64(*seq);
@@ -113,13 +130,16 @@ impl Frame {
         let ring = RingId::new(NodeId::new(bytes.try_get_u32().ok()?), bytes.try_get_u64().ok()?);
         let id = ViewId { number: bytes.try_get_u64().ok()?, ring };
         let seq = bytes.try_get_u64().ok()?;
-        let (kind, flag) = (bytes.try_get_u8().ok()?, bytes.try_get_u8().ok()? != 0);
+        let kind = bytes.try_get_u8().ok()?;
+        let flag = bytes.try_get_u8().ok()?;
         let body = match kind {
             PROPOSE => {
-                let view = View { id, members: get_addresses(bytes)?.into(), quorate: flag };
-                return Some(Self::Propose(view, seq.checked_sub(1)));
+                let view = View { id, members: get_addresses(bytes)?.into(), quorate: flag != 0 };
+                let offer = Offer { limit: seq.checked_sub(1), version: flag };
+                return Some(Self::Propose(view, offer));
             }
             GHOSTS => return Some(Self::Ghosts(id, get_addresses(bytes)?)),
+            ECHO => return Some(Self::Echo(id, seq)),
             CHUNKS => {
                 let mut chunks = vec![Chunk::decode(&mut bytes)?];
                 while bytes.has_remaining() {
@@ -178,7 +198,10 @@ mod tests {
     fn released_frames_are_unchanged() {
         let id = ViewId { number: 0x0708, ring: RingId::new(NodeId::new(0x0102), 0x0304_0506) };
         let members = [(1, 0x0a0b), (2, 7)].map(|(node, pid)| Address::new(NodeId::new(node), pid));
-        let propose = |quorate| Frame::Propose(View { id, members: members.into(), quorate }, None);
+        let propose = |quorate| {
+            let offer = Offer { limit: None, version: u8::from(quorate) };
+            Frame::Propose(View { id, members: members.into(), quorate }, offer)
+        };
         let in_view = |seq, body| Frame::InView { view: id, seq, body };
         let chunks = [(true, ""), (false, "ab")].map(|(last, b)| Chunk { last, bytes: b.into() });
         let frames = [

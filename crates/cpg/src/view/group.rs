@@ -101,9 +101,15 @@ impl Group {
     }
 
     /// Returns the members of the last [`Event::Stalled`], or an empty list once the stall has
-    /// ended.
+    /// ended or while the ring is broken.
     pub fn stalled(&self) -> &[Address] {
         self.protocol.stalled()
+    }
+
+    /// Returns `true` from an [`Event::RingBroken`] until the ring delivers this member's messages
+    /// again.
+    pub fn is_ring_broken(&self) -> bool {
+        self.protocol.is_ring_broken()
     }
 
     /// Contributes this member's state to a view, without waiting. Does nothing if that view has ended.

@@ -49,9 +49,11 @@
 //!
 //! Every process in the group has to use this module and keep polling its [`Group`]. One that does not,
 //! because it is stopped or is another program, stalls the others until it leaves;
-//! [`Event::Stalled`] names it. Members trust each other.
+//! [`Event::Stalled`] names it. While the ring itself is broken, [`Event::RingBroken`] names nobody.
+//! Members trust each other.
 
 mod builder;
+mod companions;
 mod connection;
 mod event;
 mod frame;
@@ -70,5 +72,5 @@ pub use replica::{Cause, Replica, ReplicaState, Reset, StateMachine, Status, Sub
 #[doc(hidden)]
 pub mod sans_io {
     pub use super::protocol::Protocol;
-    pub use super::replica::{Answer, Census, Core, Deadlines, NodeConfig, Request};
+    pub use super::replica::{Answer, Census, Core, Deadlines, NodeConfig, Request, VERSION};
 }

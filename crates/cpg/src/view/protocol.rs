@@ -10,7 +10,8 @@ use std::mem;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::frame::{Body, Frame};
+use super::companions::Companions;
+use super::frame::{Body, Frame, Offer};
 use super::membership::Membership;
 use super::round::{Agreed, Limits, Round};
 use super::{Event, SendError, View, ViewId};
@@ -19,6 +20,9 @@ use crate::{Address, Bytes, NodeId};
 /// How long to wait for progress before suspecting a lost frame. Doubles up to [`MAX_STALL`].
 const MIN_STALL: Duration = Duration::from_secs(2);
 const MAX_STALL: Duration = Duration::from_secs(64);
+
+/// How long to wait before an echo, how long it may take, and how long members have to answer after it.
+const ECHO_TIME: Duration = Duration::from_secs(1);
 
 /// What the local daemon has last said about quorum.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -37,16 +41,19 @@ enum Quorum {
 #[derive(Debug)]
 pub struct Protocol {
     limits: Limits,
+    /// The highest version of the payloads that the layer above reads.
+    version: u8,
     us: Address,
     quorum: Quorum,
     membership: Membership,
+    pub(super) companions: Companions,
     /// The current view, or the one being proposed.
     id: ViewId,
     /// Seconds since 1970, if views are numbered by ring and time.
     time: Option<u32>,
     phase: Phase,
     /// The members of the last view whose states were exchanged.
-    companions: Option<Arc<[Address]>>,
+    last_members: Option<Arc<[Address]>>,
     /// The ghosts in the last proposal of each member.
     disputed: BTreeMap<Address, Vec<Address>>,
     /// Ghosts to tell the others about.
@@ -62,15 +69,20 @@ pub struct Protocol {
     stalled: Vec<Address>,
     /// Whether the stall timer has expired with no silent member to blame.
     fruitless: bool,
+    /// The number of the last echo, and whether it has yet to be sent.
+    echo: u64,
+    must_echo: bool,
+    /// Whether the last echo is overdue.
+    is_ring_broken: bool,
     events: VecDeque<Event>,
 }
 
 #[derive(Debug)]
 enum Phase {
-    /// `received` has the quorum status and the payload limit of each member that has proposed the view.
+    /// `received` has the offer of each member that has proposed the view.
     Proposing {
         sent: bool,
-        received: BTreeMap<Address, (bool, usize)>,
+        received: BTreeMap<Address, Offer>,
     },
     InView(Box<Round>),
 }
@@ -79,8 +91,22 @@ enum Phase {
 #[derive(Clone, Copy, Debug)]
 struct Stall {
     progress: (u64, u64),
+    /// When to name the silent members and to ask them again, and the backoff of that.
+    probe: Instant,
     period: Duration,
+    /// When the `stage` ends. Echoes have no backoff, so that a broken ring soon hides the names.
     due: Instant,
+    stage: Stage,
+}
+
+/// A broken ring silences every member. So before any is named, an echo has to show that the ring works.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Stage {
+    Waiting,
+    EchoSent,
+    /// The timer has yet to be set for [`LastChance`](Self::LastChance).
+    EchoReturned,
+    LastChance,
 }
 
 #[doc(hidden)]
@@ -88,13 +114,15 @@ impl Protocol {
     pub fn new(max_payload: usize, send_buffer: usize) -> Self {
         Self {
             limits: Limits { max_payload, send_buffer },
+            version: 1,
             us: Address::default(),
             quorum: Quorum::Unknown,
             membership: Membership::default(),
+            companions: Companions::default(),
             id: ViewId::default(),
             time: None,
             phase: Phase::Proposing { sent: false, received: BTreeMap::new() },
-            companions: None,
+            last_members: None,
             disputed: BTreeMap::new(),
             announce: Vec::new(),
             evict: Vec::new(),
@@ -103,6 +131,9 @@ impl Protocol {
             silent: Vec::new(),
             stalled: Vec::new(),
             fruitless: false,
+            echo: 0,
+            must_echo: false,
+            is_ring_broken: false,
             events: VecDeque::new(),
         }
     }
@@ -122,8 +153,14 @@ impl Protocol {
         self.time = Some(since_1970.as_secs().try_into().unwrap_or(u32::MAX));
     }
 
+    /// Offers this version of the payloads instead of 1. A view uses the lowest of its members.
+    pub fn set_version(&mut self, version: u8) {
+        self.version = version;
+    }
+
     pub fn disconnected(&mut self) {
         self.membership = Membership::default();
+        self.companions.ring_ended();
         self.daemon_changed();
     }
 
@@ -148,7 +185,7 @@ impl Protocol {
 
     /// Returns the member whose state is too long for this one, if this one is a newcomer and has to go.
     pub(super) fn outgrown_by(&self) -> Option<Address> {
-        self.round()?.refused().filter(|_| self.companions.is_none())
+        self.round()?.refused().filter(|_| self.last_members.is_none())
     }
 
     pub fn stable(&self) -> u64 {
@@ -156,7 +193,11 @@ impl Protocol {
     }
 
     pub fn stalled(&self) -> &[Address] {
-        &self.stalled
+        if self.is_ring_broken { &[] } else { &self.stalled }
+    }
+
+    pub fn is_ring_broken(&self) -> bool {
+        self.is_ring_broken
     }
 
     pub fn share(&mut self, view: ViewId, state: Bytes) -> Result<(), SendError> {
@@ -188,6 +229,9 @@ impl Protocol {
         if !self.announce.is_empty() {
             return Some(Frame::Ghosts(self.id, mem::take(&mut self.announce)).encode());
         }
+        if mem::take(&mut self.must_echo) {
+            return Some(Frame::Echo(self.id, self.echo).encode());
+        }
         let quorate = self.quorate();
         let frame = match &mut self.phase {
             Phase::InView(round) => round.poll_transmit()?,
@@ -196,7 +240,8 @@ impl Protocol {
                 let quorate = quorate.filter(|_| !*sent && members.contains(&self.us))?;
                 *sent = true;
                 let view = View { id: self.id, members: Arc::clone(members), quorate };
-                Frame::Propose(view, Some(self.limits.max_payload as u64))
+                let limit = Some(self.limits.max_payload as u64);
+                Frame::Propose(view, Offer { limit, version: self.version })
             }
         };
         Some(frame.encode())
@@ -219,12 +264,14 @@ impl Protocol {
     pub fn handle_event(&mut self, event: crate::Event) {
         match event {
             crate::Event::Configuration(now) => {
+                self.companions.handle_configuration(&now);
                 self.membership.handle_configuration(now);
                 self.daemon_changed();
             }
             crate::Event::Ring(ring) => {
                 self.id.ring = ring.ring_id;
                 self.membership.handle_ring(ring.nodes);
+                self.companions.ring_ended();
                 self.daemon_changed();
             }
             // The proposal comes back when the daemon works again.
@@ -238,9 +285,16 @@ impl Protocol {
     fn handle_message(&mut self, message: crate::Message) {
         let from = message.from;
         match (Frame::decode(message.payload), &mut self.phase) {
-            (Some(Frame::Propose(view, limit)), _) if view.id.ring == self.id.ring => {
-                let limit = limit.and_then(|limit| usize::try_from(limit).ok());
-                self.handle_proposal(from, view, limit.unwrap_or(usize::MAX));
+            (Some(Frame::Propose(view, offer)), _) if view.id.ring == self.id.ring => {
+                self.handle_proposal(from, view, offer);
+            }
+            (Some(Frame::Echo(_, number)), _) if from == self.us && number == self.echo => {
+                self.is_ring_broken = false;
+                if let Some(stall) =
+                    self.stall.as_mut().filter(|stall| stall.stage == Stage::EchoSent)
+                {
+                    stall.stage = Stage::EchoReturned;
+                }
             }
             (Some(Frame::Ghosts(id, ghosts)), _) if id.ring == self.id.ring => {
                 self.handle_ghosts(from, id.number, &ghosts);
@@ -262,7 +316,7 @@ impl Protocol {
         }
     }
 
-    fn handle_proposal(&mut self, from: Address, mut view: View, limit: usize) {
+    fn handle_proposal(&mut self, from: Address, mut view: View, offer: Offer) {
         if self.membership.heard_from(from) {
             self.membership_changed();
         }
@@ -289,16 +343,19 @@ impl Protocol {
         }
         let Phase::Proposing { received, .. } = &mut self.phase else { return };
         if view.id == self.id {
-            received.insert(from, (view.quorate, limit));
+            received.insert(from, offer);
         }
         if received.len() == members.len() {
-            view.quorate = received.values().all(|(quorate, _)| *quorate);
-            let mut agreed =
-                Agreed { state: self.limits.max_payload, message: self.limits.max_payload };
-            for (member, &(_, limit)) in &*received {
+            let version = received.values().map(|offer| offer.version).min().unwrap_or(0);
+            view.quorate = version > 0;
+            let own_limit = self.limits.max_payload;
+            let mut agreed = Agreed { state: own_limit, message: own_limit, version };
+            for (member, offer) in &*received {
+                let limit = offer.limit.and_then(|limit| usize::try_from(limit).ok());
+                let limit = limit.unwrap_or(usize::MAX);
                 agreed.message = agreed.message.min(limit);
                 // A newcomer's limit must not make the others fail to share what they have.
-                if self.companions.as_ref().is_none_or(|companions| companions.contains(member)) {
+                if self.last_members.as_ref().is_none_or(|members| members.contains(member)) {
                     agreed.state = agreed.state.min(limit);
                 }
             }
@@ -306,6 +363,7 @@ impl Protocol {
             self.phase = Phase::InView(Box::new(round));
             self.changes += 1;
             self.stalled.clear();
+            self.is_ring_broken = false;
             self.events.push_back(Event::View(view));
         }
     }
@@ -328,22 +386,64 @@ impl Protocol {
     pub fn poll_timeout(&mut self, now: Instant) -> Option<Instant> {
         let progress = self.progress();
         if progress != self.stall.map(|stall| stall.progress) {
-            let due = now + MIN_STALL;
-            self.stall = progress.map(|progress| Stall { progress, period: MIN_STALL, due });
+            self.stall = progress.map(|progress| Stall {
+                progress,
+                probe: now + MIN_STALL,
+                period: MIN_STALL,
+                due: now + ECHO_TIME,
+                stage: Stage::Waiting,
+            });
             self.fruitless = false;
+            self.is_ring_broken = false;
             self.note_silent();
             // Acknowledging probes is no progress for one that owes a payload.
             let round = if let Phase::InView(round) = &self.phase { Some(round) } else { None };
             self.stalled.retain(|member| round.is_some_and(|it| it.awaits_payload_of(*member)));
         }
-        self.stall.map(|stall| stall.due)
+        let stall = self.stall.as_mut()?;
+        if stall.stage == Stage::EchoReturned {
+            stall.stage = Stage::LastChance;
+            stall.due = now + ECHO_TIME;
+        }
+        Some(stall.due)
     }
 
     /// There has been no progress for a while, perhaps because a frame was lost.
     pub fn handle_timeout(&mut self, now: Instant) {
+        let Some(stall) = &mut self.stall else { return };
+        stall.due = now + ECHO_TIME;
+        let stage = mem::replace(&mut stall.stage, Stage::Waiting);
+        if stage == Stage::Waiting {
+            stall.stage = Stage::EchoSent;
+            self.echo += 1;
+            self.must_echo = true;
+            return;
+        }
+        if stage == Stage::EchoSent && !mem::replace(&mut self.is_ring_broken, true) {
+            self.events.push_back(Event::RingBroken);
+        }
+        if now < stall.probe {
+            return;
+        }
+        stall.period = MAX_STALL.min(2 * stall.period);
+        stall.probe = now + stall.period;
+        if !self.is_ring_broken {
+            self.name_silent_members();
+        }
+        match &mut self.phase {
+            Phase::InView(round) => round.probe(),
+            Phase::Proposing { .. } => self.propose_next(),
+        }
+        self.note_silent();
+    }
+
+    fn name_silent_members(&mut self) {
         // Another member's timeout may just have asked everyone for an answer. Those who have not
         // had the time to give it are not to blame.
         let silent = self.waiting_for().filter(|member| self.silent.contains(member));
+        // This member sends its frames at once, so it can only be late with a payload.
+        let owes_payload = self.round().is_some_and(|round| round.awaits_payload_of(self.us));
+        let silent = silent.filter(|member| *member != self.us || owes_payload);
         let ghosts = self.disputed.values().flatten().copied();
         let mut stalled: Vec<_> = silent.chain(ghosts.clone()).collect();
         if stalled.is_empty() && self.fruitless {
@@ -360,15 +460,6 @@ impl Protocol {
             self.events.push_back(Event::Stalled(stalled.clone()));
         }
         self.stalled = stalled;
-        match &mut self.phase {
-            Phase::InView(round) => round.probe(),
-            Phase::Proposing { .. } => self.propose_next(),
-        }
-        self.note_silent();
-        if let Some(stall) = &mut self.stall {
-            stall.period = MAX_STALL.min(2 * stall.period);
-            stall.due = now + stall.period;
-        }
     }
 
     /// Returns a value that changes with any progress; `None` if nothing is outstanding.
@@ -406,6 +497,7 @@ impl Protocol {
         self.announce.clear();
         self.evict.clear();
         self.stalled.clear();
+        self.is_ring_broken = false;
         self.membership_changed();
     }
 
@@ -428,7 +520,7 @@ impl Protocol {
     fn propose(&mut self, number: u64) {
         if let Phase::InView(round) = &self.phase {
             if round.has_states() {
-                self.companions = Some(Arc::clone(&round.view().members));
+                self.last_members = Some(Arc::clone(&round.view().members));
             }
             self.events.push_back(Event::Ended);
         }
@@ -457,6 +549,7 @@ mod tests {
         });
         let mut logs = BTreeMap::<ViewId, [Vec<Address>; 3]>::new();
         let (mut bus, mut deliveries, mut confirmed) = (VecDeque::new(), 0, [false; 3]);
+        let mut now = Instant::now();
         for _ in 0..1000 {
             for (index, member) in members.iter_mut().enumerate() {
                 while let Some(event) = member.poll_event() {
@@ -493,8 +586,9 @@ mod tests {
                 assert_eq!(confirmed, [true; 3], "{lost:?}");
                 return deliveries;
             } else {
-                let waiting = members.iter_mut().filter(|member| member.progress().is_some());
-                waiting.for_each(|member| member.handle_timeout(Instant::now()));
+                let due = members.iter_mut().filter_map(|member| member.poll_timeout(now)).max();
+                now = due.unwrap();
+                members.iter_mut().for_each(|member| member.handle_timeout(now));
             }
         }
         panic!("no agreement after losing {lost:?}");
@@ -514,7 +608,8 @@ mod tests {
                 member
             });
         let (mut now, mut frames) = (Instant::now(), 0);
-        for _ in 0..3 {
+        // The third period ends after 14 timeouts of a second.
+        for _ in 0..14 {
             loop {
                 let sent: Vec<_> = members
                     .iter_mut()
@@ -539,34 +634,76 @@ mod tests {
         assert_eq!(members.each_ref().map(Protocol::stalled), [[c], [c], [b]]);
     }
 
+    /// Delivers a member's frames to itself.
+    fn loop_back(member: &mut Protocol) {
+        while let Some(frame) = member.poll_transmit() {
+            let message = Message::new(member.us, frame, Delivered { view: 1, position: 0 });
+            member.handle_event(crate::Event::Message(message));
+        }
+    }
+
+    /// Lets the timer expire, and returns the time.
+    fn expire(member: &mut Protocol, now: Instant) -> Instant {
+        let due = member.poll_timeout(now).unwrap();
+        member.handle_timeout(due);
+        due
+    }
+
+    /// Returns the first of `members`, in a ring of their nodes.
+    fn first_of(members: &[Address]) -> Protocol {
+        let mut member = Protocol::new(10, 10);
+        member.joined(members[0], false);
+        member.handle_event(crate::Event::Configuration(Configuration::new(members)));
+        let nodes = Vec::from_iter(members.iter().map(|member| member.node));
+        member.handle_event(crate::Event::Ring(TotemConfchg::new(RingId::default(), nodes)));
+        member
+    }
+
     #[test]
     fn a_stalled_donor_is_no_longer_named_once_a_piece_arrives() {
-        /// Delivers a lone member's frames to itself.
-        fn echo(member: &mut Protocol) {
-            while let Some(frame) = member.poll_transmit() {
-                let message = Message::new(member.us, frame, Delivered { view: 1, position: 0 });
-                member.handle_event(crate::Event::Message(message));
-            }
-        }
         let donor = Address::new(NodeId::new(1), 7);
-        let mut member = Protocol::new(10, 10);
-        member.joined(donor, false);
-        member.handle_event(crate::Event::Configuration(Configuration::new([donor])));
-        member.handle_event(crate::Event::Ring(TotemConfchg::new(RingId::default(), [donor.node])));
-        echo(&mut member);
+        let mut member = first_of(&[donor]);
+        loop_back(&mut member);
         member.share(member.id, Bytes::new()).unwrap();
-        echo(&mut member);
+        loop_back(&mut member);
         member.expect(vec![donor]);
 
-        let due = member.poll_timeout(Instant::now()).unwrap();
-        member.handle_timeout(due);
-        echo(&mut member);
-        member.poll_timeout(due);
+        let mut now = Instant::now();
+        for _ in 0..2 {
+            now = expire(&mut member, now);
+            loop_back(&mut member);
+        }
+        member.poll_timeout(now);
         assert_eq!(member.stalled(), [donor], "answering a probe is no progress");
         member.send("a piece".into()).unwrap();
-        echo(&mut member);
-        assert_eq!(member.poll_timeout(due), Some(due + MIN_STALL));
+        loop_back(&mut member);
+        assert_eq!(member.poll_timeout(now), Some(now + ECHO_TIME));
         assert_eq!(member.stalled(), []);
+    }
+
+    #[test]
+    fn a_silent_member_is_named_only_while_the_ring_works() {
+        let members = [1, 2].map(|node| Address::new(NodeId::new(node), 7));
+        let mut member = first_of(&members);
+        // The ring breaks after this member's proposal has come back, and before the other's has.
+        loop_back(&mut member);
+        let start = Instant::now();
+        let mut now = expire(&mut member, start);
+        now = expire(&mut member, now);
+        assert_eq!(now, start + MIN_STALL);
+        assert!(matches!(member.poll_event(), Some(Event::RingBroken)));
+        assert!(member.is_ring_broken() && member.stalled().is_empty());
+
+        for _ in 0..4 {
+            loop_back(&mut member);
+            assert!(!member.is_ring_broken() && member.stalled().is_empty());
+            now = expire(&mut member, now);
+        }
+        assert!(matches!(member.poll_event(), Some(Event::Stalled(by)) if by == members[1..]));
+
+        now = expire(&mut member, now);
+        expire(&mut member, now);
+        assert!(member.is_ring_broken() && member.stalled().is_empty());
     }
 
     #[test]

@@ -27,11 +27,14 @@ pub(super) struct Limits {
     pub(super) send_buffer: usize,
 }
 
-/// The longest state and message that this member sends in a view, given the limits of the others.
+/// What this member sends in a view, given the offers of the others.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Agreed {
+    /// The longest state and message.
     pub(super) state: usize,
     pub(super) message: usize,
+    /// The highest version of the payloads that all members read.
+    pub(super) version: u8,
 }
 
 /// The view cannot go on: members have received different frames, or this one refuses a message.
@@ -127,6 +130,10 @@ impl Round {
 
     pub(super) fn max_payload(&self) -> usize {
         self.agreed.message
+    }
+
+    pub(super) fn version(&self) -> u8 {
+        self.agreed.version
     }
 
     pub(super) fn has_states(&self) -> bool {
@@ -386,7 +393,7 @@ mod tests {
         let us = Address::new(NodeId::new(1), 7);
         let view = View { id: ViewId::default(), members: [us].into(), quorate: true };
         let limits = Limits { max_payload: usize::MAX, send_buffer: 1 << 20 };
-        let agreed = Agreed { state: usize::MAX, message: usize::MAX };
+        let agreed = Agreed { state: usize::MAX, message: usize::MAX, version: 1 };
         let (mut round, mut events) = (Round::new(view, us, limits, agreed), VecDeque::new());
         round.share(Bytes::new()).unwrap();
         assert_eq!(run(&mut round, &mut events), [1]);

@@ -1,97 +1,50 @@
 //! What replicas must do in a history, judged from what really happened in the cluster.
 //!
-//! After each step every replica is asked to write. The judge sees the daemons and all replicas, also
-//! those that are cut off, and knows nothing of voters or epochs.
+//! After each step every replica is asked to write. The judge sees the operator's steps, the daemons and
+//! all replicas, also those that are cut off. It knows nothing of voters or epochs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use corosync_cpg::RingId;
 use corosync_cpg::view::{ReplicaState, Reset};
-use quorate_codec::cmap::Value;
-use quorate_codec::votequorum::NodeInfoFlags;
 use quorate_fixtures::corosync::engine::Cluster;
-use quorate_tests::history::{Conf, HOSTS, Outcome, Step, node_list, running};
+use quorate_models::views::cluster::Program;
+use quorate_tests::history::{Conf, DeviceVotes, HOSTS, Outcome, Step, node_list, running};
+
+use super::script::Action;
 
 /// A ring whose members all run and agree on it.
 #[derive(Debug)]
 pub(super) struct Side {
     pub(super) ring: RingId,
+    pub(super) daemons: BTreeSet<u32>,
+    /// Those that have a replica.
     pub(super) nodes: BTreeSet<u32>,
     pub(super) is_quorate: bool,
-    /// The node list of each member.
-    lists: Vec<BTreeSet<u32>>,
-    /// Whether the side has all the votes that some member expects.
-    has_expected_votes: bool,
-    /// Whether every member expects just these votes, and fewer than its file says.
-    is_clearly_forced: bool,
-}
-
-/// Returns the rings that work.
-pub(super) fn sides(cluster: &Cluster) -> Vec<Side> {
-    let running = running(cluster);
-    let ring_of = |node: u32| cluster.membership(node).filter(|_| running.contains(&node));
-    let mut sides = BTreeMap::new();
-    for (ring, members) in HOSTS.into_iter().filter_map(ring_of) {
-        let nodes = BTreeSet::from_iter(members.iter().map(|node| node.get()));
-        if nodes.iter().all(|node| ring_of(*node).is_some_and(|(other, _)| other == ring)) {
-            sides.entry(members.first()).or_insert_with(|| Side::new(cluster, ring, nodes));
-        }
-    }
-    sides.into_values().collect()
-}
-
-pub(super) fn configured_expected_votes(cluster: &Cluster, node: u32) -> Option<u32> {
-    match cluster.cmap_value(node, "quorum.expected_votes") {
-        Some(Value::U32(votes)) => Some(*votes),
-        _ => None,
-    }
-}
-
-pub(super) fn is_tracking(cluster: &Cluster, node: u32) -> bool {
-    cluster.cmap_value(node, "runtime.votequorum.ev_tracking_barrier").is_some()
-}
-
-fn lowers_expected_votes(conf: &Conf) -> bool {
-    conf.last_man_standing || conf.allow_downscale
+    /// The node list of each daemon, with the votes.
+    lists: Vec<BTreeMap<u32, u32>>,
+    /// How many of the daemons have all the votes that they expect.
+    satisfied: usize,
 }
 
 impl Side {
-    fn new(cluster: &Cluster, ring: RingId, nodes: BTreeSet<u32>) -> Self {
-        let has_expected_votes = |node: &u32| {
-            cluster.local_info(*node).is_some_and(|info| info.total_votes >= info.highest_expected)
-        };
-        let expects_fewer = |node: &u32| {
-            let listed = node_list(cluster, *node).into_values().sum();
-            let configured = configured_expected_votes(cluster, *node).unwrap_or(listed);
-            let info = cluster.local_info(*node).unwrap();
-            if !is_tracking(cluster, *node) {
-                return info.highest_expected < configured;
-            }
-            // With tracking only corosync itself lowers them, and it ignores the configured number.
-            let lowers = NodeInfoFlags::LAST_MAN_STANDING | NodeInfoFlags::ALLOW_DOWNSCALE;
-            info.flags.intersects(lowers) && info.highest_expected < listed
-        };
-        Self {
-            ring,
-            is_quorate: nodes.iter().all(|node| cluster.is_quorate(*node) == Some(true)),
-            lists: nodes
-                .iter()
-                .map(|node| node_list(cluster, *node).into_keys().collect())
-                .collect(),
-            has_expected_votes: nodes.iter().any(has_expected_votes),
-            is_clearly_forced: nodes
-                .iter()
-                .all(|node| has_expected_votes(node) && expects_fewer(node)),
-            nodes,
-        }
-    }
-
     fn has_all_nodes(&self) -> bool {
-        self.lists.iter().all(|list| list.is_subset(&self.nodes))
+        let mut listed = self.lists.iter().flatten();
+        listed.all(|(node, votes)| {
+            if *votes > 0 { &self.nodes } else { &self.daemons }.contains(node)
+        })
     }
 
     fn has_removed(&self, node: u32) -> bool {
-        !self.nodes.contains(&node) && self.lists.iter().any(|list| !list.contains(&node))
+        !self.daemons.contains(&node) && self.lists.iter().any(|list| !list.contains_key(&node))
+    }
+
+    /// Returns whether every daemon has the votes that it expects, although it lists absent nodes with votes.
+    fn does_without_nodes(&self) -> bool {
+        let lacks_votes = |list: &BTreeMap<u32, u32>| {
+            list.iter().any(|(node, votes)| *votes > 0 && !self.daemons.contains(node))
+        };
+        self.satisfied == self.daemons.len() && self.lists.iter().all(lacks_votes)
     }
 }
 
@@ -101,7 +54,7 @@ pub(super) struct Observed {
     pub(super) state: ReplicaState,
     /// The commands of its state.
     pub(super) log: Vec<u64>,
-    /// Whether its write was confirmed.
+    /// Whether its write was confirmed or, if it makes none, whether it serves.
     pub(super) has_served: bool,
 }
 
@@ -116,6 +69,10 @@ struct Service {
     until: usize,
     /// `false` once a side has gone on that had no reason to wait for this replica.
     is_in_sync: bool,
+    /// The nodes that it served with.
+    side: BTreeSet<u32>,
+    /// The only nodes that count, if the expected votes were lowered.
+    counted: Option<BTreeSet<u32>>,
 }
 
 impl Service {
@@ -137,6 +94,16 @@ pub(super) struct Coverage {
     pub(super) forks: usize,
     pub(super) replaced: usize,
     pub(super) ranked: usize,
+    /// A history with commands has met one without.
+    pub(super) met_empty: usize,
+    /// A serving side has met another history, which had a higher ring number.
+    pub(super) met_higher_ring: usize,
+    /// A side had to serve, because the expected votes were lowered before a node failed.
+    pub(super) served_by_lowered_votes: usize,
+    /// Service has resumed after orderly steps had interrupted it.
+    pub(super) resumed_in_order: usize,
+    /// How many of the steps that `served` were checked for linearizability.
+    pub(super) linearized: usize,
 }
 
 #[derive(Default)]
@@ -152,15 +119,25 @@ pub(super) struct Judge {
     may_be_forced: bool,
     /// Whether an operator has changed a file. Daemons pass its expected votes on to those with others.
     has_edited_files: bool,
+    /// Whether an operator has done something after which, as the guide says, lowered votes may not count.
+    has_unusual_votes: bool,
+    has_device: bool,
+    has_lost_ring_files: bool,
+    programs: BTreeMap<u32, Program>,
+    /// Whether a replica has been cut off, or was killed before this step, since all last served together.
+    is_disorderly: bool,
+    has_killed: bool,
     /// Whether a side has begun a history of its own, and not all replicas have met since.
     is_forked: bool,
-    /// Whether any confirmed command was allowed to get lost.
-    pub(super) has_excused_loss: bool,
+    /// The commands of all sides that have served, until two of them differ. That has to be excused.
+    only_history: Option<Vec<u64>>,
 }
 
 impl Judge {
     pub(super) fn new(conf: &Conf) -> Self {
-        Self { may_be_forced: lowers_expected_votes(conf), ..Self::default() }
+        let mut judge = Self { only_history: Some(Vec::new()), ..Self::default() };
+        judge.handle_file(conf);
+        judge
     }
 
     /// Says that steps take seconds by the replicas' clocks, so that those can tell their order.
@@ -168,37 +145,133 @@ impl Judge {
         Self { has_slow_steps: true, ..self }
     }
 
-    pub(super) fn handle_step(&mut self, step: &Step, outcome: Outcome) {
+    pub(super) fn program(&self, node: u32) -> Program {
+        self.programs.get(&node).copied().unwrap_or_default()
+    }
+
+    /// Returns whether the calls so far have to be linearizable, with `log` as their order.
+    pub(super) fn is_only_history(&self, log: &[u64]) -> bool {
+        self.only_history.as_deref() == Some(log)
+    }
+
+    /// Returns the rings that work.
+    pub(super) fn sides(&self, cluster: &Cluster) -> Vec<Side> {
+        let running = running(cluster);
+        let ring_of = |node: u32| cluster.membership(node).filter(|_| running.contains(&node));
+        let mut sides = BTreeMap::new();
+        for (ring, members) in HOSTS.into_iter().filter_map(ring_of) {
+            let nodes = BTreeSet::from_iter(members.iter().map(|node| node.get()));
+            if nodes.iter().all(|node| ring_of(*node).is_some_and(|(other, _)| other == ring)) {
+                sides.entry(members.first()).or_insert_with(|| self.side(cluster, ring, nodes));
+            }
+        }
+        sides.into_values().collect()
+    }
+
+    fn side(&self, cluster: &Cluster, ring: RingId, daemons: BTreeSet<u32>) -> Side {
+        let infos = daemons.iter().filter_map(|node| cluster.local_info(*node));
+        Side {
+            ring,
+            nodes: daemons
+                .iter()
+                .copied()
+                .filter(|node| self.program(*node) != Program::Stopped)
+                .collect(),
+            is_quorate: daemons.iter().all(|node| cluster.is_quorate(*node) == Some(true)),
+            lists: daemons.iter().map(|node| node_list(cluster, *node)).collect(),
+            satisfied: infos.filter(|info| info.total_votes >= info.highest_expected).count(),
+            daemons,
+        }
+    }
+
+    pub(super) fn handle_action(&mut self, action: &Action, outcome: Outcome) {
         self.step += 1;
-        self.has_edited_files |= matches!(step, Step::Write(..));
-        self.may_be_forced |= match step {
-            Step::SetExpected { .. } => matches!(outcome, Outcome::Done | Outcome::Unanswered),
-            Step::Write(_, conf) => lowers_expected_votes(conf),
-            _ => false,
-        };
+        self.is_disorderly |= std::mem::take(&mut self.has_killed);
+        match action {
+            Action::Cluster(Step::SetExpected { .. }) => {
+                self.may_be_forced |= matches!(outcome, Outcome::Done | Outcome::Unanswered);
+            }
+            Action::Cluster(Step::SetVotes { .. }) => self.has_unusual_votes = true,
+            Action::Cluster(Step::Write(_, conf)) => {
+                self.has_edited_files = true;
+                self.handle_file(conf);
+            }
+            Action::Cluster(Step::Crash(node)) => {
+                self.is_disorderly |= self.services.contains_key(node);
+            }
+            Action::Program(node, program) => _ = self.programs.insert(*node, *program),
+            Action::ForgetRing(_) => self.has_lost_ring_files = true,
+            Action::Cluster(_) | Action::Restart(_) => {}
+        }
+        for node in HOSTS {
+            let is_killed = action.victim() == Some(node);
+            let program = self.program(node);
+            self.has_killed |= is_killed;
+            self.is_disorderly |= program == Program::Crashing;
+            if is_killed || matches!(program, Program::Crashing | Program::Stopped) {
+                self.services.remove(&node);
+            }
+        }
     }
 
-    pub(super) fn handle_kill(&mut self, node: u32) {
-        self.services.remove(&node);
+    fn handle_file(&mut self, conf: &Conf) {
+        self.may_be_forced |= conf.last_man_standing || conf.allow_downscale;
+        self.has_device |= conf.device.is_some();
+        self.has_unusual_votes |= conf.expected_votes.is_some()
+            || conf.expected_votes_tracking
+            || conf.allow_downscale
+            || matches!(conf.device, Some(DeviceVotes::Given(_)))
+            || (self.has_device && self.has_edited_files);
     }
 
-    /// Returns whether a side with a replica on each of its nodes has to serve.
+    /// Returns whether a side has to serve.
     pub(super) fn must_serve(&self, side: &Side) -> bool {
-        let is_forced = self.may_be_forced && side.is_clearly_forced;
-        side.is_quorate && (side.has_all_nodes() || is_forced || self.has_most_in_sync(side))
+        let has_majority = self.has_most_in_sync(side) || self.has_most_that_count(side);
+        side.is_quorate && (side.has_all_nodes() || self.is_forced(side) || has_majority)
+    }
+
+    /// Returns whether an operator has made this side count as all nodes.
+    fn is_forced(&self, side: &Side) -> bool {
+        self.may_be_forced
+            && !self.has_unusual_votes
+            && side.does_without_nodes()
+            && side.nodes == side.daemons
     }
 
     /// Returns whether an operator may have made corosync expect no more than this side.
     fn may_count_as_all(&self, side: &Side) -> bool {
-        (self.may_be_forced && side.has_expected_votes)
-            || (self.has_edited_files && side.is_clearly_forced)
+        (self.may_be_forced || self.has_edited_files) && side.satisfied > 0
+    }
+
+    /// Returns the replicas of a side that have served before.
+    fn services_on<'a>(&'a self, side: &'a Side) -> impl Iterator<Item = (u32, &'a Service)> {
+        side.nodes.iter().filter_map(|node| Some((*node, self.services.get(node)?)))
+    }
+
+    /// Returns whether most of `nodes` are on this side, and in sync with the history of `last`.
+    fn has_most_of(&self, nodes: &BTreeSet<u32>, side: &Side, last: &Service) -> bool {
+        let is_in_sync = |other: &Service| {
+            let is_earlier = !other.log.is_empty() && last.log.starts_with(&other.log);
+            other.is_in_sync && (is_earlier || (other.log == last.log && other.side == last.side))
+        };
+        let in_sync = self
+            .services_on(side)
+            .filter(|(node, other)| nodes.contains(node) && is_in_sync(other));
+        2 * in_sync.count() > nodes.len()
     }
 
     fn has_most_in_sync(&self, side: &Side) -> bool {
-        let is_in_sync = |node: &&u32| self.services.get(*node).is_some_and(|last| last.is_in_sync);
-        let in_sync =
-            |list: &BTreeSet<u32>| list.intersection(&side.nodes).filter(is_in_sync).count();
-        side.lists.iter().all(|list| 2 * in_sync(list) > list.len())
+        self.services_on(side).any(|(_, last)| {
+            side.lists
+                .iter()
+                .all(|list| self.has_most_of(&list.keys().copied().collect(), side, last))
+        })
+    }
+
+    fn has_most_that_count(&self, side: &Side) -> bool {
+        let last = self.services_on(side).map(|(_, last)| last).max_by_key(|last| last.until);
+        let Some(last) = last.filter(|last| !last.log.is_empty()) else { return false };
+        last.counted.as_ref().is_some_and(|counted| self.has_most_of(counted, side, last))
     }
 
     /// Checks the replicas after a step.
@@ -208,26 +281,38 @@ impl Judge {
         replicas: &BTreeMap<u32, Observed>,
         seen: &mut Coverage,
     ) {
+        let is_complete = |side: &Side| self.services.keys().all(|node| side.nodes.contains(node));
+        self.is_disorderly |= !sides.iter().any(is_complete);
         let mut serving = Vec::new();
         for side in sides {
             let members = || side.nodes.iter().map(|node| &replicas[node]);
+            let Some(first) = members().next() else { continue };
             if members().any(|member| member.has_served) {
                 assert!(side.is_quorate, "it serves without quorum: {side:?}");
-                let log = &members().next().unwrap().log;
+                let log = &first.log;
                 for member in members() {
                     assert!(member.has_served && member.log == *log, "replicas differ: {side:?}");
                     assert_eq!(member.state.confirmed, log.len() as u64);
                 }
                 seen.served += 1;
                 seen.served_by_majority += usize::from(!side.has_all_nodes());
+                seen.served_by_lowered_votes += usize::from(
+                    self.has_most_that_count(side)
+                        && !self.has_most_in_sync(side)
+                        && !self.is_forced(side),
+                );
                 serving.push((side, log));
             } else {
-                let status = &members().next().unwrap().state.status;
-                assert!(!self.must_serve(side), "it does not serve: {status}: {side:?}");
+                assert!(
+                    !self.must_serve(side),
+                    "it does not serve: {}: {side:?}",
+                    first.state.status
+                );
                 seen.refused_with_quorum += usize::from(side.is_quorate);
             }
         }
         for (side, log) in &serving {
+            self.check_order(side, replicas, seen);
             self.check_fork(side, replicas, seen);
             self.check_ranking(side, log, seen);
             self.check_replaced(side, log, replicas, seen);
@@ -241,6 +326,16 @@ impl Judge {
         }
         if let [(side, _)] = serving[..] {
             self.check_reunion(side);
+        }
+    }
+
+    /// Orderly steps cause no reset, as long as a replica with the latest commands is left.
+    fn check_order(&self, side: &Side, replicas: &BTreeMap<u32, Observed>, seen: &mut Coverage) {
+        let Some((_, last)) = self.services_on(side).next() else { return };
+        if !self.is_disorderly && !self.is_forked {
+            let has_reset = side.nodes.iter().any(|node| self.has_reset(*node, replicas));
+            assert!(!has_reset, "a reset follows orderly steps: {side:?}");
+            seen.resumed_in_order += usize::from(last.until + 1 < self.step);
         }
     }
 
@@ -266,22 +361,50 @@ impl Judge {
         if has_rival && self.has_started_over(side, replicas) {
             let mut known = self.participants.iter().chain(self.services.keys());
             let has_removed = known.any(|node| side.has_removed(*node));
+            // After an earlier fork, a replica without commands is not worth waiting for.
+            let mut absent = self.services.iter().filter(|(node, _)| !side.nodes.contains(node));
+            let lacks_nothing = self.is_forked && absent.all(|(_, last)| last.log.is_empty());
             assert!(
-                self.may_count_as_all(side) || has_removed,
+                self.may_count_as_all(side) || has_removed || lacks_nothing,
                 "it starts over without a holder: {side:?}"
             );
             self.is_forked = true;
-            self.has_excused_loss = true;
             seen.forks += 1;
         }
     }
 
-    /// Of the histories that meet, the one that served last wins.
+    /// No history is given up for one without commands, nor for one that fewer nodes were serving. Of
+    /// others, the one that served last wins.
     fn check_ranking(&self, side: &Side, log: &[u64], seen: &mut Coverage) {
-        let services = Vec::from_iter(side.nodes.iter().filter_map(|node| self.services.get(node)));
+        let mut services = Vec::from_iter(self.services_on(side).map(|(_, last)| last));
+        let all = services.len();
+        services.retain(|last| !last.log.is_empty());
+        if !services.is_empty() {
+            let is_kept = services.iter().any(|last| log.starts_with(&last.log));
+            assert!(is_kept, "a history without commands has won: {side:?}");
+            seen.met_empty += usize::from(services.len() < all);
+        }
+        let serving_nodes =
+            |last: &Service| if last.until + 1 == self.step { last.side.len() } else { 0 };
         for last in &services {
             let rivals = || services.iter().filter(|other| other.log != last.log);
-            if rivals().all(|other| last.is_known_to_follow(other, self.has_slow_steps)) {
+            let is_intact = last
+                .side
+                .iter()
+                .all(|node| side.nodes.contains(node) && self.services.contains_key(node));
+            if is_intact && rivals().all(|other| serving_nodes(other) < serving_nodes(last)) {
+                assert!(
+                    log.starts_with(&last.log),
+                    "a serving side has lost its history: {side:?}"
+                );
+                seen.met_higher_ring +=
+                    usize::from(rivals().any(|other| other.ring.seq > last.ring.seq));
+            }
+            let is_earlier = |other: &&Service| {
+                serving_nodes(other) <= serving_nodes(last).min(1)
+                    && last.is_known_to_follow(other, self.has_slow_steps)
+            };
+            if !self.has_lost_ring_files && rivals().all(is_earlier) {
                 assert!(log.starts_with(&last.log), "an earlier history has won: {side:?}");
                 seen.ranked += usize::from(rivals().any(|other| !last.log.starts_with(&other.log)));
             }
@@ -326,10 +449,14 @@ impl Judge {
             let all_tell = side.nodes.iter().any(tells)
                 && side.nodes.iter().all(|node| tells(node) || is_new(node));
             assert!(all_tell, "confirmed commands are lost in silence: {side:?}");
-            self.has_excused_loss = true;
             seen.lost_all_holders += 1;
         }
         self.latest = log.to_vec();
+        // A side on which nobody makes calls cannot contradict the others.
+        if side.nodes.iter().any(|node| self.program(*node) != Program::Idle) {
+            self.only_history =
+                self.only_history.take().filter(|only| log.starts_with(only)).map(|_| log.to_vec());
+        }
     }
 
     fn dismiss_absent(&mut self, side: &Side, replicas: &BTreeMap<u32, Observed>) {
@@ -343,6 +470,16 @@ impl Judge {
 
     fn record(&mut self, side: &Side, replicas: &BTreeMap<u32, Observed>) {
         let has_restarted = side.nodes.iter().any(|node| !self.services.contains_key(node));
+        let counted = if self.is_forced(side) {
+            Some(side.nodes.clone())
+        } else {
+            // Nodes that join count again.
+            let before = Option::<Vec<_>>::from_iter(
+                self.services_on(side).map(|(_, last)| last.counted.clone()),
+            );
+            let before = before.filter(|sets| !sets.is_empty());
+            before.map(|sets| sets.into_iter().flatten().chain(side.nodes.clone()).collect())
+        };
         for node in &side.nodes {
             let is_continued = |last: &&Service| {
                 !has_restarted && last.ring == side.ring && last.until + 1 == self.step
@@ -358,6 +495,8 @@ impl Judge {
                     .map_or(self.step, |last| last.since),
                 until: self.step,
                 is_in_sync: true,
+                side: side.nodes.clone(),
+                counted: counted.clone(),
             };
             self.services.insert(*node, service);
         }
@@ -368,7 +507,9 @@ impl Judge {
     fn check_reunion(&mut self, side: &Side) {
         if self.services.keys().all(|node| side.nodes.contains(node)) {
             self.is_forked = false;
-            self.participants.retain(|node| side.lists.iter().any(|list| list.contains(node)));
+            self.is_disorderly = false;
+            self.has_killed = false;
+            self.participants.retain(|node| side.lists.iter().any(|list| list.contains_key(node)));
         }
     }
 }

@@ -3,9 +3,12 @@
 mod callers;
 mod histories;
 mod judge;
+mod outages;
+mod script;
 mod store;
 mod upgrade;
 mod watch;
+mod watchdog;
 
 use std::num::NonZeroU32;
 use std::sync::{Arc, Mutex};
@@ -109,7 +112,10 @@ fn the_status_names_the_reason_for_not_serving() {
     THREE.on_fake(async |lab| {
         let one = start(lab, 1, Text::default(), |builder| builder).await;
         let waiting = until(&one, |status| matches!(status, Status::WaitingForNodes { .. })).await;
-        assert_eq!(waiting.to_string(), "waiting for a replica on every node: 1 of 3 are present");
+        assert_eq!(
+            waiting.to_string(),
+            "waiting for a replica on every node: 1 of 3 are present; missing nodes: 2, 3"
+        );
         assert_eq!(one.submit("x").await, Err(SubmitError::NotApplied(Cause::NotServing(waiting))));
 
         let mut other = lab.group(2).join("g").await.unwrap();
@@ -140,8 +146,7 @@ fn a_node_without_votes_needs_no_replica_but_gets_time_to_start_one() {
     simulate(Config::new([1, 2]).node_votes(2, 0), ConnectionType::Shm, async |lab| {
         let one = start(lab, 1, Text::default(), |builder| builder).await;
         sleep(Duration::from_secs(9)).await;
-        assert!(matches!(one.watch_state().now().status, Status::WaitingForNodes { .. }));
-        sleep(Duration::from_secs(3)).await;
+        assert_eq!(one.watch_state().now().status, Status::WaitingForRejoin(vec![NodeId::new(2)]));
         assert_eq!(one.submit("x").await, Ok(1));
     });
 }
@@ -162,7 +167,7 @@ fn two_restarted_replicas_on_one_node_count_as_one_node() {
             );
         }
         sleep(Duration::from_secs(30)).await;
-        assert_eq!(*all[1].watch().borrow(), Status::NoMajority([1, 2].map(NodeId::new).into()));
+        assert_eq!(*all[1].watch().borrow(), Status::NoMajority(vec![NodeId::new(1)]));
         lab.merge();
         assert_eq!(text(&all[1]).await, b"x");
     });

@@ -22,6 +22,11 @@ pub(super) trait App {
 
     /// Called whenever the member has no event.
     fn idle(&mut self, protocol: &mut Protocol, world: &mut Self::World, now: Instant);
+
+    /// Returns when to call [`idle`](Self::idle) at the latest.
+    fn due(&self, _protocol: &Protocol) -> Option<Instant> {
+        None
+    }
 }
 
 pub(super) struct Process<A> {
@@ -63,7 +68,7 @@ enum Input {
 #[derive(Clone)]
 enum Packet {
     Join(Address),
-    Leave(Address),
+    Leave(Address, Reason),
     Frame(Address, Bytes),
 }
 
@@ -135,14 +140,18 @@ impl<A: App> Bus<A> {
         if let Link::Joined(_) = process.link {
             (process.link, process.unnoticed) = (Link::Down, process.unnoticed + 1);
             process.inbox.push_back(Input::Lost);
-            let leave = Packet::Leave(process.address);
+            let leave = Packet::Leave(process.address, Reason::ProcDown);
             self.daemons[index(process.address.node)].outgoing.push_back(leave);
         }
     }
 
     pub(super) fn kill(&mut self, process: usize) {
+        self.exit(process, Reason::ProcDown);
+    }
+
+    pub(super) fn exit(&mut self, process: usize, reason: Reason) {
         let address = self.processes.remove(process).address;
-        self.daemons[index(address.node)].outgoing.push_back(Packet::Leave(address));
+        self.daemons[index(address.node)].outgoing.push_back(Packet::Leave(address, reason));
     }
 
     pub(super) fn wake(&mut self, process: usize) -> &mut Process<A> {
@@ -288,8 +297,8 @@ impl<A: App> Bus<A> {
                     let message = Message::new(from, frame, Delivered { view: 0, position: 0 });
                     self.tell(node, &Input::Cpg(corosync_cpg::Event::Message(message)));
                 }
-                Packet::Leave(member) if self.daemons[node].listed.contains(&member) => {
-                    self.change(node, &[], &[member], Reason::ProcDown);
+                Packet::Leave(member, reason) if self.daemons[node].listed.contains(&member) => {
+                    self.change(node, &[], &[member], reason);
                 }
                 Packet::Join(member) if !self.daemons[node].listed.contains(&member) => {
                     let is_joiner = |it: &Process<A>| it.address == member && node == sender;
@@ -304,7 +313,7 @@ impl<A: App> Bus<A> {
                         self.processes[joiner].inbox.extend(inputs);
                     }
                 }
-                Packet::Join(_) | Packet::Leave(_) => {}
+                Packet::Join(_) | Packet::Leave(..) => {}
             }
         }
     }
@@ -354,10 +363,14 @@ impl<A: App> Bus<A> {
             }
             None if *is_awake => {}
             None => {
-                let was_stalled = !protocol.stalled().is_empty();
-                *due = protocol.poll_timeout(self.now);
-                *is_awake = was_stalled && protocol.stalled().is_empty();
-                if due.is_some_and(|due| due <= self.now) {
+                let is_stalled = |protocol: &Protocol| {
+                    protocol.is_ring_broken() || !protocol.stalled().is_empty()
+                };
+                let was_stalled = is_stalled(protocol);
+                let timeout = protocol.poll_timeout(self.now);
+                *due = timeout.into_iter().chain(app.due(protocol)).min();
+                *is_awake = was_stalled && !is_stalled(protocol);
+                if timeout.is_some_and(|timeout| timeout <= self.now) {
                     protocol.handle_timeout(self.now);
                     *is_awake = true;
                 }

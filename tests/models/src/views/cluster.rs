@@ -5,15 +5,30 @@ use std::time::Duration;
 
 use corosync_cpg::view::ReplicaState;
 use corosync_cpg::view::sans_io::Census;
-use corosync_cpg::{NodeId, RingId};
+use corosync_cpg::{NodeId, Reason, RingId};
 use fastrand::Rng;
 
 use super::bus::{Bus, index};
 use super::store::{Member, World, call, on_node, start};
 use super::{Operation, Store};
 
-/// Long enough for the stall timer to expire.
+/// Long enough for the stall timer to expire, and shorter than the wait for a rejoining replica.
 const ROUND: Duration = Duration::from_secs(5);
+
+/// What the program on a host does.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+#[expect(clippy::exhaustive_enums, reason = "runners must handle every case")]
+pub enum Program {
+    /// It runs a replica, and makes calls.
+    #[default]
+    Running,
+    /// It runs a replica, and makes no calls.
+    Idle,
+    /// It is killed and started again every few seconds.
+    Crashing,
+    /// It does not run.
+    Stopped,
+}
 
 /// What a daemon in a working ring tells its clients.
 #[derive(Clone, Debug)]
@@ -31,18 +46,38 @@ pub struct Replicas {
     bus: Bus<Member>,
     /// The ring of each node, if it works.
     rings: Vec<Option<RingId>>,
+    programs: Vec<Program>,
 }
 
 impl Replicas {
     /// Creates hosts with the ids 1 to `nodes`, without daemons or replicas. `seed` decides the timing.
     pub fn new(nodes: usize, seed: u64) -> Self {
         let world = World::new(vec![Census::default(); nodes]);
-        Self { bus: Bus::new(Rng::with_seed(seed), nodes, world), rings: vec![None; nodes] }
+        let bus = Bus::new(Rng::with_seed(seed), nodes, world);
+        Self { bus, rings: vec![None; nodes], programs: vec![Program::Running; nodes] }
     }
 
-    /// Makes a call on every replica, and leaves the calls in flight.
+    /// Sets what the program of a node does. If it stops, its replica leaves in order.
+    pub fn set_program(&mut self, node: u32, program: Program) {
+        let node = index(NodeId::new(node));
+        self.programs[node] = program;
+        if program == Program::Stopped {
+            for process in on_node(&self.bus, node) {
+                self.bus.exit(process, Reason::Leave);
+            }
+        }
+    }
+
+    /// Returns the processes that make calls.
+    fn callers(&self) -> Vec<usize> {
+        let program =
+            |process: usize| self.programs[index(self.bus.processes[process].address.node)];
+        (0..self.bus.processes.len()).filter(|process| program(*process) != Program::Idle).collect()
+    }
+
+    /// Makes a call on every replica whose program makes calls, and leaves the calls in flight.
     pub fn disturb(&mut self) {
-        for process in 0..self.bus.processes.len() {
+        for process in self.callers() {
             call(&mut self.bus, process, None);
         }
         for _ in 0..self.bus.random.usize(..60) {
@@ -79,21 +114,37 @@ impl Replicas {
         for (node, daemon) in daemons.iter().enumerate() {
             let Some(daemon) = daemon else { continue };
             self.bus.set_quorate(node, daemon.quorate);
-            self.bus.world.censuses[node] = Census { is_settling: true, ..daemon.census.clone() };
-            if on_node(&self.bus, node).is_empty() {
+            self.bus.world.censuses[node] = daemon.census.clone();
+            if on_node(&self.bus, node).is_empty() && self.programs[node] != Program::Stopped {
                 start(&mut self.bus, node);
             }
         }
-        // A replica that has lost its daemon is in a backoff, so the others may form a view without it.
+        // A replica that has lost its daemon is in a backoff, so the others may form a view without it,
+        // and get calls.
         if self.bus.random.bool() {
             self.run_round();
+            self.disturb();
+            while self.bus.step() {}
         }
         for node in (0..daemons.len()).filter(|node| daemons[*node].is_some()) {
             on_node(&self.bus, node).into_iter().for_each(|process| self.bus.rejoin(process));
         }
-        self.run_round();
-        self.bus.world.censuses.iter_mut().for_each(|census| census.is_settling = false);
-        self.run_round();
+        // These rounds outlast the wait for a rejoining replica.
+        for _ in 0..3 {
+            self.run_round();
+            self.restart_crashing_programs();
+        }
+        while self.bus.step() {}
+    }
+
+    fn restart_crashing_programs(&mut self) {
+        for node in 0..self.programs.len() {
+            if self.programs[node] == Program::Crashing && self.rings[node].is_some() {
+                on_node(&self.bus, node).into_iter().for_each(|process| self.bus.kill(process));
+                while self.bus.step() {}
+                start(&mut self.bus, node);
+            }
+        }
     }
 
     /// Lets every replica see its daemon's census, and runs until all are idle.
@@ -104,10 +155,11 @@ impl Replicas {
         self.bus.run_for(ROUND, |_| {});
     }
 
-    /// Submits a command on every replica. Returns the nodes on which it was confirmed.
+    /// Submits a command on every replica whose program makes calls. Returns the nodes on which it was
+    /// confirmed.
     pub fn write(&mut self) -> BTreeSet<u32> {
         let mut writes = Vec::new();
-        for process in 0..self.bus.processes.len() {
+        for process in self.callers() {
             let write = loop {
                 let number = call(&mut self.bus, process, None);
                 if let Operation::Set { .. } = self.bus.world.history.calls[number].operation {

@@ -77,7 +77,7 @@ fn run(bytes: &[u8]) {
                 if begins {
                     seq = 0;
                     let census = Census { replicas: NonZeroU32::new(2), ..Census::default() };
-                    core.handle_census(census, &mut protocol);
+                    core.handle_census(census, now, &mut protocol);
                 }
             }
             core.flush(&mut protocol);

@@ -10,18 +10,23 @@ use std::time::{Duration, Instant};
 
 use corosync_cpg::view::Event;
 use corosync_cpg::view::SubmitError;
-use corosync_cpg::view::sans_io::{Answer, Census, Core, Deadlines, Protocol, Request};
+use corosync_cpg::view::sans_io::{Answer, Census, Core, Deadlines, Protocol, Request, VERSION};
 use fastrand::Rng;
 use tokio::sync::oneshot;
 
 use super::bus::{App, Bus, Link, index};
 use super::{History, Store};
 
+/// Longer than a real replica's, to save time.
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
+
 pub(super) struct World {
     /// What the daemon of each node says.
     pub(super) censuses: Vec<Census>,
     /// The time at which the clocks read zero.
     start: Option<Instant>,
+    /// Whether the replicas of node 1 offer only version 1, as those of earlier releases do.
+    has_legacy_node: bool,
     pub(super) history: History,
     /// The longest log that a client has seen.
     confirmed: Vec<u64>,
@@ -29,7 +34,13 @@ pub(super) struct World {
 
 impl World {
     pub(super) fn new(censuses: Vec<Census>) -> Self {
-        Self { censuses, start: None, history: History::default(), confirmed: Vec::new() }
+        Self {
+            censuses,
+            start: None,
+            has_legacy_node: false,
+            history: History::default(),
+            confirmed: Vec::new(),
+        }
     }
 }
 
@@ -37,6 +48,10 @@ pub(super) struct Member {
     pub(super) core: Core<Store>,
     /// The last census that the core was given.
     census: Census,
+    census_time: Instant,
+    now: Instant,
+    /// The last counts of confirmed commands and of resets that a watch has shown.
+    shown: (u64, u64),
     deadlines: Deadlines<Store>,
     calls: Vec<Pending>,
 }
@@ -50,7 +65,15 @@ struct Pending {
 impl Member {
     fn take_census(&mut self, protocol: &mut Protocol, world: &World) {
         self.census = world.censuses[index(protocol.address().node)].clone();
-        self.core.handle_census(self.census.clone(), protocol);
+        self.census_time = self.now;
+        self.core.handle_census(self.census.clone(), self.now, protocol);
+    }
+
+    fn check_watch(&mut self, protocol: &Protocol) {
+        let state = self.core.state(protocol);
+        let (confirmed, resets) = self.shown;
+        assert!(state.confirmed >= confirmed || state.resets > resets, "the count goes back alone");
+        self.shown = (state.confirmed, state.resets);
     }
 
     fn collect(&mut self, world: &mut World) {
@@ -83,14 +106,18 @@ impl App for Member {
         if confirms && self.core.status(protocol).is_serving() {
             assert!(protocol.view().is_none_or(|view| view.quorate), "it serves without quorum");
         }
+        self.check_watch(protocol);
         self.collect(world);
     }
 
     fn idle(&mut self, protocol: &mut Protocol, world: &mut World, now: Instant) {
         protocol.set_time(now - *world.start.get_or_insert(now));
-        if protocol.view().is_some()
-            && self.census != world.censuses[index(protocol.address().node)]
-        {
+        self.now = now;
+        // cmap announces a reload, but other changes are seen only by polling.
+        let is_reloaded =
+            || self.census.config != world.censuses[index(protocol.address().node)].config;
+        let is_due = self.due(protocol).is_some_and(|due| due <= now);
+        if protocol.view().is_some() && (is_due || is_reloaded()) {
             self.take_census(protocol, world);
         }
         if self.deadlines.poll_timeout().is_some_and(|due| due <= now) {
@@ -99,18 +126,31 @@ impl App for Member {
         self.core.flush(protocol);
         self.collect(world);
     }
+
+    fn due(&self, protocol: &Protocol) -> Option<Instant> {
+        let is_polling = protocol.view().is_some() && self.core.needs_polling(protocol);
+        is_polling.then(|| self.census_time + POLL_INTERVAL)
+    }
 }
 
 pub(super) fn start(bus: &mut Bus<Member>, node: usize) {
     let core = Core::new(Store::default(), bus.random.u64(..));
     // Snapshots take several pieces with the lower limit, and calls wait for room with the lower buffer.
     let (limit, buffer) = (bus.random.choice([1024, 1 << 20]), bus.random.choice([1, 1 << 20]));
+    let mut protocol = Protocol::new(limit.unwrap(), buffer.unwrap());
+    if node > 0 || !bus.world.has_legacy_node {
+        protocol.set_version(VERSION);
+    }
+    let now = bus.now;
     bus.start(
         node,
-        Protocol::new(limit.unwrap(), buffer.unwrap()),
+        protocol,
         Member {
             core,
             census: Census::default(),
+            census_time: now,
+            now,
+            shown: (0, 0),
             deadlines: Deadlines::default(),
             calls: Vec::new(),
         },
@@ -213,7 +253,8 @@ pub fn run(seed: u64) -> usize {
     let overlaps = random.bool();
     let nodes = random.choice([3, 3, 3, 3, if overlaps { 3 } else { 2 }, 4, 5]).unwrap();
     let census = Census { replicas: NonZeroU32::new(nodes), ..Census::default() };
-    let world = World::new(vec![census; nodes as usize]);
+    let world =
+        World { has_legacy_node: seed % 4 == 0, ..World::new(vec![census; nodes as usize]) };
     let mut bus = Bus::new(random, nodes as usize, world);
     (0..bus.daemons.len()).for_each(|node| start(&mut bus, node));
     for _ in 0..40 {

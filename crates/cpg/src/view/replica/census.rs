@@ -5,12 +5,12 @@
 //!
 //! Daemons can have different lists. So each replica judges by its own, and reports only the result.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 
 use quorate_codec::votequorum::{NodeInfo, NodeInfoFlags};
 
-use super::message::{Voters, Votes};
+use super::message::{Nodes, Voters, Votes};
 use crate::{Address, NodeId};
 
 /// What a replica knows about its cluster.
@@ -24,8 +24,6 @@ pub struct Census {
     pub info: Option<NodeInfo>,
     /// `None` if cmap cannot be read, or has no node list.
     pub config: Option<NodeConfig>,
-    /// Whether the ring or the members have changed so recently that a replica may still be rejoining.
-    pub is_settling: bool,
 }
 
 /// The parts of corosync.conf that a daemon has loaded, and that say who the nodes are.
@@ -44,13 +42,13 @@ pub struct NodeConfig {
 }
 
 impl Census {
-    /// Returns the votes to report in a view of `members`, in a ring of these nodes.
-    pub(super) fn votes(&self, members: &[Address], ring: &[NodeId]) -> Votes {
+    /// Returns the votes to report in a view that lacks these [nodes](Self::missing_nodes).
+    pub(super) fn votes(&self, missing: Option<&Nodes>) -> Votes {
         if let Some(replicas) = self.replicas {
             return Votes { own: 1, expected: replicas.get() };
         }
         let Some(info) = &self.info else { return Votes::default() };
-        let expected = match self.missing_votes(members, ring) {
+        let expected = match missing.map(Nodes::len) {
             // The sum has to reach this even if only a quorum device has votes.
             Some(0) => return Votes { own: info.votes.max(1), expected: Votes::NONE_MISSING },
             Some(_) => Votes::SOME_MISSING,
@@ -61,48 +59,28 @@ impl Census {
         Votes { own: info.votes, expected }
     }
 
-    /// Returns the votes of the nodes that still need a replica, at least one for each.
-    pub(super) fn missing_votes(&self, members: &[Address], ring: &[NodeId]) -> Option<u32> {
+    /// Returns the nodes that still need a replica, if the node list says who all nodes are.
+    pub(super) fn missing_nodes(&self, members: &[Address], ring: &[NodeId]) -> Option<Nodes> {
         let config = self.config.as_ref()?;
         let is_forced = config.is_forced(self.info.as_ref()?);
-        let is_required = |node, votes| match ring.contains(node) {
-            // A node without votes need not run a replica, but one that it has gets time to rejoin.
-            true => votes > 0 || self.is_settling,
-            false => !is_forced,
-        };
-        let missing = config
-            .nodes
-            .iter()
-            .filter(|(node, votes)| is_required(node, **votes) && !has_replica(members, **node));
-        Some(missing.map(|(_, votes)| (*votes).max(1)).fold(0, u32::saturating_add))
+        let is_required = |node, votes| if ring.contains(node) { votes > 0 } else { !is_forced };
+        let required = config.nodes.iter().filter(|(node, votes)| is_required(node, **votes));
+        Some(required.map(|(node, _)| *node).filter(|node| !has_replica(members, *node)).collect())
     }
 
-    /// Returns the sets of voters to report, given those of the last synchronization.
-    ///
-    /// A voter on a node of the ring may be about to rejoin. That matters if it may have later commands:
-    /// because its node was `separated` from a replica that was not serving, or because it may have served
-    /// with nodes that were removed since. Then the view waits for it, until it has had its time.
-    pub(super) fn voters(
-        &self,
-        sets: &[Voters],
-        separated: &BTreeSet<NodeId>,
-        members: &[Address],
-        ring: &[NodeId],
-    ) -> Vec<Voters> {
-        let may_rejoin = |(node, _): &&(NodeId, u64)| {
-            self.is_settling && ring.contains(node) && !has_replica(members, *node)
-        };
-        let rejoining = Voters::from_iter(sets.iter().flatten().filter(may_rejoin).copied());
-        if rejoining.is_empty() {
-            return self.without_removed_nodes(sets, ring);
-        }
-        // A set of absent voters has no majority, which replicas of ee8ed0c9 understand too.
-        let awaited =
-            Voters::from_iter(rejoining.into_iter().filter(|(node, _)| separated.contains(node)));
-        sets.iter().cloned().chain((!awaited.is_empty()).then_some(awaited)).collect()
+    /// Returns the votes of `nodes`, at least one for each.
+    pub(super) fn votes_of(&self, nodes: &Nodes) -> u32 {
+        let votes = |node| self.config.as_ref()?.nodes.get(node).copied();
+        nodes.iter().map(|node| votes(node).unwrap_or(0).max(1)).fold(0, u32::saturating_add)
     }
 
-    fn without_removed_nodes(&self, sets: &[Voters], ring: &[NodeId]) -> Vec<Voters> {
+    /// Returns whether as many nodes have a replica as [`replicas`](Self::replicas) says.
+    pub(super) fn has_every_replica(&self, members: &[Address]) -> bool {
+        self.replicas.is_some_and(|replicas| nodes_of(members).len() >= replicas.get() as usize)
+    }
+
+    /// Returns these sets of voters without the nodes that are neither listed nor in the ring.
+    pub(super) fn without_removed_nodes(&self, sets: &[Voters], ring: &[NodeId]) -> Vec<Voters> {
         let Some(config) = &self.config else { return sets.to_vec() };
         let remains =
             |(node, _): &&(NodeId, u64)| config.nodes.contains_key(node) || ring.contains(node);
@@ -112,8 +90,12 @@ impl Census {
     }
 }
 
-fn has_replica(members: &[Address], node: NodeId) -> bool {
+pub(super) fn has_replica(members: &[Address], node: NodeId) -> bool {
     members.iter().any(|member| member.node == node)
+}
+
+pub(super) fn nodes_of(members: &[Address]) -> Nodes {
+    members.iter().map(|member| member.node).collect()
 }
 
 impl NodeConfig {

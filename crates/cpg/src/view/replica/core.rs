@@ -4,17 +4,20 @@
 //! says when it is in sync, and when all have, they serve. A command is applied when it is delivered, and
 //! answered when it is confirmed. What is applied beyond that can differ, and the next view settles it.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::Instant;
 use std::{fmt, mem};
 
-use super::decision::{Plan, decide};
+use super::census::{has_replica, nodes_of};
+use super::decision::{Plan, Reports, decide, decode_reports};
 use super::lineage::Lineage;
-use super::message::{Payload, Report, Votes};
+use super::message::{Nodes, Payload, Report, VERSION, Voters, Votes};
+use super::rejoin::Rejoining;
 use super::{Cause, Census, ReplicaState, Request, Reset, StateMachine, Status};
 use crate::view::protocol::Protocol;
-use crate::view::{Event, Message, SendError};
-use crate::{Address, Bytes, NodeId};
+use crate::view::{Event, Message, SendError, View};
+use crate::{Address, Bytes};
 
 /// The longest piece of a snapshot. Pieces keep it independent of `max_payload`.
 const PIECE_LEN: usize = 60 * 1024;
@@ -27,8 +30,7 @@ pub struct Core<M: StateMachine> {
     census: Census,
     /// Whether another replica on this node may be a voter too.
     shares_vote: bool,
-    /// The nodes of voters that were out of reach at some time since this replica stopped serving.
-    separated: BTreeSet<NodeId>,
+    rejoining: Rejoining,
     status: Status,
     /// Empty while there is no view.
     members: Arc<[Address]>,
@@ -72,7 +74,7 @@ impl<M: StateMachine> Core<M> {
             lineage: Lineage::default(),
             census: Census::default(),
             shares_vote: false,
-            separated: BTreeSet::new(),
+            rejoining: Rejoining::default(),
             status: Status::Joining,
             members: Arc::default(),
             must_share: false,
@@ -87,7 +89,9 @@ impl<M: StateMachine> Core<M> {
 
     pub fn status(&self, protocol: &Protocol) -> Status {
         match protocol.stalled() {
-            stalled if stalled.is_empty() || self.refuses() => self.status.clone(),
+            _ if self.refuses() => self.status.clone(),
+            _ if protocol.is_ring_broken() => Status::RingBroken,
+            [] => self.status.clone(),
             stalled => Status::Stalled(stalled.to_vec()),
         }
     }
@@ -121,7 +125,9 @@ impl<M: StateMachine> Core<M> {
         match event {
             Event::States(..) | Event::Message(_) => true,
             Event::Confirmed { .. } | Event::Ended => !self.backlog.is_empty(),
-            Event::View(_) | Event::Stalled(_) | Event::Disconnected(_) => false,
+            Event::View(_) | Event::Stalled(_) | Event::RingBroken | Event::Disconnected(_) => {
+                false
+            }
         }
     }
 
@@ -130,7 +136,8 @@ impl<M: StateMachine> Core<M> {
         self.status.is_serving() && matches!(event, Event::Message(_) | Event::Confirmed { .. })
     }
 
-    /// Call [`handle_census`](Self::handle_census) after [`Event::View`], and after each reload.
+    /// Call [`handle_census`](Self::handle_census) after [`Event::View`], after each reload, and at
+    /// intervals while it [`needs_polling`](Self::needs_polling).
     pub fn handle_event(&mut self, event: Event, protocol: &mut Protocol) {
         let us = protocol.address();
         match event {
@@ -142,12 +149,9 @@ impl<M: StateMachine> Core<M> {
                 self.status = Status::Joining;
                 self.must_share = true;
             }
-            Event::States(view, states) => match decide(&view, states) {
-                Ok(plan) => self.begin_sync(plan, protocol),
-                Err(status) => {
-                    self.note_separated(protocol.ring_nodes());
-                    self.refuse(self.explain(status, protocol));
-                }
+            Event::States(view, states) => match decode_reports(states) {
+                Ok(reports) => self.handle_reports(&view, &reports, protocol),
+                Err(status) => self.stop_serving(status),
             },
             Event::Message(message) if self.status.is_serving() => {
                 self.backlog.push_back(message);
@@ -162,46 +166,85 @@ impl<M: StateMachine> Core<M> {
                 if mem::take(&mut self.shares_vote) {
                     self.report.id = mix(self.report.id, 1);
                 }
-                self.note_separated(&[]);
-                self.refuse(Status::Disconnected(error.to_string()));
+                self.rejoining = Rejoining::default();
+                self.stop_serving(Status::Disconnected(error.to_string()));
             }
-            Event::Stalled(_) => {}
+            Event::Stalled(_) | Event::RingBroken => {}
         }
     }
 
-    /// Returns whether the view does not serve, and a new census could change that.
-    pub(super) fn is_blocked(&self, protocol: &Protocol) -> bool {
-        // A replica of ee8ed0c9 may refuse a view that waits for a voter, while the others begin to sync.
-        let is_stalled = self.status == Status::Syncing && !protocol.stalled().is_empty();
-        self.lacks_nodes() || (is_stalled && self.census.is_settling)
+    /// Returns whether a change of the votes, or the passing of time, could change the view's decision.
+    pub fn needs_polling(&self, protocol: &Protocol) -> bool {
+        self.is_blocked(protocol) || self.has_absent_voters()
     }
 
-    fn lacks_nodes(&self) -> bool {
-        use Status::{NoMajority, UnknownNodes, WaitingForNodes};
-        matches!(self.status, NoMajority(_) | UnknownNodes | WaitingForNodes { .. })
+    fn is_blocked(&self, protocol: &Protocol) -> bool {
+        use Status::{NoMajority, Syncing, UnknownNodes, WaitingForNodes, WaitingForRejoin};
+        match self.status {
+            NoMajority(_) | UnknownNodes | WaitingForNodes { .. } | WaitingForRejoin(_) => true,
+            // A replica of ee8ed0c9 may refuse a view that waits for a voter, while the others begin to sync.
+            Syncing => self.report.is_legacy && !protocol.stalled().is_empty(),
+            _ => false,
+        }
+    }
+
+    fn has_absent_voters(&self) -> bool {
+        let mut voters = self.report.voters.iter().flatten();
+        self.status.is_serving() && voters.any(|(node, _)| !has_replica(&self.members, *node))
     }
 
     /// Shares this replica's report, or starts a new view if the census changes what it has shared.
-    pub fn handle_census(&mut self, census: Census, protocol: &mut Protocol) {
-        let Some(view) = protocol.view().map(|view| view.id) else { return };
+    pub fn handle_census(&mut self, census: Census, now: Instant, protocol: &mut Protocol) {
+        let Some(round) = protocol.round() else { return };
+        let view = round.view().id;
+        let is_legacy = round.version() < VERSION;
         let ring = protocol.ring_nodes();
-        let votes = census.votes(&self.members, ring);
-        let voters_by = |census: &Census| {
-            census.voters(&self.report.voters, &self.separated, &self.members, ring)
-        };
-        let voters = voters_by(&census);
-        let has_other_voters = voters != voters_by(&self.census);
+        let mut rejoining = self.rejoining.update(round.view(), ring, now);
+        if census.has_every_replica(&self.members) {
+            rejoining.clear();
+        }
+        let voters = census.without_removed_nodes(&self.report.voters, ring);
+        let has_other_voters =
+            voters != self.census.without_removed_nodes(&self.report.voters, ring);
         self.census = census;
+        let mut missing = self.census.missing_nodes(&self.members, ring);
+        if let Some(missing) = missing.as_mut().filter(|_| is_legacy) {
+            missing.extend(&rejoining);
+        }
+        let votes = self.census.votes(missing.as_ref());
+
         if mem::take(&mut self.must_share) {
+            self.report.is_legacy = is_legacy;
             self.report.votes = votes;
-            let report = Report { voters, ..self.report.clone() };
-            if let Err(error) = protocol.share(view, report.encode()) {
+            self.report.rejoining = rejoining;
+            if let Err(error) = protocol.share(view, self.encode_report(voters, protocol)) {
                 self.stop(error.to_string());
             }
-        } else if has_other_voters || (self.lacks_nodes() && votes != self.report.votes) {
-            // A removed node is best dropped now, while the old voters still have their majority.
+            return;
+        }
+        let has_other_votes = votes != self.report.votes;
+        let may_serve =
+            self.is_blocked(protocol) && (has_other_votes || rejoining != self.report.rejoining);
+        let may_have_all_nodes = !matches!(votes.expected, Votes::UNKNOWN | Votes::SOME_MISSING);
+        // Voters that no longer count are best dropped now, while the old ones still have their majority.
+        let may_drop_voters =
+            has_other_voters || (self.has_absent_voters() && has_other_votes && may_have_all_nodes);
+        if may_serve || may_drop_voters {
             protocol.propose_next();
         }
+    }
+
+    fn encode_report(&self, mut voters: Vec<Voters>, protocol: &Protocol) -> Bytes {
+        let Report { is_legacy, serving_nodes, rejoining, .. } = &self.report;
+        // Version 1 cannot name the nodes to wait for. But a set of absent voters has no majority.
+        if *is_legacy && serving_nodes.is_empty() {
+            let awaited = voters.iter().flatten().filter(|(node, _)| rejoining.contains(node));
+            let awaited = Voters::from_iter(awaited.copied());
+            voters.extend((!awaited.is_empty()).then_some(awaited));
+        }
+        let stayed = protocol.companions.stayed();
+        Report { voters, confirmed: self.lineage.confirmed(), stayed, ..self.report.clone() }
+            .encode()
     }
 
     /// Queues what there is room for. Returns whether there was anything.
@@ -213,7 +256,8 @@ impl<M: StateMachine> Core<M> {
             }
         }
         // A request that is held back during a stall can still fail as not applied.
-        while self.status.is_serving() && protocol.stalled().is_empty() {
+        let is_stalled = protocol.is_ring_broken() || !protocol.stalled().is_empty();
+        while self.status.is_serving() && !is_stalled {
             let Some(request) = self.next_request(protocol) else { break };
             self.send(request, protocol);
         }
@@ -229,38 +273,48 @@ impl<M: StateMachine> Core<M> {
     }
 
     pub(super) fn stop(&mut self, reason: String) {
-        self.refuse(Status::Stopped(reason));
+        self.stop_serving(Status::Stopped(reason));
         for request in self.in_flight.drain(..) {
             request.fail(Cause::NotServing(self.status.clone()));
         }
         self.forget_view();
     }
 
-    /// Records the voters outside `ring`. They may serve without this replica, if their votes are forced.
-    fn note_separated(&mut self, ring: &[NodeId]) {
-        let nodes = self.report.voters.iter().flatten().map(|(node, _)| *node);
-        self.separated.extend(nodes.filter(|node| !ring.contains(node)));
-    }
-
-    /// Replaces the verdict that a node is missing with a count of the votes.
+    /// Completes a refusal with the nodes that this replica's own list lacks.
     fn explain(&self, status: Status, protocol: &Protocol) -> Status {
-        let Status::WaitingForNodes { present, expected: Votes::SOME_MISSING } = status else {
-            return status;
-        };
-        // The node may be missing only from another member's list.
-        let missing = self.census.missing_votes(&self.members, protocol.ring_nodes()).unwrap_or(0);
-        Status::WaitingForNodes { present, expected: present.saturating_add(missing.max(1)) }
+        let missing = self.census.missing_nodes(&self.members, protocol.ring_nodes());
+        let mut missing: Nodes = missing.unwrap_or_default();
+        match status {
+            Status::WaitingForNodes { present, expected: Votes::SOME_MISSING, .. } => {
+                if self.report.is_legacy {
+                    missing.extend(&self.report.rejoining);
+                }
+                // The node may be missing only from another member's list.
+                let expected = present.saturating_add(self.census.votes_of(&missing).max(1));
+                Status::WaitingForNodes { present, expected, missing: Vec::from_iter(missing) }
+            }
+            Status::NoMajority(voters) => {
+                // A voter that has restarted cannot return.
+                missing.extend(voters.iter().filter(|node| !has_replica(&self.members, **node)));
+                Status::NoMajority(Vec::from_iter(missing))
+            }
+            status => status,
+        }
     }
 
     fn refuses(&self) -> bool {
-        !matches!(self.status, Status::Serving | Status::Joining | Status::Syncing)
+        use Status::{Joining, Serving, Syncing, WaitingForRejoin};
+        !matches!(self.status, Serving | Joining | Syncing | WaitingForRejoin(_))
     }
 
-    fn refuse(&mut self, status: Status) {
-        for request in self.waiting.drain(..) {
-            request.refuse(Cause::NotServing(status.clone()));
-        }
+    fn stop_serving(&mut self, status: Status) {
+        self.report.serving_nodes.clear();
         self.status = status;
+        if self.refuses() {
+            for request in self.waiting.drain(..) {
+                request.refuse(Cause::NotServing(self.status.clone()));
+            }
+        }
     }
 
     /// Takes the oldest waiting request, if the send buffer has room for it.
@@ -358,11 +412,27 @@ impl<M: StateMachine> Core<M> {
         self.unconfirmed_sync = 0;
     }
 
+    fn handle_reports(&mut self, view: &View, reports: &Reports, protocol: &mut Protocol) {
+        // A voter that has served in no later view than this replica cannot do so unnoticed from now on.
+        let has_stayed = |member: &Address, report: &Report| {
+            let voter = (member.node, report.id);
+            report.epoch <= self.report.epoch
+                && self.report.voters.iter().any(|voters| voters.contains(&voter))
+        };
+        let stayed = reports.iter().filter(|(member, report)| has_stayed(member, report));
+        protocol.companions.follow(stayed.map(|(member, report)| (*member, report.id)));
+        match decide(view, reports) {
+            Ok(plan) => self.begin_sync(plan, protocol),
+            Err(status) => self.stop_serving(self.explain(status, protocol)),
+        }
+    }
+
     fn begin_sync(&mut self, plan: Plan, protocol: &mut Protocol) {
         let us = protocol.address();
         let transfers = !plan.behind.is_empty();
         protocol.expect(if transfers { vec![plan.donor] } else { self.members.to_vec() });
-        let mut sync = Syncing {
+        let is_behind = plan.behind.contains(&us);
+        self.sync = Some(Syncing {
             outgoing: (transfers && plan.donor == us).then(|| self.machine.snapshot().into()),
             incoming: Vec::new(),
             checkpoints: Vec::new(),
@@ -370,12 +440,25 @@ impl<M: StateMachine> Core<M> {
             must_announce: false,
             pending: self.members.to_vec(),
             plan,
-        };
-        if !sync.plan.behind.contains(&us) {
-            sync.adopt(&mut self.report, &mut self.lineage);
+        });
+        if !is_behind {
+            self.adopt(protocol);
         }
-        self.sync = Some(sync);
         self.status = Status::Syncing;
+    }
+
+    /// Records that this replica has the winning state.
+    fn adopt(&mut self, protocol: &mut Protocol) {
+        let Some(sync) = &mut self.sync else { return };
+        let target = &sync.plan.target;
+        self.report.epoch = target.epoch;
+        self.report.applied = target.applied;
+        self.report.digest = target.digest;
+        self.report.voters.clone_from(&target.voters);
+        self.report.serving_nodes.clone_from(&target.serving_nodes);
+        protocol.companions.follow(sync.plan.ids.iter().copied());
+        self.lineage.note(sync.reset);
+        sync.must_announce = true;
     }
 
     fn synchronize(&mut self, message: &Message, protocol: &mut Protocol) {
@@ -388,16 +471,16 @@ impl<M: StateMachine> Core<M> {
                 if is_behind {
                     sync.incoming.extend_from_slice(bytes);
                 }
+                if is_last {
+                    sync.plan.behind.clear();
+                }
                 if is_behind && is_last {
                     if let Err(error) = self.machine.restore(&mem::take(&mut sync.incoming)) {
                         return self.stop(format!("the snapshot of {from} was rejected: {error}"));
                     }
-                    self.lineage
-                        .restored(sync.plan.target.digest, mem::take(&mut sync.checkpoints));
-                    sync.adopt(&mut self.report, &mut self.lineage);
-                }
-                if is_last {
-                    sync.plan.behind.clear();
+                    let Report { applied, digest, .. } = sync.plan.target;
+                    self.lineage.restored(applied, digest, mem::take(&mut sync.checkpoints));
+                    self.adopt(protocol);
                 }
             }
             Some(Payload::InSync { reset, checkpoints }) => {
@@ -410,35 +493,30 @@ impl<M: StateMachine> Core<M> {
             // Its sender is serving, so this member has lost a frame.
             _ => return protocol.propose_next(),
         }
-        if sync.plan.behind.is_empty() {
+        if let Some(sync) = self.sync.as_ref().filter(|sync| sync.plan.behind.is_empty()) {
             protocol.expect(sync.pending.clone());
             if sync.pending.is_empty() {
                 self.lineage.note(sync.reset);
-                self.begin_serving(us);
+                self.begin_serving(protocol);
             }
         }
     }
 
-    fn begin_serving(&mut self, us: Address) {
+    fn begin_serving(&mut self, protocol: &mut Protocol) {
+        let us = protocol.address();
         // Every member has the newest set of voters, so the older ones are no longer needed.
         let sets = &mut self.report.voters;
         sets.drain(..sets.len().saturating_sub(1));
         self.shares_vote = sets.iter().flatten().filter(|(node, _)| *node == us.node).count() > 1;
+        sets.iter().for_each(|voters| protocol.companions.retain(voters));
         self.lineage.serving(self.report.applied, self.report.digest);
-        self.separated.clear();
+        self.report.serving_nodes = nodes_of(&self.members);
         self.sync = None;
         self.status = Status::Serving;
     }
 }
 
 impl Syncing {
-    /// Records that this replica has the winning state.
-    fn adopt(&mut self, report: &mut Report, lineage: &mut Lineage) {
-        *report = Report { id: report.id, votes: report.votes, ..self.plan.target.clone() };
-        lineage.note(self.reset);
-        self.must_announce = true;
-    }
-
     fn next_message(&mut self, lineage: &Lineage, protocol: &Protocol) -> Option<Bytes> {
         let round = protocol.round().filter(|round| round.has_room(1 + PIECE_LEN))?;
         // A donor announces first, so that its checkpoints are known when its snapshot is restored.

@@ -1,32 +1,30 @@
 //! Takes a replica's [`Census`] from votequorum and cmap, for each view and after each reload.
 
 use std::collections::BTreeMap;
+use std::error::Error as _;
 use std::future::pending;
 use std::num::NonZeroU32;
-use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
 use corosync_cmap::{Changes, Value};
+use qbipc::ConnectError;
 use qbipc::engine::Client;
 use quorate_codec::qb::service::Service;
 use quorate_codec::votequorum::getinfo::GetInfo;
 use quorate_codec::votequorum::{NodeInfo, Reply, Request, Votequorum};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
+use tracing::{debug, warn};
 
 use super::{Census, NodeConfig};
-use crate::view::View;
 use crate::view::builder::sibling;
-use crate::{Address, ConnectOptions, Error, NodeId, RingId};
+use crate::{ConnectOptions, Error, ErrorKind, NodeId};
 
-/// How often a blocked view takes a census. corosync does not announce it when
-/// `last_man_standing` lowers the expected votes.
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
-
-/// How long a running replica may take to join after its daemon has: twice the longest default backoff.
-const SETTLING_TIME: Duration = Duration::from_secs(10);
+/// How often a census is repeated after an error, or for a view that lacks nodes. corosync does not
+/// announce it when `last_man_standing` lowers the expected votes.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Replies are short, and the connections stay open.
 const MAX_MSG_SIZE: u32 = 64 * 1024;
@@ -36,9 +34,6 @@ pub(super) struct Daemon {
     demand: watch::Sender<Demand>,
     /// Each census, with the view for which it was taken.
     results: mpsc::Receiver<(u64, Census)>,
-    /// The ring and the members of the current view. Several views in a row can have the same.
-    membership: (RingId, Arc<[Address]>),
-    membership_since: Instant,
     _task: JoinSet<()>,
 }
 
@@ -50,9 +45,8 @@ struct Demand {
 }
 
 impl Daemon {
-    /// Starts with a census for `view`. `cpg` has the options of the group's connection.
+    /// Starts with a census for the current view. `cpg` has the options of the group's connection.
     pub(super) fn spawn(
-        view: &View,
         cpg: ConnectOptions,
         has_votes: bool,
         replicas: Option<NonZeroU32>,
@@ -68,43 +62,28 @@ impl Daemon {
         };
         let mut task = JoinSet::new();
         task.spawn(reader.run(demands, sender));
-        Self {
-            demand,
-            results,
-            membership: membership(view),
-            membership_since: Instant::now(),
-            _task: task,
-        }
+        Self { demand, results, _task: task }
     }
 
     /// Asks for a new census, and discards those that were begun earlier.
-    pub(super) fn view_began(&mut self, view: &View) {
-        if self.membership != membership(view) {
-            self.membership = membership(view);
-            self.membership_since = Instant::now();
-        }
+    pub(super) fn view_began(&mut self) {
         self.demand
             .send_modify(|demand| *demand = Demand { view: demand.view + 1, is_polling: false });
     }
 
-    /// Returns the next census. While the view `is_blocked`, one is taken at intervals.
-    pub(super) fn poll(&mut self, is_blocked: bool, cx: &mut Context<'_>) -> Option<Census> {
+    /// Returns the next census. While the view `needs_polling`, one is taken at intervals.
+    pub(super) fn poll(&mut self, needs_polling: bool, cx: &mut Context<'_>) -> Option<Census> {
         let Demand { view, is_polling } = *self.demand.borrow();
-        if is_blocked != is_polling {
-            self.demand.send_replace(Demand { view, is_polling: is_blocked });
+        if needs_polling != is_polling {
+            self.demand.send_replace(Demand { view, is_polling: needs_polling });
         }
         while let Poll::Ready(Some((taken_for, census))) = self.results.poll_recv(cx) {
             if taken_for == view {
-                let is_settling = self.membership_since.elapsed() < SETTLING_TIME;
-                return Some(Census { is_settling, ..census });
+                return Some(census);
             }
         }
         None
     }
-}
-
-fn membership(view: &View) -> (RingId, Arc<[Address]>) {
-    (view.id.ring, Arc::clone(&view.members))
 }
 
 struct Reader {
@@ -130,10 +109,16 @@ impl Reader {
         mut demands: watch::Receiver<Demand>,
         results: mpsc::Sender<(u64, Census)>,
     ) {
+        let mut has_failed = false;
         loop {
             let demand = *demands.borrow_and_update();
-            // A majority of voters can serve without a census. Any other view polls until it gets one.
-            let census = Box::pin(self.read()).await.unwrap_or_else(|_| {
+            let census = Box::pin(self.read()).await;
+            if let (Err(error), false) = (&census, has_failed) {
+                warn!(%error, "cannot read the node list and the votes; retrying");
+            }
+            has_failed = census.is_err();
+            // A majority of voters can serve without a census. Any other view waits for one.
+            let census = census.unwrap_or_else(|_| {
                 self.votequorum = None;
                 self.cmap = None;
                 Census { replicas: self.replicas, ..Census::default() }
@@ -144,7 +129,7 @@ impl Reader {
             tokio::select! {
                 changed = demands.changed() => if changed.is_err() { return },
                 () = Cmap::changed(self.cmap.as_mut()) => {}
-                () = sleep(POLL_INTERVAL), if demand.is_polling => {}
+                () = sleep(POLL_INTERVAL), if demand.is_polling || has_failed => {}
             }
         }
     }
@@ -161,7 +146,7 @@ impl Reader {
             let info = if self.needs_votes { Some(self.node_info().await?) } else { None };
             // A reload between the reads would make the expected votes look lowered, or hide a node.
             if !self.cmap.as_mut().map_or(Ok(false), Cmap::has_changed)? {
-                return Ok(Census { replicas: self.replicas, info, config, ..Census::default() });
+                return Ok(Census { replicas: self.replicas, info, config });
             }
         }
     }
@@ -188,8 +173,11 @@ impl Cmap {
         let builder = corosync_cmap::Client::builder().connect_options(sibling(cpg, "cmap"));
         let client = match builder.connect().await {
             Ok(client) => client,
-            Err(error) if error.is_timeout() => return Err(error),
-            Err(_) => return Ok(None),
+            Err(error) if is_not_offered(&error) => {
+                debug!(%error, "cmap is not offered; the expected votes stand in for the node list");
+                return Ok(None);
+            }
+            Err(error) => return Err(error),
         };
         let node_list = client.watch_prefix("nodelist.").await?;
         let quorum = client.watch_prefix("quorum.").await?;
@@ -246,4 +234,11 @@ impl Cmap {
     async fn has(&self, key: &str) -> Result<bool, Error> {
         Ok(self.client.find::<Value>(key).await?.is_some())
     }
+}
+
+/// Returns whether connecting failed because access is denied, or nothing listens.
+fn is_not_offered(error: &Error) -> bool {
+    let cause = error.source().and_then(|source| source.downcast_ref::<ConnectError>());
+    error.kind() == ErrorKind::AccessDenied
+        || matches!(cause, Some(ConnectError::Unavailable { .. }))
 }

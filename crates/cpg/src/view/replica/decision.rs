@@ -7,23 +7,23 @@
 //! member of that view is known to have the new one.
 //!
 //! A view without most voters serves only if it has all nodes, because then nobody is left to wait for.
-//! Confirmed commands may be missing, so that is a [`Reset`].
+//! If the absent voters may have served without those that are present, that is a [`Reset`].
 //!
-//! Replicas of ee8ed0c9 decide from the same reports, and all members have to pick the same donor. So
-//! what is newer is in the reports: a [`Census`](super::Census) gives the votes and the voters, and
-//! [`Protocol::set_time`](crate::view::protocol::Protocol::set_time) gives epochs that survive restarts.
+//! Replicas of 0.1.1 and earlier decide from reports of version 1, and all members have to pick the same
+//! donor. So each later rule has to do nothing when the fields of version 2 are empty.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 
-use super::message::{Report, Voters, Votes};
+use super::message::{Nodes, Report, Voters, Votes};
 use super::{Reset, Status};
 use crate::view::View;
 use crate::{Address, NodeId};
 
-type Reports = BTreeMap<Address, Report>;
+pub(super) type Reports = BTreeMap<Address, Report>;
+type Member<'a> = (Address, &'a Report);
 
 /// How a view gets to serve.
 #[derive(Debug)]
@@ -34,64 +34,58 @@ pub(super) struct Plan {
     pub(super) target: Report,
     /// The members that need its snapshot.
     pub(super) behind: Vec<Address>,
-    admission: Admission,
-    /// The members, as voters.
-    present: Voters,
-}
-
-/// Why a view may serve.
-#[derive(Debug)]
-enum Admission {
-    /// It has most of the voters that this member reports.
-    Majority(Address),
-    /// It has all nodes, but the history may lack confirmed commands.
-    AllNodes(Reset),
+    /// The id of each member.
+    pub(super) ids: Vec<(Address, u64)>,
+    /// The reset that follows from the reports.
+    reset: Option<Reset>,
+    /// The member whose voters show whether commands may be missing.
+    witness: Address,
+    /// The replicas that are present, or are known to have confirmed nothing that the members lack.
+    accounted: Voters,
 }
 
 impl Plan {
     /// Returns the reset that member `us` announces. `sets` are its voters, with any removed nodes.
     pub(super) fn reset_for(&self, us: Address, sets: &[Voters]) -> Option<Reset> {
-        match self.admission {
-            Admission::AllNodes(reset) => Some(reset),
-            // If it is a majority only since nodes were removed, they may have gone on without it.
-            Admission::Majority(sponsor) if sponsor == us => {
-                check_voters(sets, &self.present).err().map(|_| Reset::Recovered)
-            }
-            Admission::Majority(_) => None,
-        }
+        // If it is a majority only since nodes were removed, they may have gone on without it.
+        self.reset.or_else(|| reset_of(sets, &self.accounted).filter(|_| self.witness == us))
     }
 }
 
-pub(super) fn decide(view: &View, states: BTreeMap<Address, Bytes>) -> Result<Plan, Status> {
-    let reports = decode_reports(states)?;
+pub(super) fn decide(view: &View, reports: &Reports) -> Result<Plan, Status> {
     if !view.quorate {
         return Err(Status::NoQuorum);
     }
-    let ranking = rank_histories(&reports);
-    let &(donor, latest) = ranking.first().ok_or(Status::Joining)?;
-    let present = voters_of(&ranking);
-    let all_nodes = check_all_nodes(&reports);
+    let ranking = rank_histories(reports);
+    let (donor, best) = choose_donor(&ranking).ok_or(Status::Joining)?;
+    let all_nodes = check_all_nodes(reports);
     let has_all_nodes = all_nodes.is_ok();
-    let (admission, sets) = match check_voters(&latest.voters, &present) {
-        // Nobody here has served, so an absent node may have the only copy of the state.
-        Ok(()) if latest.voters.is_empty() => {
-            all_nodes?;
-            (Admission::AllNodes(Reset::Initial), &latest.voters)
-        }
-        Ok(()) => (Admission::Majority(donor), &latest.voters),
-        Err(_) if has_all_nodes => (Admission::AllNodes(Reset::Recovered), &latest.voters),
-        Err(missing) => {
-            let (sponsor, report) = find_sponsor(&ranking).ok_or(Status::NoMajority(missing))?;
-            (Admission::Majority(sponsor), &report.voters)
-        }
-    };
-    let voters = next_voters(sets, &present, has_all_nodes);
-    let target = Report { epoch: view.id.number, voters, ..latest.clone() };
-    Ok(Plan { donor, target, behind: members_behind(&reports, latest), admission, present })
+    let sponsor = admit((donor, best), &ranking, all_nodes)?;
+    let awaited = awaited_nodes(reports, sponsor, has_all_nodes);
+    if !awaited.is_empty() {
+        return Err(Status::WaitingForRejoin(awaited));
+    }
+
+    let present = voters_of(&ranking);
+    let voters =
+        next_voters(&sponsor.map_or(best, |(_, report)| report).voters, &present, has_all_nodes);
+    // The voters of a later history say nothing about the commands of the winner's.
+    let witness = sponsor.filter(|(_, report)| report.epoch <= best.epoch).unwrap_or((donor, best));
+    let stayed = reports.values().flat_map(|report| &report.stayed);
+    let accounted = present.iter().chain(stayed).copied().collect();
+    Ok(Plan {
+        donor,
+        target: Report { epoch: view.id.number, voters, ..best.clone() },
+        behind: members_behind(reports, best),
+        ids: reports.iter().map(|(member, report)| (*member, report.id)).collect(),
+        reset: reset_of(&witness.1.voters, &accounted),
+        witness: witness.0,
+        accounted,
+    })
 }
 
 /// Fails if a member is not a replica: it would not apply the commands that it acknowledges.
-fn decode_reports(states: BTreeMap<Address, Bytes>) -> Result<Reports, Status> {
+pub(super) fn decode_reports(states: BTreeMap<Address, Bytes>) -> Result<Reports, Status> {
     let mut reports = Reports::new();
     let mut foreign = Vec::new();
     for (member, state) in states {
@@ -107,7 +101,7 @@ fn decode_reports(states: BTreeMap<Address, Bytes>) -> Result<Reports, Status> {
 ///
 /// Members of the same epoch all have its confirmed commands. Of those, the longest history undoes the
 /// fewest others, and a member with fewer sets of voters has seen that the older sets are obsolete.
-fn rank_histories(reports: &Reports) -> Vec<(Address, &Report)> {
+fn rank_histories(reports: &Reports) -> Vec<Member<'_>> {
     let mut ranking = Vec::from_iter(reports.iter().map(|(member, report)| (*member, report)));
     ranking.sort_by_key(|(member, report)| {
         (Reverse(report.epoch), Reverse(report.applied), report.voters.len(), *member)
@@ -115,20 +109,99 @@ fn rank_histories(reports: &Reports) -> Vec<(Address, &Report)> {
     ranking
 }
 
-/// Returns a member whose history would serve if the members of later epochs were absent.
+/// Returns the member whose history wins.
 ///
-/// Their arrival must not stop it. They come from a side that an operator has forced, or from a view
-/// that ended before it served; otherwise one of its voters would have their epoch. Their history still
-/// wins. A replica of ee8ed0c9 refuses such a view, which then stalls.
-fn find_sponsor<'a>(ranking: &[(Address, &'a Report)]) -> Option<(Address, &'a Report)> {
-    ranking.iter().copied().find(|(_, report)| {
-        let later = ranking.partition_point(|(_, other)| other.epoch > report.epoch);
-        !report.voters.is_empty()
-            && check_voters(&report.voters, &voters_of(&ranking[later..])).is_ok()
+/// Epochs order the views of one history. But after an operator has forced a side, or has added a node
+/// that ran elsewhere, several histories meet, and their epochs are only ring numbers. So a history with
+/// commands comes first, and then the one that the most nodes were still serving.
+fn choose_donor<'a>(ranking: &[Member<'a>]) -> Option<Member<'a>> {
+    let has_commands = ranking.iter().any(|(_, report)| report.confirmed > 0);
+    let mut rivals = ranking.to_vec();
+    rivals.retain(|(_, report)| report.applied > 0 || !has_commands);
+    let latest = rivals.first()?.1.epoch;
+    // A later view of the same history would have taken most voters along.
+    let is_candidate = |report: &Report| report.epoch == latest || has_majority(report, ranking);
+    let candidates = rivals.iter().copied().filter(|(_, report)| is_candidate(report));
+    candidates.min_by_key(|(_, report)| Reverse(count_serving_nodes(report, &rivals)))
+}
+
+/// Returns how many nodes were still serving the history of `report`.
+fn count_serving_nodes(report: &Report, rivals: &[Member<'_>]) -> usize {
+    // A node that was paused has not noticed that one of these went on without it.
+    let has_gone_on = |(member, rival): &Member<'_>| {
+        rival.epoch > report.epoch && report.serving_nodes.contains(&member.node)
+    };
+    if rivals.iter().any(has_gone_on) { 0 } else { report.serving_nodes.len() }
+}
+
+/// Checks that the view may serve. Returns the *sponsor*, a member that has most of its voters here, or
+/// `None` if the view serves only because it has all nodes.
+///
+/// The sponsor is not the donor if the donor has joined a majority of another history. Its arrival must not
+/// stop that majority. A replica of ee8ed0c9 refuses such a view, which then stalls.
+fn admit<'a>(
+    donor: Member<'a>,
+    ranking: &[Member<'a>],
+    all_nodes: Result<(), Status>,
+) -> Result<Option<Member<'a>>, Status> {
+    if has_majority(donor.1, ranking) {
+        return Ok(Some(donor));
+    }
+    let Err(lacks_nodes) = all_nodes else { return Ok(None) };
+    // Nobody here has served, so an absent node may have the only copy of the state.
+    if donor.1.voters.is_empty() {
+        return Err(lacks_nodes);
+    }
+    let sponsor = ranking.iter().copied().find(|(_, report)| has_majority(report, ranking));
+    sponsor.map(Some).ok_or_else(|| {
+        check_voters(&donor.1.voters, &voters_of(ranking))
+            .err()
+            .map_or(lacks_nodes, Status::NoMajority)
     })
 }
 
-fn voters_of(members: &[(Address, &Report)]) -> Voters {
+/// Returns whether the history of `report` would serve if the members of later epochs were absent.
+fn has_majority(report: &Report, ranking: &[Member<'_>]) -> bool {
+    let Some(newest) = report.voters.last() else { return false };
+    let later = ranking.partition_point(|(_, other)| other.epoch > report.epoch);
+    let present = voters_of(&ranking[later..]);
+    // A node that has run alone is all its voters. Without commands, it must not speak for a cluster.
+    let here = BTreeSet::from_iter(newest.intersection(&present).map(|(node, _)| *node));
+    let nodes = BTreeSet::from_iter(ranking.iter().map(|(member, _)| member.node));
+    let is_outsider = !report.is_legacy && report.applied == 0 && 2 * here.len() <= nodes.len();
+    !is_outsider && check_voters(&report.voters, &present).is_ok()
+}
+
+/// Returns the nodes whose replicas may be about to rejoin, with later commands.
+///
+/// A node's time is up when any member says so, since one that has just started has not seen it enter.
+fn awaited_nodes(
+    reports: &Reports,
+    sponsor: Option<Member<'_>>,
+    has_all_nodes: bool,
+) -> Vec<NodeId> {
+    if sponsor.is_some_and(|(_, report)| !report.serving_nodes.is_empty()) {
+        return Vec::new();
+    }
+    let voters = reports.values().flat_map(|report| report.voters.iter().flatten());
+    let voting_nodes = Nodes::from_iter(voters.map(|(node, _)| *node));
+    // A complete majority would know a replica on a node without votes.
+    let may_run_replica =
+        |node: &NodeId| sponsor.is_none() || !has_all_nodes || voting_nodes.contains(node);
+    let has_time = |node: &NodeId| reports.values().all(|report| report.rejoining.contains(node));
+    let rejoining = BTreeSet::from_iter(reports.values().flat_map(|report| &report.rejoining));
+    rejoining.into_iter().copied().filter(|node| has_time(node) && may_run_replica(node)).collect()
+}
+
+/// Returns the reset of a history with these voters, unless most of them are `accounted` for.
+fn reset_of(sets: &[Voters], accounted: &Voters) -> Option<Reset> {
+    if sets.is_empty() {
+        return Some(Reset::Initial);
+    }
+    check_voters(sets, accounted).err().map(|_| Reset::Recovered)
+}
+
+fn voters_of(members: &[Member<'_>]) -> Voters {
     members.iter().map(|(member, report)| (member.node, report.id)).collect()
 }
 
@@ -138,7 +211,9 @@ fn check_all_nodes(reports: &Reports) -> Result<(), Status> {
     let present = BTreeMap::from_iter(by_node).into_values().fold(0, u32::saturating_add);
     match reports.values().map(|report| report.votes.expected).max().unwrap_or_default() {
         Votes::UNKNOWN => Err(Status::UnknownNodes),
-        expected if present < expected => Err(Status::WaitingForNodes { present, expected }),
+        expected if present < expected => {
+            Err(Status::WaitingForNodes { present, expected, missing: Vec::new() })
+        }
         _ => Ok(()),
     }
 }
@@ -174,8 +249,27 @@ fn next_voters(sets: &[Voters], present: &Voters, has_all_nodes: bool) -> Vec<Vo
 }
 
 /// Returns the members whose history differs. Histories of equal length can, so this compares digests.
-fn members_behind(reports: &Reports, latest: &Report) -> Vec<Address> {
+fn members_behind(reports: &Reports, best: &Report) -> Vec<Address> {
     let history = |report: &Report| (report.applied, report.digest);
-    let behind = reports.iter().filter(|(_, report)| history(report) != history(latest));
+    let behind = reports.iter().filter(|(_, report)| history(report) != history(best));
     behind.map(|(member, _)| *member).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::view::ViewId;
+
+    /// Node 4 has run alone, and nodes 2 and 3 have rebooted. Only node 1 may have the cluster's state.
+    #[test]
+    fn a_node_that_ran_alone_without_commands_is_no_majority_of_a_cluster() {
+        let address = |node| Address::new(NodeId::new(node), 7);
+        let votes = Votes { own: 1, expected: Votes::SOME_MISSING };
+        let report = |node| Report { id: u64::from(node), votes, ..Report::default() };
+        let mut reports = Reports::from([2, 3].map(|node| (address(node), report(node))));
+        let voters = vec![Voters::from([(NodeId::new(4), 4)])];
+        reports.insert(address(4), Report { epoch: 9, voters, ..report(4) });
+        let view = View::new(ViewId::default(), [2, 3, 4].map(address), true);
+        assert!(matches!(decide(&view, &reports), Err(Status::WaitingForNodes { .. })));
+    }
 }

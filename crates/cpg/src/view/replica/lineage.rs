@@ -59,13 +59,18 @@ impl Lineage {
         self.unreported = self.unreported.or(reset);
     }
 
-    /// Records that the state is now a snapshot with this digest and these checkpoints.
-    pub(super) fn restored(&mut self, digest: u64, checkpoints: Vec<u64>) {
+    /// Records that the state is now a snapshot of `applied` commands, with this digest and these
+    /// checkpoints.
+    pub(super) fn restored(&mut self, applied: u64, digest: u64, checkpoints: Vec<u64>) {
         let is_continued = |anchor: u64| anchor == digest || checkpoints.contains(&anchor);
-        if self.anchor.take_if(|anchor| !is_continued(*anchor)).is_some() {
+        let is_other_history = self.anchor.take_if(|anchor| !is_continued(*anchor)).is_some();
+        // A replica without commands loses none, and its program sees `confirmed` grow.
+        let only_gains = self.confirmed == 0 && applied > 0;
+        if is_other_history && !only_gains {
             // At once, since `read_local` sees the new state even if the view never serves.
             self.report(Reset::Replaced);
             self.is_replaced = true;
+            self.confirmed = 0;
         }
         self.checkpoints = checkpoints.into();
         self.unreported = None;
@@ -136,8 +141,8 @@ mod tests {
     #[test]
     fn undoing_unconfirmed_commands_is_not_a_reset() {
         let mut lineage = with_two_commands();
-        lineage.restored(10, Vec::new());
-        lineage.restored(25, vec![10, 21]);
+        lineage.restored(0, 10, Vec::new());
+        lineage.restored(5, 25, vec![10, 21]);
         assert_eq!(lineage.resets(), 0);
     }
 
@@ -145,9 +150,10 @@ mod tests {
     fn a_snapshot_without_a_confirmed_command_is_one_reset() {
         let mut lineage = with_two_commands();
         lineage.stable(4);
-        lineage.restored(15, vec![10, 11]);
+        lineage.restored(5, 15, vec![10, 11]);
         assert_eq!(lineage.resets(), 0);
-        lineage.restored(25, vec![10, 21]);
+        lineage.restored(5, 25, vec![10, 21]);
+        assert_eq!((lineage.resets(), lineage.confirmed()), (1, 0), "both change together");
         lineage.note(Some(Reset::Recovered));
         lineage.serving(5, 25);
         assert_eq!((lineage.resets(), lineage.last_reset()), (1, Some(Reset::Replaced)));

@@ -7,8 +7,13 @@ use bytes::{Buf, BufMut, Bytes};
 use super::Reset;
 use crate::NodeId;
 
-/// Names the protocol and its version.
-const MAGIC: u32 = u32::from_be_bytes(*b"QRP1");
+/// The highest version of the reports. A view with a replica of 0.1.1 or earlier uses version 1.
+#[doc(hidden)]
+pub const VERSION: u8 = 2;
+
+// Each names the protocol and a version.
+const MAGIC_1: u32 = u32::from_be_bytes(*b"QRP1");
+const MAGIC_2: u32 = u32::from_be_bytes(*b"QRP2");
 
 // The first byte of each message.
 const COMMAND: u8 = 0;
@@ -24,6 +29,8 @@ const RECOVERED: u8 = 2;
 
 /// The node and id of each voter.
 pub(super) type Voters = BTreeSet<(NodeId, u64)>;
+
+pub(super) type Nodes = BTreeSet<NodeId>;
 
 /// A view has all nodes if the `own` votes of its nodes reach what every member has `expected`.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -43,6 +50,8 @@ impl Votes {
 /// The state that a replica shares in each view.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Report {
+    /// Whether it has version 1, and so none of the fields after `voters`.
+    pub(super) is_legacy: bool,
     /// Random, and new with each start.
     pub(super) id: u64,
     /// The number of the last view that brought it in sync; 0 if none has.
@@ -54,47 +63,83 @@ pub(super) struct Report {
     pub(super) votes: Votes,
     /// The sets of voters, oldest first. A view needs a majority of each.
     pub(super) voters: Vec<Voters>,
+    /// How many of the commands are known to be confirmed.
+    pub(super) confirmed: u64,
+    /// The nodes of its last serving view. Empty if it has been refused or disconnected since.
+    pub(super) serving_nodes: Nodes,
+    /// The nodes that have just entered the ring, and have no replica yet.
+    pub(super) rejoining: Nodes,
+    /// The replicas that it knows to have served in no view after its epoch.
+    pub(super) stayed: Voters,
 }
 
 impl Report {
     pub(super) fn encode(&self) -> Bytes {
         let mut out = Vec::new();
-        out.put_u32(MAGIC);
+        out.put_u32(if self.is_legacy { MAGIC_1 } else { MAGIC_2 });
         out.put_u64(self.id);
         out.put_u64(self.epoch);
         out.put_u64(self.applied);
         out.put_u64(self.digest);
         out.put_u32(self.votes.own);
         out.put_u32(self.votes.expected);
-        for voters in &self.voters {
-            out.put_uint(voters.len() as u64, 4);
-            for (node, id) in voters {
-                out.put_u32(node.get());
-                out.put_u64(*id);
-            }
+        if !self.is_legacy {
+            out.put_u64(self.confirmed);
+            put_nodes(&self.serving_nodes, &mut out);
+            put_nodes(&self.rejoining, &mut out);
+            put_voters(&self.stayed, &mut out);
         }
+        self.voters.iter().for_each(|voters| put_voters(voters, &mut out));
         out.into()
     }
 
     /// Returns `None` for the state of a member that is not a replica.
     pub(super) fn decode(mut bytes: Bytes) -> Option<Self> {
-        bytes.try_get_u32().ok().filter(|magic| *magic == MAGIC)?;
+        let magic = bytes.try_get_u32().ok().filter(|magic| [MAGIC_1, MAGIC_2].contains(magic))?;
         let mut report = Self {
+            is_legacy: magic == MAGIC_1,
             id: bytes.try_get_u64().ok()?,
             epoch: bytes.try_get_u64().ok()?,
             applied: bytes.try_get_u64().ok()?,
             digest: bytes.try_get_u64().ok()?,
             votes: Votes { own: bytes.try_get_u32().ok()?, expected: bytes.try_get_u32().ok()? },
-            voters: Vec::new(),
+            ..Self::default()
         };
+        if !report.is_legacy {
+            report.confirmed = bytes.try_get_u64().ok()?;
+            report.serving_nodes = get_nodes(&mut bytes)?;
+            report.rejoining = get_nodes(&mut bytes)?;
+            report.stayed = get_voters(&mut bytes)?;
+        }
         while bytes.has_remaining() {
-            let count = bytes.try_get_u32().ok().filter(|count| *count > 0)?;
-            let voter =
-                |_| Some((NodeId::new(bytes.try_get_u32().ok()?), bytes.try_get_u64().ok()?));
-            report.voters.push((0..count).map(voter).collect::<Option<_>>()?);
+            report.voters.push(get_voters(&mut bytes).filter(|voters| !voters.is_empty())?);
         }
         Some(report)
     }
+}
+
+fn put_nodes(nodes: &Nodes, out: &mut Vec<u8>) {
+    out.put_uint(nodes.len() as u64, 4);
+    nodes.iter().for_each(|node| out.put_u32(node.get()));
+}
+
+fn get_nodes(bytes: &mut Bytes) -> Option<Nodes> {
+    let count = bytes.try_get_u32().ok()?;
+    (0..count).map(|_| bytes.try_get_u32().ok().map(NodeId::new)).collect()
+}
+
+fn put_voters(voters: &Voters, out: &mut Vec<u8>) {
+    out.put_uint(voters.len() as u64, 4);
+    for (node, id) in voters {
+        out.put_u32(node.get());
+        out.put_u64(*id);
+    }
+}
+
+fn get_voters(bytes: &mut Bytes) -> Option<Voters> {
+    let count = bytes.try_get_u32().ok()?;
+    let voter = |_| Some((NodeId::new(bytes.try_get_u32().ok()?), bytes.try_get_u64().ok()?));
+    (0..count).map(voter).collect()
 }
 
 /// A message within a view.
@@ -163,5 +208,37 @@ impl<'a> Payload<'a> {
             },
             _ => return None,
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn version_2_has_the_documented_layout_and_truncation_is_rejected() {
+        let node = NodeId::new;
+        let report = Report {
+            is_legacy: false,
+            id: 1,
+            epoch: 2,
+            applied: 3,
+            digest: 4,
+            votes: Votes { own: 5, expected: 6 },
+            confirmed: 7,
+            serving_nodes: [node(8), node(9)].into(),
+            rejoining: Nodes::new(),
+            stayed: [(node(10), 11)].into(),
+            voters: vec![[(node(12), 13)].into()],
+        };
+        let words: [u32; 24] =
+            [0, 1, 0, 2, 0, 3, 0, 4, 5, 6, 0, 7, 2, 8, 9, 0, 1, 10, 0, 11, 1, 12, 0, 13];
+        let bytes = report.encode();
+        assert_eq!(bytes, [&b"QRP2"[..], words.map(u32::to_be_bytes).as_flattened()].concat());
+        assert_eq!(Report::decode(bytes.clone()).unwrap().encode(), bytes);
+        let without_voters = bytes.len() - 16;
+        for len in (0..bytes.len()).filter(|len| *len != without_voters) {
+            assert!(Report::decode(bytes.slice(..len)).is_none(), "{len}");
+        }
     }
 }

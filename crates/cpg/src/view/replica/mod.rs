@@ -6,6 +6,7 @@ mod daemon;
 mod decision;
 mod lineage;
 mod message;
+mod rejoin;
 #[cfg(test)]
 mod released;
 mod request;
@@ -23,6 +24,7 @@ use tokio::time::Instant;
 
 pub use self::census::{Census, NodeConfig};
 pub use self::core::Core;
+pub use self::message::VERSION;
 pub use self::request::{Answer, Deadlines, Request};
 use self::request::{Outcome, Query, Reply};
 pub use self::status::{Cause, ReplicaState, Reset, Status, SubmitError};
@@ -211,6 +213,10 @@ impl<M: StateMachine> Replica<M> {
     ///
     /// The results of the receiver's `borrow` and `wait_for` are read locks. While one is held, that
     /// receiver and its clones get no new status. The replica and other receivers go on.
+    ///
+    /// While there are receivers, each change of the status starts one short-lived thread for all of
+    /// them. A receiver that is borrowed at that moment keeps a thread, and delays the replica and the other
+    /// receivers once, by about 100 ms.
     pub fn watch(&self) -> tokio::sync::watch::Receiver<Status> {
         self.shared.subscribe()
     }
@@ -225,6 +231,9 @@ impl<M: StateMachine> Replica<M> {
 
     /// Stops the replica for all clones: refuses new calls, finishes those in flight, and leaves the
     /// group.
+    ///
+    /// Call it before the program exits. The other replicas then know that this one has not gone on
+    /// without them, and need not report a [`Reset`].
     ///
     /// # Cancel safety
     ///

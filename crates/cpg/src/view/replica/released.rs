@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::error::Error;
 use std::num::NonZeroU32;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use quorate_codec::votequorum::NodeInfo;
 
@@ -32,7 +32,8 @@ impl StateMachine for Register {
     }
 }
 
-/// The replicas of nodes 1 and 2, and every report and message that they have exchanged.
+/// The replicas of nodes 1 and 2, and every report and message that they have exchanged. They offer
+/// only version 1, as the released ones do.
 struct Pair {
     replicas: Vec<(Protocol, Core<Register>)>,
     census: Census,
@@ -52,7 +53,7 @@ fn listing(nodes: &[(u32, u32)]) -> Census {
     info.highest_expected = nodes.iter().map(|(_, votes)| votes).sum();
     let nodes = nodes.iter().map(|(node, votes)| (NodeId::new(*node), *votes)).collect();
     let config = NodeConfig { nodes, ..NodeConfig::default() };
-    Census { info: Some(info), config: Some(config), is_settling: true, ..Census::default() }
+    Census { info: Some(info), config: Some(config), ..Census::default() }
 }
 
 impl Pair {
@@ -114,7 +115,7 @@ impl Pair {
                 let begins = matches!(event, Event::View(_));
                 core.handle_event(event, protocol);
                 if begins {
-                    core.handle_census(self.census.clone(), protocol);
+                    core.handle_census(self.census.clone(), Instant::now(), protocol);
                 }
             }
         }

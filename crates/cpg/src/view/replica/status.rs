@@ -14,7 +14,8 @@ pub struct ReplicaState {
     pub members: Arc<[Address]>,
     /// How many confirmed commands the state has had, from any node.
     ///
-    /// It is the same on all replicas that are in sync, and goes back only with a reset.
+    /// It is the same on all replicas that are in sync, and goes back only in the state in which `resets`
+    /// grows. After [`Reset::Replaced`] it is 0 until the replica serves.
     pub confirmed: u64,
     /// How often confirmed commands may have been lost since this replica started.
     ///
@@ -54,7 +55,8 @@ pub enum Reset {
 
 /// Whether a [`Replica`](super::Replica) is serving, and if not, why.
 ///
-/// Calls wait while it is `Joining`, `Syncing` or `Stalled`. For the other reasons they fail at once.
+/// Calls wait while it is `Joining`, `Syncing`, `Stalled`, `RingBroken` or `WaitingForRejoin`. For the
+/// other reasons they fail at once.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Status {
@@ -67,14 +69,17 @@ pub enum Status {
     /// The replicas are synchronizing their state.
     #[error("the replicas are synchronizing")]
     Syncing,
-    /// These members have not responded for two seconds or more.
+    /// These members have not responded for two seconds or more, although the ring delivers messages.
     #[error("no response from {}", list(.0))]
     Stalled(Vec<Address>),
     /// This side of a partition has no quorum.
     #[error("this node has no quorum")]
     NoQuorum,
     /// No replica here has served yet, and not all nodes have one.
-    #[error("waiting for a replica on every node: {present} of {expected} are present")]
+    #[error(
+        "waiting for a replica on every node: {present} of {expected} are present{}",
+        missing_nodes(.missing)
+    )]
     #[non_exhaustive]
     WaitingForNodes {
         /// The votes of the nodes that have a replica; with [`nodes`](crate::view::Builder::nodes), their
@@ -82,16 +87,19 @@ pub enum Status {
         present: u32,
         /// The same count for all nodes.
         expected: u32,
+        /// The nodes that need a replica. Empty if this node's node list does not show them.
+        missing: Vec<NodeId>,
     },
     /// No replica here has served yet, and the daemon does not say who the nodes are: it has no
-    /// votequorum, or has a quorum device and no readable node list.
+    /// votequorum, has a quorum device and no readable node list, or fails to answer. A failure is logged
+    /// and retried.
     #[error(
         "the number of nodes is unknown; without votequorum and a node list, set `Builder::nodes`"
     )]
     UnknownNodes,
     /// Too few nodes have a replica that is in sync, so the latest commands may be missing. It ends when
-    /// enough of these nodes return, or when every node has a replica.
-    #[error("too few replicas are in sync; missing or restarted nodes: {}", list(.0))]
+    /// these nodes have a replica, or earlier if enough of them return with their state.
+    #[error("too few replicas are in sync{}", missing_nodes(.0))]
     NoMajority(Vec<NodeId>),
     /// These members of the group are not replicas.
     #[error("the group has members that are not replicas: {}", list(.0))]
@@ -102,6 +110,14 @@ pub enum Status {
     /// The replica has left the group permanently, for this reason.
     #[error("the replica has stopped: {0}")]
     Stopped(String),
+    /// This replica's own messages have not come back for a second or more. No replica is at fault: a node
+    /// has failed and the new ring has not formed yet, or the local daemon hangs or is congested.
+    #[error("corosync delivers no messages; a new ring may be forming")]
+    RingBroken,
+    /// These nodes have just entered the ring, and may have a replica with later commands. The group serves
+    /// when their replicas join, or when the nodes have been in the ring for 10 s.
+    #[error("waiting up to 10 s for replicas to rejoin on nodes: {}", list(.0))]
+    WaitingForRejoin(Vec<NodeId>),
 }
 
 impl Status {
@@ -156,6 +172,10 @@ pub enum Cause {
         /// The maximum length in bytes.
         limit: usize,
     },
+}
+
+fn missing_nodes(nodes: &[NodeId]) -> String {
+    if nodes.is_empty() { String::new() } else { format!("; missing nodes: {}", list(nodes)) }
 }
 
 fn list(items: &[impl Display]) -> String {

@@ -19,7 +19,7 @@ use tokio::time::{Instant, Sleep, sleep};
 
 use super::daemon::Daemon;
 use super::watch::{Delivery, Publisher};
-use super::{Cause, Core, Deadlines, Request, StateMachine, Status};
+use super::{Cause, Core, Deadlines, Request, StateMachine, Status, VERSION};
 use crate::view::{Event, Group};
 
 /// How many events or orders are handled before other tasks get their turn.
@@ -82,7 +82,8 @@ impl<M: StateMachine> Task<M> {
         Self { publisher, inbox, is_leaving: false, nodes, daemon: None }
     }
 
-    pub(super) async fn run(mut self, group: Group, machine: M) {
+    pub(super) async fn run(mut self, mut group: Group, machine: M) {
+        group.protocol.set_version(VERSION);
         let core = Core::new(machine, RandomState::new().hash_one(group.address()));
         let mut worker =
             Box::new(Worker { group, core, events: Vec::new(), local_reads: VecDeque::new() });
@@ -197,10 +198,10 @@ impl<M: StateMachine> Task<M> {
     /// Handles an event, or adds it to the batch. Returns whether the group may be polled again first.
     fn handle_event(&mut self, worker: &mut Worker<M>, event: Event) -> bool {
         match &event {
-            Event::View(view) => match (&mut self.daemon, worker.group.daemon()) {
-                (Some(daemon), _) => daemon.view_began(view),
+            Event::View(_) => match (&mut self.daemon, worker.group.daemon()) {
+                (Some(daemon), _) => daemon.view_began(),
                 (None, Some((options, has_votes))) => {
-                    self.daemon = Some(Daemon::spawn(view, options, has_votes, self.nodes));
+                    self.daemon = Some(Daemon::spawn(options, has_votes, self.nodes));
                 }
                 // The connection has ended, and with it the view.
                 (None, None) => {}
@@ -222,12 +223,12 @@ impl<M: StateMachine> Task<M> {
 
     /// Returns whether there was a new census.
     fn poll_census(&mut self, worker: &mut Worker<M>, cx: &mut Context<'_>) -> bool {
-        let is_blocked = worker.core.is_blocked(&worker.group.protocol);
-        let Some(census) = self.daemon.as_mut().and_then(|daemon| daemon.poll(is_blocked, cx))
+        let needs_polling = worker.core.needs_polling(&worker.group.protocol);
+        let Some(census) = self.daemon.as_mut().and_then(|daemon| daemon.poll(needs_polling, cx))
         else {
             return false;
         };
-        worker.core.handle_census(census, &mut worker.group.protocol);
+        worker.core.handle_census(census, Instant::now().into_std(), &mut worker.group.protocol);
         true
     }
 }
