@@ -9,6 +9,7 @@ use corosync_cpg::{Address, Bytes, GroupName, NodeId};
 use quorate_codec::qb::auth::ConnectionType;
 use quorate_fixtures::corosync::FakeCorosync;
 use quorate_fixtures::corosync::engine::{Config, ServiceName};
+use quorate_fixtures::live::skip;
 use quorate_tests::process::Running;
 use quorate_tests::thorough::is_thorough;
 use tokio::time::timeout;
@@ -20,14 +21,14 @@ const DIR: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/released-cpg");
 /// Builds a program of this directory against a released commit, and returns its path.
 pub(super) fn build(commit: &str, program: &str) -> Option<String> {
     static BUILDING: Mutex<()> = Mutex::new(());
-    if !is_thorough() {
-        println!("SKIPPED: building the released commit needs QUORATE_THOROUGH=1");
+    if !is_thorough() && std::env::var_os("QUORATE_LIVE").is_none_or(|live| live != "required") {
+        skip(&format!("building {commit} needs QUORATE_THOROUGH=1 or QUORATE_LIVE=required"));
         return None;
     }
     let _building = BUILDING.lock().unwrap();
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/clients/cpg/released/build");
     assert!(Command::new(script).args([DIR, commit, program]).status().unwrap().success());
-    Some(format!("{DIR}/target/debug/{program}"))
+    Some(format!("{DIR}/target/debug/{program}-{commit}"))
 }
 
 fn start_old_member(path: &str, fake: &FakeCorosync, node: u32, state_len: usize) -> Running {

@@ -1,4 +1,4 @@
-//! Replicas of ee8ed0c9 in one group with today's.
+//! Replicas of each release in one group with today's.
 
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -9,11 +9,15 @@ use quorate_fixtures::live::Signal;
 use quorate_tests::fake::{self, Fake};
 use quorate_tests::lab::Lab;
 use quorate_tests::process::Running;
+use quorate_tests::runtime;
 use tokio::task::block_in_place;
 use tokio::time::{sleep, timeout};
 
 use super::{Text, start};
 use crate::cpg::released::build;
+
+/// The releases that have `Replica`: the last 0.1.0, and 0.1.1.
+const RELEASES: [&str; 2] = ["ee8ed0c9", "030d3ec5"];
 
 const PATIENCE: Duration = Duration::from_secs(120);
 
@@ -77,6 +81,24 @@ impl Program {
     }
 }
 
+/// Runs a scenario with the program of each release, at the same time.
+fn with_each_release(scenario: impl AsyncFn(&str, &str) + Sync) {
+    let Some(paths) = Option::<Vec<_>>::from_iter(RELEASES.map(|commit| build(commit, "replica")))
+    else {
+        return;
+    };
+    std::thread::scope(|scope| {
+        for (commit, path) in RELEASES.into_iter().zip(&paths) {
+            let scenario = &scenario;
+            let run = move || {
+                let scenario = async { timeout(PATIENCE, Box::pin(scenario(commit, path))).await };
+                runtime::multi_thread(1).block_on(scenario).unwrap();
+            };
+            std::thread::Builder::new().name(commit.into()).spawn_scoped(scope, run).unwrap();
+        }
+    });
+}
+
 /// Waits until all have the `expected` state, and then lets each append a letter.
 async fn write_on(programs: &mut [Program], expected: &mut String) {
     for program in programs.iter_mut() {
@@ -90,13 +112,12 @@ async fn write_on(programs: &mut [Program], expected: &mut String) {
 }
 
 /// Node 1 sends the snapshots, so the two orders send them from each version to the other.
-#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn an_upgrade_node_by_node_keeps_the_state() {
-    let Some(path) = build("ee8ed0c9", "replica") else { return };
-    for order in [[1, 2, 3], [3, 2, 1]] {
-        let lab = Lab::from(Fake::start(fake::builder(Config::new([1, 2, 3]))));
-        let scenario = async {
-            let mut all = [1, 2, 3].map(|node| Program::old(&path, &lab, node));
+#[test]
+fn an_upgrade_node_by_node_keeps_the_state() {
+    with_each_release(async |commit, path| {
+        for order in [[1, 2, 3], [3, 2, 1]] {
+            let lab = Lab::from(Fake::start(fake::builder(Config::new([1, 2, 3]))));
+            let mut all = [1, 2, 3].map(|node| Program::old(path, &lab, node));
             let mut expected = String::new();
             write_on(&mut all, &mut expected).await;
             for node in order {
@@ -113,47 +134,62 @@ async fn an_upgrade_node_by_node_keeps_the_state() {
             for program in &all {
                 let Program::New(replica) = program else { unreachable!() };
                 let state = replica.watch_state().now();
-                // An old replica sends no checkpoints, so one that gets its snapshot cannot tell.
-                let has_old_donor = order[0] != 1 && state.last_reset == Some(Reset::Replaced);
+                // A replica of ee8ed0c9 sends no checkpoints, so one that gets its snapshot cannot tell.
+                let has_old_donor = commit == "ee8ed0c9"
+                    && order[0] != 1
+                    && state.last_reset == Some(Reset::Replaced);
                 assert!(state.resets == 0 || has_old_donor, "{state:?}");
             }
-        };
-        timeout(PATIENCE, Box::pin(scenario)).await.unwrap();
-    }
+        }
+    });
 }
 
-/// By their votes, three of these four nodes look like all to an old replica.
-#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn one_new_replica_makes_old_ones_wait_for_all_nodes() {
-    let Some(path) = build("ee8ed0c9", "replica") else { return };
-    let config = Config::new([1, 2, 3, 4]).device(Device::new().votes(1));
-    let lab = Lab::from(Fake::start(fake::builder(config)));
-    let scenario = async {
+/// The lower node goes last, since only it can serve alone.
+#[test]
+fn an_upgrade_of_two_nodes_keeps_the_state_without_a_reset() {
+    with_each_release(async |_, path| {
+        let lab = Lab::from(Fake::start(fake::builder(Config::new([1, 2]))));
+        let mut all = [1, 2].map(|node| Program::old(path, &lab, node));
+        let mut expected = String::new();
+        write_on(&mut all, &mut expected).await;
+        for node in [2, 1] {
+            all[node as usize - 1].stop().await;
+            all[node as usize - 1] = Program::new(&lab, node).await;
+            write_on(&mut all, &mut expected).await;
+        }
+        for program in &all {
+            let Program::New(replica) = program else { unreachable!() };
+            assert_eq!(replica.watch_state().now().last_reset, None);
+        }
+    });
+}
+
+/// By their votes, three of these four nodes look like all to a replica of ee8ed0c9.
+#[test]
+fn one_new_replica_makes_old_ones_wait_for_all_nodes() {
+    with_each_release(async |_, path| {
+        let config = Config::new([1, 2, 3, 4]).device(Device::new().votes(1));
+        let lab = Lab::from(Fake::start(fake::builder(config)));
         let mut all = vec![Program::new(&lab, 1).await];
         all[0].until_refused("1 of 4 are present").await;
-        all.extend([2, 3].map(|node| Program::old(&path, &lab, node)));
+        all.extend([2, 3].map(|node| Program::old(path, &lab, node)));
         all[0].until_refused("3 of 4 are present").await;
         for program in &mut all {
             program.until_refused("waiting for a replica on every node").await;
         }
-        all.push(Program::old(&path, &lab, 4));
+        all.push(Program::old(path, &lab, 4));
         write_on(&mut all, &mut String::new()).await;
-    };
-    timeout(PATIENCE, Box::pin(scenario)).await.unwrap();
+    });
 }
 
-/// The old replica obeys the new one's wait for node 3, while the new one would serve because the old one
+/// A replica of ee8ed0c9 obeys the new one's wait for node 3, while the new one would serve because the old one
 /// never lost sight of that node. They agree again when the wait has expired.
-#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_mixed_group_serves_after_waiting_for_a_replica_that_does_not_rejoin() {
-    let Some(path) = build("ee8ed0c9", "replica") else { return };
-    let lab = Lab::from(Fake::start(fake::builder(Config::new([1, 2, 3]))));
-    let scenario = async {
-        let mut all = [
-            Program::new(&lab, 1).await,
-            Program::old(&path, &lab, 2),
-            Program::new(&lab, 3).await,
-        ];
+#[test]
+fn a_mixed_group_serves_after_waiting_for_a_replica_that_does_not_rejoin() {
+    with_each_release(async |_, path| {
+        let lab = Lab::from(Fake::start(fake::builder(Config::new([1, 2, 3]))));
+        let mut all =
+            [Program::new(&lab, 1).await, Program::old(path, &lab, 2), Program::new(&lab, 3).await];
         let mut expected = String::new();
         write_on(&mut all, &mut expected).await;
         all[2].stop().await;
@@ -168,6 +204,5 @@ async fn a_mixed_group_serves_after_waiting_for_a_replica_that_does_not_rejoin()
         lab.fake().lose_cpg(1, 2, 0).unwrap();
         lab.start(1);
         write_on(&mut all[..2], &mut expected).await;
-    };
-    timeout(PATIENCE, Box::pin(scenario)).await.unwrap();
+    });
 }
