@@ -75,7 +75,7 @@ pub enum Status {
     /// This side of a partition has no quorum.
     #[error("this node has no quorum")]
     NoQuorum,
-    /// No replica here has served yet, and not all nodes have one.
+    /// No replica here has served yet, or none has commands, and not all nodes have one.
     #[error(
         "waiting for a replica on every node: {present} of {expected} are present{}",
         missing_nodes(.missing)
