@@ -109,9 +109,7 @@ impl Exchange {
                         reports.insert(message.from.node.get(), decode(&message.payload));
                     }
                 }
-                Event::Stalled(members)
-                    if self.reports.is_err() && members.contains(&self.group.address()) =>
-                {
+                Event::RingBroken if self.reports.is_err() => {
                     self.reports = Err("the ring is broken, or corosync is congested".to_owned());
                 }
                 Event::Stalled(members) if self.reports.is_err() => {
