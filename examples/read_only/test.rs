@@ -1,1 +1,38 @@
+//! Replays a recording of node 1 of a real cluster, and of the fake ConfD. The node is partitioned,
+//! ConfD restarts, the partition heals, and corosync crashes and returns.
 
+use quorate::confd_ha::{Builder, Client};
+use quorate::votequorum::{Monitor, MonitorBuilder};
+use quorate_fixtures::captures::{Recording, programs};
+use quorate_fixtures::replay::{Playback, ReplayError};
+
+use crate::guard;
+
+fn replay() -> (Playback, MonitorBuilder, Builder) {
+    let recording = Recording::load(programs().join("read_only.json")).unwrap();
+    let playback = Playback::start(recording).unwrap();
+    let corosync = Monitor::builder().service(playback.service()).server_uids([playback.uid()]);
+    let confd = Client::builder().unix(playback.confd(1).unwrap());
+    (playback, corosync, confd)
+}
+
+#[tokio::test(start_paused = true)]
+async fn confd_is_read_only_unless_the_node_is_quorate() {
+    let (playback, corosync, confd) = replay();
+    // This fails if a recorded change of mode is missing, or comes before its cause.
+    let ended = playback.verify(guard::run(corosync, confd)).await.unwrap();
+    assert!(ended.is_none(), "the guard ended early: {ended:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_replay_fails_without_the_guard() {
+    let (playback, corosync, confd) = replay();
+    let unguarded = async {
+        let mut quorum = corosync.start().await;
+        confd.set_read_only(false).await.unwrap();
+        while quorum.changed().await.is_ok() {}
+    };
+    let error = playback.verify(unguarded).await.unwrap_err();
+    assert!(matches!(error, ReplayError::Omitted { .. }), "{error}");
+    assert!(error.to_string().contains("read-only true"), "{error}");
+}

@@ -170,6 +170,30 @@ fn controller_makes_a_node_read_only_when_corosync_or_itself_stops() {
 }
 
 #[test]
+fn read_only_blocks_writes_until_corosync_starts_and_when_it_exits() {
+    if !has_corosync() {
+        return;
+    }
+    let directory = tempfile::tempdir().unwrap();
+    let socket = directory.path().join("ipc");
+    let runtime = runtime::multi_thread(1);
+    let confd = runtime.block_on(FakeConfd::builder().unix(&socket).start()).unwrap();
+    let node = Node::new(&single_node(), Arc::new(Namespace::new()));
+    let mut command = node.namespace().command(program("read_only"));
+    let mut guard = Running::start(command.env("NCS_IPC_PATH", socket));
+    read_until(&mut guard, "read-only: unknown");
+    assert!(confd.is_read_only());
+
+    node.spawn();
+    read_until(&mut guard, "writable");
+    live::wait_until("ConfD is writable", || !confd.is_read_only());
+
+    guard.terminate();
+    assert_eq!(guard.wait(), Some(0));
+    assert!(confd.is_read_only());
+}
+
+#[test]
 fn while_quorate_ends_its_service_in_a_minority_and_while_corosync_hangs() {
     if !has_corosync() {
         return;
