@@ -14,8 +14,30 @@ use crate::command::fake_exec::corosync_conf;
 use crate::command::support::{quorate, service};
 
 /// The keys whose values scripts branch on.
-const WORDS: [&str; 8] =
-    [".check", ".event", ".flags[]", ".kind", ".order", ".state", ".type", ".undecided_reason"];
+const WORDS: [&str; 9] = [
+    ".check",
+    ".event",
+    ".flags[]",
+    ".kind",
+    ".needs",
+    ".order",
+    ".state",
+    ".type",
+    ".undecided_reason",
+];
+
+/// The lists of sentences. Which sentences are printed may change, like their wording.
+const SENTENCES: [&str; 2] = [".unknown", ".warnings"];
+
+/// Files beside the fake's corosync.conf, and the edit that makes each of them.
+const EDITS: [(&str, &str, &str); 6] = [
+    ("token.conf", "token: 1000", "token: 2000"),
+    ("wait.conf", "quorum {", "quorum {\nwait_for_all: 1"),
+    ("udpu.conf", "totem {", "totem {\ntransport: udpu"),
+    ("moved.conf", "192.0.2.2", "192.0.2.7"),
+    ("renumbered.conf", "nodeid: 3", "nodeid: 13"),
+    ("broken.conf", "nodelist {", "nodelist"),
+];
 
 #[test]
 fn released_options_still_parse() {
@@ -38,6 +60,9 @@ fn shape(path: &str, value: &Value, facts: &mut BTreeSet<String>) {
         Value::Number(_) => facts.extend([format!("{path}: number")]),
         Value::String(word) if is_word => facts.extend([format!("{path} = {word}")]),
         Value::String(_) => facts.extend([format!("{path}: string")]),
+        Value::Array(items) if SENTENCES.contains(&path) && items.iter().all(Value::is_string) => {
+            facts.extend([format!("{path}: sentences")]);
+        }
         Value::Array(items) => {
             items.iter().for_each(|item| shape(&format!("{path}[]"), item, facts));
         }
@@ -75,6 +100,11 @@ fn json_keys_and_exit_statuses_match_ee8ed0c9() {
     replay("ee8ed0c9", include_str!("released/session-ee8ed0c9.txt"));
 }
 
+#[test]
+fn json_keys_and_exit_statuses_match_030d3ec5() {
+    replay("030d3ec5", include_str!("released/session-030d3ec5.txt"));
+}
+
 /// Runs the commands of a session. SERVICE is a fake corosync with a quorum device, DIR the directory
 /// of one with a corosync.conf, and SOCKET a fake ConfD.
 fn replay(release: &str, session: &str) {
@@ -84,6 +114,9 @@ fn replay(release: &str, session: &str) {
     let _corosync = fake_corosync(&service);
     let file = directory.path().join("corosync.conf");
     std::fs::write(&file, corosync_conf(3)).unwrap();
+    for (name, from, to) in EDITS {
+        std::fs::write(directory.path().join(name), corosync_conf(3).replace(from, to)).unwrap();
+    }
     let mut configured = quorate("fake corosync --socket-dir");
     let _configured = Running::serving(configured.arg(directory.path()).arg("--config").arg(file));
     let mut confd = Running::start(quorate("fake confd --peer p=127.0.0.1 --unix").arg(&socket));
@@ -130,9 +163,10 @@ fn released_metrics_keep_their_types_and_labels() {
         include_str!("released/metrics.txt"),
         include_str!("released/metrics-232b1cbe.txt"),
         include_str!("released/metrics-ee8ed0c9.txt"),
+        include_str!("released/metrics-030d3ec5.txt"),
     ];
     let released = released.map(Metrics::parse);
-    assert_eq!(released.each_ref().map(|metrics| metrics.types.len()), [23, 31, 40]);
+    assert_eq!(released.each_ref().map(|metrics| metrics.types.len()), [23, 31, 40, 40]);
     let service = service("released-metrics");
     let _corosync = fake_corosync(&service);
     let exporter = Exporter::start(&format!("--service {service}"));
