@@ -260,8 +260,9 @@ impl Evidence {
     }
 
     pub(super) fn sampled(&mut self, sample: Sample) {
+        let timeout = self.token_timeout();
         let Some(connection) = &mut self.connection else { return };
-        connection.token.record(sample);
+        connection.token.record(sample, timeout);
         connection.statistics = Statistics::Read;
         self.error = None;
         self.timed_out = false;

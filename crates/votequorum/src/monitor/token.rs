@@ -61,7 +61,8 @@ impl Token {
         self.saw(time);
     }
 
-    pub(super) fn record(&mut self, sample: Sample) {
+    /// `timeout` is the token timeout.
+    pub(super) fn record(&mut self, sample: Sample, timeout: Duration) {
         let Counters { received, gathers, age_ms } = sample.counters;
         if let Some(last) = self.last.replace(sample) {
             if sample.ring != last.ring {
@@ -77,10 +78,15 @@ impl Token {
                 self.saw(last.asked);
             }
         }
-        if received > 0 && self.gathering.is_none() && self.resumed.is_none() {
-            // corosync 3.1.7 subtracts a 32-bit time from a 64-bit one, so the upper half is wrong
-            // after 49 days of uptime.
-            let age = Duration::from_millis(age_ms & u64::from(u32::MAX));
+        // corosync 3.1.7 subtracts a 32-bit time from a 64-bit one, so the upper half is wrong
+        // after 49 days of uptime.
+        let age = Duration::from_millis(age_ms & u64::from(u32::MAX));
+        // Clearing the statistics also zeroes the time of the last token. Until the first refresh
+        // after the next token, the age is the host's uptime. A daemon that had really been without
+        // a token for that long would have counted a gather.
+        let is_from_cleared_time = gathers == 0 && age > timeout;
+        let is_evidence = received > 0 && !is_from_cleared_time;
+        if is_evidence && self.gathering.is_none() && self.resumed.is_none() {
             self.saw(sample.asked.saturating_sub(age + REFRESH));
         }
     }
@@ -97,7 +103,8 @@ mod tests {
     /// Records `[time, ring, received, gathers, age]`, and returns when the token was seen.
     fn record(token: &mut Token, [ms, seq, received, gathers, age_ms]: [u64; 5]) -> Option<u128> {
         let (asked, ring) = (Duration::from_millis(ms), RingId { seq, ..RingId::default() });
-        token.record(Sample { asked, ring, counters: Counters { received, gathers, age_ms } });
+        let counters = Counters { received, gathers, age_ms };
+        token.record(Sample { asked, ring, counters }, Duration::from_secs(3));
         token.seen.map(|seen| seen.as_millis())
     }
 
@@ -120,6 +127,15 @@ mod tests {
         let token = &mut Token::default();
         assert_eq!(record(token, [90_000, 4, 7, 1, 70_000]), Some(18_500));
         assert_eq!(record(token, [90_500, 4, 0, 0, 0]), Some(18_500));
+    }
+
+    #[test]
+    fn age_computed_from_a_cleared_time_is_ignored() {
+        let token = &mut Token::default();
+        assert_eq!(record(token, [3_528_000, 4, 2, 0, 3_527_000]), None);
+        assert_eq!(record(token, [3_528_500, 4, 2, 0, 400]), Some(3_526_600));
+        // The token was lost after the statistics were cleared.
+        assert_eq!(record(&mut Token::default(), [90_000, 4, 2, 1, 70_000]), Some(18_500));
     }
 
     #[test]

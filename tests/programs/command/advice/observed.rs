@@ -65,6 +65,28 @@ fn cleared_statistics_on_an_idle_ring_are_no_problem() {
 }
 
 #[test]
+fn first_token_after_clearing_is_not_as_old_as_the_host() {
+    if !has_corosync() {
+        return;
+    }
+    let node = Node::start(&Config::single(QbIpcType::Shm));
+    let counter = |name: &str| {
+        let output = shell(&node, &format!("quorate cmap get --stats --quiet stats.srp.{name}"));
+        String::from_utf8_lossy(&output.stdout).trim().parse::<u64>().unwrap()
+    };
+    for words in ["doctor", "status --check"] {
+        node.wait_until("corosync computes the age from the cleared time", || {
+            if counter("orf_token_rx") > 0 {
+                succeeds(&node, "quorate cmap clear totem --timeout 1min");
+            }
+            counter("time_since_token_last_received") > 0 && counter("orf_token_rx") == 0
+        });
+        // The message releases the token, and the age stays as it is for up to 1.5 s.
+        succeeds(&node, &format!("quorate cpg send g x && quorate {words} --timeout 1min"));
+    }
+}
+
+#[test]
 fn an_address_that_this_host_lacks_is_named() {
     if !has_corosync() {
         return;
