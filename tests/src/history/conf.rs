@@ -1,6 +1,6 @@
 //! The corosync.conf of a history.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -17,6 +17,8 @@ pub(super) const WINDOW: Duration = Duration::from_millis(300);
 ///
 /// As text: `nodes 1 2=0 3=2 version=4 expected=3 two_node wait_for_all=0 last_man_standing
 /// auto_tie_breaker=lowest allow_downscale tracking device=1`, where `3=2` gives node 3 two votes.
+///
+/// Only [`Mix::Edited`](super::Mix::Edited) varies the rest: `key=1 moved=2 by_name name=2:3 qnetd=1`.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 #[expect(clippy::exhaustive_structs, reason = "tests build configurations")]
 pub struct Conf {
@@ -32,6 +34,16 @@ pub struct Conf {
     pub allow_downscale: bool,
     pub expected_votes_tracking: bool,
     pub device: Option<DeviceVotes>,
+    /// Selects the content of the key file, which is written with the configuration.
+    pub key: u8,
+    /// The nodes that have their second address. Only the fake's hosts have one.
+    pub moved: BTreeSet<u32>,
+    /// Whether the nodes that have not moved have a host name, `nID.test`, instead of their address.
+    pub by_name: bool,
+    /// The nodes whose `name` is not `n` and their id, with the number that they have instead.
+    pub names: BTreeMap<u32, u32>,
+    /// Selects `quorum.device.net.host`, or 0 for none.
+    pub qnetd: u8,
 }
 
 /// The value of `auto_tie_breaker_node`.
@@ -76,6 +88,14 @@ impl Conf {
                 ("tracking", None) => conf.expected_votes_tracking = true,
                 ("device", None) => conf.device = Some(DeviceVotes::Default),
                 ("device", Some(votes)) => conf.device = Some(DeviceVotes::Given(number(votes))),
+                ("key", Some(key)) => conf.key = number(key),
+                ("moved", Some(node)) => conf.moved.extend([number::<u32>(node)]),
+                ("by_name", None) => conf.by_name = true,
+                ("name", Some(pair)) => {
+                    let (node, name) = pair.split_once(':').expect("a colon follows the node");
+                    conf.names.insert(number(node), number(name));
+                }
+                ("qnetd", Some(host)) => conf.qnetd = number(host),
                 (node, votes) => {
                     conf.nodes.insert(number(node), votes.map_or(1, number));
                 }
@@ -115,11 +135,19 @@ impl Conf {
         .is_ok()
     }
 
+    /// Returns the IP address of a node.
+    pub(super) fn address(&self, node: u32) -> String {
+        address(if self.moved.contains(&node) { 100 + node } else { node })
+    }
+
     fn nodelist_section(&self) -> String {
         let mut text = String::new();
         for (node, votes) in &self.nodes {
-            let _ = write!(text, "  node {{\n    nodeid: {node}\n    name: n{node}\n");
-            let _ = writeln!(text, "    ring0_addr: {}", address(*node));
+            let name = self.names.get(node).unwrap_or(node);
+            let is_by_name = self.by_name && !self.moved.contains(node);
+            let address = if is_by_name { format!("n{node}.test") } else { self.address(*node) };
+            let _ = write!(text, "  node {{\n    nodeid: {node}\n    name: n{name}\n");
+            let _ = writeln!(text, "    ring0_addr: {address}");
             if *votes != 1 {
                 let _ = writeln!(text, "    quorum_votes: {votes}");
             }
@@ -155,6 +183,9 @@ impl Conf {
             if let DeviceVotes::Given(votes) = device {
                 let _ = writeln!(text, "    votes: {votes}");
             }
+            if self.qnetd != 0 {
+                let _ = writeln!(text, "    net {{\n      host: qnetd{}\n    }}", self.qnetd);
+            }
             text.push_str("  }\n");
         }
         text
@@ -189,8 +220,13 @@ impl fmt::Display for Conf {
                 DeviceVotes::Default => "device".to_owned(),
                 DeviceVotes::Given(votes) => format!("device={votes}"),
             }),
+            (self.key != 0).then(|| format!("key={}", self.key)),
+            word(self.by_name, "by_name"),
+            (self.qnetd != 0).then(|| format!("qnetd={}", self.qnetd)),
         ];
-        words.into_iter().flatten().try_for_each(|word| write!(f, " {word}"))
+        words.into_iter().flatten().try_for_each(|word| write!(f, " {word}"))?;
+        self.moved.iter().try_for_each(|node| write!(f, " moved={node}"))?;
+        self.names.iter().try_for_each(|(node, name)| write!(f, " name={node}:{name}"))
     }
 }
 
@@ -215,7 +251,6 @@ impl Files {
     /// Gives every host the same file. A zero `token` selects corosync's default.
     pub(super) fn new(conf: &Conf, token: Duration) -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory can be made");
-        std::fs::write(directory.path().join("authkey"), [7; 256]).expect("it is writable");
         let mut files = Self { directory, token, confs: BTreeMap::new() };
         files.write(&HOSTS, conf);
         files
@@ -236,8 +271,12 @@ impl Files {
     }
 
     pub(super) fn write(&mut self, hosts: &[u32], conf: &Conf) {
-        let text = render(conf, self.token, self.directory.path());
         for host in hosts {
+            let key = self.path(*host).with_extension("key");
+            if self.confs.get(host).is_none_or(|old| old.key != conf.key) {
+                std::fs::write(&key, [conf.key; 256]).expect("the directory is writable");
+            }
+            let text = render(conf, self.token, self.directory.path(), &key);
             std::fs::write(self.path(*host), &text).expect("the directory is writable");
             self.confs.insert(*host, conf.clone());
         }
@@ -246,8 +285,9 @@ impl Files {
 
 /// knet pings as often as it can, so that all links of a node come up within one consensus timeout.
 /// Otherwise real nodes often merge by way of smaller rings.
-fn render(conf: &Conf, token: Duration, directory: &Path) -> String {
+fn render(conf: &Conf, token: Duration, directory: &Path, key: &Path) -> String {
     let directory = directory.display();
+    let key = key.display();
     let token = if token.is_zero() { 3000 } else { token.as_millis() };
     let version = match conf.version {
         0 => String::new(),
@@ -259,7 +299,7 @@ fn render(conf: &Conf, token: Duration, directory: &Path) -> String {
         "totem {{
   version: 2
   cluster_name: history
-{version}  keyfile: {directory}/authkey
+{version}  keyfile: {key}
   crypto_cipher: aes256
   crypto_hash: sha256
   token: {token}

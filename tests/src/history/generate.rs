@@ -22,6 +22,9 @@ pub enum Mix {
     Live,
     /// Only clean operations, carried out completely, on a configuration without pitfalls.
     Planned,
+    /// [`Live`](Self::Live), and edits of keys, addresses, names and the device's settings, some of
+    /// which corosync refuses to reload. Only [`Simulation`] runs these.
+    Edited,
 }
 
 /// Appends the steps of one fault or procedure.
@@ -52,6 +55,15 @@ const UNPLANNED: [(u32, Episode); 13] = [
     (2, Generator::set_votes),
     (2, Generator::change_option),
     (3, Generator::diverge),
+];
+
+const EDITS: [(u32, Episode); 6] = [
+    (7, Generator::change_key),
+    (7, Generator::move_node),
+    (4, Generator::toggle_host_names),
+    (4, Generator::rename),
+    (14, Generator::move_qnetd),
+    (7, Generator::remove_node_with_typo),
 ];
 
 struct Generator {
@@ -151,6 +163,9 @@ impl Generator {
         }
         if self.mix == Mix::All {
             episodes.push((2, Self::firewall));
+        }
+        if self.mix == Mix::Edited {
+            episodes.extend(EDITS);
         }
         let weighted =
             episodes.into_iter().flat_map(|(weight, episode)| vec![episode; weight as usize]);
@@ -405,6 +420,65 @@ impl Generator {
         let mut conf = self.conf().clone();
         change_option(&mut self.random, &mut conf);
         self.distribute(conf);
+    }
+
+    fn change_key(&mut self) {
+        self.distribute(Conf { key: self.conf().key + 1, ..self.conf().clone() });
+    }
+
+    /// Gives a node its other address, and may restart it.
+    fn move_node(&mut self) {
+        let mut conf = self.conf().clone();
+        let node = self.any_configured();
+        if !conf.moved.remove(&node) {
+            conf.moved.insert(node);
+        }
+        if self.distribute(conf) && self.random.f64() < 0.3 {
+            self.restart_node(node);
+        }
+    }
+
+    fn toggle_host_names(&mut self) {
+        self.distribute(Conf { by_name: !self.conf().by_name, ..self.conf().clone() });
+    }
+
+    /// Gives a node a new name, or exchanges the names of two.
+    fn rename(&mut self) {
+        let mut conf = self.conf().clone();
+        let one = self.any_configured();
+        let other = self.any_configured();
+        conf.names = match one == other {
+            true => [(one, 10 + one)].into(),
+            false => [(one, other), (other, one)].into(),
+        };
+        self.distribute(conf);
+    }
+
+    /// Points the quorum device to another qnetd, and may restart one node.
+    fn move_qnetd(&mut self) {
+        let conf = Conf { qnetd: self.conf().qnetd + 1, ..self.conf().clone() };
+        if conf.device.is_some() && self.distribute(conf) && self.random.bool() {
+            self.restart();
+        }
+    }
+
+    /// Removes a stopped node with a file that also mistypes an address. corosync refuses to reload
+    /// it, and the operator corrects the address.
+    fn remove_node_with_typo(&mut self) {
+        let mut conf = self.conf().clone();
+        let removed = self.any_configured();
+        let mistyped = self.any_configured();
+        conf.nodes.remove(&removed);
+        fit_to_nodes(&mut conf);
+        let mut wrong = conf.clone();
+        if removed == mistyped || !wrong.moved.insert(mistyped) || !conf.is_valid() {
+            return;
+        }
+        self.push(Step::Stop(removed));
+        self.distribute(wrong);
+        conf.version = self.conf().version;
+        self.versions.push(conf.clone());
+        self.push(Step::Write(HOSTS.into(), conf));
     }
 
     /// Copies a new version to the hosts, perhaps missing one, and reloads. Returns `false` if the

@@ -71,7 +71,7 @@ pub fn shrink(mut history: History, mut fails: impl FnMut(&History) -> bool) -> 
     }
 }
 
-const SIMPLIFICATIONS: [fn(&mut Conf); 10] = [
+const SIMPLIFICATIONS: [fn(&mut Conf); 15] = [
     |conf| conf.nodes.values_mut().for_each(|votes| *votes = 1),
     |conf| conf.version = 0,
     |conf| conf.expected_votes = None,
@@ -82,6 +82,11 @@ const SIMPLIFICATIONS: [fn(&mut Conf); 10] = [
     |conf| conf.allow_downscale = false,
     |conf| conf.expected_votes_tracking = false,
     |conf| conf.device = None,
+    |conf| conf.key = 0,
+    |conf| conf.moved.clear(),
+    |conf| conf.by_name = false,
+    |conf| conf.names.clear(),
+    |conf| conf.qnetd = 0,
 ];
 
 fn remove_host(history: &mut History, host: u32) {

@@ -1,6 +1,6 @@
 //! Runs a history on the fake's engine, without sockets or a clock.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -40,6 +40,12 @@ pub struct Simulation {
     favoured: Option<u32>,
     /// The connection of the quorum device's process on each node where it runs.
     devices: BTreeMap<u32, ConnectionId>,
+    /// The `quorum.device.net.host` that each of those processes has read when it started.
+    qnetds: BTreeMap<u32, Option<Value>>,
+    /// The file that each daemon has last started with, or reloaded.
+    loaded: BTreeMap<u32, Conf>,
+    /// The hosts whose key file has changed since their daemon was started.
+    new_keys: BTreeSet<u32>,
     /// Messages for the model's clients.
     outputs: VecDeque<Output>,
 }
@@ -57,6 +63,9 @@ impl Simulation {
             files,
             favoured: Some(1),
             devices: BTreeMap::new(),
+            qnetds: BTreeMap::new(),
+            loaded: BTreeMap::new(),
+            new_keys: BTreeSet::new(),
             outputs: VecDeque::new(),
         }
     }
@@ -80,6 +89,33 @@ impl Simulation {
         self.files.path(host)
     }
 
+    /// Returns `true` if the key file of `host` has changed since its daemon was started.
+    pub fn has_new_key(&self, host: u32) -> bool {
+        self.new_keys.contains(&host)
+    }
+
+    /// Returns the address that the daemon of `at` uses for `node`.
+    pub fn address_in_use(&self, at: u32, node: u32) -> Option<String> {
+        let conf = self.loaded.get(&at).filter(|conf| conf.nodes.contains_key(&node))?;
+        Some(conf.address(node))
+    }
+
+    /// Returns the qnetd that the quorum device on `node` uses, if it runs and has one.
+    pub fn qnetd(&self, node: u32) -> Option<&str> {
+        self.qnetds.get(&node).filter(|_| self.devices.contains_key(&node))?.as_ref()?.as_str()
+    }
+
+    /// Stops the quorum device on `node`. It starts again as soon as time [passes](Self::advance).
+    pub fn stop_device(&mut self, node: u32) {
+        let Some(&client) = self.devices.get(&node) else { return };
+        let unregister = QdeviceUnregister { name: device_name() };
+        self.cluster.request(client, &Request::QdeviceUnregister(unregister));
+        self.route_outputs();
+        self.cluster.disconnect(client);
+        self.devices.remove(&node);
+        self.run_for(Duration::ZERO);
+    }
+
     /// Removes and returns the oldest message for one of the model's clients.
     pub fn next_output(&mut self) -> Option<Output> {
         self.route_outputs();
@@ -91,8 +127,14 @@ impl Simulation {
         if !applies(&self.cluster, step) {
             return Outcome::Skipped;
         }
+        if let Step::Start(node) = step {
+            self.new_keys.remove(node);
+            self.loaded.insert(*node, self.file(*node).clone());
+        }
         let outcome = match *step {
             Step::Write(ref hosts, ref conf) => {
+                let has_other_key = |host: &&u32| self.files.conf(**host).key != conf.key;
+                self.new_keys.extend(hosts.iter().filter(has_other_key));
                 self.files.write(hosts, conf);
                 Outcome::Done
             }
@@ -100,7 +142,7 @@ impl Simulation {
                 self.move_device_vote(favoured);
                 Outcome::Done
             }
-            Step::Reload(at) => self.ask_cfg(at, &cfg::Request::ReloadConfig(ReloadConfig)),
+            Step::Reload(at) => self.reload(at),
             Step::Kill { at, node } => {
                 let kill = KillNode::new(node.into(), "history").expect("the reason is short");
                 self.ask_cfg(at, &cfg::Request::KillNode(kill))
@@ -181,19 +223,15 @@ impl Simulation {
                 (true, None) => {
                     let client = self.cluster.connect(node).expect("the daemon runs");
                     self.devices.insert(node, client);
+                    let qnetd = self.cluster.cmap_value(node, "quorum.device.net.host");
+                    self.qnetds.insert(node, qnetd.cloned());
                     let register = QdeviceRegister { name: device_name() };
                     self.cluster.request(client, &Request::QdeviceRegister(register));
                     self.run_for(Duration::ZERO);
                     let track = TrackStart { context: 0, flags: TrackFlags::CHANGES };
                     self.cluster.request(client, &Request::TrackStart(track));
                 }
-                (false, Some(client)) => {
-                    let unregister = QdeviceUnregister { name: device_name() };
-                    self.cluster.request(client, &Request::QdeviceUnregister(unregister));
-                    self.route_outputs();
-                    self.cluster.disconnect(client);
-                    self.devices.remove(&node);
-                }
+                (false, Some(_)) => self.stop_device(node),
                 // A real device polls periodically. That corrects a vote which an old announcement
                 // has overwritten.
                 (true, Some(_)) => self.poll_device(node),
@@ -221,6 +259,19 @@ impl Simulation {
         let vote = if is_favoured { Vote::Yes } else { Vote::No };
         let poll = QdevicePoll { name: device_name(), vote, ring_id };
         self.cluster.request(client, &Request::QdevicePoll(poll));
+    }
+
+    fn reload(&mut self, at: u32) -> Outcome {
+        let mut members = running(&self.cluster);
+        members.retain(|node| has_member(&self.cluster, at, Some(*node)));
+        let outcome = self.ask_cfg(at, &cfg::Request::ReloadConfig(ReloadConfig));
+        for node in members {
+            // 1 is `CS_OK`.
+            if self.cluster.cmap_value(node, "config.reload_status") == Some(&Value::I32(1)) {
+                self.loaded.insert(node, self.file(node).clone());
+            }
+        }
+        outcome
     }
 
     fn clear_stats(&mut self, at: u32) -> Outcome {
