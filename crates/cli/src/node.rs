@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 
 use corosync_cmap::{Node, NodeId};
+use quorate_codec::cmap::conf::parse_ip;
 use quorate_codec::qb::CsError;
 
 use crate::bytes::unescaped;
@@ -79,7 +80,7 @@ fn at(address: IpAddr, links: &Links) -> Vec<NodeId> {
     let ends = links.all.iter().flat_map(|((node, _), link)| {
         [(*node, Some(&link.address)), (links.local, link.local_address.as_ref())]
     });
-    let ends = ends.filter(|(_, end)| end.is_some_and(|end| end.parse() == Ok(address)));
+    let ends = ends.filter(|(_, end)| end.is_some_and(|end| parse_ip(end) == Some(address)));
     let mut ids: Vec<_> = ends.map(|(node, _)| node).collect();
     ids.dedup();
     ids

@@ -3,6 +3,10 @@
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
+
+use rustix::process::geteuid;
+use rustix::time::{ClockId, clock_gettime};
 
 /// Where a corosync, or this program, runs.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -35,12 +39,53 @@ impl Process {
 
     /// All that run `corosync`.
     pub(crate) fn corosyncs() -> Vec<Self> {
+        Self::named("corosync")
+    }
+
+    /// The process of this name in the same network namespace, if root or this user runs it.
+    ///
+    /// Any user can give a process any name, and must not choose what root reads.
+    pub(crate) fn neighbour(&self, name: &str) -> Option<Self> {
+        let mut here = Self::named(name).into_iter().filter(|other| other.network == self.network);
+        here.find(|other| {
+            other.real_uid().is_some_and(|uid| [0, geteuid().as_raw()].contains(&uid))
+        })
+    }
+
+    fn named(name: &str) -> Vec<Self> {
+        // The kernel keeps 15 bytes of a name.
+        let comm = format!("{name:.15}\n");
         let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
         let pids = entries.filter_map(|entry| entry.file_name().into_string().ok());
         let pids = pids.filter(|pid| {
-            fs::read_to_string(format!("/proc/{pid}/comm")).is_ok_and(|name| name == "corosync\n")
+            fs::read_to_string(format!("/proc/{pid}/comm")).is_ok_and(|other| other == comm)
         });
         pids.filter_map(|pid| Self::look(&pid, Path::new("/dev/shm"))).collect()
+    }
+
+    /// Its directory in `/proc`.
+    pub(crate) fn path(&self) -> PathBuf {
+        Path::new("/proc").join(&self.pid)
+    }
+
+    /// What it finds at `path`.
+    pub(crate) fn directory(&self, path: &Path) -> Option<Directory> {
+        find(&fs::read_to_string(self.path().join("mountinfo")).ok()?, path)
+    }
+
+    /// A time just after it was started. The kernel counts in ticks.
+    pub(crate) fn started(&self) -> Option<SystemTime> {
+        let ticks =
+            procfs::process::Process::new_with_root(self.path()).ok()?.stat().ok()?.starttime;
+        let since_boot = Duration::from_millis((ticks + 1) * 1000 / procfs::ticks_per_second());
+        let uptime = Duration::try_from(clock_gettime(ClockId::Boottime)).ok()?;
+        SystemTime::now().checked_sub(uptime)?.checked_add(since_boot)
+    }
+
+    fn real_uid(&self) -> Option<u32> {
+        let status = fs::read_to_string(self.path().join("status")).ok()?;
+        let uids = status.lines().find_map(|line| line.strip_prefix("Uid:"))?;
+        uids.split_whitespace().next()?.parse().ok()
     }
 
     fn look(pid: &str, shm_root: &Path) -> Option<Self> {

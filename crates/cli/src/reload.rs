@@ -8,11 +8,11 @@ use corosync_cfg::{Admin, CsError, Error};
 use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, Target};
-use crate::conf::{Checked, Difference, File, Takes};
-use crate::consequences::{Change, Consequences, Edit, Refusal, Running, predict};
+use crate::conf::{Checked, File};
+use crate::consequences::{Change, Consequences, Edit, Refusal, Report, Verdict, predict};
 use crate::failure::{Exit, Failure};
-use crate::output::{done, join, print};
-use crate::state::{Config, Observed, Split};
+use crate::output::{done, print};
+use crate::state::{Config, Observed, Running, Split};
 use crate::{advice, log};
 
 const SEE_LOG: &str = "`journalctl -u corosync` names the rejected setting";
@@ -24,7 +24,8 @@ const SEE_LOG: &str = "`journalctl -u corosync` names the rejected setting";
 /// --dry-run first. Run `quorate doctor` afterwards to compare the members' versions.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Prints what a reload would do, and changes nothing. Exits with 1 if corosync would refuse it.
+    /// Prints whether a reload is safe, risky, refused or unknown, and why. Changes nothing. Exits with 1
+    /// if corosync would refuse it.
     #[arg(long)]
     dry_run: bool,
     /// With --dry-run, assumes this corosync.conf instead of the one that corosync uses.
@@ -75,52 +76,53 @@ async fn reload(cluster: &Cluster) -> Result<(), Failure> {
 
 /// What to warn of, as far as this user can tell without delaying the reload.
 async fn warnings_before(cluster: &Cluster) -> Result<Vec<String>, Error> {
-    let observed = Observed::read(cluster, Duration::ZERO).await?;
+    let mut observed = Observed::read(cluster, Duration::ZERO).await?;
     // Its file has other rules.
     if observed.config.nodes.may_be_corosync_2() {
         return Ok(Vec::new());
     }
-    let running = Running::from(&observed);
-    let read = |file: File| Some(Checked::parse(&file, &file.read().ok()?));
-    let Some(mut file) = File::of_daemon(cluster).and_then(read) else {
+    let read = |file: File| Some((file.read().ok()?, file));
+    let Some((bytes, file)) = File::of_daemon(cluster).and_then(read) else {
+        observed.restore_nodes(cluster, None).await;
+        let running = Running::from(&observed);
         // Even an unchanged file undoes changes of votes.
-        let warnings = predict(running, Change::Reload(None, &Edit::None)).warnings(running);
+        let warnings = predict(running, Change::Reload(None, &Edit::None)).warnings(running, None);
         let assume = |warning| format!("if corosync.conf is unchanged, {warning}");
         return Ok(warnings.into_iter().map(assume).collect());
     };
-    file.compare(cluster, running.map, running.quorum).await;
-    let consequences = predict(running, Change::Reload(Some(&file), &Edit::None));
-    Ok(warnings(running, &file, &consequences))
+    let mut file = Checked::inspected(cluster, &file, &bytes).await;
+    let consequences = predict_reload(cluster, &mut observed, &mut file).await;
+    let running = Running::from(&observed);
+    let mut warnings = consequences.warnings(running, Some(&file));
+    warnings.extend(file.doubts(running).iter().map(|doubt| format!("unknown: {doubt}")));
+    Ok(warnings)
 }
 
-fn warnings(running: Running<'_>, file: &Checked, consequences: &Consequences) -> Vec<String> {
-    let mut warnings = consequences.warnings(running);
-    if matches!(consequences.refusal, Refusal::Certain(_)) {
-        return warnings;
-    }
-    for takes in [Takes::FullRestart, Takes::Restart] {
-        if let Some(list) = Difference::list(file.taking(takes)) {
-            warnings.push(format!("a reload does not apply {list}; that needs {}", takes.text()));
-        }
-    }
-    warnings
+async fn predict_reload(
+    cluster: &Cluster,
+    observed: &mut Observed,
+    file: &mut Checked,
+) -> Consequences {
+    observed.restore_nodes(cluster, file.conf.as_ref().ok()).await;
+    let running = Running::from(&*observed);
+    file.compare(cluster, running).await;
+    predict(running, Change::Reload(Some(file), &Edit::None))
 }
 
 async fn dry_run(cluster: &Cluster, given: Option<&Path>, json: bool) -> Result<(), Failure> {
-    let observed = Observed::read(cluster, cluster.timeout).await?;
+    let mut observed = Observed::read(cluster, cluster.timeout).await?;
     if observed.config.nodes.may_be_corosync_2() {
         let reason = "it requires corosync 3.0 or later, with its first ring formed";
         return Err(Error::not_supported("--dry-run", reason).into());
     }
-    let running = Running::from(&observed);
     let mut file = Box::pin(read(cluster, given)).await?;
-    file.compare(cluster, running.map, running.quorum).await;
-    let consequences = predict(running, Change::Reload(Some(&file), &Edit::None));
-    let report = DryRun { running, file: &file, consequences: &consequences };
-    if json { print(report.to_json()) } else { print(report.to_text()) }?;
-    match consequences.refusal {
-        Refusal::Certain(_) => Err(Failure::silent(Exit::Failed)),
-        Refusal::No | Refusal::Possible(_) => Ok(()),
+    let consequences = predict_reload(cluster, &mut observed, &mut file).await;
+    let report = Report::new(Running::from(&observed), &file, &consequences);
+    let dry_run = DryRun { file: &file, consequences: &consequences, report: &report };
+    if json { print(dry_run.to_json()) } else { print(dry_run.to_text()) }?;
+    match report.verdict {
+        Verdict::Refused => Err(Failure::silent(Exit::Failed)),
+        Verdict::Safe | Verdict::Unknown | Verdict::Risky => Ok(()),
     }
 }
 
@@ -147,14 +149,14 @@ async fn read(cluster: &Cluster, given: Option<&Path>) -> Result<Checked, Failur
 
 /// The report of `--dry-run`.
 struct DryRun<'a> {
-    running: Running<'a>,
     file: &'a Checked,
     consequences: &'a Consequences,
+    report: &'a Report,
 }
 
 impl DryRun<'_> {
     fn to_json(&self) -> Value {
-        let Self { running, file, consequences } = *self;
+        let Self { file, consequences, report } = *self;
         let is_refused = match consequences.refusal {
             Refusal::No => Some(false),
             Refusal::Possible(_) => None,
@@ -171,6 +173,7 @@ impl DryRun<'_> {
             json!({ "what": difference.to_string(), "needs": difference.takes.name() })
         });
         json!({
+            "verdict": report.verdict.name(),
             "ok": is_refused != Some(true),
             "file": file.name,
             "refused": is_refused,
@@ -180,14 +183,21 @@ impl DryRun<'_> {
             "may_split": may_split,
             "expelled": consequences.expelled.iter().map(|node| node.get()).collect::<Vec<_>>(),
             "changes": changes.collect::<Vec<_>>(),
-            "warnings": warnings(running, file, consequences),
-            "unknown": self.unknown(),
+            "warnings": report.warnings,
+            "unknown": report.unknown,
         })
     }
 
     fn to_text(&self) -> String {
-        let Self { running, file, consequences } = *self;
-        let mut lines = vec![("file", file.name.clone())];
+        let Self { file, consequences, report } = *self;
+        let reason = match (report.verdict, &consequences.refusal) {
+            (_, Refusal::Certain(reason)) => reason,
+            (Verdict::Safe, _) => "this node sees no risk in a reload of this file",
+            (Verdict::Unknown, _) => "the outcome depends on what this node cannot see",
+            _ => "read the warnings before you reload",
+        };
+        let verdict = format!("{}: {reason}", report.verdict.name());
+        let mut lines = vec![("verdict", verdict), ("file", file.name.clone())];
         let changes = file.differences.iter();
         lines.extend(
             changes.map(|change| ("change", format!("{change}: needs {}", change.takes.text()))),
@@ -195,11 +205,12 @@ impl DryRun<'_> {
         if file.differences.is_empty() && file.conf.is_ok() {
             lines.push(("change", "none: it matches the running configuration".into()));
         }
-        lines.push(("quorum", self.quorum()));
-        lines.extend(
-            warnings(running, file, consequences).into_iter().map(|text| ("warning", text)),
-        );
-        lines.extend(self.unknown().into_iter().map(|text| ("unknown", text)));
+        let is_refused = report.verdict == Verdict::Refused;
+        lines.extend((!is_refused).then(|| ("quorum", self.quorum())));
+        // The verdict has the reason of a refusal, which is the first warning.
+        let warnings = report.warnings.iter().skip(is_refused.into());
+        lines.extend(warnings.map(|text| ("warning", text.clone())));
+        lines.extend(report.unknown.iter().map(|text| ("unknown", text.clone())));
         let lines: Vec<_> = lines.iter().map(|(kind, text)| format!("{kind:<8} {text}")).collect();
         lines.join("\n")
     }
@@ -221,37 +232,5 @@ impl DryRun<'_> {
             text += "; as now, two partitions can both be quorate";
         }
         text
-    }
-
-    /// What this node cannot tell.
-    fn unknown(&self) -> Vec<String> {
-        let Self { running, consequences, .. } = *self;
-        let mut unknown = Vec::new();
-        if let Refusal::Possible(reason) = &consequences.refusal {
-            unknown.push(format!("whether corosync accepts the file: {reason}"));
-        }
-        if running.quorum.is_none() {
-            unknown.push("the quorum: votequorum does not answer".into());
-        } else if consequences.was_quorate.is_some() && consequences.is_quorate.is_none() {
-            unknown
-                .push("the quorum: it depends on timing, or on state that corosync hides".into());
-        }
-        if running.members().len() > 1 {
-            unknown.push(
-                "the files of the other members: each reloads its own, and this assumes that they equal \
-                 this one"
-                    .into(),
-            );
-        }
-        if !consequences.added.is_empty() {
-            let added = join(&consequences.added, ", ");
-            unknown
-                .push(format!("whether the added nodes ({added}) run: this holds until they join"));
-        }
-        if !consequences.missing.is_empty() {
-            let missing = running.names(&consequences.missing);
-            unknown.push(format!("the state of {missing}: only members reload"));
-        }
-        unknown
     }
 }

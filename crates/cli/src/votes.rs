@@ -6,11 +6,11 @@ use quorate_codec::qb::CsError;
 use votequorum::NodeId;
 
 use crate::cluster::{Cluster, Target};
-use crate::consequences::{Change, Refusal, Running, predict};
+use crate::consequences::{Change, Refusal, predict};
 use crate::failure::Failure;
 use crate::node::NodeArg;
 use crate::output::done;
-use crate::state::Observed;
+use crate::state::{Observed, Running};
 use crate::{advice, log};
 
 /// Sets the votes of nodes, and the expected votes.

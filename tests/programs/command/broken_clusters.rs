@@ -50,7 +50,7 @@ pub(crate) fn udpu(network: &Network) -> [Corosync; 2] {
 }
 
 /// Starts corosync-qdevice or corosync-qnetd with its own `/run`.
-fn start_daemon(namespace: &Namespace, program: &str, arguments: &str) -> Running {
+pub(crate) fn start_daemon(namespace: &Namespace, program: &str, arguments: &str) -> Running {
     let script = format!(
         "mount -t tmpfs none /run && mkdir /run/{program} && exec {program} -f {arguments}"
     );

@@ -82,9 +82,17 @@ impl Report {
             .any(|found| found["check"] == check && found.to_string().contains(words))
     }
 
-    /// The remedies of all findings.
-    pub(crate) fn remedies(&self) -> Vec<String> {
-        self.findings.iter().filter_map(|found| found["remedy"].as_str()).map(Into::into).collect()
+    /// The findings whose remedies change the cluster.
+    pub(crate) fn fixes(&self) -> impl Iterator<Item = &Value> {
+        self.findings
+            .iter()
+            .filter(|found| found["action"].is_string() && found["action"] != "later")
+    }
+
+    /// The actions that fix the problems, in order.
+    pub(crate) fn plan(&self) -> Vec<&str> {
+        let problems = self.fixes().filter(|found| found["verdict"] == "problem");
+        problems.map(|problem| problem["action"].as_str().unwrap()).collect()
     }
 
     /// The command in a remedy of a check that starts with these words.

@@ -2,64 +2,53 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::net::IpAddr;
 
 use corosync_cmap::Value;
-use quorate_codec::cmap::conf::{Conf, dscp, node_key, survives_reload};
+use quorate_codec::cmap::conf::{Conf, dscp, node_key, parse_ip, survives_reload};
 use votequorum::{NodeId, NodeInfoFlags};
 
+use super::device;
+use super::host::{Address, Host, Key, addresses};
+use super::table::{Apart, LINK, NODE, Takes, effect};
 use crate::bytes::printable;
 use crate::output::join;
-use crate::state::Map;
+use crate::state::{Device, Running};
 
 /// How many differences a message lists.
 const LISTED: usize = 8;
 
-/// What applies a difference.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Takes {
-    /// Nodes with the old and the new value cannot form a cluster.
-    FullRestart,
-    /// corosync refuses the reload, unless an earlier one has removed the link or the node.
-    Relink,
-    Restart,
-    Reload,
-}
-
 #[derive(Debug)]
 pub(crate) struct Difference {
     pub(crate) takes: Takes,
+    pub(crate) apart: Apart,
     /// For [`Takes::Relink`], the link that changes.
     pub(crate) link: Option<u8>,
     /// For [`Takes::Relink`], the node whose address changes.
     pub(crate) node: Option<NodeId>,
-    /// Whether the old or the new address is a host name, and so may equal the other.
-    pub(crate) involves_name: bool,
-    key: String,
+    /// Whether a host name is involved, and may stand for the address that is in use.
+    pub(crate) is_uncertain: bool,
+    /// Whether the file was edited since the last reload. Otherwise a reload has not applied the
+    /// setting, or something that the file points to has changed.
+    pub(crate) is_edit: bool,
+    pub(crate) key: String,
     text: String,
 }
 
 impl Takes {
-    pub(crate) const ALL: [Self; 4] =
-        [Self::FullRestart, Self::Relink, Self::Restart, Self::Reload];
-
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Self::FullRestart => "full_restart",
-            Self::Relink => "relink",
-            Self::Restart => "restart",
-            Self::Reload => "reload",
-        }
-    }
-
+    /// Completes "that needs".
     pub(crate) fn text(self) -> &'static str {
         match self {
-            Self::FullRestart => "a restart of all nodes together",
+            Self::Reload => "a reload",
+            Self::DeviceRestart => {
+                "a reload, and then corosync-qdevice stopped on all nodes before it starts on any"
+            }
+            Self::Restart => "a restart of corosync, on one node after the other",
             Self::Relink => {
                 "one reload that removes the link or the node, and one that adds it again"
             }
-            Self::Restart => "a restart of corosync, on one node after the other",
-            Self::Reload => "a reload",
+            Self::FullRestart => "a restart of all nodes together",
+            Self::Nothing => "nothing, because corosync ignores it",
+            Self::Unknown => "an unknown step",
         }
     }
 }
@@ -77,93 +66,223 @@ struct Side {
 /// The sections in which cmap has little but what the file sets.
 const SECTIONS: [&str; 6] = ["logging.", "nodelist.", "nozzle.", "quorum.", "system.", "totem."];
 
-/// Keys that corosync writes itself, or does not use.
-const IGNORED: [&str; 4] = [
-    "nodelist.local_node_pos",
-    "quorum.cancel_wait_for_all",
-    "totem.interface.ringnumber",
-    "totem.rrp_mode",
-];
+/// Keys that corosync writes itself, or does not store.
+const IGNORED: [&str; 3] =
+    ["nodelist.local_node_pos", "quorum.cancel_wait_for_all", "totem.interface.ringnumber"];
 
-/// A reload copies these into cmap, but corosync reads them only when it starts.
-const READ_AT_START: [&str; 9] = [
-    "quorum.allow_downscale",
-    "quorum.auto_tie_breaker",
-    "quorum.auto_tie_breaker_node",
-    "quorum.expected_votes_tracking",
-    "quorum.last_man_standing",
-    "quorum.last_man_standing_window",
-    "quorum.wait_for_all",
-    "totem.clear_node_high_bit",
-    "totem.link_mode",
-];
+/// A file beside the daemon that would read it.
+struct Comparison<'a> {
+    conf: &'a Conf,
+    host: &'a Host,
+    running: Running<'a>,
+    file: Side,
+    cmap: Side,
+}
 
-/// Returns the differences between a file and cmap.
-pub(super) fn with_cmap(conf: &Conf, map: &Map) -> Vec<Difference> {
+/// Returns the differences between a file and what runs.
+pub(super) fn find(conf: &Conf, host: &Host, running: Running<'_>) -> Vec<Difference> {
     let mut file = Side::of(conf.settings().map(|(k, at)| (k.as_str(), &at.value, Some(at.line))));
-    let running = Side::of(map.below("").map(|(key, value)| (key, value, None)));
-    let is_multicast = map.text("totem.transport") == Some("udp");
-    let mut differences = Vec::new();
-    for key in keys(&file.settings, &running.settings) {
-        let (new, old) = (file.settings.get(key), running.settings.get(key));
-        let takes = match link_key(key) {
-            // corosync derives these.
-            Some((_, "bindnetaddr")) => continue,
-            Some((_, "mcastaddr" | "mcastport")) if is_multicast && new.is_none() => continue,
-            Some((link, "knet_transport")) if file.has_link(link) && running.has_link(link) => {
-                let difference = Difference::of(key, key, new, old, Takes::Relink);
-                let link = link.try_into().ok();
-                differences.extend(difference.map(|difference| Difference { link, ..difference }));
-                continue;
-            }
-            Some((link, "broadcast" | "mcastaddr" | "mcastport"))
-                if file.has_link(link) && running.has_link(link) =>
-            {
-                Takes::FullRestart
-            }
-            _ if ["totem.cluster_name", "totem.ip_version", "totem.transport"].contains(&key) => {
-                Takes::FullRestart
-            }
-            _ if survives_reload(key) || READ_AT_START.contains(&key) => Takes::Restart,
-            _ => Takes::Reload,
-        };
-        differences.extend(Difference::of(key, key, new, old, takes));
-    }
     for node in conf.nodes() {
         if let (Some(id), Some(settings)) = (node.id(), file.nodes.get_mut(&node.position)) {
             settings.insert("nodeid".into(), (id.to_string(), Some(node.line)));
         }
     }
-    let local = map.number("runtime.votequorum.this_node_id").map(|id| id.to_string());
-    differences.extend(nodes(&file, &running, local.as_deref()));
-    differences
-}
+    let is_compared = |key: &str| is_in_sections(key) || conf.get(key).is_some();
+    let entries = running.map.below("").filter(|(key, _)| is_compared(key));
+    let cmap = Side::of(entries.map(|(key, value)| (key, value, None)));
+    let comparison = Comparison { conf, host, running, file, cmap };
 
-fn nodes(file: &Side, running: &Side, local: Option<&str>) -> Vec<Difference> {
-    let mut differences = Vec::new();
-    let mut unmatched: Vec<_> = running.nodes.values().collect();
-    for new in file.nodes.values() {
-        // Without a nodeid, it is known by its address.
-        let name = if new.contains_key("nodeid") { "nodeid" } else { "ring0_addr" };
-        let found = unmatched.iter().position(|old| text(old, name) == text(new, name));
-        let Some(old) = found.map(|index| unmatched.remove(index)) else {
-            differences.push(Difference::of_node(new, "only in the file", Takes::Reload));
-            continue;
-        };
-        for name in keys(new, old).into_iter().filter(|name| *name != "nodeid") {
-            differences.extend(Difference::of_setting(name, new, old));
+    let mut differences = comparison.settings();
+    differences.extend(comparison.nodes());
+    differences.extend(comparison.other_family());
+    // A reload copies these into cmap without applying them.
+    let flags = running.quorum.map(|quorum| flags(conf, quorum.local.flags)).unwrap_or_default();
+    let hidden = flags.into_iter().chain(comparison.device()).chain(comparison.ports());
+    for difference in hidden.chain(comparison.key()) {
+        if differences.iter().all(|other| other.key != difference.key) {
+            differences.push(Difference { is_edit: false, ..difference });
         }
     }
-    for old in unmatched {
-        let is_local = local.is_some() && text(old, "nodeid") == local;
-        let takes = if is_local { Takes::Restart } else { Takes::Reload };
-        differences.push(Difference::of_node(old, "missing from the file", takes));
-    }
     differences
 }
 
-/// Adds the options that a reload has put into cmap, but that votequorum does not use.
-pub(super) fn add_flags(differences: &mut Vec<Difference>, conf: &Conf, flags: NodeInfoFlags) {
+impl Comparison<'_> {
+    fn settings(&self) -> Vec<Difference> {
+        keys(&self.file.settings, &self.cmap.settings).filter_map(|key| self.setting(key)).collect()
+    }
+
+    fn setting(&self, key: &str) -> Option<Difference> {
+        let new = self.file.settings.get(key);
+        let mut difference = Difference::of(key, key, new, self.cmap.settings.get(key))?;
+        let is_multicast = self.running.map.text("totem.transport") == Some("udp");
+        match (link_key(key), difference.takes) {
+            // corosync derives these.
+            (Some((_, "bindnetaddr")), _) => return None,
+            (Some((_, "mcastaddr" | "mcastport")), _) if is_multicast && new.is_none() => {
+                return None;
+            }
+            (_, Takes::Unknown) => {}
+            // A reload reads all settings of a link that it adds.
+            (Some((link, _)), _) if !self.file.has_link(link) || !self.cmap.has_link(link) => {
+                (difference.takes, difference.apart) = effect(LINK);
+            }
+            // A reload skips a transport that it does not know.
+            (Some(_), Takes::Relink)
+                if new.is_some_and(|(text, _)| text != "sctp" && text != "udp") =>
+            {
+                difference.takes = Takes::Unknown;
+            }
+            (Some((link, _)), Takes::Relink) => difference.link = link.try_into().ok(),
+            (_, Takes::DeviceRestart) if !self.keeps_device() => difference.takes = Takes::Reload,
+            _ => {}
+        }
+        Some(difference)
+    }
+
+    /// Whether a quorum device may run now, and is to go on running.
+    fn keeps_device(&self) -> bool {
+        let is_unregistered = self.running.quorum.is_some_and(|quorum| {
+            quorum.members().all(|member| Device::of(member.flags) == Device::Unregistered)
+        });
+        self.conf.has_device() && !is_unregistered
+    }
+
+    fn nodes(&self) -> Vec<Difference> {
+        // Without a nodeid, a node is known by its address.
+        let is_same = |new: &Settings, old: &Settings| {
+            let name = if new.contains_key("nodeid") { "nodeid" } else { "ring0_addr" };
+            text(old, name) == text(new, name)
+        };
+        let mut differences = Vec::new();
+        for new in self.file.nodes.values() {
+            let Some(old) = self.cmap.nodes.values().find(|old| is_same(new, old)) else {
+                differences.extend(self.added_node(new));
+                continue;
+            };
+            let names = keys(new, old).filter(|name| *name != "nodeid");
+            differences.extend(names.filter_map(|name| self.node_setting(name, new, old)));
+        }
+        let is_kept = |old: &&Settings| self.file.nodes.values().any(|new| is_same(new, old));
+        for old in self.cmap.nodes.values().filter(|old| !is_kept(old)) {
+            let mut difference = Difference::of_node(old, "missing from the file");
+            // A daemon keeps the id that it has started with.
+            if id(old).is_some() && id(old) == self.running.local() {
+                difference.takes = Takes::Restart;
+            }
+            differences.push(difference);
+        }
+        differences
+    }
+
+    fn added_node(&self, new: &Settings) -> Vec<Difference> {
+        if id(new).is_none_or(|id| self.running.config.nodes.get(id).is_none()) {
+            return vec![Difference::of_node(new, "only in the file")];
+        }
+        // Its links are still in use.
+        let moved = new.keys().filter_map(|name| self.address(ring(name)?, new, &Settings::new()));
+        let moved = moved.filter(|difference| difference.takes == Takes::Relink);
+        moved.chain([Difference::of_node(new, "deleted from cmap by a refused reload")]).collect()
+    }
+
+    fn node_setting(&self, name: &str, new: &Settings, old: &Settings) -> Option<Difference> {
+        match ring(name) {
+            Some(link) => self.address(link, new, old),
+            None => Difference::of_setting(name, new, old),
+        }
+    }
+
+    /// Compares the address that a reload would resolve with the one that is in use.
+    fn address(&self, link: u8, new: &Settings, old: &Settings) -> Option<Difference> {
+        let name = format!("ring{link}_addr");
+        let edit = Difference::of_setting(&name, new, old);
+        let node = id(new).or_else(|| id(old));
+        let of_link = || self.running.links?.address(node?, link);
+        let in_use = text(old, &name).and_then(parse_ip).or_else(|| parse_ip(of_link()?));
+        let in_use = in_use.map(|address| address.to_canonical());
+        let (takes, apart) = effect(LINK);
+        let harmless =
+            |edit: Option<Difference>| edit.map(|edit| Difference { takes, apart, ..edit });
+        let is_used = old.contains_key(&name) || in_use.is_some();
+        let Some((written, line)) = new.get(&name).filter(|_| is_used) else {
+            return harmless(edit);
+        };
+        let moved = |difference| Difference { link: Some(link), node, ..difference };
+        let resolved = self.host.resolve(written, self.running.ip_version());
+        let (Address::Known(address), Some(in_use)) = (resolved, in_use) else {
+            return edit.map(|edit| Difference { is_uncertain: true, ..moved(edit) });
+        };
+        if address == in_use {
+            return harmless(edit);
+        }
+        let Some(all) = self.host.names.get(written) else { return edit.map(moved) };
+        let text = format!(
+            "{name} of {} (line {}: {written} resolves to {address}; running: {in_use})",
+            label(new),
+            line.unwrap_or_default()
+        );
+        Some(Difference {
+            // The order of a name's addresses may change with each lookup.
+            is_uncertain: all.contains(&in_use) && in_use.is_ipv4() == address.is_ipv4(),
+            is_edit: edit.is_some(),
+            ..moved(Difference::new(&node_setting_key(&name), text))
+        })
+    }
+
+    /// A host name that stands for another address with the file's `ip_version`.
+    fn other_family(&self) -> Option<Difference> {
+        addresses(self.conf).find_map(|(_, _, name)| {
+            let versions = [self.conf.ip_version(), self.running.ip_version()];
+            match versions.map(|version| self.host.resolve(name, version)) {
+                [Address::Known(new), Address::Known(old)] if new != old => {
+                    let text =
+                        format!("{name} (with the file's ip_version: {new}; running: {old})");
+                    let difference = Difference::new("totem.ip_version", text);
+                    Some(Difference {
+                        takes: Takes::FullRestart,
+                        apart: Apart::CutOff,
+                        ..difference
+                    })
+                }
+                _ => None,
+            }
+        })
+    }
+
+    /// The settings that corosync-qdevice has read before the last reload.
+    fn device(&self) -> impl Iterator<Item = Difference> {
+        self.host.device.iter().flatten().filter_map(|(key, in_use)| {
+            let new = self.file.settings.get(*key);
+            let new = new.map(|(text, line)| (device::canonical(key, text), *line));
+            Difference::of(key, key, new.as_ref(), Some(&(in_use.clone(), None)))
+        })
+    }
+
+    /// The links whose port has changed in a reload.
+    fn ports(&self) -> impl Iterator<Item = Difference> {
+        let links = self.running.links.into_iter().filter(|_| self.running.map.was_reloaded());
+        let links = links.flat_map(|links| links.remote()).map(|(_, link, _)| link);
+        links.filter(|link| self.file.has_link((*link).into())).filter_map(|link| {
+            let key = |name| format!("totem.interface.{link}.{name}");
+            let port = self.conf.number(&key("mcastport")).filter(|port| *port != 0);
+            let port = port.unwrap_or_else(|| 5405 + u32::from(link));
+            let is_bound = self.host.ports.as_ref()?.contains(&port.try_into().ok()?);
+            let is_udp = self.conf.text(&key("knet_transport")) != Some("sctp");
+            let text = format!("{} (file: {port}; running: another port)", key("mcastport"));
+            (is_udp && !is_bound).then(|| Difference::new(&key("mcastport"), text))
+        })
+    }
+
+    /// corosync does not record when it reloads, so this is certain only before the first reload.
+    fn key(&self) -> Option<Difference> {
+        let is_unread = self.host.key == Key::Modified && !self.running.map.was_reloaded();
+        let text = "the key file (modified since corosync has read it)";
+        is_unread.then(|| Difference::new("totem.keyfile", text.into()))
+    }
+}
+
+/// Compares the file's options with those that votequorum uses.
+fn flags(conf: &Conf, flags: NodeInfoFlags) -> Vec<Difference> {
+    let mut differences = Vec::new();
     let votes: Vec<_> = conf.nodes().iter().map(|node| node.votes()).collect();
     let is_even = votes.iter().filter(|votes| *votes % 2 == 1).count() % 2 == 0;
     let waits = flags.contains(NodeInfoFlags::WAIT_FOR_ALL);
@@ -183,12 +302,13 @@ pub(super) fn add_flags(differences: &mut Vec<Difference>, conf: &Conf, flags: N
                 || !(conf.is_on("quorum.two_node") || flags.contains(NodeInfoFlags::TWONODE)),
         ),
     ] {
-        if is_comparable && differences.iter().all(|other| other.key != key) {
+        if is_comparable {
             let new = (u8::from(conf.is_on(key)).to_string(), conf.line(key));
             let old = (u8::from(flags.contains(flag)).to_string(), None);
-            differences.extend(Difference::of(key, key, Some(&new), Some(&old), Takes::Restart));
+            differences.extend(Difference::of(key, key, Some(&new), Some(&old)));
         }
     }
+    differences
 }
 
 impl Side {
@@ -207,9 +327,7 @@ impl Side {
             };
             if let Some((position, name)) = node_key(key) {
                 side.nodes.entry(position).or_default().insert(name.into(), (text, line));
-            } else if SECTIONS.iter().any(|prefix| key.starts_with(prefix))
-                && !IGNORED.contains(&key)
-            {
+            } else if !IGNORED.contains(&key) {
                 side.settings.insert(key.into(), (text, line));
             }
         }
@@ -222,12 +340,15 @@ impl Side {
 }
 
 impl Difference {
-    fn new(takes: Takes, key: &str, text: String) -> Self {
+    fn new(key: &str, text: String) -> Self {
+        let (takes, apart) = effect(key);
         Self {
             takes,
+            apart,
             link: None,
             node: None,
-            involves_name: false,
+            is_uncertain: false,
+            is_edit: !survives_reload(key),
             key: key.into(),
             text: printable(text),
         }
@@ -247,12 +368,18 @@ impl Difference {
     /// The difference when a reload has removed `transport` from cmap, but knet does not run.
     pub(super) fn of_transport() -> Self {
         let text = "totem.transport (file: knet; running: udp or udpu)".to_owned();
-        Self::new(Takes::FullRestart, "totem.transport", text)
+        Self::new("totem.transport", text)
     }
 
     /// Returns `true` if this cannot affect the cluster.
     pub(crate) fn is_harmless(&self) -> bool {
-        self.key.starts_with("logging.")
+        let is_of_cluster = self.key == NODE || is_in_sections(&self.key);
+        self.takes == Takes::Nothing || self.key.starts_with("logging.") || !is_of_cluster
+    }
+
+    /// Returns `true` if a reload cuts off the members that lack this change.
+    pub(crate) fn cuts_off(&self) -> bool {
+        (self.takes, self.apart) == (Takes::Reload, Apart::CutOff)
     }
 
     fn of(
@@ -260,7 +387,6 @@ impl Difference {
         label: &str,
         new: Option<&(String, Option<usize>)>,
         old: Option<&(String, Option<usize>)>,
-        takes: Takes,
     ) -> Option<Self> {
         let line = new.and_then(|(_, line)| *line);
         let place = line.map_or_else(|| "file".into(), |line| format!("line {line}"));
@@ -275,33 +401,17 @@ impl Difference {
             None => "not set".into(),
         });
         let text = format!("{label} ({place}: {new}; running: {old})");
-        Some(Self::new(takes, key, text))
+        Some(Self::new(key, text))
     }
 
     /// The difference in one setting of a node.
     fn of_setting(name: &str, new: &Settings, old: &Settings) -> Option<Self> {
-        let label = format!("{name} of {}", label(old));
-        let difference = Self::of(name, &label, new.get(name), old.get(name), Takes::Reload)?;
-        let link =
-            name.strip_prefix("ring").and_then(|rest| rest.strip_suffix("_addr")?.parse().ok());
-        let (Some(link), Some(to), Some(from)) = (link, text(new, name), text(old, name)) else {
-            return Some(difference);
-        };
-        let addresses = to.parse::<IpAddr>().ok().zip(from.parse::<IpAddr>().ok());
-        if addresses.is_some_and(|(to, from)| to == from) {
-            return Some(difference);
-        }
-        Some(Self {
-            takes: Takes::Relink,
-            link: Some(link),
-            node: text(old, "nodeid").and_then(|id| id.parse().ok()).map(NodeId::new),
-            involves_name: addresses.is_none(),
-            ..difference
-        })
+        let label = format!("{name} of {}", label(new));
+        Self::of(&node_setting_key(name), &label, new.get(name), old.get(name))
     }
 
-    fn of_node(node: &Settings, state: &str, takes: Takes) -> Self {
-        Self::new(takes, "nodelist", format!("{} ({state})", label(node)))
+    fn of_node(node: &Settings, state: &str) -> Self {
+        Self::new(NODE, format!("{} ({state})", label(node)))
     }
 }
 
@@ -316,7 +426,13 @@ fn default(key: &str) -> Option<String> {
     Some(match (key, link_key(key)) {
         ("totem.transport", _) => "knet".into(),
         ("totem.link_mode", _) => "passive".into(),
-        ("quorum_votes", _) | (_, Some((_, "ttl"))) => "1".into(),
+        ("nodelist.node.N.quorum_votes", _) | (_, Some((_, "ttl"))) => "1".into(),
+        ("quorum.device.net.algorithm", _) => "ffsplit".into(),
+        ("quorum.device.net.port", _) => "5403".into(),
+        ("quorum.device.net.tie_breaker", _) => "lowest".into(),
+        ("quorum.device.net.tls", _) => "on".into(),
+        ("quorum.device.sync_timeout", _) => "30000".into(),
+        ("quorum.device.timeout", _) => "10000".into(),
         (_, Some((link, "mcastport"))) => link.saturating_add(5405).to_string(),
         (_, Some((_, "knet_transport"))) => "udp".into(),
         (
@@ -336,8 +452,26 @@ fn link_key(key: &str) -> Option<(u32, &str)> {
     Some((link.parse().ok()?, name))
 }
 
-fn keys<'a>(one: &'a Settings, other: &'a Settings) -> BTreeSet<&'a str> {
-    one.keys().chain(other.keys()).map(String::as_str).collect()
+fn is_in_sections(key: &str) -> bool {
+    SECTIONS.iter().any(|prefix| key.starts_with(prefix))
+}
+
+/// The key of a node's setting, whatever the node's position is.
+fn node_setting_key(name: &str) -> String {
+    format!("nodelist.node.N.{name}")
+}
+
+/// The `N` of `ringN_addr`.
+fn ring(name: &str) -> Option<u8> {
+    name.strip_prefix("ring")?.strip_suffix("_addr")?.parse().ok()
+}
+
+fn keys<'a>(one: &'a Settings, other: &'a Settings) -> impl Iterator<Item = &'a str> {
+    one.keys().chain(other.keys()).map(String::as_str).collect::<BTreeSet<_>>().into_iter()
+}
+
+fn id(node: &Settings) -> Option<NodeId> {
+    text(node, "nodeid")?.parse().ok().map(NodeId::new)
 }
 
 fn text<'a>(node: &'a Settings, name: &str) -> Option<&'a str> {

@@ -12,6 +12,7 @@ use rustix::fs::Access;
 use tokio::process::Command;
 
 use super::file::File;
+use super::host::DEFAULT_KEY_FILE;
 
 pub(crate) enum Outcome {
     Accepted,
@@ -19,6 +20,22 @@ pub(crate) enum Outcome {
     Rejected(String),
     /// With the reason.
     NotRun(String),
+}
+
+impl Outcome {
+    /// corosync's message, if it is from the parser or about the key. A reload runs that code too.
+    pub(crate) fn reload_error(&self) -> Option<&str> {
+        const STARTS: [&str; 6] = [
+            "parser error",
+            "Could not open",
+            "Could not read",
+            "Could only read",
+            "key is too",
+            "crypto_cipher requires",
+        ];
+        let Self::Rejected(message) = self else { return None };
+        STARTS.iter().any(|start| message.starts_with(start)).then_some(message)
+    }
 }
 
 /// Returns the installed corosync. Its directory is not in every user's search path.
@@ -68,7 +85,7 @@ fn overrides(conf: &Conf, root: &Path) -> Vec<u8> {
         let path = if is_writable(&log) { Path::new("/dev/null") } else { &log };
         set("logging", "logfile", path.as_os_str().as_bytes());
     }
-    let default_key = conf.get("totem.key").is_none().then_some("/etc/corosync/authkey");
+    let default_key = conf.get("totem.key").is_none().then_some(DEFAULT_KEY_FILE);
     for (section, name, default) in
         [("totem", "keyfile", default_key), ("system", "state_dir", None)]
     {

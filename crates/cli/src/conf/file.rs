@@ -7,7 +7,6 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
 use quorate_codec::cmap::conf::MAX_LEN;
-use rustix::process::geteuid;
 
 use crate::cluster::Cluster;
 use crate::process::Process;
@@ -25,22 +24,22 @@ pub(crate) struct File {
     pub(crate) root: Option<PathBuf>,
     /// Whether corosync belongs to this host, rather than to a container or a fake.
     pub(crate) is_native: bool,
+    /// The corosync that runs in this network namespace, if it is visible.
+    pub(crate) daemon: Option<Process>,
 }
 
 impl File {
     /// Returns the file that corosync reads unless it is given another.
     pub(crate) fn standard() -> Self {
-        Self { name: DEFAULT.into(), path: DEFAULT.into(), root: Some("/".into()), is_native: true }
+        let root = Some("/".into());
+        Self { name: DEFAULT.into(), path: DEFAULT.into(), root, is_native: true, daemon: None }
     }
 
     /// Returns the file of the corosync in this network namespace, if its process is visible.
     pub(crate) fn of_daemon(cluster: &Cluster) -> Option<Self> {
         let own = Process::own(cluster.shm_root()).filter(|_| cluster.is_corosync())?;
-        let here = Process::corosyncs().into_iter().filter(|other| other.network == own.network);
-        // Any user can call a process `corosync`, and must not choose what root reads.
-        let process = here.map(|process| Path::new("/proc").join(process.pid)).find(|process| {
-            real_uid(process).is_some_and(|uid| [0, geteuid().as_raw()].contains(&uid))
-        })?;
+        let daemon = own.neighbour("corosync")?;
+        let process = daemon.path();
         let arguments = fs::read(process.join("cmdline")).ok()?;
         let name = PathBuf::from(config_argument(&arguments).unwrap_or_else(|| DEFAULT.as_ref()));
         let is_native = root_mount(&process) == root_mount(Path::new("/proc/self"));
@@ -50,7 +49,7 @@ impl File {
             (Ok(_), None) if is_native => name.clone(),
             (Ok(relative), _) => process.join("root").join(relative),
         };
-        Some(Self { name, path, root, is_native })
+        Some(Self { name, path, root, is_native, daemon: Some(daemon) })
     }
 
     /// Returns a file that the user has named in place of the `daemon`'s.
@@ -62,6 +61,13 @@ impl File {
     /// Returns `true` if a file that this process does not find is missing for the daemon too.
     pub(crate) fn is_seen_as_by_daemon(&self) -> bool {
         self.root.is_some() && self.name.is_absolute()
+    }
+
+    /// Returns the path by which this process reaches another file of the running daemon.
+    pub(crate) fn locate(&self, path: &str) -> Option<PathBuf> {
+        let relative = path.strip_prefix('/').filter(|_| self.daemon.is_some())?;
+        let root = self.root.as_deref().or_else(|| self.is_native.then(|| Path::new("/")))?;
+        Some(root.join(relative.trim_start_matches('/')))
     }
 
     /// Reads at most one byte more than the parser accepts.
@@ -84,12 +90,6 @@ fn config_argument(cmdline: &[u8]) -> Option<&OsStr> {
         }
     }
     file.map(OsStr::from_bytes)
-}
-
-fn real_uid(process: &Path) -> Option<u32> {
-    let status = fs::read_to_string(process.join("status")).ok()?;
-    let uids = status.lines().find_map(|line| line.strip_prefix("Uid:"))?;
-    uids.split_whitespace().next()?.parse().ok()
 }
 
 /// The device and directory that a process has mounted at `/`.

@@ -1,19 +1,34 @@
 //! corosync.conf: whether corosync would start with it, and how it differs from what runs.
 
+mod device;
 mod diff;
 mod dry_run;
 mod file;
+mod host;
+mod mistakes;
+mod table;
 
 use std::io;
 
 use quorate_codec::cmap::conf::Conf;
 
-pub(crate) use self::diff::{Difference, Takes};
+pub(crate) use self::diff::Difference;
 pub(crate) use self::dry_run::{Outcome, program};
 pub(crate) use self::file::File;
+pub(crate) use self::host::{Address, Host, Key, PROXMOX_FILE, is_foreign};
+pub(crate) use self::table::{Apart, Takes};
 use crate::bytes::printable;
 use crate::cluster::Cluster;
-use crate::state::{Map, Quorum};
+use crate::state::{Map, Running};
+
+/// The settings whose valid values depend on how corosync and knet were built.
+const OF_BUILD: [&str; 5] = [
+    "totem.crypto_cipher",
+    "totem.crypto_hash",
+    "totem.crypto_model",
+    "totem.knet_compression_model",
+    "totem.secauth",
+];
 
 /// A corosync.conf that has been read and checked.
 pub(crate) struct Checked {
@@ -23,8 +38,13 @@ pub(crate) struct Checked {
     pub(crate) conf: Result<Conf, String>,
     /// The answer of `corosync -t`.
     pub(crate) test: Outcome,
-    /// Empty until [`compare`](Self::compare) is called.
+    pub(crate) host: Host,
+    /// Like the next two, this is empty until [`compare`](Self::compare) is called.
     pub(crate) differences: Vec<Difference>,
+    /// What corosync accepts, although it keeps a node or the quorum device out.
+    pub(crate) mistakes: Vec<String>,
+    /// Describes a name that the file moves from one node to another.
+    pub(crate) moved_name: Option<String>,
 }
 
 impl Checked {
@@ -40,14 +60,35 @@ impl Checked {
 
     fn new(file: &File, conf: Result<Conf, String>) -> Self {
         let test = Outcome::NotRun("`corosync -t` was not run".into());
-        Self { name: printable(file.name.display()), conf, test, differences: Vec::new() }
+        Self {
+            name: printable(file.name.display()),
+            conf,
+            test,
+            host: Host::default(),
+            differences: Vec::new(),
+            mistakes: Vec::new(),
+            moved_name: None,
+        }
     }
 
-    /// Parses the content of `file`, and has `corosync -t` test it where that is possible.
-    pub(crate) async fn tested(cluster: &Cluster, file: &File, bytes: &[u8]) -> Self {
+    /// Parses the content of `file`, and inspects what it points to.
+    pub(crate) async fn inspected(cluster: &Cluster, file: &File, bytes: &[u8]) -> Self {
         let mut checked = Self::parse(file, bytes);
         if let Ok(conf) = &checked.conf {
+            checked.host = Host::inspect(file, conf, cluster.timeout).await;
+        }
+        checked
+    }
+
+    /// Like [`inspected`](Self::inspected), and has `corosync -t` test it where that is possible.
+    pub(crate) async fn tested(cluster: &Cluster, file: &File, bytes: &[u8]) -> Self {
+        let mut checked = Self::inspected(cluster, file, bytes).await;
+        if let Ok(conf) = &checked.conf {
             checked.test = dry_run::run(file, bytes, conf, cluster.timeout).await;
+        }
+        if matches!(checked.test, Outcome::Accepted) {
+            // corosync may have resolvers that this program lacks.
+            checked.host.names.retain(|_, addresses| !addresses.is_empty());
         }
         checked
     }
@@ -69,20 +110,69 @@ impl Checked {
                 Some(rule) => format!("{rule} (`corosync -t`: {})", printable(message)),
                 None => printable(message),
             }),
-            Outcome::NotRun(_) => broken_rule(),
+            Outcome::NotRun(_) => {
+                broken_rule().or_else(|| self.host.error(conf, conf.ip_version()))
+            }
         }
     }
 
     /// Finds the differences from the running configuration.
-    pub(crate) async fn compare(&mut self, cluster: &Cluster, map: &Map, quorum: Option<&Quorum>) {
-        let Ok(conf) = &self.conf else { return };
-        self.differences = diff::with_cmap(conf, map);
-        if let Some(quorum) = quorum {
-            diff::add_flags(&mut self.differences, conf, quorum.local.flags);
-        }
-        if conf.transport() == "knet" && hides_transport(cluster, map).await {
+    pub(crate) async fn compare(&mut self, cluster: &Cluster, running: Running<'_>) {
+        self.compare_with(running);
+        let is_knet = self.conf.as_ref().is_ok_and(|conf| conf.transport() == "knet");
+        if is_knet && hides_transport(cluster, running.map).await {
             self.differences.push(Difference::of_transport());
         }
+    }
+
+    /// The part of [`compare`](Self::compare) that needs no more requests.
+    pub(crate) fn compare_with(&mut self, running: Running<'_>) {
+        let Ok(conf) = &self.conf else { return };
+        self.differences = diff::find(conf, &self.host, running);
+        self.mistakes = mistakes::find(conf, &self.host, running);
+        self.moved_name = mistakes::moved_name(conf, running);
+    }
+
+    /// Why the key in use may differ from the key file, if that is in doubt and matters.
+    pub(crate) fn key_doubt(&self, running: Running<'_>) -> Option<&'static str> {
+        let has_peers = running.config.nodes.len() > 1;
+        (self.host.key == Key::Modified && running.map.was_reloaded() && has_peers).then_some(
+            "the key file was modified after corosync started, and corosync does not record whether a \
+             reload has read it since",
+        )
+    }
+
+    /// What cannot be told of this file's effect, whatever the state of the quorum is.
+    pub(crate) fn doubts(&self, running: Running<'_>) -> Vec<String> {
+        let Ok(conf) = &self.conf else { return Vec::new() };
+        let mut doubts = Vec::new();
+        if let Some(list) = Difference::list(self.taking(Takes::Unknown)) {
+            doubts.push(format!("the effect of {list}: see corosync.conf(5)"));
+        }
+        let of_build = self.differences.iter().find(|change| OF_BUILD.contains(&&*change.key));
+        if let (Some(change), Outcome::NotRun(why)) = (of_build, &self.test) {
+            doubts.push(format!("whether this build of corosync supports {change}: {why}"));
+        }
+        if let Some(doubt) = self.key_doubt(running) {
+            doubts.push(format!(
+                "whether the key changes: {doubt}. A member with another key is cut off, so compare \
+                 the key files of all nodes first"
+            ));
+        }
+        if self.host.key == Key::Unseen && conf.uses_key() {
+            doubts.push("whether the key changes: its file is not visible from here".into());
+        }
+        let mut names = host::addresses(conf).map(|(.., name)| name);
+        if let Some(name) = names.find(|name| self.host.resolve(name, "") == Address::Unknown) {
+            doubts.push(format!(
+                "the addresses of host names such as {name:?}: they were not resolved"
+            ));
+        }
+        doubts
+    }
+
+    pub(crate) fn has(&self, takes: Takes) -> bool {
+        self.taking(takes).next().is_some()
     }
 
     /// The differences that need the same step.

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use votequorum::{NodeId, NodeInfo, NodeInfoFlags};
 
-use crate::state::{Map, Partition, Quorum, Rules, TieBreaker};
+use crate::state::{Map, Partition, Quorum, Rules, Tally, TieBreaker};
 
 /// The state of the local votequorum.
 #[derive(Clone, Debug)]
@@ -208,7 +208,7 @@ impl Daemon {
                 let tracked = self.barrier.map(|barrier| barrier.max(old.expected));
                 let votes = others.votes.get(&node).copied().unwrap_or(old.votes);
                 let device_votes = others.device_votes().unwrap_or(before.device_votes);
-                (votes, tracked.unwrap_or_else(|| others.expected_votes()), device_votes)
+                (votes, tracked.unwrap_or_else(|| others.expected_votes_with(false)), device_votes)
             };
             let mut messages = vec![
                 Message::NodeInfo { node, votes, expected, is_quorate },
@@ -232,8 +232,7 @@ impl Daemon {
         if member.has_device_vote == self.own().has_device_vote {
             return self.is_quorate;
         }
-        let cast = if member.has_device_vote { self.device_votes } else { 0 };
-        self.node_votes() + cast >= self.quorum
+        Tally { has_device_vote: member.has_device_vote, ..self.tally() }.reaches(self.quorum)
     }
 
     /// `votequorum_readconfig`, at run time.
@@ -254,7 +253,7 @@ impl Daemon {
         }
         self.device_votes = rules.device_votes().unwrap_or(self.device_votes);
         let votes = rules.votes.get(&self.local).copied().unwrap_or_else(|| self.own().votes);
-        let expected = self.barrier.unwrap_or_else(|| rules.expected_votes());
+        let expected = self.barrier.unwrap_or_else(|| rules.expected_votes_with(false));
         let own = self.own_mut();
         own.votes = votes;
         own.expected = expected;
@@ -319,13 +318,15 @@ impl Daemon {
         Some(daemon)
     }
 
-    /// Whether the other members stay quorate while `node` is down.
-    pub(super) fn survives_without(&self, node: NodeId) -> bool {
-        let Some(other) = self.members.keys().find(|other| **other != node) else { return false };
+    /// Whether the other members stay quorate while `nodes` are down, and the device does not vote.
+    pub(super) fn survives_without(&self, nodes: &[NodeId]) -> bool {
+        let Some(other) = self.members.keys().find(|other| !nodes.contains(other)) else {
+            return false;
+        };
         let mut survivor = Self { local: *other, ..self.clone() };
         // The quorum device votes anew on each membership.
         survivor.own_mut().has_device_vote = false;
-        survivor.lose(&[node], &[]);
+        survivor.lose(nodes, &[]);
         survivor.is_quorate
     }
 
@@ -339,8 +340,7 @@ impl Daemon {
 
     /// `recalculate_quorum`.
     fn recalculate(&mut self, may_fall: bool) {
-        // The device counts here even while it does not vote.
-        let expected = self.expected().max(self.node_votes() + self.device_votes);
+        let expected = self.tally().raised().expected;
         self.own_mut().expected = expected;
         self.barrier = self.barrier.map(|barrier| barrier.max(expected));
         let needed = self.needed(self.highest_expected());
@@ -357,25 +357,36 @@ impl Daemon {
         if self.wait_for_all && self.is_waiting && present != self.expected() {
             return;
         }
-        let has_majority = present >= self.quorum;
-        if has_majority {
+        if self.tally().reaches(self.quorum) {
             self.tie_winner = match self.tie_breaker {
                 Some(TieBreaker::Lowest) => self.members.keys().next().copied(),
                 Some(TieBreaker::Highest) => self.members.keys().next_back().copied(),
                 _ => self.tie_winner,
             };
         }
-        let wins_tie = self.breaks_ties
-            && present == self.expected() / 2
+        let has_tie_winner = self.breaks_ties
             && self.history_allows_tie
             && self.tie_winner.is_some_and(|winner| self.members.contains_key(&winner));
-        self.is_quorate = has_majority || wins_tie || self.master_wins;
+        let tally = Tally { has_tie_winner, ..self.tally() };
+        self.is_quorate = tally.reaches(self.quorum) || self.master_wins;
         self.is_waiting = self.wait_for_all && !self.is_quorate;
     }
 
     /// The quorum for some expected votes.
     fn needed(&self, expected: u64) -> u64 {
-        if self.needs_one_vote() { 1 } else { expected.max(self.present()) / 2 + 1 }
+        Tally { expected, ..self.tally() }.quorum()
+    }
+
+    /// The votes as they are, without the tie breaker.
+    fn tally(&self) -> Tally {
+        Tally {
+            nodes: self.members.values().map(|member| member.votes).sum(),
+            device: self.device_votes,
+            has_device_vote: self.own().has_device_vote,
+            expected: self.expected(),
+            needs_one_vote: self.needs_one_vote(),
+            has_tie_winner: false,
+        }
     }
 
     /// `two_node` applies to any partition of up to two voters.
@@ -384,11 +395,7 @@ impl Daemon {
     }
 
     fn present(&self) -> u64 {
-        self.node_votes() + if self.own().has_device_vote { self.device_votes } else { 0 }
-    }
-
-    fn node_votes(&self) -> u64 {
-        self.members.values().map(|member| member.votes).sum()
+        self.tally().present()
     }
 
     fn highest_expected(&self) -> u64 {

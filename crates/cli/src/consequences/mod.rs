@@ -3,28 +3,22 @@
 //! [`predict`] is the only place that decides this. `doctor`, `reload` and `votes` present its answer.
 
 mod daemon;
+mod refusal;
+mod report;
 
 use std::collections::BTreeSet;
 
 use quorate_codec::cmap::conf::Conf;
-use votequorum::{NodeId, NodeInfoFlags, Reason};
+use votequorum::{NodeId, NodeInfoFlags};
 
 use self::daemon::{Daemon, Message};
-use crate::conf::{Checked, Difference, Outcome, Takes};
-use crate::output::join;
-use crate::state::{Config, Links, Map, Observed, Partition, Quorate, Quorum, Rules, Split};
+pub(crate) use self::refusal::Refusal;
+pub(crate) use self::report::{Report, Verdict, leaves_version};
+use crate::conf::{Checked, Difference};
+use crate::state::{Partition, Quorum, Rules, Running, Split};
 
 /// The members send in the order of the ring, and any of them may be first. This many are tried.
 const MAX_ORDERS: usize = 16;
-
-/// The state that the local corosync reports.
-#[derive(Clone, Copy)]
-pub(crate) struct Running<'a> {
-    pub(crate) map: &'a Map,
-    pub(crate) config: &'a Config,
-    pub(crate) quorum: Option<&'a Quorum>,
-    pub(crate) links: Option<&'a Links>,
-}
 
 /// A proposed change.
 #[derive(Clone, Copy)]
@@ -33,14 +27,22 @@ pub(crate) enum Change<'a> {
     Reload(Option<&'a Checked>, &'a Edit),
     /// The members restart with this file, one after the other.
     Restart(Option<&'a Checked>),
+    /// All members stop, and then start with this file.
+    FullRestart(Option<&'a Checked>),
+    /// The members reload this file. Then the quorum device stops on all of them, and starts again.
+    DeviceRestart(Option<&'a Checked>),
+    /// These members stop.
+    Stop(&'a [NodeId]),
     ExpectedVotes(u32),
     /// The votes of a node, or of the quorum device.
     Votes(NodeId, u32),
 }
 
 /// An edit of corosync.conf.
+#[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) enum Edit {
     None,
+    RaiseToken,
     RemoveExpectedVotes,
     TwoNode(bool),
     RemoveLinks(BTreeSet<u8>),
@@ -62,6 +64,8 @@ impl Edit {
 #[derive(Debug, Default)]
 pub(crate) struct Consequences {
     pub(crate) refusal: Refusal,
+    /// What a file that is refused would do if corosync accepted it.
+    if_accepted: Option<Box<Self>>,
     /// Why corosync would not start with the file; `None` if it would.
     pub(crate) start_error: Option<String>,
     /// `None` unless a node runs a newer file.
@@ -72,11 +76,13 @@ pub(crate) struct Consequences {
     pub(crate) expelled: Vec<NodeId>,
     /// The members that are reached only over links that the file removes.
     stranded: Vec<NodeId>,
-    /// The configured nodes that are not members, and so do not take part.
+    /// See [`Checked::mistakes`].
+    mistakes: Vec<String>,
+    /// The nodes that stay configured, but are not members, and so do not take part.
     pub(crate) missing: Vec<NodeId>,
     /// The nodes that the file adds. They join if they run, and the prediction is for the time until then.
     pub(crate) added: Vec<NodeId>,
-    /// Former members that are no longer configured. They may still run with an older file.
+    /// The absent nodes that this or an earlier file has removed. They may still run with an older file.
     pub(crate) removed: Vec<NodeId>,
     pub(crate) was_quorate: Option<bool>,
     /// Whether this node is quorate afterwards.
@@ -84,21 +90,12 @@ pub(crate) struct Consequences {
     pub(crate) expected_votes: Option<u64>,
     /// Whether this node loses its quorum only if the other members' files lack the change.
     needs_same_file: bool,
-    /// Whether the quorum is lost while a member restarts.
-    is_interrupted: bool,
+    /// When the quorum may be lost during the change; `None` if it is not.
+    interruption: Option<&'static str>,
     /// Whether two partitions can be quorate afterwards.
     pub(crate) split: Split,
     /// Whether the change makes that possible, or easier.
     pub(crate) adds_split: bool,
-}
-
-/// Whether corosync refuses a change, with the reason.
-#[derive(Debug, Default)]
-pub(crate) enum Refusal {
-    #[default]
-    No,
-    Possible(String),
-    Certain(String),
 }
 
 /// A file whose `config_version` is lower than one that a node has announced.
@@ -110,88 +107,54 @@ struct Outdated {
     source: Option<NodeId>,
 }
 
-impl Outdated {
-    fn text(&self, running: Running<'_>) -> String {
-        let Self { version, newest, source } = self;
-        let fix = match source {
-            Some(node) => format!("Fetch the current file from {}", running.config.name(*node)),
-            None => "Restore the current file, or raise config_version in this one".into(),
-        };
-        format!(
-            "the file is outdated: it has config_version {version}, and the cluster runs {newest}. {fix}"
-        )
-    }
-}
-
 /// Predicts the consequences of `change`, assuming that every member has the same file.
 pub(crate) fn predict(running: Running<'_>, change: Change<'_>) -> Consequences {
-    let members = running.members();
-    let configured = running.config.nodes.iter().map(|node| node.id);
-    let seen = running.quorum.iter().flat_map(|quorum| &quorum.nodes).map(|node| node.node_id);
-    let mut consequences = Consequences {
-        removed: seen
-            .filter(|node| !members.contains(node) && running.config.omits(*node))
-            .collect(),
-        missing: configured.filter(|node| !members.contains(node)).collect(),
-        was_quorate: running.is_quorate(),
-        ..Consequences::default()
+    let refusal = match change {
+        Change::Reload(Some(file), edit) => Refusal::of_reload(running, file, edit),
+        Change::DeviceRestart(Some(file)) => Refusal::of_reload(running, file, &Edit::None),
+        _ => Refusal::No,
     };
+    let has_settings = change.file().is_some_and(|file| file.conf.is_ok());
+    let if_accepted = (has_settings && matches!(refusal, Refusal::Certain(_)))
+        .then(|| Box::new(simulate(running, change, Refusal::No)));
+    Consequences { if_accepted, ..simulate(running, change, refusal) }
+}
+
+fn simulate(running: Running<'_>, change: Change<'_>, refusal: Refusal) -> Consequences {
+    let mut consequences =
+        Consequences { refusal, was_quorate: running.is_quorate(), ..Consequences::default() };
     let old = Rules::running(running.map, running.config, running.quorum);
     let new = match change {
         Change::Reload(file, edit) => {
-            consequences.refusal = refusal(running, file, edit);
             consequences.stranded = stranded(running, file, edit);
             consequences.read_file(running, file, edit, &old)
         }
-        Change::Restart(file) => consequences.read_file(running, file, &Edit::None, &old),
-        Change::ExpectedVotes(_) | Change::Votes(..) => old.clone(),
+        Change::Restart(file) | Change::FullRestart(file) | Change::DeviceRestart(file) => {
+            consequences.read_file(running, file, &Edit::None, &old)
+        }
+        Change::Stop(_) | Change::ExpectedVotes(_) | Change::Votes(..) => old.clone(),
     };
+    consequences.find_absent_nodes(running, &new);
     if let Some((quorum, was_quorate)) = running.quorum.zip(consequences.was_quorate) {
         let daemons = Daemon::candidates(quorum, running.map, was_quorate);
-        consequences.count_votes(quorum, &daemons, change, &old, &new);
+        match change {
+            Change::FullRestart(_) => consequences.restart_all(quorum, &old, &new),
+            Change::Stop(nodes) => consequences.stop(&daemons, nodes),
+            _ => consequences.count_votes(quorum, &daemons, change, &old, &new),
+        }
     }
     consequences
 }
 
-impl<'a> From<&'a Observed> for Running<'a> {
-    fn from(observed: &'a Observed) -> Self {
-        let Observed { map, config, quorum, links } = observed;
-        Self { map, config, quorum: quorum.as_ref(), links: links.as_ref() }
-    }
-}
-
-impl Running<'_> {
-    pub(crate) fn members(&self) -> Vec<NodeId> {
-        match self.quorum {
-            Some(quorum) => quorum.members.to_vec(),
-            None => {
-                let members = self.config.nodes.iter().filter(|node| node.is_member());
-                members.map(|node| node.id).collect()
-            }
+impl<'a> Change<'a> {
+    pub(crate) fn file(self) -> Option<&'a Checked> {
+        match self {
+            Self::Reload(file, _)
+            | Self::Restart(file)
+            | Self::FullRestart(file)
+            | Self::DeviceRestart(file) => file,
+            Self::Stop(_) | Self::ExpectedVotes(_) | Self::Votes(..) => None,
         }
-    }
-
-    pub(crate) fn local(&self) -> Option<NodeId> {
-        self.quorum.map(|quorum| quorum.local.node_id).or_else(|| Some(self.links?.local))
-    }
-
-    fn is_quorate(&self) -> Option<bool> {
-        let quorum = self.quorum?;
-        match quorum.quorate {
-            Quorate::Yes => Some(true),
-            Quorate::No => Some(false),
-            // The token's age is unknown, so votequorum's own answer is the best evidence.
-            Quorate::Undecided(Reason::NoToken | Reason::TokenUnreadable)
-                if quorum.token_age.is_none() =>
-            {
-                Some(quorum.reports_quorum)
-            }
-            Quorate::Undecided(_) => None,
-        }
-    }
-
-    pub(crate) fn names(&self, nodes: &[NodeId]) -> String {
-        join(nodes.iter().map(|node| self.config.name(*node)), ", ")
     }
 }
 
@@ -210,7 +173,17 @@ impl Consequences {
 
     /// Like [`endangers_missing_nodes`](Self::endangers_missing_nodes), for the removed ones.
     pub(crate) fn endangers_removed_nodes(&self) -> bool {
-        !self.removed.is_empty() && self.may_gain()
+        !self.removed.is_empty() && (self.adds_split || self.may_gain())
+    }
+
+    fn find_absent_nodes(&mut self, running: Running<'_>, new: &Rules) {
+        let members = running.members();
+        let configured = running.config.nodes.iter().map(|node| node.id);
+        let seen = running.quorum.iter().flat_map(|quorum| &quorum.nodes).map(|node| node.node_id);
+        let former = seen.filter(|node| running.config.omits(*node));
+        let absent = configured.chain(former).filter(|node| !members.contains(node));
+        (self.missing, self.removed) =
+            absent.partition(|node| new.votes.contains_key(node) && !running.config.omits(*node));
     }
 
     /// Records the consequences that depend only on the file, and returns its rules.
@@ -222,6 +195,7 @@ impl Consequences {
         old: &Rules,
     ) -> Rules {
         self.start_error = file.and_then(Checked::start_error);
+        self.mistakes = file.map(|file| file.mistakes.clone()).unwrap_or_default();
         let conf = file.and_then(|file| file.conf.as_ref().ok());
         let mut rules =
             conf.map_or_else(|| old.clone(), |conf| Rules::of_file(conf, running.config));
@@ -229,7 +203,7 @@ impl Consequences {
             Edit::RemoveExpectedVotes => rules.expected = None,
             Edit::TwoNode(is_on) => rules.two_node = *is_on,
             Edit::RemoveNodes(nodes) => rules.votes.retain(|node, _| !nodes.contains(node)),
-            Edit::None | Edit::RemoveLinks(_) => {}
+            Edit::None | Edit::RaiseToken | Edit::RemoveLinks(_) => {}
         }
         self.outdated = outdated(running, conf);
         self.added =
@@ -243,7 +217,7 @@ impl Consequences {
         };
         self.unlisted = members.iter().copied().filter(|node| !is_listed(node)).collect();
         // Multicast reaches a node that is not listed.
-        let drops_peers = running.config.transport.as_deref() != Some("udp") && members.len() > 1;
+        let drops_peers = running.transport() != "udp" && members.len() > 1;
         if drops_peers && !matches!(self.refusal, Refusal::Certain(_)) {
             self.expelled.clone_from(&self.unlisted);
         }
@@ -263,7 +237,7 @@ impl Consequences {
         let checked = match change {
             Change::ExpectedVotes(votes) => daemon.check_expected(votes.into()),
             Change::Votes(node, votes) => daemon.check_votes(node, votes.into()),
-            Change::Reload(..) | Change::Restart(_) => Ok(()),
+            _ => Ok(()),
         };
         if let Err(reason) = checked {
             self.refusal = Refusal::Certain(reason);
@@ -275,8 +249,9 @@ impl Consequences {
             Change::Votes(node, votes) => {
                 received(daemons, Message::Votes { node, votes: votes.into() })
             }
-            Change::Reload(..) | Change::Restart(_) => reloaded(daemons, new, new, &self.expelled),
+            _ => reloaded(daemons, new, new, &self.expelled),
         };
+        let changed = outcomes.len();
         if matches!(self.refusal, Refusal::Possible(_)) {
             outcomes.extend_from_slice(daemons);
         }
@@ -296,14 +271,12 @@ impl Consequences {
                 self.needs_same_file = alone.iter().any(|outcome| !outcome.is_quorate);
             }
             Change::Restart(_) => self.restart(daemons, &outcomes, new),
+            Change::DeviceRestart(_) => self.restart_device(&outcomes),
             _ => {}
         }
-        self.compare_splits(
-            &daemon.partition(),
-            &outcomes,
-            old,
-            if is_refused { old } else { new },
-        );
+        // A reload that is refused after all adds no split.
+        let after = outcomes.iter().take(changed).map(Daemon::partition);
+        self.compare_splits(&daemon.partition(), after, old, if is_refused { old } else { new });
     }
 
     fn keeps_quorum(&self) -> bool {
@@ -322,14 +295,19 @@ impl Consequences {
 
     /// A restart differs from a reload in that each member is absent for a while, and forgets its past.
     fn restart(&mut self, daemons: &[Daemon], reloaded: &[Daemon], new: &Rules) {
+        const WHEN: &str = "while a node is down";
         let is_fragile = |daemon: &Daemon| {
-            daemon.members().into_iter().any(|member| !daemon.survives_without(member))
+            daemon.members().into_iter().any(|member| !daemon.survives_without(&[member]))
         };
         self.expected_votes = None;
         if self.was_quorate == Some(true) {
-            self.is_interrupted = daemons.iter().chain(reloaded.first()).any(is_fragile);
-            self.is_quorate = self.is_quorate.filter(|_| !self.is_interrupted);
+            let is_interrupted = daemons.iter().chain(reloaded.first()).any(is_fragile);
+            self.interruption = is_interrupted.then_some(WHEN);
+            self.is_quorate = self.is_quorate.filter(|_| !is_interrupted);
         } else {
+            // A reload that comes first may give the partition a quorum to lose.
+            let mut quorate = reloaded.iter().filter(|daemon| daemon.is_quorate);
+            self.interruption = quorate.any(is_fragile).then_some(WHEN);
             let could_start_quorate = daemons.iter().any(|daemon| {
                 let has_device_vote = daemon.partition().has_device_vote;
                 new.lets_be_quorate(&daemon.members(), has_device_vote)
@@ -342,15 +320,48 @@ impl Consequences {
         }
     }
 
+    fn restart_device(&mut self, reloaded: &[Daemon]) {
+        let needs_device = |daemon: &Daemon| daemon.is_quorate && !daemon.survives_without(&[]);
+        self.interruption =
+            reloaded.iter().any(needs_device).then_some("while the quorum device is down");
+        // The missing nodes keep their qnetd, which may then vote for them too.
+        if !self.missing.is_empty() {
+            self.split = Split::Now;
+            self.adds_split = true;
+        }
+        if self.was_quorate == Some(false) {
+            self.is_quorate = self.is_quorate.filter(|is_quorate| *is_quorate);
+        }
+    }
+
+    /// Nodes that all restart forget their past, and the quorum device votes anew.
+    fn restart_all(&mut self, quorum: &Quorum, old: &Rules, new: &Rules) {
+        self.interruption =
+            (self.was_quorate == Some(true)).then_some("until its members are back");
+        // A daemon that is alone may come back with another id.
+        if quorum.members.len() == 1 && !self.unlisted.is_empty() {
+            return self.unlisted.clear();
+        }
+        let after = [false, new.has_device].map(|has_vote| new.started(&quorum.members, has_vote));
+        let [without_device, with_device] = after.each_ref().map(|partition| partition.is_quorate);
+        self.is_quorate = (without_device == with_device).then_some(with_device);
+        self.compare_splits(&quorum.partition(), after.into_iter(), old, new);
+    }
+
+    fn stop(&mut self, daemons: &[Daemon], nodes: &[NodeId]) {
+        let survives = daemons.iter().all(|daemon| daemon.survives_without(nodes));
+        self.is_quorate = self.was_quorate.filter(|was_quorate| survives || !was_quorate);
+    }
+
     fn compare_splits(
         &mut self,
         before: &Partition,
-        outcomes: &[Daemon],
+        outcomes: impl Iterator<Item = Partition>,
         old: &Rules,
         new: &Rules,
     ) {
         let split_before = before.split(old, old);
-        let mut partitions: Vec<_> = outcomes.iter().map(Daemon::partition).collect();
+        let mut partitions: Vec<_> = outcomes.collect();
         partitions.dedup();
         for mut after in partitions {
             after.is_quorate |= self.is_quorate.is_none();
@@ -359,127 +370,6 @@ impl Consequences {
             self.adds_split |= split > split_before || is_easier;
             self.split = self.split.max(split);
         }
-    }
-
-    /// Describes the problems that should stop the file from being applied, each with its fix.
-    pub(crate) fn obstacles(&self, running: Running<'_>) -> Vec<String> {
-        let mut obstacles = Vec::new();
-        obstacles.extend(self.outdated.as_ref().map(|outdated| outdated.text(running)));
-        if !self.unlisted.is_empty() {
-            obstacles.push(self.unlisted_text(running));
-        }
-        if !self.stranded.is_empty() {
-            obstacles.push(format!(
-                "a reload may expel {}, which only the removed links reach: repair another link",
-                running.names(&self.stranded)
-            ));
-        }
-        obstacles
-    }
-
-    fn unlisted_text(&self, running: Running<'_>) -> String {
-        let nodes = running.names(&self.unlisted);
-        let ids = join(&self.unlisted, ", ");
-        let effect = match self.expelled.is_empty() {
-            true => format!("corosync would go on running on {nodes}"),
-            false => format!("a reload expels {nodes}"),
-        };
-        format!(
-            "{effect}, as the file has no nodeid {ids}. Restore that; or, to remove or renumber a node, \
-             stop its corosync first"
-        )
-    }
-
-    /// Describes the loss of quorum and the risk of split brain that the change brings.
-    pub(crate) fn costs(&self, running: Running<'_>) -> Vec<String> {
-        let loss = match (self.was_quorate, self.is_quorate) {
-            _ if self.is_interrupted => {
-                Some("this partition may lose its quorum while a node is down")
-            }
-            (Some(true), Some(false)) if !self.added.is_empty() => {
-                Some("this partition loses its quorum until enough other nodes join")
-            }
-            (Some(true), Some(false)) => Some("this partition loses its quorum"),
-            (Some(true), None) => Some("this partition may lose its quorum"),
-            (None, _) => Some("the effect on the quorum is unknown, because it is not decided"),
-            _ => None,
-        };
-        loss.map(String::from).into_iter().chain(self.split_text(running)).collect()
-    }
-
-    fn split_text(&self, running: Running<'_>) -> Option<String> {
-        const KEEP_OFF: &str = "Keep the missing nodes off until they can join this partition";
-        let is_gain = self.was_quorate == Some(false) && self.may_gain();
-        let gain = match self.is_quorate {
-            Some(true) => "this partition gains quorum",
-            _ => "this partition may gain quorum",
-        };
-        let absent = [&self.missing[..], &self.removed].concat();
-        let risk = match self.split {
-            Split::Now if self.adds_split => {
-                "two partitions may be quorate at once (split brain)".to_owned()
-            }
-            Split::Later if self.adds_split => {
-                "two partitions can both be quorate if nodes lose each other (split brain)"
-                    .to_owned()
-            }
-            _ if is_gain && !absent.is_empty() => {
-                let missing = running.names(&absent);
-                return Some(format!(
-                    "{gain} without {missing}, whose votes cannot be seen from here"
-                ));
-            }
-            _ => return None,
-        };
-        let risk = if is_gain { format!("{gain}, and {risk}") } else { risk };
-        Some(if self.missing.is_empty() { risk } else { format!("{risk}. {KEEP_OFF}") })
-    }
-
-    /// Returns all warnings about the change.
-    pub(crate) fn warnings(&self, running: Running<'_>) -> Vec<String> {
-        if let Refusal::Certain(reason) = &self.refusal {
-            return vec![format!("corosync refuses this: {reason}")];
-        }
-        let mut warnings = Vec::new();
-        if let Some(error) = &self.start_error {
-            warnings.push(format!("corosync would not start with this file: {error}"));
-        }
-        warnings.extend(self.obstacles(running));
-        // Without votequorum there is no quorum to lose.
-        if running.quorum.is_some() {
-            warnings.extend(self.costs(running));
-        }
-        if self.needs_same_file {
-            warnings.push("this node may lose its quorum unless every member has this file".into());
-        }
-        warnings
-    }
-}
-
-/// Why corosync would refuse to reload a file.
-fn refusal(running: Running<'_>, file: Option<&Checked>, edit: &Edit) -> Refusal {
-    let Some(file) = file else { return Refusal::No };
-    let conf = match &file.conf {
-        Ok(conf) => conf,
-        Err(error) => return Refusal::Certain(error.clone()),
-    };
-    let transport = running.config.transport.as_deref().unwrap_or("knet");
-    // A reload checks part of what a start checks, but it keeps the running transport.
-    let is_tested = matches!(file.test, Outcome::Accepted) && conf.transport() == transport;
-    if let Some(error) = conf.check_reload(transport).err().filter(|_| !is_tested) {
-        return Refusal::Certain(error.to_string());
-    }
-    let changes: Vec<_> =
-        file.taking(Takes::Relink).filter(|difference| !edit.removes(difference)).collect();
-    if let Some(change) = changes.iter().find(|change| !change.involves_name) {
-        return Refusal::Certain(format!("a link that is in use cannot change: {change}"));
-    }
-    match (changes.first(), &file.test) {
-        (Some(change), _) => {
-            Refusal::Possible(format!("both names must resolve to the same address: {change}"))
-        }
-        (None, Outcome::Rejected(_)) => Refusal::Possible("`corosync -t` rejects the file".into()),
-        (None, _) => Refusal::No,
     }
 }
 

@@ -1,11 +1,15 @@
-//! Checks a remedy before it is given.
+//! Checks each remedy before it is given, and makes one plan of them.
+//!
+//! A prediction starts from the present state, and a reload or a restart applies the whole file. So the
+//! file's own differences come first. Without any, the first problem's remedy does, and the others wait.
 
-use crate::conf::Checked;
-use crate::consequences::{Change, Edit, Refusal, Running, predict};
-use crate::output::join;
+use votequorum::NodeId;
 
-/// How every remedy that needs a reload ends. Each member reloads its own file.
-pub(super) const RELOAD: &str = "copy the file to all nodes and run `quorate reload`";
+use super::finding::{Check, Finding};
+use super::remedy::{Action, Remedy};
+use crate::conf::{Checked, Difference, PROXMOX_FILE};
+use crate::consequences::{Change, Consequences, Edit, Refusal, leaves_version, predict};
+use crate::state::Running;
 
 /// Turns an action into a remedy that is safe to follow.
 #[derive(Clone, Copy)]
@@ -13,65 +17,155 @@ pub(super) struct Adviser<'a> {
     pub(super) running: Running<'a>,
     /// `None` if this user cannot read corosync.conf.
     pub(super) file: Option<&'a Checked>,
+    /// The nodes that the operator has declared to be off.
+    pub(super) offline: &'a [NodeId],
 }
 
 impl Adviser<'_> {
-    /// The remedy for an `action` that makes `edit` in corosync.conf and reloads it.
-    pub(super) fn reload(&self, edit: &Edit, action: &str) -> String {
-        self.advise(Change::Reload(self.file, edit), action)
-    }
-
-    /// The remedy for an `action` that restarts corosync.
-    pub(super) fn restart(&self, action: &str) -> String {
-        self.advise(Change::Restart(self.file), action)
+    /// The remedy that makes `edit` in corosync.conf and reloads it. `lead` starts its text.
+    pub(super) fn reload(&self, edit: Edit, lead: &str) -> Remedy {
+        let text = format!("{lead}{}", self.how_to_reload(&edit));
+        self.advise(Action::Reload(edit), &text)
     }
 
     /// Returns `action` with its costs, or what has to happen instead.
-    pub(super) fn advise(&self, change: Change<'_>, action: &str) -> String {
-        self.check(change, action).unwrap_or_else(|instead| instead)
+    pub(super) fn advise(&self, action: Action, text: &str) -> Remedy {
+        match self.is_file_pending() {
+            true => Remedy::later(Check::Config.name()),
+            false => self.apply_file(action, text),
+        }
     }
 
-    /// Like [`advise`](Self::advise), but fails if `action` is withheld.
-    pub(super) fn check(&self, change: Change<'_>, action: &str) -> Result<String, String> {
+    /// Like [`advise`](Self::advise), for the steps that apply the file's differences.
+    pub(super) fn apply_file(&self, action: Action, text: &str) -> Remedy {
+        let change = self.change(&action);
         let consequences = predict(self.running, change);
-        let refusal = match &consequences.refusal {
-            Refusal::Certain(reason) | Refusal::Possible(reason) => Some(reason),
-            Refusal::No => None,
-        };
-        if let Some(obstacle) = consequences.obstacles(self.running).first() {
-            return Err(format!("do not apply this corosync.conf: {obstacle}"));
+        if let Some(instead) = self.objection(&consequences) {
+            return instead.into();
         }
-        if let Some(reason) = consequences.start_error.as_ref().or(refusal) {
-            return Err(format!("first fix corosync.conf: {reason}"));
-        }
+        let mut stop = Vec::new();
         if consequences.endangers_missing_nodes() {
-            return Err(format!(
-                "first let {} join: until then, the fix could leave two partitions quorate",
-                self.running.names(&consequences.missing)
-            ));
+            stop.extend(&consequences.missing);
         }
-        let mut remedy = action.to_owned();
         if consequences.endangers_removed_nodes() {
-            // They can never join, so this cannot wait for them.
-            let removed = join(&consequences.removed, ", ");
-            remedy = format!(
-                "first make sure that corosync is stopped on the removed nodes ({removed}); {remedy}"
+            stop.extend(&consequences.removed);
+        }
+        let mut text = text.to_owned();
+        if !stop.is_empty() {
+            let nodes = self.running.names(&stop);
+            text = format!(
+                "first make sure that corosync is stopped on {nodes}, and stays off; {text}"
             );
         }
-        let costs = consequences.costs(self.running);
+        let costs = self.costs(change, &consequences);
         if !costs.is_empty() {
-            remedy += &format!(". Cost: {}", costs.join("; "));
+            text += &format!(". Cost: {}", costs.join("; "));
         }
-        if matches!(change, Change::Reload(None, _) | Change::Restart(None)) {
-            remedy += ". That also applies any other change in the file, which was not read: \
-                `quorate reload --dry-run` shows them";
+        match &action {
+            Action::Stop(nodes) => stop.extend(nodes),
+            Action::SetExpected(_) => {}
+            _ if self.file.is_none() => {
+                text += ". That also applies any other change in the file, which was not read: \
+                    `quorate reload --dry-run` shows them";
+            }
+            _ => {}
         }
-        Ok(remedy)
+        Remedy { text, action: Some(action), stop }
+    }
+
+    /// Describes how every member comes to reload the file with `edit`.
+    pub(super) fn how_to_reload(&self, edit: &Edit) -> String {
+        if self.file.is_some_and(|file| file.host.is_proxmox) {
+            return format!(
+                "make the change in {PROXMOX_FILE} with a higher `config_version`, so that Proxmox VE \
+                 copies and reloads it"
+            );
+        }
+        let is_versioned = self.running.config.version.is_some_and(|version| version > 0);
+        let must_raise = match self.file {
+            Some(file) if *edit == Edit::None => leaves_version(self.running, file),
+            _ => is_versioned && *edit != Edit::None,
+        };
+        let has_new_key = self.file.is_some_and(|file| {
+            file.differences.iter().any(Difference::cuts_off)
+                || file.key_doubt(self.running).is_some()
+        });
+        let raise = if must_raise { "raise `config_version`, " } else { "" };
+        let key = if has_new_key { " and the key" } else { "" };
+        format!("{raise}copy the file{key} to all nodes and run `quorate reload`")
     }
 
     /// Whether corosync.conf is fit to be copied to another node, as far as this user can tell.
     pub(super) fn is_file_sound(&self) -> bool {
         let consequences = predict(self.running, Change::Restart(self.file));
         consequences.start_error.is_none() && consequences.obstacles(self.running).is_empty()
+    }
+
+    /// Lets the first problem's remedy be the only one that changes the cluster.
+    pub(super) fn sequence(&self, findings: &mut [Finding]) {
+        let changing = |finding: &Finding| finding.remedy.clone().filter(Remedy::changes_cluster);
+        let mut problems = findings.iter().filter(|finding| finding.is_problem());
+        let first = problems.find_map(|problem| Some((problem.check, changing(problem)?)));
+        // The steps that apply the file are in order already, and all others wait for them.
+        let Some((check, first)) = first.filter(|_| !self.is_file_pending()) else { return };
+        for finding in findings {
+            if changing(finding).is_some_and(|remedy| remedy.action != first.action) {
+                finding.remedy = Some(Remedy::later(check.name()));
+            }
+        }
+    }
+
+    fn is_file_pending(&self) -> bool {
+        self.file.is_some_and(|file| !file.differences.iter().all(Difference::is_harmless))
+    }
+
+    fn change<'a>(&'a self, action: &'a Action) -> Change<'a> {
+        match action {
+            Action::Reload(edit) | Action::Relink(edit) => Change::Reload(self.file, edit),
+            Action::DeviceRestart => Change::DeviceRestart(self.file),
+            Action::Restart | Action::RestartWaitingForAll | Action::RestartHere => {
+                Change::Restart(self.file)
+            }
+            Action::FullRestart => Change::FullRestart(self.file),
+            Action::SetExpected(votes) => Change::ExpectedVotes(*votes),
+            Action::Stop(nodes) => Change::Stop(nodes),
+            Action::Later => Change::Stop(&[]),
+        }
+    }
+
+    /// What has to happen before a change can be advised.
+    fn objection(&self, consequences: &Consequences) -> Option<String> {
+        if let Some(obstacle) = consequences.obstacles(self.running).first() {
+            return Some(format!("do not apply this corosync.conf: {obstacle}"));
+        }
+        let refusal = match &consequences.refusal {
+            Refusal::Certain(reason) | Refusal::Possible(reason) => Some(reason),
+            Refusal::No => None,
+        };
+        if let Some(reason) = consequences.start_error.as_ref().or(refusal) {
+            return Some(format!("first fix corosync.conf: {reason}"));
+        }
+        let mut awaited = consequences.missing.clone();
+        awaited.retain(|node| !self.offline.contains(node));
+        (consequences.endangers_missing_nodes() && !awaited.is_empty()).then(|| {
+            format!(
+                "first let {} join, or switch what cannot join off and name it with --allow-offline: \
+                 until then, the fix could leave two partitions quorate",
+                self.running.names(&awaited)
+            )
+        })
+    }
+
+    fn costs(&self, change: Change<'_>, consequences: &Consequences) -> Vec<String> {
+        let mut costs = consequences.costs(self.running);
+        let Some(file) = change.file() else { return costs };
+        costs.extend(consequences.left_behind_text(self.running, file));
+        costs.extend(file.moved_name.clone());
+        if matches!(change, Change::Restart(_)) && file.key_doubt(self.running).is_some() {
+            costs.push(
+                "a node that restarts is cut off if its key file is not the one in use".into(),
+            );
+        }
+        costs
     }
 }

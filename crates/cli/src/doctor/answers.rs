@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use qbipc::engine::{Error, ErrorKind};
+use quorate_codec::cmap::conf::Conf;
 
 use super::delivery;
 use crate::cluster::Cluster;
-use crate::consequences::Running;
-use crate::state::{Config, Links, Map, Pause, Quorum, Totem};
+use crate::state::{Config, Links, Map, Pause, Quorum, Running, Totem};
 
 /// Longer than an ordinary membership change takes.
 const PATIENCE: Duration = Duration::from_secs(1);
@@ -60,6 +60,15 @@ impl Answers {
         let totem = statistics.as_ref().map(|(totem, _)| *totem).map_err(Error::clone);
         let pauses = statistics.map(|(_, pauses)| pauses);
         Self { cmap, cfg, cpg, quorum, votequorum, links, was_undecided, totem, pauses }
+    }
+
+    /// See [`Config::restore_nodes`].
+    pub(crate) async fn restore_nodes(&mut self, cluster: &Cluster, conf: Option<&Conf>) {
+        let Ok((map, config)) = &mut self.cmap else { return };
+        let quorum = self.votequorum.as_ref().ok();
+        if let Some(links) = config.restore_nodes(cluster, map, quorum, conf).await {
+            self.links = links;
+        }
     }
 
     /// The running state, if cmap has answered.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::adviser::{Adviser, RELOAD};
+use super::adviser::Adviser;
 use super::finding::{Check, Finding};
 use crate::consequences::Edit;
 use crate::output::join;
@@ -15,24 +15,21 @@ pub(super) fn check(adviser: Adviser<'_>) -> Vec<Finding> {
             Some(message) => format!("the last reload could not be applied: {message}"),
             None => "the last reload was refused".into(),
         };
-        let advice = adviser.reload(&Edit::None, &format!("once that is fixed, {RELOAD}"));
-        let remedy = format!("`journalctl -u corosync` names the cause; {advice}");
+        let remedy = adviser.reload(Edit::None, "once that is fixed, ");
+        let remedy = remedy.after("`journalctl -u corosync` names the cause; ");
         findings.push(Finding::problem(Check::Config, what, remedy));
     }
     let mut versions: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for node in config.nodes.iter().filter(|node| node.is_member()) {
         versions.entry(node.config_version.unwrap_or(0)).or_default().push(config.name(node.id));
     }
-    if versions.len() > 1 {
+    if adviser.running.has_several_versions() {
         let versions =
             versions.iter().map(|(version, names)| format!("{version} on {}", names.join(", ")));
         findings.push(Finding::problem(
             Check::Config,
             format!("config_version differs: {}", join(versions, "; ")),
-            adviser.reload(
-                &Edit::None,
-                &format!("a node that restarts with an older version exits: {RELOAD}"),
-            ),
+            adviser.reload(Edit::None, "a node that restarts with an older version exits: "),
         ));
     } else if let (Some(version), true) = (config.version, findings.is_empty()) {
         findings

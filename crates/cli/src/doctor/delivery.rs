@@ -65,7 +65,8 @@ fn is_stall(interval: &Totem) -> bool {
 
 fn stall_remedy() -> String {
     format!(
-        "the path MTU is too small, or a member is overloaded. If {MTU_TEST} fails and \
+        "the path MTU is too small, a member is overloaded, or the members' node lists differ. \
+         If {MTU_TEST} fails and \
          `ping -c 1 ADDRESS` works, fix the MTU of that network"
     )
 }

@@ -2,33 +2,27 @@
 
 use votequorum::NodeInfoFlags;
 
-use super::adviser::{Adviser, RELOAD};
+use super::adviser::Adviser;
 use super::finding::{Check, Finding, counted};
-use crate::consequences::{Change, Edit, Running};
-use crate::state::{Ballot, Map, Quorum};
+use super::remedy::{Action, Remedy};
+use crate::consequences::{Change, Edit, predict};
+use crate::state::{Ballot, ForeignVotes, Quorum, Rules, Running};
 
-/// `quorum.expected_votes`, unless corosync ignores it.
-fn setting(map: &Map) -> Option<u64> {
-    let votes = map.number("quorum.expected_votes").filter(|votes| *votes > 0 && !is_tracked(map));
-    votes?.try_into().ok()
-}
+const CHECK: Check = Check::ExpectedVotes;
 
 pub(super) fn check(quorum: &Quorum, adviser: Adviser<'_>) -> Option<Finding> {
-    const CHECK: Check = Check::ExpectedVotes;
     let Running { map, config, .. } = adviser.running;
     let remove = || {
-        let action = format!("remove `expected_votes`, which defaults to the sum, {RELOAD}");
-        adviser.reload(&Edit::RemoveExpectedVotes, &action)
+        adviser.reload(
+            Edit::RemoveExpectedVotes,
+            "remove `expected_votes`, which defaults to the sum, ",
+        )
     };
-    let restore = || {
-        let action = format!(
-            "they rise as the missing nodes join. To restore the configured votes now, {RELOAD}"
-        );
-        adviser.reload(&Edit::None, &action)
-    };
+    let rules = Rules::running(map, config, Some(quorum));
+    let setting = rules.expected.filter(|_| !rules.is_tracking);
     let info = &quorum.local;
     let configured = Ballot::configured(config, info.qdevice_votes);
-    if let Some(votes) = setting(map).filter(|votes| configured.allows_split(*votes)) {
+    if let Some(votes) = setting.filter(|votes| configured.allows_split(*votes)) {
         let what = format!(
             "`expected_votes` is {votes}, but {} votes are configured: two partitions that start apart \
              can both be quorate",
@@ -56,28 +50,67 @@ pub(super) fn check(quorum: &Quorum, adviser: Adviser<'_>) -> Option<Finding> {
             Some(_) => {
                 "let the missing nodes join. `wait_for_all: 1` keeps them from a quorum of their own".into()
             }
-            None => restore(),
+            None => restore(quorum, adviser),
         };
         return Some(Finding::problem(CHECK, what, remedy));
+    }
+    if let Some(votes) = adviser.running.foreign_votes() {
+        return Some(foreign(votes, adviser));
     }
     // corosync adds the votes of a device only as nodes join.
     if total == 0 || (ballot.of_nodes()..=total).contains(&expected) {
         return None;
     }
     let note = Finding::note(CHECK, what);
-    Some(if lowered_by.is_some() || is_tracked(map) {
+    Some(if lowered_by.is_some() || map.is_tracking() {
         note
-    } else if setting(map).is_some_and(|votes| votes != total) {
+    } else if setting.is_some_and(|votes| votes != total) {
         note.remedy(remove())
     } else if expected < total {
-        note.remedy(restore())
+        note.remedy(restore(quorum, adviser))
     } else {
-        let action = format!("unless that is on purpose: `quorate votes set-expected {total}`");
-        note.remedy(adviser.advise(Change::ExpectedVotes(total.try_into().ok()?), &action))
+        note.remedy(set_expected(total, adviser).after("unless that is on purpose: "))
     })
 }
 
-/// Whether corosync keeps the highest expected votes that it has seen.
-fn is_tracked(map: &Map) -> bool {
-    map.is_set("quorum.expected_votes_tracking") || map.is_set("quorum.allow_downscale")
+/// The remedy for expected votes that are lower than the configured ones.
+fn restore(quorum: &Quorum, adviser: Adviser<'_>) -> Remedy {
+    const RISE: &str = "they rise as the missing nodes join";
+    let reloaded = predict(adviser.running, Change::Reload(adviser.file, &Edit::None));
+    match reloaded.expected_votes {
+        Some(votes) if votes > quorum.local.expected_votes.into() => {
+            adviser.reload(Edit::None, &format!("{RISE}. To restore the configured votes now, "))
+        }
+        _ if quorum.local.qdevice_votes > 0 => format!(
+            "{RISE}. A node that starts expects the quorum device's votes only if `expected_votes` \
+             includes them"
+        )
+        .into(),
+        _ => RISE.into(),
+    }
+}
+
+/// This node cannot tell whose file is right, so the operator has to.
+fn foreign(votes: ForeignVotes, adviser: Adviser<'_>) -> Finding {
+    const LEAD: &str = "the members' files may differ: compare `sha256sum /etc/corosync/corosync.conf` \
+        on all of them, and reload the right file on all. If they are equal, the votes were changed on \
+        purpose; to undo that: ";
+    let (what, undo) = match votes {
+        ForeignVotes::Node { node, votes, listed } => {
+            let name = adviser.running.config.name(node);
+            let votes = counted(votes.into(), "vote");
+            let what = format!("{name} has {votes}, but this node's list gives it {listed}");
+            (what, adviser.reload(Edit::None, ""))
+        }
+        ForeignVotes::Expected { expected, total } => {
+            let what = format!("corosync expects {expected} votes, of {total} in this node's list");
+            (what, set_expected(total, adviser))
+        }
+    };
+    Finding::problem(CHECK, what, undo.option_of(LEAD))
+}
+
+fn set_expected(total: u64, adviser: Adviser<'_>) -> Remedy {
+    let action = Action::SetExpected(total.try_into().unwrap_or(u32::MAX));
+    adviser.advise(action, &format!("`quorate votes set-expected {total}`"))
 }

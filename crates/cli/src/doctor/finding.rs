@@ -3,6 +3,7 @@ use std::fmt;
 use qbipc::engine::Error;
 use serde_json::{Value, json};
 
+use super::remedy::{Action, Remedy};
 use crate::advice;
 use crate::bytes::printable;
 
@@ -12,7 +13,7 @@ pub(crate) struct Finding {
     pub(crate) check: Check,
     pub(super) verdict: Verdict,
     pub(crate) what: String,
-    pub(super) remedy: Option<String>,
+    pub(super) remedy: Option<Remedy>,
     /// The node, if all that it says is that this node is missing.
     pub(super) missing: Option<String>,
     /// Whether the cluster still works, although other problems of this check stop it.
@@ -64,7 +65,7 @@ impl Finding {
     pub(crate) fn problem(
         check: Check,
         what: impl Into<String>,
-        remedy: impl Into<String>,
+        remedy: impl Into<Remedy>,
     ) -> Self {
         Self { verdict: Verdict::Problem, ..Self::ok(check, what) }.remedy(remedy)
     }
@@ -90,8 +91,9 @@ impl Finding {
     }
 
     /// Adds what can be done about it.
-    pub(crate) fn remedy(self, remedy: impl Into<String>) -> Self {
-        Self { remedy: Some(printable(remedy.into())), ..self }
+    pub(crate) fn remedy(self, remedy: impl Into<Remedy>) -> Self {
+        let remedy = remedy.into();
+        Self { remedy: Some(Remedy { text: printable(&remedy.text), ..remedy }), ..self }
     }
 
     pub(crate) fn is_problem(&self) -> bool {
@@ -99,11 +101,15 @@ impl Finding {
     }
 
     pub(crate) fn to_json(&self) -> Value {
+        let remedy = self.remedy.as_ref();
+        let stop = remedy.iter().flat_map(|remedy| &remedy.stop).map(|node| node.get());
         json!({
             "check": self.check.name(),
             "verdict": self.verdict.name(),
             "what": self.what,
-            "remedy": self.remedy,
+            "remedy": remedy.map(|remedy| &remedy.text),
+            "action": remedy.and_then(|remedy| remedy.action.as_ref()).map(Action::name),
+            "stop": stop.collect::<Vec<_>>(),
         })
     }
 }
@@ -117,7 +123,7 @@ impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (verdict, check) = (self.verdict.name(), self.check.name());
         write!(f, "{verdict:<8} {check:<14} {}", self.what)?;
-        self.remedy.as_ref().map_or(Ok(()), |remedy| write!(f, " -> {remedy}"))
+        self.remedy.as_ref().map_or(Ok(()), |remedy| write!(f, " -> {}", remedy.text))
     }
 }
 

@@ -8,6 +8,7 @@ use tokio::time::timeout;
 
 use super::adviser::Adviser;
 use super::finding::{Check, Finding};
+use super::remedy::Action;
 use crate::bytes::quoted;
 use crate::cluster::Cluster;
 
@@ -18,10 +19,9 @@ pub(super) async fn check(cluster: &Cluster, adviser: Adviser<'_>) -> Option<Fin
         Ok(ghosts) => Some(Finding::problem(
             Check::Nodes,
             format!("process groups list ghosts of nodes that are gone: {}", ghosts.join(", ")),
-            format!(
-                "programs that wait for every member hang; {}",
-                adviser.restart("restart corosync on this node")
-            ),
+            adviser
+                .advise(Action::RestartHere, "restart corosync on this node")
+                .after("programs that wait for every member hang; "),
         )),
         Err(error) => Some(Finding::not_looked_at(Check::Delivery, &error)),
     }

@@ -9,6 +9,7 @@ use qbipc::engine::Error;
 
 use super::answers::Answers;
 use super::finding::{Check, Finding, counted};
+use super::remedy::Remedy;
 use crate::output::join;
 use crate::state::{Config, Links, Pause, Totem, rejoins};
 
@@ -75,7 +76,7 @@ fn times(count: u64) -> String {
 pub(crate) fn pauses(
     pauses: &[Pause],
     token: Option<i128>,
-    raise_advice: impl FnOnce() -> String,
+    raise_advice: impl FnOnce() -> Remedy,
 ) -> Finding {
     let Some(last) = pauses.first() else {
         return Finding::ok(Check::Pauses, "corosync was always scheduled in time");
@@ -90,10 +91,9 @@ pub(crate) fn pauses(
     if let Some(token) = token {
         what += &format!("; after {token} ms the other nodes go on without it");
     }
-    Finding::note(Check::Pauses, what).remedy(format!(
-        "check for overload, swapping, and suspension or migration of the machine. Otherwise, {}",
-        raise_advice()
-    ))
+    let lead =
+        "check for overload, swapping, and suspension or migration of the machine. Otherwise, ";
+    Finding::note(Check::Pauses, what).remedy(raise_advice().after(lead))
 }
 
 /// Formats how long ago a Unix time was.
@@ -114,16 +114,18 @@ mod tests {
 
     #[test]
     fn pause_finding_reports_the_count_the_longest_and_the_latest() {
-        assert!(pauses(&[], None, String::new).to_string().starts_with("ok "));
+        assert!(pauses(&[], None, Remedy::default).to_string().starts_with("ok "));
         let pauses = [(1000, 900), (500, 3185)].map(|(ended, length)| Pause {
             ended: Duration::from_millis(ended),
             length: Duration::from_millis(length),
         });
-        let found = super::pauses(&pauses, Some(1000), String::new).to_string();
+        let found = super::pauses(&pauses, Some(1000), Remedy::default).to_string();
         assert!(found.contains("time 2 times") && found.contains("for up to 3185 ms"), "{found}");
         assert!(found.contains(" days ago") && found.contains("after 1000 ms"), "{found}");
         assert!(
-            super::pauses(&[pauses[0]; 10], None, String::new).what.contains("at least 10 times")
+            super::pauses(&[pauses[0]; 10], None, Remedy::default)
+                .what
+                .contains("at least 10 times")
         );
     }
 }

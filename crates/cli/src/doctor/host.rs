@@ -17,7 +17,13 @@ pub(crate) fn process(own: &Process, corosyncs: &[Process], is_answering: bool) 
     let (here, elsewhere): (Vec<_>, Vec<_>) =
         corosyncs.iter().partition(|process| process.network == own.network);
     match (here.first(), &elsewhere[..]) {
-        (Some(process), _) => vec![process_state(process), shared_memory(own, process)],
+        (Some(process), _) => {
+            let hidden = (!is_answering).then(|| hidden_sockets(own, process)).flatten();
+            [process_state(process), shared_memory(own, process)]
+                .into_iter()
+                .chain(hidden)
+                .collect()
+        }
         (None, _) if is_answering => vec![Finding::ok(
             Check::Process,
             "corosync answers; its process is not visible here, or in another network namespace",
@@ -71,6 +77,26 @@ fn shared_memory(own: &Process, process: &Process) -> Finding {
         "corosync has another /dev/shm than this process",
         "share it with the container, or name the directory where it is mounted with --shm-root",
     )
+}
+
+/// With `force-filesystem-sockets`, corosync may listen in a directory that only it has.
+fn hidden_sockets(own: &Process, process: &Process) -> Option<Finding> {
+    let sockets = procfs::net::unix().ok()?;
+    let mut paths = sockets.iter().filter_map(|socket| socket.path.as_deref());
+    let directory = paths.find(|path| path.is_absolute() && path.ends_with("cmap"))?.parent()?;
+    let inside = process.path().join("root").join(directory.strip_prefix("/").ok()?);
+    (own.directory(directory)? != process.directory(directory)?).then(|| {
+        Finding::problem(
+            Check::Services,
+            format!("corosync listens in a {} that this process does not share", directory.display()),
+            format!(
+                "set PrivateTmp=no for corosync and for its clients, or remove \
+                 /etc/libqb/force-filesystem-sockets. Until corosync restarts, root reaches it with \
+                 `quorate status --socket-dir {}`",
+                inside.display()
+            ),
+        )
+    })
 }
 
 /// Reports the version from `corosync -v`, if it is installed. The daemon does not tell its

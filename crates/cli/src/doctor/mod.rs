@@ -5,6 +5,7 @@ mod answers;
 mod conf;
 mod config;
 mod delivery;
+mod differences;
 mod expected;
 mod finding;
 #[cfg(test)]
@@ -14,6 +15,7 @@ mod history;
 mod host;
 pub(crate) mod nagios;
 mod nodes;
+mod remedy;
 mod services;
 mod terminal;
 mod votes;
@@ -25,16 +27,16 @@ use qbipc::engine::Error;
 use serde_json::json;
 use votequorum::{NodeId, Reason};
 
-use self::adviser::{Adviser, RELOAD};
+use self::adviser::Adviser;
 use self::answers::Answers;
 use self::finding::{Check, Finding, Verdict};
 use crate::cluster::{Cluster, Target};
-use crate::consequences::{Edit, Running};
+use crate::consequences::Edit;
 use crate::failure::{Exit, Failure};
 use crate::node::NodeArg;
 use crate::output::{print, print_styled};
 use crate::process::Process;
-use crate::state::{Config, Quorum};
+use crate::state::{Config, Quorum, Running};
 
 /// How often the checks are made while the membership changes under them.
 const ATTEMPTS: usize = 3;
@@ -53,7 +55,8 @@ pub(crate) struct Args {
     /// 3 UNKNOWN (no access).
     #[arg(long, conflicts_with = "json")]
     nagios: bool,
-    /// Accepts that these nodes are not members. Nodes without votes are always accepted.
+    /// Accepts that these nodes are not members, and lets fixes assume that they are off. Nodes without
+    /// votes are always accepted.
     #[arg(long, value_name = "NODE", value_delimiter = ',')]
     allow_offline: Vec<NodeArg>,
     /// Checks this corosync.conf instead of the one that corosync uses.
@@ -141,7 +144,7 @@ fn withdraw(findings: &mut Vec<Finding>, quorum: &Finding) {
 /// Returns all findings, in the order in which an operator would check them.
 async fn examine(
     cluster: &Cluster,
-    answers: &Answers,
+    answers: &mut Answers,
     offline: &[NodeId],
     file: Option<&Path>,
 ) -> Vec<Finding> {
@@ -160,22 +163,25 @@ async fn examine(
         findings.extend(services::services(answers, is_here));
     }
     findings.extend(host::version().filter(|_| is_corosync));
-    let file = Box::pin(conf::read(cluster, file, answers)).await;
-    let adviser = answers.running().map(|running| Adviser { running, file: file.as_ref().ok() });
+    let mut file = Box::pin(conf::read(cluster, file, answers)).await;
+    answers.restore_nodes(cluster, file.iter().find_map(|file| file.conf.as_ref().ok())).await;
+    let answers = &*answers;
+    if let (Ok(file), Some(running)) = (&mut file, answers.running()) {
+        file.compare(cluster, running).await;
+    }
+    let adviser =
+        answers.running().map(|running| Adviser { running, file: file.as_ref().ok(), offline });
     if let Ok(quorum) = &answers.votequorum {
         let unknown = Default::default();
         let (map, config) = answers.cmap.as_ref().unwrap_or(&unknown);
         findings.push(votes::quorum(quorum, map, config));
         findings.extend(votes::ignored_options(map, quorum));
         findings.extend(votes::device(quorum, config));
-        // The votes of a node list without this node are not those that it counts.
-        if let Some(adviser) = adviser.filter(|_| !config.omits(quorum.local.node_id)) {
-            findings.extend(vote_settings(quorum, adviser));
-        }
+        findings.extend(adviser.into_iter().flat_map(|adviser| vote_settings(quorum, adviser)));
     }
     match adviser {
         Some(adviser) => {
-            findings.extend(configured(cluster, answers, adviser, offline, is_here).await);
+            findings.extend(configured(cluster, answers, adviser, is_here).await);
         }
         None => findings.push(Finding::not_checked(
             Check::Services,
@@ -192,16 +198,23 @@ async fn examine(
     }
     findings.extend(host::leftovers(cluster.shm_root()).filter(|_| is_corosync));
     doubt_quorum_without_delivery(&mut findings);
+    if let Some(adviser) = adviser {
+        adviser.sequence(&mut findings);
+    }
     findings
 }
 
-fn vote_settings(quorum: &Quorum, adviser: Adviser<'_>) -> impl Iterator<Item = Finding> + use<> {
+fn vote_settings(quorum: &Quorum, adviser: Adviser<'_>) -> Vec<Finding> {
+    // The votes of a node list without this node are not those that it counts.
+    if adviser.running.config.omits(quorum.local.node_id) {
+        return Vec::new();
+    }
     let expected = expected::check(quorum, adviser);
     // A good verdict on two nodes does not hold if too few votes are expected.
     let holds = !expected.as_ref().is_some_and(Finding::is_problem);
     let two_nodes =
         votes::two_nodes(quorum, adviser).filter(|finding| holds || finding.is_problem());
-    two_nodes.into_iter().chain(expected)
+    two_nodes.into_iter().chain(expected).collect()
 }
 
 /// A node that was cut off reports its last quorum until the token times out, but delivers nothing.
@@ -222,7 +235,6 @@ async fn configured(
     cluster: &Cluster,
     answers: &Answers,
     adviser: Adviser<'_>,
-    offline: &[NodeId],
     is_here: bool,
 ) -> Vec<Finding> {
     let Running { map, config, .. } = adviser.running;
@@ -259,7 +271,7 @@ async fn configured(
         let stale = |check| Finding::not_checked(check, "this node has no token");
         findings.extend([Check::Nodes, Check::Links, Check::Delivery].map(stale));
     } else {
-        findings.extend(nodes::missing(adviser, offline, is_here));
+        findings.extend(nodes::missing(adviser, is_here));
         match &answers.links {
             Ok(links) => findings.extend(nodes::links(config, links, is_here)),
             Err(error) => findings.push(not_checked(Check::Links, error)),
@@ -281,7 +293,7 @@ async fn configured(
             Finding::not_checked(Check::Pauses, answers.doubt_about("3.0.4"))
         }
         Ok(pauses) => history::pauses(pauses, map.number(Config::TOKEN), || {
-            adviser.reload(&Edit::None, &format!("raise `totem.token`, {RELOAD}"))
+            adviser.reload(Edit::RaiseToken, "raise `totem.token`, ")
         }),
         Err(error) => not_checked(Check::Pauses, error),
     });

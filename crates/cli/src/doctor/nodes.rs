@@ -4,28 +4,33 @@ use std::cell::LazyCell;
 use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
 
-use corosync_cmap::{Node, NodeId};
+use corosync_cmap::Node;
+use quorate_codec::cmap::conf::parse_ip;
 
 use super::adviser::Adviser;
 use super::finding::{Check, Finding};
+use super::remedy::Action;
 use crate::bytes::printable;
-use crate::consequences::Running;
+use crate::conf::is_foreign;
 use crate::output::join;
-use crate::state::{Config, Links, LocalFault, is_loopback};
+use crate::state::{Config, Links, LocalFault, Running, is_loopback};
 
 /// How to find out whether full-sized packets reach a node.
 pub(super) const MTU_TEST: &str = "`ping -c 1 -M do -s 1472 ADDRESS` (-s 8972 with jumbo frames)";
 
 /// Which nodes are configured but not members. `is_here` says that corosync uses this process's routes.
-pub(super) fn missing(adviser: Adviser<'_>, offline: &[NodeId], is_here: bool) -> Vec<Finding> {
+pub(super) fn missing(adviser: Adviser<'_>, is_here: bool) -> Vec<Finding> {
     let Running { config, links, .. } = adviser.running;
     if let Some(local) = adviser.running.local().filter(|local| config.omits(*local)) {
-        return vec![Finding::problem(
-            Check::Nodes,
-            format!("this daemon's id, {local}, is not in the node list"),
-            "if this node has another id now, restart corosync here, which takes it out of its partition \
-             meanwhile. Otherwise stop it",
-        )];
+        let what = format!("this daemon's id, {local}, is not in the node list");
+        let stop = adviser.advise(Action::Stop(vec![local]), "stop it");
+        let remedy = match stop.changes_cluster() {
+            true => {
+                stop.option_of("if this node has another id now, restart corosync here. Otherwise ")
+            }
+            false => stop,
+        };
+        return vec![Finding::problem(Check::Nodes, what, remedy)];
     }
     let file = LazyCell::new(|| match adviser.is_file_sound() {
         true => "corosync.conf",
@@ -36,7 +41,7 @@ pub(super) fn missing(adviser: Adviser<'_>, offline: &[NodeId], is_here: bool) -
         names.dedup();
         let label = printable(format_args!("{} ({})", node.id, join(names, ", ")));
         let what = format!("node {label} is configured, but not a member");
-        let is_accepted = offline.contains(&node.id);
+        let is_accepted = adviser.offline.contains(&node.id);
         if is_accepted || node.votes == Some(0) {
             let why = if is_accepted { "accepted by --allow-offline" } else { "it has no votes" };
             return Finding::note(Check::Nodes, format!("{what}; {why}"));
@@ -108,7 +113,7 @@ fn local_cause(node: &Node, config: &Config, links: &Links, is_here: bool) -> Op
         Some("the fault is on this node, which has no usable link: see `links`")
     } else if is_every_address(is_loopback) && !links.local_address(0).is_some_and(is_loopback) {
         Some(
-            "its name resolves to a loopback address on this node: fix /etc/hosts and restart corosync",
+            "its name resolves to a loopback address on this node: fix /etc/hosts, then run `quorate doctor` again",
         )
     } else if is_here && is_every_address(is_unroutable) {
         Some(
@@ -121,18 +126,12 @@ fn local_cause(node: &Node, config: &Config, links: &Links, is_here: bool) -> Op
 
 /// The address of a link on this node, if no interface has it. knet binds to it all the same.
 fn foreign_address(number: u8, links: &Links) -> Option<&str> {
-    links.local_address(number).filter(|address| is_foreign(address))
-}
-
-/// Whether `address` is an IP address that this host does not have.
-pub(super) fn is_foreign(address: &str) -> bool {
-    let Ok(address) = address.parse::<IpAddr>() else { return false };
-    UdpSocket::bind((address, 0)).is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable)
+    links.local_address(number).filter(|address| parse_ip(address).is_some_and(is_foreign))
 }
 
 /// Looks up the route. Connecting a UDP socket sends nothing.
 fn is_unroutable(address: &str) -> bool {
-    let Ok(address) = address.parse::<IpAddr>() else { return false };
+    let Some(address) = parse_ip(address) else { return false };
     let any: IpAddr =
         if address.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
     let connected = UdpSocket::bind((any, 0)).and_then(|socket| socket.connect((address, 5405)));
@@ -159,7 +158,7 @@ pub(crate) fn links(config: &Config, links: &Links, is_here: bool) -> Vec<Findin
             LocalFault::Loopback => Finding::problem(
                 Check::Links,
                 format!("link {number} is bound to the loopback address {}", links.local_address(number)?),
-                format!("fix this node's name in /etc/hosts, or put its IP address in `ring{number}_addr`; then restart corosync"),
+                format!("fix this node's name in /etc/hosts, or put its IP address in `ring{number}_addr`; then run `quorate doctor` again"),
             ),
         })
     });

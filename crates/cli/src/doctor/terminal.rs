@@ -36,7 +36,7 @@ fn entry(group: &[&Finding], width: usize) -> String {
         }
         None => group.iter().flat_map(|finding| wrap(&finding.what, "", width)).collect(),
     };
-    lines.extend(remedy.iter().flat_map(|remedy| wrap(remedy, "-> ", width)));
+    lines.extend(remedy.iter().flat_map(|remedy| wrap(&remedy.text, "-> ", width)));
     let (style, text) = (style(*verdict), lines.join(&format!("\n{:INDENT$}", "")));
     format!("{style}{:<8}{style:#} {:<14} {text}", verdict.name(), check.name())
 }

@@ -3,12 +3,13 @@
 use corosync_cmap::NodeId;
 use votequorum::{NodeInfoFlags, NodeState, Reason};
 
-use super::adviser::{Adviser, RELOAD};
+use super::adviser::Adviser;
 use super::finding::{Check, Finding};
-use crate::consequences::{Edit, Running};
+use super::remedy::Action;
+use crate::consequences::Edit;
 use crate::output::join;
 use crate::state::{
-    Ballot, Config, Device, Map, Node, Quorate, Quorum, Rules, counted_device_votes,
+    Ballot, Config, Device, Map, Node, Quorate, Quorum, Rules, Running, counted_device_votes,
 };
 
 const NO_TOKEN: &str = "corosync cannot form a membership, even alone, and the others may be quorate \
@@ -27,9 +28,14 @@ pub(crate) fn quorum(quorum: &Quorum, map: &Map, config: &Config) -> Finding {
             let remedy = match reason {
                 Reason::NoToken => NO_TOKEN,
                 Reason::TokenUnreadable => "see `services`, and corosync's log",
-                _ => {
+                _ if info.qdevice_votes > 0 => {
                     "corosync is waiting for the quorum device, or for the members to synchronize; \
                      `quorate watch` shows the decision"
+                }
+                _ => {
+                    "corosync is waiting for the members to synchronize; `quorate watch` shows the \
+                     decision. If none comes, compare their node lists: \
+                     `sha256sum /etc/corosync/corosync.conf` on each"
                 }
             };
             return Finding::problem(
@@ -138,13 +144,15 @@ pub(crate) fn device(quorum: &Quorum, config: &Config) -> Vec<Finding> {
                 CHECK,
                 what("is not alive"),
                 "its daemon has died, hangs, or has not reached qnetd since it started; \
-                 `corosync-qdevice-tool -s` there shows which",
+                 `corosync-qdevice-tool -s` there shows which. If it is connecting, qnetd may reject it: \
+                 see `journalctl -u corosync-qdevice` there, and qnetd's log",
             ),
             Device::NotVoting if should_vote => Finding::problem(
                 CHECK,
                 what("does not vote"),
-                "qnetd is down or unreachable, or the device's check fails; \
-                 `corosync-qdevice-tool -sv` there shows which",
+                "qnetd is down or unreachable, it rejects the node, or the device's check fails. \
+                 `corosync-qdevice-tool -sv` there shows the state. The reason for a rejection is in \
+                 `journalctl -u corosync-qdevice` there, and in qnetd's log",
             ),
             Device::NotVoting => Finding::note(CHECK, what("does not vote")).remedy(
                 "it votes for another partition, or qnetd is unreachable; \
@@ -160,13 +168,14 @@ pub(crate) fn device(quorum: &Quorum, config: &Config) -> Vec<Finding> {
 pub(super) fn two_nodes(quorum: &Quorum, adviser: Adviser<'_>) -> Option<Finding> {
     const CHECK: Check = Check::TwoNodes;
     let Running { map, config, .. } = adviser.running;
-    let remove = || adviser.reload(&Edit::TwoNode(false), &format!("remove `two_node`, {RELOAD}"));
+    let remove = || adviser.reload(Edit::TwoNode(false), "remove `two_node`, ");
     let has = |flag| quorum.local.flags.contains(flag);
     Some(match (has(NodeInfoFlags::TWONODE), config.nodes.len()) {
         (false, _) if map.is_set("quorum.two_node") => {
             let rival = match has(NodeInfoFlags::AUTO_TIE_BREAKER) {
                 true => "`auto_tie_breaker`",
-                false => "`auto_tie_breaker` and a quorum device",
+                false if map.text("quorum.device.model").is_some() => "a quorum device",
+                false => "an `auto_tie_breaker` that corosync has started with",
             };
             let what = format!("corosync has turned `two_node` off: it conflicts with {rival}");
             Finding::problem(CHECK, what, remove())
@@ -176,11 +185,10 @@ pub(super) fn two_nodes(quorum: &Quorum, adviser: Adviser<'_>) -> Option<Finding
             CHECK,
             "`two_node` without `wait_for_all`: two nodes that start partitioned are both quorate",
         )
-        .remedy(
-            adviser.restart(
-                "remove `wait_for_all: 0`, restart corosync on both nodes, and use fencing",
-            ),
-        ),
+        .remedy(adviser.advise(
+            Action::RestartWaitingForAll,
+            "remove `wait_for_all: 0`, restart corosync on both nodes, and use fencing",
+        )),
         (true, 2) => {
             Finding::note(CHECK, "`two_node`: two nodes that lose each other both stay quorate")
                 .remedy("what must not run twice needs fencing")
@@ -205,8 +213,8 @@ pub(super) fn two_nodes(quorum: &Quorum, adviser: Adviser<'_>) -> Option<Finding
                 .remedy(match has(NodeInfoFlags::AUTO_TIE_BREAKER) {
                     true => "to survive the loss of either, replace `auto_tie_breaker` with a quorum device".into(),
                     false => adviser.reload(
-                        &Edit::TwoNode(true),
-                        &format!("add a quorum device; or use fencing, set `two_node: 1`, {RELOAD}"),
+                        Edit::TwoNode(true),
+                        "add a quorum device; or use fencing, set `two_node: 1`, ",
                     ),
                 })
         }

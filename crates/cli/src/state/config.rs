@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use corosync_cmap::{Client, Error, NodeId, Nodes, Value};
+use corosync_cmap::{Client, Error, MemberStatus, Node, NodeId, Nodes, Value};
+use quorate_codec::cmap::conf::{self, Conf};
 
-use super::on_new_connection;
+use super::{Links, Map, Quorum, on_new_connection};
 use crate::bytes::printable;
 use crate::cluster::Cluster;
 
@@ -48,6 +49,51 @@ impl Config {
         })
     }
 
+    /// Restores the nodes that a refused reload has deleted from cmap. Returns the links that include
+    /// them, or `None` if no node can be missing.
+    ///
+    /// corosync deletes the keys that a file lacks before it validates the file. The keys of nodes are
+    /// numbered by position, so it deletes the last entries, whichever nodes the file has removed.
+    pub(crate) async fn restore_nodes(
+        &mut self,
+        cluster: &Cluster,
+        map: &Map,
+        quorum: Option<&Quorum>,
+        conf: Option<&Conf>,
+    ) -> Option<Result<Links, Error>> {
+        let quorum = quorum.filter(|_| self.has_reload_failed)?;
+        let links = Links::fetch(cluster, &self.restored(map, quorum, conf, |_| true)).await;
+        let is_linked = |node| links.as_ref().is_ok_and(|links| links.to(node).next().is_some());
+        *self = self.restored(map, quorum, conf, is_linked);
+        Some(links)
+    }
+
+    /// Adds the members, and the file's nodes that corosync has seen or still has links to.
+    pub(crate) fn restored(
+        &self,
+        map: &Map,
+        quorum: &Quorum,
+        conf: Option<&Conf>,
+        is_linked: impl Fn(NodeId) -> bool,
+    ) -> Self {
+        let entries = conf.map(Conf::nodes).unwrap_or_default();
+        let listed = entries.iter().filter_map(|entry| entry.id().map(NodeId::new));
+        let known = listed.filter(|id| quorum.node(*id).is_some() || is_linked(*id));
+        let lost =
+            known.chain(quorum.members.iter().copied()).filter(|id| self.nodes.get(*id).is_none());
+        let restore = |id: NodeId| {
+            let entry = entries.iter().find(|entry| entry.id() == Some(id.get()));
+            let mut node = entry.map(node_of).unwrap_or_default();
+            node.id = id;
+            node.votes = quorum.node(id).map(|info| info.votes).or(node.votes);
+            node.status = quorum.members.contains(&id).then_some(MemberStatus::Joined);
+            node.config_version = map.get(&format!("runtime.members.{id}.config_version"));
+            node
+        };
+        let nodes = self.nodes.iter().cloned().chain(lost.map(restore)).collect();
+        Self { nodes, ..self.clone() }
+    }
+
     /// The name of a node in all output: its configured name, else its first address, else its id.
     pub(crate) fn name(&self, id: NodeId) -> String {
         let node = self.nodes.get(id).into_iter();
@@ -59,6 +105,16 @@ impl Config {
     pub(crate) fn omits(&self, id: NodeId) -> bool {
         !self.nodes.is_empty() && self.nodes.get(id).is_none()
     }
+}
+
+/// The settings of an entry in a file.
+fn node_of(entry: &conf::Node<'_>) -> Node {
+    let address = |link| Some((link, entry.address(link)?.into()));
+    let mut node = Node::default();
+    node.name = entry.name().map(Into::into);
+    node.votes = Some(entry.votes());
+    node.addresses = entry.links().into_iter().filter_map(address).collect();
+    node
 }
 
 /// A string value as printable text, whatever its encoding.

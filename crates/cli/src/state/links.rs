@@ -1,11 +1,13 @@
 //! The links of the local node.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 use std::net::IpAddr;
 use std::time::Duration;
 
 use corosync_cfg::{Client, CsError};
 use corosync_cmap::{Error, NodeId, Stats};
+use quorate_codec::cmap::conf::parse_ip;
 
 use super::{Config, on_new_connection, pipelined};
 use crate::bytes::printable;
@@ -90,6 +92,14 @@ impl Links {
         links.find_map(|(_, link)| link.local_address.as_deref())
     }
 
+    /// The IP address that corosync uses for a node on a link.
+    pub(crate) fn address(&self, node: NodeId, number: u8) -> Option<&str> {
+        if node == self.local {
+            return self.local_address(number);
+        }
+        self.all.get(&(node, number)).map(|link| &*link.address)
+    }
+
     /// Each configured link of the local node, with its fault.
     pub(crate) fn local_faults(&self, config: &Config) -> Vec<(u8, Option<LocalFault>)> {
         let mut peers = config.nodes.iter().filter(|node| node.id != self.local);
@@ -122,7 +132,16 @@ impl Link {
 }
 
 pub(crate) fn is_loopback(address: &str) -> bool {
-    address.parse().is_ok_and(|address: IpAddr| address.is_loopback())
+    parse_ip(address).is_some_and(|address| address.is_loopback())
+}
+
+/// knet appends a scope to every IPv6 address, as in `fd00::1%2`. Only a link-local one needs it.
+fn without_scope(address: impl Display) -> String {
+    let address = printable(address);
+    match parse_ip(&address) {
+        Some(IpAddr::V6(ip)) if !ip.is_unicast_link_local() => ip.to_string(),
+        _ => address,
+    }
 }
 
 /// corosync 2 aborts on requests for links and statistics.
@@ -166,8 +185,8 @@ async fn links_to(
         }
         let local_address = if node == local { Some(status.peer()) } else { status.local() };
         let link = Link {
-            local_address: local_address.map(printable),
-            address: printable(status.peer()),
+            local_address: local_address.map(without_scope),
+            address: without_scope(status.peer()),
             is_connected: status.connected,
             mtu: status.connected.then_some(status.mtu),
             statistics,
@@ -188,11 +207,17 @@ async fn is_newer_than_clearing(
     if counter(stats, node, link, "latency_min").await?.is_some_and(|latency| latency > 0) {
         return Ok(true);
     }
-    // Links are pinged even while they are down, so a newer one has sent fewer pings.
     let pings = |link| counter(stats, node, link, "tx_ping_packets");
     let own = pings(link).await?.unwrap_or(0);
+    let pongs = counter(stats, node, link, "rx_pong_packets").await?.unwrap_or(0);
+    // To go down, a link must have been up, and then lose pings. One ping may be in flight.
+    let has_not_failed = own > 0 && (pongs == 0 || own <= pongs.saturating_add(1));
     for other in all.iter().filter(|other| **other != link) {
-        if pings(*other).await? > Some(own.saturating_add(PING_SKEW)) {
+        // Links are pinged even while they are down, so a newer one has sent fewer pings.
+        let is_older = pings(*other).await? > Some(own.saturating_add(PING_SKEW));
+        // A peer that was paused answers its pings late, but all its links go down.
+        let has_stayed_up = counter(stats, node, *other, "down_count").await? == Some(0);
+        if is_older || (has_not_failed && has_stayed_up) {
             return Ok(true);
         }
     }

@@ -41,6 +41,11 @@ impl Map {
         self.0.contains_key("config.reload_in_progress")
     }
 
+    /// Whether the daemon keeps the highest expected votes that it has seen.
+    pub(crate) fn is_tracking(&self) -> bool {
+        self.0.contains_key("runtime.votequorum.ev_tracking_barrier")
+    }
+
     pub(crate) fn is_set(&self, key: &str) -> bool {
         self.number(key).is_some_and(|value| value != 0)
     }

@@ -6,12 +6,15 @@ mod links;
 mod map;
 mod node;
 mod quorum;
+mod running;
 mod split;
+mod tally;
 mod totem;
 
 use std::time::Duration;
 
 use futures::stream::{self, StreamExt, TryStreamExt};
+use quorate_codec::cmap::conf::Conf;
 use tokio::time::sleep;
 use votequorum::{Client, Error, NodeId};
 
@@ -20,7 +23,9 @@ pub(crate) use self::links::{Link, Links, LocalFault, is_loopback};
 pub(crate) use self::map::Map;
 pub(crate) use self::node::{Node, Presence, rejoins};
 pub(crate) use self::quorum::{Device, Quorate, Quorum, counted_device_votes, warn_of_unknown_age};
+pub(crate) use self::running::{ForeignVotes, Running};
 pub(crate) use self::split::{Ballot, Partition, Rules, Split, TieBreaker};
+pub(crate) use self::tally::Tally;
 pub(crate) use self::totem::{Pause, Totem};
 use crate::cluster::Cluster;
 use crate::{advice, log};
@@ -76,10 +81,7 @@ impl State {
 
     /// The IP address that corosync uses for a node on a link.
     pub(crate) fn resolved(&self, node: NodeId, number: u8) -> Option<&str> {
-        if node == self.links.local {
-            return self.links.local_address(number);
-        }
-        self.link(node, number).map(|link| &*link.address)
+        self.links.address(node, number)
     }
 
     pub(crate) fn is_quorate(&self) -> bool {
@@ -112,6 +114,14 @@ impl Observed {
         let (map, config) = Map::fetch(cluster).await?;
         let links = Links::fetch(cluster, &config).await.ok();
         Ok(Self { map, config, quorum, links })
+    }
+
+    /// See [`Config::restore_nodes`].
+    pub(crate) async fn restore_nodes(&mut self, cluster: &Cluster, conf: Option<&Conf>) {
+        let restored = self.config.restore_nodes(cluster, &self.map, self.quorum.as_ref(), conf);
+        if let Some(links) = restored.await {
+            self.links = links.ok();
+        }
     }
 }
 

@@ -279,7 +279,7 @@ impl Device {
     pub(crate) const ALL: [Self; 4] =
         [Self::Voting, Self::NotVoting, Self::NotAlive, Self::Unregistered];
 
-    fn of(flags: NodeInfoFlags) -> Self {
+    pub(crate) fn of(flags: NodeInfoFlags) -> Self {
         if !flags.contains(NodeInfoFlags::QDEVICE_REGISTERED) {
             Self::Unregistered
         } else if flags.contains(NodeInfoFlags::QDEVICE_CAST_VOTE) {

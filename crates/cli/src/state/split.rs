@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use corosync_cmap::Node;
-use quorate_codec::cmap::conf::Conf;
+use quorate_codec::cmap::conf::{Conf, ConfiguredVotes};
 use votequorum::{NodeId, NodeInfoFlags, NodeState};
 
-use super::{Config, Map, Quorum};
+use super::{Config, Map, Quorum, Tally};
 
 /// How many sums of votes are compared. With more, one of them is assumed to divide the cluster.
 const MAX_SUMS: usize = 4096;
@@ -55,16 +55,11 @@ impl Ballot {
             }
         }
         let all = self.of_nodes();
-        sums.into_iter().any(|side| {
-            side > 0
-                && self.is_quorate(side, self.device, expected)
-                && self.is_quorate(all - side, 0, expected)
-        })
-    }
-
-    /// corosync raises the expected votes to those of the members and the device, voting or not.
-    fn is_quorate(&self, nodes: u64, cast: u64, expected: u64) -> bool {
-        nodes > 0 && nodes + cast > expected.max(nodes + self.device) / 2
+        let is_quorate = |nodes, has_device_vote| {
+            Tally { nodes, device: self.device, has_device_vote, expected, ..Tally::default() }
+                .starts_quorate()
+        };
+        sums.into_iter().any(|side| is_quorate(side, true) && is_quorate(all - side, false))
     }
 }
 
@@ -80,6 +75,8 @@ pub(super) type Votes = BTreeMap<NodeId, u64>;
 pub(crate) struct Rules {
     pub(crate) votes: Votes,
     pub(crate) expected: Option<u64>,
+    /// `expected_votes_tracking` or `allow_downscale`.
+    pub(crate) is_tracking: bool,
     pub(crate) two_node: bool,
     wait_for_all: Option<bool>,
     pub(crate) has_device: bool,
@@ -141,6 +138,8 @@ impl Rules {
         Self {
             votes,
             expected: number("quorum.expected_votes").filter(|votes| *votes > 0),
+            is_tracking: switch("quorum.expected_votes_tracking") == Some(true)
+                || switch("quorum.allow_downscale") == Some(true),
             two_node: switch("quorum.two_node") == Some(true),
             wait_for_all: switch("quorum.wait_for_all"),
             has_device: text("quorum.device.model").is_some_and(|model| !model.is_empty()),
@@ -171,10 +170,21 @@ impl Rules {
         is_derived.then(|| self.node_votes().saturating_sub(1))
     }
 
-    /// The expected votes that a node starts with. They include the device's only if those are derived.
+    /// The expected votes that a node starts with.
     pub(crate) fn expected_votes(&self) -> u64 {
-        self.expected
-            .unwrap_or_else(|| self.node_votes() + self.derived_device_votes().unwrap_or(0))
+        self.expected_votes_with(self.is_tracking)
+    }
+
+    /// The expected votes that a daemon reads from these rules. A reload does not change its tracking.
+    pub(crate) fn expected_votes_with(&self, is_tracking: bool) -> u64 {
+        let narrow = |votes: u64| u32::try_from(votes).unwrap_or(u32::MAX);
+        let votes = ConfiguredVotes {
+            nodes: narrow(self.node_votes()),
+            expected_votes: self.expected.map(narrow),
+            has_default_device: self.derived_device_votes().is_some(),
+            is_tracking,
+        };
+        votes.expected_at_start().into()
     }
 
     pub(crate) fn waits_for_all(&self) -> bool {
@@ -198,17 +208,41 @@ impl Rules {
 
     /// Whether `nodes`, or some of them, can be quorate by these rules.
     pub(crate) fn lets_be_quorate(&self, nodes: &[NodeId], has_device_vote: bool) -> bool {
-        let votes = self.votes_of(nodes);
-        let wins_tie = 2 * votes == self.expected_votes()
-            && self.tie_winner().is_some_and(|winner| nodes.contains(&winner));
-        let needs_one_vote = self.two_node && self.tie_breaker.is_none();
-        votes > 0 && (needs_one_vote || wins_tie || self.is_majority(votes, has_device_vote))
+        self.tally_of(nodes, has_device_vote).starts_quorate()
     }
 
-    fn is_majority(&self, votes: u64, has_device_vote: bool) -> bool {
-        let ballot = self.ballot();
-        let cast = if has_device_vote { ballot.device } else { 0 };
-        ballot.is_quorate(votes, cast, self.expected_votes())
+    /// The partition that `members` form if they start together by these rules.
+    pub(crate) fn started(&self, members: &[NodeId], has_device_vote: bool) -> Partition {
+        let tally = self.tally_of(members, has_device_vote);
+        let mut votes = self.votes.clone();
+        votes.retain(|node, _| members.contains(node));
+        let waits = self.waits_for_all() && votes.len() < self.votes.len();
+        Partition {
+            votes,
+            device_votes: tally.device,
+            has_device_vote,
+            quorum: tally.raised().quorum(),
+            is_quorate: tally.starts_quorate() && !waits,
+            two_node: tally.needs_one_vote,
+            dropped_nodes_wait: false,
+        }
+    }
+
+    fn tally_of(&self, nodes: &[NodeId], has_device_vote: bool) -> Tally {
+        let has_winner = self.tie_winner().is_some_and(|winner| nodes.contains(&winner));
+        Tally {
+            has_device_vote,
+            needs_one_vote: self.two_node && self.tie_breaker.is_none(),
+            // With odd votes the tie breaker needs `wait_for_all`, which holds a minority back.
+            has_tie_winner: has_winner && self.expected_votes() % 2 == 0,
+            ..self.tally(self.votes_of(nodes))
+        }
+    }
+
+    /// The tally of nodes that have only their own votes, and that no option favours.
+    fn tally(&self, nodes: u64) -> Tally {
+        let device = self.device_votes().unwrap_or(0);
+        Tally { nodes, device, expected: self.expected_votes(), ..Tally::default() }
     }
 
     fn ballot(&self) -> Ballot {
@@ -333,7 +367,7 @@ impl Partition {
         }
         fewest
             .get(&self.quorum)
-            .is_some_and(|taken| rules.is_majority(rules.node_votes() - taken, false))
+            .is_some_and(|taken| rules.tally(rules.node_votes() - taken).starts_quorate())
     }
 }
 

@@ -7,6 +7,7 @@ use serde_json::json;
 
 use super::histories::Plan;
 use super::operator::Operator;
+use crate::command::doctor::Report;
 
 /// Runs a case on the fake, and on corosync if it is installed.
 fn on_both(history: &str, case: impl Fn(&mut Operator)) {
@@ -54,11 +55,22 @@ fn two_node_is_not_advised_while_the_other_node_is_missing() {
 }
 
 #[test]
+fn allow_offline_releases_a_fix_that_waits_for_a_node() {
+    let mut operator = fake_after("nodes 1 2; start 1; write 1: nodes 1 2 two_node wait_for_all=0");
+    assert_eq!(operator.doctor(1).plan(), [""; 0]);
+    let report = Report::of(&operator.output_with_file(1, "doctor --json --allow-offline n2"));
+    assert_eq!(report.fixes().next().unwrap()["stop"], json!([2]), "{report:?}");
+    Plan::all(&report, 1, &operator)[0].follow_and_check(&mut operator);
+    assert!(operator.views().0[&1].is_quorate);
+}
+
+#[test]
 fn removing_expected_votes_states_that_the_last_node_loses_its_quorum() {
     on_both("nodes 1 2 3 expected=1; start 1", |operator| {
-        let remedy = operator.doctor(1).text("expected_votes");
+        let report = operator.doctor(1);
+        let remedy = report.text("expected_votes");
         assert!(remedy.contains("Cost: this partition loses its quorum"), "{remedy}");
-        Plan::of(&remedy, 1, operator).unwrap().follow_and_check(operator);
+        Plan::all(&report, 1, operator)[0].follow_and_check(operator);
         assert!(!operator.views().0[&1].is_quorate);
     });
 }

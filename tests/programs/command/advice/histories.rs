@@ -5,7 +5,7 @@
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_tests::history::{Conf, HOSTS, History, Mix, Outcome, Step, check, node_list, seeds};
+use quorate_tests::history::{HOSTS, History, Mix, Outcome, Step, check, node_list, seeds};
 use quorate_tests::live::has_corosync;
 use quorate_tests::process::stderr;
 use serde_json::{Value, json};
@@ -23,6 +23,14 @@ struct Counts {
     unknown: Cell<u32>,
 }
 
+impl Counts {
+    fn assert_coverage(&self) {
+        println!("{self:?}");
+        assert!(self.remedies.get() > 0 && self.predictions.get() > 0, "{self:?}");
+        assert!(self.unknown.get() * 10 <= self.predictions.get(), "{self:?}");
+    }
+}
+
 fn count(counter: &Cell<u32>) {
     counter.set(counter.get() + 1);
 }
@@ -31,9 +39,7 @@ fn count(counter: &Cell<u32>) {
 fn remedies_are_safe_and_predictions_true_on_the_fake() {
     let counts = Counts::default();
     check(seeds(4), Mix::Live, |history| check_every_step(history, &counts));
-    println!("{counts:?}");
-    assert!(counts.unknown.get() * 10 <= counts.predictions.get(), "{counts:?}");
-    assert!(counts.remedies.get() > 0, "{counts:?}");
+    counts.assert_coverage();
 }
 
 /// A real cluster cannot be copied, so its remedies are followed after the last step.
@@ -55,8 +61,7 @@ fn remedies_are_safe_and_predictions_true_on_corosync() {
             if !operator.running().contains(&node) {
                 continue;
             }
-            let remedies = operator.doctor(node).remedies();
-            if let Some(plan) = remedies.iter().find_map(|text| Plan::of(text, node, &operator)) {
+            if let Some(plan) = Plan::all(&operator.doctor(node), node, &operator).first() {
                 plan.follow(&mut operator, &counts);
             }
         }
@@ -65,7 +70,7 @@ fn remedies_are_safe_and_predictions_true_on_corosync() {
             reload(&mut operator, node, &counts);
         }
     }
-    println!("{counts:?}");
+    counts.assert_coverage();
 }
 
 /// After each step, tries every remedy and a reload of every file, each on a copy of the cluster.
@@ -82,9 +87,8 @@ fn check_every_step(history: &History, counts: &Counts) {
         let mut tried = BTreeSet::new();
         for (node, report) in ask_every_node(&operator, counts) {
             let situation = (&views.0[&node].members, operator.file(node).to_string());
-            for remedy in report.remedies() {
-                let plan = Plan::of(&remedy, node, &operator);
-                if let Some(plan) = plan.filter(|_| tried.insert((situation.clone(), remedy))) {
+            for plan in Plan::all(&report, node, &operator) {
+                if tried.insert((situation.clone(), plan.remedy.clone())) {
                     plan.follow(&mut copy(), counts);
                 }
             }
@@ -176,7 +180,7 @@ fn reload(operator: &mut Operator, at: u32, counts: &Counts) {
         assert_eq!(prediction["quorate_before"], before.0[node].is_quorate, "{prediction}");
         if has_one_file {
             compare(prediction, *node, &before, &after, counts);
-        } else {
+        } else if prediction["changes"] != json!([]) {
             assert!(prediction["unknown"].to_string().contains("other members"), "{prediction}");
         }
     }
@@ -235,7 +239,7 @@ fn change_votes(operator: &mut Operator, step: &Step) {
     assert!(!warning.contains("is unknown"), "{words}: {warning}");
 }
 
-/// The steps that a remedy describes.
+/// The steps that one or more remedies describe.
 #[derive(Debug)]
 pub(super) struct Plan {
     remedy: String,
@@ -244,31 +248,18 @@ pub(super) struct Plan {
 }
 
 impl Plan {
-    /// Returns `None` if the remedy names no change of the configuration or the votes.
-    pub(super) fn of(remedy: &str, node: u32, operator: &Operator) -> Option<Self> {
-        let write = Step::Write(HOSTS.into(), edited(operator.file(node), remedy));
-        let steps = if let Some((_, votes)) = remedy.split_once("`quorate votes set-expected ") {
-            let votes = votes.split('`').next()?.parse().unwrap();
-            vec![Step::SetExpected { at: node, votes }]
-        } else if remedy.contains("`quorate reload`") {
-            vec![write, Step::Reload(node)]
-        } else if remedy.contains("restart of corosync")
-            || remedy.contains("restart corosync on both")
-        {
-            let members = operator.views().0[&node].members.clone();
-            let restarts =
-                members.into_iter().flat_map(|node| [Step::Stop(node), Step::Start(node)]);
-            [write].into_iter().chain(restarts).collect()
-        } else {
-            return None;
+    /// Returns one plan for all problems, if they have any remedy that changes the cluster, and one
+    /// for each such remedy of a note.
+    pub(super) fn all(report: &Report, node: u32, operator: &Operator) -> Vec<Self> {
+        let (problems, notes): (Vec<_>, Vec<_>) =
+            report.fixes().partition(|finding| finding["verdict"] == "problem");
+        let groups = [problems].into_iter().chain(notes.into_iter().map(|note| vec![note]));
+        let plan = |findings: Vec<&Value>| Self {
+            remedy: findings.iter().map(|finding| finding["remedy"].to_string()).collect(),
+            node,
+            steps: findings.iter().flat_map(|finding| steps(finding, node, operator)).collect(),
         };
-        let removed = remedy
-            .split_once("stopped on the removed nodes (")
-            .and_then(|(_, rest)| rest.split_once(')'));
-        let removed =
-            removed.into_iter().flat_map(|(ids, _)| ids.split(", ")).map(|id| id.parse().unwrap());
-        let stops = removed.filter(|node| operator.running().contains(node)).map(Step::Stop);
-        Some(Self { remedy: remedy.into(), node, steps: stops.chain(steps).collect() })
+        groups.filter(|findings| !findings.is_empty()).map(plan).collect()
     }
 
     fn follow(&self, operator: &mut Operator, counts: &Counts) {
@@ -293,26 +284,49 @@ impl Plan {
                 own.members.iter().filter_map(|node| after.0.get(node)).any(|view| view.is_quorate);
             assert!(is_quorate || !own.is_quorate || admits_loss, "the quorum is lost {context}");
         }
-        let members = after.0.get(&self.node).map(|view| &view.members[..]).unwrap_or_default();
-        let is_whole = own.members.iter().all(|member| members.contains(member));
+        let mut kept = own.members.clone();
+        kept.retain(|member| {
+            !self.steps.contains(&Step::Stop(*member)) || self.steps.contains(&Step::Start(*member))
+        });
+        let is_whole = kept.iter().all(|node| {
+            let view = after.0.get(node);
+            view.is_some_and(|view| kept.iter().all(|member| view.members.contains(member)))
+        });
         assert!(is_whole, "{self:?} has cost a member\nbefore: {before:?}\nafter: {after:?}");
     }
 }
 
-/// Makes the edit that a remedy names.
-fn edited(conf: &Conf, remedy: &str) -> Conf {
-    let mut conf = conf.clone();
-    if remedy.contains("remove `expected_votes`") {
-        conf.expected_votes = None;
+/// Returns the steps of a finding's remedy, by its `action`.
+fn steps(finding: &Value, node: u32, operator: &Operator) -> Vec<Step> {
+    let action = finding["action"].as_str().unwrap();
+    let mut file = operator.file(node).clone();
+    match action {
+        "remove_expected_votes" => file.expected_votes = None,
+        "remove_two_node" | "set_two_node" => file.two_node = action == "set_two_node",
+        "remove_wait_for_all" => file.wait_for_all = None,
+        _ => {}
     }
-    if remedy.contains("remove `two_node`") {
-        conf.two_node = false;
+    let stopped = finding["stop"].as_array().unwrap();
+    let running = operator.running().into_iter();
+    let mut steps =
+        Vec::from_iter(running.filter(|id| stopped.contains(&json!(id))).map(Step::Stop));
+    let write = Step::Write(HOSTS.into(), file);
+    match action {
+        "stop" => {}
+        "set_expected" => {
+            let command = finding["remedy"].as_str().unwrap().split('`').nth(1).unwrap();
+            let votes = command.rsplit(' ').next().unwrap().parse().unwrap();
+            steps.push(Step::SetExpected { at: node, votes });
+        }
+        "restart" | "remove_wait_for_all" => {
+            let members = operator.views().0[&node].members.clone();
+            steps.push(write);
+            steps.extend(members.into_iter().flat_map(|id| [Step::Stop(id), Step::Start(id)]));
+        }
+        "reload" | "raise_token" | "remove_expected_votes" | "remove_two_node" | "set_two_node" => {
+            steps.extend([write, Step::Reload(node)]);
+        }
+        _ => panic!("these histories do not need {finding}"),
     }
-    if remedy.contains("set `two_node: 1`") {
-        conf.two_node = true;
-    }
-    if remedy.contains("remove `wait_for_all: 0`") {
-        conf.wait_for_all = None;
-    }
-    conf
+    steps
 }

@@ -61,10 +61,11 @@ fn doctor_compares_the_file_with_a_running_daemon() {
     let reload = output(&node, "reload --timeout 1min");
     assert!(reload.status.success(), "{reload:?}");
     assert!(stderr(&reload).contains("a reload does not apply totem.transport"), "{reload:?}");
-    assert_problem(&node, "needs a restart of all nodes");
+    assert_eq!(Report::of_node(&node).plan(), ["full_restart"]);
     node.end(Signal::TERM);
     node.restart();
     assert_file_matches(&node);
+    assert!(text(&node, "doctor --timeout 1min").contains("a default build of corosync after"));
 
     // These reloads leave no trace of the running values in cmap.
     node.edit_config("transport: udpu", "");

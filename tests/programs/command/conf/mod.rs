@@ -1,8 +1,11 @@
 //! corosync.conf: its reader, `doctor`, `reload` and `fake corosync --config`.
 
+mod effects;
 mod fake;
 mod live;
+mod pair;
 mod reader;
+mod verdicts;
 
 /// One of the configurations with which the fake is compared with real daemons.
 fn sample(name: &str) -> String {

@@ -249,14 +249,34 @@ fn check_passes_if_any_release_accepts_the_file() {
 #[test]
 fn reload_skips_the_rules_of_a_start() {
     let reloads = |text: String, transport| {
-        Conf::parse(text.as_bytes()).unwrap().check_reload(transport).is_ok()
+        Conf::parse(text.as_bytes()).unwrap().check_reload(transport, "ipv6-4").is_ok()
     };
     assert!(reloads(with("totem", "version: 3; transport: tcp"), "knet"));
     assert!(reloads(with("quorum", "provider: other"), "knet"));
     assert!(!reloads(with("totem", "token: 100"), "knet"));
     assert!(!reloads(edited(BASE, "nodeid: 2", ""), "knet"));
     assert!(reloads(edited(BASE, "nodeid: 2", ""), "udpu"));
-    assert!(!reloads(with("totem", "secauth: on"), "udpu"));
+    assert!(reloads(with("totem", "secauth: on"), "udpu"));
+    assert!(reloads(with("totem", "ip_version: ipv6"), "knet"));
+    assert!(reloads(with("totem.interface", "linknumber: 8; mcastport: 1"), "knet"));
+    assert!(!reloads(with("totem.interface", "linknumber: 1; mcastport: 1"), "knet"));
+}
+
+#[test]
+fn default_build_of_the_development_branch_needs_knet_and_encryption() {
+    for (settings, expected) in [
+        ("token: 3000", None),
+        ("secauth: on", None),
+        ("crypto_cipher: aes128", None),
+        ("transport: udpu", Some("totem.transport")),
+        ("secauth: off", Some("totem.secauth")),
+        ("secauth: on; crypto_cipher: none", Some("totem.crypto_cipher")),
+    ] {
+        let checked =
+            Conf::parse(with("totem", settings).as_bytes()).unwrap().check_default_build();
+        let reason = checked.err().map(|error| error.reason);
+        assert_eq!(reason.as_ref().and_then(|text| text.split(' ').next()), expected, "{settings}");
+    }
 }
 
 #[test]

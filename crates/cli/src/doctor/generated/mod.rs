@@ -3,37 +3,45 @@
 //! Without sockets and processes, this covers far more histories than the command's own tests can.
 //! `QUORATE_HISTORIES=COUNT` or `FIRST..END` runs more of them.
 
+mod observe;
+mod plans;
+
+use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use corosync_cmap::{MemberStatus, Node};
 use quorate_tests::history::{
     Conf, HOSTS, History, Mix, Outcome, Simulation, Step, check, node_list, running, seeds,
 };
 use votequorum::{NodeId, NodeInfoFlags};
 
+use self::observe::{observe, observe_with_file};
 use super::finding::Verdict;
 use super::votes;
-use crate::conf::{Checked, File};
-use crate::consequences::{Change, Consequences, Edit, Refusal, predict};
-use crate::state::{Config, Observed, Quorate, Quorum, Split};
+use crate::conf::Difference;
+use crate::consequences::{self, Change, Consequences, Edit, Refusal, Report, predict};
+use crate::state::{Observed, Split};
 
-/// The keys that predictions read.
-const KEYS: [&str; 13] = [
-    "config.reload_in_progress",
-    "quorum.auto_tie_breaker",
-    "quorum.auto_tie_breaker_node",
-    "quorum.device.model",
-    "quorum.device.votes",
-    "quorum.expected_votes",
-    "quorum.two_node",
-    "quorum.wait_for_all",
-    "runtime.votequorum.atb_type",
-    "runtime.votequorum.ev_tracking_barrier",
-    "runtime.votequorum.highest_node_id",
-    "runtime.votequorum.lowest_node_id",
-    "runtime.votequorum.wait_for_all_status",
-];
+/// How many cases there were, and in how many of them something held.
+#[derive(Debug, Default)]
+struct Share {
+    all: Cell<u32>,
+    held: Cell<u32>,
+}
+
+impl Share {
+    fn count(&self, holds: bool) {
+        self.all.set(self.all.get() + 1);
+        self.held.set(self.held.get() + u32::from(holds));
+    }
+
+    #[track_caller]
+    fn assert_at_least(&self, percent: u32, what: &str) {
+        let (held, all) = (self.held.get(), self.all.get());
+        println!("{what}: {held} of {all}");
+        assert!(held > 0 && held * 100 >= all * percent, "{what}: only {held} of {all}");
+    }
+}
 
 #[test]
 fn at_most_one_partition_has_an_ok_quorum() {
@@ -48,34 +56,70 @@ fn at_most_one_partition_has_an_ok_quorum() {
 
 #[test]
 fn reloads_happen_as_predicted() {
-    check(seeds(40), Mix::Live, |history| {
+    let known = Share::default();
+    let refused = Share::default();
+    for mix in [Mix::Live, Mix::Edited] {
+        check(seeds(30), mix, |history| {
+            for_each_partition(history, |steps, node, simulation| {
+                for file in proposals(simulation.file(node)) {
+                    let predicted = check_reload(replay(history, steps), node, file);
+                    known.count(is_known(&predicted));
+                    refused.count(matches!(predicted.refusal, Refusal::Certain(_)));
+                }
+            });
+        });
+    }
+    known.assert_at_least(90, "predictions of both the quorum and the expected votes");
+    refused.assert_at_least(1, "refused reloads");
+}
+
+#[test]
+fn reload_that_is_safe_on_every_member_changes_no_membership_or_quorum() {
+    let safe = Share::default();
+    check(seeds(40), Mix::Edited, |history| {
         for_each_partition(history, |steps, node, simulation| {
-            for file in proposals(simulation.file(node)) {
-                check_reload(replay(history, steps), node, file);
+            let is_safe = |member| verdict(simulation, member) == consequences::Verdict::Safe;
+            let is_safe = members(simulation, node).into_iter().all(is_safe);
+            safe.count(is_safe);
+            if is_safe {
+                check_safe_reload(replay(history, steps), node);
             }
         });
     });
+    safe.assert_at_least(40, "safe reloads");
 }
 
 #[test]
 fn restarts_cost_no_more_than_predicted() {
+    let kept = Share::default();
     check(seeds(40), Mix::Live, |history| {
-        for_each_partition(history, |steps, node, _| check_restart(replay(history, steps), node));
+        for_each_partition(history, |steps, node, _| {
+            kept.count(check_restart(replay(history, steps), node));
+        });
     });
+    kept.assert_at_least(5, "restarts that are predicted to keep the quorum");
 }
 
 #[test]
 fn votes_change_as_predicted() {
+    let known = Share::default();
     check(seeds(40), Mix::Live, |history| {
         for_each_partition(history, |steps, at, _| {
             // Each step of a history tries other values.
             let votes = u32::try_from(steps % 5).unwrap();
-            let expected = Step::SetExpected { at, votes: votes + 1 };
-            check_votes(replay(history, steps), at, &expected, Change::ExpectedVotes(votes + 1));
-            let own = Step::SetVotes { at, node: at, votes };
-            check_votes(replay(history, steps), at, &own, Change::Votes(at.into(), votes));
+            for (step, change) in [
+                (Step::SetExpected { at, votes: votes + 1 }, Change::ExpectedVotes(votes + 1)),
+                (Step::SetVotes { at, node: at, votes }, Change::Votes(at.into(), votes)),
+            ] {
+                known.count(is_known(&check_votes(replay(history, steps), at, &step, change)));
+            }
         });
     });
+    known.assert_at_least(90, "predictions of both the quorum and the expected votes");
+}
+
+fn is_known(predicted: &Consequences) -> bool {
+    predicted.is_quorate.is_some() && predicted.expected_votes.is_some()
 }
 
 fn run(simulation: &mut Simulation, step: &Step) -> Outcome {
@@ -130,43 +174,10 @@ fn quorate_sides(simulation: &Simulation) -> usize {
     quorate.map(|node| members(simulation, node)).collect::<BTreeSet<_>>().len()
 }
 
-/// What the command would read on a node.
-fn observe(simulation: &Simulation, at: u32) -> Observed {
-    let cluster = simulation.cluster();
-    let (ring_id, members) = cluster.membership(at).unwrap();
-    let configured = node_list(cluster, at).into_iter().map(|(id, votes)| {
-        let mut node = Node::default();
-        node.id = NodeId::new(id);
-        node.votes = Some(votes);
-        node.status = members.contains(&node.id).then_some(MemberStatus::Joined);
-        node
-    });
-    let reports_quorum = is_quorate(simulation, at);
-    let infos = HOSTS.into_iter().filter_map(|host| cluster.node_info(at, host));
-    let quorum = Quorum {
-        quorate: if reports_quorum { Quorate::Yes } else { Quorate::No },
-        reports_quorum,
-        ring_id,
-        local: cluster.local_info(at).unwrap(),
-        members: members.into(),
-        nodes: infos.collect(),
-        token_age: Some(Duration::ZERO),
-        max_token_age: Duration::MAX,
-        token_error: None,
-    };
-    let entries =
-        KEYS.into_iter().filter_map(|key| Some((key, cluster.cmap_value(at, key)?.clone())));
-    Observed {
-        map: entries.collect(),
-        config: Config { nodes: configured.collect(), ..Config::default() },
-        quorum: Some(quorum),
-        links: None,
-    }
-}
-
-fn read_file(simulation: &Simulation, host: u32) -> Checked {
-    let file = File::given(&simulation.path(host), None, false);
-    Checked::parse(&file, &file.read().unwrap())
+fn verdict(simulation: &Simulation, node: u32) -> consequences::Verdict {
+    let (observed, file) = observe_with_file(simulation, node);
+    let predicted = predict((&observed).into(), Change::Reload(Some(&file), &Edit::None));
+    Report::new((&observed).into(), &file, &predicted).verdict
 }
 
 fn assert_one_ok_partition(simulation: &Simulation) {
@@ -188,37 +199,59 @@ fn assert_one_ok_partition(simulation: &Simulation) {
     }
 }
 
-fn check_reload(mut simulation: Simulation, node: u32, file: Conf) {
+fn check_reload(mut simulation: Simulation, node: u32, file: Conf) -> Consequences {
     let context = format!("on node {node}, reloading `{file}`");
     simulation.apply(&Step::Write(HOSTS.into(), file));
-    let file = read_file(&simulation, node);
-    let predicted =
-        predict((&observe(&simulation, node)).into(), Change::Reload(Some(&file), &Edit::None));
+    let (observed, file) = observe_with_file(&simulation, node);
+    let predicted = predict((&observed).into(), Change::Reload(Some(&file), &Edit::None));
     let sides = quorate_sides(&simulation);
     let mut departed = members(&simulation, node);
 
-    assert_eq!(simulation.apply(&Step::Reload(node)), Outcome::Done, "{context}");
+    let is_refused = matches!(predicted.refusal, Refusal::Certain(_));
+    assert_eq!(simulation.apply(&Step::Reload(node)) != Outcome::Done, is_refused, "{context}");
     // Settling would also start a quorum device that the file has added.
     if !predicted.expelled.is_empty() {
         simulation.settle();
     }
     if predicted.expelled.contains(&node.into()) {
-        return assert_eq!(members(&simulation, node), [node], "{context}");
-    }
-    if members(&simulation, node).iter().any(|member| !departed.contains(member)) {
+        assert_eq!(members(&simulation, node), [node], "{context}");
+    } else if members(&simulation, node).iter().any(|member| !departed.contains(member)) {
         // The prediction is for the time until then.
-        return assert_ne!(predicted.added, [], "a node has joined {context}");
+        let may_change_key = file.differences.iter().any(Difference::cuts_off)
+            || file.key_doubt((&observed).into()).is_some();
+        assert!(may_change_key || !predicted.added.is_empty(), "a node has joined {context}");
+    } else {
+        departed.retain(|member| !members(&simulation, node).contains(member));
+        let departed = Vec::from_iter(departed.into_iter().map(NodeId::new));
+        assert_eq!(predicted.expelled, departed, "{context}");
+        assert_came_true(&predicted, &simulation, node, sides, &context);
     }
-    departed.retain(|member| !members(&simulation, node).contains(member));
-    assert_eq!(
-        predicted.expelled,
-        Vec::from_iter(departed.into_iter().map(NodeId::new)),
-        "{context}"
-    );
-    assert_came_true(&predicted, &simulation, node, sides, &context);
+    predicted
 }
 
-fn check_votes(mut simulation: Simulation, node: u32, step: &Step, change: Change<'_>) {
+/// Each member reloads its own file and key. A restart afterwards holds no surprise either.
+fn check_safe_reload(mut simulation: Simulation, node: u32) {
+    let state = |simulation: &Simulation| {
+        (members(simulation, node), simulation.qnetd(node).map(str::to_owned))
+    };
+    let before = state(&simulation);
+    let was_quorate = is_quorate(&simulation, node);
+    let sides = quorate_sides(&simulation);
+    assert_eq!(run(&mut simulation, &Step::Reload(node)), Outcome::Done, "on node {node}");
+    assert_eq!(state(&simulation), before, "after a reload on node {node}");
+    assert!(is_quorate(&simulation, node) || !was_quorate, "node {node} has lost its quorum");
+    assert!(quorate_sides(&simulation) <= sides.max(1), "node {node} has split the cluster");
+    run(&mut simulation, &Step::Stop(node));
+    run(&mut simulation, &Step::Start(node));
+    assert_eq!(state(&simulation), before, "after a restart of node {node}");
+}
+
+fn check_votes(
+    mut simulation: Simulation,
+    node: u32,
+    step: &Step,
+    change: Change<'_>,
+) -> Consequences {
     let predicted = predict((&observe(&simulation, node)).into(), change);
     let sides = quorate_sides(&simulation);
     let is_refused = matches!(simulation.apply(step), Outcome::Refused(_));
@@ -228,6 +261,7 @@ fn check_votes(mut simulation: Simulation, node: u32, step: &Step, change: Chang
         "{step}: {predicted:?}"
     );
     assert_came_true(&predicted, &simulation, node, sides, &step.to_string());
+    predicted
 }
 
 /// `sides` were quorate before the change.
@@ -250,14 +284,14 @@ fn assert_came_true(
     assert!(is_foreseen || quorate_sides(simulation) <= sides.max(1), "{context}");
 }
 
-/// Restarts the members in turn, unless a remedy would not advise that.
-fn check_restart(mut simulation: Simulation, node: u32) {
+/// Restarts the members in turn, unless a remedy would not advise that. Returns whether the
+/// quorum was predicted to last.
+fn check_restart(mut simulation: Simulation, node: u32) -> bool {
     simulation.apply(&Step::Write(HOSTS.into(), simulation.file(node).clone()));
-    let observed = observe(&simulation, node);
-    let predicted =
-        predict((&observed).into(), Change::Restart(Some(&read_file(&simulation, node))));
+    let (observed, file) = observe_with_file(&simulation, node);
+    let predicted = predict((&observed).into(), Change::Restart(Some(&file)));
     if predicted.endangers_missing_nodes() || !predicted.unlisted.is_empty() {
-        return;
+        return false;
     }
     if predicted.endangers_removed_nodes() {
         for removed in &predicted.removed {
@@ -274,4 +308,5 @@ fn check_restart(mut simulation: Simulation, node: u32) {
         let has_quorum = members.iter().any(|member| is_quorate(&simulation, *member));
         assert!(has_quorum || !keeps_quorum, "{context}");
     }
+    keeps_quorum
 }

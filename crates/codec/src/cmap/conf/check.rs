@@ -45,7 +45,8 @@ pub enum Release {
     V3_0,
     /// corosync 3.1.7.
     V3_1,
-    /// The development branch after 3.1.10, with any of its build options.
+    /// The development branch after 3.1.10, with any of its build options. See
+    /// [`Conf::check_default_build`].
     Development,
 }
 
@@ -85,25 +86,50 @@ impl Conf {
         self.check_system()?;
         self.check_totem(release)?;
         self.check_crypto(release)?;
+        if self.uses_key() && self.transport() != "knet" {
+            return self.refuse("totem.transport", "must be knet with crypto_hash or secauth");
+        }
         self.check_links()?;
         self.check_links_at_start()?;
         self.check_timeouts(release)
     }
 
-    /// Checks only the rules for which a daemon that runs with `transport` refuses a reload.
+    /// Checks only the rules for which a daemon refuses a reload. It keeps the `transport` and the
+    /// `ip_version` that it has started with.
     ///
     /// # Errors
     ///
     /// Fails if no such daemon would reload this file, whatever its addresses are.
-    pub fn check_reload(&self, transport: &str) -> Result<(), Error> {
-        const KEY: &str = "totem.transport";
+    pub fn check_reload(&self, transport: &str, ip_version: &str) -> Result<(), Error> {
         let mut running = self.clone();
-        running.insert(KEY, transport.into(), self.line(KEY).unwrap_or(1));
+        for (key, value) in [("totem.transport", transport), ("totem.ip_version", ip_version)] {
+            running.insert(key, value.into(), self.line(key).unwrap_or(1));
+        }
         running.check_links()?;
         in_any_release(|release| {
             running.check_crypto(release)?;
             running.check_timeouts(release)
         })
+    }
+
+    /// Checks the rules that the development branch adds unless it is built with `--enable-udpu` and
+    /// `--enable-unencrypted`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the file selects `udp` or `udpu`, or turns the cipher or the hash off.
+    pub fn check_default_build(&self) -> Result<(), Error> {
+        if self.transport() != "knet" {
+            return self.refuse("totem.transport", "must be knet");
+        }
+        for key in ["totem.crypto_cipher", "totem.crypto_hash"] {
+            // Without either setting, this build encrypts.
+            let setting = [key, "totem.secauth"].into_iter().find(|key| self.get(key).is_some());
+            if let Some(setting) = setting.filter(|_| !self.has_crypto(key)) {
+                return self.refuse(setting, "must not turn encryption off");
+            }
+        }
+        Ok(())
     }
 
     /// Checks only the rules of the quorum provider, which `corosync -t` does not check.
@@ -214,18 +240,14 @@ impl Conf {
         if release != Release::Development && cipher.is_some_and(|name| name.ends_with("-ctr")) {
             return self.refuse("totem.crypto_cipher", "must be none, aes256, aes192 or aes128");
         }
-        let is_secure = secauth == Some("on");
-        let is_on = |name: Option<&str>| name.map_or(is_secure, |name| name != "none");
         // Unless `secauth` resets it, the development branch defaults to sha256.
         let has_default = release == Release::Development && secauth.is_none() && hash.is_none();
-        if is_on(cipher) && !is_on(hash) && !has_default {
+        let has_hash = self.has_crypto("totem.crypto_hash") || has_default;
+        if self.has_crypto("totem.crypto_cipher") && !has_hash {
             return self.refuse("totem.crypto_hash", "must not be none with a crypto_cipher");
         }
-        if !is_on(cipher) && !is_on(hash) {
+        if !self.uses_key() {
             return Ok(());
-        }
-        if self.transport() != "knet" {
-            return self.refuse("totem.transport", "must be knet with crypto_hash or secauth");
         }
         if self.get("totem.keyfile").is_some() {
             return self.check_not_empty("totem.keyfile");
@@ -348,12 +370,8 @@ impl Conf {
         for node in nodes.iter().filter(|node| !node.links().is_empty()) {
             self.check_node(node, &links)?;
         }
-        self.check_interface_numbers(&links)?;
-        for link in links {
-            self.check_addresses(&nodes, link)?;
-            self.check_one_of(&format!("totem.interface.{link}.knet_transport"), &["udp", "sctp"])?;
-        }
-        Ok(())
+        self.check_interface_numbers(|link| link >= MAX_LINKS || links.contains(&link))?;
+        links.into_iter().try_for_each(|link| self.check_addresses(&nodes, link))
     }
 
     /// Checks the rules for nodes and links that a reload skips.
@@ -373,6 +391,7 @@ impl Conf {
             return self.refuse("totem.transport", "must be knet with several links");
         }
         check_unique_ids(&nodes)?;
+        self.check_interface_numbers(|link| link < MAX_LINKS)?;
         for link in links {
             self.check_interface(link)?;
             self.check_multicast(
@@ -426,8 +445,7 @@ impl Conf {
             let text = quoted(text.as_bytes());
             return self.refuse(key, &format!("is no address or host name: {text}"));
         };
-        let default = if self.transport() == "udp" { "ipv4" } else { "ipv6-4" };
-        match self.text("totem.ip_version").unwrap_or(default) {
+        match self.ip_version() {
             "ipv4" if is_only_ipv6(address) => {
                 self.refuse(key, "is an IPv6 address, but totem.ip_version is ipv4")
             }
@@ -440,19 +458,19 @@ impl Conf {
     }
 
     /// Any setting in an `interface` creates its link, which then needs the nodes' addresses.
-    fn check_interface_numbers(&self, links: &[u8]) -> Result<(), Error> {
+    fn check_interface_numbers(&self, is_valid: impl Fn(u8) -> bool) -> Result<(), Error> {
         for (key, setting) in self.settings() {
             let Some((link, name)) = interface_key(key.as_str()) else { continue };
             // With udp, only `bindnetaddr` creates the link.
             if self.transport() == "udp" && name != "bindnetaddr" {
                 continue;
             }
-            let reason = if link >= MAX_LINKS {
-                format!("linknumber {link} is beyond the last link, which is 7")
-            } else if !links.contains(&link) {
-                format!("the interface is for link {link}, but no node has a ring{link}_addr")
-            } else {
+            let reason = if is_valid(link) {
                 continue;
+            } else if link >= MAX_LINKS {
+                format!("linknumber {link} is beyond the last link, which is 7")
+            } else {
+                format!("the interface is for link {link}, but no node has a ring{link}_addr")
             };
             return Err(Error::new(setting.line, reason));
         }
@@ -461,6 +479,7 @@ impl Conf {
 
     fn check_interface(&self, link: u8) -> Result<(), Error> {
         let key = |name: &str| format!("totem.interface.{link}.{name}");
+        self.check_one_of(&key("knet_transport"), &["udp", "sctp"])?;
         if self.transport() != "udp" && self.number(&key("ttl")).is_some_and(|ttl| ttl != 1) {
             return self.refuse(&key("ttl"), "must be 1 unless totem.transport is udp");
         }
@@ -549,7 +568,7 @@ fn interface_key(key: &str) -> Option<(u8, &str)> {
 }
 
 /// Parses an address as `getaddrinfo` does without a lookup. The scope of IPv6 is dropped.
-fn parse_ip(text: &str) -> Option<IpAddr> {
+pub fn parse_ip(text: &str) -> Option<IpAddr> {
     let unscoped = text.split_once('%').map_or(text, |(address, _)| address);
     match unscoped.parse::<Ipv6Addr>() {
         Ok(address) => Some(address.into()),

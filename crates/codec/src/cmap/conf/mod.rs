@@ -1,6 +1,6 @@
 //! Reads `corosync.conf` into the cmap keys that a daemon makes of it.
 //!
-//! This module is shared by the command and the fake corosync. It is not part of the public API.
+//! This module is shared by the command, the replica and the fake corosync. It is not part of the public API.
 //!
 //! [`Conf::parse`] accepts what the parser of any corosync 3 release accepts, up to [`MAX_LEN`]
 //! bytes. As in corosync, a line has at most 510 bytes and a key at most 254, which limits nesting
@@ -9,6 +9,7 @@
 mod check;
 mod keys;
 mod syntax;
+mod votes;
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};
@@ -16,8 +17,9 @@ use std::net::Ipv4Addr;
 
 use super::{Key, Value};
 
-pub use self::check::Release;
+pub use self::check::{Release, parse_ip};
 pub use self::keys::dscp;
+pub use self::votes::ConfiguredVotes;
 
 /// The maximum size of a file, in bytes. 384 nodes with eight links take about a tenth of it.
 pub const MAX_LEN: usize = 1 << 20;
@@ -165,6 +167,22 @@ impl Conf {
         self.text("totem.transport").unwrap_or("knet")
     }
 
+    /// Returns `totem.ip_version`, or its default.
+    pub fn ip_version(&self) -> &str {
+        self.text("totem.ip_version").unwrap_or_else(|| default_ip_version(self.transport()))
+    }
+
+    /// Returns `true` if the file turns on a cipher or a hash, which both need the key.
+    pub fn uses_key(&self) -> bool {
+        self.has_crypto("totem.crypto_cipher") || self.has_crypto("totem.crypto_hash")
+    }
+
+    /// `key` sets the cipher or the hash. `secauth` provides the default of both.
+    fn has_crypto(&self, key: &str) -> bool {
+        let is_secure = self.text("totem.secauth") == Some("on");
+        self.text(key).map_or(is_secure, |name| name != "none")
+    }
+
     /// Returns `true` if a quorum device is configured.
     pub fn has_device(&self) -> bool {
         self.text("quorum.device.model").is_some_and(|model| !model.is_empty())
@@ -223,6 +241,11 @@ impl<'a> Node<'a> {
 pub fn node_key(key: &str) -> Option<(u32, &str)> {
     let (position, name) = key.strip_prefix("nodelist.node.")?.split_once('.')?;
     Some((position.parse().ok()?, name))
+}
+
+/// Returns the default of `totem.ip_version` with a transport.
+pub fn default_ip_version(transport: &str) -> &'static str {
+    if transport == "udp" { "ipv4" } else { "ipv6-4" }
 }
 
 /// Returns `true` if a reload leaves the value of `key` in cmap as it is.

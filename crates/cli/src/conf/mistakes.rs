@@ -1,0 +1,111 @@
+//! Mistakes that corosync accepts, but that keep a node or the quorum device out of the cluster.
+
+use std::collections::BTreeMap;
+
+use quorate_codec::cmap::conf::{Conf, Node, parse_ip};
+use votequorum::NodeId;
+
+use super::device;
+use super::host::{Address, Host, addresses};
+use crate::bytes::printable;
+use crate::state::Running;
+
+/// Describes each mistake, with its fix.
+pub(super) fn find(conf: &Conf, host: &Host, running: Running<'_>) -> Vec<String> {
+    let mistakes = [
+        shared_address(conf, host),
+        loopback_name(conf, host),
+        missing_address(conf, host, running),
+        other_entry(conf, host, running),
+        device::mistake(conf),
+    ];
+    mistakes.into_iter().flatten().map(printable).collect()
+}
+
+/// Describes a name that the file moves from one node to another.
+///
+/// That is a mistake unless it corrects one, and only the host with that name can tell.
+pub(super) fn moved_name(conf: &Conf, running: Running<'_>) -> Option<String> {
+    let nodes = conf.nodes();
+    nodes.iter().find_map(|node| {
+        let name = node.name()?;
+        let id = NodeId::new(node.id()?);
+        let has_it =
+            running.config.nodes.get(id).is_some_and(|own| own.name.as_deref() == Some(name));
+        let owner = running.config.nodes.by_name(name).filter(|_| !has_it)?.id;
+        nodes.iter().any(|other| other.id() == Some(owner.get())).then(|| {
+            printable(format_args!(
+                "node {id} gets the name {name} of node {owner}: at its next start, a host of that \
+                 name may take the wrong entry, and then cannot join"
+            ))
+        })
+    })
+}
+
+fn shared_address(conf: &Conf, host: &Host) -> Option<String> {
+    let mut owners = BTreeMap::new();
+    addresses(conf).find_map(|(node, link, text)| {
+        let Address::Known(address) = host.resolve(text, conf.ip_version()) else { return None };
+        let other = owners.insert((link, address), node)?;
+        Some(format!(
+            "{} and {} both have the address {address} on link {link}: correct one",
+            label(&other),
+            label(&node)
+        ))
+    })
+}
+
+fn loopback_name(conf: &Conf, host: &Host) -> Option<String> {
+    let known = || {
+        addresses(conf).filter_map(|(_, link, text)| match host.resolve(text, conf.ip_version()) {
+            Address::Known(address) => Some((link, text, address)),
+            _ => None,
+        })
+    };
+    let (link, name, address) =
+        known().find(|(_, text, address)| address.is_loopback() && parse_ip(text).is_none())?;
+    known().any(|(other, _, address)| other == link && !address.is_loopback()).then(|| {
+        format!(
+            "{name} resolves to the loopback address {address} here, with which a node cannot join: \
+             fix /etc/hosts, or write the IP address"
+        )
+    })
+}
+
+/// An address of this node that is new, and that no interface has. knet binds to it all the same.
+fn missing_address(conf: &Conf, host: &Host, running: Running<'_>) -> Option<String> {
+    let local = running.local()?;
+    let listed = || conf.nodes().into_iter().find(|node| node.id() == Some(local.get()));
+    // A daemon that runs alone with a placeholder file gets its id only from this one.
+    let own = if running.config.nodes.len() > 1 { listed() } else { host.named_entry(conf) }?;
+    own.links().into_iter().find_map(|link| {
+        let Address::Known(address) = host.resolve(own.address(link)?, conf.ip_version()) else {
+            return None;
+        };
+        let in_use = running.links.and_then(|links| parse_ip(links.local_address(link)?));
+        (host.foreign.contains(&address) && in_use != Some(address)).then(|| {
+            format!(
+                "{address}, this node's `ring{link}_addr`, is not an address of this host: give an \
+                 interface that address, or correct the file"
+            )
+        })
+    })
+}
+
+/// corosync finds its entry by the host's name before it tries addresses.
+fn other_entry(conf: &Conf, host: &Host, running: Running<'_>) -> Option<String> {
+    let local = running.local().filter(|_| running.config.nodes.len() > 1)?;
+    let entry = host.named_entry(conf)?;
+    let is_listed = conf.nodes().iter().any(|node| node.id() == Some(local.get()));
+    (is_listed && entry.id()? != local.get()).then(|| {
+        format!(
+            "this is node {local}, but {} has this host's name: at its next start, corosync takes \
+             that entry and cannot join. Correct the names",
+            label(&entry)
+        )
+    })
+}
+
+fn label(node: &Node<'_>) -> String {
+    node.id().map_or_else(|| format!("the node in line {}", node.line), |id| format!("node {id}"))
+}

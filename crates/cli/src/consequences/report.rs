@@ -1,0 +1,279 @@
+//! Puts the consequences of a change into words, and judges a reload.
+
+use super::{Consequences, Outdated, Refusal};
+use crate::conf::{Apart, Checked, Difference, Takes};
+use crate::output::join;
+use crate::state::{Running, Split};
+
+/// What an operator should know before a reload.
+#[derive(Debug)]
+pub(crate) struct Report {
+    pub(crate) verdict: Verdict,
+    /// The harm that the reload does, or may do.
+    pub(crate) warnings: Vec<String>,
+    /// What the outcome depends on, and this node cannot tell.
+    pub(crate) unknown: Vec<String>,
+}
+
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub(crate) enum Verdict {
+    Safe,
+    Unknown,
+    Risky,
+    Refused,
+}
+
+impl Report {
+    /// `consequences` are those of reloading `file`.
+    pub(crate) fn new(running: Running<'_>, file: &Checked, consequences: &Consequences) -> Self {
+        let warnings = consequences.warnings(running, Some(file));
+        let unknown = consequences.unknown(running, file);
+        let verdict = match consequences.refusal {
+            Refusal::Certain(_) => Verdict::Refused,
+            _ if !warnings.is_empty() => Verdict::Risky,
+            _ if !unknown.is_empty() => Verdict::Unknown,
+            _ => Verdict::Safe,
+        };
+        Self { verdict, warnings, unknown }
+    }
+}
+
+impl Verdict {
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Safe => "safe",
+            Self::Unknown => "unknown",
+            Self::Risky => "risky",
+            Self::Refused => "refused",
+        }
+    }
+}
+
+impl Consequences {
+    /// Describes the problems that should stop the file from being applied, each with its fix.
+    pub(crate) fn obstacles(&self, running: Running<'_>) -> Vec<String> {
+        if let Some(accepted) = &self.if_accepted {
+            return accepted.obstacles(running);
+        }
+        let mut obstacles = self.mistakes.clone();
+        obstacles.extend(self.outdated.as_ref().map(|outdated| outdated.text(running)));
+        if !self.unlisted.is_empty() {
+            obstacles.push(self.unlisted_text(running));
+        }
+        if !self.stranded.is_empty() {
+            obstacles.push(format!(
+                "a reload may expel {}, which only the removed links reach: repair another link",
+                running.names(&self.stranded)
+            ));
+        }
+        obstacles
+    }
+
+    fn unlisted_text(&self, running: Running<'_>) -> String {
+        let nodes = running.names(&self.unlisted);
+        let ids = join(&self.unlisted, ", ");
+        let effect = match self.expelled.is_empty() {
+            true => format!("corosync would go on running on {nodes}"),
+            false => format!("a reload expels {nodes}"),
+        };
+        format!(
+            "{effect}, as the file has no nodeid {ids}. Restore that; or, to remove or renumber a node, \
+             stop its corosync first"
+        )
+    }
+
+    /// Describes the loss of quorum and the risk of split brain that the change brings.
+    pub(crate) fn costs(&self, running: Running<'_>) -> Vec<String> {
+        let loss = match (self.was_quorate, self.is_quorate) {
+            (Some(true), Some(false)) if !self.added.is_empty() => {
+                Some("this partition loses its quorum until enough other nodes join")
+            }
+            (Some(true), Some(false)) => Some("this partition loses its quorum"),
+            (Some(true), None) => Some("this partition may lose its quorum"),
+            (None, _) => Some("the effect on the quorum is unknown, because it is not decided"),
+            _ => None,
+        };
+        let interruption =
+            self.interruption.map(|when| format!("this partition may lose its quorum {when}"));
+        let is_final = self.is_quorate == Some(false) || interruption.is_none();
+        let loss = loss.filter(|_| is_final).map(String::from).or(interruption);
+        loss.into_iter().chain(self.split_text(running)).collect()
+    }
+
+    fn split_text(&self, running: Running<'_>) -> Option<String> {
+        const KEEP_OFF: &str = "Keep the missing nodes off until they can join this partition";
+        let is_gain = self.was_quorate == Some(false) && self.may_gain();
+        let gain = match self.is_quorate {
+            Some(true) => "this partition gains quorum",
+            _ => "this partition may gain quorum",
+        };
+        let absent = [&self.missing[..], &self.removed].concat();
+        let risk = match self.split {
+            Split::Now if self.adds_split => {
+                "two partitions may be quorate at once (split brain)".to_owned()
+            }
+            Split::Later if self.adds_split => {
+                "two partitions can both be quorate if nodes lose each other (split brain)"
+                    .to_owned()
+            }
+            _ if is_gain && !absent.is_empty() => {
+                let missing = running.names(&absent);
+                return Some(format!(
+                    "{gain} without {missing}, whose votes cannot be seen from here"
+                ));
+            }
+            _ => return None,
+        };
+        let risk = if is_gain { format!("{gain}, and {risk}") } else { risk };
+        Some(match (self.missing.is_empty(), self.removed.is_empty()) {
+            (false, _) => format!("{risk}. {KEEP_OFF}"),
+            (true, false) => format!("{risk}. Keep {} off", running.names(&self.removed)),
+            (true, true) => risk,
+        })
+    }
+
+    /// Returns all warnings about a reload of `file`.
+    pub(crate) fn warnings(&self, running: Running<'_>, file: Option<&Checked>) -> Vec<String> {
+        let mut warnings = Vec::new();
+        let refusal = match &self.refusal {
+            Refusal::Certain(reason) => Some(reason),
+            Refusal::No | Refusal::Possible(_) => None,
+        };
+        warnings.extend(refusal.map(|reason| format!("corosync refuses this: {reason}")));
+        let is_new = |error: &&String| refusal.is_none_or(|reason| !error.contains(&**reason));
+        if let Some(error) = self.start_error.as_ref().filter(is_new) {
+            warnings.push(format!("corosync would not start with this file: {error}"));
+        }
+        match &self.if_accepted {
+            Some(accepted) => {
+                let harms = accepted.harms(running, file).into_iter();
+                warnings.extend(harms.map(|harm| format!("if it were accepted: {harm}")));
+            }
+            None if refusal.is_none() => warnings.extend(self.harms(running, file)),
+            None => {}
+        }
+        warnings
+    }
+
+    /// The warnings about a reload that corosync accepts.
+    fn harms(&self, running: Running<'_>, file: Option<&Checked>) -> Vec<String> {
+        let mut harms = self.obstacles(running);
+        // Without votequorum there is no quorum to lose.
+        if running.quorum.is_some() {
+            harms.extend(self.costs(running));
+        }
+        if self.needs_same_file {
+            harms.push("this node may lose its quorum unless every member has this file".into());
+        }
+        let Some(file) = file else { return harms };
+        harms.extend(self.cut_off_text(running, file));
+        harms.extend(self.left_behind_text(running, file));
+        harms.extend(file.moved_name.clone());
+        if leaves_version(running, file) {
+            let text =
+                "config_version is not raised, so a node with the old file can join unnoticed";
+            harms.push(text.into());
+        }
+        for takes in [Takes::FullRestart, Takes::DeviceRestart, Takes::Restart] {
+            if let Some(list) = Difference::list(file.taking(takes)) {
+                harms.push(format!("a reload does not apply {list}; that needs {}", takes.text()));
+            }
+        }
+        if file.has(Takes::DeviceRestart) {
+            let text = "a node whose corosync-qdevice restarts alone uses other settings than the rest: \
+                qnetd may reject it, and with two qnetds both sides of a partition can be quorate \
+                (split brain)";
+            harms.push(text.into());
+        }
+        harms
+    }
+
+    fn cut_off_text(&self, running: Running<'_>, file: &Checked) -> Option<String> {
+        let changes = Difference::list(file.differences.iter().filter(|change| change.cuts_off()))?;
+        let split = match self.split {
+            Split::Impossible => "",
+            Split::Later | Split::Now => ", and both sides may stay quorate (split brain)",
+        };
+        (running.members().len() > 1).then(|| {
+            format!(
+                "every member needs {changes} before the reload: one without it is cut off{split}"
+            )
+        })
+    }
+
+    /// Says which nodes miss the reload, if they cannot join with their old file or key.
+    pub(crate) fn left_behind_text(&self, running: Running<'_>, file: &Checked) -> Option<String> {
+        let needs = if file.differences.iter().any(Difference::cuts_off) {
+            "this file and its key"
+        } else if file.differences.iter().any(|change| change.key == "totem.config_version") {
+            "this file"
+        } else {
+            return None;
+        };
+        let missing = running.names(&self.missing);
+        (!self.missing.is_empty())
+            .then(|| format!("only members reload: {missing} cannot join without {needs}"))
+    }
+
+    /// What the outcome of reloading `file` depends on, and this node cannot tell.
+    fn unknown(&self, running: Running<'_>, file: &Checked) -> Vec<String> {
+        let mut unknown = Vec::new();
+        if let Refusal::Possible(reason) = &self.refusal {
+            unknown.push(format!("whether corosync accepts the file: {reason}"));
+        }
+        unknown.extend(file.doubts(running));
+        if running.config.has_reload_failed {
+            let text = "the settings that the file removes: the last reload has failed, and may have \
+                deleted them from cmap";
+            unknown.push(text.into());
+        }
+        if running.quorum.is_none() {
+            unknown.push("the quorum: votequorum does not answer".into());
+        } else if self.was_quorate.is_some() && self.is_quorate.is_none() {
+            unknown
+                .push("the quorum: it depends on timing, or on state that corosync hides".into());
+        }
+        let is_shared = file.differences.iter().any(|change| change.apart != Apart::Harmless);
+        if running.foreign_votes().is_some() || running.has_several_versions() {
+            let text = "the files of the other members: their votes or versions differ from this \
+                node's configuration, and each reloads its own file";
+            unknown.push(text.into());
+        } else if is_shared && running.members().len() > 1 {
+            let text = "the files of the other members: each reloads its own, and all of them need \
+                this change";
+            unknown.push(text.into());
+        }
+        if !self.added.is_empty() {
+            let added = join(&self.added, ", ");
+            unknown
+                .push(format!("whether the added nodes ({added}) run: this holds until they join"));
+        }
+        if is_shared && !self.missing.is_empty() {
+            let missing = running.names(&self.missing);
+            unknown.push(format!("the state of {missing}: only members reload"));
+        }
+        unknown
+    }
+}
+
+/// Whether a file was edited, but still has the `config_version` that the cluster runs.
+pub(crate) fn leaves_version(running: Running<'_>, file: &Checked) -> bool {
+    let is_edited = |change: &Difference| change.is_edit && change.takes != Takes::Nothing;
+    running.config.version.is_some_and(|version| version > 0)
+        && running.config.nodes.len() > 1
+        && file.differences.iter().any(is_edited)
+        && file.differences.iter().all(|change| change.key != "totem.config_version")
+}
+
+impl Outdated {
+    fn text(&self, running: Running<'_>) -> String {
+        let Self { version, newest, source } = self;
+        let fix = match source {
+            Some(node) => format!("Fetch the current file from {}", running.config.name(*node)),
+            None => "Restore the current file, or raise config_version in this one".into(),
+        };
+        format!(
+            "the file is outdated: it has config_version {version}, and the cluster runs {newest}. {fix}"
+        )
+    }
+}

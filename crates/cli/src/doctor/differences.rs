@@ -1,0 +1,199 @@
+//! The steps that apply the differences between corosync.conf and what runs.
+
+use std::collections::BTreeSet;
+
+use quorate_codec::cmap::conf::Conf;
+
+use super::adviser::Adviser;
+use super::finding::{Check, Finding};
+use super::remedy::{Action, Remedy};
+use crate::conf::{Checked, Difference, Takes};
+use crate::consequences::{Change, Edit, predict};
+use crate::output::join;
+
+/// Returns a finding for each step, in the order in which they must be taken.
+pub(super) fn check(file: &Checked, conf: &Conf, adviser: Adviser<'_>) -> Vec<Finding> {
+    let mut findings = match Difference::list(file.differences.iter()) {
+        None => without_differences(file, adviser).into_iter().collect(),
+        Some(all) => match one_remedy(file, conf, adviser) {
+            Some(remedy) => vec![Finding::problem(Check::Config, differs(file, &all), remedy)],
+            None => steps(file, adviser),
+        },
+    };
+    if let Some(doubt) = file.key_doubt(adviser.running) {
+        let remedy = "unless all nodes have reloaded this key, compare `sha256sum` of the key file on \
+            all of them: a node with another key is cut off when it reloads or restarts";
+        findings
+            .push(Finding::not_checked(Check::Config, doubt).about("the key is").remedy(remedy));
+    }
+    // Until the first reload, cmap has what the device has read.
+    let uses_qnetd = conf.has_device() && conf.get("quorum.device.net.host").is_some();
+    if uses_qnetd && file.host.device.is_none() && adviser.running.map.was_reloaded() {
+        let why = "it does not answer here, or this user is not root";
+        let part = "the settings that corosync-qdevice uses are";
+        findings.push(Finding::not_checked(Check::Config, why).about(part));
+    }
+    findings
+}
+
+fn differs(file: &Checked, list: &str) -> String {
+    format!("{} differs from the running configuration: {list}", file.name)
+}
+
+/// A reload copies the node list into cmap even if the daemon's own id is gone, and one that is refused
+/// has already deleted keys. Then cmap is no evidence of what runs, and other findings say why.
+fn without_differences(file: &Checked, adviser: Adviser<'_>) -> Option<Finding> {
+    let name = &file.name;
+    if !file.mistakes.is_empty() {
+        let what = format!("{name} has a mistake that corosync accepts");
+        return Some(Finding::problem(Check::Config, what, file.mistakes.join(". Also, ")));
+    }
+    let config = adviser.running.config;
+    let is_unlisted = adviser.running.local().is_some_and(|local| config.omits(local));
+    (!is_unlisted && !config.has_reload_failed)
+        .then(|| Finding::ok(Check::Config, format!("{name} matches the running configuration")))
+}
+
+/// The remedy for all differences at once, if the file needs a fix or a reload cannot start the work.
+fn one_remedy(file: &Checked, conf: &Conf, adviser: Adviser<'_>) -> Option<Remedy> {
+    let relink = (file.has(Takes::Relink) && !file.has(Takes::FullRestart))
+        .then(|| relink(file, conf, adviser))
+        .flatten();
+    let restarts_all =
+        relink.is_none() && (file.has(Takes::FullRestart) || file.has(Takes::Relink));
+    let change = match restarts_all {
+        true => Change::FullRestart(Some(file)),
+        false => Change::Reload(Some(file), &Edit::None),
+    };
+    let remedy = overcome_obstacles(change, adviser)
+        .or_else(|| restarts_all.then(|| full_restart(adviser)))
+        .or(relink)?;
+    Some(match file.taking(Takes::Relink).any(|change| !change.is_edit) {
+        true => remedy.option_of(
+            "unless the node has moved, correct its name in /etc/hosts or DNS. If it has: ",
+        ),
+        false => remedy,
+    })
+}
+
+/// Such a file needs a fix, not the steps that would apply it.
+fn overcome_obstacles(change: Change<'_>, adviser: Adviser<'_>) -> Option<Remedy> {
+    let consequences = predict(adviser.running, change);
+    let obstacles = consequences.obstacles(adviser.running);
+    let text = obstacles.join(". Also, ");
+    match obstacles.len() {
+        0 => None,
+        1 if !consequences.unlisted.is_empty() => {
+            Some(adviser.apply_file(Action::Stop(consequences.unlisted), &text))
+        }
+        _ => Some(text.into()),
+    }
+}
+
+/// A restart applies the whole file on one node, and so comes after what all nodes must change together.
+fn steps(file: &Checked, adviser: Adviser<'_>) -> Vec<Finding> {
+    let mut findings: Vec<Finding> = Vec::new();
+    for takes in
+        [Takes::Unknown, Takes::Reload, Takes::DeviceRestart, Takes::Restart, Takes::Nothing]
+    {
+        let Some(list) = Difference::list(file.taking(takes)) else { continue };
+        let is_step =
+            |finding: &Finding| finding.remedy.as_ref().is_some_and(Remedy::changes_cluster);
+        let is_blocked = findings.iter().any(|earlier| earlier.is_problem() && !is_step(earlier));
+        let remedy = match takes {
+            Takes::Nothing => "corosync ignores that".into(),
+            _ if is_blocked => Remedy::later(Check::Config.name()),
+            _ => step(takes, findings.iter().any(is_step), adviser),
+        };
+        let what = differs(file, &list);
+        findings.push(match file.taking(takes).all(Difference::is_harmless) {
+            true => Finding::note(Check::Config, what).remedy(remedy),
+            false => Finding::problem(Check::Config, what, remedy),
+        });
+    }
+    findings
+}
+
+fn step(takes: Takes, follows: bool, adviser: Adviser<'_>) -> Remedy {
+    let reload = adviser.how_to_reload(&Edit::None);
+    let (action, text) = match takes {
+        Takes::Reload => (Action::Reload(Edit::None), format!("that needs a reload: {reload}")),
+        Takes::DeviceRestart => (
+            Action::DeviceRestart,
+            format!(
+                "that needs a restart of the quorum device: {reload}; then stop corosync-qdevice on all \
+                 nodes, and only then start it on each"
+            ),
+        ),
+        Takes::Restart if follows => (
+            Action::Restart,
+            format!("that needs {}, but only after the steps above", takes.text()),
+        ),
+        Takes::Restart => (
+            Action::Restart,
+            format!("that needs {}, after copying the file to all nodes", takes.text()),
+        ),
+        _ => {
+            return "quorate does not know how that takes effect. Restore it, or look it up in \
+                corosync.conf(5) and apply the file yourself; a restart of all nodes together applies \
+                every setting"
+                .into();
+        }
+    };
+    adviser.apply_file(action, &text)
+}
+
+fn full_restart(adviser: Adviser<'_>) -> Remedy {
+    let text = match adviser.running.members().len() {
+        1 => {
+            "this node is the only member: restart corosync here. It can join only the nodes that run \
+            this file"
+        }
+        _ => {
+            "that needs a restart of all nodes together, with the same file and key, and so an outage: \
+            a node that restarts alone may not be able to join"
+        }
+    };
+    adviser.apply_file(Action::FullRestart, text)
+}
+
+/// The steps that change a link while the cluster runs, if there are any.
+fn relink(file: &Checked, conf: &Conf, adviser: Adviser<'_>) -> Option<Remedy> {
+    let changes: Vec<_> = file.taking(Takes::Relink).collect();
+    let refused = match changes.iter().all(|change| change.is_uncertain) {
+        true => "unless the names resolve to the same address, corosync refuses to reload that",
+        false => "corosync refuses to reload that",
+    };
+    let in_two_steps = |edit: Edit, part: String| {
+        let reload = adviser.how_to_reload(&edit);
+        let text = format!(
+            "{refused}: remove {part}, {reload}; then add it as it should be, and do the same again"
+        );
+        adviser.apply_file(Action::Relink(edit), &text)
+    };
+    let links: BTreeSet<_> = changes.iter().filter_map(|change| change.link).collect();
+    let has_other_link =
+        conf.nodes().iter().flat_map(|node| node.links()).any(|link| !links.contains(&link));
+    if has_other_link {
+        let part = format!("link {} from every node", join(&links, " and "));
+        let steps = in_two_steps(Edit::RemoveLinks(links), part);
+        if steps.changes_cluster() {
+            return Some(steps);
+        }
+    }
+    let nodes: BTreeSet<_> = changes.iter().map(|change| change.node).collect::<Option<_>>()?;
+    let running = adviser.running;
+    let members = running.members();
+    let moved: Vec<_> = members.iter().copied().filter(|member| nodes.contains(member)).collect();
+    if moved.is_empty() {
+        let part = format!("node {}", join(&nodes, " and "));
+        return Some(in_two_steps(Edit::RemoveNodes(nodes), part));
+    }
+    (moved.len() == 1 && members.len() > 1).then(|| {
+        let text = format!(
+            "{refused}: stop corosync on {}, then run `quorate doctor` on another member that has this file",
+            running.names(&moved)
+        );
+        adviser.apply_file(Action::Stop(moved), &text)
+    })
+}

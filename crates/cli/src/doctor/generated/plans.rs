@@ -1,0 +1,263 @@
+//! Follows `doctor`'s remedies, in the order in which it prints them, until none is left.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+
+use quorate_tests::history::{Conf, HOSTS, History, Mix, Outcome, Simulation, Step, check, seeds};
+
+use super::observe::observe_with_file;
+use super::{Share, for_each_partition, is_quorate, members, quorate_sides, replay, run};
+use crate::consequences::{Edit, leaves_version};
+use crate::doctor::adviser::Adviser;
+use crate::doctor::finding::{Check, Finding};
+use crate::doctor::remedy::{Action, Remedy};
+use crate::doctor::{config, differences, nodes, vote_settings, votes};
+use crate::output::join;
+use crate::state::Running;
+
+/// More runs of `doctor` than any plan needs.
+const MAX_ROUNDS: usize = 8;
+
+#[test]
+fn every_plan_ends_in_health_or_in_a_decision() {
+    let taken = RefCell::new(BTreeSet::new());
+    let cured = Share::default();
+    let configured = Share::default();
+    check(seeds(80), Mix::Edited, |history| {
+        for_each_partition(history, |steps, node, simulation| {
+            if plan(&diagnose(simulation, node)).is_empty() {
+                return;
+            }
+            let mut operator = Operator::new(replay(history, steps), node);
+            let left = operator.follow_until_the_end();
+            cured.count(left.is_empty());
+            configured.count(!left.contains(&Check::Config));
+            taken.borrow_mut().extend(operator.taken);
+        });
+    });
+    // Many histories end with a node down or cut off, which no plan repairs.
+    cured.assert_at_least(10, "plans that leave no problem");
+    configured.assert_at_least(70, "plans that leave no problem in the configuration");
+    for action in ["reload", "relink", "device_restart", "restart", "full_restart", "stop"] {
+        assert!(taken.borrow().contains(action), "no plan had `{action}`: {taken:?}");
+    }
+}
+
+#[test]
+fn known_traps_end_in_health() {
+    for (history, node, actions) in [
+        (
+            "nodes 1 2 3; start 1 2 3; write 1: nodes 1 2 3 key=1 wait_for_all=1",
+            1,
+            "reload restart",
+        ),
+        ("nodes 1 2 3; start 1 2 3; write 1,2,3: nodes 1 2 two_node", 1, "stop reload"),
+        ("nodes 1 2 3; start 1 2 3; crash 2 3; write 1: nodes 1", 1, "reload"),
+        ("nodes 1 2 3; start 1 2 3; write 1,2,3: nodes 1 2 3 by_name", 1, "reload"),
+        ("nodes 1 2 3 version=1; start 1 2 3; write 1: nodes 1 2 3=2 version=1", 1, "reload"),
+        (
+            "nodes 1 2 device=1 qnetd=1; start 1 2; write 1,2: nodes 1 2 device=1 qnetd=2; reload 1",
+            1,
+            "device_restart",
+        ),
+        (
+            "nodes 1 2 3 4; start 1 2 3 4; stop 2; write 1,3,4: nodes 1 3 4 moved=3; reload 1; \
+             write 1,3,4: nodes 1 3 4",
+            4,
+            "reload",
+        ),
+    ] {
+        let parsed = History::parse(history);
+        let mut operator = Operator::new(replay(&parsed, parsed.steps.len()), node);
+        assert_eq!(operator.follow_until_the_end(), [], "{history}");
+        assert_eq!(operator.taken.join(" "), actions, "{history}");
+    }
+}
+
+#[test]
+fn votes_from_another_file_are_a_decision() {
+    for (history, node, what) in [
+        ("nodes 1 2 3; start 1 2 3; write 1: nodes 1=3 2 3; reload 1", 2, "n1 has 3 votes"),
+        ("nodes 1 2 3; start 1 2 3; write 1,2: nodes 1 2 3 4; reload 1", 3, "expects 4 votes"),
+    ] {
+        let parsed = History::parse(history);
+        let findings = diagnose(&replay(&parsed, parsed.steps.len()), node);
+        let problem = findings.iter().find(|finding| finding.is_problem()).expect(history);
+        assert!(problem.check == Check::ExpectedVotes && problem.what.contains(what), "{problem}");
+        assert!(problem.to_string().contains("-> the members' files may differ"), "{problem}");
+        assert_eq!(plan(&findings), [], "{history}");
+    }
+}
+
+#[test]
+fn planned_operations_leave_no_problem() {
+    check(seeds(100), Mix::Planned, |history| {
+        let simulation = replay(history, history.steps.len());
+        for node in quorate_tests::history::running(simulation.cluster()) {
+            let findings = diagnose(&simulation, node);
+            assert!(!findings.iter().any(Finding::is_problem), "node {node}: {findings:?}");
+        }
+    });
+}
+
+/// The findings on the quorum, the nodes and the configuration, in `doctor`'s order.
+fn diagnose(simulation: &Simulation, node: u32) -> Vec<Finding> {
+    let (observed, file) = observe_with_file(simulation, node);
+    let running = Running::from(&observed);
+    let adviser = Adviser { running, file: Some(&file), offline: &[] };
+    let quorum = running.quorum.unwrap();
+    let mut findings = vec![votes::quorum(quorum, running.map, running.config)];
+    findings.extend(vote_settings(quorum, adviser));
+    findings.extend(config::check(adviser));
+    findings.extend(nodes::missing(adviser, false));
+    findings.extend(differences::check(&file, file.conf.as_ref().unwrap(), adviser));
+    adviser.sequence(&mut findings);
+
+    let waits = |finding: &Finding| {
+        finding.remedy.as_ref().is_some_and(|remedy| remedy.action == Some(Action::Later))
+    };
+    for waiting in findings.iter().filter(|finding| waits(finding)) {
+        let is_awaited = |other: &&Finding| {
+            let name = format!("under `{}`", other.check.name());
+            other.is_problem() && !waits(other) && waiting.to_string().contains(&name)
+        };
+        assert!(findings.iter().any(|other| is_awaited(&other)), "{waiting} waits for nothing");
+    }
+    findings
+}
+
+/// The remedies of the problems that change the cluster.
+fn plan(findings: &[Finding]) -> Vec<Remedy> {
+    let problems = findings.iter().filter(|finding| finding.is_problem());
+    let remedies = problems.filter_map(|problem| problem.remedy.clone());
+    let mut plan: Vec<_> = remedies.filter(Remedy::changes_cluster).collect();
+    plan.dedup_by(|later, earlier| later.action == earlier.action);
+    plan
+}
+
+struct Operator {
+    simulation: Simulation,
+    /// The node on which the operator runs `doctor`.
+    node: u32,
+    /// The names of the actions so far.
+    taken: Vec<&'static str>,
+}
+
+impl Operator {
+    fn new(simulation: Simulation, node: u32) -> Self {
+        Self { simulation, node, taken: Vec::new() }
+    }
+
+    /// Returns the checks of the problems that are left for the operator to decide.
+    fn follow_until_the_end(&mut self) -> Vec<Check> {
+        let mut findings = Vec::new();
+        for _ in 0..MAX_ROUNDS {
+            findings = diagnose(&self.simulation, self.node);
+            let plan = plan(&findings);
+            if plan.is_empty() {
+                let problems = findings.iter().filter(|finding| finding.is_problem());
+                return problems.map(|problem| problem.check).collect();
+            }
+            let members = members(&self.simulation, self.node);
+            plan.iter().for_each(|remedy| self.follow(remedy));
+            if self.members().is_empty() {
+                let file = self.simulation.file(self.node).clone();
+                let is_running = |node: &u32| self.simulation.cluster().membership(*node).is_some();
+                let Some(other) = members.into_iter().find(is_running) else {
+                    return vec![Check::Process];
+                };
+                self.simulation.apply(&Step::Write(vec![other], file));
+                self.node = other;
+            }
+        }
+        let problems = join(findings.iter().filter(|finding| finding.is_problem()), "\n");
+        panic!("the advice on node {} goes in a circle: {:?}\n{problems}", self.node, self.taken);
+    }
+
+    fn members(&self) -> Vec<u32> {
+        members(&self.simulation, self.node)
+    }
+
+    /// A remedy must not split the cluster, lose a member, or cost the quorum without saying so.
+    fn follow(&mut self, remedy: &Remedy) {
+        let action = remedy.action.as_ref().unwrap();
+        self.taken.push(action.name());
+        let context = format!("on node {}, after {:?}: {}", self.node, self.taken, remedy.text);
+        let mut members = self.members();
+        let may_lose_quorum =
+            !is_quorate(&self.simulation, self.node) || remedy.text.contains("its quorum");
+        let sides = quorate_sides(&self.simulation).max(1);
+        let check = |simulation: &Simulation, members: &[u32]| {
+            assert!(quorate_sides(simulation) <= sides, "two sides are quorate {context}");
+            let has_quorum = members.iter().any(|member| is_quorate(simulation, *member));
+            assert!(has_quorum || may_lose_quorum, "the quorum is lost {context}");
+        };
+
+        let stopped = Vec::from_iter(remedy.stop.iter().map(|node| node.get()));
+        members.retain(|member| !stopped.contains(member));
+        // A paused daemon does not stop by itself.
+        let stops = stopped.iter().flat_map(|node| [Step::Stop(*node), Step::Crash(*node)]);
+        for step in stops.chain(self.steps(action, &members)) {
+            let outcome = run(&mut self.simulation, &step);
+            let is_refused = matches!(outcome, Outcome::Refused(_) | Outcome::Unanswered);
+            assert!(!is_refused, "`{step}` is {outcome:?} {context}");
+            check(&self.simulation, &members);
+        }
+        if *action == Action::DeviceRestart {
+            members.iter().for_each(|member| self.simulation.stop_device(*member));
+            check(&self.simulation, &members);
+            self.simulation.settle();
+            check(&self.simulation, &members);
+        }
+        let after = members.first().map(|first| super::members(&self.simulation, *first));
+        let is_whole = after.is_none_or(|after| members.iter().all(|node| after.contains(node)));
+        assert!(is_whole || remedy.text.contains("is cut off"), "a member is lost {context}");
+    }
+
+    fn steps(&self, action: &Action, members: &[u32]) -> Vec<Step> {
+        let mut file = self.simulation.file(self.node).clone();
+        let write = |file: &Conf| Step::Write(HOSTS.into(), file.clone());
+        let reload = |file: &Conf| vec![write(file), Step::Reload(self.node)];
+        let in_turn = members.iter().flat_map(|node| [Step::Stop(*node), Step::Start(*node)]);
+        match action {
+            Action::Reload(edit) => reload(&self.edited(edit)),
+            Action::DeviceRestart => reload(&self.edited(&Edit::None)),
+            Action::Relink(edit) => {
+                let without = self.edited(edit);
+                file.version = raised(without.version);
+                [reload(&without), reload(&file)].concat()
+            }
+            Action::Restart => [write(&file)].into_iter().chain(in_turn).collect(),
+            Action::FullRestart => {
+                let stops = members.iter().copied().map(Step::Stop);
+                let starts = members.iter().copied().map(Step::Start);
+                [write(&file)].into_iter().chain(stops).chain(starts).collect()
+            }
+            Action::Stop(_) => Vec::new(),
+            _ => unreachable!("no problem of a history is fixed by {action:?}"),
+        }
+    }
+
+    fn edited(&self, edit: &Edit) -> Conf {
+        let mut conf = self.simulation.file(self.node).clone();
+        let (observed, file) = observe_with_file(&self.simulation, self.node);
+        if *edit != Edit::None || leaves_version((&observed).into(), &file) {
+            conf.version = raised(conf.version);
+        }
+        match edit {
+            Edit::None => {}
+            Edit::RemoveExpectedVotes => conf.expected_votes = None,
+            Edit::TwoNode(is_on) => conf.two_node = *is_on,
+            Edit::RemoveNodes(nodes) => {
+                conf.nodes.retain(|node, _| !nodes.contains(&(*node).into()))
+            }
+            Edit::RaiseToken | Edit::RemoveLinks(_) => unreachable!("histories lack {edit:?}"),
+        }
+        conf
+    }
+}
+
+/// A file without a `config_version` gets none.
+fn raised(version: u64) -> u64 {
+    version + u64::from(version != 0)
+}

@@ -1,0 +1,94 @@
+//! What to do about a finding, in words and as a key.
+
+use votequorum::NodeId;
+
+use crate::consequences::Edit;
+
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub(crate) struct Remedy {
+    pub(super) text: String,
+    /// `None` if the operator has to investigate, or to decide.
+    pub(super) action: Option<Action>,
+    /// The nodes on which corosync must be stopped first.
+    pub(super) stop: Vec<NodeId>,
+}
+
+/// A step that changes the cluster. Each is predicted before it is advised.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(super) enum Action {
+    /// Makes the edit, copies the file and the key to all nodes, and reloads.
+    Reload(Edit),
+    /// Reloads the file with the edit, and then without it.
+    Relink(Edit),
+    /// Reloads, stops the quorum device on all nodes, and starts it again.
+    DeviceRestart,
+    /// Restarts one node after the other.
+    Restart,
+    /// Removes `wait_for_all: 0`, and restarts one node after the other.
+    RestartWaitingForAll,
+    RestartHere,
+    FullRestart,
+    SetExpected(u32),
+    /// Only stops these nodes.
+    Stop(Vec<NodeId>),
+    /// Does nothing, because the remedy of another finding comes first.
+    Later,
+}
+
+impl Remedy {
+    /// Defers to the remedy of a finding of `check`.
+    pub(super) fn later(check: &str) -> Self {
+        let text = format!(
+            "this has to wait: follow the first remedy under `{check}`, then run `quorate doctor` again"
+        );
+        Self { text, action: Some(Action::Later), stop: Vec::new() }
+    }
+
+    /// Puts `lead` before the text.
+    pub(super) fn after(self, lead: &str) -> Self {
+        Self { text: format!("{lead}{}", self.text), ..self }
+    }
+
+    /// Makes this one option of a decision that `lead` states.
+    pub(super) fn option_of(self, lead: &str) -> Self {
+        self.after(lead).text.into()
+    }
+
+    pub(super) fn changes_cluster(&self) -> bool {
+        self.action.as_ref().is_some_and(|action| *action != Action::Later)
+    }
+}
+
+impl From<String> for Remedy {
+    fn from(text: String) -> Self {
+        Self { text, ..Self::default() }
+    }
+}
+
+impl From<&str> for Remedy {
+    fn from(text: &str) -> Self {
+        text.to_owned().into()
+    }
+}
+
+impl Action {
+    /// The value of `action` in JSON.
+    pub(super) fn name(&self) -> &'static str {
+        match self {
+            Self::Reload(Edit::RaiseToken) => "raise_token",
+            Self::Reload(Edit::RemoveExpectedVotes) => "remove_expected_votes",
+            Self::Reload(Edit::TwoNode(true)) => "set_two_node",
+            Self::Reload(Edit::TwoNode(false)) => "remove_two_node",
+            Self::Reload(_) => "reload",
+            Self::Relink(_) => "relink",
+            Self::DeviceRestart => "device_restart",
+            Self::Restart => "restart",
+            Self::RestartWaitingForAll => "remove_wait_for_all",
+            Self::RestartHere => "restart_here",
+            Self::FullRestart => "full_restart",
+            Self::SetExpected(_) => "set_expected",
+            Self::Stop(_) => "stop",
+            Self::Later => "later",
+        }
+    }
+}
