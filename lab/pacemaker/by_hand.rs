@@ -24,6 +24,7 @@ pub(crate) fn all(node: Node) {
         stop_after_a_refused_start,
         interrupted_phase2,
         hook_that_never_opens,
+        validation_without_path,
         unusual_configurations,
         unsafe_configurations,
         start_that_fails_at_once,
@@ -292,6 +293,15 @@ fn interrupted_phase2(agent: &Agent<'_>) {
 fn hook_that_never_opens(agent: &Agent<'_>) {
     let (status, reason) = agent.with("north_down", "true").call("validate-all");
     assert!(status != 0 && reason.contains("north_up"), "{status} {reason}");
+}
+
+/// As pcs calls it.
+fn validation_without_path(agent: &Agent<'_>) {
+    let agent = Agent { launcher: "env -u PATH", ..agent.with("northbound_ports", "2022") };
+    let agent = agent.with("north_down", "ip link");
+    assert_eq!(agent.with("north_up", "ip link").call("validate-all"), (0, String::new()));
+    let (status, reason) = agent.with("north_up", "no-such-program").call("validate-all");
+    assert!(status == 5 && reason.contains("cannot be run"), "{status} {reason}");
 }
 
 const ON_THIS_NODE: &str = "env OCF_CHECK_LEVEL=10";

@@ -1,5 +1,7 @@
 //! Running other programs.
 
+use std::env;
+use std::ffi::OsString;
 use std::fs::File;
 use std::future::pending;
 use std::io::{self, Read};
@@ -23,11 +25,24 @@ const OUTPUT_LIMIT: usize = 16 << 20;
 /// The most that a pipe holds.
 const PIPE_LIMIT: u64 = 1 << 20;
 
+/// pcs calls `validate-all` without `PATH`, and the C library's default lacks `sbin`.
+const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+
+/// The directories in which programs are looked for.
+pub(crate) fn search_path() -> OsString {
+    env::var_os("PATH").filter(|path| !path.is_empty()).unwrap_or_else(|| DEFAULT_PATH.into())
+}
+
 /// Builds a command from a program and its arguments.
 pub(crate) fn new<S: AsRef<str>>(words: &[S]) -> Command {
     let mut words = words.iter().map(S::as_ref);
     let mut command = Command::new(words.next().unwrap_or_default());
     command.args(words);
+    // Setting the variable needlessly would make every spawn a slower fork.
+    let path = search_path();
+    if env::var_os("PATH").as_ref() != Some(&path) {
+        command.env("PATH", path);
+    }
     command
 }
 

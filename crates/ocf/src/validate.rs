@@ -9,7 +9,7 @@ use crate::error::Error;
 use crate::flavour::Flavour;
 use crate::outcome::{Code, Outcome};
 use crate::parameters::{Gate, Parameters};
-use crate::remark;
+use crate::{command, remark};
 
 /// The action `validate-all`.
 pub(crate) async fn validate(parameters: &Parameters) -> Result<(), Outcome> {
@@ -71,10 +71,8 @@ fn is_command(word: &str) -> bool {
     };
     match word.contains('/') {
         true => is_program(Path::new(word)),
-        false => {
-            let path = env::var_os("PATH").unwrap_or_default();
-            env::split_paths(&path).any(|directory| is_program(&directory.join(word)))
-        }
+        false => env::split_paths(&command::search_path())
+            .any(|directory| is_program(&directory.join(word))),
     }
 }
 

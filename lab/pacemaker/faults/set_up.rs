@@ -54,7 +54,8 @@ fn set_up(trial: &Trial<'_>, script: &str) -> Vec<Hit> {
             node.sh(&format!("{cargo}\n{}", commands(GUIDE, "resource.d/quorate/confd")));
         }
     });
-    first.sh(script);
+    let printed = first.sh(&format!("exec 2>&1\n{script}"));
+    assert!(!printed.to_lowercase().contains("warning"), "{printed}");
     trial.wait_until_healthy();
     assert_eq!(trial.primary(), first);
     first.sh("crm_resource --move --promoted --resource confd-clone --node n2");

@@ -111,9 +111,8 @@ impl<'a> Reader<'a> {
         let mut named = None;
         if self.flavour == Flavour::Nso {
             // The scripts may run as root, so no file of the daemon's user has been read yet.
-            let search_path =
-                self.variables.get("PATH").cloned().or_else(|| std::env::var("PATH").ok());
-            let search_path = search_path.unwrap_or_default();
+            let own_path = || crate::command::search_path().to_string_lossy().into_owned();
+            let search_path = self.variables.get("PATH").cloned().unwrap_or_else(own_path);
             for script in [directory.join("ncsrc"), directory.with_file_name("installdirs")] {
                 self.errors
                     .extend(variables::source(&script, &search_path, &mut self.variables).err());
