@@ -55,7 +55,7 @@ impl Agent {
             "monitor" | "status" => return self.monitor().await,
             "promote" => return self.ask(&Request::Promote, self.remaining()).await,
             "stop" => self.stop().await?,
-            "demote" => return self.demote().await,
+            "demote" => self.demote().await?,
             "notify" => self.warn(self.notify().await),
             "reload-agent" if !self.has(Mark::Active) => return Ok(Code::NotRunning.into()),
             "reload-agent" => self.replace_supervisor().await?,
@@ -74,7 +74,9 @@ impl Agent {
         match self.supervisor.ask(&Request::Start, self.remaining()).await {
             Err(NoAnswer::Late) if self.has(Mark::Starting) => {
                 self.supervisor.kill().await?;
-                self.daemon.kill().await?;
+                if self.daemon.parameters.rules.managed {
+                    self.daemon.kill().await?;
+                }
                 self.daemon.marks.reset();
                 let what = "the start of the daemon".to_owned();
                 Err(Error::Timeout { what, limit: self.environment.time() })
@@ -84,7 +86,8 @@ impl Agent {
         }
     }
 
-    /// Brings the node into a known state, and starts a supervisor, which starts the daemon.
+    /// Brings the node into a known state, and starts a supervisor, which starts the daemon or,
+    /// with `mode=roles`, waits for it.
     async fn prepare(&self) -> Result<(), Error> {
         let Daemon { parameters, marks, .. } = &self.daemon;
         // The supervisor could only log these errors.
@@ -92,20 +95,31 @@ impl Agent {
         self.store.inherit(&parameters.installation.database)?;
         self.store.load()?;
         self.supervisor.kill().await?;
-        if !parameters.rules.managed {
-            self.daemon.close().await?;
-            self.daemon.await_phase1(self.remaining()).await?;
-        }
-        self.shut_down(self.remaining() / 3).await?;
+        let needs_launch = if parameters.rules.managed {
+            self.shut_down(self.remaining() / 3).await?;
+            true
+        } else {
+            !self.take_over_service().await?
+        };
         marks.reset();
         self.daemon.remember_settings()?;
-        if parameters.rules.managed {
+        if needs_launch {
             marks.set(Mark::Starting)?;
         }
         marks.set(Mark::Active)?;
         self.replace_supervisor().await?;
         self.warn(self.pacemaker.publish(None).await);
         Ok(())
+    }
+
+    /// Closes the node and drops the daemon's role. Returns `false` if the daemon has not started yet.
+    async fn take_over_service(&self) -> Result<bool, Error> {
+        self.daemon.close().await?;
+        match self.daemon.await_phase1(Duration::ZERO).await {
+            Ok(()) => self.drop_role().await.map(|()| true),
+            Err(error) if is_starting(&error) => Ok(false),
+            Err(error) => Err(error),
+        }
     }
 
     /// Succeeds only if the daemon is gone or, with `mode=roles`, closed and without a role.
@@ -116,13 +130,13 @@ impl Agent {
         // What made a start fail must not get the node fenced: the agent has given no role yet.
         // A daemon that does not answer may have one all the same.
         let is_untouched = !parameters.rules.managed
-            && !self.has(Mark::Active)
+            && (!self.has(Mark::Active) || self.has(Mark::Starting))
             && !matches!(
                 self.poll().await,
                 DaemonState::Primary(_) | DaemonState::Secondary(_) | DaemonState::Silent
             );
-        let has_kept_running = self.has(Mark::Current)
-            && (self.has(Mark::Starting) || matches!(self.daemon.process().await, Ok(Some(_))));
+        self.drop_stale_mark();
+        let has_kept_running = self.has(Mark::Current) && !self.has(Mark::Paused);
         if !is_untouched {
             self.shut_down(self.remaining() * 2 / 3).await?;
         }
@@ -145,6 +159,15 @@ impl Agent {
         Ok(())
     }
 
+    /// Clears [`Mark::Current`] if its process has ended while no supervisor watched.
+    fn drop_stale_mark(&self) {
+        let is_same = matches!(self.daemon.launched(), Ok(Some(_)));
+        let is_restarting = self.has(Mark::Starting) && !self.has(Mark::Paused);
+        if !is_same && !is_restarting {
+            self.daemon.marks.clear(Mark::Current);
+        }
+    }
+
     fn record_final_position(&self) -> Result<(), Error> {
         let stored = self.store.load()?;
         let position = stored.final_position(&self.environment.node, self.store.position());
@@ -156,21 +179,18 @@ impl Agent {
         if self.has(Mark::Active) { self.pacemaker.set_warning("").await } else { Ok(()) }
     }
 
-    async fn demote(&self) -> Result<Outcome, Error> {
+    /// Succeeds whenever the daemon is no longer primary, also if it has failed: `on-fail` of this
+    /// action is often `stop` or `fence`.
+    async fn demote(&self) -> Result<(), Error> {
         if self.has(Mark::Active) || self.adopt().await? {
             match self.ask(&Request::Demote, self.remaining() * 2 / 3).await {
-                Ok(outcome) if outcome.code == Code::Success => return Ok(outcome),
-                // With another code, Pacemaker would skip the stop.
-                Ok(outcome) if outcome.code == Code::NotRunning => {
-                    return Ok(Code::Failed.because(outcome.reason));
-                }
+                Ok(outcome) if outcome.code == Code::Success => return Ok(()),
                 Ok(outcome) => self.log.error(outcome.reason),
                 Err(error) => self.log.error(error),
             }
         }
         self.supervisor.kill().await?;
-        self.shut_down(self.remaining() / 2).await?;
-        Ok(Code::Success.into())
+        self.shut_down(self.remaining() / 2).await
     }
 
     /// Ends the daemon, or with `mode=roles` its role, without the supervisor.
@@ -233,14 +253,15 @@ impl Agent {
 
     /// A monitor that is not recurring starts nothing.
     async fn probe(&self) -> Outcome {
-        if !self.has(Mark::Active) {
+        let answer = self.supervisor.ask(&Request::Probe, self.remaining() / 2).await;
+        if !self.has(Mark::Active) || (self.has(Mark::Paused) && answer == Err(NoAnswer::Missing)) {
             self.warn(self.publish().await);
             if self.store.load().is_ok_and(|stored| stored.ledger.is_some()) {
                 // A probe follows a restart of Pacemaker, after which the CIB may lack the report.
                 self.warn(pacemaker::refresh().await);
             }
         }
-        match self.supervisor.ask(&Request::Probe, self.remaining() / 2).await {
+        match answer {
             Ok(outcome) => outcome,
             Err(_) => self.observe().await,
         }
@@ -313,6 +334,7 @@ impl Agent {
 
     async fn replace_supervisor(&self) -> Result<(), Error> {
         self.supervisor.kill().await?;
+        self.drop_stale_mark();
         let marks = &self.daemon.marks;
         if marks.has(Mark::Paused) {
             // The operator may have restarted the daemon, up to any phase, or changed the firewall.
@@ -320,17 +342,16 @@ impl Agent {
             if self.daemon.launched()?.is_none() {
                 marks.clear(Mark::Phase2);
             }
-            [Mark::Open, Mark::Silent, Mark::Paused].into_iter().for_each(|mark| marks.clear(mark));
+            marks.clear(Mark::Open);
+            marks.clear(Mark::Silent);
+            self.warn(self.pacemaker.publish(None).await);
         }
         self.supervisor.start(self.daemon.parameters.flavour)
     }
 
     /// Tells the other nodes what this one has stored, while it has no supervisor to do so.
     async fn publish(&self) -> Result<(), Error> {
-        match self.store.load()?.report(&self.environment.node, self.store.position()) {
-            Some(report) => self.pacemaker.publish(Some(report)).await,
-            None => Ok(()),
-        }
+        self.pacemaker.publish_stored(&self.store).await
     }
 
     async fn poll(&self) -> DaemonState {

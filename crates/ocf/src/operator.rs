@@ -15,6 +15,7 @@ use crate::firewall::{self, Ports};
 use crate::flavour::Flavour;
 use crate::inspection::inspect;
 use crate::outcome::Code;
+use crate::pacemaker::Pacemaker;
 use crate::store::Store;
 use crate::supervisor::{Request, SupervisorClient};
 
@@ -129,10 +130,23 @@ fn no_answer(resource: &str, why: NoAnswer) -> String {
 
 async fn pause(resource: &str) -> Result<(), Error> {
     let directory = run_directory(resource);
-    if is_started(resource) {
-        Marks::new(&directory).set(Mark::Paused)?;
+    let supervisor = SupervisorClient::new(&directory);
+    if !is_started(resource) {
+        return supervisor.kill().await;
     }
-    SupervisorClient::new(&directory).kill().await
+    Marks::new(&directory).set(Mark::Paused)?;
+    supervisor.kill().await?;
+    // Pacemaker may be stopped for the maintenance. Its next probe then leaves the report.
+    if let Err(error) = leave_report(resource).await {
+        eprintln!(
+            "warning: the other nodes may wait for this one, since they were not told: {error}"
+        );
+    }
+    Ok(())
+}
+
+async fn leave_report(resource: &str) -> Result<(), Error> {
+    Pacemaker::on_this_node(resource).await?.publish_stored(&Store::new(resource)).await
 }
 
 async fn close(resource: &str, ports: &Ports) -> Result<(), Error> {

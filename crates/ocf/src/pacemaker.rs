@@ -10,6 +10,7 @@ use crate::environment::{Environment, boolean};
 use crate::error::Error;
 use crate::ledger::{Ledger, Names};
 use crate::report::Report;
+use crate::store::Store;
 
 /// A tool that takes longer is waiting for a cluster that does not answer.
 const LIMIT: Duration = Duration::from_secs(10);
@@ -46,7 +47,9 @@ impl fmt::Display for Score {
 pub(crate) struct ClusterStatus {
     /// The nodes on which it may be running, including all that await fencing.
     pub(crate) active: Names,
-    /// The reports that probes and stops have left in node attributes.
+    /// Those of them on which it is unpromoted and unmanaged. No action replaces their supervisors.
+    pub(crate) unattended: Names,
+    /// The reports that probes, stops and pauses have left in node attributes.
     pub(crate) published: Vec<Report>,
     /// Pacemaker does not manage it on this node.
     pub(crate) unmanaged: bool,
@@ -62,6 +65,12 @@ pub(crate) struct Pacemaker {
 impl Pacemaker {
     pub(crate) fn new(environment: &Environment) -> Self {
         Self { resource: environment.resource.clone(), node: environment.node.clone() }
+    }
+
+    /// For a command that an operator runs, which is not told the node's name.
+    pub(crate) async fn on_this_node(resource: &str) -> Result<Self, Error> {
+        let node = run(&["crm_node", "--name"], LIMIT).await?;
+        Ok(Self { resource: resource.to_owned(), node })
     }
 
     pub(crate) async fn ledger(&self) -> Result<Option<Ledger>, Error> {
@@ -112,6 +121,14 @@ impl Pacemaker {
         run(&words, SHORT_LIMIT).await.map(drop)
     }
 
+    /// Publishes what the node has stored, if it has a ledger.
+    pub(crate) async fn publish_stored(&self, store: &Store) -> Result<(), Error> {
+        match store.load()?.report(&self.node, store.position()) {
+            Some(report) => self.publish(Some(report)).await,
+            None => Ok(()),
+        }
+    }
+
     /// Shows a warning among this node's attributes, or removes it if `text` is empty.
     pub(crate) async fn set_warning(&self, text: &str) -> Result<(), Error> {
         let change = match attribute_value(text) {
@@ -137,14 +154,19 @@ impl Pacemaker {
         let name = |element: Node<'_, '_>| element.attribute("name").map(str::to_owned);
         let unclean = all("nodes").next()?.children();
         let unclean = unclean.filter(|node| node.attribute("unclean") == Some("true"));
-        let active = unclean.filter_map(name).collect();
-        let mut status = ClusterStatus { active, ..ClusterStatus::default() };
+        let unclean: Names = unclean.filter_map(name).collect();
+        let mut status = ClusterStatus { active: unclean.clone(), ..ClusterStatus::default() };
         for instance in all("resource") {
             if instance.attribute("id").and_then(|id| id.split(':').next()) == Some(&self.resource)
             {
                 let nodes: Names = instance.children().filter_map(name).collect();
-                status.unmanaged |=
-                    nodes.contains(&self.node) && instance.attribute("managed") == Some("false");
+                let is_unmanaged = instance.attribute("managed") == Some("false");
+                status.unmanaged |= is_unmanaged && nodes.contains(&self.node);
+                if is_unmanaged
+                    && matches!(instance.attribute("role"), Some("Unpromoted" | "Slave"))
+                {
+                    status.unattended.extend(nodes.difference(&unclean).cloned());
+                }
                 status.active.extend(nodes);
             }
         }
@@ -218,5 +240,20 @@ mod tests {
         assert!(status.active.iter().eq(["n1", "n2"]) && status.unmanaged);
         assert_eq!(status.published[0].node, "n3");
         assert!(pacemaker.parse_status("<pacemaker-result/>").is_none());
+    }
+
+    #[test]
+    fn only_a_clean_unmanaged_secondary_is_unattended() {
+        let xml = r#"<pacemaker-result>
+            <nodes><node name="n4" unclean="true"/></nodes>
+            <resources><clone>
+              <resource id="app" role="Promoted" managed="false"><node name="n1"/></resource>
+              <resource id="app" role="Unpromoted" managed="false"><node name="n2"/></resource>
+              <resource id="app" role="Unpromoted" managed="true"><node name="n3"/></resource>
+              <resource id="app" role="Unpromoted" managed="false"><node name="n4"/></resource>
+            </clone></resources>
+        </pacemaker-result>"#;
+        let pacemaker = Pacemaker { resource: "app".into(), node: "n3".into() };
+        assert!(pacemaker.parse_status(xml).unwrap().unattended.iter().eq(["n2"]));
     }
 }

@@ -40,6 +40,8 @@ pub(crate) struct Details {
     pub(crate) learner: bool,
     /// See [`Mark::Current`](crate::daemon::Mark::Current).
     pub(crate) current: bool,
+    /// See [`Mark::Paused`](crate::daemon::Mark::Paused).
+    pub(crate) paused: bool,
     /// Its daemon runs, and is not about to stop.
     pub(crate) ready: bool,
     /// Its last attempt to follow the primary failed, or its daemon has fallen silent. A new primary

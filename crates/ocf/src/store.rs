@@ -67,7 +67,7 @@ impl Stored {
         }
     }
 
-    /// The report of a node on which the resource is stopped.
+    /// The report of a node on which the resource is stopped or paused.
     pub(crate) fn report(self, node: &str, followed: Position) -> Option<Report> {
         let Self { ledger, outdated, learner, .. } = self;
         Some(Report {

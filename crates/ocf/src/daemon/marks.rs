@@ -35,11 +35,13 @@ pub(crate) enum Mark {
     /// It was ordered to be secondary, and has not said how that ended.
     Ordered,
     /// The node has been in sync since the resource was started on it, and its daemon has neither
-    /// ended nor ceased to be primary unexpectedly. Its database cannot have gone back.
+    /// ended nor ceased to be primary unexpectedly. Its database cannot have gone back. It holds
+    /// only for the process that the run directory records.
     Current,
     /// An older agent is in the cluster, which takes a CR or a byte order mark as part of the token.
     RawToken,
-    /// An operator has stopped the supervisor.
+    /// An operator has stopped the supervisor, and the node has not been in sync since. It may have
+    /// missed ledgers, and may have followed for longer than its position says.
     Paused,
     /// Opening the node has failed for some time. It outlasts the stop that may follow.
     CannotOpen,

@@ -97,6 +97,9 @@ impl Daemon {
 
     /// Keeps the process that listens, so that it is found whatever becomes of its socket.
     pub(crate) async fn remember_process(&self) -> Result<(), Error> {
+        if self.launched()?.is_some() {
+            return Ok(());
+        }
         self.remember("process", &self.listener().await?)
     }
 
@@ -118,8 +121,12 @@ impl Daemon {
         status.map_or_else(|state| state, DaemonState::from)
     }
 
-    /// Starts the daemon up to phase 1. If that fails, no daemon is left.
+    /// Starts the daemon up to phase 1. If that fails, no daemon is left. With `mode=roles`, it only
+    /// waits for that phase.
     pub(crate) async fn launch(&self) -> Result<(), Error> {
+        if !self.parameters.rules.managed {
+            return self.await_phase1(self.marks.start_limit()).await;
+        }
         self.kill().await?;
         self.end_applications().await?;
         let launched = self.reread().run_phases().await;
@@ -300,7 +307,7 @@ impl Daemon {
         }
     }
 
-    /// The process that the agent has started or adopted, if it still runs.
+    /// The process that the agent has started, adopted or checked, if it still runs.
     pub(crate) fn launched(&self) -> Result<Option<Process>, Error> {
         match read_json::<Process>(&self.run_directory.join("process")) {
             Some(process) if process.is_running()? => Ok(Some(process)),

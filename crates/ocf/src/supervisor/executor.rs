@@ -77,6 +77,8 @@ impl<'a> Executor<'a> {
                 return blocking(check).await;
             }
             Task::CheckDatabase { before_launch: false } => {
+                // A process that is not recorded is taken for a new one later.
+                let _not_recorded = daemon.remember_process().await;
                 return self
                     .with_database(|store, found| store.check(found, Moment::Running))
                     .await;

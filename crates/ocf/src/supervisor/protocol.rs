@@ -75,7 +75,6 @@ pub(crate) enum Request {
     /// A monitor that is not recurring. Answered once a lost promotion score is restored.
     Probe,
     Promote,
-    /// Answered with `NotRunning` and the cause if the primary had failed, and nothing is left to do.
     Demote,
     /// The resource is about to stop on this node.
     Leave,
@@ -95,7 +94,7 @@ pub(crate) enum Request {
 impl Request {
     /// Whether Pacemaker counts a failure with which it is answered.
     pub(super) fn returns_failures(&self) -> bool {
-        matches!(self, Self::Start | Self::Monitor | Self::Probe | Self::Promote | Self::Demote)
+        matches!(self, Self::Start | Self::Monitor | Self::Probe | Self::Promote)
     }
 
     /// Whether it asks how the node is.
@@ -147,7 +146,7 @@ pub(super) enum Task {
     Close,
     Suspend,
     Resume,
-    /// Starts the daemon up to phase 1.
+    /// Starts the daemon up to phase 1, or with `mode=roles` waits for that phase.
     Launch,
     Phase2,
     Stop,

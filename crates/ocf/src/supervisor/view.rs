@@ -238,6 +238,18 @@ impl Cluster {
                 || self.status.as_ref().is_some_and(|status| !status.active.contains(node)))
     }
 
+    /// Whether another node has no supervisor, and Pacemaker will not give it one.
+    pub(super) fn is_unattended(&self, node: &str) -> bool {
+        self.peer(node).is_none()
+            && self.status.as_ref().is_some_and(|status| status.unattended.contains(node))
+    }
+
+    /// Whether an unattended node has left a report. It then knows that it may miss ledgers.
+    pub(super) fn is_paused(&self, node: &str) -> bool {
+        let mut published = self.status.iter().flat_map(|status| &status.published);
+        self.is_unattended(node) && published.any(|report| report.node == node)
+    }
+
     pub(super) fn is_stalled(&self, node: &str) -> bool {
         self.stalled.contains(node)
     }
@@ -287,14 +299,17 @@ impl View {
         self.cluster.peers().find(|peer| peer.role == Role::Primary)
     }
 
-    /// The reports of the other supervisors, and those left by nodes where the resource is stopped.
+    /// The reports of the other supervisors, and those left by stopped and paused nodes.
     pub(super) fn reports(&self) -> impl Iterator<Item = &Report> {
         let published = self.cluster.status.iter().flat_map(|status| &status.published);
-        let is_valid = |left: &&Report| left.node != self.me && self.cluster.is_stopped(&left.node);
+        let is_valid = |left: &&Report| {
+            left.node != self.me
+                && (self.cluster.is_stopped(&left.node) || self.cluster.is_paused(&left.node))
+        };
         self.cluster.peers().chain(published.filter(is_valid))
     }
 
-    /// Whether the resource runs on a node whose supervisor is not heard; `None` if unknown.
+    /// Whether a supervisor that should run is not heard; `None` if unknown.
     pub(super) fn misses_supervisor(&self) -> Option<bool> {
         let cluster = &self.cluster;
         // Counting is the last resort, since a stopped node may have been removed from the cluster.
@@ -303,7 +318,7 @@ impl View {
         if 1 + cluster.peers().count() + stopped >= cluster.size() {
             return Some(false);
         }
-        cluster.status.is_some().then(|| self.unheard_nodes().next().is_some())
+        cluster.status.is_some().then(|| self.unheard_nodes().any(|node| !cluster.is_paused(node)))
     }
 
     /// The other nodes on which Pacemaker runs the resource, and whose supervisors are not heard.
@@ -387,6 +402,7 @@ impl View {
             outdated: self.state.outdated,
             learner: self.state.learner,
             current: self.has(Mark::Current),
+            paused: self.has(Mark::Paused),
             ready: (self.daemon.is_running() || self.is_restarting()) && !self.is_leaving(),
             refused: failure.is_some() || is_mute,
             closed: (self.is_closed() || self.rules.stays_open) && !awaits_handover,

@@ -18,7 +18,7 @@ pub(in crate::supervisor) fn is_replicated(view: &View) -> bool {
 }
 
 /// Whether the primary may act on the ledger. Without a majority, the CIB has to hold it too, for
-/// the nodes on which the resource is stopped.
+/// the nodes on which the resource is stopped or paused.
 pub(in crate::supervisor) fn is_committed(view: &View) -> bool {
     is_stored_by_majority(view) || (is_stored_wherever_running(view) && is_in_cib(view))
 }
@@ -81,7 +81,7 @@ impl fmt::Display for Headcount {
             true => f.write_str("has none to spare")?,
             false => write!(f, "it runs on {}", self.running)?,
         }
-        f.write_str(": start it on any other node")
+        f.write_str(": start it on another node, or end a pause")
     }
 }
 
@@ -108,20 +108,24 @@ pub(in crate::supervisor) fn is_latest(view: &View, ledger: &Ledger) -> bool {
         return view.state.sole
             || (has_overlap && cluster.is_majority(1 + cluster.peers().count()));
     }
-    // No ledger is committed by a minority behind the back of a node that keeps running.
-    let kept_running =
-        view.has(Mark::Current) || witnesses().any(|peer| peer.says(|it| it.current));
+    let kept_running = has_kept_up(view, witnesses());
     // Only an in-sync node can have written a successor.
     let is_heard = |node: &String| *node == view.me || witnesses().any(|peer| peer.node == *node);
     let has_all_authors = count > 1 && ledger.in_sync.iter().all(is_heard);
     view.state.sole || has_overlap || kept_running || has_all_authors
 }
 
+/// Whether this node or one of `others` has kept running without a pause. A minority commits no
+/// ledger without such a node.
+fn has_kept_up<'a>(view: &View, mut others: impl Iterator<Item = &'a Report>) -> bool {
+    (view.has(Mark::Current) && !view.has(Mark::Paused))
+        || others.any(|peer| peer.says(|details| details.current && !details.paused))
+}
+
 /// Whether the CIB cannot have been the only one to tell this node of a newer ledger.
 pub(super) fn can_do_without_cib(view: &View) -> bool {
     let has_heard_every_node = 1 + view.reports().count() >= view.cluster.size();
-    let kept_running = view.has(Mark::Current)
-        || view.cluster.peers().any(|peer| peer.says(|details| details.current));
+    let kept_running = has_kept_up(view, view.cluster.peers());
     let is_certain = view.state.sole || needs_majority(view) || kept_running;
     has_heard_every_node || (view.ledger().is_some() && is_certain)
 }

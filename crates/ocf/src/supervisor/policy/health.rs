@@ -66,6 +66,10 @@ pub(in crate::supervisor) fn failure(view: &View) -> Option<Outcome> {
     if let Some(error) = view.errors.get(&Lane::Disk).filter(|_| is_disk_needed) {
         return Some(failed(view).because(error));
     }
+    // With `mode=roles`, that lane only waits for the daemon's start.
+    if let Some(error) = view.errors.get(&Lane::Process).filter(|_| !view.rules.managed) {
+        return Some(Code::Failed.because(error));
+    }
     if view.has(Mark::Starting) || view.is_restarting() {
         return None;
     }
@@ -189,7 +193,7 @@ fn of_follower(view: &View) -> Option<String> {
     }
     let Some(leader) = view.leader() else {
         if let Some(node) = promotion::unheard_rival(view).filter(|_| view.is_promoting()) {
-            let remedy = "check that node, or put it in standby";
+            let remedy = "check that node, and end its maintenance";
             return Some(format!("cannot promote: {node} has no supervisor: {remedy}"));
         }
         if view.timers.has_expired(Timer::Vacancy) {

@@ -102,7 +102,7 @@ pub(in crate::supervisor) fn backoff(failures: u32) -> Duration {
 pub(in crate::supervisor) fn is_handed_over(view: &View) -> bool {
     let is_closed = |node: &String| match view.cluster.peer(node) {
         Some(peer) => !peer.says(|it| !it.closed),
-        None => view.cluster.is_stopped(node),
+        None => view.cluster.is_stopped(node) || view.cluster.is_unattended(node),
     };
     view.is_leader() && is_up_to_date(view) && view.daemon.secondaries().all(is_closed)
 }

@@ -6,7 +6,7 @@ use super::agreement::{self, Headcount};
 use crate::daemon::Mark;
 use crate::ledger::Ledger;
 use crate::pacemaker::Score;
-use crate::report::{Report, Role};
+use crate::report::{Position, Report, Role};
 use crate::supervisor::timers::Timer;
 use crate::supervisor::view::View;
 
@@ -42,6 +42,11 @@ pub(in crate::supervisor) enum Refusal<'a> {
          promoted, or run force-primary"
     )]
     Restarted(&'a str),
+    #[error(
+        "the daemon was restarted, and the database of {0} may be newer: end its maintenance, or run \
+         force-primary"
+    )]
+    Unattended(&'a str),
     #[error("the database of {0} was newer when it was last seen: start it, or run force-primary")]
     WasBehind(&'a str),
     #[error("the in-sync record in the CIB is malformed: start all nodes, or run force-primary")]
@@ -101,7 +106,9 @@ pub(in crate::supervisor) fn has_best_data(view: &View) -> Result<(), Refusal<'_
 /// them, and failed before it could say so.
 fn rank<'a>(view: &'a View, ledger: &'a Ledger) -> Result<(), Refusal<'a>> {
     match better_peer(view, ledger) {
-        Some(peer) if view.is_named() => return Err(Refusal::Restarted(&peer.node)),
+        Some(peer) if view.is_named() || outlasts_this_node(view, peer, ledger) => {
+            return Err(Refusal::Restarted(&peer.node));
+        }
         Some(peer) => return Err(Refusal::Behind(&peer.node)),
         None => {}
     }
@@ -111,16 +118,89 @@ fn rank<'a>(view: &'a View, ledger: &'a Ledger) -> Result<(), Refusal<'a>> {
     // The position does not show that the last commits had not reached the disk.
     if !view.is_named() && !view.has(Mark::Current) {
         let safer = equals(view).find(|peer| peer.role != Role::Primary && kept_running(peer));
-        return safer.map_or(Ok(()), |peer| Err(Refusal::Restarted(&peer.node)));
+        if let Some(peer) = safer {
+            return Err(Refusal::Restarted(&peer.node));
+        }
     }
-    Ok(())
+    only_other_copy(view, ledger).map_or(Ok(()), |node| Err(Refusal::Unattended(node)))
 }
 
-/// An in-sync node that may have writes which this one lacks, by their positions.
+/// An unattended in-sync node, if this node has crashed and no other in-sync node runs.
+fn only_other_copy<'a>(view: &'a View, ledger: &'a Ledger) -> Option<&'a String> {
+    let is_alone = !view.cluster.peers().any(|peer| is_candidate(peer, ledger));
+    let is_unattended = |node: &&String| **node != view.me && view.cluster.is_unattended(node);
+    let node = ledger.in_sync.iter().find(is_unattended)?;
+    (is_alone && Standing::own(view).may_have_gone_back(ledger)).then_some(node)
+}
+
+/// What a node's claim to have every write rests on.
+#[derive(Clone, Copy)]
+struct Standing<'a> {
+    node: &'a str,
+    followed: Position,
+    /// See [`Mark::Current`].
+    is_current: bool,
+    /// See [`Mark::Paused`].
+    was_paused: bool,
+}
+
+impl<'a> Standing<'a> {
+    fn own(view: &'a View) -> Self {
+        Self {
+            node: &view.me,
+            followed: view.followed(),
+            is_current: view.has(Mark::Current),
+            was_paused: view.has(Mark::Paused),
+        }
+    }
+
+    fn of(peer: &'a Report) -> Self {
+        Self {
+            node: &peer.node,
+            followed: peer.followed(),
+            is_current: peer.says(|details| details.current),
+            was_paused: peer.says(|details| details.paused),
+        }
+    }
+
+    fn may_have_gone_back(self, ledger: &Ledger) -> bool {
+        !self.is_current && self.followed != Position::end_of(ledger.epoch)
+    }
+
+    /// Whether this node has kept running and `other` has not, and a later position of `other` would
+    /// prove nothing. That is so if `other` was this node's primary, or if a pause has kept this
+    /// node from recording its position.
+    fn outlasts(self, other: Self, ledger: &Ledger) -> bool {
+        self.is_current
+            && self.followed.is_of(Some(ledger))
+            && other.may_have_gone_back(ledger)
+            && (self.was_paused || ledger.is_led_by(other.node))
+    }
+}
+
+fn outlasts_this_node(view: &View, peer: &Report, ledger: &Ledger) -> bool {
+    is_candidate(peer, ledger)
+        && kept_running(peer)
+        && Standing::of(peer).outlasts(Standing::own(view), ledger)
+}
+
+/// Whether any running in-sync node outlasts `peer`. Nobody waits for such a peer, since it waits
+/// itself.
+fn is_outlasted(view: &View, peer: &Report, ledger: &Ledger) -> bool {
+    let others =
+        view.cluster.peers().filter(|other| is_candidate(other, ledger) && kept_running(other));
+    let own = (view.is_listed() && !view.state.outdated).then(|| Standing::own(view));
+    others.map(Standing::of).chain(own).any(|other| other.outlasts(Standing::of(peer), ledger))
+}
+
+/// An in-sync node that may have writes which this one lacks. A paused one is not asked.
 fn better_peer<'a>(view: &'a View, ledger: &Ledger) -> Option<&'a Report> {
     let followed = view.followed();
-    let mut ahead =
-        view.reports().filter(|peer| peer.role != Role::Primary && is_ahead(view, peer, ledger));
+    let mut ahead = view.reports().filter(|peer| {
+        peer.role != Role::Primary
+            && is_ahead(view, peer, ledger)
+            && !view.cluster.is_paused(&peer.node)
+    });
     if !view.is_named() {
         // A failover does not wait for a failed primary, provided that this node has followed it.
         let is_failed_primary =
@@ -135,7 +215,8 @@ fn better_peer<'a>(view: &'a View, ledger: &Ledger) -> Option<&'a Report> {
 }
 
 fn is_ahead(view: &View, peer: &Report, ledger: &Ledger) -> bool {
-    is_candidate(peer, ledger) && peer.followed().is_past(view.followed())
+    let is_later = is_candidate(peer, ledger) && peer.followed().is_past(view.followed());
+    (is_later && !is_outlasted(view, peer, ledger)) || outlasts_this_node(view, peer, ledger)
 }
 
 /// The node whose database this one has seen to be newer than its own.
@@ -167,11 +248,17 @@ pub(in crate::supervisor) fn newer_database(view: &View) -> Option<&String> {
     (!may_pass).then_some(&better.node)
 }
 
-/// An in-sync node that runs the resource, and whose supervisor has not said what it has.
+/// The nodes whose supervisors a promotion waits for: the next action there starts them, unless the
+/// node is an unmanaged primary.
+pub(in crate::supervisor) fn awaited_nodes(view: &View) -> impl Iterator<Item = &String> {
+    let is_any_missing = view.misses_supervisor() == Some(true);
+    view.unheard_nodes().filter(move |node| is_any_missing && !view.cluster.is_unattended(node))
+}
+
+/// An awaited node that is in sync.
 pub(in crate::supervisor) fn unheard_rival(view: &View) -> Option<&String> {
-    let is_rival =
-        |node: &&String| view.ledger().is_none_or(|ledger| ledger.in_sync.contains(*node));
-    view.unheard_nodes().find(is_rival).filter(|_| view.misses_supervisor() == Some(true))
+    awaited_nodes(view)
+        .find(|node| view.ledger().is_none_or(|ledger| ledger.in_sync.contains(*node)))
 }
 
 /// The other in-sync nodes that run, and are not behind this one.

@@ -62,10 +62,10 @@ fn a_planned_switchover_loses_nothing() {
 
 #[test]
 fn nothing_waits_for_a_slow_start() {
-    for setup in [Setup::NORMAL, Setup::STRICT] {
+    for setup in [Setup::NORMAL, Setup::STRICT, Setup { managed: false, ..Setup::NORMAL }] {
         for (kind, node) in [(Move, 1), (Crash, 0), (Standby, 0), (WipeDatabase, 0)] {
             let world = after(Setup { launch: 12_000, ..setup }, &[(kind, node, 2000)]);
-            assert!(world.takes_writes() && world.primary() != Some(0), "{kind:?}");
+            assert!(world.takes_writes() && world.primary() != Some(0), "{kind:?}, {setup:?}");
         }
     }
 }
@@ -189,7 +189,7 @@ fn a_replaced_supervisor_ends_a_copy_before_it_orders_another() {
     let faults = [(WipeDatabase, 1, 45_000), (Hang, 1, 0), (KillSupervisor, 1, 0)];
     let mut world = after(Setup { copy: 60_000, ..Setup::STRICT }, &faults);
     // Its first status says nothing about the copy, and Pacemaker does not intervene.
-    world.maintenance = true;
+    world.is_held = true;
     world.revive(1);
     world.run(11_000);
     world.hosts[1].daemon.as_mut().unwrap().hung = false;
@@ -201,7 +201,7 @@ fn a_replaced_supervisor_ends_a_copy_before_it_orders_another() {
 #[test]
 fn a_promotion_waits_for_the_report_of_every_member() {
     let mut world = after(Setup::NORMAL, &[(StopSupervisor, 2, 0), (KillSupervisor, 1, 0)]);
-    world.maintenance = true;
+    world.is_held = true;
     world.inject((Crash, 0));
     world.revive(1);
     world.expect(1, Request::Promote, Code::Failed, "report has not been read");
@@ -329,13 +329,13 @@ fn a_firewall_that_was_saved_closed_is_opened_again() {
 fn a_probe_restores_the_scores_that_pacemaker_has_forgotten() {
     for kind in [EraseAttributes, EraseFromCib] {
         let mut world = after(Setup::NORMAL, &[]);
-        world.maintenance = true;
+        world.is_held = true;
         for node in world.nodes() {
             world.inject((kind, node));
             assert!(world.ask(node, Request::Probe).unwrap().reason.is_empty());
             assert!(world.hosts[node].resource.score.is_some(), "{kind:?}");
         }
-        world.maintenance = false;
+        world.is_held = false;
         assert_eq!((world.outage(5000), world.primary()), (0, Some(0)), "{kind:?}");
     }
 }
@@ -343,7 +343,7 @@ fn a_probe_restores_the_scores_that_pacemaker_has_forgotten() {
 #[test]
 fn so_does_the_supervisor_without_any_action() {
     let mut world = after(Setup::NORMAL, &[]);
-    world.maintenance = true;
+    world.is_held = true;
     world.nodes().for_each(|node| world.inject((EraseFromCib, node)));
     world.run(11_000);
     assert!(world.is_healthy());
@@ -352,7 +352,7 @@ fn so_does_the_supervisor_without_any_action() {
 #[test]
 fn nodes_in_sync_say_that_none_is_promoted() {
     let mut world = after(Setup::NORMAL, &[]);
-    world.maintenance = true;
+    world.is_held = true;
     world.expect(0, Request::Demote, Code::Success, "");
     world.run(7000);
     world.expect(1, Request::Probe, Code::Success, "");
@@ -510,4 +510,21 @@ fn a_restored_primary_does_not_win_after_all_nodes_were_down() {
             [(Snapshot, 0, 3000), (Unplug, 1, 0), (Unplug, 2, 0), (RollBack, 0, 0), (Move, 0, 0)];
         after(setup, &faults).expect_no_loss();
     }
+}
+
+#[test]
+fn a_primary_that_hung_is_not_recorded_as_one_that_ended() {
+    let world = after(Setup::STRICT, &[(Hang, 0, 40_000)]);
+    assert_eq!(world.hosts[0].last_failure, "the daemon does not answer");
+}
+
+#[test]
+fn a_service_that_does_not_start_in_time_fails_although_start_has_returned() {
+    let mut world = after(Setup { managed: false, ..Setup::NORMAL }, &[]);
+    world.setup.launch = 60_000;
+    world.inject((Crash, 0));
+    world.run(50_000);
+    assert!(world.hosts[0].last_failure.contains("cannot start the daemon"));
+    assert!(world.takes_writes());
+    world.expect_no_loss();
 }

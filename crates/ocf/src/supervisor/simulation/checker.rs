@@ -24,7 +24,7 @@ const LIVENESS: Time = 120_000;
 /// How messages name an outage, and how they name its remedy.
 const CAUSES: &[&str] =
     &["cannot promote", "no node is promoted", "writes are blocked", "rules cannot be applied"];
-const REMEDIES: &[&str] = &[": start ", ": set ", ": let ", ": check ", ": fix "];
+const REMEDIES: &[&str] = &[": start ", ": set ", ": let ", ": check ", ": fix ", ": end "];
 
 #[derive(Default)]
 pub(super) struct Checker {
@@ -102,10 +102,19 @@ impl World {
                 write.by_primary && write.node != *other && (kept_running || !write.forgotten)
             });
             let Some(first) = missed.next() else { return false };
+            // A node is credited only while it has a supervisor, unless it has kept running and
+            // either was paused, or this one is its primary.
+            let was_paused = self.hosts[*other].marks.contains(&Mark::Paused);
+            let is_credited =
+                if kept_running && first.forgotten && (was_paused || first.node == node) {
+                    self.is_supervised(*other)
+                } else {
+                    !self.was_unsupervised(*other, first.at.saturating_sub(STARTUP))
+                };
             missed.last().is_some_and(|last| last.at > first.at + RESOLUTION)
                 && disk.stored.ledger.as_ref().is_some_and(|it| it.in_sync.contains(&name(*other)))
                 && !theirs.stored.outdated
-                && !self.was_unsupervised(*other, first.at.saturating_sub(STARTUP))
+                && is_credited
         };
         if let Some(other) = members(self.ring(node).unwrap_or(0)).find(is_better) {
             self.violate(format_args!(
@@ -119,8 +128,11 @@ impl World {
     }
 
     pub(super) fn takes_writes(&self) -> bool {
-        let last = self.checker.writes.values().last();
-        last.is_some_and(|write| write.by_primary && write.at + 200 > self.now)
+        // Nothing closes a node in maintenance that has neither a role nor a supervisor.
+        let counts = |write: &&Write| write.by_primary || self.is_managed(write.node);
+        let mut recent =
+            self.checker.writes.values().rev().take_while(|write| write.at + 200 > self.now);
+        recent.find(counts).is_some_and(|write| write.by_primary)
     }
 
     /// Whether `crm_mon` shows why no writes are taken, and what to do about it.
@@ -130,8 +142,10 @@ impl World {
         let has_both = |reason: &str| {
             [CAUSES, REMEDIES].iter().all(|words| words.iter().any(|it| reason.contains(it)))
         };
-        // Pacemaker itself shows a lack of quorum, and nodes in standby.
-        hosts.clone().all(|host| host.outside.standby)
+        // Pacemaker itself shows a lack of quorum, nodes in standby or maintenance, and failures.
+        hosts.clone().all(|host| host.outside.standby || host.outside.maintenance)
+            || hosts.clone().any(|host| host.outside.maintenance && host.resource.promoted)
+            || self.awaits_cleanup()
             || hosts.into_iter().any(|host| has_both(&host.resource.warning))
     }
 

@@ -5,6 +5,7 @@ use std::mem;
 
 use confd_ha::{ErrorCode, HaEvent, Node};
 
+use super::faults::Setup;
 use super::world::{Time, World, name};
 use crate::daemon::DaemonState;
 use crate::ledger::Names;
@@ -24,6 +25,7 @@ pub(super) enum Role {
 
 #[derive(Default)]
 pub(super) struct Daemon {
+    pub(super) pid: u64,
     pub(super) role: Role,
     pub(super) phase2: bool,
     pub(super) suspended: bool,
@@ -115,9 +117,24 @@ impl World {
             self.hosts[node].firewall_closed = true;
             self.with_files(node, |store, _| store.inspect().unwrap());
         }
+        let pid = self.id();
         let host = &mut self.hosts[node];
         host.disk.files.has_data_file = true;
-        host.daemon = Some(Daemon { phase2: !self.setup.managed, ..Daemon::default() });
+        host.daemon = Some(Daemon { pid, phase2: !self.setup.managed, ..Daemon::default() });
+    }
+
+    /// With `mode=roles`, a service manager starts a daemon that does not run.
+    pub(super) fn run_service(&mut self, node: usize) {
+        let host = &mut self.hosts[node];
+        if self.setup.managed || !host.powered || host.daemon.is_some() {
+            host.service_ready_at = None;
+            return;
+        }
+        let delay = self.setup.launch - Setup::NORMAL.launch;
+        if *host.service_ready_at.get_or_insert(self.now + delay) <= self.now && self.rng.bool() {
+            host.service_ready_at = None;
+            self.launch(node);
+        }
     }
 
     pub(super) fn kill_daemon(&mut self, node: usize) {

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use fastrand::Rng;
 
-use super::confd::Role;
+use super::confd::{Data, Role};
 use super::database::Layout;
 use super::host::{Disk, Outside};
+use super::on_fail::Policies;
 use super::world::{Mask, Time, World, members, name};
 use crate::daemon::Mark;
 use crate::outcome::Code;
@@ -22,6 +23,7 @@ pub(super) struct Setup {
     pub(super) stays_open: bool,
     pub(super) layout: Layout,
     pub(super) no_quorum: NoQuorum,
+    pub(super) on_fail: Policies,
     /// `batch-limit=1`: the monitors of different nodes do not overlap.
     pub(super) one_at_a_time: bool,
     pub(super) min_in_sync: usize,
@@ -57,6 +59,7 @@ impl Setup {
         stays_open: false,
         layout: Layout::InMemory,
         no_quorum: NoQuorum::Stop,
+        on_fail: Policies::DEFAULT,
         one_at_a_time: false,
         min_in_sync: 0,
         tick: 5000,
@@ -78,6 +81,7 @@ impl Setup {
             stays_open: false,
             layout: rng.choice(Layout::ALL).unwrap(),
             no_quorum: NoQuorum::random(rng),
+            on_fail: if rng.u8(..5) == 0 { Policies::random(rng) } else { Policies::DEFAULT },
             one_at_a_time: rng.u8(..8) == 0,
             min_in_sync: usize::from(gate == Gate::Firewall && rng.u8(..8) == 0),
             tick: if strict { 0 } else { rng.choice([1000, 5000]).unwrap() },
@@ -172,6 +176,16 @@ pub(super) enum Kind {
     Misconfigure,
     /// Another program orders a primary to drop its role.
     DropRole,
+    /// The node and those of the set are put into maintenance.
+    Maintain(Mask),
+    /// The same, and their supervisors are paused.
+    Pause(Mask),
+    /// Their maintenance ends.
+    Manage(Mask),
+    /// The daemon is killed and started again at once, but not by the agent.
+    Restart,
+    /// The same, and its database lacks the last three seconds.
+    Restore,
     /// A switchover to the node by hand, in maintenance mode.
     SwitchByHand,
     /// All other nodes are lost, and an operator forces this one.
@@ -195,7 +209,8 @@ impl Schedule {
         let (mut at, mut faults) = (0, Vec::new());
         let [a, b] = [1, setup.nodes - 1];
         // Sequences that chance alone seldom finds. Their timing and what follows are random.
-        let opening: &[Fault] = match rng.u8(..16) {
+        let subset = rng.u8(..);
+        let opening: &[Fault] = match rng.u8(..19) {
             0 => &[(KillSupervisor, 0), (Reset, a), (PowerLoss, 0)],
             1 => &[(CutCorosync(!0, !0), 0), (Reset, a), (KillCorosync, 0)],
             2 => &[(Unplug, a), (Move, b), (Move, 0), (Crash, 0), (Disaster, a)],
@@ -204,6 +219,9 @@ impl Schedule {
             6 => &[(Reset, b), (PowerLoss, 0), (RollBack, a), (Move, a)],
             7 => &[(Ban, b), (Blackout, a), (RollBack, 0), (Move, 0)],
             8 => &[(Move, 0), (Blackout, 0), (WipeDatabase, 0)],
+            9 => &[(Pause(subset), b), (Pause(0), 0), (Restore, 0), (Manage(!0), 0)],
+            10 => &[(Move, 0), (KillSupervisor, 0), (Restore, 0)],
+            11 => &[(Pause(subset & !1), b), (Crash, 0)],
             _ => &[],
         };
         for fault in opening {
@@ -221,7 +239,8 @@ impl Schedule {
                 Heal, SlowDisk, WipeDatabase, Reinstall, Move, Move, Standby, Online, RestoreCib,
                 SwitchByHand, Disaster, Snapshot, RollBack, LoseTail, EraseAttributes, EraseFromCib,
                 DropOrder, ShrinkMtu, BreakOpening, LoadFirewall, EmptyDatabase, Ban, Ban, Clear,
-                CorruptCib, Misconfigure,
+                CorruptCib, Misconfigure, Maintain(to), Pause(to), Pause(from), Manage(to), Restart,
+                Restore,
             ];
             faults.push((at, (rng.choice(kinds).unwrap(), rng.usize(..setup.nodes))));
             let longest = rng.choice([50, 600, 5000, 20_000]).unwrap();
@@ -334,6 +353,10 @@ impl World {
                 host.daemon.iter_mut().for_each(|daemon| daemon.surprised_at = Some(self.now));
                 self.set_role(node, Role::None);
             }
+            Kind::Maintain(others) | Kind::Pause(others) | Kind::Manage(others) => {
+                self.set_maintenance(others | (1 << node), kind);
+            }
+            Kind::Restart | Kind::Restore => self.restart_by_hand(node, kind),
             Kind::SwitchByHand => {
                 let is_refreshed = self.rng.bool();
                 self.switch_by_hand(node, is_refreshed);
@@ -370,22 +393,35 @@ impl World {
 
     fn roll_back(&mut self, node: usize, kind: Kind) {
         self.power_off(node);
+        if kind == Kind::LoseTail {
+            return self.lose_recent_writes(node);
+        }
         let (disk, checker) = (&mut self.hosts[node].disk, &mut self.checker);
         let mut before = disk.data.clone();
-        if kind == Kind::LoseTail {
-            let recent = checker.writes.iter().find(|(_, write)| write.at + 3000 > self.now);
-            disk.data.retain(|id| recent.is_none_or(|(first, _)| id < first));
-        } else if let Some(snapshot) = disk.snapshot.clone() {
+        if let Some(snapshot) = disk.snapshot.clone() {
             // The node also forgets that it has lost any of them since.
             before.extend(checker.writes.keys());
             checker.ledger_went_back |= snapshot.stored != disk.stored;
             *disk = Disk { snapshot: disk.snapshot.take(), cib: disk.cib.clone(), ..*snapshot };
             disk.unsupervised_at = Some(self.now);
         }
-        for id in before.difference(&disk.data) {
-            checker.writes.entry(*id).and_modify(|write| write.forgotten = true);
+        self.note_forgotten(node, &before);
+    }
+
+    pub(super) fn lose_recent_writes(&mut self, node: usize) {
+        let data = &mut self.hosts[node].disk.data;
+        let before = data.clone();
+        let recent = self.checker.writes.iter().find(|(_, write)| write.at + 3000 > self.now);
+        data.retain(|id| recent.is_none_or(|(first, _)| id < first));
+        self.note_forgotten(node, &before);
+    }
+
+    /// Tells the checker which of these writes the node's disk has lost.
+    fn note_forgotten(&mut self, node: usize, before: &Data) {
+        for id in before.difference(&self.hosts[node].disk.data) {
+            self.checker.writes.entry(*id).and_modify(|write| write.forgotten = true);
         }
-        checker.may_need_operator = true;
+        self.checker.may_need_operator = true;
         self.keep_only_writes_on(|_| true);
     }
 
@@ -393,11 +429,12 @@ impl World {
     pub(super) fn switch_by_hand(&mut self, node: usize, is_refreshed: bool) {
         let is_cut = |it: &Outside| it.replication_cut != 0 || it.small_mtu || it.drops_order;
         let has_cuts = self.hosts.iter().any(|host| is_cut(&host.outside));
-        if !self.is_healthy() || has_cuts || self.primary() == Some(node) {
+        let is_managed = self.nodes().all(|other| self.is_managed(other));
+        if !self.is_healthy() || !is_managed || has_cuts || self.primary() == Some(node) {
             return;
         }
         // While the supervisors are paused, the operator has to keep clients away.
-        (self.maintenance, self.checker.may_need_operator) = (true, true);
+        (self.is_held, self.checker.may_need_operator) = (true, true);
         self.hosts.iter_mut().for_each(|host| host.process = None);
         self.set_role(node, Role::Primary);
         self.nodes().filter(|other| *other != node).for_each(|other| self.follow(other, node));
@@ -409,7 +446,7 @@ impl World {
                 host.resource.promoted = other == node;
             }
         }
-        self.maintenance = false;
+        self.is_held = false;
         self.run(1000);
     }
 
@@ -417,6 +454,7 @@ impl World {
         self.checker.may_need_operator = true;
         self.nodes().for_each(|other| self.inject((Kind::Unplug, other)));
         self.inject((Kind::Online, node));
+        self.inject((Kind::Manage(0), node));
         self.inject((Kind::PowerOn, node));
         let corosync = self.hosts[node].corosync.as_mut().unwrap();
         (corosync.needs_one_vote, corosync.unclean) = (true, 0);
@@ -431,7 +469,7 @@ impl World {
         }
     }
 
-    /// Does what `crm_mon` asks for. Returns `false` if the cluster has no right to ask.
+    /// Does what `crm_mon` asks for. Returns `false` if no fault justifies an operator.
     pub(super) fn call_operator(&mut self) -> bool {
         if !self.checker.may_need_operator {
             return false;
@@ -452,6 +490,7 @@ impl World {
 
     pub(super) fn repair(&mut self) {
         self.note("=== repair");
+        self.clean_up();
         for node in self.nodes() {
             self.hosts[node].outside = Outside::default();
             if self.hosts[node].corosync.is_none() {

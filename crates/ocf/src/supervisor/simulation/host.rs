@@ -29,12 +29,33 @@ pub(super) struct Host {
     pub(super) disk: Disk,
     pub(super) outside: Outside,
     pub(super) marks: BTreeSet<Mark>,
+    pub(super) last_failure: String,
     pub(super) firewall_closed: bool,
     pub(super) daemon: Option<Daemon>,
+    /// The daemon's process, as the run directory has it.
+    pub(super) recorded_pid: Option<u64>,
+    /// When the service manager's start of the daemon will have ended.
+    pub(super) service_ready_at: Option<Time>,
     pub(super) process: Option<Process>,
     pub(super) corosync: Option<Corosync>,
     pub(super) resource: Resource,
     pub(super) quorate_at: Time,
+}
+
+impl Host {
+    fn remember_process(&mut self) {
+        self.recorded_pid = self.daemon.as_ref().map(|daemon| daemon.pid);
+    }
+
+    /// As `Agent::drop_stale_mark`.
+    pub(super) fn drop_stale_mark(&mut self) {
+        let is_same = self.daemon.as_ref().is_some_and(|it| Some(it.pid) == self.recorded_pid);
+        let is_restarting =
+            self.marks.contains(&Mark::Starting) && !self.marks.contains(&Mark::Paused);
+        if !is_same && !is_restarting {
+            self.marks.remove(&Mark::Current);
+        }
+    }
 }
 
 #[derive(Clone, Default)]
@@ -66,6 +87,8 @@ pub(super) struct Outside {
     /// Pacemaker expects it to leave the ring.
     pub(super) fenced: bool,
     pub(super) standby: bool,
+    /// Pacemaker runs no action on it.
+    pub(super) maintenance: bool,
     /// A constraint keeps it from being promoted.
     pub(super) banned: bool,
     pub(super) slow_disk: bool,
@@ -141,9 +164,15 @@ impl World {
 
     /// Replaces a supervisor that is dead or stopped, as every action does.
     pub(super) fn revive(&mut self, node: usize) {
-        if self.hosts[node].marks.contains(&Mark::Active) && !self.is_supervised(node) {
+        let host = &self.hosts[node];
+        if host.marks.contains(&Mark::Active)
+            && !host.outside.maintenance
+            && !self.is_supervised(node)
+        {
             self.note(format_args!("n{node} gets a new supervisor"));
             self.hosts[node].disk.unsupervised_at = Some(self.now);
+            self.hosts[node].drop_stale_mark();
+            self.end_pause(node);
             self.spawn(node);
         }
     }
@@ -211,20 +240,22 @@ impl World {
             Action::Run(task) => {
                 process.lanes.insert(task.lane(), id);
                 let takes = match (&task, task.lane()) {
-                    (Task::Launch, _) => self.setup.launch..self.setup.launch + 100,
+                    (Task::Launch, _) if self.setup.managed => {
+                        self.setup.launch..self.setup.launch + 100
+                    }
                     (Task::Phase2 | Task::Stop, _) => 20..300,
                     (_, Lane::Disk) if outside.slow_disk => 200..3000,
                     (_, Lane::Cib | Lane::Attributes) => 20..120,
                     _ => 1..20,
                 };
-                let deadline = self.now + 5000;
+                let deadline = self.now + if task == Task::Launch { 40_000 } else { 5000 };
                 self.after(takes, move |world| world.complete(node, id, task, deadline));
             }
             Action::Cancel(lane) => _ = process.lanes.remove(&lane),
             Action::Mark(mark, true) => _ = marks.insert(mark),
             Action::Mark(mark, false) => _ = marks.remove(&mark),
             Action::RecordPosition(position) => disk.position = position,
-            Action::RecordFailure(_) => {}
+            Action::RecordFailure(cause) => self.hosts[node].last_failure = cause,
             Action::Resubscribe => {
                 (process.subscribed, process.is_deaf) = (false, false);
                 self.send(node, Event::Subscription(Subscription::Absent));
@@ -246,6 +277,7 @@ impl World {
         let is_blocked = match (&task, &host.daemon) {
             (Task::ReadCib { .. } | Task::ReadScore, _) => host.corosync.is_none(),
             _ if matches!(lane, Lane::Cib | Lane::Attributes) => self.ring(node).is_none(),
+            (Task::Launch, None) => !self.setup.managed,
             (Task::Poll, Some(daemon)) if daemon.suspended => false,
             (_, Some(daemon)) => {
                 daemon.is_frozen() && (lane == Lane::HaSocket || task == Task::Phase2)
@@ -271,13 +303,20 @@ impl World {
             }
             (Task::Open { .. }, _) => host.firewall_closed = false,
             (Task::Close, _) => host.firewall_closed = true,
-            (Task::Launch, _) => self.launch(node),
+            (Task::Launch, _) if self.setup.managed => {
+                self.launch(node);
+                self.hosts[node].remember_process();
+            }
+            (Task::Launch, _) => {}
             (Task::Stop | Task::Kill, _) => self.kill_daemon(node),
             (Task::Poll, _) => return Ok(self.status(node)),
             (Task::Store(stored), _) => host.disk.stored = stored,
-            (Task::CheckDatabase { before_launch }, _) => {
-                let moment = if before_launch { Moment::BeforeLaunch } else { Moment::Running };
-                return Ok(self.database_task(node, Some(moment)));
+            (Task::CheckDatabase { before_launch: true }, _) => {
+                return Ok(self.database_task(node, Some(Moment::BeforeLaunch)));
+            }
+            (Task::CheckDatabase { before_launch: false }, _) => {
+                host.remember_process();
+                return Ok(self.database_task(node, Some(Moment::Running)));
             }
             (Task::UpdateIdentity, _) => return Ok(self.database_task(node, None)),
             (Task::ReadCib { with_status }, _) => {

@@ -11,6 +11,8 @@ mod corosync;
 mod database;
 mod faults;
 mod host;
+mod maintenance;
+mod on_fail;
 mod pacemaker;
 mod world;
 

@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use super::confd::Role;
 use super::faults::NoQuorum;
 use super::host::Host;
+use super::on_fail::OnFail;
 use super::world::{Mask, Time, World, members, name};
 use crate::daemon::Mark;
 use crate::database::Moment;
@@ -20,6 +21,8 @@ pub(super) struct Resource {
     pub(super) promoted: bool,
     pub(super) failed: bool,
     pub(super) fail_count: usize,
+    /// What `on-fail` of its failed actions demands until a cleanup.
+    pub(super) sanctions: Vec<OnFail>,
     /// The promotion score in the CIB, and in the daemon that writes its changes there.
     pub(super) score: Option<Score>,
     pub(super) attrd: Option<Score>,
@@ -33,7 +36,7 @@ pub(super) struct Resource {
     pub(super) action: Option<(Request, u64, Time)>,
     /// The node that this one is fencing, and when that is done.
     pub(super) fencing: Option<(usize, Time)>,
-    published: Option<Report>,
+    pub(super) published: Option<Report>,
 }
 
 impl Resource {
@@ -56,8 +59,13 @@ impl World {
         let active = members(corosync.ring).filter(is_active).chain(members(corosync.unclean));
         let published =
             members(corosync.ring).filter_map(|it| self.hosts[it].resource.published.clone());
+        let is_unattended = |member: &usize| {
+            let resource = &self.hosts[*member].resource;
+            resource.started && !resource.promoted && !self.is_managed(*member)
+        };
         ClusterStatus {
             active: active.map(name).collect(),
+            unattended: members(corosync.ring).filter(is_unattended).map(name).collect(),
             published: published.collect(),
             unmanaged: false,
         }
@@ -68,15 +76,11 @@ impl World {
             let host = &mut self.hosts[node];
             if let Some((victim, _)) = host.resource.fencing.take_if(|it| it.1 <= self.now) {
                 self.fence(node, victim);
-            } else if !self.setup.managed
-                && host.powered
-                && host.daemon.is_none()
-                && self.rng.bool()
-            {
-                self.launch(node);
+            } else {
+                self.run_service(node);
             }
             self.collect_result(node);
-            let Some(ring) = self.ring(node).filter(|_| !self.maintenance) else { continue };
+            let Some(ring) = self.ring(node).filter(|_| !self.is_held) else { continue };
             if self.is_monitor_due(node, ring) {
                 self.begin(node, Request::Monitor);
             } else if members(ring).next() == Some(node) {
@@ -91,6 +95,7 @@ impl World {
         let is_monitoring =
             |node: usize| matches!(self.hosts[node].resource.action, Some((Request::Monitor, ..)));
         host.resource.started
+            && self.is_managed(node)
             && host.resource.monitor_at.is_some_and(|at| at <= self.now)
             && host.outside.busy_until <= self.now
             && host.resource.action.is_none()
@@ -112,11 +117,17 @@ impl World {
         }
         let is_banned = |node: &usize| {
             let keeps_running = self.setup.no_quorum != NoQuorum::Stop && resource(node).started;
-            !(corosync.quorate || keeps_running) || self.hosts[*node].outside.standby
+            !(corosync.quorate || keeps_running)
+                || self.hosts[*node].outside.standby
+                || self.is_stopped_by_failure(*node, ring)
         };
         let must_stop =
             |node: &usize| resource(node).started && (is_banned(node) || resource(node).failed);
         let candidates = members(ring).filter(|node| {
+            // An unmanaged primary keeps its place only as long as no other node is preferred.
+            if !self.is_managed(*node) {
+                return resource(node).promoted;
+            }
             let is_running = resource(node).started && !must_stop(node);
             let is_frozen = self.setup.no_quorum == NoQuorum::Freeze && resource(node).promoted;
             is_running
@@ -129,10 +140,15 @@ impl World {
             let size = self.hosts[*node].disk.data.len();
             (self.preferred == Some(*node), resource(node).promoted, Reverse(size))
         });
+        let managed = members(ring).filter(|node| self.is_managed(*node));
         let all =
-            |condition: &dyn Fn(&usize) -> bool| Vec::from_iter(members(ring).filter(condition));
+            |condition: &dyn Fn(&usize) -> bool| Vec::from_iter(managed.clone().filter(condition));
+        let must_demote = |node: &usize| {
+            let has_failed = resource(node).sanctions.contains(&OnFail::Demote);
+            resource(node).promoted && (best != Some(*node) || has_failed)
+        };
         let stages = [
-            (Request::Demote, all(&|node| resource(node).promoted && best != Some(*node))),
+            (Request::Demote, all(&must_demote)),
             (Request::Leave, all(&must_stop)),
             (Request::Start, all(&|node| !resource(node).started && !is_banned(node))),
             (Request::Promote, all(&|node| !resource(node).promoted && best == Some(*node))),
@@ -147,7 +163,7 @@ impl World {
         }
     }
 
-    fn fence(&mut self, coordinator: usize, victim: usize) {
+    pub(super) fn fence(&mut self, coordinator: usize, victim: usize) {
         self.note(format_args!("n{coordinator} fences n{victim}"));
         self.power_off(victim);
         self.hosts[victim].outside.fenced = true;
@@ -162,6 +178,9 @@ impl World {
     fn notify_stopped(&mut self, coordinator: usize, stopped: usize) {
         let ring = self.ring(coordinator).filter(|_| self.rng.u8(..4) > 0);
         for node in members(ring.unwrap_or(0) & !(1 << stopped)) {
+            if !self.is_managed(node) {
+                continue;
+            }
             let id = self.id();
             self.revive(node);
             self.send(node, Event::Request(id, Request::Stopped([name(stopped)].into())));
@@ -173,12 +192,11 @@ impl World {
             self.note(format_args!("Pacemaker: {request} n{node}"));
         }
         if request == Request::Start {
-            if !self.setup.managed && self.role(node).is_none() {
-                return;
-            }
             let host = &mut self.hosts[node];
             host.marks.insert(Mark::Active);
-            host.marks.extend(self.setup.managed.then_some(Mark::Starting));
+            if self.setup.managed || host.daemon.is_none() {
+                host.marks.insert(Mark::Starting);
+            }
             (host.resource.started, host.resource.published) = (true, None);
             self.spawn(node);
         }
@@ -212,19 +230,22 @@ impl World {
             Request::Monitor => {
                 let is_promoted =
                     matches!(code, Code::Promoted | Code::DegradedPromoted | Code::FailedPromoted);
-                if !code.is_running() || is_promoted != resource.promoted {
-                    resource.fail();
-                }
+                let on_fail = self.setup.on_fail.of_monitor(resource.promoted);
+                let has_failed = !code.is_running() || is_promoted != resource.promoted;
                 resource.promoted |= is_promoted;
+                if has_failed {
+                    self.fail_action(node, on_fail);
+                }
                 if matches!(code, Code::Degraded | Code::DegradedPromoted) {
                     self.violate(format_args!("a new DC cannot cancel the monitor of n{node}"));
                 }
             }
             Request::Demote => {
                 resource.promoted = false;
+                resource.sanctions.retain(|sanction| *sanction != OnFail::Demote);
                 match code {
                     Code::Success => {}
-                    Code::NotRunning => resource.fail(),
+                    Code::NotRunning => self.fail_action(node, self.setup.on_fail.demote),
                     _ => self.shut_down(node),
                 }
                 if self.role(node) == Some(Role::Primary) {
@@ -232,8 +253,9 @@ impl World {
                 }
             }
             Request::Leave => self.stop(node),
-            _ if code != Code::Success => resource.fail(),
-            _ => {}
+            _ if code == Code::Success => {}
+            Request::Promote => self.fail_action(node, self.setup.on_fail.promote),
+            _ => self.fail_action(node, self.setup.on_fail.start),
         }
         if !code.is_running() {
             self.note(format_args!("Pacemaker: {request} on n{node} returned {code:?} {reason}"));
@@ -254,8 +276,9 @@ impl World {
     }
 
     fn stop(&mut self, node: usize) {
-        let Host { marks, daemon, disk, .. } = &mut self.hosts[node];
-        if marks.contains(&Mark::Current) && (marks.contains(&Mark::Starting) || daemon.is_some()) {
+        self.hosts[node].drop_stale_mark();
+        let Host { marks, disk, .. } = &mut self.hosts[node];
+        if marks.contains(&Mark::Current) && !marks.contains(&Mark::Paused) {
             disk.position = disk.stored.final_position(&name(node), disk.position);
         }
         self.shut_down(node);
@@ -267,6 +290,7 @@ impl World {
         }
         let host = &mut self.hosts[node];
         host.marks.retain(|mark| *mark == Mark::CannotOpen);
+        host.recorded_pid = None;
         (host.resource.started, host.resource.failed) = (false, false);
         host.resource.warning.clear();
         self.publish(node);

@@ -36,7 +36,8 @@ pub(super) struct World {
     pub(super) checker: Checker,
     /// When corosync installs the next rings.
     pub(super) next_rings: Option<Time>,
-    pub(super) maintenance: bool,
+    /// Pacemaker runs no action, so that a test can send requests in its place.
+    pub(super) is_held: bool,
     pub(super) preferred: Option<usize>,
     pub(super) log: Vec<String>,
     pub(super) violation: Option<String>,
@@ -68,7 +69,7 @@ impl World {
             connections: Vec::new(),
             checker: Checker::default(),
             next_rings: None,
-            maintenance: false,
+            is_held: false,
             preferred: None,
             log: Vec::new(),
             violation: None,

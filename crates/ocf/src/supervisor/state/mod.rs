@@ -51,8 +51,8 @@ pub(super) struct Supervisor {
     last_ticket: u64,
     polling: Polling,
     failure: Failure,
-    /// The cause that was last recorded, while that failure lasts.
-    cause: Option<String>,
+    /// A failure lasts, and its cause is recorded.
+    has_failed: bool,
     /// The text of the node attribute, which is empty if there is none; `None` if unknown.
     shown_warning: Option<String>,
 }

@@ -1,6 +1,7 @@
 //! Everything that Pacemaker sees: the results of actions, the ledger in the CIB, the promotion score,
 //! failures and warnings. An operator's commands are answered like actions.
 
+use std::mem;
 use std::time::Duration;
 
 use super::{Polling, Supervisor};
@@ -99,7 +100,7 @@ impl Supervisor {
         let success = |condition: bool| condition.then(|| Code::Success.into());
         let failure =
             || health::failure(view).map(|failure| Code::Failed.because(health::cause(&failure)));
-        let is_ready = is_late || (is_known && (self.cause.is_some() || self.is_verified()));
+        let is_ready = is_late || (is_known && (self.has_failed || self.is_verified()));
         match request {
             Request::Stopped(_) => success(true),
             Request::Leave => {
@@ -140,7 +141,7 @@ impl Supervisor {
         let view = &self.view;
         match &view.daemon {
             DaemonState::Gone | DaemonState::NoRole | DaemonState::Secondary(_) => {
-                Some(self.demoted_outcome())
+                Some(Code::Success.into())
             }
             DaemonState::Silent if view.rules.managed => None,
             DaemonState::Primary(_) => {
@@ -148,18 +149,6 @@ impl Supervisor {
                 error.filter(|_| !view.is_closed()).map(|error| Code::Failed.because(error))
             }
             daemon => Some(Code::Failed.because(format_args!("the daemon {daemon}"))),
-        }
-    }
-
-    /// Returns the failure of a primary that lost its role by itself. No monitor would report it:
-    /// Pacemaker stops a node right after its demotion if it has failed before.
-    fn demoted_outcome(&self) -> Outcome {
-        let view = &self.view;
-        let must_tell =
-            view.has_lost_role && view.rules.fast_fail && self.failure != Failure::Reported;
-        match health::failure(view).filter(|_| must_tell) {
-            Some(failure) => Code::NotRunning.because(health::cause(&failure)),
-            None => Code::Success.into(),
         }
     }
 
@@ -390,12 +379,12 @@ impl Supervisor {
 
     fn failure_task(&mut self) -> Option<Task> {
         let cause = health::failure(&self.view).map(|failure| health::cause(&failure).to_owned());
-        if cause != self.cause {
-            self.actions.extend(cause.clone().map(Action::RecordFailure));
-            self.cause = cause;
+        // Only the first cause is kept: a daemon that hangs is killed next.
+        if !mem::replace(&mut self.has_failed, cause.is_some()) {
+            self.actions.extend(cause.map(Action::RecordFailure));
         }
         let view = &self.view;
-        if self.cause.is_none() {
+        if !self.has_failed {
             if self.failure != Failure::AwaitsAction && !view.timers.is_running(Timer::Recovery) {
                 self.failure = Failure::Unreported;
             }

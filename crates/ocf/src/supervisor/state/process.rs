@@ -58,6 +58,8 @@ impl Supervisor {
 
     pub(super) fn on_process_task(&mut self, task: &Task, error: Option<Error>) {
         match (task, error) {
+            // The service may still start. Until then, the agent has not touched it.
+            (Task::Launch, Some(_)) if !self.view.rules.managed => {}
             (Task::Launch, error) => {
                 if error.is_some() {
                     self.abandon_restart();
@@ -140,9 +142,6 @@ impl Supervisor {
             view.has_lost_role = false;
         } else if view.is_leader() && !view.is_yielding() {
             view.has_lost_role = true;
-            // The score goes with the role, so Pacemaker demotes the node, and that action returns
-            // the failure. Unlike a report, it has the cause and is counted exactly once.
-            view.timers.start(Timer::Recovery);
             self.mark(Mark::Current, false);
         }
     }
@@ -188,7 +187,8 @@ impl Supervisor {
     pub(super) fn drive_process(&mut self) {
         let view = &self.view;
         let waits = view.timers.is_running(Timer::Relaunch) || view.is_leaving();
-        if view.has(Mark::Starting) && view.is_checked() && !waits {
+        let may_launch = view.is_checked() || !view.rules.managed;
+        if view.has(Mark::Starting) && may_launch && !waits {
             self.try_run(Task::Launch);
         } else if view.is_yielding() && view.rules.managed && view.daemon == DaemonState::Silent {
             self.cancel(Lane::HaSocket);
@@ -416,7 +416,7 @@ impl Supervisor {
 
     pub(super) fn drive_disk(&mut self) {
         let view = &self.view;
-        let before_launch = view.has(Mark::Starting);
+        let before_launch = view.has(Mark::Starting) && view.rules.managed;
         // Only the end of the subscription shows that a service manager has restarted the daemon.
         let is_watched = view.daemon.is_running()
             && self.polling == Polling::Fresh

@@ -166,7 +166,7 @@ impl Supervisor {
             return;
         }
         if self.view.primary.committed.is_some() {
-            self.mark(Mark::Current, true);
+            self.mark_in_sync();
         }
         self.propose_ledger();
         self.update_transfers();
@@ -174,6 +174,11 @@ impl Supervisor {
             let admissions = primary::admissions(&self.view);
             self.view.primary.admitted.extend(admissions);
         }
+    }
+
+    fn mark_in_sync(&mut self) {
+        self.mark(Mark::Current, true);
+        self.mark(Mark::Paused, false);
     }
 
     /// Takes the current ledger as committed, once enough nodes have stored it.
@@ -291,8 +296,8 @@ impl Supervisor {
         let view = &self.view;
         let Some(ledger) = self.claimed_ledger() else {
             // A node whose supervisor is just being replaced may know better.
-            let is_missing =
-                view.misses_supervisor() == Some(true) && view.timers.is_running(Timer::Promotion);
+            let is_missing = promotion::awaited_nodes(view).next().is_some()
+                && view.timers.is_running(Timer::Promotion);
             let waits = is_missing || promotion::unheard_rival(view).is_some();
             if promotion::may_lead(view).is_ok() && !waits && self.may_change_ledger() {
                 self.claim();
@@ -452,7 +457,7 @@ impl Supervisor {
                     self.view.state.outdated = false;
                 }
                 if self.polling == Polling::Fresh {
-                    self.mark(Mark::Current, true);
+                    self.mark_in_sync();
                 }
                 self.view.state.learner = false;
             }

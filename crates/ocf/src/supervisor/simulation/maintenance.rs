@@ -1,0 +1,219 @@
+//! Nodes in maintenance, paused supervisors, and daemons that are restarted by hand.
+
+use fastrand::Rng;
+
+use super::administration::{BOTH_MODES, PROMOTION};
+use super::cases::after;
+use super::faults::Kind::{self, *};
+use super::faults::{Schedule, Setup};
+use super::on_fail::OnFail;
+use super::search;
+use super::world::{Mask, Time, World, members};
+use crate::daemon::Mark;
+use crate::outcome::Code;
+use crate::parameters::Gate;
+use crate::supervisor::protocol::Request;
+
+const ALL: Mask = !0;
+
+impl World {
+    pub(super) fn is_managed(&self, node: usize) -> bool {
+        !self.hosts[node].outside.maintenance && !self.has_sanction(node, OnFail::Block)
+    }
+
+    /// Applies `Maintain`, `Pause` or `Manage` to these nodes.
+    pub(super) fn set_maintenance(&mut self, nodes: Mask, kind: Kind) {
+        let count = self.setup.nodes;
+        for node in members(nodes).filter(|node| *node < count) {
+            self.hosts[node].outside.maintenance = !matches!(kind, Manage(_));
+            match kind {
+                Pause(_) => self.pause(node),
+                // Pacemaker starts the monitors again.
+                Manage(_) => self.hosts[node].resource.monitor_at = None,
+                _ => {}
+            }
+        }
+    }
+
+    /// As the command `pause`, which the operator runs once no action is in flight.
+    fn pause(&mut self, node: usize) {
+        let host = &mut self.hosts[node];
+        if host.marks.contains(&Mark::Active) && host.resource.action.is_none() {
+            host.marks.insert(Mark::Paused);
+            host.process = None;
+            host.disk.unsupervised_at = Some(self.now);
+            self.publish(node);
+        }
+    }
+
+    /// As `Agent::replace_supervisor`.
+    pub(super) fn end_pause(&mut self, node: usize) {
+        let host = &mut self.hosts[node];
+        if !host.marks.contains(&Mark::Paused) {
+            return;
+        }
+        host.marks.insert(Mark::Opening);
+        if host.daemon.as_ref().is_none_or(|daemon| Some(daemon.pid) != host.recorded_pid) {
+            host.marks.remove(&Mark::Phase2);
+        }
+        host.marks.remove(&Mark::Open);
+        host.marks.remove(&Mark::Silent);
+        host.resource.published = None;
+    }
+
+    /// Kills a daemon and starts it again, closed. `Restore` takes its last writes away meanwhile.
+    pub(super) fn restart_by_hand(&mut self, node: usize, kind: Kind) {
+        if self.hosts[node].daemon.is_none() {
+            return;
+        }
+        self.kill_daemon(node);
+        if kind == Restore {
+            self.lose_recent_writes(node);
+        }
+        self.launch(node);
+        if self.setup.gate == Gate::Firewall {
+            let host = &mut self.hosts[node];
+            host.firewall_closed = true;
+            host.daemon.as_mut().unwrap().phase2 = true;
+        }
+    }
+
+    #[track_caller]
+    fn expect_no_replicated_write_lost(mut self) {
+        self.finish();
+        let lost = self.lost().filter(|write| write.by_primary && !write.at_risk).count();
+        assert_eq!((lost, &self.violation), (0, &None), "{:?}", self.setup);
+    }
+}
+
+/// Both durabilities, with a daemon that the agent starts and one that it does not.
+fn setups() -> impl Iterator<Item = Setup> {
+    BOTH_MODES.into_iter().flat_map(|setup| [true, false].map(|managed| Setup { managed, ..setup }))
+}
+
+#[test]
+fn a_primary_that_was_restored_unseen_does_not_overwrite_the_others() {
+    let sequences: [&[(Kind, usize, Time)]; 7] = [
+        &[(Pause(ALL), 0, 1000), (Restore, 0, 1000)],
+        &[(Pause(0b110), 1, 5000), (Pause(0), 0, 1000), (Restore, 0, 1000)],
+        &[(Pause(0b110), 1, 5000), (Maintain(0), 0, 0), (Restore, 0, 5000)],
+        &[(Pause(ALL), 0, 1000), (Restore, 0, 1000), (Manage(0), 0, 60_000)],
+        &[(Pause(ALL), 0, 1000), (Restore, 0, 0), (Standby, 0, 0), (Manage(ALL), 0, 5000)],
+        &[(KillSupervisor, 0, 0), (Restore, 0, 0)],
+        &[
+            (KillSupervisor, 1, 0),
+            (KillSupervisor, 2, 2000),
+            (KillSupervisor, 0, 0),
+            (Restore, 0, 0),
+        ],
+    ];
+    for setup in setups() {
+        for faults in sequences {
+            after(setup, &[&[(Move, 0, 3000)], faults].concat()).expect_no_replicated_write_lost();
+        }
+    }
+}
+
+#[test]
+fn a_secondary_that_was_restored_in_a_pause_does_not_overwrite_one_that_was_paused_earlier() {
+    let faults = [
+        (Pause(0), 2, 3000),
+        (Pause(ALL), 1, 0),
+        (Move, 1, 0),
+        (Standby, 0, 0),
+        (Crash, 0, 0),
+        (Restore, 1, 1000),
+        (Manage(ALL), 0, 20_000),
+    ];
+    setups().for_each(|setup| after(setup, &faults).expect_no_replicated_write_lost());
+}
+
+#[test]
+fn a_pause_that_changes_nothing_leaves_the_primary_in_place() {
+    for setup in setups() {
+        let faults = [(Ban, 1, 0), (Ban, 2, 0), (Pause(0b110), 1, 5000), (Pause(0), 0, 5000)];
+        let mut world = after(setup, &faults);
+        world.inject((Manage(ALL), 0));
+        assert_eq!(world.outage(20_000), 0, "{setup:?}");
+        assert!(world.is_healthy(), "{setup:?}");
+        assert!(world.hosts.iter().all(|host| !host.marks.contains(&Mark::Paused)));
+    }
+}
+
+#[test]
+fn paused_secondaries_delay_neither_a_failover_nor_a_switchover() {
+    search(60, failover_beside_paused_nodes, |schedule| {
+        let ((_, last), pauses) = schedule.faults.split_last().unwrap();
+        let mut world = World::new(schedule.setup, schedule.seed);
+        world.inject_all(pauses);
+        world.run(schedule.aftermath);
+        world.inject(*last);
+        let time = world.time_to_replace(0);
+
+        let mut usual = World::new(schedule.setup, schedule.seed);
+        usual.inject(*last);
+        let usual = usual.time_to_replace(0);
+        if time > usual + PROMOTION {
+            world.violate(format_args!("the failover takes {time} ms instead of {usual} ms"));
+        }
+        world.finish();
+        world
+    });
+}
+
+/// Some secondaries other than n1 are paused, and then the role has to leave n0.
+fn failover_beside_paused_nodes(seed: u64) -> Schedule {
+    let mut rng = Rng::with_seed(seed);
+    let setup = rng.choice(Vec::from_iter(setups())).unwrap();
+    let setup = Setup { nodes: rng.choice([3, 3, 5]).unwrap(), ..setup };
+    let last = rng.choice([(Crash, 0), (Move, 1), (Unplug, 0), (Standby, 0)]).unwrap();
+    // Strict durability needs a majority of supervisors.
+    let last = if setup.strict && setup.nodes == 3 && last.1 == 0 { (Crash, 0) } else { last };
+    let others = if setup.strict { 0 } else { rng.u8(..) & !0b11 };
+    let faults = vec![(0, (Pause(others), 2)), (0, last)];
+    Schedule { seed, setup, faults, aftermath: rng.u64(..15_000) }
+}
+
+#[test]
+fn a_node_in_maintenance_whose_supervisor_has_died_does_not_stop_a_failover() {
+    for setup in setups() {
+        let mut world =
+            after(setup, &[(Maintain(0), 2, 0), (KillSupervisor, 2, 3000), (Crash, 0, 0)]);
+        assert!(world.time_to_replace(0) <= PROMOTION, "{setup:?}");
+    }
+}
+
+#[test]
+fn a_primary_goes_on_without_a_paused_peer_which_then_does_not_trust_its_record() {
+    for setup in BOTH_MODES {
+        let mut world = after(Setup { nodes: 2, ..setup }, &[(Pause(0), 1, 1000), (Reset, 1, 0)]);
+        world.inject((CutReplication(ALL, ALL), 1));
+        world.run(20_000);
+        assert!(world.takes_writes(), "{setup:?}");
+        for fault in [(RestoreCib, 1), (Unplug, 0), (Manage(0), 1)] {
+            world.inject(fault);
+        }
+        world.run(40_000);
+        world.expect(1, Request::Probe, Code::Degraded, "may have a newer in-sync record");
+        world.expect_no_replicated_write_lost();
+    }
+}
+
+#[test]
+fn a_crashed_primary_names_the_paused_node_that_has_the_only_other_copy() {
+    let mut world =
+        after(Setup { nodes: 2, ..Setup::NORMAL }, &[(Pause(0), 1, 3000), (Crash, 0, 20_000)]);
+    let warning = &world.hosts[0].resource.warning;
+    assert!(warning.contains("n1") && warning.contains("end its maintenance"), "{warning}");
+    world.inject((Manage(0), 1));
+    assert!(world.time_to_replace(0) <= PROMOTION);
+}
+
+#[test]
+fn no_node_is_promoted_beside_a_paused_primary() {
+    for setup in setups() {
+        let world = after(setup, &[(Pause(0), 0, 1000), (Move, 1, 60_000)]);
+        assert_eq!(world.primary(), Some(0));
+        assert!(!world.log.iter().any(|line| line.ends_with("n1: become primary")), "{setup:?}");
+    }
+}
