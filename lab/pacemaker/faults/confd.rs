@@ -76,6 +76,18 @@ pub(super) fn slow_start_crash(trial: &Trial<'_>) -> Vec<Hit> {
     with_slow_start(trial, |trial| trial.primary().kill(CONFD))
 }
 
+/// With `mode=roles`, the resource stops while it waits for the daemon. That is no reason to fence.
+pub(super) fn standby_during_a_slow_start(trial: &Trial<'_>) -> Vec<Hit> {
+    with_slow_start(trial, |trial| {
+        let primary = trial.primary();
+        primary.kill(CONFD);
+        trial.wait_for_another_primary(primary);
+        primary.sh(&format!("crm_standby -N {primary} -v on"));
+        wait_until("the resource has stopped", || primary.run(&["supervisor-pid"]).is_none());
+        primary.sh(&format!("crm_standby -N {primary} -D"));
+    })
+}
+
 /// Writes resume before a restart of ConfD can have ended.
 fn with_slow_start(trial: &Trial<'_>, strike: fn(&Trial<'_>)) -> Vec<Hit> {
     const START_SECONDS: u64 = 12;

@@ -9,7 +9,9 @@ mod machines;
 mod maintenance;
 pub(crate) mod nso;
 mod operator;
+mod pause;
 mod random;
+mod remedies;
 mod replication;
 mod reporting;
 mod set_up;
@@ -88,7 +90,7 @@ const VARIANTS: [Fault; 6] = [
     fault("secondary's ConfD crashes", confd::secondary_crash),
 ];
 
-const TWO_NODES: [Fault; 7] = [
+const TWO_NODES: [Fault; 10] = [
     fault("power loss", machines::power_loss),
     fault("cut off", two_nodes::cut_off),
     fault("one of two nodes boots alone", two_nodes::boots_alone),
@@ -97,6 +99,9 @@ const TWO_NODES: [Fault; 7] = [
     fault("partition with slow fencing", disasters::partition_with_slow_fencing)
         .losing(MayLose::UNTIL_PRIMARY_CLOSED),
     fault("replication cut", replication::silent_cut),
+    fault("paused secondary stopped", pause::only_secondary_stopped).lossless(),
+    fault("crash beside a paused secondary", pause::crash_beside_the_only_copy).lossless(),
+    fault("lone survivor forced", remedies::lone_survivor).spoiling(),
 ];
 
 /// Sequences that tempt the cluster to promote the wrong node, or to leave one open.
@@ -105,7 +110,7 @@ const SEQUENCES: &[Fault] = &[
     fault("40 switchovers", operator::many_switchovers).lossless(),
     fault("resource restarted", operator::restart).lossless(),
     fault("switchover with a 12 s start", confd::slow_start_switchover).lossless(),
-    fault("crash with a 12 s start", confd::slow_start_crash),
+    SLOW_START_CRASH,
     fault("database directory deleted", storage::directory_deleted),
     fault("database files deleted", storage::files_deleted),
     fault("old backup restored", storage::backup_restored),
@@ -134,11 +139,17 @@ const SEQUENCES: &[Fault] = &[
     fault("manual takeover from a stopped ConfD", maintenance::manual_takeover),
     fault("stale node promoted by hand", maintenance::stale_node_promoted),
     fault("paused while unmanaged", maintenance::paused_while_unmanaged),
+    fault("primary restored in a pause", pause::primary_restored).lossless(),
+    fault("secondary paused, then a crash", pause::crash),
+    fault("secondary paused, then a switchover", pause::switchover).lossless(),
+    fault("secondary paused, then power loss", pause::power_loss),
+    fault("primary paused, then a switchover", pause::primary_paused).lossless(),
     fault("Pacemaker restarted in maintenance", maintenance::pacemaker_restarted).lossless(),
     fault("snapshot restored while the primary is lost", storage::snapshot_restored),
     fault("primary restored beside a banned node", storage::primary_restored_beside_a_banned_node),
     fault("warning, then the DC is lost", reporting::warning_then_power_loss),
     fault("secondary crashes, then the DC is lost", reporting::secondary_crash_then_power_loss),
+    fault("crash with on-fail=stop for demote", reporting::crash_with_fatal_demote),
     fault("malformed record", reporting::malformed_record),
     fault("nft missing", reporting::nft_missing).lossless(),
     fault("primary cannot open", agent::cannot_open).lossless().spoiling(),
@@ -146,6 +157,28 @@ const SEQUENCES: &[Fault] = &[
     fault("random faults", random::rounds).losing(MayLose::UNTIL_PRIMARY_REPAIRED),
     fault("resource renamed", maintenance::renamed).spoiling(),
 ];
+
+/// With `mode=roles`.
+const SERVICE: &[Fault] = &[
+    SLOW_START_CRASH,
+    fault("standby during a 12 s start", confd::standby_during_a_slow_start),
+    fault("primary restored without a supervisor", pause::service_restored_without_a_supervisor),
+    fault("opened by hand after a stop", remedies::service_reopened).spoiling(),
+];
+
+const REMEDIES: &[Fault] = &[
+    fault("power cut beside a banned node", remedies::power_cut_beside_a_banned_node),
+    fault("malformed record at a start", remedies::malformed_record_at_a_start).lossless(),
+    fault("another history discarded", remedies::another_history).lossless(),
+    fault("damaged state file discarded", remedies::damaged_state_file).lossless(),
+];
+
+const STRICT_REMEDIES: &[Fault] = &[
+    fault("stale node restores the majority", remedies::stale_node_restores_the_majority),
+    fault("primary forced without a majority", remedies::forced_without_a_majority),
+];
+
+const SLOW_START_CRASH: Fault = fault("crash with a 12 s start", confd::slow_start_crash);
 
 /// With normal durability, the node is open until its rules are applied again.
 const FIREWALL_FLUSHED: Fault =
@@ -155,7 +188,7 @@ const BLANK_COLD_START: Fault =
     fault("cold start with blank databases", storage::cold_start_without_database);
 
 /// A primary that is ordered to drop its role takes writes until it is closed.
-const FAILURES_COUNTED: Fault = fault("failures counted once", reporting::failures_counted_once);
+const FAILURES_COUNTED: Fault = fault("failures counted", reporting::failures_counted);
 
 const RESET_IN_PARTITION: Fault =
     fault("replication reset in a corosync partition", replication::reset_in_partition);
@@ -186,12 +219,20 @@ pub(crate) fn of(kind: Kind) -> Vec<Fault> {
     let faults = match kind.application {
         _ if kind.nodes == 2 => TWO_NODES.to_vec(),
         Application::Stateful => COMMON.to_vec(),
-        Application::Bare | Application::Service => [&VARIANTS[..], &[RESET_IN_PARTITION]].concat(),
-        Application::Confd => {
-            [&COMMON[..], &CONFD, &[FIREWALL_FLUSHED, FAILURES_COUNTED], SEQUENCES, SET_UPS]
-                .concat()
+        Application::Bare => [&VARIANTS[..], &[RESET_IN_PARTITION]].concat(),
+        Application::Service => [&VARIANTS[..], &[RESET_IN_PARTITION], SERVICE].concat(),
+        Application::Confd => [
+            &COMMON[..],
+            &CONFD,
+            &[FIREWALL_FLUSHED, FAILURES_COUNTED],
+            REMEDIES,
+            SEQUENCES,
+            SET_UPS,
+        ]
+        .concat(),
+        Application::Strict => {
+            [&COMMON[..], &CONFD, &[FIREWALL_FLUSHED], STRICT_REMEDIES, SEQUENCES].concat()
         }
-        Application::Strict => [&COMMON[..], &CONFD, &[FIREWALL_FLUSHED], SEQUENCES].concat(),
         // The first start of a new cluster finds an empty database.
         Application::OnDemand => vec![BLANK_COLD_START.spoiling()],
         Application::ShortTicks => SHORT_TICKS.to_vec(),

@@ -77,22 +77,44 @@ fn fail_over(trial: &Trial<'_>) -> Vec<Hit> {
     hits
 }
 
-/// The primary's daemon crashes, or is ordered to drop its role, several times.
-pub(super) fn failures_counted_once(trial: &Trial<'_>) -> Vec<Hit> {
+/// The primary's daemon crashes, or is ordered to drop its role, several times. Pacemaker may count
+/// one report twice.
+pub(super) fn failures_counted(trial: &Trial<'_>) -> Vec<Hit> {
     let crash = format!("kill -KILL $(pidof {CONFD})");
-    let drop_role = "quorate confd --token-file /etc/confd.token be-none";
-    let faults = [&crash, &crash, drop_role, &crash, &crash, drop_role];
+    let crash = (&*crash, "the daemon has ended");
+    let drop_role =
+        ("quorate confd --token-file /etc/confd.token be-none", "lost the primary role");
     trial.order(&["crm_resource", "--cleanup", "--resource", "app"]);
     trial.wait_until_healthy();
-    for (earlier, fault) in faults.into_iter().enumerate() {
-        trial.primary().sh(fault);
-        wait_until("the failure is counted", || fail_count(trial.secondary()) > earlier);
+    for (fault, cause) in [crash, crash, drop_role, crash, crash, drop_role] {
+        let primary = trial.primary();
+        let before = fail_count(primary);
+        primary.sh(fault);
+        wait_until("the failure is counted", || fail_count(primary) > before);
         trial.wait_until_healthy();
+        assert!(fail_count(primary) <= before + 2);
+        let status = primary.sh("quorate-confd-ocf status app");
+        assert!(status.contains(cause), "{status}");
+        let failures = trial.cluster.failures().concat();
+        assert!(!failures.contains("demote"), "{failures}");
     }
-    assert_eq!(fail_count(trial.primary()), faults.len());
-    let failures = trial.cluster.failures().concat();
-    assert!(!failures.contains("Simulated") && !failures.contains(r#"exitcode="0""#), "{failures}");
     trial.service_hits()
+}
+
+/// A failed `demote` would stop the resource on all nodes.
+pub(super) fn crash_with_fatal_demote(trial: &Trial<'_>) -> Vec<Hit> {
+    let primary = trial.primary();
+    let set_on_fail = |policy: &str| {
+        primary.sh(&format!(
+            r#"cibadmin --modify --xml-text '<op id="app-demote" on-fail="{policy}"/>'
+            crm_resource --wait"#
+        ));
+    };
+    set_on_fail("stop");
+    primary.kill(CONFD);
+    trial.wait_until_healthy();
+    set_on_fail("restart");
+    vec![Hit::Service(primary)]
 }
 
 /// The sum over all nodes.
