@@ -166,6 +166,8 @@ mod tests {
             (Flavour::Nso, include_str!("released/232b1cbe/nso.xml")),
             (Flavour::Confd, include_str!("released/ee8ed0c9/confd.xml")),
             (Flavour::Nso, include_str!("released/ee8ed0c9/nso.xml")),
+            (Flavour::Confd, include_str!("released/030d3ec5/confd.xml")),
+            (Flavour::Nso, include_str!("released/030d3ec5/nso.xml")),
         ] {
             let (now, mut lost) = (facts(&meta_data(flavour)), facts(released));
             assert!(lost.contains(&"durability default=normal".to_owned()));

@@ -135,8 +135,12 @@ impl Pacemaker {
             value if value.is_empty() => "--delete".to_owned(),
             value => format!("--update={value}"),
         };
-        let name = format!("{}-warning", self.resource);
+        let name = self.warning_attribute();
         run(&["attrd_updater", "-N", &self.node, "-n", &name, &change], SHORT_LIMIT).await.map(drop)
+    }
+
+    fn warning_attribute(&self) -> String {
+        format!("{}-warning", self.resource)
     }
 
     fn attribute(&self) -> String {
@@ -216,11 +220,24 @@ async fn run(words: &[&str], limit: Duration) -> Result<String, Error> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::released::released;
 
     #[test]
     fn a_warning_is_cut_and_has_no_control_characters() {
         assert_eq!(attribute_value("a\u{1b}[2J\0<b>"), "a?[2J?<b>");
         assert_eq!(attribute_value(&"x".repeat(10_000)).len(), WARNING_LIMIT);
+    }
+
+    #[test]
+    fn the_released_warning_keeps_its_attribute_and_its_text() {
+        let pacemaker = Pacemaker { resource: "app".into(), node: "n1".into() };
+        let status: serde_json::Value =
+            serde_json::from_str(&released("030d3ec5", "status.json")).unwrap();
+        let name = pacemaker.warning_attribute();
+        let value = attribute_value(status["monitor"]["reason"].as_str().unwrap());
+        let xml = released("030d3ec5", "crm_mon.xml");
+        assert!(xml.contains(&format!(r#"<attribute name="{name}" value="{value}"/>"#)));
+        assert!(pacemaker.parse_status(&xml).unwrap().active.iter().eq(["n1", "n2", "n3"]));
     }
 
     #[test]

@@ -6,6 +6,11 @@
 //! In `ee8ed0c9`, the database has the format `on-demand-v1`, and `unused` is the state of a primary
 //! that began with an empty one. `run`, `beside` and `status.json` are those of a secondary that has
 //! crashed and cannot open. Its `endpoint` and `protocol` are from a probe of a fake NSO.
+//!
+//! `030d3ec5` ran with `mode=roles`. Its `state`, `cdb`, `attribute`, `beside` and `status.json` are
+//! those of the primary `n1`, which has crashed beside banned secondaries; `crm_mon.xml` has its
+//! warning. `run` is that of a paused secondary. `empty` is what `check` has made of the state
+//! `unused` beside an empty database directory.
 
 use std::fs;
 use std::path::Path;
@@ -27,7 +32,7 @@ use crate::store::Store;
 
 const FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/released");
 
-const RELEASES: [&str; 2] = ["232b1cbe", "ee8ed0c9"];
+const RELEASES: [&str; 3] = ["232b1cbe", "ee8ed0c9", "030d3ec5"];
 
 pub(crate) fn released(release: &str, path: &str) -> String {
     fs::read_to_string(Path::new(FILES).join(release).join(path)).unwrap()
@@ -83,8 +88,56 @@ fn the_state_opens_whole() {
         let stored = store.load().unwrap();
         assert_eq!(stored.to_string(), released(release, "state/ledger"));
         assert_eq!(json!(store.position()), parse(&released(release, "state/position")));
-        let report = stored.report("n3", store.position()).unwrap();
-        assert_eq!(Report::parse(released(release, "attribute").trim()), Some(report));
+        let published = Report::parse(released(release, "attribute").trim()).unwrap();
+        assert_eq!(stored.report(&published.node, store.position()), Some(published));
+    }
+}
+
+#[test]
+fn a_stored_doubt_names_the_newer_node() {
+    let root = copy("030d3ec5", &[("state", "state")]);
+    assert_eq!(open(&root).0.load().unwrap().behind.as_deref(), Some("n2"));
+}
+
+#[test]
+fn the_identity_of_a_service_tells_its_database_from_others() {
+    for (file, text, is_intact) in [
+        ("database", "more data", true),
+        ("database", "", false),
+        ("quorate-identity", "1 1\n", false),
+    ] {
+        let root = copy("030d3ec5", &[("state", "state"), ("cdb", "cdb")]);
+        fs::write(root.path().join("cdb").join(file), text).unwrap();
+        let (store, database) = open(&root);
+        assert_eq!(store.check(&database, Moment::Running).unwrap(), is_intact, "{file}: {text}");
+    }
+}
+
+#[test]
+fn files_that_appear_in_a_directory_marked_as_empty_are_a_new_database() {
+    for is_marked in [true, false] {
+        let root = copy("030d3ec5", &[("empty", "state"), ("cdb", "cdb")]);
+        fs::remove_file(root.path().join("cdb/quorate-identity")).unwrap();
+        if !is_marked {
+            fs::remove_file(root.path().join("state/empty")).unwrap();
+        }
+        let (store, database) = open(&root);
+        assert_eq!(store.check(&database, Moment::Running).unwrap(), !is_marked);
+    }
+}
+
+#[test]
+fn the_run_directory_of_a_paused_service_opens_whole() {
+    let files = [("run", "quorate-app"), ("beside/failure", "quorate-app:failure")];
+    let root = copy("030d3ec5", &files);
+    let daemon = nso(&root, None);
+    assert_eq!(daemon.marks.all(), [Mark::Active, Mark::Current, Mark::Paused].into());
+    assert_eq!(daemon.marks.noted(Note::Failure), Some(released("030d3ec5", "beside/failure")));
+    assert_eq!(daemon.launched().unwrap(), None, "the mark `current` is for no known process");
+    daemon.remember_settings().unwrap();
+    for name in ["endpoints", "ha-port", "access-file"] {
+        let written = fs::read_to_string(root.path().join("quorate-app").join(name)).unwrap();
+        assert_eq!(written, released("030d3ec5", &format!("run/{name}")));
     }
 }
 
@@ -243,7 +296,7 @@ async fn the_commands_remain() {
     };
     let before = RELEASES.map(|release| usages(&released(release, "help"))).concat();
     let now = usages(crate::operator::HELP);
-    assert_eq!(before.len(), 8 + 9);
+    assert_eq!(before.len(), 8 + 9 + 9);
     for usage in before {
         assert!(now.iter().any(|it| it.starts_with(&usage)), "{usage}");
     }
