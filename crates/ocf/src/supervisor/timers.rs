@@ -14,83 +14,87 @@ pub(super) struct Now {
     pub(super) wall: Duration,
 }
 
-/// Each variant says what holds while the timer runs.
+/// What a timer is for. `simulation::timers` has a test for each one that no other test needs.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Timer {
-    /// A new supervisor leaves an open node open while it connects to corosync.
+    /// Grace period in which a new supervisor leaves an open primary open, while it connects to
+    /// corosync.
     Startup,
-    /// The task of this name has failed and is not retried.
+    /// Backoff before the failed task of this name is retried.
     Backoff(&'static str),
-    /// The daemon has sent an event or a heartbeat recently.
+    /// Timeout for the daemon's next heartbeat.
     Heartbeat,
-    /// Events may have waited in their sockets, so their time is unknown.
+    /// Time to drain the events that queued up while this process did not run. They are too old to
+    /// advance the position.
     Backlog,
-    /// A daemon that is not running is not polled again.
+    /// Interval for polling a daemon that sends no events.
     Poll,
-    /// A query waits for the daemon's answer.
+    /// Timeout for the fresh state that a monitor or `status` waits for.
     Monitor,
-    /// So does a recurring monitor, although the daemon's last state is known.
+    /// Shorter timeout for a recurring monitor, which then gets the daemon's last known state.
     Answer,
-    /// The CIB is not read again.
+    /// Interval for reading the CIB.
     ReadCib,
-    /// Partitions may be merging, which can replace the CIB.
+    /// Period after a change of membership in which a merge may replace the CIB. The primary reads
+    /// the CIB more often meanwhile.
     Merging,
-    /// The firewall rules are not applied again.
+    /// Interval for applying the firewall rules again.
     Reapply,
-    /// The replication connections are not probed again.
+    /// Interval for probing the replication connections.
     Probe,
-    /// A new primary waits for the in-sync nodes to follow it.
+    /// Time for the in-sync nodes to follow a new primary before it opens without them.
     JoinWait,
-    /// A promotion is not refused for a reason that may pass.
+    /// Time for a transient reason against a promotion to pass, before `promote` fails.
     Promotion,
-    /// A primary that the ledger does not name, and that has heard all nodes, may still take the
-    /// ledger over.
+    /// Time for a primary that the agent did not promote to claim the ledger, before its monitor
+    /// fails.
     Takeover,
-    /// A primary that is demoted waits for its secondaries to close.
+    /// Timeout for the secondaries to close before the primary drops its role.
     Handover,
-    /// A secondary that is stopped waits for its removal from the in-sync set.
+    /// Timeout for the removal of a stopping secondary from the in-sync set.
     Removal,
-    /// A `stop` that has begun is expected to end this process.
+    /// Timeout for `stop` to kill this process. The node follows the primary again afterwards.
     Stop,
-    /// A demoted daemon is not started, since a `stop` often follows.
+    /// Delay before a daemon that was stopped for its demotion is started, since `stop` often
+    /// follows.
     Relaunch,
-    /// A failed attempt to follow the primary is not repeated.
+    /// Backoff after a failed attempt to follow the primary.
     Rejoin,
-    /// The primary may not have reported this node's connection yet.
+    /// Time for the primary to list this node's connection, before that counts as half-open.
     Unlisted,
-    /// Commits may wait for a silent secondary. The kernel would release them eventually.
+    /// Limit on how long commits wait for a stalled secondary. The primary then closes, before its
+    /// kernel gives up the connection and releases them.
     Blocked,
-    /// Missing redundancy is not reported yet.
+    /// Delay before missing redundancy is reported.
     Redundancy,
-    /// A promotion score that is likely to recover is not lowered yet.
+    /// Delay before a promotion score that is likely to recover is lowered.
     Score,
-    /// The promotion score is not read back.
+    /// Interval for reading the promotion score back.
     ReadScore,
-    /// Pacemaker may still take a score that it has lost.
+    /// Time for a restored promotion score to reach the CIB, before its loss is reported.
     ScoreLost,
-    /// Pacemaker is recovering from a failure that an action has returned, or soon will.
+    /// Time for Pacemaker to recover from a failure that an action has returned. Another failure
+    /// in that time is not reported.
     Recovery,
-    /// Pacemaker may be about to promote one of the nodes that can be.
+    /// Time for Pacemaker to promote an eligible node, before the lack of a primary is reported.
     Vacancy,
-    /// That a single further loss would block writes is not reported yet.
+    /// Delay before a strict cluster's lack of a spare node is reported.
     Spare,
-    /// A failure to open may pass.
+    /// Time for a primary that fails to open to succeed, before it gives way.
     Opening,
-    /// Other nodes are promoted in preference to this one, which could not open.
+    /// Period in which other nodes are promoted first, after this one could not open.
     HoldDown,
-    /// The daemon may be about to carry out the order to follow.
+    /// Timeout for the daemon to carry out an order to follow.
     Order,
-    /// No node whose copy has failed is due to be admitted again.
-    Admission,
-    /// The heartbeats of a daemon that answers polls may resume.
+    /// Time for heartbeats to resume once a poll is answered, before the subscription is renewed.
     Mute,
-    /// A database that had no data is not looked at again.
+    /// Interval for checking whether an empty database has got its first data.
     Identity,
-    /// The settings are not checked again.
+    /// Interval for checking the settings.
     Inspection,
-    /// A change of the warning may pass, and is not shown yet.
+    /// Delay before a changed warning is shown, since the change may pass.
     Warning,
-    /// The warning that is shown is not set again.
+    /// Interval for setting the warning again.
     Reminder,
 }
 
@@ -98,7 +102,7 @@ impl Timer {
     pub(super) fn period(self) -> Duration {
         Duration::from_secs(match self {
             Self::Backoff(_) | Self::Poll | Self::Probe | Self::Relaunch => 1,
-            Self::Backlog | Self::Rejoin | Self::Score | Self::Admission => 1,
+            Self::Backlog | Self::Rejoin | Self::Score => 1,
             Self::Answer | Self::Identity => 1,
             Self::Reapply | Self::Removal | Self::Mute | Self::Warning => 2,
             Self::Startup => 3,

@@ -452,10 +452,11 @@ fn a_subscription_that_fails_is_reported() {
 }
 
 #[test]
-fn one_that_has_gone_silent_is_renewed() {
+fn a_subscription_that_has_gone_silent_is_renewed() {
     let mut world = after(Setup::NORMAL, &[]);
     world.hosts[1].process.as_mut().unwrap().is_deaf = true;
     world.run(30_000);
+    assert!(!world.hosts[1].process.as_ref().unwrap().is_deaf);
     world.expect(1, Request::Probe, Code::Success, "");
 }
 
@@ -476,13 +477,15 @@ fn the_status_is_available_as_json() {
     ] {
         assert_eq!(status.pointer(pointer).unwrap().to_string(), value, "{text}");
     }
-    let released: serde_json::Map<_, _> =
-        serde_json::from_str(&crate::released::released("ee8ed0c9", "status.json")).unwrap();
-    // The command adds the notes to what the supervisor says.
-    let missing = released.keys().filter(|key| status.get(key).is_none());
-    let mut missing: Vec<_> = missing.collect();
-    missing.sort();
-    assert_eq!(missing, ["last_failure", "warning"]);
+    for release in ["ee8ed0c9", "030d3ec5"] {
+        let released: serde_json::Map<_, _> =
+            serde_json::from_str(&crate::released::released(release, "status.json")).unwrap();
+        // The command adds the notes to what the supervisor says.
+        let missing = released.keys().filter(|key| status.get(key).is_none());
+        let mut missing: Vec<_> = missing.collect();
+        missing.sort();
+        assert_eq!(missing, ["last_failure", "warning"]);
+    }
 }
 
 #[test]
@@ -526,5 +529,6 @@ fn a_service_that_does_not_start_in_time_fails_although_start_has_returned() {
     world.run(50_000);
     assert!(world.hosts[0].last_failure.contains("cannot start the daemon"));
     assert!(world.takes_writes());
-    world.expect_no_loss();
+    world.finish();
+    assert_eq!(world.violation, None);
 }

@@ -1,7 +1,7 @@
 //! The guarantees of docs/pacemaker.md. Every acknowledged write has to survive, unless it is one
 //! of those that the page lists as at risk.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::confd::Role;
 use super::world::{Time, World, members, name};
@@ -40,6 +40,20 @@ pub(super) struct Checker {
     pub(super) forced: Option<Ledger>,
     /// The CIB's ledger before the first fault.
     pub(super) backup: Option<Option<Ledger>>,
+    pub(super) reached: BTreeSet<Situation>,
+}
+
+/// What the random schedules have to reach, beyond injecting their faults.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub(super) enum Situation {
+    PromotionBesidePausedNode,
+    UnseenRestore,
+    FailureWithOwnPolicy,
+}
+
+impl Situation {
+    pub(super) const ALL: [Self; 3] =
+        [Self::PromotionBesidePausedNode, Self::UnseenRestore, Self::FailureWithOwnPolicy];
 }
 
 pub(super) struct Write {
@@ -91,6 +105,13 @@ impl World {
 
     /// No node is promoted over a reachable in-sync one that has followed the primary for longer.
     pub(super) fn check_promotion(&mut self, node: usize) {
+        if self
+            .hosts
+            .iter()
+            .any(|host| host.marks.contains(&Mark::Paused) && host.process.is_none())
+        {
+            self.checker.reached.insert(Situation::PromotionBesidePausedNode);
+        }
         let disk = &self.hosts[node].disk;
         let is_better = |other: &usize| {
             let theirs = &self.hosts[*other].disk;

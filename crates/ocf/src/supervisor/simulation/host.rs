@@ -30,6 +30,8 @@ pub(super) struct Host {
     pub(super) outside: Outside,
     pub(super) marks: BTreeSet<Mark>,
     pub(super) last_failure: String,
+    /// How often each task was started since the boot, by its name.
+    pub(super) task_counts: BTreeMap<&'static str, usize>,
     pub(super) firewall_closed: bool,
     pub(super) daemon: Option<Daemon>,
     /// The daemon's process, as the run directory has it.
@@ -232,13 +234,15 @@ impl World {
 
     fn act(&mut self, node: usize, action: Action) {
         let id = self.id();
-        let Host { process: Some(process), marks, disk, outside, .. } = &mut self.hosts[node]
+        let Host { process: Some(process), marks, disk, outside, task_counts, .. } =
+            &mut self.hosts[node]
         else {
             return;
         };
         match action {
             Action::Run(task) => {
                 process.lanes.insert(task.lane(), id);
+                *task_counts.entry(task.name()).or_default() += 1;
                 let takes = match (&task, task.lane()) {
                     (Task::Launch, _) if self.setup.managed => {
                         self.setup.launch..self.setup.launch + 100

@@ -4,6 +4,7 @@ use fastrand::Rng;
 
 use super::administration::{BOTH_MODES, PROMOTION};
 use super::cases::after;
+use super::checker::Situation;
 use super::faults::Kind::{self, *};
 use super::faults::{Schedule, Setup};
 use super::on_fail::OnFail;
@@ -69,6 +70,9 @@ impl World {
         self.kill_daemon(node);
         if kind == Restore {
             self.lose_recent_writes(node);
+            if !self.is_supervised(node) {
+                self.checker.reached.insert(Situation::UnseenRestore);
+            }
         }
         self.launch(node);
         if self.setup.gate == Gate::Firewall {

@@ -14,16 +14,31 @@ mod host;
 mod maintenance;
 mod on_fail;
 mod pacemaker;
+mod timers;
 mod world;
 
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use self::checker::Situation;
 use self::faults::Schedule;
 use self::world::World;
 
 #[test]
 fn random_faults_break_no_guarantee() {
-    search(1000, Schedule::random, World::play);
+    static REACHED: Mutex<Vec<Situation>> = Mutex::new(Vec::new());
+    search(1000, Schedule::random, |schedule| {
+        let world = World::play(schedule);
+        REACHED.lock().unwrap().extend(&world.checker.reached);
+        world
+    });
+    // A few schedules, as for reproducing a failure, cannot reach everything.
+    if std::env::var_os("QUORATE_SCHEDULES").is_none() {
+        for situation in Situation::ALL {
+            let count = REACHED.lock().unwrap().iter().filter(|found| **found == situation).count();
+            assert!(count >= 10, "only {count} schedules reach {situation:?}");
+        }
+    }
 }
 
 #[test]

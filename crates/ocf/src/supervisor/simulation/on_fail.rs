@@ -3,6 +3,7 @@
 use fastrand::Rng;
 
 use super::cases::after;
+use super::checker::Situation;
 use super::faults::Kind::{Crash, DropRole, Hang};
 use super::faults::Setup;
 use super::world::{Mask, World, members};
@@ -67,6 +68,9 @@ impl Policies {
 
 impl World {
     pub(super) fn fail_action(&mut self, node: usize, on_fail: OnFail) {
+        if on_fail != OnFail::Restart {
+            self.checker.reached.insert(Situation::FailureWithOwnPolicy);
+        }
         let resource = &mut self.hosts[node].resource;
         resource.sanctions.push(on_fail);
         match on_fail {

@@ -203,15 +203,29 @@ impl Supervisor {
         }
     }
 
-    /// Starts the tasks that bring the node closer to the desired state.
+    /// Brings the node closer to the desired state. Each comment says what a step needs of the
+    /// earlier ones.
     fn reconcile(&mut self) {
+        self.update_view();
+        self.start_tasks();
+    }
+
+    /// Draws the conclusions from the last event. It starts no task.
+    fn update_view(&mut self) {
+        // These two need no other step. Most others ask whether the node is promoted or demoted.
         self.update_transition();
         self.update_gate();
+        // Needs no other step. The next three must not act on a ledger that has been superseded.
         self.update_ledger();
+        // Needs the newest ledger. It may make this node the leader.
         self.take_over();
+        // Needs the transition, and to know whether this node is the leader.
         self.lead();
+        // Needs the transition, and the newest ledger to find the leader.
         self.follow();
+        // Needs the role and the mark `Current` as `lead` and `follow` have left them.
         self.view.state.behind = promotion::newer_database(&self.view).cloned();
+        // These conditions need the committed ledger from `lead`, and `behind`.
         for (timer, condition) in [
             (Timer::Redundancy, health::lacks_redundancy(&self.view)),
             (
@@ -222,19 +236,31 @@ impl Supervisor {
         ] {
             self.view.timers.track(timer, condition);
         }
+    }
 
+    /// Needs the whole of `update_view`. Of two steps that share a lane, the earlier one gets it.
+    fn start_tasks(&mut self) {
+        // First, since closing is urgent, and may take the lanes of the process and the HA socket.
         let access = northbound::access(&self.view);
         self.drive_northbound(access);
+        // Needs to know whether closing has begun to kill the daemon.
         self.drive_process();
-        // Any change of role or of secondaries waits for the node to close.
+        // Any change of role or of secondaries waits for the node to close, and for the two steps
+        // above to leave the daemon alone. It may claim an epoch.
         if self.is_status_fresh() && (access != Access::Closed || self.view.is_closed()) {
             self.drive_role();
         }
+        // Gets the HA socket only if `drive_role` has not sent an order.
         self.drive_poll();
+        // Needs only the copies that `lead` tracks.
         self.drive_probe();
+        // Needs every change of the state, including the claim of `drive_role`.
         self.drive_disk();
+        // Needs that claim too. It writes a ledger only after an earlier run has stored it.
         self.drive_cib();
+        // The score needs `behind`, the timer `Vacancy` and the marks of `update_gate`.
         self.drive_attributes();
+        // These two change nothing that another step reads. They need the timer `Redundancy`.
         self.drive_inspection();
         self.drive_warning();
     }

@@ -230,15 +230,6 @@ impl Supervisor {
                 lines.push(format!("error: the copy to {node} has failed: it waits for {delay:?}"));
             }
         }
-        let delays = primary.transfers.values().filter_map(|transfer| match transfer {
-            Transfer::Failed { until, .. } => {
-                until.checked_sub(now).filter(|delay| !delay.is_zero())
-            }
-            Transfer::Running { .. } => None,
-        });
-        if let Some(delay) = delays.min() {
-            timers.start_for(Timer::Admission, delay);
-        }
         lines.into_iter().for_each(|line| self.log(line));
     }
 
