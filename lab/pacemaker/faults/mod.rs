@@ -168,7 +168,9 @@ const SERVICE: &[Fault] = &[
 
 const REMEDIES: &[Fault] = &[
     fault("power cut beside a banned node", remedies::power_cut_beside_a_banned_node),
-    fault("malformed record at a start", remedies::malformed_record_at_a_start).lossless(),
+    fault("malformed record at a start", remedies::malformed_record_forced).lossless(),
+    fault("malformed record until all nodes run", remedies::malformed_record_until_all_nodes_run)
+        .lossless(),
     fault("another history discarded", remedies::another_history).lossless(),
     fault("damaged state file discarded", remedies::damaged_state_file).lossless(),
 ];

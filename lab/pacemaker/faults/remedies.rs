@@ -69,8 +69,21 @@ pub(super) fn power_cut_beside_a_banned_node(trial: &Trial<'_>) -> Vec<Hit> {
     vec![Hit::Forced(other), Hit::Machine(primary), Hit::Machine(other), Hit::Service(banned)]
 }
 
-/// The resource starts on two of three nodes, and the CIB's record cannot be read.
-pub(super) fn malformed_record_at_a_start(trial: &Trial<'_>) -> Vec<Hit> {
+pub(super) fn malformed_record_forced(trial: &Trial<'_>) -> Vec<Hit> {
+    let primary = trial.primary();
+    let absent = start_with_a_malformed_record(trial);
+    force(trial, primary);
+    absent.power_on();
+    [vec![Hit::Forced(primary)], trial.service_hits()].concat()
+}
+
+pub(super) fn malformed_record_until_all_nodes_run(trial: &Trial<'_>) -> Vec<Hit> {
+    start_with_a_malformed_record(trial).power_on();
+    trial.service_hits()
+}
+
+/// The resource starts on two of three nodes, which refuse the role. Returns the third.
+fn start_with_a_malformed_record(trial: &Trial<'_>) -> Node {
     let primary = trial.primary();
     let absent = trial.secondary();
     operator::while_stopped(trial, || {
@@ -78,9 +91,7 @@ pub(super) fn malformed_record_at_a_start(trial: &Trial<'_>) -> Vec<Hit> {
         cib::set(primary, ledger::PROPERTY, "v1 epoch=1");
     });
     wait_for_warning(trial, primary, "malformed");
-    force(trial, primary);
-    absent.power_on();
-    [vec![Hit::Forced(primary)], trial.service_hits()].concat()
+    absent
 }
 
 pub(super) fn another_history(trial: &Trial<'_>) -> Vec<Hit> {
