@@ -8,6 +8,7 @@
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 
+use quorate_codec::cmap::conf::ConfiguredVotes;
 use quorate_codec::votequorum::{NodeInfo, NodeInfoFlags};
 
 use super::message::{Nodes, Voters, Votes};
@@ -113,12 +114,14 @@ impl NodeConfig {
         is_lowered && info.total_votes >= info.highest_expected
     }
 
-    /// Returns what a daemon expects when it starts. It adds a device's votes only if it has chosen them.
+    /// Returns what a daemon expects when it starts.
     fn initial_expected_votes(&self) -> u32 {
-        let nodes = self.nodes.values().copied().fold(0, u32::saturating_add);
-        let device = if self.has_default_device { nodes.saturating_sub(1) } else { 0 };
-        // With tracking, corosync ignores the setting.
-        let configured = self.expected_votes.filter(|votes| *votes > 0 && !self.is_tracking);
-        configured.unwrap_or_else(|| nodes.saturating_add(device))
+        let votes = ConfiguredVotes {
+            nodes: self.nodes.values().copied().fold(0, u32::saturating_add),
+            expected_votes: self.expected_votes,
+            has_default_device: self.has_default_device,
+            is_tracking: self.is_tracking,
+        };
+        votes.expected_at_start()
     }
 }
