@@ -37,8 +37,8 @@ impl Share {
 
     #[track_caller]
     fn assert_at_least(&self, percent: u32, what: &str) {
-        let (held, all) = (self.held.get(), self.all.get());
-        println!("{what}: {held} of {all}");
+        let held = self.held.get();
+        let all = self.all.get();
         assert!(held > 0 && held * 100 >= all * percent, "{what}: only {held} of {all}");
     }
 }

@@ -249,7 +249,7 @@ impl Operator {
             Edit::RemoveExpectedVotes => conf.expected_votes = None,
             Edit::TwoNode(is_on) => conf.two_node = *is_on,
             Edit::RemoveNodes(nodes) => {
-                conf.nodes.retain(|node, _| !nodes.contains(&(*node).into()))
+                conf.nodes.retain(|node, _| !nodes.contains(&(*node).into()));
             }
             Edit::RaiseToken | Edit::RemoveLinks(_) => unreachable!("histories lack {edit:?}"),
         }
