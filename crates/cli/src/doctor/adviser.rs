@@ -31,7 +31,7 @@ impl Adviser<'_> {
     /// Returns `action` with its costs, or what has to happen instead.
     pub(super) fn advise(&self, action: Action, text: &str) -> Remedy {
         match self.is_file_pending() {
-            true => Remedy::later(Check::Config.name()),
+            true => Remedy::later("the differences of corosync.conf", Check::Config),
             false => self.apply_file(action, text),
         }
     }
@@ -110,7 +110,7 @@ impl Adviser<'_> {
         let Some((check, first)) = first.filter(|_| !self.is_file_pending()) else { return };
         for finding in findings {
             if changing(finding).is_some_and(|remedy| remedy.action != first.action) {
-                finding.remedy = Some(Remedy::later(check.name()));
+                finding.remedy = Some(Remedy::later("the problem", check));
             }
         }
     }

@@ -102,7 +102,7 @@ fn steps(file: &Checked, adviser: Adviser<'_>) -> Vec<Finding> {
         let is_blocked = findings.iter().any(|earlier| earlier.is_problem() && !is_step(earlier));
         let remedy = match takes {
             Takes::Nothing => "corosync ignores that".into(),
-            _ if is_blocked => Remedy::later(Check::Config.name()),
+            _ if is_blocked => Remedy::later("the differences above", Check::Config),
             _ => step(takes, findings.iter().any(is_step), adviser),
         };
         let what = differs(file, &list);

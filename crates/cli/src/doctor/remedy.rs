@@ -2,6 +2,7 @@
 
 use votequorum::NodeId;
 
+use super::finding::Check;
 use crate::consequences::Edit;
 
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -36,11 +37,10 @@ pub(super) enum Action {
 }
 
 impl Remedy {
-    /// Defers to the remedy of a finding of `check`.
-    pub(super) fn later(check: &str) -> Self {
-        let text = format!(
-            "this has to wait: follow the first remedy under `{check}`, then run `quorate doctor` again"
-        );
+    /// Defers to `what`, which a finding of `check` has.
+    pub(super) fn later(what: &str, check: Check) -> Self {
+        let check = check.name();
+        let text = format!("first see to {what} under `{check}`, then run `quorate doctor` again");
         Self { text, action: Some(Action::Later), stop: Vec::new() }
     }
 

@@ -49,9 +49,10 @@ fn remedies_are_safe_and_predictions_true_on_corosync() {
         return;
     }
     let counts = Counts::default();
-    for seed in seeds(1) {
-        let history = History::generate(seed, Mix::Live);
-        println!("seed {seed}:\n{history}");
+    // A generated history may need no remedy.
+    let removal = History::parse("nodes 1 2 3; start 1 2 3; write 1,2,3: nodes 1 2 two_node");
+    for history in seeds(1).map(|seed| History::generate(seed, Mix::Live)).chain([removal]) {
+        println!("{history}");
         let mut operator = Operator::live(&history.conf);
         for step in &history.steps {
             run_step(&mut operator, step, &counts);
