@@ -20,7 +20,8 @@ fn recordings(directory: &Path) -> Vec<PathBuf> {
 fn recorded(file: &Path) -> Vec<Value> {
     let recording: Value = serde_json::from_str(&fs::read_to_string(file).unwrap()).unwrap();
     let messages = recording.get("messages").or_else(|| recording.get("transcript")).unwrap();
-    messages.as_array().unwrap().clone()
+    let of_confd = recording["confd"]["transcript"].as_array().into_iter().flatten();
+    messages.as_array().unwrap().iter().chain(of_confd).cloned().collect()
 }
 
 #[test]
