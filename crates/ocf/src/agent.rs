@@ -307,10 +307,18 @@ impl Agent {
             // What is ordered after the promotion, such as an address, waits for this.
             Some(Duty::Settle) => (Request::Settle, self.daemon.parameters.rules.join_wait),
             Some(Duty::Forget(nodes)) => (Request::Stopped(nodes), PING_LIMIT),
-            None => return Ok(()),
+            // Otherwise the other node would be refused and restarted, again and again.
+            Some(Duty::Yield) if self.is_open_primary()? => (Request::Demote, self.remaining()),
+            Some(Duty::Yield) | None => return Ok(()),
         };
         let _no_effect = self.supervisor.ask(&request, limit.min(self.remaining())).await;
         Ok(())
+    }
+
+    fn is_open_primary(&self) -> Result<bool, Error> {
+        let ledger = self.store.load()?.ledger;
+        Ok(self.has(Mark::Open)
+            && ledger.is_some_and(|ledger| ledger.is_led_by(&self.environment.node)))
     }
 
     /// A pause lasts for as long as Pacemaker does not manage the resource.

@@ -11,11 +11,16 @@ pub(crate) struct Notification {
     operation: String,
     /// The nodes whose instance is stopped.
     stop: BTreeSet<String>,
+    /// The nodes that Pacemaker knows as promoted, or is promoting.
+    promoted: BTreeSet<String>,
 }
 
 /// What a notification is a reason for.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) enum Duty {
+    /// Another node is about to be promoted, and Pacemaker does not know this one as primary: to drop
+    /// that role if it has it. Pacemaker forgets the role between `reload-agent` and the next monitor.
+    Yield,
     /// Another node has become primary: to follow it, before Pacemaker goes on.
     Settle,
     /// These nodes have stopped, or were fenced: the primary need not wait for them any more.
@@ -33,12 +38,21 @@ impl Notification {
             operation: field("operation"),
             // An empty list is one blank.
             stop: field("stop_uname").split_whitespace().map(str::to_owned).collect(),
+            promoted: ["promote_uname", "promoted_uname", "master_uname"]
+                .map(field)
+                .join(" ")
+                .split_whitespace()
+                .map(str::to_owned)
+                .collect(),
         }
     }
 
     /// What there is to do about it on this node.
     pub(crate) fn duty(&self, me: &str) -> Option<Duty> {
         match (self.kind.as_str(), self.operation.as_str()) {
+            ("pre", "promote") if !self.promoted.is_empty() && !self.promoted.contains(me) => {
+                Some(Duty::Yield)
+            }
             ("post", "promote") => Some(Duty::Settle),
             ("post", "stop") => {
                 let others: BTreeSet<_> =

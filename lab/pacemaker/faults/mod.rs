@@ -150,6 +150,7 @@ const SEQUENCES: &[Fault] = &[
     fault("warning, then the DC is lost", reporting::warning_then_power_loss),
     fault("secondary crashes, then the DC is lost", reporting::secondary_crash_then_power_loss),
     fault("crash with on-fail=stop for demote", reporting::crash_with_fatal_demote),
+    fault("parameter changed after a crash", reporting::reload_after_a_crash),
     fault("malformed record", reporting::malformed_record),
     fault("nft missing", reporting::nft_missing).lossless(),
     fault("primary cannot open", agent::cannot_open).lossless().spoiling(),

@@ -117,6 +117,25 @@ pub(super) fn crash_with_fatal_demote(trial: &Trial<'_>) -> Vec<Hit> {
     vec![Hit::Service(primary)]
 }
 
+/// The change clears the primary's earlier failure. That aborts the transition between the reload
+/// and the monitor, and Pacemaker forgets which node is primary.
+pub(super) fn reload_after_a_crash(trial: &Trial<'_>) -> Vec<Hit> {
+    // Among equals, Pacemaker promotes the first node.
+    let last = Node(3);
+    trial.order(&["crm_resource", "--cleanup", "--resource", "app"]);
+    operator::move_to(trial, last);
+    last.kill(CONFD);
+    trial.wait_until_healthy();
+    operator::move_to(trial, last);
+    for change in ["-p join_wait -v 6s", "-d join_wait"] {
+        last.sh(&format!("crm_resource -r app {change}; crm_resource --wait --timeout=40s"));
+        trial.wait_until_healthy();
+    }
+    let failures = trial.cluster.failures().concat();
+    assert!(!failures.contains("cannot promote"), "{failures}");
+    trial.service_hits()
+}
+
 /// The sum over all nodes.
 fn fail_count(node: Node) -> usize {
     let counts =

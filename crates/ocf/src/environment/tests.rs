@@ -28,8 +28,10 @@ fn notifications_are_a_reason_for_little() {
     let forget = Duty::Forget(["pk1".to_owned()].into());
     assert_eq!(duty("notify.post-stop", "pk2"), Some(forget));
     assert_eq!(duty("notify.post-stop", "pk1"), None, "it has stopped itself");
-    for name in ["pre-start", "post-start", "pre-promote", "pre-demote", "post-demote", "pre-stop"]
-    {
+    assert_eq!(duty("notify.pre-promote", "pk2"), Some(Duty::Yield));
+    assert_eq!(duty("notify.pre-promote", "pk1"), None, "Pacemaker demotes it");
+    assert_eq!(duty("notify.pre-promote", "pk3"), None, "it is being promoted");
+    for name in ["pre-start", "post-start", "pre-demote", "post-demote", "pre-stop"] {
         assert_eq!(duty(&format!("notify.{name}"), "pk2"), None, "{name}");
     }
 }
