@@ -28,5 +28,6 @@ async fn main() -> Result<(), Box<dyn Error>> {
     };
     // From here on, nobody watches the quorum.
     let blocked = confd.set_read_only(true).await;
-    result.and(blocked.map_err(Into::into))
+    result?;
+    Ok(blocked?)
 }
