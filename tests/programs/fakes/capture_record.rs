@@ -13,7 +13,9 @@ use tempfile::TempDir;
 use crate::command::support::{quorate, service};
 
 pub(super) fn capture(verb: &str, file: &Path, words: &str) -> Command {
-    let mut command = Command::new(program("capture"));
+    // The recorder would inherit an ignored SIGHUP from tests that run under `nohup`.
+    let mut command = Command::new("env");
+    command.arg("--default-signal=HUP").arg(program("capture"));
     command.arg(verb).arg(file).args(words.split_whitespace());
     command
 }
