@@ -13,7 +13,7 @@ use quorate_tests::live::{Node, has_corosync, over_both_transports, time_shared}
 use quorate_tests::process::Running;
 use tokio::time::{sleep, timeout};
 
-use super::capture_record::{capture, names, new_file, start, stop};
+use super::capture_record::{capture, kill_and_clean_up, names, new_file, start, stop};
 
 /// Many more requests than a socket has room for, if each is announced by a write of its own.
 const BURST: u32 = 3000;
@@ -196,7 +196,7 @@ fn a_recorder_that_is_killed_in_a_burst_leaves_the_group_and_a_file_that_opens()
             };
             let kill = async {
                 expect(&mut observed, 500).await;
-                recorder.kill();
+                kill_and_clean_up(&mut recorder);
                 loop {
                     match next(&mut observed).await {
                         Event::Configuration(change) if change.members.len() == 1 => break,

@@ -12,7 +12,8 @@ use quorate_tests::program;
 use rustix::process::{Resource, Rlimit, prlimit};
 
 use super::capture_record::{
-    capture, client, fake_confd, fake_corosync, names, new_file, printed, start, stop,
+    capture, client, fake_confd, fake_corosync, kill_and_clean_up, names, new_file, printed, start,
+    stop,
 };
 use crate::command::support::quorate;
 
@@ -65,7 +66,7 @@ fn a_killed_recorder_leaves_its_traffic_and_every_older_file() {
         fs::write(file.with_extension("json.old"), "oldest").unwrap();
         let (mut recorder, _watch) = record_watch(&file, mode, &daemon);
         wait_until("the traffic is in the file", || count_quorums(&file) > 0);
-        recorder.kill();
+        kill_and_clean_up(&mut recorder);
 
         assert!(count_quorums(&file) > 0);
         assert!(!corosync::Capture::load(&file).unwrap().messages.is_empty());
@@ -93,7 +94,7 @@ fn the_file_of_a_killed_recorder_replays_and_opens_wherever_it_is_cut() {
     };
     let live = program(&format!("{daemon}-p"));
     wait_until("the traffic is in the file", || names(&file).contains(&"status_reply".into()));
-    recorder.kill();
+    kill_and_clean_up(&mut recorder);
 
     fs::remove_file(&listen).unwrap();
     let words = format!("--timed --as {daemon}-r --listen {listen}");
@@ -128,7 +129,7 @@ fn a_killed_recorder_of_confd_leaves_a_capture_of_confd() {
     let (mut recorder, address) = start(capture("record", &file, &words));
     printed(quorate(&format!("confd --addr {address} status")).env("CONFD_HA_TOKEN", "token"));
     wait_until("the traffic is in the file", || names(&file).contains(&"status_reply".into()));
-    recorder.kill();
+    kill_and_clean_up(&mut recorder);
     assert_eq!(confd::Capture::load(&file).unwrap().scenario, "failover");
     corosync::Capture::load(&file).unwrap_err();
 }
@@ -187,7 +188,7 @@ fn the_file_catches_up_when_the_disk_has_room_again() {
     assert_eq!(names(&file), [""; 0]);
     limit_files(&recorder, None);
     skip_to(&mut recorder, "up to date again");
-    recorder.kill();
+    kill_and_clean_up(&mut recorder);
     let names = names(&file);
     assert!(names[0] == "handshake_request" && names.contains(&"status_reply".into()), "{names:?}");
 }

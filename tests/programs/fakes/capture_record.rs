@@ -20,6 +20,17 @@ pub(super) fn capture(verb: &str, file: &Path, words: &str) -> Command {
     command
 }
 
+/// Kills a recorder, and removes the shared memory that it has left. Its clients may end before they do.
+pub(super) fn kill_and_clean_up(recorder: &mut Running) {
+    let prefix = format!("qb-{}-", recorder.id());
+    recorder.kill();
+    for entry in std::fs::read_dir("/dev/shm").unwrap().flatten() {
+        if entry.file_name().to_string_lossy().starts_with(&prefix) {
+            let _removed_by_a_client = std::fs::remove_dir_all(entry.path());
+        }
+    }
+}
+
 /// Starts `capture`, and returns the endpoint that its first line ends with.
 pub(super) fn start(mut command: Command) -> (Running, String) {
     let mut running = Running::start_with_stderr(&mut command);
