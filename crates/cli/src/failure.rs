@@ -8,7 +8,7 @@ use qbipc::engine::{Error, ErrorKind};
 use quorate_codec::qb::CsError;
 use serde_json::{Value, json};
 
-use crate::advice;
+use crate::explain;
 
 /// What the exit status says. 0 is success.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -124,7 +124,7 @@ impl From<Error> for Failure {
             ErrorKind::InvalidInput => Exit::Usage,
             _ => Exit::Failed,
         };
-        Self::new(exit, error.as_cs_error(), advice::about_corosync(&error))
+        Self::new(exit, error.as_cs_error(), explain::about_corosync(&error))
     }
 }
 

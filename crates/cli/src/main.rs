@@ -5,7 +5,6 @@
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 
 mod admin;
-mod advice;
 mod bench;
 mod bytes;
 mod cli;
@@ -20,6 +19,7 @@ mod cpg;
 mod doctor;
 mod embedded;
 mod ending;
+mod explain;
 mod exporter;
 mod extra_info;
 mod failure;

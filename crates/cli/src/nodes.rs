@@ -13,9 +13,9 @@ use serde_json::{Map, Value, json};
 use unicode_width::UnicodeWidthStr;
 use votequorum::{NodeInfo, NodeInfoFlags};
 
-use crate::advice;
 use crate::bytes::printable;
 use crate::cluster::Target;
+use crate::explain;
 use crate::failure::Failure;
 use crate::output::{BAD, print, print_styled};
 use crate::state::{Link, Missing, Node, State};
@@ -148,7 +148,7 @@ pub(crate) fn nodes_json(state: &State) -> Value {
 /// Maps each service that could not be read to its error, which explains the null values.
 pub(crate) fn missing_json(state: &State) -> Value {
     let error =
-        |missing: &Missing| (missing.service.to_owned(), advice::text(&missing.error).into());
+        |missing: &Missing| (missing.service.to_owned(), explain::text(&missing.error).into());
     Value::Object(state.missing.iter().map(error).collect::<Map<_, _>>())
 }
 

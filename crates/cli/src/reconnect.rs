@@ -5,7 +5,7 @@ use quorate_codec::Reconnect;
 use quorate_codec::qb::service::Service;
 
 use crate::failure::Failure;
-use crate::{advice, log};
+use crate::{explain, log};
 
 /// Connects. With `reconnect` it waits for a corosync that does not run yet, and the client connects again
 /// when its connection is lost.
@@ -18,7 +18,7 @@ pub(crate) async fn connect<S: Service, T: From<Client<S>>>(
     }
     match builder.clone().reconnect(Reconnect::new()).connect().await {
         Err(error) if error.is_retryable() => {
-            log::warn(format_args!("{}; waiting for it", advice::about_corosync(&error)));
+            log::warn(format_args!("{}; waiting for it", explain::about_corosync(&error)));
         }
         connected => return connected.map_err(Failure::or_embedded),
     }
@@ -34,7 +34,7 @@ pub(crate) async fn call<T>(
     loop {
         match call().await {
             Err(error) if reconnect && error.is_retryable() => {
-                log::warn(format_args!("{}; waiting for it", advice::about_corosync(&error)));
+                log::warn(format_args!("{}; waiting for it", explain::about_corosync(&error)));
             }
             answer => return Ok(answer?),
         }

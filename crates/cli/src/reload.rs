@@ -13,7 +13,7 @@ use crate::consequences::{Change, Consequences, Edit, Refusal, Report, Verdict, 
 use crate::failure::{Exit, Failure};
 use crate::output::{done, print};
 use crate::state::{Config, Observed, Running, Split};
-use crate::{advice, log};
+use crate::{explain, log};
 
 const SEE_LOG: &str = "`journalctl -u corosync` names the rejected setting";
 
@@ -48,7 +48,7 @@ async fn reload(cluster: &Cluster) -> Result<(), Failure> {
     let admin = Admin::connect(cluster.cfg()).await?;
     // Afterwards, cmap has some values that the daemon does not use.
     let warnings = Box::pin(warnings_before(cluster)).await.unwrap_or_else(|error| {
-        vec![format!("the consequences are unknown: {}", advice::text(&error))]
+        vec![format!("the consequences are unknown: {}", explain::text(&error))]
     });
     let reloaded = admin.reload_config().await;
     if let Some(error) = reloaded.as_ref().err().filter(|error| error.status().is_some()) {
@@ -68,7 +68,7 @@ async fn reload(cluster: &Cluster) -> Result<(), Failure> {
         }
         Err(error) => log::warn(format_args!(
             "corosync accepted the file, but whether it could apply it is unknown: {}",
-            advice::text(&error)
+            explain::text(&error)
         )),
     }
     Ok(())

@@ -11,7 +11,7 @@ use crate::failure::Failure;
 use crate::node::NodeArg;
 use crate::output::done;
 use crate::state::{Observed, Running};
-use crate::{advice, log};
+use crate::{explain, log};
 
 /// Sets the votes of nodes, and the expected votes.
 ///
@@ -82,7 +82,7 @@ async fn consequences(cluster: &Cluster, change: Change<'_>) -> (Option<String>,
     };
     let observed = match Observed::read(cluster, Duration::ZERO).await {
         Ok(observed) => observed,
-        Err(error) => return (None, vec![unknown(&advice::text(&error))]),
+        Err(error) => return (None, vec![unknown(&explain::text(&error))]),
     };
     let running = Running::from(&observed);
     let consequences = predict(running, change);

@@ -16,7 +16,7 @@ use crate::failure::Failure;
 use crate::output::{BAD, Timestamps, stream, stream_styled};
 use crate::reconnect::{self, call, connect};
 use crate::state::{Config, Links, Presence};
-use crate::{advice, extra_info, log};
+use crate::{explain, extra_info, log};
 
 /// Prints the current membership and quorum, then every change.
 ///
@@ -160,7 +160,7 @@ async fn is_decided(cluster: &Cluster, ring: RingId, quorate: bool) -> bool {
     let monitor = cluster.monitor().start().await;
     let verdict = monitor.now();
     if let (None, Some(error)) = (verdict.known(), monitor.last_error()) {
-        log::warn(format_args!("cannot confirm the quorum: {}", advice::text(&error)));
+        log::warn(format_args!("cannot confirm the quorum: {}", explain::text(&error)));
     }
     verdict.known().is_some_and(|view| {
         view.ring_id == ring && view.forming.is_none() && view.quorate == quorate

@@ -4,7 +4,7 @@ use std::fmt::Display;
 
 use confd_ha::{Error, ErrorCode, ErrorKind, Hint, Setting};
 
-use crate::advice::advised;
+use crate::explain::advised;
 use crate::failure::{Exit, Failure};
 
 impl From<Error> for Failure {

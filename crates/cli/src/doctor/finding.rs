@@ -4,8 +4,8 @@ use qbipc::engine::Error;
 use serde_json::{Value, json};
 
 use super::remedy::{Action, Remedy};
-use crate::advice;
 use crate::bytes::printable;
+use crate::explain;
 
 /// What a check has found: a line of the report.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -76,7 +76,7 @@ impl Finding {
 
     /// A check that corosync would not answer.
     pub(crate) fn not_looked_at(check: Check, error: &Error) -> Self {
-        Self::not_checked(check, advice::text(error))
+        Self::not_checked(check, explain::text(error))
     }
 
     /// Names the part of the check that was not made.

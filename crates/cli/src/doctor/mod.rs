@@ -1,12 +1,12 @@
 //! `quorate doctor`: why corosync does not work, or is not reached.
 
 mod adviser;
+mod agreement;
 mod answers;
-mod conf;
-mod config;
 mod delivery;
 mod differences;
 mod expected;
+mod file;
 mod finding;
 #[cfg(test)]
 mod generated;
@@ -163,7 +163,7 @@ async fn examine(
         findings.extend(services::services(answers, is_here));
     }
     findings.extend(host::version().filter(|_| is_corosync));
-    let mut file = Box::pin(conf::read(cluster, file, answers)).await;
+    let mut file = Box::pin(file::read(cluster, file, answers)).await;
     answers.restore_nodes(cluster, file.iter().find_map(|file| file.conf.as_ref().ok())).await;
     let answers = &*answers;
     if let (Ok(file), Some(running)) = (&mut file, answers.running()) {
@@ -189,9 +189,9 @@ async fn examine(
         )),
     }
     match &file {
-        Ok(file) => findings.extend(conf::check(cluster, file, adviser)),
+        Ok(file) => findings.extend(file::check(cluster, file, adviser)),
         Err(why) => {
-            findings.extend(adviser.and_then(|adviser| conf::running_secauth(adviser.running.map)));
+            findings.extend(adviser.and_then(|adviser| file::running_secauth(adviser.running.map)));
             let unread = |why| Finding::not_checked(Check::Config, why).about("corosync.conf is");
             findings.extend(why.as_ref().map(unread));
         }
@@ -256,7 +256,7 @@ async fn configured(
         return checks.map(|check| Finding::not_checked(check, why)).into();
     }
     let undecided = answers.votequorum.as_ref().ok().and_then(Quorum::undecided);
-    findings.extend(config::check(adviser));
+    findings.extend(agreement::check(adviser));
     if !answers.is_recent() && map.number("config.reload_status").is_none() {
         findings.retain(|finding| finding.verdict != Verdict::Ok);
         let why = answers.doubt_about("3.1.0");

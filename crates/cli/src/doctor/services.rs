@@ -8,7 +8,7 @@ use qbipc::engine::{Error, ErrorKind};
 use super::answers::Answers;
 use super::finding::{Check, Finding};
 use super::nodes::MTU_TEST;
-use crate::advice;
+use crate::explain;
 use crate::state::Map;
 
 /// Whether corosync lets this user in.
@@ -106,5 +106,5 @@ fn reason(error: &Error) -> String {
 }
 
 fn remedy(error: &Error) -> String {
-    error.hint().and_then(advice::of).unwrap_or_else(|| "see corosync's log".into())
+    error.hint().and_then(explain::of).unwrap_or_else(|| "see corosync's log".into())
 }

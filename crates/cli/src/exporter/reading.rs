@@ -16,7 +16,7 @@ use votequorum::Reconnect;
 use crate::bytes::printable;
 use crate::cluster::Cluster;
 use crate::state::{Config, Links, Pause, Quorum, Totem, pipelined, text_of};
-use crate::{advice, log};
+use crate::{explain, log};
 
 /// The values read from corosync for one scrape. A value is `None` if reading it failed, or if this version
 /// of corosync lacks it, which is not an error.
@@ -100,7 +100,7 @@ pub(super) async fn before<T>(
     let read =
         timeout_at(deadline, reading).await.map_err(|_| "corosync did not answer in time")?;
     read.map_err(|problem| {
-        problem.downcast().map_or_else(|other| other, |error| advice::text(&error).into())
+        problem.downcast().map_or_else(|other| other, |error| explain::text(&error).into())
     })
 }
 
@@ -151,7 +151,7 @@ impl Clients {
         );
         // One reason is enough: it is usually the same for all.
         if let Some(error) = quorum.1.or(votequorum.1).or(cmap.1).or(stats.1).or(cfg.1) {
-            log::warn(format_args!("{}; retrying", advice::text(&error)));
+            log::warn(format_args!("{}; retrying", explain::text(&error)));
         }
         Self {
             quorum: quorum.0,

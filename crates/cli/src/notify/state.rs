@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use tokio::process::Command;
 use votequorum::{Error, QuorumView, Reason};
 
-use crate::advice;
+use crate::explain;
 use crate::state::Config;
 
 /// What is known at one time.
@@ -147,7 +147,7 @@ impl fmt::Display for State {
             }
             Quorum::Undecided(reason) => write!(f, "unknown: {reason}"),
             Quorum::Exiting => f.write_str("unknown: exiting"),
-            Quorum::Lost(error) => write!(f, "unknown: {}", advice::text(error)),
+            Quorum::Lost(error) => write!(f, "unknown: {}", explain::text(error)),
             Quorum::Silent => f.write_str("unknown: corosync does not answer"),
         }
     }

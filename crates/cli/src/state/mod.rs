@@ -28,7 +28,7 @@ pub(crate) use self::split::{Ballot, Partition, Rules, Split, TieBreaker};
 pub(crate) use self::tally::Tally;
 pub(crate) use self::totem::{Pause, Totem};
 use crate::cluster::Cluster;
-use crate::{advice, log};
+use crate::{explain, log};
 
 /// A snapshot of the cluster.
 pub(crate) struct State {
@@ -90,7 +90,7 @@ impl State {
 
     pub(crate) fn warn_if_incomplete(&self) {
         if let Some(Missing { what, error, .. }) = &self.missing {
-            log::warn(format_args!("{what} are missing: {}", advice::text(error)));
+            log::warn(format_args!("{what} are missing: {}", explain::text(error)));
         }
         warn_of_unknown_age(self.quorum.token_error.as_ref());
     }

@@ -12,7 +12,7 @@ use votequorum::{
 use super::split::{Partition, configured_votes};
 use super::{Config, pipelined};
 use crate::cluster::Cluster;
-use crate::{advice, log};
+use crate::{explain, log};
 
 /// Longer than a monitor takes to reconnect, or to correct its first estimate of the token's age.
 const MONITOR_LAG: Duration = Duration::from_secs(2);
@@ -254,7 +254,7 @@ pub(crate) fn warn_of_unknown_age(error: Option<&Error>) {
     if let Some(error) = error {
         log::warn(format_args!(
             "the token's age is unknown, so the quorum may be out of date: {}",
-            advice::text(error)
+            explain::text(error)
         ));
     }
 }

@@ -5,7 +5,7 @@ use std::fmt::Display;
 use anstyle::{AnsiColor, Style};
 
 use super::line::Line;
-use crate::advice;
+use crate::explain;
 use crate::nodes::or_absent;
 use crate::output::{BAD, join};
 use crate::state::{Device, State};
@@ -37,7 +37,7 @@ pub(super) fn of(state: &State, width: usize) -> Vec<Line> {
     let missing = state.missing.iter().map(|missing| ("Links are unknown", &missing.error));
     let age = quorum.token_error.iter().map(|error| ("The quorum may be out of date", error));
     for (what, error) in missing.chain(age) {
-        let warning = Line::new(format_args!("{what}: {}", advice::text(error)), WARNING);
+        let warning = Line::new(format_args!("{what}: {}", explain::text(error)), WARNING);
         lines.extend(warning.wrapped(width));
     }
     let cluster = format!(

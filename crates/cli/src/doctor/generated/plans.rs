@@ -11,7 +11,7 @@ use crate::consequences::{Edit, leaves_version};
 use crate::doctor::adviser::Adviser;
 use crate::doctor::finding::{Check, Finding};
 use crate::doctor::remedy::{Action, Remedy};
-use crate::doctor::{config, differences, nodes, vote_settings, votes};
+use crate::doctor::{agreement, differences, nodes, vote_settings, votes};
 use crate::output::join;
 use crate::state::Running;
 
@@ -108,7 +108,7 @@ fn diagnose(simulation: &Simulation, node: u32) -> Vec<Finding> {
     let quorum = running.quorum.unwrap();
     let mut findings = vec![votes::quorum(quorum, running.map, running.config)];
     findings.extend(vote_settings(quorum, adviser));
-    findings.extend(config::check(adviser));
+    findings.extend(agreement::check(adviser));
     findings.extend(nodes::missing(adviser, false));
     findings.extend(differences::check(&file, file.conf.as_ref().unwrap(), adviser));
     adviser.sequence(&mut findings);
