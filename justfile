@@ -39,6 +39,10 @@ book:
 tests:
     .ci/run tests
 
+# The packaged conformance script, against the fake ConfD
+conformance-script:
+    .ci/run conformance-script
+
 # What ocf:quorate:confd says of itself, against the schema of OCF
 resource-agent:
     .ci/run resource-agent

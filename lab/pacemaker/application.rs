@@ -67,7 +67,7 @@ pub(crate) trait Client: Send {
 }
 
 impl Application {
-    /// What `lab/cluster` calls it.
+    /// What `rig/cluster` calls it.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Stateful => "stateful",

@@ -1,4 +1,4 @@
-//! The way into the lab, which the scripts in `lab` make.
+//! The way into the lab, which the scripts in `rig` make.
 
 use std::fs;
 use std::path::PathBuf;
@@ -21,7 +21,7 @@ pub(crate) fn run_inside(test: &str, needs_released_agent: bool, body: impl FnOn
     let programs = std::env::var_os("QUORATE_PROGRAMS").map_or_else(build_programs, PathBuf::from);
     let must_build = needs_released_agent && std::env::var_os(RELEASED_AGENT).is_none();
     let program = std::env::current_exe().expect("this program has a path");
-    let status = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/pacemaker/lab/enter"))
+    let status = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/pacemaker/rig/enter"))
         .arg(program)
         .args(["--exact", test, "--nocapture"])
         .env("QUORATE_PROGRAMS", programs)
@@ -47,7 +47,7 @@ fn build_programs() -> PathBuf {
 }
 
 fn build_released_agent() -> String {
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/pacemaker/lab/released-agent");
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/pacemaker/rig/released-agent");
     let output = Command::new(script).stderr(Stdio::inherit()).output().expect("there is a bash");
     assert!(output.status.success(), "the released agent is built");
     String::from_utf8_lossy(&output.stdout).trim_end().to_owned()

@@ -5,13 +5,13 @@
 //!    |            |            |         history.rs   the rules that what they saw must obey
 //! +--n1--+     +--n2--+     +--n3--+
 //! | app  |     | app  |     | app  |     lab/*.xml    one is promoted
-//! | pcmk |     | pcmk |     | pcmk |     lab/boot     Pacemaker and corosync, as installed here
-//! +--++--+     +--++--+     +--++--+     lab/node     power, cable, freezing
+//! | pcmk |     | pcmk |     | pcmk |     rig/boot     Pacemaker and corosync, as installed here
+//! +--++--+     +--++--+     +--++--+     rig/node     power, cable, freezing
 //!    |+-- switch -+|-----------+|
-//!    +---- management boards ---+        lab/bmc      fencing
+//!    +---- management boards ---+        rig/bmc      fencing
 //! ```
 //!
-//! `lab/enter` gives you a shell in such a lab. `run` does all of this at length, and prints a table.
+//! `rig/enter` gives you a shell in such a lab. `run` does all of this at length, and prints a table.
 
 mod application;
 mod by_hand;

@@ -8,7 +8,7 @@ use crate::lab;
 
 pub(crate) const CONFIGURATION: &str = "/opt/confd/etc/confd/confd.conf";
 
-/// A node, by its number. `lab/node` does the work.
+/// A node, by its number. `rig/node` does the work.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(crate) struct Node(pub(crate) u8);
 

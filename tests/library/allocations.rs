@@ -14,8 +14,8 @@ use quorate_codec::qb::auth::ConnectionType;
 use quorate_codec::votequorum::{Event as Wire, Node, NodeState, QuorumNotification};
 use quorate_fixtures::corosync::engine::Config;
 use quorate_tests::fake::{self, Fake};
-use quorate_tests::lab::Lab;
 use quorate_tests::runtime::current_thread;
+use quorate_tests::testbed::Testbed;
 use tokio::runtime::Runtime;
 use votequorum::{Builder, Client, Event, Track, TrackFlags};
 
@@ -36,25 +36,25 @@ const NODES: u32 = 16;
 
 #[test]
 fn the_steady_state_hardly_allocates_over_shm() {
-    let lab = start_fake(ConnectionType::Shm);
-    get_info_allocates_nothing(&lab);
-    a_notification_allocates_its_nodes(&lab);
-    a_message_allocates_once_at_most(&lab);
+    let bed = start_fake(ConnectionType::Shm);
+    get_info_allocates_nothing(&bed);
+    a_notification_allocates_its_nodes(&bed);
+    a_message_allocates_once_at_most(&bed);
 }
 
 #[test]
 fn the_steady_state_hardly_allocates_over_sockets() {
-    let lab = start_fake(ConnectionType::Socket);
-    get_info_allocates_nothing(&lab);
-    a_notification_allocates_its_nodes(&lab);
-    a_message_allocates_once_at_most(&lab);
+    let bed = start_fake(ConnectionType::Socket);
+    get_info_allocates_nothing(&bed);
+    a_notification_allocates_its_nodes(&bed);
+    a_message_allocates_once_at_most(&bed);
 }
 
 /// A call is a future on the caller's stack, and its reply a value in it.
-fn get_info_allocates_nothing(lab: &Lab) {
+fn get_info_allocates_nothing(bed: &Testbed) {
     for spin in [Duration::ZERO, Builder::DEFAULT_SPIN] {
         let runtime = current_thread();
-        let client = runtime.block_on(lab.votequorum(1).spin(spin).connect()).unwrap();
+        let client = runtime.block_on(bed.votequorum(1).spin(spin).connect()).unwrap();
         runtime.block_on(get_info(&client, WARM_UP));
         let counted = measure(|| runtime.block_on(get_info(&client, MANY))).count_total;
         assert!(counted <= RUNTIME, "{counted} of {MANY}, {spin:?}");
@@ -68,13 +68,13 @@ async fn get_info(client: &Client, count: u32) {
 }
 
 /// The only allocation is the list of nodes, which the event owns.
-fn a_notification_allocates_its_nodes(lab: &Lab) {
+fn a_notification_allocates_its_nodes(bed: &Testbed) {
     let runtime = current_thread();
-    let client = runtime.block_on(lab.votequorum(1).connect()).unwrap();
+    let client = runtime.block_on(bed.votequorum(1).connect()).unwrap();
     let mut track = runtime.block_on(client.track(TrackFlags::CHANGES_ONLY, 1)).unwrap();
-    notify(lab, WARM_UP);
+    notify(bed, WARM_UP);
     runtime.block_on(take(&mut track, WARM_UP));
-    notify(lab, MANY);
+    notify(bed, MANY);
     let counted = measure(|| runtime.block_on(take(&mut track, MANY))).count_total;
     assert!(counted <= u64::from(MANY) + QUEUES + RUNTIME, "{counted} of {MANY}");
     assert_idle(&runtime, &mut track);
@@ -91,9 +91,9 @@ async fn take(track: &mut Track, count: u32) {
 
 /// Sending allocates nothing, and receiving only the payload. Short payloads share a buffer, and long ones
 /// reuse the buffers of dropped messages.
-fn a_message_allocates_once_at_most(lab: &Lab) {
+fn a_message_allocates_once_at_most(bed: &Testbed) {
     let runtime = current_thread();
-    let (member, mut events) = runtime.block_on(lab.join(1, "g", |builder| builder)).unwrap();
+    let (member, mut events) = runtime.block_on(bed.join(1, "g", |builder| builder)).unwrap();
     for (len, count, most) in [(0, 1000, 250u64), (64, 1000, 250), (60_000, 200, 0)] {
         let payload = Bytes::from(vec![7; len]);
         runtime.block_on(send(&member, &mut events, &payload, count / 10));
@@ -125,16 +125,16 @@ fn assert_idle(runtime: &Runtime, track: &mut Track) {
     assert!(matches!(next, Poll::Pending));
 }
 
-fn start_fake(connection_type: ConnectionType) -> Lab {
+fn start_fake(connection_type: ConnectionType) -> Testbed {
     Fake::start_with_shm_root(fake::builder(Config::new([1])).connection_type(connection_type))
         .into()
 }
 
 /// Sends `count` notifications of [`NODES`] nodes.
-fn notify(lab: &Lab, count: u32) {
+fn notify(bed: &Testbed, count: u32) {
     let nodes: Vec<_> = (1..=NODES).map(|id| Node::new(id.into(), NodeState::Member)).collect();
     let notification = Wire::Quorum(QuorumNotification::new(1, true, nodes));
     for _ in 0..count {
-        lab.fake().notify(&notification);
+        bed.fake().notify(&notification);
     }
 }

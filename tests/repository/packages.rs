@@ -68,18 +68,22 @@ fn nothing_links_to_an_unpublished_address() {
     assert!(files.is_empty(), "{files:#?}");
 }
 
-/// Test programs are listed in the manifests, so a file that no module declares would never run.
+/// A file that no module declares would never run.
 #[test]
 fn every_test_file_is_in_a_program() {
-    let files =
-        [files("tests", ".rs"), files("lab/loom", ".rs"), files("lab/pacemaker", ".rs")].concat();
+    let directories =
+        ["tests", "crates/cli/tests", "crates/fixtures/tests", "lab/loom", "lab/pacemaker"];
+    let files = directories.map(|directory| files(directory, ".rs")).concat();
     assert!(files.len() > 200, "only {} files were found", files.len());
-    let manifests = ["tests", "lab", "crates/cli"]
-        .map(|package| read(&root().join(package).join("Cargo.toml")));
-    let manifests = manifests.concat().replace("../../tests/", "");
+    let manifests =
+        ["tests", "lab"].map(|package| read(&root().join(package).join("Cargo.toml"))).concat();
     for file in files.iter().filter(|file| !file.ends_with("src/lib.rs")) {
         let in_package: PathBuf = file.iter().skip(1).collect();
-        let is_program = manifests.contains(&format!("path = {in_package:?}"));
+        // Cargo finds `tests/NAME/main.rs` in a crate by itself.
+        let is_found = file.ends_with("main.rs")
+            && file.ancestors().nth(2).unwrap().ends_with("tests")
+            && file.starts_with("crates");
+        let is_program = is_found || manifests.contains(&format!("path = {in_package:?}"));
         let module = if file.ends_with("mod.rs") { file.parent().unwrap() } else { file };
         let declaration = format!("mod {};", module.file_stem().unwrap().to_str().unwrap());
         let directory = root().join(module.parent().unwrap());
@@ -90,12 +94,5 @@ fn every_test_file_is_in_a_program() {
         let (script, name) = (directory.join("build"), file.file_name().unwrap().to_str().unwrap());
         let is_built = script.is_file() && read(&script).contains(name);
         assert!(is_program || is_declared || is_built, "{} is in no test program", file.display());
-    }
-}
-
-#[test]
-fn crates_have_unit_tests_only() {
-    for package in crates() {
-        assert!(!package.join("tests").exists(), "move {}/tests to tests/", package.display());
     }
 }

@@ -9,21 +9,18 @@
 pub mod event_loop;
 pub mod fake;
 pub mod history;
-pub mod lab;
 pub mod live;
 pub mod loopback;
 pub mod process;
-mod programs;
 pub mod random;
 pub mod runtime;
 pub mod sleeper;
+pub mod testbed;
 pub mod thorough;
 pub mod victim;
 pub mod watched;
 
 use std::path::Path;
-
-pub use programs::{program, programs};
 
 /// Returns the root of the repository.
 pub fn root() -> &'static Path {

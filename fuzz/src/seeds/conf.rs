@@ -6,7 +6,7 @@ macro_rules! files {
     ($($name:literal),*) => {
         [$((
             $name,
-            &include_bytes!(concat!("../../../tests/programs/fakes/configurations/", $name, ".conf"))[..],
+            &include_bytes!(concat!("../../../crates/fixtures/tests/configurations/", $name, ".conf"))[..],
         )),*]
     };
 }

@@ -10,7 +10,7 @@ use crate::history::Hit;
 use crate::node::Node;
 use crate::trial::Trial;
 
-/// Longer than the monitor intervals in `lab/confd.xml`.
+/// Longer than the monitor intervals in `rig/confd.xml`.
 const ONE_MONITOR: Duration = Duration::from_secs(13);
 
 fn command(node: Node, words: &str) -> String {

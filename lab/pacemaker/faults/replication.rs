@@ -12,7 +12,7 @@ use crate::ledger::Ledger;
 use crate::node::Node;
 use crate::trial::Trial;
 
-/// As in `lab/confd.conf`.
+/// As in `rig/confd.conf`.
 const HA_PORT: u16 = 4569;
 
 /// Between two faults: time for writes, but not for corosync to form a membership.

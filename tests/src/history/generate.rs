@@ -18,7 +18,7 @@ use super::{HOSTS, History, Step};
 pub enum Mix {
     /// Every fault and every operation.
     All,
-    /// All but firewalls, which [`Lab::live`](super::Lab::live) lacks.
+    /// All but firewalls, which [`Site::live`](super::Site::live) lacks.
     Live,
     /// Only clean operations, carried out completely, on a configuration without pitfalls.
     Planned,

@@ -9,15 +9,15 @@ use rustix::process::{WaitId, WaitIdOptions, waitid};
 
 use super::HOSTS;
 use super::conf::address;
-use crate::lab::Lab;
 use crate::live::{Cluster, Node};
 use crate::process::Running;
+use crate::testbed::Testbed;
 
 /// A MAC address that no host has.
 const BLACK_HOLE: &str = "02:00:00:00:00:ff";
 
 pub(super) struct Hosts {
-    pub(super) lab: Lab,
+    pub(super) bed: Testbed,
     /// The hosts whose daemons were started, and have not been reaped.
     started: BTreeSet<u32>,
 }
@@ -26,7 +26,7 @@ impl Hosts {
     /// Creates all hosts. Each daemon will read the file at `path(host)`.
     pub(super) fn new(path: impl Fn(u32) -> PathBuf) -> Self {
         let cluster = Cluster::new(HOSTS.len(), &Config::single(QbIpcType::Shm));
-        let hosts = Self { lab: cluster.into(), started: BTreeSet::new() };
+        let hosts = Self { bed: cluster.into(), started: BTreeSet::new() };
         for host in HOSTS {
             let directory = std::env::temp_dir().join(hosts.daemon(host).namespace().name());
             let file = directory.join("corosync.conf");
@@ -39,12 +39,12 @@ impl Hosts {
     }
 
     pub(super) fn daemon(&self, host: u32) -> &Node {
-        self.lab.cluster().node(host as usize)
+        self.bed.cluster().node(host as usize)
     }
 
     pub(super) fn start(&mut self, host: u32) {
         if !self.is_running(host) {
-            self.lab.start(host);
+            self.bed.start(host);
             self.started.insert(host);
         }
     }
@@ -54,7 +54,7 @@ impl Hosts {
         if !self.is_running(host) {
             return;
         }
-        self.lab.signal(host, signal);
+        self.bed.signal(host, signal);
         if !matches!(signal, Signal::STOP | Signal::CONT) {
             self.started.remove(&host);
         }

@@ -6,8 +6,8 @@
 //! | Runner | Cluster | Use |
 //! |---|---|---|
 //! | [`Simulation`] | the fake's engine, without I/O | models, by the thousand |
-//! | [`Lab::fake`] | the fake, with sockets | real clients and programs |
-//! | [`Lab::live`] | corosync, in network namespaces | a sample |
+//! | [`Site::fake`] | the fake, with sockets | real clients and programs |
+//! | [`Site::live`] | corosync, in network namespaces | a sample |
 //!
 //! [`check`] runs a property on many seeds. It shrinks a failing history, and prints it in the form
 //! that [`History::parse`] reads:
@@ -25,10 +25,10 @@
 
 mod conf;
 mod generate;
-mod lab;
 mod live;
 mod shrink;
 mod simulation;
+mod site;
 
 use std::fmt;
 use std::str::FromStr;
@@ -38,9 +38,9 @@ use quorate_fixtures::corosync::engine::Direction;
 
 pub use self::conf::{Conf, DeviceVotes, TieBreaker};
 pub use self::generate::Mix;
-pub use self::lab::Lab;
 pub use self::shrink::{check, seeds, shrink};
 pub use self::simulation::{Simulation, node_list, running};
+pub use self::site::Site;
 
 /// The ids of all hosts, whether a file lists them or not.
 pub const HOSTS: [u32; 5] = [1, 2, 3, 4, 5];

@@ -1,4 +1,4 @@
-//! An NSO system install that runs as an unprivileged user; see `lab/nso-install`.
+//! An NSO system install that runs as an unprivileged user; see `rig/nso-install`.
 
 mod procedures;
 mod read_only;

@@ -1,0 +1,254 @@
+//! A controller that lives for long: orders that are given up, answers that wait while the process is
+//! busy, and a daemon that comes and goes.
+
+use std::time::Duration;
+
+use confd_ha::{Builder, Client, ErrorKind, Event, HaState, Reconnect};
+use tokio::io::AsyncReadExt;
+use tokio::time::{advance, timeout};
+
+use crate::common::script::{OK, STATUS_NONE, Script};
+use crate::common::{LONG, next};
+
+fn builder(script: &Script) -> Builder {
+    Client::builder().tcp(script.address()).token("t")
+}
+
+/// An event comes before the answer to each order, in a loop that gives the order anew each time.
+#[tokio::test]
+async fn orders_dropped_in_a_select_loop_leave_the_socket_in_step() {
+    const ROUNDS: usize = 50;
+    let script = Script::start().await;
+    let connecting = builder(&script).connect();
+    let (client, mut peer) = tokio::join!(connecting, script.accept());
+    let client = client.unwrap();
+    assert_eq!(peer.frame().await, b"t");
+    let (event, mut events) = tokio::sync::mpsc::channel(1);
+    let daemon = tokio::spawn(async move {
+        let mut orders = Vec::new();
+        for round in 0..ROUNDS {
+            orders.push(peer.frame().await);
+            if round + 1 < ROUNDS {
+                event.send(round).await.unwrap();
+            }
+            peer.send(OK).await;
+        }
+        let status = peer.frame().await;
+        peer.send(STATUS_NONE).await;
+        (orders, status)
+    });
+    let mut dropped = 0;
+    loop {
+        tokio::select! {
+            ordered = client.be_primary("n1") => {
+                ordered.unwrap();
+                // Some rounds end by the answer.
+                if dropped + 1 >= ROUNDS { break }
+                dropped += 1;
+            }
+            Some(_) = events.recv() => dropped += 1,
+        }
+    }
+    // Each answer was taken in before the next order: this is not one of them.
+    assert_eq!(client.status().await.unwrap().state, HaState::None);
+    let (orders, status) = timeout(LONG, daemon).await.unwrap().unwrap();
+    assert_eq!((orders.len(), &status[..]), (ROUNDS, &b"\x83h\x01a\x04"[..]));
+}
+
+/// The loop of the documentation: the same future in each round.
+#[tokio::test]
+async fn one_order_in_a_select_loop() {
+    let script = Script::start().await;
+    let (client, mut peer) = tokio::join!(builder(&script).connect(), script.accept());
+    let client = client.unwrap();
+    peer.frame().await;
+    let (event, mut events) = tokio::sync::mpsc::channel(1);
+    let daemon = async {
+        peer.frame().await;
+        for round in 0..3 {
+            event.send(round).await.unwrap();
+        }
+        peer.send(OK).await;
+        LONG
+    };
+    let controller = async {
+        let mut order = std::pin::pin!(client.be_primary("n1"));
+        let mut seen = 0;
+        loop {
+            tokio::select! {
+                biased;
+                Some(_) = events.recv() => seen += 1,
+                ordered = &mut order => break (ordered, seen),
+            }
+        }
+    };
+    let ((ordered, seen), _) = tokio::join!(controller, daemon);
+    ordered.unwrap();
+    assert_eq!(seen, 3);
+}
+
+/// The runtime learns of the answer and of the deadline at the same time.
+#[tokio::test]
+async fn an_answer_that_has_arrived_is_no_timeout() {
+    let script = Script::start().await;
+    let (client, mut peer) = tokio::join!(builder(&script).connect(), script.accept());
+    let client = client.unwrap().with_timeout(LONG / 2);
+    peer.frame().await;
+    let daemon = async {
+        peer.frame().await;
+        peer.send(OK).await;
+        tokio::time::pause();
+        advance(LONG).await;
+    };
+    let (ordered, ()) = tokio::join!(client.be_none(), daemon);
+    ordered.unwrap();
+}
+
+/// The daemon is gone, and the runtime had no chance yet to say so.
+#[tokio::test]
+async fn an_order_is_not_sent_to_a_daemon_that_has_gone_before_it() {
+    let script = Script::start().await;
+    let (client, peer) = tokio::join!(builder(&script).connect(), script.accept());
+    let client = client.unwrap();
+    let lost = timeout(Duration::from_millis(1), client.lost()).await;
+    assert!(lost.is_err(), "{lost:?}");
+    drop((peer, script));
+    let error = client.be_none().await.unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::Closed);
+    assert!(!error.to_string().contains("whether it obeyed"), "{error}");
+}
+
+/// The reader is busy for longer than a silence may last, while heartbeats arrive.
+#[tokio::test]
+async fn heartbeats_that_have_arrived_are_no_silence() {
+    const SECOND: Duration = Duration::from_secs(1);
+    let script = Script::start().await;
+    let plan = builder(&script).events().unwrap().heartbeat(SECOND).heartbeat_grace(SECOND / 10);
+    let daemon = async {
+        let mut peer = script.accept().await;
+        peer.frame().await;
+        peer.send(OK).await;
+        peer
+    };
+    let (events, mut peer) = tokio::join!(plan.subscribe(), daemon);
+    let mut events = events.unwrap();
+    // Nothing has arrived yet, and the runtime knows that.
+    assert!(futures::poll!(std::pin::pin!(events.next())).is_pending());
+    for _ in 0..3 {
+        peer.send(b"\x83h\x01b\0\0\x20\0").await;
+    }
+    std::thread::sleep(2 * SECOND);
+    for _ in 0..3 {
+        let event = timeout(LONG, next(&mut events)).await.unwrap();
+        assert!(matches!(event, Event::Heartbeat), "{event:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_daemon_that_closes_and_stays_has_evicted_and_one_that_goes_is_waited_for() {
+    let quick = Reconnect::new().longest_pause(Duration::from_millis(10));
+    let script = Script::start().await;
+    let connecting = builder(&script).reconnect(quick).connect();
+    let (client, peer) = tokio::join!(connecting, script.accept());
+    let client = client.unwrap();
+    // The daemon goes: no sockets are left.
+    let address = script.address();
+    drop((peer, script));
+    let reason = timeout(LONG, client.lost()).await.unwrap();
+    assert_eq!(reason.kind(), ErrorKind::Lost, "{reason}");
+    let listener = tokio::net::TcpListener::bind(&address).await.unwrap();
+    let script = Script { listener };
+    let mut peer = timeout(LONG, script.accept()).await.unwrap();
+    timeout(LONG, client.restored()).await.unwrap().unwrap();
+    assert_eq!(peer.frame().await, b"t");
+    // The daemon stays, and prefers another one.
+    drop(peer);
+    let reason = timeout(LONG, client.lost()).await.unwrap();
+    assert_eq!(reason.kind(), ErrorKind::Evicted, "{reason}");
+    assert_eq!(client.status().await.unwrap_err().kind(), ErrorKind::Evicted);
+}
+
+/// The kernel accepts connections for a daemon that is about to exit.
+#[tokio::test]
+async fn a_daemon_that_is_about_to_exit_is_not_taken_for_one_that_stays() {
+    let script = Script::start().await;
+    let (client, peer) = tokio::join!(builder(&script).connect(), script.accept());
+    let client = client.unwrap();
+    drop(peer);
+    let exiting = async {
+        let (mut probe, _) = script.listener.accept().await.unwrap();
+        drop(script);
+        let closed = timeout(Duration::from_millis(1), probe.read_u8()).await;
+        assert!(closed.is_err(), "{closed:?}");
+    };
+    let (reason, ()) = tokio::join!(client.lost(), exiting);
+    assert_eq!(reason.kind(), ErrorKind::Closed, "{reason}");
+}
+
+/// A listener may outlive its daemon, as the system's does that starts it on demand: then the client's own
+/// event socket, which ends at the same time, tells a restart from an eviction.
+#[tokio::test]
+async fn a_daemon_that_was_replaced_at_once_is_told_by_its_event_socket() {
+    let quick = Reconnect::new().longest_pause(Duration::from_millis(10));
+    let script = Script::start().await;
+    for stops in [true, false] {
+        let connecting = builder(&script).reconnect(quick).connect();
+        let (client, peer) = tokio::join!(connecting, script.accept());
+        let client = client.unwrap();
+        let mut subscriber = script.accept().await;
+        assert_eq!(subscriber.request[0], 11, "an event socket");
+        subscriber.frame().await;
+        subscriber.send(OK).await;
+        let subscriber = (!stops).then_some(subscriber);
+        drop(peer);
+        let reason = timeout(LONG, client.lost()).await.unwrap();
+        let expected = if stops { ErrorKind::Lost } else { ErrorKind::Evicted };
+        assert_eq!(reason.kind(), expected, "{reason}");
+        if stops {
+            let _peer = timeout(LONG, script.accept()).await.unwrap();
+            timeout(LONG, client.restored()).await.unwrap().unwrap();
+        }
+        drop(subscriber);
+    }
+}
+
+/// Frames may be longer than 1 MiB where that was asked for.
+#[tokio::test]
+async fn the_limit_of_a_frame_can_be_raised() {
+    let nodes = 20_000;
+    let mut status = b"\x83h\x02a\x03l".to_vec();
+    status.extend(u32::try_from(nodes).unwrap().to_be_bytes());
+    for _ in 0..nodes {
+        status.extend(b"h\x02m\0\0\0\x5a");
+        status.extend([b'n'; 90]);
+        status.extend(b"h\x04a\x0aa\0a\0a\x01");
+    }
+    status.push(b'j');
+    for (limit, kind) in [(None, Some(ErrorKind::Protocol)), (Some(4 << 20), None)] {
+        let script = Script::start().await;
+        let builder = builder(&script);
+        let builder = match limit {
+            Some(limit) => builder.max_frame(limit),
+            None => builder,
+        };
+        let (client, mut peer) = tokio::join!(builder.connect(), script.accept());
+        peer.frame().await;
+        let client = client.unwrap();
+        let asked = client.status();
+        let daemon = async {
+            peer.frame().await;
+            let len = u32::try_from(status.len()).unwrap().to_be_bytes();
+            // The client may close in the middle of it.
+            let _closed = tokio::io::AsyncWriteExt::write_all(
+                &mut peer.stream,
+                &[&len[..], &status].concat(),
+            )
+            .await;
+        };
+        let (answer, ()) = tokio::join!(asked, daemon);
+        match kind {
+            None => assert_eq!(answer.unwrap().nodes.len(), nodes),
+            Some(kind) => assert_eq!(answer.unwrap_err().kind(), kind),
+        }
+    }
+}

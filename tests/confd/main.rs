@@ -1,0 +1,18 @@
+//! The ConfD client against the fake ConfD and against captures.
+
+mod cluster;
+mod common;
+mod connecting;
+mod controller;
+mod deadlines;
+mod events;
+mod eviction;
+mod liveness;
+mod orders;
+mod read_only;
+mod reconnect;
+mod refusals;
+mod replay;
+mod secondary;
+mod sync;
+mod watch;

@@ -1,0 +1,201 @@
+//! Connecting again, where it was wished for.
+
+use std::pin::pin;
+use std::time::Duration;
+
+use confd_ha::{Client, ErrorKind, Event, HaEvent, HaState, Reconnect};
+use quorate_codec::confd_ha::OrderNumber;
+use quorate_fixtures::confd::{FakeConfd, Reaction};
+use tokio::time::{sleep, timeout};
+
+use crate::common::{Daemon, LONG, next, next_ha};
+
+fn quick() -> Reconnect {
+    let pause = Duration::from_millis(5);
+    Reconnect::new().first_pause(pause).longest_pause(2 * pause)
+}
+
+/// Another daemon in the place of one that is gone.
+async fn restart(daemon: Daemon) -> Daemon {
+    let address = daemon.tcp_addr().unwrap().to_string();
+    daemon.fake.stop().await;
+    start_at(&address).await
+}
+
+async fn start_at(address: &str) -> Daemon {
+    Daemon::from(FakeConfd::builder().tcp(address).start().await.unwrap())
+}
+
+#[tokio::test]
+async fn each_outage_is_one_loss_and_one_restoration() {
+    let mut daemon = Daemon::start(FakeConfd::builder()).await;
+    let plan = daemon.builder().reconnect(quick()).events().unwrap();
+    let mut events = plan.subscribe().await.unwrap();
+    for _ in 0..20 {
+        daemon.emit(HaEvent::IsPrimary);
+        assert_eq!(next_ha(&mut events).await, HaEvent::IsPrimary);
+        daemon = restart(daemon).await;
+        let Event::Lost { reason } = next(&mut events).await else { panic!("not lost") };
+        assert_eq!(reason.kind(), ErrorKind::Lost);
+        assert!(!reason.is_closed(), "the stream goes on");
+        let restored = timeout(LONG, next(&mut events)).await.unwrap();
+        assert!(matches!(restored, Event::Restored), "{restored:?}");
+        // Subscribed before that was reported: nothing from here on is missed.
+        daemon.wait_for_subscribers(1).await;
+    }
+}
+
+#[tokio::test]
+async fn the_daemon_may_take_its_time() {
+    let daemon = Daemon::start(FakeConfd::builder()).await;
+    let address = daemon.tcp_addr().unwrap().to_string();
+    let plan = daemon.builder().reconnect(quick()).events().unwrap();
+    let mut events = plan.subscribe().await.unwrap();
+    daemon.fake.stop().await;
+    assert!(matches!(next(&mut events).await, Event::Lost { .. }));
+    let waiting = timeout(Duration::from_millis(50), events.next()).await;
+    assert!(waiting.is_err(), "{waiting:?}");
+    let _daemon = start_at(&address).await;
+    assert!(matches!(timeout(LONG, next(&mut events)).await, Ok(Event::Restored)));
+}
+
+#[tokio::test]
+async fn a_daemon_that_is_not_there_yet_is_waited_for() {
+    let daemon = Daemon::start(FakeConfd::builder()).await;
+    let address = daemon.tcp_addr().unwrap().to_string();
+    daemon.fake.stop().await;
+    let builder = Client::builder().tcp(&address).token("t");
+    // Only if it is asked for.
+    let error = builder.clone().reconnect(quick()).connect().await.unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::Unavailable);
+    let patient = builder.reconnect(quick().including_first());
+    let events = patient.clone().events().unwrap().subscribe();
+    let (mut client, mut events) = (pin!(patient.connect()), pin!(events));
+    tokio::select! {
+        connected = &mut client => panic!("{connected:?}"),
+        subscribed = &mut events => panic!("{subscribed:?}"),
+        () = sleep(Duration::from_millis(50)) => {}
+    }
+    let _daemon = start_at(&address).await;
+    let client = timeout(LONG, client).await.unwrap().unwrap();
+    let mut events = timeout(LONG, events).await.unwrap().unwrap();
+    client.be_primary("node1").await.unwrap();
+    assert_eq!(next_ha(&mut events).await, HaEvent::IsPrimary);
+}
+
+#[tokio::test]
+async fn attempts_end_with_an_error() {
+    let daemon = Daemon::start(FakeConfd::builder()).await;
+    let plan = daemon.builder().events().unwrap().reconnect(quick().attempts(3));
+    let mut events = plan.subscribe().await.unwrap();
+    daemon.fake.stop().await;
+    assert!(matches!(next(&mut events).await, Event::Lost { .. }));
+    let end = events.next().await.unwrap().unwrap_err();
+    assert_eq!(end.kind(), ErrorKind::Unavailable);
+    assert!(end.is_closed() && !end.is_retryable(), "the stream has ended");
+    assert!(events.next().await.is_none());
+}
+
+#[tokio::test]
+async fn a_restart_is_noticed_while_the_client_is_idle() {
+    let mut daemon = Daemon::start(FakeConfd::builder()).await;
+    let client = daemon.builder().reconnect(quick()).connect().await.unwrap();
+    client.be_primary("node1").await.unwrap();
+    for _ in 0..20 {
+        let address = daemon.tcp_addr().unwrap().to_string();
+        daemon.fake.stop().await;
+        let reason = timeout(LONG, client.lost()).await.unwrap();
+        assert_eq!(reason.kind(), ErrorKind::Lost, "{reason}");
+        daemon = start_at(&address).await;
+        // No order is needed for it.
+        timeout(LONG, client.restored()).await.unwrap().unwrap();
+        daemon.wait_for_ha_socket(true).await;
+        assert_eq!(client.status().await.unwrap().state, HaState::None);
+        assert_eq!(daemon.orders().len(), 1, "nothing is resent");
+    }
+}
+
+/// The client's only thread is busy while the daemon restarts: when it looks, a daemon is there.
+#[tokio::test]
+async fn a_restart_that_is_over_before_the_client_looks_is_no_eviction() {
+    let mut daemon = Daemon::start(FakeConfd::builder()).await;
+    let client = daemon.builder().reconnect(quick()).connect().await.unwrap();
+    for _ in 0..5 {
+        client.be_primary("node1").await.unwrap();
+        // Its own, which it keeps beside the HA socket.
+        timeout(LONG, daemon.wait_for_subscribers(1)).await.unwrap();
+        daemon = restart(daemon).await;
+        timeout(LONG, daemon.wait_for_ha_socket(true)).await.unwrap();
+        assert_eq!(client.status().await.unwrap().state, HaState::None);
+    }
+}
+
+#[tokio::test]
+async fn while_the_daemon_is_away_orders_wait_until_their_deadline() {
+    let daemon = Daemon::start(FakeConfd::builder()).await;
+    let address = daemon.tcp_addr().unwrap().to_string();
+    let client = daemon.builder().reconnect(quick()).connect().await.unwrap();
+    daemon.fake.stop().await;
+    assert_eq!(timeout(LONG, client.lost()).await.unwrap().kind(), ErrorKind::Lost);
+    let hasty = client.with_timeout(Duration::from_millis(50));
+    let error = hasty.status().await.unwrap_err();
+    assert!(error.is_timeout() && error.is_retryable(), "{error}");
+    let (status, _daemon) = tokio::join!(client.status(), start_at(&address));
+    assert_eq!(status.unwrap().state, HaState::None);
+}
+
+/// The same order, under way when its daemon dies, of a client that connects again and of one that does not.
+#[tokio::test]
+async fn an_order_under_way_is_lost_or_the_client_is_over() {
+    for reconnects in [true, false] {
+        let daemon = Daemon::start(FakeConfd::builder()).await;
+        let address = daemon.tcp_addr().unwrap().to_string();
+        daemon.react(OrderNumber::BeNone, Reaction::Silent);
+        let builder = daemon.builder();
+        let builder = if reconnects { builder.reconnect(quick()) } else { builder };
+        let client = builder.connect().await.unwrap();
+        let (error, ()) = tokio::join!(client.be_none(), async {
+            daemon.wait_for_orders(1).await;
+            daemon.fake.stop().await;
+        });
+        let error = error.unwrap_err();
+        let kind = if reconnects { ErrorKind::Lost } else { ErrorKind::Closed };
+        assert_eq!((error.kind(), error.is_closed()), (kind, !reconnects), "{error}");
+        assert_eq!(error.to_string().contains("connect again"), !reconnects, "{error}");
+        // It may have been obeyed.
+        assert!(!error.is_retryable() && error.to_string().contains("not known"), "{error}");
+        let _daemon = start_at(&address).await;
+        let next = timeout(LONG, client.status()).await.unwrap();
+        assert_eq!(next.is_ok(), reconnects, "{next:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_client_that_gives_up_is_over() {
+    let daemon = Daemon::start(FakeConfd::builder()).await;
+    let client = daemon.builder().reconnect(quick().attempts(3)).connect().await.unwrap();
+    daemon.fake.stop().await;
+    timeout(LONG, client.lost()).await.unwrap();
+    let end = timeout(LONG, client.restored()).await.unwrap().unwrap_err();
+    assert!(end.is_closed() && !end.is_retryable(), "{end}");
+    assert!(client.status().await.unwrap_err().is_closed());
+    assert_eq!(client.status().await.unwrap_err().kind(), ErrorKind::Closed);
+}
+
+#[tokio::test]
+async fn without_a_policy_a_lost_socket_stays_lost() {
+    let daemon = Daemon::start(FakeConfd::builder()).await;
+    let address = daemon.tcp_addr().unwrap().to_string();
+    let client = Client::builder().tcp(&address).token("t").connect().await.unwrap();
+    daemon.fake.stop().await;
+    let error = client.status().await.unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::Closed);
+    assert!(!error.is_retryable(), "the client is closed");
+    let _daemon = start_at(&address).await;
+    let error = client.status().await.unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::Closed);
+    assert!(!error.is_retryable());
+    assert!(error.to_string().contains("already closed"), "{error}");
+    client.reconnect().await.unwrap();
+    client.status().await.unwrap();
+}

@@ -1,0 +1,111 @@
+//! Becoming secondary without occupying the socket.
+
+use std::time::Duration;
+
+use confd_ha::{CdbInitialized, ErrorCode, ErrorKind, HaEvent, HaState, Node, Reconnect, Wait};
+use quorate_codec::confd_ha::{OrderNumber, Refusal};
+use quorate_fixtures::confd::{FakeConfd, Reaction};
+
+use crate::common::{Daemon, LONG, node0};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+#[tokio::test(start_paused = true)]
+async fn the_socket_is_free_meanwhile() {
+    let daemon =
+        Daemon::on_stopped_clock(FakeConfd::builder().peer(node0()).sync_delay(600 * SECOND)).await;
+    let client = daemon.client().await;
+    let (joined, status) = tokio::join!(client.be_secondary_joined("node1", node0()), async {
+        daemon.wait_for_orders(1).await;
+        client.status().await
+    },);
+    joined.unwrap();
+    assert_eq!(status.unwrap().state, HaState::None);
+    assert_eq!(client.status().await.unwrap().state, HaState::Secondary);
+    daemon.wait_for_subscribers(0).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_other_event_is_the_result() {
+    let daemon =
+        Daemon::on_stopped_clock(FakeConfd::builder().peer(node0()).sync_delay(60 * SECOND)).await;
+    let client = daemon.client().await;
+    let mut joined = std::pin::pin!(client.be_secondary_joined("node1", node0()));
+    let others = async {
+        daemon.wait_for_orders(1).await;
+        daemon.emit(HaEvent::NoPrimary { reason: ErrorCode::HaClosed });
+        daemon.emit(HaEvent::SecondaryInitialized(CdbInitialized::ByCopy));
+        daemon.emit(HaEvent::IsNone);
+        tokio::time::sleep(30 * SECOND).await;
+    };
+    tokio::select! {
+        joined = &mut joined => panic!("{joined:?}"),
+        () = others => {}
+    }
+    joined.await.unwrap();
+    assert_eq!(client.status().await.unwrap().state, HaState::Secondary);
+}
+
+#[tokio::test]
+async fn its_failure_is_that_of_the_event() {
+    let daemon = Daemon::start(FakeConfd::builder().peer(node0())).await;
+    let client = daemon.client().await;
+    let absent = Node::new("node9", "10.9.9.9");
+    let error = client.be_secondary_joined("node1", absent).await.unwrap_err();
+    assert_eq!((error.kind(), error.status()), (ErrorKind::Refused, Some(ErrorCode::HaConnect)));
+    daemon.react(OrderNumber::BeSecondary, Reaction::Refuse(Refusal::new(28)));
+    let error = client.be_secondary_joined("node1", node0()).await.unwrap_err();
+    assert_eq!(error.status(), Some(ErrorCode::HaBadToken));
+    client.status().await.unwrap();
+}
+
+#[tokio::test]
+async fn hint_names_a_primary_address_that_is_not_an_ip_address() {
+    let daemon = Daemon::start(FakeConfd::builder().peer(node0())).await;
+    let client = daemon.client().await;
+    for (address, expected) in [
+        ("10.0.0.1:4569", "no port"),
+        ("[::1]:4569", "no port"),
+        ("primary.example", "no host name"),
+        ("10.9.9.9", "cannot be reached"),
+    ] {
+        let primary = Node::new("node9", address);
+        let waited = client.be_secondary("node1", primary.clone(), Wait::ForSync).await;
+        let joined = client.be_secondary_joined("node1", primary).await;
+        for error in [waited.unwrap_err(), joined.unwrap_err()] {
+            assert_eq!(error.status(), Some(ErrorCode::HaConnect));
+            assert!(error.hint().unwrap().text().contains(expected), "{address}: {error}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn its_deadline_leaves_the_socket_open() {
+    let daemon =
+        Daemon::on_stopped_clock(FakeConfd::builder().peer(node0()).sync_delay(60 * SECOND)).await;
+    let client = daemon.client().await;
+    let hasty = client.with_timeout(SECOND);
+    let error = hasty.be_secondary_joined("node1", node0()).await.unwrap_err();
+    assert!(error.is_timeout() && error.to_string().contains("may still be running"), "{error}");
+    client.status().await.unwrap();
+    daemon.wait_for_status(|status| status.state == HaState::Secondary).await;
+}
+
+#[tokio::test]
+async fn a_daemon_that_dies_meanwhile() {
+    for kind in [ErrorKind::Closed, ErrorKind::Lost] {
+        let daemon = Daemon::start(FakeConfd::builder().peer(node0()).sync_delay(LONG)).await;
+        let builder = match kind {
+            ErrorKind::Lost => daemon.builder().reconnect(Reconnect::new()),
+            _ => daemon.builder(),
+        };
+        let client = builder.connect().await.unwrap();
+        let joined =
+            tokio::spawn(async move { client.be_secondary_joined("node1", node0()).await });
+        daemon.wait_for_orders(1).await;
+        daemon.fake.stop().await;
+        let error = joined.await.unwrap().unwrap_err();
+        assert_eq!(error.kind(), kind, "{error}");
+        assert!(!error.is_retryable() && error.to_string().contains("not known"), "{error}");
+    }
+}

@@ -1,0 +1,242 @@
+//! The role and the secondaries of a daemon, kept from its events.
+
+use std::time::Duration;
+
+use confd_ha::{
+    ErrorCode, ErrorKind, HaEvent, HaState, HaView, Node, Reconnect, Status, Synchronised, Wait,
+    Watch, WatchState,
+};
+use futures::StreamExt;
+use quorate_codec::confd_ha::Order;
+use quorate_fixtures::confd::FakeConfd;
+use tokio::time::{Instant, timeout};
+
+use crate::common::{Daemon, LONG, node0};
+
+async fn wait_for(watch: &mut Watch, wanted: impl Fn(&HaView) -> bool) -> HaView {
+    let known = |state: &WatchState| state.known().is_some_and(&wanted);
+    let state = timeout(LONG, watch.wait_for(known)).await.unwrap().unwrap();
+    state.known().unwrap().clone()
+}
+
+fn quick() -> Reconnect {
+    Reconnect::new().longest_pause(Duration::from_millis(10))
+}
+
+#[tokio::test]
+async fn from_one_status_and_events() {
+    let daemon = Daemon::start(FakeConfd::builder()).await;
+    let client = daemon.client().await;
+    client.be_primary("node1").await.unwrap();
+    daemon.arrive(Node::new("node2", "10.0.0.2"));
+    let mut watch = client.watch().await.unwrap();
+    let WatchState::Known(view) = watch.now() else { panic!("it was asked for") };
+    assert_eq!((view.role, view.secondaries.len()), (HaState::Primary, 1));
+    daemon.arrive(Node::new("node3", "10.0.0.3"));
+    let view = wait_for(&mut watch, |view| view.secondaries.len() == 2).await;
+    assert_eq!(view.secondary(&"node3".into()).unwrap().synchronised, Synchronised::Unknown);
+    client.secondary_dead("node2").await.unwrap();
+    wait_for(&mut watch, |view| view.secondary(&"node2".into()).is_none()).await;
+    client.be_none().await.unwrap();
+    let view = wait_for(&mut watch, |view| view.role == HaState::None).await;
+    assert!(view.secondaries.is_empty());
+    // One status, on the controller's own socket.
+    let statuses = daemon.orders().iter().filter(|order| **order == Order::Status).count();
+    assert_eq!((statuses, daemon.connections()), (1, 2));
+}
+
+#[tokio::test]
+async fn a_secondary_is_ready_when_its_own_daemon_says_so() {
+    let (primary, secondary) =
+        (Daemon::start(FakeConfd::builder()).await, Daemon::start(FakeConfd::builder()).await);
+    let client = primary.client().await;
+    let mut watch = client.watch().await.unwrap().add_secondary("node2", secondary.events().await);
+    client.be_primary("node1").await.unwrap();
+    primary.arrive(Node::new("node2", "10.0.0.2"));
+    let view = wait_for(&mut watch, |view| view.secondaries.len() == 1).await;
+    assert_eq!(view.ready().count(), 0);
+    secondary.emit(HaEvent::SecondaryInitialized(confd_ha::CdbInitialized::WithoutCopy));
+    wait_for(&mut watch, |view| view.ready().count() == 1).await;
+    // Its daemon goes: it is still connected, as far as the primary has noticed.
+    secondary.fake.stop().await;
+    let view = wait_for(&mut watch, |view| view.ready().count() == 0).await;
+    assert_eq!(view.secondaries[0].synchronised, Synchronised::Unknown);
+}
+
+#[tokio::test]
+async fn by_events_alone_it_is_unknown_until_one_tells_the_role() {
+    let daemon = Daemon::start(FakeConfd::builder()).await;
+    let mut watch = Watch::new(daemon.events().await);
+    assert_eq!(watch.now(), WatchState::Unknown);
+    daemon.emit(HaEvent::SecondaryArrived(node0()));
+    daemon.emit(HaEvent::NoPrimary { reason: ErrorCode::HaClosed });
+    let view = wait_for(&mut watch, |_| true).await;
+    assert_eq!((view.role, view.secondaries.len()), (HaState::None, 0));
+    assert!(daemon.orders().is_empty());
+    // It is a stream, whose end says why.
+    daemon.fake.stop().await;
+    let states: Vec<_> = timeout(LONG, watch.collect::<Vec<_>>()).await.unwrap();
+    let last = states.last().unwrap().as_ref().unwrap_err();
+    assert_eq!(last.kind(), ErrorKind::Closed);
+}
+
+#[tokio::test]
+async fn it_survives_restarts_and_is_unknown_meanwhile() {
+    let mut daemon = Daemon::start(FakeConfd::builder()).await;
+    let client = daemon.builder().reconnect(quick()).connect().await.unwrap();
+    let mut watch = client.watch().await.unwrap();
+    for _ in 0..5 {
+        client.be_primary("node1").await.unwrap();
+        wait_for(&mut watch, |view| view.role == HaState::Primary).await;
+        let address = daemon.tcp_addr().unwrap().to_string();
+        daemon.fake.stop().await;
+        let state = timeout(LONG, watch.changed()).await.unwrap().unwrap();
+        assert_eq!(state, WatchState::Unknown);
+        timeout(LONG, client.lost()).await.unwrap();
+        daemon = Daemon::from(FakeConfd::builder().tcp(&*address).start().await.unwrap());
+        wait_for(&mut watch, |view| view.role == HaState::None).await;
+    }
+}
+
+/// No event reports the order: for as long as the copy takes, the node would seem to be primary.
+#[tokio::test(start_paused = true)]
+async fn a_primary_that_is_ordered_to_be_secondary_is_unknown_until_it_is() {
+    let delay = Duration::from_secs(600);
+    let daemon =
+        Daemon::on_stopped_clock(FakeConfd::builder().peer(node0()).sync_delay(delay)).await;
+    let client = daemon.client().await;
+    let mut watch = client.watch().await.unwrap();
+    // The event of this is not read before the next order is given.
+    client.be_primary("node1").await.unwrap();
+    let ordered = async {
+        client.be_secondary("node1", node0(), Wait::ForSync).await.unwrap();
+        Instant::now()
+    };
+    let (synchronised, (unknown, known)) = tokio::join!(ordered, async {
+        daemon.wait_for_orders(3).await;
+        let unknown = watch.changed().await.unwrap();
+        let known = watch.changed().await.unwrap();
+        (unknown, (known, Instant::now()))
+    });
+    assert_eq!(unknown, WatchState::Unknown);
+    assert!(known.1 >= synchronised);
+    let view = known.0.known().unwrap();
+    assert_eq!((view.role, view.synchronised), (HaState::Secondary, Synchronised::Yes));
+    assert_eq!(view.primary, Some(node0()));
+    // Given again, the order changes nothing.
+    client.be_secondary("node1", node0(), Wait::ForSync).await.unwrap();
+    assert_eq!(watch.changed().await.unwrap(), WatchState::Unknown);
+    assert_eq!(watch.changed().await.unwrap(), known.0);
+}
+
+#[tokio::test]
+async fn a_primary_whose_order_to_be_secondary_fails_is_what_its_status_says() {
+    let daemon = Daemon::start(FakeConfd::builder()).await;
+    let client = daemon.client().await;
+    client.be_primary("node1").await.unwrap();
+    for wait in [Wait::ForSync, Wait::No] {
+        let mut watch = client.watch().await.unwrap();
+        // There is no such primary.
+        let _refused = client.be_secondary("node1", node0(), wait).await;
+        wait_for(&mut watch, |view| view.role == HaState::None).await;
+        client.be_primary("node1").await.unwrap();
+        wait_for(&mut watch, |view| view.role == HaState::Primary).await;
+    }
+}
+
+/// It drops its secondaries, and reports only that it is primary.
+#[tokio::test]
+async fn a_primary_of_another_id_has_lost_its_secondaries() {
+    let daemon = Daemon::start(FakeConfd::builder()).await;
+    let client = daemon.client().await;
+    client.be_primary("node1").await.unwrap();
+    daemon.arrive(Node::new("node2", "10.0.0.2"));
+    let mut watch = client.watch().await.unwrap();
+    assert_eq!(watch.now().known().unwrap().secondaries.len(), 1);
+    client.be_primary("node9").await.unwrap();
+    wait_for(&mut watch, |view| view.secondaries.is_empty()).await;
+    // An order that changed nothing is reported in the same way.
+    daemon.arrive(Node::new("node2", "10.0.0.2"));
+    wait_for(&mut watch, |view| view.secondaries.len() == 1).await;
+    daemon.emit(HaEvent::IsPrimary);
+    assert_eq!(timeout(LONG, watch.changed()).await.unwrap().unwrap(), WatchState::Unknown);
+    wait_for(&mut watch, |view| view.secondaries.len() == 1).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn what_no_event_reports_is_refreshed() {
+    let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+    let client = daemon.client().await;
+    let mut watch = client.watch().await.unwrap();
+    let relay =
+        |id: &str| Status::new(HaState::SecondaryRelay, vec![node0(), Node::new(id, "::1")]);
+    daemon.report(Some(relay("a")));
+    let state = watch.refresh().await.unwrap();
+    assert_eq!((state.known().unwrap().secondaries.len(), &watch.now()), (1, &state));
+    assert_eq!(watch.changed().await.unwrap(), state);
+    watch.set_refresh_interval(Duration::from_secs(3600));
+    daemon.report(Some(relay("b")));
+    let state = watch.changed().await.unwrap();
+    assert!(state.known().unwrap().secondary(&"b".into()).is_some());
+    // By events alone there is nothing to ask.
+    let mut watch = Watch::new(daemon.events().await);
+    assert_eq!(watch.refresh().await.unwrap_err().kind(), ErrorKind::InvalidInput);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_daemon_that_hangs_is_unknown() {
+    let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+    let client = daemon.client().await;
+    let mut watch = client.watch().await.unwrap();
+    daemon.hang();
+    assert_eq!(watch.changed().await.unwrap(), WatchState::Unknown);
+    daemon.recover();
+    let state = watch.changed().await.unwrap();
+    assert_eq!(state.known().unwrap().role, HaState::None);
+}
+
+#[tokio::test]
+async fn an_evicted_controller_is_not_asked_in_vain() {
+    let daemon = Daemon::start(FakeConfd::builder()).await;
+    let client = daemon.client().await;
+    let mut watch = client.watch().await.unwrap();
+    let other = daemon.client().await;
+    timeout(LONG, client.lost()).await.unwrap();
+    // Events go on, and the other controller stays.
+    other.be_primary("node1").await.unwrap();
+    wait_for(&mut watch, |view| view.role == HaState::Primary).await;
+    daemon.emit(HaEvent::BeSecondaryResult(Err(ErrorCode::HaConnect)));
+    let state = timeout(LONG, watch.changed()).await.unwrap().unwrap();
+    assert_eq!(state, WatchState::Unknown);
+    other.be_none().await.unwrap();
+    wait_for(&mut watch, |view| view.role == HaState::None).await;
+    other.status().await.unwrap();
+}
+
+fn has_role(role: HaState) -> impl Fn(&WatchState) -> bool {
+    move |state| state.known().is_some_and(|view| view.role == role)
+}
+
+/// The paused clock advances only when the fake has sent all its events.
+#[tokio::test(start_paused = true)]
+async fn a_demotion_is_seen_without_polling_for_changes() {
+    let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+    let client = daemon.client().await;
+    client.be_primary("node1").await.unwrap();
+    let (mut waiting, idle) = (client.watch().await.unwrap(), client.watch().await.unwrap());
+    client.be_none().await.unwrap();
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    assert!(has_role(HaState::None)(&waiting.wait_for(|_| true).await.unwrap()));
+    assert!(has_role(HaState::None)(&idle.now()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn wait_for_sees_a_return_to_the_state_before_a_refresh() {
+    let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+    let client = daemon.client().await;
+    let mut watch = client.watch().await.unwrap();
+    client.be_primary("node1").await.unwrap();
+    assert!(has_role(HaState::Primary)(&watch.refresh().await.unwrap()));
+    client.be_none().await.unwrap();
+    timeout(LONG, watch.wait_for(has_role(HaState::None))).await.unwrap().unwrap();
+}

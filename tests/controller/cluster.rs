@@ -1,0 +1,543 @@
+//! Controllers and their ConfDs on a [`Site`], and a client that keeps writing to every node.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
+use std::fs;
+use std::future::pending;
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use confd_ha::{Client, ErrorCode, HaState};
+use quorate_fixtures::confd::{self, FakeConfd, Quirk};
+use quorate_fixtures::corosync::engine::{Direction, ServiceName};
+use quorate_tests::history::{Conf, HOSTS, History, Site, Step};
+use quorate_tests::live::TOKEN;
+use tempfile::TempDir;
+use tokio::sync::watch;
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, sleep};
+
+use super::example::{self, Settings, State};
+use super::record::RecordFile;
+use super::{Error, released};
+
+pub(super) const SECOND: Duration = Duration::from_secs(1);
+const WRITE_INTERVAL: Duration = Duration::from_millis(50);
+const COPY_TIME: Duration = Duration::from_millis(200);
+
+/// Reasons that an election passes through. None of them explains why there is no primary.
+const TRANSIENT: [&str; 7] = [
+    "starting",
+    "waiting for a successor",
+    "waiting for the other",
+    "waiting for node",
+    "primary, waiting",
+    "lost the connection to node",
+    "the membership is changing",
+];
+
+/// Runs a test with a paused clock.
+pub(super) fn with_paused_clock<T>(test: impl Future<Output = T>) -> T {
+    quorate_tests::runtime::paused().block_on(async {
+        // tokio skips to the next timer even if a socket has just become readable. With this one,
+        // a message takes up to 10 ms instead of its whole timeout.
+        tokio::spawn(async {
+            loop {
+                sleep(Duration::from_millis(10)).await;
+            }
+        });
+        Box::pin(test).await
+    })
+}
+
+/// Runs a test with real daemons. The fake ConfDs go on while it waits for one to exit.
+pub(super) fn with_real_clock(test: impl Future<Output = ()>) {
+    quorate_tests::runtime::multi_thread(1).block_on(Box::pin(test));
+}
+
+pub(super) struct Cluster {
+    pub(super) hosts: Hosts,
+    pub(super) site: Site,
+    /// The options of the controllers that start from now on.
+    pub(super) first: Option<u32>,
+    pub(super) accept_term: Option<u64>,
+    /// The nodes on which the controller of version 0.1.1 starts from now on.
+    pub(super) released: BTreeSet<u32>,
+    /// The deviation of the ConfDs that start from now on.
+    pub(super) quirk: Option<Quirk>,
+    replication: confd::Cluster,
+    _directory: TempDir,
+}
+
+#[derive(Default)]
+pub(super) struct Hosts {
+    by_id: BTreeMap<u32, Host>,
+    /// The sides of the current partition.
+    sides: Vec<Vec<u32>>,
+    /// The replication links that are cut, each in both directions.
+    cuts: BTreeSet<(u32, u32)>,
+    attempts: u64,
+    /// The acknowledged writes that most nodes had.
+    durable: BTreeSet<String>,
+    /// The node that took the latest of them, and how often that has changed.
+    pub(super) writer: Option<u32>,
+    pub(super) failovers: usize,
+}
+
+#[derive(Default)]
+struct Host {
+    directory: PathBuf,
+    confd: Option<FakeConfd>,
+    /// The database, while ConfD is stopped.
+    disk: BTreeMap<String, String>,
+    is_hung: bool,
+    /// The keys that the latest copy has to bring. The fake copies at once; a real daemon might
+    /// hold half a database until they have arrived.
+    awaited: Vec<String>,
+    controller: Option<Controller>,
+}
+
+struct Controller {
+    task: JoinHandle<Result<(), Error>>,
+    state: Box<dyn Fn() -> State>,
+}
+
+impl Drop for Controller {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+impl Cluster {
+    /// Creates a host for every node of `conf`. Nothing runs yet.
+    pub(super) fn new(site: Site, conf: &Conf) -> Self {
+        // In memory, because every change of a record is synced.
+        let directory = tempfile::tempdir_in("/dev/shm").unwrap();
+        let host = |id: &u32| {
+            let directory = directory.path().join(id.to_string());
+            fs::create_dir(&directory).unwrap();
+            (*id, Host { directory, ..Host::default() })
+        };
+        let by_id = conf.nodes.keys().map(host).collect();
+        Self {
+            hosts: Hosts { by_id, ..Hosts::default() },
+            site,
+            first: Some(1),
+            accept_term: None,
+            released: BTreeSet::new(),
+            quirk: None,
+            replication: confd::Cluster::new(),
+            _directory: directory,
+        }
+    }
+
+    /// Starts the nodes of `conf` on a fake corosync, and waits until node 1 is the primary of all.
+    pub(super) async fn in_sync(conf: &str, released: &[u32]) -> Self {
+        let conf = Conf::parse(conf);
+        let mut cluster = Self::new(Site::fake(&conf, TOKEN), &conf);
+        cluster.released.extend(released);
+        for id in cluster.ids() {
+            cluster.power_on(id).await;
+        }
+        assert_eq!(cluster.settle_complete().await, 1);
+        cluster
+    }
+
+    pub(super) fn ids(&self) -> Vec<u32> {
+        self.hosts.by_id.keys().copied().collect()
+    }
+
+    pub(super) fn confd(&self, id: u32) -> &FakeConfd {
+        self.hosts.by_id[&id].confd.as_ref().expect("ConfD runs")
+    }
+
+    pub(super) fn has_confd(&self, id: u32) -> bool {
+        self.hosts.by_id[&id].confd.is_some()
+    }
+
+    pub(super) fn directory(&self, id: u32) -> &Path {
+        &self.hosts.by_id[&id].directory
+    }
+
+    pub(super) fn record(&self, id: u32) -> RecordFile {
+        RecordFile::in_directory(self.directory(id))
+    }
+
+    /// Returns `None` unless the node's controller runs.
+    pub(super) fn state(&self, id: u32) -> Option<State> {
+        let controller = self.hosts.by_id[&id].controller.as_ref()?;
+        assert!(!controller.task.is_finished(), "the controller of node {id} has ended");
+        Some((controller.state)())
+    }
+
+    /// Starts ConfD and the controller, unless they run.
+    pub(super) async fn start(&mut self, id: u32) {
+        self.start_confd(id).await;
+        self.start_controller(id);
+    }
+
+    pub(super) async fn start_confd(&mut self, id: u32) {
+        let host = self.hosts.get(id);
+        if host.confd.is_none() {
+            let builder = FakeConfd::builder().unix(host.directory.join("ipc"));
+            let builder = builder.cluster(&self.replication).ha_address(address(id));
+            let builder = self.quirk.into_iter().fold(builder, confd::Builder::quirk);
+            let builder = builder.sync_delay(COPY_TIME).data(host.disk.clone());
+            host.confd = Some(builder.start().await.unwrap());
+            self.hosts.apply_cuts();
+        }
+    }
+
+    pub(super) async fn stop_confd(&mut self, id: u32) {
+        let host = self.hosts.get(id);
+        host.is_hung = false;
+        if let Some(confd) = host.confd.take() {
+            host.disk = confd.data();
+            confd.stop().await;
+            let _absent = fs::remove_file(host.directory.join("hidden"));
+        }
+    }
+
+    /// Stops ConfD, and deletes its directory's contents.
+    pub(super) async fn wipe(&mut self, id: u32) {
+        self.delete_data(id).await;
+        let _absent = fs::remove_file(self.record(id).path());
+    }
+
+    /// Stops ConfD, and deletes its data, but not the controller's record.
+    pub(super) async fn delete_data(&mut self, id: u32) {
+        self.stop_confd(id).await;
+        let host = self.hosts.get(id);
+        host.disk.clear();
+        host.awaited.clear();
+        let databases: Vec<_> = self.hosts.by_id.values().map(Host::data).collect();
+        self.hosts.durable.retain(|key| databases.iter().any(|data| data.contains_key(key)));
+    }
+
+    pub(super) fn set_hung(&mut self, id: u32, is_hung: bool) {
+        let host = self.hosts.get(id);
+        let Some(confd) = &host.confd else { return };
+        host.is_hung = is_hung;
+        confd.hold_orders(is_hung);
+        if is_hung { confd.hang() } else { confd.recover() }
+    }
+
+    /// Moves ConfD's socket file away or back. Its open connections stay.
+    pub(super) fn set_reachable(&self, id: u32, is_reachable: bool) {
+        let socket = self.directory(id).join("ipc");
+        let hidden = self.directory(id).join("hidden");
+        let (from, to) = if is_reachable { (hidden, socket) } else { (socket, hidden) };
+        if from.exists() {
+            fs::rename(from, to).unwrap();
+        }
+    }
+
+    /// Cuts the replication link between two nodes. corosync is not affected.
+    pub(super) fn cut_link(&mut self, one: u32, other: u32) {
+        self.hosts.cuts.extend([(one, other), (other, one)]);
+        self.hosts.apply_cuts();
+    }
+
+    pub(super) fn cut_all_links(&mut self, id: u32) {
+        self.ids().into_iter().for_each(|other| self.cut_link(id, other));
+    }
+
+    /// Does what `quorate confd status` does, and returns whether it got an answer.
+    pub(super) async fn query_status(&mut self, id: u32) -> bool {
+        let builder = self.settings(id).confd;
+        let status = async { builder.connect().await?.status().await };
+        tokio::select! {
+            biased;
+            status = status => status.is_ok(),
+            never = self.hosts.keep_writing() => match never {},
+        }
+    }
+
+    /// Starts what is stopped and ends every fault, except those of corosync and its network.
+    pub(super) async fn repair(&mut self) {
+        self.hosts.cuts.clear();
+        self.hosts.apply_cuts();
+        for id in self.ids() {
+            self.set_hung(id, false);
+            self.set_reachable(id, true);
+            self.start(id).await;
+        }
+    }
+
+    pub(super) async fn power_off(&mut self, id: u32) {
+        self.kill_controller(id).await;
+        self.stop_confd(id).await;
+        self.run(&Step::Crash(id)).await;
+    }
+
+    pub(super) async fn power_on(&mut self, id: u32) {
+        self.start(id).await;
+        self.run(&Step::Start(id)).await;
+    }
+
+    /// Switches a node off, and delays the others' next ring until their verdicts have expired.
+    pub(super) async fn power_off_with_late_ring(&mut self, id: u32) {
+        self.kill_controller(id).await;
+        self.stop_confd(id).await;
+        for host in HOSTS {
+            self.site.apply(&Step::Firewall(host, Direction::Incoming)).await;
+        }
+        self.site.apply(&Step::Crash(id)).await;
+        self.pass(6 * TOKEN).await;
+        self.run(&Step::Merge).await;
+    }
+
+    pub(super) fn settings(&self, id: u32) -> Settings {
+        Settings {
+            nodes: self.ids().into_iter().map(|id| (id, address(id))).collect(),
+            first: self.first,
+            accept_term: self.accept_term,
+            record: self.record(id),
+            corosync: self.site.options(id, ServiceName::Votequorum),
+            confd: Client::builder().unix(self.directory(id).join("ipc")).token("secret"),
+        }
+    }
+
+    pub(super) fn start_controller(&mut self, id: u32) {
+        if self.hosts.by_id[&id].controller.is_some() {
+            return;
+        }
+        let (task, state): (_, Box<dyn Fn() -> State>) = if self.released.contains(&id) {
+            let (run, state) = released::controller(self.settings(id), self.directory(id).into());
+            (self.site.spawn(id, run), Box::new(state))
+        } else {
+            let (sender, state) = watch::channel(State::Blocked("starting".to_owned()));
+            let run = example::run(self.settings(id), sender, pending());
+            (self.site.spawn(id, run), Box::new(move || state.borrow().clone()))
+        };
+        self.hosts.get(id).controller = Some(Controller { task, state });
+    }
+
+    /// Ends the controller without warning, as SIGKILL does.
+    pub(super) async fn kill_controller(&mut self, id: u32) {
+        if let Some(mut controller) = self.hosts.get(id).controller.take() {
+            controller.task.abort();
+            assert!((&mut controller.task).await.is_err_and(|error| error.is_cancelled()));
+        }
+    }
+
+    /// Applies a step to corosync and the network, and writes until corosync has settled.
+    pub(super) async fn run(&mut self, step: &Step) {
+        match step {
+            Step::Partition(sides) => self.hosts.sides.clone_from(sides),
+            Step::Merge => self.hosts.sides.clear(),
+            _ => {}
+        }
+        tokio::select! {
+            biased;
+            _outcome = self.site.run(step) => {}
+            never = self.hosts.keep_writing() => match never {},
+        }
+    }
+
+    /// Runs steps in the text form of a history.
+    pub(super) async fn steps(&mut self, text: &str) {
+        for step in History::parse(&format!("nodes 1; {text}")).steps {
+            self.run(&step).await;
+        }
+    }
+
+    /// Keeps writing for some time.
+    pub(super) async fn pass(&mut self, time: Duration) {
+        let _elapsed = tokio::time::timeout(time, self.hosts.keep_writing()).await;
+    }
+
+    /// Keeps writing until `check` has succeeded for three seconds on end.
+    pub(super) async fn until(&mut self, check: impl Fn(&Self) -> Result<(), String>) {
+        let deadline = Instant::now() + 90 * SECOND;
+        let mut failed = Instant::now();
+        while failed.elapsed() < 3 * SECOND {
+            self.pass(WRITE_INTERVAL).await;
+            if let Err(problem) = check(self) {
+                failed = Instant::now();
+                let states: Vec<_> =
+                    self.ids().into_iter().map(|id| (id, self.state(id))).collect();
+                assert!(failed < deadline, "{problem}\n{states:#?}");
+            }
+        }
+    }
+
+    /// Waits until the cluster [is at rest](Self::at_rest), and returns its primary.
+    pub(super) async fn settle(&mut self) -> Option<u32> {
+        self.until(Self::at_rest).await;
+        let primary = self.primary();
+        primary.inspect(|id| self.hosts.assert_has_durable_writes(*id))
+    }
+
+    /// Waits until one node is primary, and all others are its secondaries.
+    pub(super) async fn settle_complete(&mut self) -> u32 {
+        self.until(Self::complete).await;
+        assert!(!self.hosts.durable.is_empty());
+        self.ids().into_iter().for_each(|id| self.hosts.assert_has_durable_writes(id));
+        self.primary().unwrap()
+    }
+
+    /// Succeeds if one node is primary, and all others are its secondaries.
+    pub(super) fn complete(&self) -> Result<(), String> {
+        self.at_rest()?;
+        let primary = self.primary().ok_or("there is no primary")?;
+        let follows = |id: &u32| self.state(*id) == Some(State::Secondary { primary });
+        let outsider = self.ids().into_iter().find(|id| *id != primary && !follows(id));
+        outsider.map_or(Ok(()), |id| Err(format!("node {id} is not a secondary")))
+    }
+
+    /// Returns the nodes whose ConfD would take a write.
+    pub(super) fn writable(&self) -> Vec<u32> {
+        let is_writable =
+            |confd: &FakeConfd| !confd.is_read_only() && confd.status().state != HaState::Secondary;
+        let hosts = self.hosts.by_id.iter();
+        hosts
+            .filter(|(_, host)| host.responsive().is_some_and(is_writable))
+            .map(|(id, _)| *id)
+            .collect()
+    }
+
+    pub(super) fn primary(&self) -> Option<u32> {
+        self.ids().into_iter().find(|id| self.state(*id) == Some(State::Primary))
+    }
+
+    /// Succeeds if at most one node takes writes, it is a quorate primary, and every other node
+    /// follows it or says why not. Only nodes whose controller runs and can reach ConfD count.
+    fn at_rest(&self) -> Result<(), String> {
+        for (id, host) in &self.hosts.by_id {
+            let Some(state) = self.state(*id) else { continue };
+            let confd = host.responsive();
+            let role = confd.map(|confd| confd.status().state);
+            let is_writable = confd.is_some_and(|confd| !confd.is_read_only());
+            let is_quorate = self.site.running().contains(id)
+                && self.site.inspect(|corosync| corosync.is_quorate(*id) == Some(true));
+            let is_fine = match &state {
+                State::Primary => {
+                    let is_only_one = self.primary() == Some(*id);
+                    is_only_one && is_quorate && is_writable && role == Some(HaState::Primary)
+                }
+                State::Secondary { primary } => {
+                    let is_served = self.primary() == Some(*primary);
+                    is_served && !is_writable && role == Some(HaState::Secondary)
+                }
+                // Its attempts fail at once.
+                State::Copying { primary } => {
+                    !is_writable && self.hosts.cuts.contains(&(*id, *primary))
+                }
+                State::Unknown(_) => confd.is_none() || host.directory.join("hidden").exists(),
+                State::Blocked(reason) => {
+                    !is_writable && !TRANSIENT.iter().any(|start| reason.starts_with(start))
+                }
+            };
+            if !is_fine {
+                return Err(format!(
+                    "node {id} is \"{state}\": {role:?}, writable {is_writable}, quorate {is_quorate}"
+                ));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Hosts {
+    fn get(&mut self, id: u32) -> &mut Host {
+        self.by_id.get_mut(&id).expect("the host exists")
+    }
+
+    fn apply_cuts(&mut self) {
+        for (id, host) in &self.by_id {
+            let peers = self.cuts.iter().filter(|(from, _)| from == id);
+            let peers = peers.map(|(_, peer)| address(*peer).into());
+            host.confd.iter().for_each(|confd| confd.set_unreachable(peers.clone()));
+        }
+        self.follow_links();
+    }
+
+    /// Lets an operator choose this node's database, at the cost of the writes that it lacks.
+    pub(super) fn accept_database(&mut self, id: u32) {
+        let host = self.get(id);
+        host.awaited.clear();
+        let data = host.data();
+        self.durable.retain(|key| data.contains_key(key));
+    }
+
+    async fn keep_writing(&mut self) -> Infallible {
+        loop {
+            self.write_everywhere();
+            sleep(WRITE_INTERVAL).await;
+        }
+    }
+
+    /// Offers a write to every node. One that reaches most nodes must come on top of all earlier
+    /// such writes.
+    pub(super) fn write_everywhere(&mut self) {
+        self.follow_links();
+        for id in Vec::from_iter(self.by_id.keys().copied()) {
+            self.attempts += 1;
+            let key = self.attempts.to_string();
+            if self.by_id[&id].responsive().is_none_or(|confd| confd.write(&key, "").is_err()) {
+                continue;
+            }
+            let copies = self.by_id.values().filter(|host| host.data().contains_key(&key)).count();
+            if copies > self.by_id.len() / 2 {
+                self.assert_has_durable_writes(id);
+                self.durable.insert(key);
+                self.failovers +=
+                    usize::from(self.writer.replace(id).is_some_and(|last| last != id));
+            }
+        }
+    }
+
+    fn assert_has_durable_writes(&self, id: u32) {
+        let host = &self.by_id[&id];
+        let data = host.data();
+        let is_whole = host.awaited.iter().all(|key| data.contains_key(key));
+        assert!(is_whole, "node {id} serves half a database");
+        let lost: Vec<_> = self.durable.iter().filter(|key| !data.contains_key(*key)).collect();
+        assert!(lost.is_empty(), "node {id} lacks writes that most nodes had: {lost:?}");
+    }
+
+    /// Notes the copies in progress, and breaks the links that are cut or cross the partition.
+    ///
+    /// They break at once, so the primary goes on committing. A real one would first block.
+    fn follow_links(&mut self) {
+        let side = |id: u32| self.sides.iter().position(|side| side.contains(&id));
+        let mut links = Vec::new();
+        for (id, host) in &self.by_id {
+            let status = host.confd.as_ref().map(FakeConfd::status);
+            let Some(status) = status.filter(|status| status.state == HaState::Primary) else {
+                continue;
+            };
+            let is_linked = |other: &u32| {
+                status.nodes.iter().any(|node| node.address == address(*other).into())
+            };
+            let is_broken = |other| side(other) != side(*id) || self.cuts.contains(&(other, *id));
+            let secondaries = self.by_id.keys().copied().filter(is_linked);
+            links.extend(secondaries.map(|secondary| (secondary, *id, is_broken(secondary))));
+        }
+        for (id, primary, is_broken) in links {
+            let Some(confd) = &self.by_id[&id].confd else { continue };
+            let is_copying = confd.status().state == HaState::None;
+            if is_broken {
+                confd.lose_primary(ErrorCode::HaClosed);
+            }
+            let source = if is_copying { self.by_id[&primary].data() } else { BTreeMap::new() };
+            self.get(id).awaited = source.into_keys().collect();
+        }
+    }
+}
+
+impl Host {
+    fn responsive(&self) -> Option<&FakeConfd> {
+        self.confd.as_ref().filter(|_| !self.is_hung)
+    }
+
+    fn data(&self) -> BTreeMap<String, String> {
+        self.confd.as_ref().map_or_else(|| self.disk.clone(), FakeConfd::data)
+    }
+}
+
+fn address(id: u32) -> IpAddr {
+    format!("10.0.0.{id}").parse().unwrap()
+}

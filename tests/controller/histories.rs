@@ -1,0 +1,294 @@
+//! Generated histories, with faults of ConfD and of the controllers between their steps.
+//!
+//! Each one ends with every fault repaired, one [`Trial`], and a primary that all nodes follow.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::fs;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::time::Duration;
+
+use fastrand::Rng;
+use quorate_fixtures::confd::Quirk;
+use quorate_tests::history::{Conf, HOSTS, History, Mix, Site, Step, check, seeds};
+use quorate_tests::live::{TOKEN, has_corosync};
+use quorate_tests::thorough::is_thorough;
+
+use super::cluster::{Cluster, SECOND, with_paused_clock, with_real_clock};
+use super::trials::Trial;
+
+#[derive(Clone, Copy, Debug)]
+enum Fault {
+    StopConfd,
+    RestartConfd,
+    Hang,
+    /// ConfD runs, but its socket file is gone.
+    Unreachable,
+    LoseSubscriptions,
+    LoseHaSocket,
+    /// Another client takes the HA socket.
+    Status,
+    /// The replication link to one other node fails.
+    CutLink,
+    CutAllLinks,
+    /// The node reboots, and the ring without it is late.
+    LateRing,
+    KillController,
+    RestartController,
+    Wipe,
+    /// Ends all of these on all nodes, and lets them recover.
+    Repair,
+}
+
+const FAULTS: [(usize, Fault); 14] = [
+    (2, Fault::StopConfd),
+    (4, Fault::RestartConfd),
+    (2, Fault::Hang),
+    (2, Fault::Unreachable),
+    (3, Fault::LoseSubscriptions),
+    (1, Fault::LoseHaSocket),
+    (2, Fault::Status),
+    (3, Fault::CutLink),
+    (2, Fault::CutAllLinks),
+    (2, Fault::LateRing),
+    (3, Fault::KillController),
+    (3, Fault::RestartController),
+    (1, Fault::Wipe),
+    (14, Fault::Repair),
+];
+
+/// Most pauses end in the middle of an election or a copy.
+const PAUSES_MS: [u64; 7] = [0, 30, 100, 250, 500, 1500, 3000];
+
+/// What a history has exercised.
+struct Coverage {
+    /// The failovers before the final repair.
+    failovers: usize,
+    trial: Option<Trial>,
+}
+
+#[test]
+fn generated_histories_lose_no_write_and_end_with_a_primary() {
+    if let Some(reached) = run_seeds(if is_thorough() { 35 } else { 10 }, false) {
+        let trials: BTreeSet<_> = reached.iter().filter_map(|history| history.trial).collect();
+        assert_eq!(trials.len(), Trial::ALL.len(), "only {trials:?} were tried");
+    }
+}
+
+#[test]
+fn generated_histories_with_released_controllers_lose_no_write_and_end_with_a_primary() {
+    run_seeds(if is_thorough() { 12 } else { 4 }, true);
+}
+
+#[test]
+#[ignore = "takes a minute for each history"]
+fn generated_histories_on_real_corosync() {
+    if has_corosync() {
+        for seed in seeds(1) {
+            let history = History::generate(seed, Mix::Live);
+            println!("{}", history.conf);
+            with_real_clock(async {
+                run(Site::live(&history.conf, TOKEN), &history, seed, false).await;
+            });
+        }
+    }
+}
+
+/// Runs the histories of `count` seeds, and asserts that enough of them fail over.
+///
+/// Returns `None` if `QUORATE_HISTORIES` selects too few for that, as to repeat a single one.
+fn run_seeds(count: u64, is_mixed: bool) -> Option<Vec<Coverage>> {
+    let can_fail_over = |seed: u64| History::generate(seed, Mix::All).conf.nodes.len() >= 3;
+    let reached = RefCell::new(Vec::new());
+    // Most histories of one or two nodes are left out.
+    for seed in seeds(count).filter(|seed| seed % 5 == 0 || can_fail_over(*seed)) {
+        println!("seed {seed}");
+        check(seed..seed + 1, Mix::All, |history| {
+            let site = || Site::fake(&history.conf, TOKEN);
+            let coverage = with_paused_clock(async { run(site(), history, seed, is_mixed).await });
+            reached.borrow_mut().push(coverage);
+        });
+    }
+    let reached = reached.into_inner();
+    let failing_over = reached.iter().filter(|history| history.failovers > 0).count();
+    println!("{failing_over} of {} histories fail over before their repair", reached.len());
+    if seeds(count).end - seeds(count).start < count {
+        return None;
+    }
+    assert!(2 * failing_over >= reached.len(), "fewer than half of the histories fail over");
+    Some(reached)
+}
+
+/// With `is_mixed`, every other node runs the released controller until the final repair.
+async fn run(site: Site, history: &History, seed: u64, is_mixed: bool) -> Coverage {
+    let mut cluster = Cluster::new(site, &history.conf);
+    let ids = cluster.ids();
+    // The option stays for all later starts, as it would in a unit file.
+    cluster.first = Rng::with_seed(seed).choice(ids.iter().copied());
+    cluster.quirk = (seed % 4 == 3).then_some(Quirk::RoleChangeClearsReadOnly);
+    cluster.released.extend(ids.iter().filter(|id| is_mixed && u64::from(**id) % 2 == seed % 2));
+
+    // A first start needs every node, also one that the history leaves stopped.
+    let is_start = |step: &&Step| matches!(step, Step::Start(_) | Step::Device(_));
+    let starts = history.steps.iter().take_while(is_start).count();
+    for id in &ids {
+        cluster.power_on(*id).await;
+    }
+    cluster.settle().await;
+    // Few steps leave a quorum, so the first faults strike while corosync is sound.
+    let mut was_wiped = inject_some(&mut cluster, 8, &mut Rng::with_seed(!seed)).await;
+    for id in ids.iter().filter(|id| !history.steps[..starts].contains(&Step::Start(**id))) {
+        cluster.run(&Step::Stop(*id)).await;
+    }
+
+    for (position, step) in history.steps.iter().enumerate() {
+        println!("{step}");
+        cluster.run(step).await;
+        if matches!(step, Step::Start(_)) && position < starts {
+            continue;
+        }
+        let mut random = random_after(&history.steps[..=position], seed);
+        was_wiped |= inject_some(&mut cluster, random.usize(0..=2), &mut random).await;
+    }
+
+    // corosync is still as the history has left it. Each node has a role, or says why not.
+    cluster.repair().await;
+    cluster.pass(SECOND).await;
+    println!("after the last step, the primary is {:?}", cluster.settle().await);
+    let failovers = cluster.hosts.failovers;
+
+    for id in std::mem::take(&mut cluster.released) {
+        cluster.kill_controller(id).await;
+        cluster.start_controller(id);
+    }
+    repair_corosync(&mut cluster).await;
+    // Only the loss of a database can leave a whole cluster without a primary.
+    if was_wiped && cluster.settle().await.is_none() {
+        start_over(&mut cluster).await;
+    }
+    println!("the whole cluster follows node {}", cluster.settle_complete().await);
+
+    let trial = Trial::ALL[usize::try_from(seed).unwrap() % Trial::ALL.len()];
+    let is_possible = ids.len() >= 3 && !(trial == Trial::LateRing && cluster.site.is_live());
+    let trial = is_possible.then_some(trial);
+    if let Some(trial) = trial {
+        trial.run(&mut cluster).await;
+    }
+    Coverage { failovers, trial }
+}
+
+/// Depends on no other kind of step, so that shrinking leaves the remaining faults as they were.
+fn random_after(steps: &[Step], seed: u64) -> Rng {
+    let last = steps.last().unwrap();
+    let occurrence = steps.iter().filter(|step| *step == last).count();
+    let mut hasher = DefaultHasher::new();
+    (seed, last.to_string(), occurrence).hash(&mut hasher);
+    Rng::with_seed(hasher.finish())
+}
+
+/// Injects faults, with pauses around them. Returns whether a database was deleted.
+async fn inject_some(cluster: &mut Cluster, count: usize, random: &mut Rng) -> bool {
+    let mut was_wiped = false;
+    for _ in 0..count {
+        cluster.pass(Duration::from_millis(random.choice(PAUSES_MS).unwrap())).await;
+        let weighted = FAULTS.iter().flat_map(|(weight, fault)| vec![*fault; *weight]);
+        let fault = random.choice(Vec::from_iter(weighted)).unwrap();
+        was_wiped |= matches!(fault, Fault::Wipe);
+        let any_node = random.choice(cluster.ids()).unwrap();
+        let primary = cluster.hosts.writer.filter(|_| random.bool());
+        let peer = random.choice(cluster.ids()).unwrap();
+        inject(cluster, fault, primary.unwrap_or(any_node), peer).await;
+    }
+    cluster.pass(Duration::from_millis(random.choice(PAUSES_MS).unwrap())).await;
+    was_wiped
+}
+
+async fn inject(cluster: &mut Cluster, fault: Fault, id: u32, peer: u32) {
+    println!("{fault:?} on node {id}, with {peer}");
+    match fault {
+        Fault::StopConfd => cluster.stop_confd(id).await,
+        Fault::RestartConfd => {
+            cluster.stop_confd(id).await;
+            cluster.start_confd(id).await;
+        }
+        Fault::Hang => cluster.set_hung(id, true),
+        Fault::Unreachable => cluster.set_reachable(id, false),
+        Fault::LoseSubscriptions | Fault::LoseHaSocket if !cluster.has_confd(id) => {}
+        Fault::LoseSubscriptions => cluster.confd(id).close_event_sockets(),
+        Fault::LoseHaSocket => cluster.confd(id).close_ha_socket(),
+        Fault::Status => println!("answered: {}", cluster.query_status(id).await),
+        Fault::CutLink => cluster.cut_link(id, peer),
+        Fault::CutAllLinks => cluster.cut_all_links(id),
+        // It needs firewalls, which only the fake has.
+        Fault::LateRing if cluster.site.is_live() => {}
+        Fault::LateRing => {
+            cluster.power_off_with_late_ring(id).await;
+            cluster.pass(SECOND).await;
+            cluster.power_on(id).await;
+        }
+        Fault::KillController => cluster.kill_controller(id).await,
+        Fault::RestartController => {
+            cluster.kill_controller(id).await;
+            cluster.start_controller(id);
+        }
+        Fault::Wipe => {
+            cluster.wipe(id).await;
+            cluster.start_confd(id).await;
+        }
+        Fault::Repair => {
+            cluster.repair().await;
+            cluster.pass(3 * SECOND).await;
+        }
+    }
+}
+
+/// Brings all nodes into one quorate ring. If their files prevent that, it replaces the files.
+async fn repair_corosync(cluster: &mut Cluster) {
+    println!("repairing corosync");
+    cluster.run(&Step::Merge).await;
+    for host in HOSTS {
+        cluster.run(&Step::Resume(host)).await;
+    }
+    for id in cluster.ids() {
+        cluster.run(&Step::Start(id)).await;
+    }
+    cluster.run(&Step::Device(Some(1))).await;
+    let has_same_file = |id: u32| cluster.site.file(id) == cluster.site.file(cluster.ids()[0]);
+    if is_whole(cluster) && cluster.ids().into_iter().all(has_same_file) {
+        return;
+    }
+    let nodes = cluster.ids().into_iter().map(|id| (id, 1)).collect();
+    cluster.run(&Step::Write(HOSTS.to_vec(), Conf { nodes, ..Conf::default() })).await;
+    for host in HOSTS {
+        cluster.run(&Step::Stop(host)).await;
+    }
+    for id in cluster.ids() {
+        cluster.run(&Step::Start(id)).await;
+    }
+}
+
+/// Follows the guide's last resort: names the latest database with `--first`, and deletes the records.
+async fn start_over(cluster: &mut Cluster) {
+    let rank = |id: &u32| {
+        let record = cluster.record(*id).load().unwrap();
+        (!record.copying, record.synced, record.synced.primary == *id)
+    };
+    let first = cluster.ids().into_iter().max_by_key(rank).unwrap();
+    println!("starting over with node {first}");
+    cluster.first = Some(first);
+    cluster.hosts.accept_database(first);
+    for id in cluster.ids() {
+        cluster.kill_controller(id).await;
+        let _absent = fs::remove_file(cluster.record(id).path());
+    }
+    cluster.repair().await;
+}
+
+/// Whether all nodes are quorate in one ring. An edited corosync.conf can prevent that.
+fn is_whole(cluster: &Cluster) -> bool {
+    let ids = cluster.ids();
+    cluster.site.inspect(|corosync| {
+        let ring = |id: u32| corosync.membership(id).map(|(ring, _)| ring);
+        ids.iter().all(|id| corosync.is_quorate(*id) == Some(true) && ring(*id) == ring(ids[0]))
+    })
+}

@@ -1,0 +1,85 @@
+//! Members of the released commit in one group with today's.
+
+use std::process::Command;
+use std::sync::Mutex;
+use std::time::Duration;
+
+use corosync_cpg::view::{Event, Group};
+use corosync_cpg::{Address, Bytes, GroupName, NodeId};
+use quorate_codec::qb::auth::ConnectionType;
+use quorate_fixtures::corosync::FakeCorosync;
+use quorate_fixtures::corosync::engine::{Config, ServiceName};
+use quorate_fixtures::live::skip;
+use quorate_tests::process::Running;
+use quorate_tests::thorough::is_thorough;
+use tokio::time::timeout;
+
+use crate::cpg::views::{settle, step};
+
+const DIR: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/released-cpg");
+
+/// Builds a program of this directory against a released commit, and returns its path.
+pub(super) fn build(commit: &str, program: &str) -> Option<String> {
+    static BUILDING: Mutex<()> = Mutex::new(());
+    if !is_thorough() && std::env::var_os("QUORATE_LIVE").is_none_or(|live| live != "required") {
+        skip(&format!("building {commit} needs QUORATE_THOROUGH=1 or QUORATE_LIVE=required"));
+        return None;
+    }
+    let _building = BUILDING.lock().unwrap();
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/corosync/cpg/released/build");
+    assert!(Command::new(script).args([DIR, commit, program]).status().unwrap().success());
+    Some(format!("{DIR}/target/debug/{program}-{commit}"))
+}
+
+fn start_old_member(path: &str, fake: &FakeCorosync, node: u32, state_len: usize) -> Running {
+    let mut command = Command::new(path);
+    command.args(
+        [ServiceName::Cpg, ServiceName::Quorum].map(|service| fake.node(node).name_of(service)),
+    );
+    Running::redirected(command.args([fake.uid().to_string(), state_len.to_string()]))
+}
+
+/// Forms a view with the old member, and exchanges messages both ways.
+async fn talk(group: &mut Group) {
+    settle(group, 2).await;
+    group.send(vec![2; 100_000]).unwrap();
+    let mut confirmed = false;
+    let mut answered = false;
+    while !(confirmed && answered) {
+        match step(group, &Bytes::new()).await {
+            Event::Confirmed { .. } => confirmed = true,
+            Event::Message(message) => answered |= message.payload == "got it",
+            // Removing a ghost takes two changes of the group.
+            Event::States(view, _) if view.members.len() == 2 => {
+                group.send(vec![2; 100_000]).unwrap();
+            }
+            _ => {}
+        }
+    }
+}
+
+#[tokio::test]
+async fn old_and_new_members_work_in_one_group() {
+    let Some(path) = build("232b1cbe", "member") else { return };
+    let fake = quorate_tests::fake::start(Config::new([1, 2, 3]), ConnectionType::Shm);
+    let scenario = async {
+        let builder = Group::builder().connect_options(fake.node(2).connect_options());
+        let mut group = builder.max_payload(200_000).join("g").await.unwrap();
+        let mut old = start_old_member(&path, &fake, 1, 150_000);
+        talk(&mut group).await;
+
+        // Only the old member's daemon lists it.
+        let ghost = Address::new(NodeId::new(2), 99);
+        fake.add_cpg_member(&GroupName::new("g").unwrap(), ghost).unwrap();
+        talk(&mut group).await;
+
+        // It ignores the limit, and must not end the others.
+        let greedy = start_old_member(&path, &fake, 3, 300_000);
+        let named = [Address::new(NodeId::new(3), greedy.id())];
+        while !matches!(step(&mut group, &Bytes::new()).await, Event::Stalled(by) if by == named) {}
+        drop(greedy);
+        talk(&mut group).await;
+        assert!(old.is_running());
+    };
+    timeout(Duration::from_secs(60), Box::pin(scenario)).await.unwrap();
+}

@@ -1,0 +1,406 @@
+//! The store in generated histories of an administered cluster. `QUORATE_HISTORIES` selects the seeds.
+
+use std::collections::BTreeMap;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use corosync_cpg::view::sans_io::{Census, NodeConfig};
+use corosync_cpg::view::{Cause, Group, Replica, Status, SubmitError};
+use corosync_cpg::{NodeId, Reconnect, RingId};
+use fastrand::Rng;
+use quorate_codec::cmap::Value;
+use quorate_fixtures::corosync::engine::{Cluster, ServiceName};
+use quorate_fixtures::live::available;
+use quorate_models::views::cluster::{Daemon, Program, Replicas};
+use quorate_models::views::{History, Operation, Store};
+use quorate_tests::history::{HOSTS, Mix, Outcome, Simulation, Site, node_list, seeds};
+use quorate_tests::live::TOKEN;
+use quorate_tests::runtime;
+use quorate_tests::thorough::repetitions;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
+
+use super::judge::{Coverage, Judge, Observed, Side};
+use super::script::{Action, Script};
+
+/// Histories in which the rules of a release lose commands or refuse to serve.
+const REGRESSIONS: [&str; 4] = [
+    // With a quorum device, a rebooted node took itself for all nodes.
+    "nodes 1 2 device=1; start 1 2; partition 1 / 2; crash 1; start 1; merge",
+    // A stale node overwrote the later commands of a forced side, because it had seen more views.
+    "nodes 1 2 3; start 1 2 3; restart 1; partition 1,2 / 3; crash 2; restart 1; start 2; expected 1 2; merge",
+    // A removed node still counted, so one failure stopped a quorate cluster.
+    "nodes 1 2 3 4; start 1 2 3 4; stop 4; write 1,2,3: nodes 1 2 3; reload 1; crash 1",
+    // A new node without commands replaced the state, because its daemon had started more often.
+    "nodes 1 2 3; start 1 2 3; idle 4; write 4: nodes 4; start 4; stop 4; start 4; stop 4; start 4; stop 4; \
+     start 4; stop 4; start 4; write 1,2,3,4: nodes 1 2 3 4; reload 4; reload 1",
+];
+
+/// More of those, and histories that need one rule each. They run only on the fake.
+const MORE_REGRESSIONS: [&str; 25] = [
+    // The votes of some nodes added up to those of all.
+    "nodes 1 2 3 device=1; start 3 1 2; partition 3 / 1,2; restart 1; stop 1; device 4; start 1",
+    "nodes 1 2 3 4 device=1; start 1 2 3 4; partition 1,2,3 / 4; crash 1 2 3; start 1 2 3; merge",
+    "nodes 1 2; start 1 2; stop 1; votes 2 2 2",
+    // corosync ignores `expected_votes` with tracking, so a reboot looked like forced votes.
+    "nodes 1 2=0 expected=3 tracking; start 1 2; partition 1 / 2; crash 1; start 1; merge",
+    // A node without votes had the only copy, and its replica rejoined after its daemon had.
+    "nodes 1 2=0; start 1 2; stop 2; crash 1; start 1; start 2",
+    // The earlier history won.
+    "nodes 1 2; start 2 1; partition 1 / 2; restart 1; expected 1 1; merge",
+    // Removed nodes counted.
+    "nodes 1 2 3 4; start 2 4 3 1; write 1,2,3,4,5: nodes 2 3 4; stop 2 4; start 4 2",
+    "nodes 1 2 3 4 5; start 1 2 3 4 5; stop 4 5; write 1,2,3: nodes 1 2 3; reload 1; crash 1",
+    // Without a removed node, a stale replica had enough voters just before the holder rejoined.
+    "nodes 1 2 3; start 1 2 3; stop 1 2 3; write 1,3: nodes 1 3; start 1 3",
+    // A stale replica served again just before the one that had gone on alone rejoined.
+    "nodes 1 2 two_node last_man_standing; start 1 2; stop 1 2; start 1 2",
+    // A replica of a forced side stopped the majority that it joined.
+    "nodes 1 2 3 4 5; start 1 2 3 4 5; partition 1,2 / 3,4,5; expected 1 2; partition 1 / 2,3,4,5",
+    // All nodes were present, but only the quorum device had a vote.
+    "nodes 1=0 device=1; start 1",
+    // A node that had run alone replaced the state: with commands, or when every daemon had restarted.
+    "nodes 1 2 3; start 1 2 3; write 4: nodes 4; start 4; reform 4; reform 4; reform 4; reform 4; \
+     write 1,2,3,4: nodes 1 2 3 4; reload 4; reload 1",
+    "nodes 1 2 3; start 1 2 3; idle 4; write 4: nodes 4; start 4; reform 4; reform 4; reform 4; reform 4; \
+     reform 4; reform 4; write 1,2,3,4: nodes 1 2 3 4; stop 1 2 3 4; start 4 1 2 3",
+    // A stale node won against a serving side that had lost its ring files.
+    "nodes 1 2 3; start 1 2 3; reform 1; reform 1; partition 1,2 / 3; crash 1 2; forget 1 2; start 1 2; \
+     expected 1 2; merge",
+    // Votes that were lowered while the group served had no effect.
+    "nodes 1 2 3 4 5; start 1 2 3 4 5; stop 4 5; expected 1 3; crash 1",
+    "nodes 1 2 3 4 5 last_man_standing; start 1 2 3 4 5; stop 4 5; crash 1",
+    // Orderly steps were reported as resets.
+    "nodes 1 2 two_node; start 1 2; quit 2; run 2; quit 1; run 1; quit 1; stop 1; start 1; run 1; restart 1",
+    "nodes 1 2 3; start 1 2 3; quit 1; stop 1; quit 2; stop 2; write 3: nodes 3; reload 3",
+    "nodes 1 2 3 4 5; start 1 2 3 4 5; quit 1 2 3; stop 1; quit 4; start 1; run 1 2 3 4",
+    // A crash loop prolonged the wait for another node.
+    "nodes 1 2 3 4 5; start 1 2 3 4 5; quit 5; crashloop 4; stop 1 2 3 4 5; start 5 4 1 2 3",
+    "nodes 1 2 3=0; quit 3; crashloop 1; start 3 1 2",
+    // A majority without commands goes on when a stale replica brings some.
+    "nodes 1 2 3 4 5; start 1 2 3 4 5; partition 5 / 1,2,3,4; quit 1 2 3 4; idle 1 2 3 4; expected 1 4; \
+     reload 1; stop 4; merge",
+    // A stale node is a majority once the others are removed, but has to report a reset.
+    "nodes 1 2 3; start 1 2 3; partition 1 / 2,3; crash 2 3; write 1: nodes 1; reload 1",
+    // Neither side is serving, and the stale one has had more commands and more views.
+    "nodes 1 2 3; start 1 2 3; restart 1 1 1 1; partition 1,2 / 3; crash 1 2; start 1 2; expected 1 2; \
+     stop 1 2; merge; start 1 2",
+];
+
+/// Returns what a replica on `node` would read from votequorum and cmap.
+fn census(cluster: &Cluster, node: u32) -> Census {
+    let has = |key| cluster.cmap_value(node, key).is_some();
+    let nodes = node_list(cluster, node).into_iter().map(|(id, votes)| (NodeId::new(id), votes));
+    let expected_votes = match cluster.cmap_value(node, "quorum.expected_votes") {
+        Some(Value::U32(votes)) => Some(*votes),
+        _ => None,
+    };
+    let config = NodeConfig {
+        nodes: nodes.collect(),
+        expected_votes,
+        has_default_device: has("quorum.device.model") && !has("quorum.device.votes"),
+        is_tracking: has("runtime.votequorum.ev_tracking_barrier"),
+    };
+    Census { info: cluster.local_info(node), config: Some(config), replicas: None }
+}
+
+/// Numbers the engine's rings as corosync does, from ring files that can be lost.
+#[derive(Default)]
+struct RingFiles {
+    /// The engine's id of each node's last ring, and the sequence number that the node has stored for it.
+    stored: BTreeMap<u32, (RingId, u64)>,
+}
+
+impl RingFiles {
+    fn renumber(&mut self, side: &mut Side) {
+        let stored = || side.daemons.iter().filter_map(|node| self.stored.get(node));
+        let highest = stored().map(|(_, seq)| *seq).max().unwrap_or(0);
+        let is_new = stored().filter(|(ring, _)| *ring == side.ring).count() < side.daemons.len();
+        let seq = if is_new { highest + 4 } else { highest };
+        self.stored.extend(side.daemons.iter().map(|node| (*node, (side.ring, seq))));
+        side.ring.seq = seq;
+    }
+}
+
+/// Runs the replicas' logic on the fake's engine, without I/O.
+fn simulate(script: &Script, seed: u64, seen: &mut Coverage) {
+    let mut simulation = Simulation::new(&script.conf, Duration::ZERO);
+    let mut replicas = Replicas::new(HOSTS.len(), seed);
+    let mut judge = Judge::new(&script.conf).with_slow_steps();
+    let mut ring_files = RingFiles::default();
+    for action in &script.actions {
+        replicas.disturb();
+        action.victim().into_iter().for_each(|node| replicas.kill(node));
+        let mut outcome = Outcome::Done;
+        match *action {
+            Action::Cluster(ref step) => outcome = simulation.apply(step),
+            Action::Program(node, program) => replicas.set_program(node, program),
+            Action::ForgetRing(node) if simulation.cluster().membership(node).is_none() => {
+                ring_files.stored.remove(&node);
+            }
+            Action::ForgetRing(_) | Action::Restart(_) => {}
+        }
+        judge.handle_action(action, outcome);
+        HOSTS
+            .into_iter()
+            .filter(|node| judge.program(*node) == Program::Crashing)
+            .for_each(|node| replicas.kill(node));
+        simulation.settle();
+
+        let cluster = simulation.cluster();
+        let mut sides = judge.sides(cluster);
+        sides.iter_mut().for_each(|side| ring_files.renumber(side));
+        replicas.follow(&HOSTS.map(|node| {
+            let side = sides.iter().find(|side| side.daemons.contains(&node))?;
+            let quorate = cluster.is_quorate(node)?;
+            Some(Daemon { ring: side.ring, quorate, census: census(cluster, node) })
+        }));
+        let served = replicas.write();
+        let mut observed = BTreeMap::new();
+        let mut stores = Vec::new();
+        for (node, state, store) in replicas.observe() {
+            let is_idle = judge.program(node) == Program::Idle;
+            let has_served = served.contains(&node) || (is_idle && state.status.is_serving());
+            observed.insert(node, Observed { state, log: store.log.clone(), has_served });
+            stores.extend(served.contains(&node).then_some(store));
+        }
+        judge.check(&sides, &observed, seen);
+        if let Some(last) = stores.iter().find(|store| judge.is_only_history(&store.log)) {
+            replicas.check(last).unwrap();
+            seen.linearized += 1;
+        }
+    }
+}
+
+#[test]
+fn generated_histories_lose_nothing_in_silence_and_serve_with_a_majority() {
+    let mut seen = Coverage::default();
+    let mut linearized_histories = 0;
+    let seeds = seeds(repetitions(1000).into());
+    for seed in seeds.clone() {
+        let fails = |script: &Script, seen: &mut Coverage| {
+            catch_unwind(AssertUnwindSafe(|| simulate(script, seed, seen))).is_err()
+        };
+        let script = Script::generate(seed, Mix::All);
+        let linearized = seen.linearized;
+        if fails(&script, &mut seen) {
+            let smallest = script.shrink(|smaller| fails(smaller, &mut Coverage::default()));
+            fails(&smallest, &mut seen);
+            panic!("the history of seed {seed} fails, as the last panic above says:\n{smallest}");
+        }
+        linearized_histories += usize::from(seen.linearized > linearized);
+    }
+    println!("{seeds:?}: {linearized_histories} checked for linearizability, {seen:?}");
+    let count = seeds.count();
+    if count >= 100 {
+        let rare = [
+            seen.refused_with_quorum,
+            seen.lost_all_holders,
+            seen.forks,
+            seen.replaced,
+            seen.ranked,
+            seen.met_empty,
+            seen.met_higher_ring,
+            seen.served_by_lowered_votes,
+            seen.resumed_in_order,
+        ];
+        assert!(!rare.contains(&0), "a case is never reached: {seen:?}");
+        assert!(10 * linearized_histories > 9 * count, "too few histories are checked");
+        assert!(2 * seen.linearized > seen.served, "too few steps are checked: {seen:?}");
+    }
+}
+
+#[test]
+fn known_histories_pass_in_the_simulation() {
+    for text in REGRESSIONS.into_iter().chain(MORE_REGRESSIONS) {
+        println!("{text}");
+        for seed in 0..8 {
+            simulate(&Script::parse(text), seed, &mut Coverage::default());
+        }
+    }
+}
+
+/// Real replicas on a cluster with sockets. A program that crashes is restarted once in each step.
+struct Run {
+    site: Site,
+    replicas: BTreeMap<u32, Replica<Store>>,
+    judge: Judge,
+    calls: Arc<Mutex<(History, Rng)>>,
+    /// The calls that were in flight when a step began.
+    background: JoinSet<()>,
+}
+
+/// Makes a random call, and records it. Returns the operation if it succeeded.
+async fn call(
+    replica: Replica<Store>,
+    calls: Arc<Mutex<(History, Rng)>>,
+) -> Result<Operation, SubmitError> {
+    let (number, operation) = {
+        let (history, random) = &mut *calls.lock().unwrap();
+        history.invoke(random)
+    };
+    let outcome = match operation.command() {
+        Some(command) => replica.submit(command).await,
+        None => replica.read(move |store| store.get(operation.key())).await,
+    };
+    calls.lock().unwrap().0.complete(number, outcome.clone());
+    outcome.map(|_| operation)
+}
+
+impl Run {
+    async fn check(site: Site, script: &Script, seen: &mut Coverage) {
+        println!("{script}");
+        let mut run = Self {
+            site,
+            replicas: BTreeMap::new(),
+            judge: Judge::new(&script.conf),
+            calls: Arc::new(Mutex::new((History::default(), Rng::with_seed(0)))),
+            background: JoinSet::new(),
+        };
+        for action in &script.actions {
+            run.apply(action).await;
+            run.check_sides(seen).await;
+        }
+    }
+
+    async fn apply(&mut self, action: &Action) {
+        for (node, replica) in &self.replicas {
+            if self.judge.program(*node) != Program::Idle {
+                let call = call(replica.clone(), Arc::clone(&self.calls));
+                self.background.spawn(async { drop(call.await) });
+            }
+        }
+        tokio::task::yield_now().await;
+        let mut outcome = Outcome::Done;
+        if let Action::Cluster(step) = action {
+            outcome = self.site.run(step).await;
+        }
+        self.judge.handle_action(action, outcome);
+        for node in HOSTS {
+            let ends = matches!(self.judge.program(node), Program::Stopped | Program::Crashing);
+            if ends || action.victim() == Some(node) {
+                if let Some(replica) = self.replicas.remove(&node) {
+                    replica.leave().await;
+                }
+            }
+        }
+        if !self.site.is_live() {
+            // The guide allows a second for changed votes to be noticed.
+            sleep(Duration::from_secs(1)).await;
+        }
+    }
+
+    async fn check_sides(&mut self, seen: &mut Coverage) {
+        let sides = self.site.inspect(|cluster| self.judge.sides(cluster));
+        let mut observed = BTreeMap::new();
+        let mut stores = Vec::new();
+        for side in sides.iter().filter(|side| !side.nodes.is_empty()) {
+            for node in &side.nodes {
+                self.start_if_missing(*node).await;
+            }
+            let has_served = self.write_on(side).await;
+            for node in &side.nodes {
+                let replica = &self.replicas[node];
+                let mut watch = replica.watch_state();
+                let store = match has_served {
+                    true => replica.read(Store::clone).await.unwrap(),
+                    false => Store::default(),
+                };
+                let commands = store.log.len() as u64;
+                let state = watch.wait_for(|state| state.confirmed >= commands).await.unwrap();
+                observed.insert(*node, Observed { state, log: store.log.clone(), has_served });
+                let has_written = has_served && self.judge.program(*node) != Program::Idle;
+                stores.extend(has_written.then_some(store));
+            }
+        }
+        self.judge.check(&sides, &observed, seen);
+        if let Some(last) = stores.iter().find(|store| self.judge.is_only_history(&store.log)) {
+            self.calls.lock().unwrap().0.check(last).unwrap();
+            seen.linearized += 1;
+        }
+    }
+
+    async fn start_if_missing(&mut self, node: u32) {
+        if !self.replicas.contains_key(&node) {
+            let builder =
+                Group::builder().connect_options(self.site.options(node, ServiceName::Cpg));
+            let rejoin =
+                Reconnect::new().longest_pause(Duration::from_millis(200)).including_first();
+            let start =
+                async move { builder.rejoin(rejoin).replica("store", Store::default()).await };
+            self.replicas.insert(node, self.site.spawn(node, start).await.unwrap().unwrap());
+        }
+    }
+
+    /// Makes calls until one writes. An idle program only reads, which is not recorded.
+    async fn write(&self, node: u32) -> Result<(), SubmitError> {
+        let replica = &self.replicas[&node];
+        if self.judge.program(node) == Program::Idle {
+            return replica.read(|_| ()).await;
+        }
+        while let Operation::Get { .. } = call(replica.clone(), Arc::clone(&self.calls)).await? {}
+        Ok(())
+    }
+
+    /// Writes on every node until all confirm, or all refuse with the right to. Returns which.
+    async fn write_on(&self, side: &Side) -> bool {
+        let deadline = Instant::now() + Duration::from_secs(60);
+        loop {
+            let mut outcomes = Vec::new();
+            for node in &side.nodes {
+                let members = self.replicas[node].watch_state().now().members;
+                let is_complete =
+                    members.iter().map(|member| member.node.get()).eq(side.nodes.clone());
+                outcomes.push(match is_complete {
+                    true => self.write(*node).await,
+                    false => Err(SubmitError::NotApplied(Cause::NotServing(Status::Joining))),
+                });
+            }
+            let is_refused = |outcome: &Result<_, SubmitError>| match outcome {
+                Err(SubmitError::NotApplied(Cause::NotServing(status))) => matches!(
+                    status,
+                    Status::NoQuorum | Status::NoMajority(_) | Status::WaitingForNodes { .. }
+                ),
+                _ => false,
+            };
+            if outcomes.iter().all(Result::is_ok) {
+                return true;
+            }
+            if outcomes.iter().all(is_refused) && !self.judge.must_serve(side) {
+                return false;
+            }
+            assert!(Instant::now() < deadline, "it does not serve: {outcomes:?}: {side:?}");
+            sleep(Duration::from_millis(50)).await;
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn histories_pass_on_the_fake_with_real_replicas() {
+    let generated = seeds(repetitions(30).into()).map(|seed| Script::generate(seed, Mix::Live));
+    let known = REGRESSIONS.into_iter().chain(MORE_REGRESSIONS).map(Script::parse);
+    let mut seen = Coverage::default();
+    for script in known.chain(generated) {
+        Box::pin(Run::check(Site::fake(&script.conf, Duration::ZERO), &script, &mut seen)).await;
+    }
+    println!("{seen:?}");
+    assert!(2 * seen.linearized > seen.served, "too few steps are checked: {seen:?}");
+}
+
+#[test]
+fn histories_pass_on_real_clusters() {
+    if !available(&["corosync"]) {
+        return;
+    }
+    let generated = seeds(2).map(|seed| Script::from_history(seed, Mix::Planned));
+    let mut seen = Coverage::default();
+    for script in REGRESSIONS.map(Script::parse).into_iter().chain(generated) {
+        runtime::block_on(Box::pin(async {
+            Run::check(Site::live(&script.conf, TOKEN), &script, &mut seen).await;
+        }));
+    }
+    println!("{seen:?}");
+    assert!(2 * seen.linearized > seen.served, "too few steps are checked: {seen:?}");
+    assert!(seen.met_empty > 0, "no empty node has joined: {seen:?}");
+}

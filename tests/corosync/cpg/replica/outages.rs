@@ -1,0 +1,189 @@
+//! What the guide promises while nodes fail and return.
+
+use std::time::Duration;
+
+use corosync_cpg::view::{Replica, Status};
+use corosync_cpg::{Address, NodeId};
+use qbipc::server::ListenOptions;
+use quorate_codec::qb::auth::ConnectionType;
+use quorate_fixtures::corosync::engine::{Config, ServiceName};
+use quorate_fixtures::live::Signal;
+use quorate_tests::fake::{self, Fake};
+use quorate_tests::testbed::{Setup, THREE, Testbed, simulate};
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+
+use super::watch::serving;
+use super::watchdog::watchdog;
+use super::{Text, start, text, three, until};
+use crate::cpg::voter::Voter;
+
+const FIVE: Setup = Setup { nodes: 5, ..THREE };
+
+/// Starts a replica on each of the first nodes, and waits until all serve.
+async fn start_all(bed: &Testbed, nodes: u32) -> Vec<Replica<Text>> {
+    let mut all = Vec::new();
+    for node in 1..=nodes {
+        all.push(start(bed, node, Text::default(), |builder| builder).await);
+    }
+    for replica in &all {
+        serving(replica, all.len()).await;
+    }
+    all
+}
+
+#[test]
+fn the_guide_prints_the_tested_watchdog() {
+    let guide = include_str!("../../../../docs/guide/replicated-state.md");
+    let (_, code) = include_str!("watchdog.rs").split_once("\n\n").unwrap();
+    assert!(guide.contains(&code.replace("pub(super) ", "")));
+}
+
+#[test]
+fn the_watchdog_spares_the_survivors_of_a_failed_node_and_kills_a_silent_member() {
+    const LIMIT: Duration = Duration::from_secs(2);
+    Setup { token: 3 * LIMIT, ..THREE }.on_both(async |bed| {
+        let all = three(bed, |builder| builder).await;
+        all[0].submit("a").await.unwrap();
+        let (killer, mut killed) = mpsc::unbounded_channel::<Address>();
+        let mut tasks = JoinSet::new();
+        for replica in &all[1..] {
+            let killer = killer.clone();
+            let kill = move |member| killer.send(member).unwrap();
+            let watch = replica.watch_state();
+            tasks.spawn(async move { drop(watchdog(watch, LIMIT, kill).await) });
+            let replica = replica.clone();
+            tasks.spawn(async move {
+                loop {
+                    drop(replica.submit("").await);
+                    sleep(Duration::from_millis(100)).await;
+                }
+            });
+        }
+
+        bed.signal(1, Signal::KILL);
+        until(&all[1], |status| *status == Status::RingBroken).await;
+        serving(&all[1], 2).await;
+        assert_eq!(text(&all[2]).await, b"a");
+        assert_eq!(killed.try_recv().ok(), None);
+
+        let (silent, _events) = bed.join(2, "g", |builder| builder.pid(1)).await.unwrap();
+        assert_eq!(killed.recv().await, Some(silent.address()));
+    });
+}
+
+#[test]
+fn votes_that_are_lowered_while_the_group_serves_count_at_the_next_failure() {
+    FIVE.on_both(async |bed| {
+        let all = start_all(bed, 5).await;
+        all[0].submit("a").await.unwrap();
+        let two = Voter::connect(bed, 2).await;
+        bed.signal(4, Signal::TERM);
+        bed.signal(5, Signal::TERM);
+        two.ring(3).await;
+        serving(&all[1], 3).await;
+        text(&all[1]).await;
+
+        let mut status = all[1].watch();
+        status.mark_unchanged();
+        two.0.set_expected(3).await.unwrap();
+        status.changed().await.unwrap();
+        text(&all[1]).await;
+        bed.signal(1, Signal::KILL);
+        assert_eq!(serving(&all[1], 2).await.resets, 1, "only the first start is a reset");
+        assert_eq!(text(&all[1]).await, b"a");
+    });
+}
+
+#[test]
+fn a_call_outlasts_the_wait_for_a_node_while_another_replica_keeps_restarting() {
+    FIVE.on_both(async |bed| {
+        let mut all = start_all(bed, 5).await;
+        all[0].submit("a").await.unwrap();
+        all.pop().unwrap().leave().await;
+        let mut restarting = all.pop().unwrap();
+        (1..=5).for_each(|node| bed.signal(node, Signal::KILL));
+        [5, 4, 3, 2, 1].into_iter().for_each(|node| bed.start(node));
+        let waiting = Status::WaitingForRejoin(vec![NodeId::new(5)]);
+        until(&all[0], |status| *status == waiting).await;
+
+        let restart_forever = async {
+            loop {
+                restarting.clone().leave().await;
+                restarting = start(bed, 4, Text::default(), |builder| builder).await;
+                sleep(Duration::from_secs(3)).await;
+            }
+        };
+        tokio::select! {
+            read = all[0].read(|machine| machine.text.clone()) => assert_eq!(read.unwrap(), b"a"),
+            () = restart_forever => {}
+        }
+        assert_eq!(all[0].watch_state().now().resets, 1, "only the first start is a reset");
+    });
+}
+
+/// The paused replicas were never told that they stopped serving.
+#[test]
+fn a_paused_majority_does_not_replace_the_node_that_went_on_without_it() {
+    THREE.on_fake(async |bed| {
+        let all = three(bed, |builder| builder).await;
+        all[2].submit("a").await.unwrap();
+        bed.signal(1, Signal::STOP);
+        bed.signal(2, Signal::STOP);
+        let last = Voter::connect(bed, 3).await;
+        last.ring(1).await;
+        last.0.set_expected(1).await.unwrap();
+        serving(&all[2], 1).await;
+        all[2].submit("b").await.unwrap();
+
+        bed.signal(1, Signal::CONT);
+        bed.signal(2, Signal::CONT);
+        serving(&all[2], 3).await;
+        assert_eq!(text(&all[0]).await, b"ab");
+    });
+}
+
+#[test]
+fn a_lost_majority_names_the_absent_node_and_not_the_restarted_ones() {
+    simulate(Config::new([1, 2, 3, 4]).node_votes(4, 0), ConnectionType::Shm, async |bed| {
+        let mut all = start_all(bed, 3).await;
+        bed.signal(4, Signal::TERM);
+        for replica in all.drain(..2) {
+            replica.leave().await;
+        }
+        for node in [1, 2] {
+            all.push(start(bed, node, Text::default(), |builder| builder).await);
+        }
+        sleep(Duration::from_secs(30)).await;
+        let status = all[0].watch_state().now().status;
+        assert_eq!(status.to_string(), "too few replicas are in sync; missing nodes: 4");
+        bed.start(4);
+        serving(&all[0], 3).await;
+    });
+}
+
+/// Node 2 has no votes, so only the node list shows that it is missing.
+#[tokio::test(start_paused = true)]
+async fn only_a_cmap_that_is_not_offered_is_replaced_by_the_votes() {
+    let services = [ServiceName::Votequorum, ServiceName::Cpg, ServiceName::Quorum];
+    let config = Config::new([1, 2]).node_votes(2, 0);
+    let bed = Testbed::from(Fake::from(fake::builder(config).services(services).start().unwrap()));
+    bed.signal(2, Signal::TERM);
+    // This server closes every connection during the handshake.
+    let name = bed.fake().node(1).name_of(ServiceName::Cmap);
+    let mut listener = ListenOptions::new(name).listen().unwrap();
+    let hang_up = async {
+        loop {
+            drop(listener.accept().await);
+        }
+    };
+    let one = start(&bed, 1, Text::default(), |builder| builder).await;
+    tokio::select! {
+        () = hang_up => {}
+        () = sleep(Duration::from_secs(30)) => {}
+    }
+    assert_eq!(one.watch_state().now().status, Status::UnknownNodes);
+    drop(listener);
+    serving(&one, 1).await;
+}

@@ -1,0 +1,208 @@
+//! Replicas of each release in one group with today's.
+
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+use corosync_cpg::view::{Replica, Reset};
+use quorate_fixtures::corosync::engine::{Config, Device, ServiceName};
+use quorate_fixtures::live::Signal;
+use quorate_tests::fake::{self, Fake};
+use quorate_tests::process::Running;
+use quorate_tests::runtime;
+use quorate_tests::testbed::Testbed;
+use tokio::task::block_in_place;
+use tokio::time::{sleep, timeout};
+
+use super::{Text, start};
+use crate::cpg::released::build;
+
+/// The releases that have `Replica`: the last 0.1.0, and 0.1.1.
+const RELEASES: [&str; 2] = ["ee8ed0c9", "030d3ec5"];
+
+const PATIENCE: Duration = Duration::from_secs(120);
+
+enum Program {
+    Old(Running),
+    New(Replica<Text>),
+}
+
+impl Program {
+    fn old(path: &str, bed: &Testbed, node: u32) -> Self {
+        let mut command = Command::new(path);
+        command
+            .arg(bed.fake().node(node).name_of(ServiceName::Cpg))
+            .arg(bed.fake().uid().to_string());
+        Self::Old(Running::start(command.stdin(Stdio::piped())))
+    }
+
+    async fn new(bed: &Testbed, node: u32) -> Self {
+        Self::New(start(bed, node, Text::default(), |builder| builder).await)
+    }
+
+    async fn stop(&mut self) {
+        match self {
+            Self::Old(process) => _ = process.kill(),
+            Self::New(replica) => replica.clone().leave().await,
+        }
+    }
+
+    /// Submits a command, unless it is empty, and returns the state.
+    async fn call(&mut self, command: &str) -> Result<String, String> {
+        match self {
+            Self::Old(process) => {
+                process.write_line(command);
+                // The new replicas have to keep running for the old one to answer.
+                let line = block_in_place(|| process.line()).unwrap();
+                line.strip_prefix("ok ").map(Into::into).ok_or_else(|| line.clone())
+            }
+            Self::New(replica) => {
+                if !command.is_empty() {
+                    replica.submit(command).await.map_err(|error| error.to_string())?;
+                }
+                let text = replica.read(|machine| machine.text.clone()).await;
+                text.map(|text| String::from_utf8(text).unwrap()).map_err(|error| error.to_string())
+            }
+        }
+    }
+
+    async fn read(&mut self) -> String {
+        loop {
+            match self.call("").await {
+                Ok(text) => return text,
+                Err(_) => sleep(Duration::from_millis(20)).await,
+            }
+        }
+    }
+
+    async fn until_refused(&mut self, reason: &str) {
+        while !self.call("").await.is_err_and(|error| error.contains(reason)) {
+            sleep(Duration::from_millis(20)).await;
+        }
+    }
+}
+
+/// Runs a scenario with the program of each release, at the same time.
+fn with_each_release(scenario: impl AsyncFn(&str, &str) + Sync) {
+    let Some(paths) = Option::<Vec<_>>::from_iter(RELEASES.map(|commit| build(commit, "replica")))
+    else {
+        return;
+    };
+    std::thread::scope(|scope| {
+        for (commit, path) in RELEASES.into_iter().zip(&paths) {
+            let scenario = &scenario;
+            let run = move || {
+                let scenario = async { timeout(PATIENCE, Box::pin(scenario(commit, path))).await };
+                runtime::multi_thread(1).block_on(scenario).unwrap();
+            };
+            std::thread::Builder::new().name(commit.into()).spawn_scoped(scope, run).unwrap();
+        }
+    });
+}
+
+/// Waits until all have the `expected` state, and then lets each append a letter.
+async fn write_on(programs: &mut [Program], expected: &mut String) {
+    for program in programs.iter_mut() {
+        assert_eq!(program.read().await, *expected);
+    }
+    for program in programs {
+        let letter = char::from(b'a' + u8::try_from(expected.len() % 26).unwrap());
+        expected.push(letter);
+        assert_eq!(program.call(&letter.to_string()).await.as_ref(), Ok(&*expected));
+    }
+}
+
+/// Node 1 sends the snapshots, so the two orders send them from each version to the other.
+#[test]
+fn an_upgrade_node_by_node_keeps_the_state() {
+    with_each_release(async |commit, path| {
+        for order in [[1, 2, 3], [3, 2, 1]] {
+            let bed = Testbed::from(Fake::start(fake::builder(Config::new([1, 2, 3]))));
+            let mut all = [1, 2, 3].map(|node| Program::old(path, &bed, node));
+            let mut expected = String::new();
+            write_on(&mut all, &mut expected).await;
+            for node in order {
+                all[node as usize - 1].stop().await;
+                all[node as usize - 1] = Program::new(&bed, node).await;
+                write_on(&mut all, &mut expected).await;
+
+                bed.isolate(3);
+                all[2].until_refused("no quorum").await;
+                write_on(&mut all[..2], &mut expected).await;
+                bed.merge();
+                write_on(&mut all, &mut expected).await;
+            }
+            for program in &all {
+                let Program::New(replica) = program else { unreachable!() };
+                let state = replica.watch_state().now();
+                // A replica of ee8ed0c9 sends no checkpoints, so one that gets its snapshot cannot tell.
+                let has_old_donor = commit == "ee8ed0c9"
+                    && order[0] != 1
+                    && state.last_reset == Some(Reset::Replaced);
+                assert!(state.resets == 0 || has_old_donor, "{state:?}");
+            }
+        }
+    });
+}
+
+/// The lower node goes last, since only it can serve alone.
+#[test]
+fn an_upgrade_of_two_nodes_keeps_the_state_without_a_reset() {
+    with_each_release(async |_, path| {
+        let bed = Testbed::from(Fake::start(fake::builder(Config::new([1, 2]))));
+        let mut all = [1, 2].map(|node| Program::old(path, &bed, node));
+        let mut expected = String::new();
+        write_on(&mut all, &mut expected).await;
+        for node in [2, 1] {
+            all[node as usize - 1].stop().await;
+            all[node as usize - 1] = Program::new(&bed, node).await;
+            write_on(&mut all, &mut expected).await;
+        }
+        for program in &all {
+            let Program::New(replica) = program else { unreachable!() };
+            assert_eq!(replica.watch_state().now().last_reset, None);
+        }
+    });
+}
+
+/// By their votes, three of these four nodes look like all to a replica of ee8ed0c9.
+#[test]
+fn one_new_replica_makes_old_ones_wait_for_all_nodes() {
+    with_each_release(async |_, path| {
+        let config = Config::new([1, 2, 3, 4]).device(Device::new().votes(1));
+        let bed = Testbed::from(Fake::start(fake::builder(config)));
+        let mut all = vec![Program::new(&bed, 1).await];
+        all[0].until_refused("1 of 4 are present").await;
+        all.extend([2, 3].map(|node| Program::old(path, &bed, node)));
+        all[0].until_refused("3 of 4 are present").await;
+        for program in &mut all {
+            program.until_refused("waiting for a replica on every node").await;
+        }
+        all.push(Program::old(path, &bed, 4));
+        write_on(&mut all, &mut String::new()).await;
+    });
+}
+
+/// A replica of ee8ed0c9 obeys the new one's wait for node 3, while the new one would serve because the old one
+/// never lost sight of that node. They agree again when the wait has expired.
+#[test]
+fn a_mixed_group_serves_after_waiting_for_a_replica_that_does_not_rejoin() {
+    with_each_release(async |_, path| {
+        let bed = Testbed::from(Fake::start(fake::builder(Config::new([1, 2, 3]))));
+        let mut all =
+            [Program::new(&bed, 1).await, Program::old(path, &bed, 2), Program::new(&bed, 3).await];
+        let mut expected = String::new();
+        write_on(&mut all, &mut expected).await;
+        all[2].stop().await;
+        write_on(&mut all[..2], &mut expected).await;
+
+        // Only node 1 applies this command, so its report is the one that counts.
+        let Program::New(one) = &all[0] else { unreachable!() };
+        bed.fake().lose_cpg(1, 2, u32::MAX).unwrap();
+        one.with_timeout(Duration::from_secs(1)).submit("!").await.unwrap_err();
+        expected.push('!');
+        bed.signal(1, Signal::KILL);
+        bed.fake().lose_cpg(1, 2, 0).unwrap();
+        bed.start(1);
+        write_on(&mut all[..2], &mut expected).await;
+    });
+}

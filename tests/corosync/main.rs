@@ -1,0 +1,11 @@
+//! The corosync clients against fakes, real daemons in network namespaces, and corosync's own tools.
+//!
+//! Live tests need root, corosync and iproute2, and print `SKIPPED` without them.
+//! `QUORATE_LIVE=required` makes that a failure, and `QUORATE_LIVE=skip` skips them all.
+
+mod cfg;
+mod cmap;
+mod connection_contract;
+mod cpg;
+mod quorum;
+mod votequorum;
