@@ -1,4 +1,4 @@
-//! Messages to a group in the session: what is owed, in which order, and what a new membership does.
+//! Multicast in the cpg session: ordering, fragmentation and memory limits.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
@@ -90,7 +90,7 @@ impl Client {
 }
 
 #[test]
-fn messages_are_owed_nothing_and_told_in_the_order_they_went() {
+fn multicasts_need_no_reply_and_are_reported_in_send_order() {
     let mut client = up();
     let [dropped, kept] = [1, 2].map(|mark| {
         let call = client.message(vec![0; 10].into(), mark);
@@ -111,7 +111,7 @@ fn messages_are_owed_nothing_and_told_in_the_order_they_went() {
 }
 
 #[test]
-fn nothing_comes_between_the_parts_of_a_message() {
+fn fragments_are_not_interleaved_with_other_messages() {
     let mut client = up();
     let long = client.message(vec![1; 2 * MAX_PAYLOAD].into(), 1);
     let long = client.session.call(long, None);
@@ -138,7 +138,7 @@ fn nothing_comes_between_the_parts_of_a_message() {
 }
 
 #[test]
-fn a_message_that_is_given_up_half_way_lets_others_go() {
+fn cancelled_fragmented_message_does_not_block_the_next() {
     let mut client = up();
     let long = client.message(vec![1; 3 * MAX_PAYLOAD].into(), 1);
     let long = client.session.call(long, None);
@@ -154,12 +154,12 @@ fn a_message_that_is_given_up_half_way_lets_others_go() {
 }
 
 #[test]
-fn a_reader_is_out_when_more_bytes_wait_than_may() {
+fn reader_overflows_when_queued_bytes_exceed_its_capacity() {
     let mut client = up();
     let us = Address { node: 1.into(), pid: 7 };
     let group = GroupName::new("group").unwrap();
     let topic = Topic { group, pid: 7, flags: JoinFlags::empty() };
-    // Room for two messages of 500 bytes, and what each takes beside that.
+    // The capacity fits two messages of 500 bytes and their overhead.
     let capacity = Capacity { events: 100, bytes: 2000 };
     let (reader, call) = client.session.subscribe(topic, Begin::Snapshot, capacity, None);
     for (request, reply) in [
@@ -198,7 +198,7 @@ fn a_reader_is_out_when_more_bytes_wait_than_may() {
 }
 
 #[test]
-fn the_head_of_a_message_takes_no_room_for_its_payload() {
+fn header_buffer_reserves_no_space_for_the_payload() {
     for len in [MAX_PAYLOAD, 2 * MAX_PAYLOAD] {
         let mut client = up();
         let call = client.message(vec![0; len].into(), 1);
@@ -210,7 +210,7 @@ fn the_head_of_a_message_takes_no_room_for_its_payload() {
 }
 
 #[test]
-fn messages_without_a_payload_take_memory_too() {
+fn empty_message_counts_towards_the_byte_limit() {
     let empty = Deliver { group: Bytes::new(), from: Address::default(), payload: Bytes::new() };
     assert!(Cpg::held_by(&Event::Deliver(empty)) >= size_of::<Item<Event>>());
 }

@@ -18,7 +18,7 @@ fn nested(depth: usize) -> Vec<u8> {
 }
 
 #[test]
-fn sixteen_levels_and_no_more() {
+fn nesting_is_limited_to_sixteen_levels() {
     for (depth, fits) in [(15, true), (16, true), (17, false), (500_000, false)] {
         assert_eq!(decode(&nested(depth)).is_ok(), fits, "{depth}");
         assert_eq!(
@@ -30,7 +30,7 @@ fn sixteen_levels_and_no_more() {
 }
 
 #[test]
-fn integers_of_128_bits_and_no_more() {
+fn integers_are_limited_to_128_bits() {
     let big = |tag: &[u8], digits: usize, sign: u8, last: u8| {
         let mut bytes = [&[131], tag].concat();
         bytes.push(u8::try_from(digits).unwrap());
@@ -44,7 +44,7 @@ fn integers_of_128_bits_and_no_more() {
         assert_eq!(big(tag, 16, 1, 0x7f), Ok(Term::Integer(-i128::MAX)));
         assert!(big(tag, 16, 0, 0x80).is_err());
         assert!(big(tag, 17, 0, 1).is_err());
-        // Leading zeros are fine, however many.
+        // Any number of leading zeros is accepted.
         assert_eq!(big(tag, 2, 0, 0), Ok(Term::Integer(255)));
         let mut padded = [&[131], tag, &[200, 0, 7]].concat();
         padded.extend([0; 199]);
@@ -53,7 +53,7 @@ fn integers_of_128_bits_and_no_more() {
 }
 
 #[test]
-fn what_has_no_place_here_is_refused_by_name() {
+fn unsupported_tags_are_rejected_by_name() {
     for (tag, name) in [
         (77, "bit string"),
         (80, "compressed"),
@@ -71,7 +71,7 @@ fn what_has_no_place_here_is_refused_by_name() {
 }
 
 #[test]
-fn identifiers_are_kept_as_they_are() {
+fn pids_ports_and_references_round_trip_unchanged() {
     let node = b"d\0\x03n@h";
     for (tag, before, numbers, shown) in [
         (103, &b""[..], 9, "#Pid<..>"),
@@ -96,12 +96,12 @@ fn identifiers_are_kept_as_they_are() {
             assert!(RawTerm::from_bytes(Bytes::copy_from_slice(&tuple[..len])).is_err(), "{len}");
         }
     }
-    // A pid of a pid of a pid..
+    // Deeply nested pids must not overflow the stack.
     assert!(RawTerm::from_bytes(Bytes::from(vec![103; 1_000_000])).is_err());
 }
 
 #[test]
-fn floats_and_atoms_that_are_none() {
+fn invalid_floats_and_atoms_are_rejected() {
     let mut text = b"\x83c1.5e+00".to_vec();
     text.resize(33, 0);
     assert_eq!(decode(&text), Ok(Term::Float(1.5)));

@@ -1,5 +1,4 @@
-//! What the session of a libqb service allocates once it has run for a while: nothing. And what a
-//! notification of votequorum does.
+//! Allocation counts of a session in its steady state, and of decoding a votequorum notification.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -18,12 +17,12 @@ const LIMITS: Limits = Limits {
     largest_request: 1 << 16,
 };
 
-/// A client, what is sent to it, and where it puts what it sends.
+/// A session with reusable buffers for sending and receiving.
 struct Client {
     session: Session<Made<Plain>>,
     now: Instant,
     head: BytesMut,
-    /// A message that is moved out and in again, as from a ring.
+    /// The buffer into which each received message is copied, as from a ring.
     message: BytesMut,
 }
 
@@ -43,7 +42,7 @@ impl Client {
         self.message.extend_from_slice(message);
     }
 
-    /// `width` calls at a time, each with a deadline.
+    /// Makes and completes `width` concurrent calls, each with a deadline.
     fn calls(&mut self, width: usize, response: &[u8], tickets: &mut Vec<Ticket>) {
         self.now += Duration::from_micros(1);
         for number in 0..width as u64 {
@@ -119,7 +118,7 @@ fn an_event_allocates_nothing() {
 }
 
 #[test]
-fn the_nodes_of_a_small_cluster_take_no_memory_of_their_own() {
+fn decoding_up_to_four_nodes_does_not_allocate() {
     for (count, expected) in [(0, 0), (1, 0), (4, 0), (5, 1), (32, 1)] {
         let nodes: Vec<_> =
             (1..=count).map(|id: u32| Node::new(id.into(), NodeState::Member)).collect();

@@ -1,6 +1,6 @@
-//! The session of a libqb service, against a model of all that is around it.
+//! Model-based tests of the session of a libqb service.
 
-/// Bytes that look random, and are the same every time.
+/// Returns deterministic pseudorandom bytes.
 fn bytes(seed: u64, len: usize) -> Vec<u8> {
     let mut random = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1;
     let next = || {
@@ -14,10 +14,10 @@ fn bytes(seed: u64, len: usize) -> Vec<u8> {
 }
 
 #[test]
-fn random_operations_keep_every_promise() {
+fn random_operations_preserve_the_session_invariants() {
     for seed in 0..2_400u16 {
         let mut input = bytes(seed.into(), 60 + usize::from(seed) % 40 * 40);
-        // Each kind of service as often.
+        // The first byte selects the kind of service, so each kind gets the same share of seeds.
         input[0] = (seed % 6).to_le_bytes()[0];
         let outcome = std::panic::catch_unwind(|| quorate_models::qb::session::run(&input));
         assert!(outcome.is_ok(), "seed {seed}");
@@ -25,10 +25,10 @@ fn random_operations_keep_every_promise() {
 }
 
 #[test]
-fn random_operations_keep_every_promise_of_a_member() {
+fn random_operations_preserve_the_cpg_session_invariants() {
     for seed in 0..1_000 {
         let input = bytes(seed, 60 + usize::try_from(seed % 40).unwrap() * 20);
-        // A member, for half of them.
+        // Half of the inputs start by joining the group.
         let joined = [4, 19, 0, 0, 19, 19, 19];
         let start = if seed % 2 == 0 { &joined[..] } else { &[] };
         let input = [start, &input].concat();

@@ -1,5 +1,5 @@
-//! Messages of real peers hold uninitialised bytes: what was in the memory of the C library or of
-//! the daemon. They may be anything.
+//! Messages of real peers contain uninitialised memory of the C library or the daemon. Decoders
+//! have to ignore those bytes.
 
 use bytes::{Bytes, BytesMut};
 use quorate_codec::cfg::{self, NodeAddrs};
@@ -8,7 +8,7 @@ use quorate_codec::cpg::{self, IterationInitialize, IterationType};
 
 /// libcpg writes the name only for an iteration over one group.
 #[test]
-fn the_name_of_an_iteration_over_all_groups() {
+fn group_name_is_ignored_in_an_iteration_over_all_groups() {
     const NAME: std::ops::Range<usize> = 16..152;
     for over in [IterationType::NameOnly, IterationType::All] {
         let request = cpg::Request::IterationInitialize(IterationInitialize { over });
@@ -21,7 +21,7 @@ fn the_name_of_an_iteration_over_all_groups() {
 
 /// corosync leaves out addresses that begin with two zero bytes, and counts them in the length.
 #[test]
-fn the_place_of_an_address_that_is_left_out() {
+fn slot_of_an_omitted_address_is_ignored() {
     const COUNT: std::ops::Range<usize> = 28..32;
     let [first, second] = [[10; 16], [0xaa; 16]];
     let mut bytes = BytesMut::new();
@@ -36,9 +36,9 @@ fn the_place_of_an_address_that_is_left_out() {
     assert_eq!(cfg::Response::decode(&bytes).unwrap_err().field(), "num_addrs");
 }
 
-/// A client that offers no room for a value gets its length alone.
+/// A client that provides no buffer for a value gets only the value's length.
 #[test]
-fn the_value_that_was_not_asked_for() {
+fn value_bytes_of_a_length_only_reply_are_ignored() {
     let mut bytes = vec![0; 40];
     for (at, byte) in [(0, 2), (8, 40), (16, 1), (24, 5), (32, 11), (33, 0xaa)] {
         bytes[at] = byte;

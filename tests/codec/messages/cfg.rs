@@ -74,7 +74,7 @@ fn all_requests() -> Vec<Sample<Request>> {
     ]
 }
 
-/// Each flag of a node and of its links is set in one and not in the other.
+/// Returns two statuses with opposite flags, for the node and for its first link.
 fn node_statuses() -> [NodeStatus; 2] {
     [true, false].map(|flag| {
         let mut status = NodeStatus::new(NODE);

@@ -30,7 +30,7 @@ check_all!(
     ]
 );
 
-/// One of each type.
+/// Returns one value of each type.
 fn values() -> [Value; 12] {
     [
         Value::I8(-7),
@@ -105,7 +105,7 @@ fn all_requests() -> Vec<Sample<Request>> {
     samples
 }
 
-/// How long it is on the wire.
+/// Returns the value's length on the wire.
 fn value_len(value: &Value) -> usize {
     match value {
         Value::I8(_) | Value::U8(_) => 1,
@@ -117,7 +117,7 @@ fn value_len(value: &Value) -> usize {
     }
 }
 
-/// How long it is in the daemon, which keeps strings with their NUL.
+/// Returns the value's length in the daemon, which stores strings with their NUL.
 fn stored_len(value: &Value) -> usize {
     value_len(value) + usize::from(matches!(value, Value::String(_)))
 }
@@ -166,7 +166,7 @@ fn all_events() -> Vec<Sample<Event>> {
 }
 
 #[test]
-fn integers_are_numbers_and_nothing_else_is() {
+fn as_integer_accepts_only_integer_types() {
     let numbers = values().map(|value| value.as_integer());
     let expected = [-7, 7, -700, 700, -70_000, MARK.into(), i64::MIN.into(), MARK64.into()];
     assert_eq!(numbers[..8], expected.map(Some));

@@ -6,9 +6,10 @@ use quorate_codec::quorum::Quorum;
 use quorate_codec::votequorum::Votequorum;
 use quorate_codec::{cfg, cmap, quorum, votequorum};
 
-/// It can be as long as the connection carries, and what waits for a reader is bounded by it.
+/// An unknown event can have the maximum message size, so its body counts towards a reader's byte
+/// limit.
 #[test]
-fn an_unknown_event_holds_its_body() {
+fn held_bytes_include_the_body_of_an_unknown_event() {
     let unknown = || UnknownEvent::new(99, CsError::Ok, vec![0; 1000]);
     assert_eq!(Votequorum::held_by(&votequorum::Event::Unknown(unknown())), 1000);
     assert_eq!(Quorum::held_by(&quorum::Event::Unknown(unknown())), 1000);

@@ -3,21 +3,21 @@ use std::fmt::Debug;
 use bytes::BytesMut;
 use quorate_codec::DecodeError;
 
-/// A value no field has by accident.
+/// A marker value that no field has by accident.
 pub(crate) const MARK: u32 = 0x1234_5678;
 pub(crate) const MARK64: u64 = 0x1122_3344_5566_7788;
 
-/// A message, its length with the header, and what has to be at some offsets.
+/// A message, its length including the header, and the bytes expected at some offsets.
 pub(crate) struct Sample<M> {
     pub(crate) message: M,
     len: usize,
     fields: Vec<(usize, Vec<u8>)>,
-    /// Whether its length depends on what the client has offered room for: bytes may follow that mean
-    /// nothing, and what does not fit is left out.
+    /// Whether the length depends on the buffer that the client has provided. Such a message may be
+    /// padded or truncated.
     pub(crate) has_room: bool,
 }
 
-/// A number as it lies in memory, at an offset.
+/// Expects `number` at `offset`, in native byte order.
 pub(crate) fn u32_at(offset: usize, number: u32) -> (usize, Vec<u8>) {
     (offset, number.to_ne_bytes().to_vec())
 }
@@ -45,8 +45,8 @@ impl<M> Sample<M> {
 }
 
 impl<M: Debug + PartialEq> Sample<M> {
-    /// Checks that the message is laid out as expected and decodes to itself, and that no proper prefix
-    /// decodes. Returns it with one byte more, for which the header has made up.
+    /// Checks that the message has the expected layout and round-trips, and that no proper prefix
+    /// decodes. Returns the encoding with one extra byte, which the header's size includes.
     pub(crate) fn check(
         &self,
         encode: impl Fn(&M, &mut BytesMut),
@@ -66,8 +66,9 @@ impl<M: Debug + PartialEq> Sample<M> {
     }
 }
 
-/// Checks that no proper prefix of a message decodes, if `has_one_length` not even with a header that agrees
-/// with it. Returns the message with a byte more, for which the header has made up.
+/// Checks that no proper prefix of a message decodes. With `has_one_length`, that also holds if the
+/// header's size matches the prefix. Returns the message with one extra byte, which the header's
+/// size includes.
 fn check_edges<M: Debug>(
     bytes: &[u8],
     has_one_length: bool,
@@ -90,12 +91,12 @@ fn check_edges<M: Debug>(
     long
 }
 
-/// Checks every request, reply and event of a service, and the lengths of its error responses. A daemon does
-/// not look at what follows a request; a client expects replies and events to end where they should.
+/// Checks every request, reply and event of a service, and the lengths of its error responses. A
+/// daemon ignores trailing bytes after a request; a client rejects them after replies and events.
 macro_rules! check_all {
     ($service:ident, $Event:ident, $requests:expr, $replies:expr, $events:expr, $errors:expr) => {
         #[test]
-        fn requests() {
+        fn requests_round_trip() {
             use quorate_codec::$service::Request;
             for sample in $requests {
                 let long = sample.check(Request::encode, Request::decode);
@@ -104,7 +105,7 @@ macro_rules! check_all {
         }
 
         #[test]
-        fn replies() {
+        fn replies_round_trip() {
             use quorate_codec::$service::{Reply, Response};
             let decode =
                 |bytes: &[u8]| Ok(Response::decode(bytes)?.result.expect("it announces success"));
@@ -120,7 +121,7 @@ macro_rules! check_all {
         }
 
         #[test]
-        fn events() {
+        fn events_round_trip() {
             use quorate_codec::$service::$Event;
             for sample in $events {
                 let long = sample.check($Event::encode, $Event::decode);
@@ -129,7 +130,7 @@ macro_rules! check_all {
         }
 
         #[test]
-        fn errors_are_not_looked_into() {
+        fn body_of_an_error_reply_is_ignored() {
             use quorate_codec::qb::CsError;
             use quorate_codec::$service::{Reply, Response, ResponseId};
             for id in ResponseId::KNOWN {
@@ -144,7 +145,7 @@ macro_rules! check_all {
         }
 
         #[test]
-        fn unknown_messages_survive() {
+        fn unknown_messages_round_trip() {
             use quorate_codec::qb::{CsError, UnknownEvent, UnknownRequest};
             use quorate_codec::$service::{Request, $Event};
             let body = bytes::Bytes::from_static(b"12345678");

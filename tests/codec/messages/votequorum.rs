@@ -121,7 +121,7 @@ fn info() -> NodeInfo {
 
 fn all_replies() -> Vec<Sample<Reply>> {
     let extra = QdeviceExtraInfo { info: "extra".into() };
-    // From 24 on, in this order.
+    // These are consecutive fields, starting at offset 24.
     let numbers = [1, 77, 2, 3, 4, 5, 6, 0x8000_0002, 8];
     let numbers = numbers.iter().enumerate().map(|(index, number)| u32_at(24 + 4 * index, *number));
     let info_fields = numbers.chain([text_at(60, "Qdevice\0")]);
@@ -174,7 +174,7 @@ fn success_under_an_unknown_id_is_refused() {
 }
 
 #[test]
-fn counts_that_lie_are_refused() {
+fn wrong_node_counts_are_rejected() {
     let nodes = vec![Node::new(NodeId::new(2), NodeState::Dead)];
     for (notification, offset) in [
         (Event::Quorum(QuorumNotification::new(1, true, nodes)), 40),
@@ -194,7 +194,7 @@ fn counts_that_lie_are_refused() {
 }
 
 #[test]
-fn extra_info_at_its_limit() {
+fn extra_info_is_limited_to_4096_bytes() {
     for (len, fits) in [(4095, true), (4096, true), (4097, false)] {
         let info = Bytes::from(vec![b'x'; len]);
         let mut bytes = BytesMut::new();

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn replies_are_matched_by_order_and_those_of_callers_that_went_away_are_swallowed() {
+fn replies_are_matched_in_order_and_discarded_for_cancelled_calls() {
     let mut client = up::<Tracked>();
     let first = client.session.call(Request::Get(1), Some(client.now));
     let second = client.get(2);
@@ -35,7 +35,7 @@ fn each_outcome_is_announced_once() {
 }
 
 #[test]
-fn the_daemon_never_owes_more_than_the_window_has() {
+fn requests_in_flight_never_exceed_the_window() {
     let window = Window { requests: 4, reply_space: 1 << 16, first: Some(2) };
     let mut client = with::<Tracked>(Limits { window, ..LIMITS });
     (1..=9).for_each(|number| _ = client.get(number));
@@ -52,7 +52,7 @@ fn the_daemon_never_owes_more_than_the_window_has() {
 }
 
 #[test]
-fn a_call_of_an_outage_goes_out_over_the_next_connection() {
+fn call_made_during_an_outage_is_sent_after_reconnecting() {
     let mut client = up::<Tracked>();
     client.lose();
     let waits = client.get(1);
@@ -68,7 +68,7 @@ fn a_call_of_an_outage_goes_out_over_the_next_connection() {
 }
 
 #[test]
-fn a_call_for_one_connection_fails_with_it() {
+fn call_bound_to_a_connection_fails_when_that_connection_ends() {
     let mut client = up::<Tracked>();
     let epoch = client.session.epoch().unwrap();
     let inside = client.session.call_in(epoch, Request::Get(1), None).unwrap();
@@ -87,7 +87,7 @@ fn a_call_for_one_connection_fails_with_it() {
 }
 
 #[test]
-fn a_loss_fails_every_call_and_nothing_is_sent_again() {
+fn connection_loss_fails_every_call_without_resending() {
     let mut client = up::<Group>();
     client.session.set_stopped(true);
     let sent = [client.get(1), client.call(Request::Late(2))];
@@ -109,7 +109,7 @@ fn a_loss_fails_every_call_and_nothing_is_sent_again() {
 }
 
 #[test]
-fn what_pauses_on_a_lost_connection_does_not_delay_the_next() {
+fn backoff_on_a_lost_connection_does_not_delay_the_next_connection() {
     let mut client = up::<Tracked>();
     let call = client.call(Request::Insist(1));
     client.go();
@@ -122,7 +122,7 @@ fn what_pauses_on_a_lost_connection_does_not_delay_the_next() {
 }
 
 #[test]
-fn a_closed_session_fails_every_call_once_at_any_moment() {
+fn close_fails_each_pending_and_later_call_once() {
     let mut client = up::<Group>();
     client.session.set_stopped(true);
     let calls = [client.get(1), client.call(say(2, true)), client.call(Request::Late(3))];
@@ -144,7 +144,7 @@ fn a_closed_session_fails_every_call_once_at_any_moment() {
 }
 
 #[test]
-fn an_error_of_the_daemon_is_the_outcome_whatever_its_id() {
+fn error_reply_fails_the_call_with_its_own_id_or_id_zero() {
     let mut client = up::<Tracked>();
     let [first, second] = [client.get(1), client.get(2)];
     client.go();

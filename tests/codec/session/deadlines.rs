@@ -2,7 +2,7 @@ use super::*;
 
 const CALLS: u64 = 80_000;
 
-/// As many calls as a client can have, with deadlines in the order of `place`.
+/// Returns a client with [`CALLS`] calls. `place` gives each call's timeout in microseconds.
 fn calls(place: impl Fn(u64) -> u64) -> (Client<Tracked>, Vec<Ticket>) {
     let mut client = up::<Tracked>();
     let at = |n| client.now + Duration::from_micros(place(n));
@@ -17,12 +17,12 @@ const ORDERS: [fn(u64) -> u64; 4] = [
     |_| 5,
     |n| n,
     |n| CALLS - n,
-    // Each once: the factor shares no divisor with the number of calls.
+    // A permutation, because the factor is coprime to the number of calls.
     |n| n * 7919 % CALLS,
 ];
 
 #[test]
-fn deadlines_pass_one_by_one_in_their_order() {
+fn deadlines_expire_in_order() {
     for place in ORDERS {
         let mut client = up::<Tracked>();
         let start = client.now;
@@ -58,7 +58,7 @@ fn many_calls_time_out_at_once() {
 }
 
 #[test]
-fn many_calls_time_out_at_a_time_each() {
+fn many_calls_time_out_one_by_one() {
     let (mut client, tickets) = calls(ORDERS[3]);
     for _ in 0..CALLS {
         client.after(Duration::from_micros(1));
@@ -82,7 +82,7 @@ fn many_calls_are_abandoned_in_any_order() {
 }
 
 #[test]
-fn many_calls_are_lost_or_closed() {
+fn many_calls_fail_on_connection_loss_or_close() {
     for closes in [false, true] {
         let (mut client, tickets) = calls(ORDERS[3]);
         if closes {
@@ -96,7 +96,7 @@ fn many_calls_are_lost_or_closed() {
 }
 
 #[test]
-fn many_calls_go_and_are_answered() {
+fn many_calls_are_sent_and_answered() {
     let (mut client, tickets) = calls(ORDERS[3]);
     client.session.set_stopped(true);
     let mut gone = client.session.owed() as u64;
@@ -110,7 +110,7 @@ fn many_calls_go_and_are_answered() {
 }
 
 #[test]
-fn many_readers_come_and_go() {
+fn many_readers_share_a_subscription_across_a_reconnect() {
     let (mut client, first) = tracked::<Tracked>(8);
     let readers: Vec<_> = (0..20_000).map(|_| client.follow()).collect();
     client.added(1, 8);
@@ -129,7 +129,7 @@ fn many_readers_come_and_go() {
 }
 
 #[test]
-fn many_subscriptions_start_and_end() {
+fn many_subscriptions_end_without_leaving_state() {
     let mut client = up::<Keyed>();
     let mut readers: Vec<_> = (0..20_000).map(|_| client.follow().0).collect();
     let mut handle = 0;
@@ -160,7 +160,8 @@ fn many_subscriptions_start_and_end() {
 }
 
 impl Client<Tracked> {
-    /// As [`assert_idle`](Self::assert_idle), but for replies to calls that have ended.
+    /// Like [`assert_idle`](Self::assert_idle), but first answers the requests that are in flight
+    /// for calls that have ended.
     fn assert_idle_but_owed(&mut self) {
         assert_eq!((self.session.queued(), self.session.stored()), (0, [0; 4]));
         while self.session.owed() > 0 {

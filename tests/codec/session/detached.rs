@@ -2,11 +2,11 @@ use quorate_models::qb::session::service::KEPT;
 
 use super::*;
 
-/// What undoes a [`KEPT`].
+/// The request that undoes a [`KEPT`] request.
 const UNDONE: (i32, u64) = (id::GET, 0);
 
 #[test]
-fn what_a_call_has_done_is_undone_when_its_caller_is_gone() {
+fn effect_of_a_cancelled_or_timed_out_call_is_undone() {
     let mut client = up::<Tracked>();
     let given_up = client.get(KEPT);
     let late = client.session.call(Request::Get(KEPT), Some(client.now));
@@ -26,7 +26,7 @@ fn what_a_call_has_done_is_undone_when_its_caller_is_gone() {
 }
 
 #[test]
-fn what_was_refused_or_is_of_another_connection_is_not_undone() {
+fn call_that_was_refused_or_made_on_a_lost_connection_is_not_undone() {
     let mut client = up::<Tracked>();
     let [refused, untaken] = [(); 2].map(|()| client.get(KEPT));
     client.go();
@@ -41,7 +41,7 @@ fn what_was_refused_or_is_of_another_connection_is_not_undone() {
 }
 
 #[test]
-fn a_detached_request_waits_for_room_and_belongs_to_its_connection() {
+fn detached_request_waits_for_the_window_and_is_dropped_with_its_connection() {
     let mut client = up::<Tracked>();
     let epoch = client.session.epoch().unwrap();
     let calls: Vec<_> = (1..=4).map(|number| client.get(number)).collect();

@@ -5,7 +5,7 @@ fn parts(number: u64, parts: u32) -> Request {
 }
 
 #[test]
-fn gated_requests_wait_for_flow_and_keep_their_order_and_others_pass() {
+fn flow_control_holds_only_gated_requests_and_keeps_their_order() {
     let mut client = up::<Group>();
     client.session.set_stopped(true);
     let first = client.call(say(1, true));
@@ -42,7 +42,7 @@ fn gated_requests_wait_for_flow_and_keep_their_order_and_others_pass() {
 }
 
 #[test]
-fn a_request_that_is_not_queued_overtakes_none_of_its_lane() {
+fn only_a_one_way_request_in_an_open_empty_lane_bypasses_the_queue() {
     let passes =
         |client: &Client<Group>, request| client.session.lets_pass(&request, &mut BytesMut::new());
     let mut client = up::<Group>();
@@ -64,7 +64,7 @@ fn a_request_that_is_not_queued_overtakes_none_of_its_lane() {
 }
 
 #[test]
-fn flow_control_can_set_in_between_two_parts() {
+fn flow_control_applies_between_two_fragments() {
     let mut client = up::<Group>();
     client.call(parts(1, 2));
     client.go();
@@ -77,7 +77,7 @@ fn flow_control_can_set_in_between_two_parts() {
 }
 
 #[test]
-fn a_call_in_parts_that_is_given_up_holds_nothing_up() {
+fn cancelled_fragmented_call_does_not_block_its_lane() {
     let mut client = up::<Group>();
     let owed = client.call(parts(1, 3));
     client.call(say(2, true));
@@ -98,7 +98,7 @@ fn a_call_in_parts_that_is_given_up_holds_nothing_up() {
 }
 
 #[test]
-fn a_pause_ends_with_the_call_that_made_it() {
+fn cancelling_a_call_ends_its_backoff() {
     let mut client = up::<Group>();
     let pausing = client.call(parts(1, 3));
     client.call(say(2, true));
@@ -109,7 +109,7 @@ fn a_pause_ends_with_the_call_that_made_it() {
 }
 
 #[test]
-fn calls_that_insist_do_not_wait_for_each_other() {
+fn retried_calls_back_off_concurrently() {
     let mut client = up::<Tracked>();
     let calls = [client.call(Request::Insist(1)), client.call(Request::Insist(2)), client.get(3)];
     assert_eq!(client.go().len(), 3);

@@ -16,7 +16,7 @@ fn watched() -> (Client<Tracked>, ReaderId) {
 }
 
 #[test]
-fn a_daemon_that_says_nothing_is_asked_and_then_silent_until_it_is_heard() {
+fn unanswered_ping_marks_the_daemon_silent_until_it_replies() {
     let (mut client, reader) = watched();
     assert_eq!(client.session.poll_timeout(), Some(client.now + INTERVAL));
     client.after(INTERVAL);
@@ -40,7 +40,7 @@ fn a_daemon_that_says_nothing_is_asked_and_then_silent_until_it_is_heard() {
 }
 
 #[test]
-fn anything_it_says_is_a_sign_of_life() {
+fn event_ends_the_silence_and_postpones_the_next_ping() {
     let (mut client, reader) = watched();
     (0..2).for_each(|_| client.after(INTERVAL));
     assert!(client.session.is_silent());
@@ -60,7 +60,7 @@ fn anything_it_says_is_a_sign_of_life() {
 }
 
 #[test]
-fn a_reader_that_has_ended_is_not_told() {
+fn finished_reader_is_not_notified_of_silence() {
     let (mut client, reader) = watched();
     let (once, _) = client.subscribe(Topic::Once, Begin::Snapshot, 8);
     assert_eq!(client.items(once).1, Some(End::Complete));
@@ -70,7 +70,7 @@ fn a_reader_that_has_ended_is_not_told() {
 }
 
 #[test]
-fn a_refusal_is_a_sign_of_life() {
+fn refused_ping_ends_the_silence() {
     let (mut client, _) = watched();
     (0..2).for_each(|_| client.after(INTERVAL));
     client.go();
@@ -82,7 +82,7 @@ fn a_refusal_is_a_sign_of_life() {
 }
 
 #[test]
-fn a_loss_is_no_silence_and_the_next_connection_starts_anew() {
+fn connection_loss_resets_the_keep_alive() {
     let (mut client, reader) = watched();
     (0..2).for_each(|_| client.after(INTERVAL));
     client.go();
@@ -100,7 +100,7 @@ fn a_loss_is_no_silence_and_the_next_connection_starts_anew() {
 }
 
 #[test]
-fn a_client_can_be_closed_while_it_waits() {
+fn close_clears_a_pending_ping() {
     let (mut client, reader) = watched();
     (0..2).for_each(|_| client.after(INTERVAL));
     client.session.close();
@@ -110,7 +110,7 @@ fn a_client_can_be_closed_while_it_waits() {
 }
 
 #[test]
-fn a_daemon_that_cannot_be_asked_is_not_silent() {
+fn daemon_is_not_silent_while_a_late_request_blocks_the_ping() {
     let (mut client, _) = watched();
     client.call(Request::Late(1));
     client.go();
@@ -124,7 +124,7 @@ fn a_daemon_that_cannot_be_asked_is_not_silent() {
 }
 
 #[test]
-fn a_service_without_a_request_for_it_is_not_asked() {
+fn keep_alive_is_off_for_a_service_without_a_ping() {
     let mut client = up::<Plain>();
     client.lose();
     client.session.set_keep_alive(Some(INTERVAL));
@@ -133,7 +133,7 @@ fn a_service_without_a_request_for_it_is_not_asked() {
 }
 
 #[test]
-fn an_interval_of_nothing_leaves_time_for_other_things() {
+fn zero_interval_does_not_spin() {
     let (mut client, _) = watched();
     client.session.set_keep_alive(Some(Duration::ZERO));
     client.lose();
@@ -142,7 +142,7 @@ fn an_interval_of_nothing_leaves_time_for_other_things() {
 }
 
 #[test]
-fn a_daemon_that_did_not_answer_is_silent_until_it_does() {
+fn missed_deadline_marks_the_daemon_silent_until_it_replies() {
     let (mut client, reader) = watched();
     client.session.assume_silent(client.now);
     assert!(client.session.is_silent());
@@ -158,7 +158,7 @@ fn a_daemon_that_did_not_answer_is_silent_until_it_does() {
 }
 
 #[test]
-fn a_timeout_that_is_older_than_the_last_message_is_no_silence() {
+fn deadline_missed_before_the_last_message_does_not_mark_the_daemon_silent() {
     let (mut client, _) = watched();
     let deadline = client.now;
     client.after(INTERVAL / 2);

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn nothing_that_has_a_reply_follows_a_late_request() {
+fn late_request_blocks_further_calls_until_it_is_answered() {
     let mut client = up::<Tracked>();
     let before = client.get(1);
     let late = client.call(Request::Late(2));
@@ -23,7 +23,7 @@ fn nothing_that_has_a_reply_follows_a_late_request() {
 }
 
 #[test]
-fn a_late_request_that_was_given_up_is_owed_all_the_same() {
+fn cancelled_late_request_still_blocks_further_calls() {
     let mut client = up::<Tracked>();
     let late = client.call(Request::Late(1));
     client.go();
@@ -37,7 +37,7 @@ fn a_late_request_that_was_given_up_is_owed_all_the_same() {
 }
 
 #[test]
-fn what_has_no_reply_may_follow() {
+fn late_request_does_not_block_one_way_requests() {
     let mut client = up::<Group>();
     client.call(Request::Late(1));
     client.call(say(2, true));
@@ -47,7 +47,7 @@ fn what_has_no_reply_may_follow() {
 }
 
 #[test]
-fn a_late_reply_is_not_owed_on_the_next_connection() {
+fn late_request_does_not_block_the_next_connection() {
     let mut client = up::<Tracked>();
     client.call(Request::Late(1));
     client.go();

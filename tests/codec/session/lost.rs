@@ -20,7 +20,7 @@ fn a_subscription_is_started_again_on_the_next_connection() {
 }
 
 #[test]
-fn losses_with_nothing_between_are_one() {
+fn consecutive_losses_are_reported_once() {
     let (mut client, reader) = tracked::<Tracked>(8);
     client.items(reader);
     for _ in 0..3 {
@@ -36,7 +36,7 @@ fn losses_with_nothing_between_are_one() {
 }
 
 #[test]
-fn part_of_a_state_is_followed_by_another_loss() {
+fn loss_after_a_partial_snapshot_is_reported_again() {
     let (mut client, reader) = tracked::<Tracked>(8);
     client.items(reader);
     client.lose();
@@ -53,7 +53,7 @@ fn part_of_a_state_is_followed_by_another_loss() {
 }
 
 #[test]
-fn nothing_of_a_lost_connection_is_told_as_a_first_state() {
+fn partial_initial_snapshot_is_discarded_on_connection_loss() {
     let mut client = up::<Tracked>();
     let (reader, call) = client.follow();
     client.go();
@@ -69,7 +69,7 @@ fn nothing_of_a_lost_connection_is_told_as_a_first_state() {
 }
 
 #[test]
-fn a_loss_while_a_step_pauses_forgets_the_pause() {
+fn connection_loss_cancels_the_backoff_of_a_subscription() {
     let mut client = up::<Stepped>();
     let (_, call) = client.follow();
     client.go();
@@ -88,7 +88,7 @@ fn a_loss_while_a_step_pauses_forgets_the_pause() {
 }
 
 #[test]
-fn readers_that_go_in_an_outage_leave_nothing() {
+fn unsubscribe_during_an_outage_leaves_no_state() {
     let (mut client, reader) = tracked::<Tracked>(8);
     client.lose();
     client.session.unsubscribe(reader);
@@ -98,7 +98,7 @@ fn readers_that_go_in_an_outage_leave_nothing() {
 }
 
 #[test]
-fn a_start_that_is_refused_after_a_loss_ends_the_reader() {
+fn refused_resubscription_ends_the_reader() {
     let (mut client, reader) = tracked::<Tracked>(8);
     client.items(reader);
     client.lose();
@@ -110,7 +110,7 @@ fn a_start_that_is_refused_after_a_loss_ends_the_reader() {
 }
 
 #[test]
-fn without_a_state_all_is_restored_with_the_subscription() {
+fn subscription_without_a_snapshot_is_restored_by_the_reply() {
     let mut client = up::<Plain>();
     let (reader, call) = client.follow();
     client.go();

@@ -1,4 +1,4 @@
-//! The session of a libqb service, story by story. The service is made up and has everything.
+//! Example-based tests of the session, on a mock libqb service that can use every feature.
 
 mod calls;
 mod deadlines;
@@ -36,18 +36,18 @@ const LIMITS: Limits = Limits {
     largest_request: 1 << 16,
 };
 
-/// How long after "try again" a request is sent again.
+/// The backoff after a "try again" reply.
 const PAUSE: Duration = Duration::from_millis(10);
 
 type Outcomes<V> = Result<Outcome<Made<V>>, CallError>;
 
-/// A session, and what time it is for it.
+/// A session and its simulated clock.
 struct Client<V: Variant> {
     session: Session<Made<V>>,
     now: Instant,
 }
 
-/// A client with a connection.
+/// Returns a connected client.
 fn up<V: Variant>() -> Client<V> {
     with(LIMITS)
 }
@@ -67,7 +67,7 @@ impl<V: Variant> Client<V> {
         self.call(Request::Get(number))
     }
 
-    /// Lets everything go that may. Returns ids and first numbers.
+    /// Transmits every request that is ready. Returns the id and the first number of each.
     fn go(&mut self) -> Vec<(i32, u64)> {
         std::iter::from_fn(|| self.go_one()).collect()
     }
@@ -96,7 +96,7 @@ impl<V: Variant> Client<V> {
         self.handle(wire::response(id, CsError::Ok, [number, 0], RESPONSE)).unwrap();
     }
 
-    /// The daemon does not look at the request.
+    /// Replies with an error and id 0, as a daemon does that has not dispatched the request.
     fn refuse(&mut self, error: CsError) {
         self.handle(wire::response(0, error, [0; 2], 0)).unwrap();
     }
@@ -106,7 +106,7 @@ impl<V: Variant> Client<V> {
         self.session.handle_event(&mut message, self.now).unwrap();
     }
 
-    /// The daemon sends a state that is the sum of two parts.
+    /// Delivers a snapshot as two events. The state is the sum of `parts`.
     fn state(&mut self, instance: u64, parts: [u64; 2]) {
         self.event(id::BASE, instance, parts[0]);
         self.event(id::BASE + 1, instance, parts[1]);
@@ -124,7 +124,7 @@ impl<V: Variant> Client<V> {
         self.subscribe(Topic::Follow, Begin::Snapshot, 8)
     }
 
-    /// The daemon answers a subscription's start with this handle.
+    /// Replies to the subscription request with `handle`, and drains the event channel.
     fn established(&mut self, handle: u64) {
         self.reply(id::TRACK, handle);
         self.session.events_drained();
@@ -138,7 +138,7 @@ impl<V: Variant> Client<V> {
         self.session.connected(LIMITS, self.now);
     }
 
-    /// Time goes by.
+    /// Advances the clock and handles the expired timers.
     fn after(&mut self, time: Duration) {
         self.now += time;
         self.session.handle_timeout(self.now);
@@ -171,7 +171,7 @@ impl<V: Variant> Client<V> {
         std::iter::from_fn(|| self.session.poll_output()).collect()
     }
 
-    /// Nothing is under way, and nothing is kept.
+    /// Asserts that the session has no pending request, stored state or timer.
     fn assert_idle(&self) {
         assert_eq!((self.session.under_way(), self.session.stored()), (0, [0; 4]));
         assert!(!self.session.owes_late());
@@ -179,7 +179,7 @@ impl<V: Variant> Client<V> {
     }
 }
 
-/// A client whose first reader got the state 7 from instance 1, whose handle is 11.
+/// Returns a subscribed client and its reader. The state is 7, the instance 1 and the handle 11.
 fn tracked<V: Variant>(capacity: usize) -> (Client<V>, ReaderId) {
     let mut client = up();
     let (reader, call) = client.subscribe(Topic::Follow, Begin::Snapshot, capacity);

@@ -5,7 +5,7 @@ fn once(client: &mut Client<Tracked>) -> (ReaderId, Ticket) {
 }
 
 #[test]
-fn a_reader_of_the_state_alone_ends_with_it_and_nothing_is_to_be_closed() {
+fn snapshot_reader_ends_after_the_snapshot_without_a_stop_request() {
     let mut client = up::<Tracked>();
     let (reader, call) = once(&mut client);
     client.go();
@@ -19,9 +19,9 @@ fn a_reader_of_the_state_alone_ends_with_it_and_nothing_is_to_be_closed() {
     client.assert_idle();
 }
 
-/// Nothing has to happen in between: the channel was empty when the state was complete.
+/// No further drain is needed, because the channel was empty when the snapshot completed.
 #[test]
-fn the_next_starts_at_once_though_the_reader_is_kept() {
+fn finished_snapshot_reader_does_not_delay_the_next_subscription() {
     let mut client = up::<Tracked>();
     let (_kept, _) = once(&mut client);
     client.go();
@@ -33,7 +33,7 @@ fn the_next_starts_at_once_though_the_reader_is_kept() {
 }
 
 #[test]
-fn it_is_answered_from_the_view_of_what_is_followed() {
+fn snapshot_is_served_from_an_active_subscription() {
     let (mut client, _) = tracked::<Tracked>(8);
     client.added(1, 8);
     let (reader, call) = once(&mut client);
@@ -44,7 +44,7 @@ fn it_is_answered_from_the_view_of_what_is_followed() {
 }
 
 #[test]
-fn one_who_follows_starts_when_a_state_alone_was_told() {
+fn subscription_starts_after_a_pending_snapshot_completes() {
     let mut client = up::<Tracked>();
     let (first, _) = once(&mut client);
     client.go();
@@ -66,7 +66,7 @@ fn one_who_follows_starts_when_a_state_alone_was_told() {
 }
 
 #[test]
-fn those_who_come_together_share_what_is_followed() {
+fn queued_snapshot_and_subscription_share_one_request() {
     let mut client = up::<Tracked>();
     client.lose();
     let (first, _) = once(&mut client);
@@ -82,7 +82,7 @@ fn those_who_come_together_share_what_is_followed() {
 }
 
 #[test]
-fn one_that_is_given_up_is_not_closed_for_the_daemon() {
+fn cancelled_snapshot_sends_no_stop_request() {
     let mut client = up::<Tracked>();
     let (reader, _) = once(&mut client);
     client.go();
@@ -96,7 +96,7 @@ fn one_that_is_given_up_is_not_closed_for_the_daemon() {
 }
 
 #[test]
-fn a_loss_while_it_waits_starts_it_again() {
+fn pending_snapshot_is_requested_again_after_reconnecting() {
     let mut client = up::<Tracked>();
     let (reader, call) = once(&mut client);
     client.go();

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn a_first_state_is_told_when_the_channel_was_empty_after_the_reply() {
+fn snapshot_sent_before_the_reply_completes_once_the_channel_is_drained() {
     let mut client = up::<Tracked>();
     let (reader, call) = client.follow();
     assert_eq!(client.go(), [(id::TRACK, 1)]);
@@ -24,7 +24,7 @@ fn a_first_state_is_told_when_the_channel_was_empty_after_the_reply() {
 }
 
 #[test]
-fn a_first_state_that_follows_the_reply_is_complete_when_the_view_says_so() {
+fn snapshot_sent_after_the_reply_completes_with_its_last_event() {
     let mut client = up::<Group>();
     let (reader, call) = client.follow();
     client.go();
@@ -40,7 +40,7 @@ fn a_first_state_that_follows_the_reply_is_complete_when_the_view_says_so() {
 }
 
 #[test]
-fn a_step_is_tried_again_and_no_other() {
+fn retry_repeats_only_the_busy_step() {
     let mut client = up::<Stepped>();
     let (_, call) = client.follow();
     assert_eq!(client.go(), [(id::PREPARE, 0)]);
@@ -58,14 +58,14 @@ fn a_step_is_tried_again_and_no_other() {
 }
 
 #[test]
-fn a_refusal_ends_the_readers_it_was_for() {
+fn refusal_ends_only_the_readers_that_waited_for_it() {
     let mut client = up::<Stepped>();
     let (reader, call) = client.follow();
     client.go();
     client.refuse(CsError::Access);
     assert_eq!(client.error(call), CallError::Status(CsError::Access));
     assert_eq!(client.items(reader), (vec![], Some(End::Refused(CsError::Access))));
-    // One that comes now has a start of its own.
+    // A reader that subscribes now gets a request of its own.
     let (next, call) = client.follow();
     client.session.unsubscribe(reader);
     assert_eq!(client.go(), []);
@@ -79,7 +79,7 @@ fn a_refusal_ends_the_readers_it_was_for() {
 }
 
 #[test]
-fn a_reader_that_comes_while_it_opens_shares_it() {
+fn new_reader_shares_a_subscription_that_is_opening() {
     let mut client = up::<Tracked>();
     let (first, _) = client.follow();
     client.go();
@@ -99,7 +99,7 @@ fn a_reader_that_comes_while_it_opens_shares_it() {
 }
 
 #[test]
-fn a_reader_that_goes_before_the_request_did_leaves_nothing() {
+fn unsubscribe_before_the_request_is_sent_leaves_no_state() {
     let mut client = up::<Keyed>();
     let (reader, call) = client.follow();
     client.session.abandon(call);
@@ -109,7 +109,7 @@ fn a_reader_that_goes_before_the_request_did_leaves_nothing() {
 }
 
 #[test]
-fn a_reader_that_goes_while_a_step_pauses_leaves_nothing() {
+fn unsubscribe_during_a_retry_leaves_no_state() {
     let mut client = up::<Stepped>();
     let (reader, _) = client.follow();
     client.go();
@@ -122,7 +122,7 @@ fn a_reader_that_goes_while_a_step_pauses_leaves_nothing() {
 }
 
 #[test]
-fn a_reader_that_goes_between_two_steps_leaves_nothing() {
+fn unsubscribe_between_two_steps_leaves_no_state() {
     let mut client = up::<Stepped>();
     let (reader, _) = client.follow();
     client.go();
@@ -133,7 +133,7 @@ fn a_reader_that_goes_between_two_steps_leaves_nothing() {
 }
 
 #[test]
-fn what_its_deadline_ends_is_ended_for_the_daemon() {
+fn timed_out_subscription_is_stopped_at_the_daemon() {
     let mut client = up::<Tracked>();
     let deadline = Some(client.now + PAUSE);
     let (reader, call) = client.session.subscribe(Topic::Follow, Begin::Snapshot, 8, deadline);
@@ -150,7 +150,7 @@ fn what_its_deadline_ends_is_ended_for_the_daemon() {
 }
 
 #[test]
-fn a_subscription_in_an_outage_starts_with_the_connection() {
+fn subscription_made_during_an_outage_starts_after_reconnecting() {
     let mut client = up::<Tracked>();
     client.lose();
     let (_, waits) = client.follow();

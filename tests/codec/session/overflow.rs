@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn what_was_dropped_is_counted_and_told_as_state() {
+fn dropped_events_are_counted_and_coalesced() {
     let (mut client, reader) = tracked::<Tracked>(2);
     client.items(reader);
     (8..=20).for_each(|to| client.added(1, to));
@@ -17,12 +17,12 @@ fn what_was_dropped_is_counted_and_told_as_state() {
 }
 
 #[test]
-fn one_event_at_a_time_is_enough() {
+fn capacity_of_one_still_delivers_the_whole_state() {
     let (mut client, reader) = tracked::<Tracked>(1);
     let (late, call) = client.subscribe(Topic::Follow, Begin::Snapshot, 0);
     assert!(client.is_subscribed(call));
     for reader in [reader, late] {
-        // What was dropped is delivered again, so nothing was missed.
+        // The dropped event is delivered again, so no lag is reported.
         let seen = vec![base(1, 0, 3), base(1, 1, 4)];
         assert_eq!(client.items(reader), (seen, None));
     }
@@ -32,7 +32,7 @@ fn one_event_at_a_time_is_enough() {
 }
 
 #[test]
-fn a_loss_and_what_follows_it_are_folded_too() {
+fn overflow_coalesces_events_across_a_reconnect() {
     let (mut client, reader) = tracked::<Tracked>(1);
     client.items(reader);
     client.added(1, 8);
@@ -55,7 +55,7 @@ fn a_loss_and_what_follows_it_are_folded_too() {
 }
 
 #[test]
-fn what_was_restored_is_told_though_the_loss_was_taken() {
+fn overflow_keeps_the_restoration_of_a_loss_that_was_read() {
     let (mut client, reader) = tracked::<Tracked>(1);
     client.lose();
     client.items(reader);
@@ -76,7 +76,7 @@ fn what_was_restored_is_told_though_the_loss_was_taken() {
 }
 
 #[test]
-fn a_loss_is_told_to_a_reader_that_has_taken_what_was_restored_before() {
+fn overflow_keeps_a_second_loss_after_a_snapshot_that_was_read() {
     let (mut client, reader) = tracked::<Tracked>(1);
     client.lose();
     client.connect();
@@ -97,7 +97,7 @@ fn a_loss_is_told_to_a_reader_that_has_taken_what_was_restored_before() {
 }
 
 #[test]
-fn connections_that_come_and_go_do_not_fill_a_queue() {
+fn repeated_reconnects_do_not_grow_the_queue() {
     for taken in [false, true] {
         let mut client = up::<Plain>();
         let (reader, _) = client.subscribe(Topic::Follow, Begin::Snapshot, 1);
@@ -121,7 +121,7 @@ fn connections_that_come_and_go_do_not_fill_a_queue() {
 }
 
 #[test]
-fn a_reader_that_may_miss_nothing_ends() {
+fn lossless_reader_ends_on_overflow() {
     let (mut client, reader) = tracked::<Group>(2);
     client.items(reader);
     (8..=11).for_each(|to| client.added(0, to));
@@ -135,7 +135,7 @@ fn a_reader_that_may_miss_nothing_ends() {
 }
 
 #[test]
-fn an_overflow_ends_nobody_else() {
+fn overflow_does_not_end_other_readers() {
     let (mut client, slow) = tracked::<Group>(2);
     let (other, _) = client.follow();
     client.added(0, 8);
@@ -146,7 +146,7 @@ fn an_overflow_ends_nobody_else() {
 }
 
 #[test]
-fn a_state_for_which_there_is_no_room_ends_a_reader_that_may_miss_nothing() {
+fn lossless_reader_ends_if_the_snapshot_exceeds_its_capacity() {
     let (mut client, _) = tracked::<Group>(8);
     let (late, call) = client.subscribe(Topic::Follow, Begin::Snapshot, 1);
     assert!(client.is_subscribed(call));
@@ -156,7 +156,7 @@ fn a_state_for_which_there_is_no_room_ends_a_reader_that_may_miss_nothing() {
 }
 
 #[test]
-fn where_one_overflows_its_own_subscription_ends() {
+fn overflow_stops_a_subscription_that_is_not_shared() {
     let (mut client, reader) = tracked::<Strict>(2);
     client.added(1, 8);
     assert_eq!(client.go(), [(id::UNTRACK, 11)]);

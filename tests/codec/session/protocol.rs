@@ -1,13 +1,14 @@
 use super::*;
 
-/// One call is owed; the response breaks the protocol; the connection is lost.
+/// Delivers an invalid `response` while two calls are in flight, and drops the connection. Returns
+/// the protocol error.
 fn broken(response: BytesMut) -> ProtocolError {
     let mut client = up::<Tracked>();
     let calls = [client.get(1), client.get(2)];
     client.go();
     let error = client.handle(response).expect_err("it breaks the protocol");
     client.session.connection_lost(LossReason::Protocol);
-    // None of them waits forever.
+    // Both calls fail instead of waiting forever.
     for call in calls {
         assert_eq!(client.error(call), CallError::Lost { sent: true });
     }
@@ -16,7 +17,7 @@ fn broken(response: BytesMut) -> ProtocolError {
 }
 
 #[test]
-fn another_reply_than_the_one_that_is_owed_is_an_error() {
+fn reply_with_the_wrong_id_is_an_error() {
     let error = broken(wire::response(id::LATE, CsError::Ok, [1, 0], RESPONSE));
     assert_eq!(error, ProtocolError::Unexpected { found: id::LATE, expected: id::GET });
     let error = broken(wire::response(id::LATE, CsError::Access, [1, 0], RESPONSE));
@@ -37,7 +38,7 @@ fn a_reply_that_is_too_long_or_too_short_is_an_error() {
 }
 
 #[test]
-fn a_reply_that_nothing_owes_is_an_error() {
+fn unsolicited_reply_is_an_error() {
     let mut client = up::<Tracked>();
     let call = client.get(1);
     client.go();
@@ -48,7 +49,7 @@ fn a_reply_that_nothing_owes_is_an_error() {
 }
 
 #[test]
-fn a_reply_to_a_call_that_is_over_is_not_decoded() {
+fn reply_to_a_cancelled_or_timed_out_call_is_not_decoded() {
     let mut client = up::<Tracked>();
     let timed_out = client.session.call(Request::Get(1), Some(client.now));
     let abandoned = client.get(2);
@@ -63,17 +64,17 @@ fn a_reply_to_a_call_that_is_over_is_not_decoded() {
 }
 
 #[test]
-fn a_refusal_is_as_long_as_its_header() {
+fn body_of_an_error_reply_is_ignored() {
     let mut client = up::<Tracked>();
     let call = client.get(1);
     client.go();
-    // What follows the header of a failure means nothing.
+    // The bytes after the header of an error reply are undefined.
     client.handle(wire::response(id::GET, CsError::Access, [0; 2], 25)).unwrap();
     assert_eq!(client.error(call), CallError::Status(CsError::Access));
 }
 
 #[test]
-fn a_malformed_event_is_an_error_and_ends_nothing_by_itself() {
+fn malformed_event_is_an_error_and_does_not_end_the_reader() {
     let (mut client, reader) = tracked::<Tracked>(8);
     client.items(reader);
     let mut short = BytesMut::from(&[0; 25][..]);

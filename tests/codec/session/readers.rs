@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn a_second_reader_is_told_the_state_first_and_shares_the_subscription() {
+fn second_reader_gets_a_snapshot_and_shares_the_subscription() {
     let (mut client, first) = tracked::<Tracked>(8);
     client.added(1, 8);
     let (second, call) = client.follow();
@@ -19,7 +19,7 @@ fn a_second_reader_is_told_the_state_first_and_shares_the_subscription() {
 }
 
 #[test]
-fn a_reader_that_begins_now_is_told_nothing_of_the_state() {
+fn begin_now_skips_the_initial_snapshot() {
     let mut client = up::<Tracked>();
     let (first, _) = client.subscribe(Topic::Follow, Begin::Now, 8);
     client.go();
@@ -38,7 +38,7 @@ fn a_reader_that_begins_now_is_told_nothing_of_the_state() {
 }
 
 #[test]
-fn a_reader_that_begins_now_is_told_the_state_after_a_loss() {
+fn begin_now_delivers_a_snapshot_after_reconnecting() {
     for begin in [Begin::Now, Begin::Snapshot] {
         let mut client = up::<Tracked>();
         let (reader, call) = client.subscribe(Topic::Follow, begin, 8);
@@ -78,7 +78,7 @@ fn events_of_an_ended_instance_reach_no_reader() {
 }
 
 #[test]
-fn readers_that_come_and_go_while_it_closes_leave_nothing() {
+fn readers_added_and_removed_while_a_subscription_closes_leave_no_state() {
     let (mut client, first) = tracked::<Stepped>(8);
     client.session.unsubscribe(first);
     client.go();
@@ -96,7 +96,7 @@ fn readers_that_come_and_go_while_it_closes_leave_nothing() {
 }
 
 #[test]
-fn each_reader_has_its_own_subscription_where_there_can_be_many() {
+fn each_reader_of_a_keyed_service_has_its_own_subscription() {
     let mut client = up::<Keyed>();
     let (first, one) = client.follow();
     let (second, two) = client.follow();
@@ -117,7 +117,7 @@ fn each_reader_has_its_own_subscription_where_there_can_be_many() {
     client.session.unsubscribe(first);
     client.session.unsubscribe(second);
     assert_eq!(client.go(), [(id::UNTRACK, 33)]);
-    // The second one's is known only now.
+    // The second reader's handle arrives only with this reply.
     client.reply(id::TRACK, 44);
     assert_eq!(client.go(), [(id::UNTRACK, 44)]);
     client.reply(id::UNTRACK, 0);
@@ -127,7 +127,7 @@ fn each_reader_has_its_own_subscription_where_there_can_be_many() {
 }
 
 #[test]
-fn a_reader_is_announced_once_until_it_takes() {
+fn reader_is_notified_once_until_it_takes_its_items() {
     let (mut client, reader) = tracked::<Tracked>(8);
     client.items(reader);
     client.added(1, 8);
@@ -142,7 +142,7 @@ fn a_reader_is_announced_once_until_it_takes() {
 }
 
 #[test]
-fn a_reader_that_is_gone_is_unknown() {
+fn unsubscribed_reader_is_closed_and_has_no_view() {
     let (mut client, reader) = tracked::<Tracked>(8);
     client.session.unsubscribe(reader);
     client.session.unsubscribe(reader);
@@ -151,7 +151,7 @@ fn a_reader_that_is_gone_is_unknown() {
 }
 
 #[test]
-fn a_closed_session_ends_every_reader_at_any_moment() {
+fn close_ends_a_reader_at_every_step_of_subscribing() {
     for moment in 0..6 {
         let mut client = up::<Stepped>();
         let (reader, call) = client.follow();

@@ -11,7 +11,7 @@ fn timed_out<V: Variant>(client: &mut Client<V>, call: Ticket) -> bool {
 }
 
 #[test]
-fn a_request_was_sent_when_the_daemon_has_it() {
+fn timed_out_call_counts_as_sent_only_while_in_flight() {
     let mut client = up::<Group>();
     let deadline = Some(client.now + PAUSE);
     client.session.set_stopped(true);
@@ -31,7 +31,7 @@ fn a_request_was_sent_when_the_daemon_has_it() {
 }
 
 #[test]
-fn a_subscription_was_sent_when_its_request_was() {
+fn timed_out_subscribe_counts_as_sent_only_if_its_own_request_was() {
     let subscribe = |client: &mut Client<Stepped>| {
         let deadline = Some(client.now + PAUSE);
         client.session.subscribe(Topic::Follow, Begin::Snapshot, 8, deadline)
@@ -50,14 +50,14 @@ fn a_subscription_was_sent_when_its_request_was() {
     client.go();
     client.established(11);
     assert!(timed_out(&mut client, call), "its state has not come");
-    // The old one has to end first, so its own was not sent.
+    // The old subscription has to stop first, so the new one's request is not sent.
     let (_, call) = subscribe(&mut client);
     assert_eq!(client.go(), [(id::UNTRACK, 11)]);
     assert!(!timed_out(&mut client, call));
 }
 
 #[test]
-fn an_end_was_sent_when_its_request_was() {
+fn timed_out_unsubscribe_counts_as_sent_only_if_the_stop_request_was() {
     for goes in [false, true] {
         let (mut client, reader) = tracked::<Tracked>(8);
         let call = client.session.unsubscribe_call(reader, Some(client.now + PAUSE));

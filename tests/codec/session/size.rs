@@ -4,7 +4,7 @@ const SMALL: Limits =
     Limits { window: Window { requests: 64, reply_space: 256, first: None }, largest_request: 100 };
 
 #[test]
-fn what_can_never_be_sent_or_answered_fails_unsent_and_holds_nothing_up() {
+fn oversized_request_or_reply_fails_the_call_without_blocking_others() {
     let mut client = with::<Group>(SMALL);
     let payload = Bytes::from(vec![0; 69]);
     let long = client.call(Request::Say { number: 1, gated: false, payload });
@@ -19,7 +19,7 @@ fn what_can_never_be_sent_or_answered_fails_unsent_and_holds_nothing_up() {
 }
 
 #[test]
-fn room_is_kept_for_every_reply() {
+fn space_is_reserved_for_every_reply() {
     let mut client = with::<Tracked>(SMALL);
     (1..=9).for_each(|number| _ = client.get(number));
     assert_eq!(client.go().len(), 5, "48 bytes each");
@@ -28,12 +28,12 @@ fn room_is_kept_for_every_reply() {
 }
 
 #[test]
-fn a_large_reply_finds_room_among_small_ones() {
+fn call_with_a_large_reply_is_not_starved_by_small_ones() {
     let mut client = with::<Tracked>(SMALL);
     (1..=4).for_each(|number| _ = client.get(number));
     client.go();
     client.call(Request::Large(5, 200));
-    // The session's own requests go first, so this one waits behind.
+    // The session's own requests go first, so the large call waits behind this subscription.
     let (_, _) = client.follow();
     client.get(6);
     assert_eq!(client.go(), [(id::TRACK, 1)]);
@@ -45,7 +45,7 @@ fn a_large_reply_finds_room_among_small_ones() {
 }
 
 #[test]
-fn no_lane_takes_the_room_another_waits_for() {
+fn lane_does_not_take_reply_space_that_another_lane_waits_for() {
     let mut client = with::<Group>(SMALL);
     (1..=4).for_each(|number| _ = client.get(number));
     client.go();
@@ -70,7 +70,7 @@ fn a_subscription_whose_request_does_not_fit_fails() {
 }
 
 #[test]
-fn users_values_are_handed_out_wherever_their_call_ends() {
+fn payload_is_returned_as_garbage_however_its_call_ends() {
     let mut client = up::<Group>();
     let say = |number| say(number, false);
     let sent = client.call(say(1));

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn it_is_complete_when_the_daemon_has_ended_the_subscription() {
+fn unsubscribe_completes_when_the_daemon_confirms() {
     let (mut client, reader) = tracked::<Tracked>(8);
     let call = client.session.unsubscribe_call(reader, None);
     assert_eq!(client.go(), [(id::UNTRACK, 11)]);
@@ -13,7 +13,7 @@ fn it_is_complete_when_the_daemon_has_ended_the_subscription() {
 }
 
 #[test]
-fn it_fails_as_the_daemon_says() {
+fn unsubscribe_fails_with_the_daemons_error() {
     let (mut client, reader) = tracked::<Tracked>(8);
     let call = client.session.unsubscribe_call(reader, None);
     client.go();
@@ -24,7 +24,7 @@ fn it_fails_as_the_daemon_says() {
 }
 
 #[test]
-fn a_busy_daemon_is_asked_again() {
+fn unsubscribe_is_retried_while_the_daemon_is_busy() {
     let (mut client, reader) = tracked::<Tracked>(8);
     let call = client.session.unsubscribe_call(reader, None);
     client.go();
@@ -42,7 +42,7 @@ fn a_busy_daemon_is_asked_again() {
 }
 
 #[test]
-fn it_is_complete_at_once_if_there_is_nothing_to_wait_for() {
+fn unsubscribe_completes_immediately_if_no_stop_request_is_needed() {
     let (mut client, first) = tracked::<Tracked>(8);
     let (second, opened) = client.follow();
     assert!(client.is_subscribed(opened));
@@ -70,7 +70,7 @@ fn it_is_complete_at_once_if_there_is_nothing_to_wait_for() {
 }
 
 #[test]
-fn while_it_opens_it_waits_for_the_end() {
+fn unsubscribe_while_opening_waits_for_the_stop_reply() {
     let mut client = up::<Stepped>();
     let (reader, _) = client.follow();
     client.go();
@@ -85,7 +85,7 @@ fn while_it_opens_it_waits_for_the_end() {
 }
 
 #[test]
-fn between_two_steps_and_in_a_pause_there_is_nothing_to_end() {
+fn unsubscribe_between_steps_or_during_backoff_sends_no_stop_request() {
     let answers = [CsError::Ok, CsError::TryAgain, CsError::Access];
     for answer in answers {
         let mut client = up::<Stepped>();
@@ -108,7 +108,7 @@ fn between_two_steps_and_in_a_pause_there_is_nothing_to_end() {
 }
 
 #[test]
-fn a_reader_that_comes_back_keeps_it() {
+fn new_reader_keeps_an_opening_subscription_from_being_stopped() {
     let mut client = up::<Tracked>();
     let (first, _) = client.follow();
     client.go();
@@ -122,7 +122,7 @@ fn a_reader_that_comes_back_keeps_it() {
 }
 
 #[test]
-fn the_end_of_the_connection_is_the_end_of_the_subscription() {
+fn unsubscribe_completes_when_the_connection_ends() {
     let moments: [fn(&mut Client<Tracked>); 3] = [
         |client| assert_eq!(client.session.queued(), 1),
         |client| assert_eq!(client.go(), [(id::UNTRACK, 11)]),
@@ -148,12 +148,12 @@ fn the_end_of_the_connection_is_the_end_of_the_subscription() {
 }
 
 #[test]
-fn without_a_request_that_ends_it_the_end_of_the_connection_is_asked_for_once() {
+fn service_without_a_stop_request_asks_once_to_disconnect() {
     let (mut client, first) = tracked::<Group>(8);
     let call = client.session.unsubscribe_call(first, None);
     assert_eq!(client.outputs(), [Output::Leave]);
     assert_eq!(client.go(), []);
-    // It ends in any case: a reader that comes now waits for the next connection.
+    // The connection closes regardless, so a new reader waits for the next connection.
     let (_, opened) = client.follow();
     client.added(0, 8);
     client.session.events_drained();
@@ -166,7 +166,7 @@ fn without_a_request_that_ends_it_the_end_of_the_connection_is_asked_for_once() 
 }
 
 #[test]
-fn it_can_time_out_and_be_abandoned() {
+fn timed_out_or_cancelled_unsubscribe_still_stops_the_subscription() {
     let (mut client, reader) = tracked::<Tracked>(8);
     let call = client.session.unsubscribe_call(reader, Some(client.now + PAUSE));
     client.after(PAUSE);
