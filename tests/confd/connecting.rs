@@ -23,7 +23,7 @@ async fn refused(greeting: Greeting) -> confd_ha::Error {
 }
 
 #[tokio::test]
-async fn another_protocol_version_is_an_error_with_both() {
+async fn version_mismatch_error_names_both_versions() {
     let fake = FakeConfd::builder().greeting(Greeting::SameVersion).protocol(ProtocolVersion(66));
     let daemon = Daemon::start(fake).await;
     let error = daemon.builder().bad_version(BadVersion::Fail).connect().await.unwrap_err();
@@ -40,7 +40,7 @@ async fn another_protocol_version_is_an_error_with_both() {
 }
 
 #[tokio::test]
-async fn the_daemons_version_can_be_tried_once() {
+async fn handshake_is_retried_once_with_the_daemons_version() {
     let fake = FakeConfd::builder().greeting(Greeting::SameVersion).protocol(ProtocolVersion(66));
     let daemon = Daemon::start(fake).await;
     let retrying = daemon.builder();
@@ -48,7 +48,7 @@ async fn the_daemons_version_can_be_tried_once() {
     assert_eq!(client.daemon().protocol, ProtocolVersion(66));
     client.status().await.unwrap();
     drop(retrying.clone().events().unwrap().subscribe().await.unwrap());
-    // A daemon that always refuses is asked twice and not more often.
+    // A daemon that always refuses gets only two attempts.
     let refuse = Greeting::Send(vec![1, 0, 99, 9, 9, 0, 0, 20, 9]);
     daemon.greet(refuse);
     let error = retrying.connect().await.unwrap_err();
@@ -57,7 +57,7 @@ async fn the_daemons_version_can_be_tried_once() {
 }
 
 #[tokio::test]
-async fn sizes_that_are_too_small_are_an_error_with_those_needed() {
+async fn size_mismatch_error_names_the_required_sizes() {
     let daemon = Daemon::start(FakeConfd::builder().greeting(Greeting::AtLeast(Sizes::NSO))).await;
     let error = daemon.builder().sizes(Sizes::CONFD).connect().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::BadSizes);
@@ -74,7 +74,7 @@ async fn sizes_that_are_too_small_are_an_error_with_those_needed() {
     assert_eq!(client.daemon().sizes, Sizes::NSO);
 }
 
-/// What the defaults send, to a daemon that writes down the bytes and refuses once.
+/// The daemon records the handshakes of a default client, and refuses the first.
 #[tokio::test]
 async fn sizes_are_not_checked_and_the_retry_has_the_daemons_version() {
     let script = Script::start().await;
@@ -90,7 +90,7 @@ async fn sizes_are_not_checked_and_the_retry_has_the_daemons_version() {
 }
 
 #[tokio::test]
-async fn the_first_place_where_a_daemon_listens() {
+async fn first_of_connects_to_the_first_reachable_endpoint() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
     let address = daemon.tcp_addr().unwrap();
     let tcp = Endpoint::parse_tcp(&address.to_string()).unwrap();
@@ -98,7 +98,7 @@ async fn the_first_place_where_a_daemon_listens() {
     let at = |places| Client::builder().token("t").endpoint(Endpoint::FirstOf(places)).connect();
     at(vec![missing(), tcp.clone()]).await.unwrap().status().await.unwrap();
     at(vec![tcp.clone(), missing()]).await.unwrap().status().await.unwrap();
-    // An error names all of them, and why.
+    // The error names each endpoint and why it failed.
     daemon.fake.stop().await;
     let error = at(vec![missing(), tcp]).await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Unavailable);
@@ -109,22 +109,22 @@ async fn the_first_place_where_a_daemon_listens() {
 }
 
 #[tokio::test]
-async fn what_cannot_pass_is_not_waited_for() {
+async fn permanent_connect_error_is_not_retried() {
     let waiting = Client::builder().token("t").reconnect(Reconnect::new().including_first());
-    // Longer than the path of a unix socket can be.
+    // The path is too long for a unix socket.
     let error = timeout(LONG, waiting.unix("/x".repeat(100)).connect()).await.unwrap().unwrap_err();
     assert_eq!((error.kind(), error.is_retryable()), (ErrorKind::InvalidInput, false), "{error}");
 }
 
 #[tokio::test]
-async fn every_other_refusal_is_told_apart() {
+async fn handshake_and_connect_failures_have_the_right_error_kind() {
     assert_eq!(refused(Greeting::Unavailable).await.kind(), ErrorKind::Unavailable);
     assert!(refused(Greeting::Unavailable).await.is_retryable());
     assert_eq!(refused(Greeting::Close).await.kind(), ErrorKind::Unavailable);
     let unknown = Greeting::Send(vec![9, 0, 78, 7, 8, 2, 0, 20, 9]);
     assert_eq!(refused(unknown).await.kind(), ErrorKind::Protocol);
     assert_eq!(refused(Greeting::Send(vec![0, 0, 78])).await.kind(), ErrorKind::Unavailable);
-    // Without waiting for the eight bytes that never come.
+    // The client does not wait for the other eight bytes, which never arrive.
     assert_eq!(refused(Greeting::Send(vec![13])).await.kind(), ErrorKind::Unavailable);
     let unreachable = Client::builder().token("t").tcp("127.0.0.1:1").connect().await.unwrap_err();
     assert_eq!(unreachable.kind(), ErrorKind::Unavailable);
@@ -137,7 +137,7 @@ async fn every_other_refusal_is_told_apart() {
 }
 
 #[tokio::test]
-async fn the_access_check_on_every_transport_and_byte_by_byte() {
+async fn access_check_needs_the_matching_secret_on_every_transport() {
     for delivery in [Delivery::Whole, Delivery::ByteByByte] {
         let fake = || FakeConfd::builder().access_secret(b"s3cret").delivery(delivery);
         for daemon in on_every_transport(fake).await {
@@ -163,7 +163,7 @@ async fn the_access_check_on_every_transport_and_byte_by_byte() {
 }
 
 #[tokio::test]
-async fn a_secret_from_a_file() {
+async fn access_secret_is_read_only_from_a_private_file() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("access");
     fs::write(&path, "s3cret\n").unwrap();
@@ -180,18 +180,18 @@ async fn a_secret_from_a_file() {
 }
 
 #[tokio::test]
-async fn what_makes_no_sense_shows_when_connecting() {
+async fn invalid_settings_are_reported_when_connecting() {
     let error = Client::builder().tcp("host:port").token("t").connect().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::InvalidInput);
     let error = Client::builder().connect().await.unwrap_err();
     assert!(error.to_string().contains("token"), "{error}");
-    // Events need none.
+    // An event socket needs no token.
     assert!(Client::builder().events().is_ok());
     assert!(Client::builder().tcp("host:port").events().is_err());
 }
 
 #[tokio::test]
-async fn any_token_will_do() {
+async fn token_may_be_empty_binary_or_long() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
     for token in [&b""[..], b"t", &[0xff, 0, 1], &[b'x'; 5000]] {
         let client = daemon.builder().token(token).connect().await.unwrap();
@@ -200,7 +200,7 @@ async fn any_token_will_do() {
 }
 
 #[test]
-fn nothing_secret_is_shown() {
+fn debug_output_hides_the_token_and_the_secret() {
     let builder = Client::builder()
         .token("hidden-token")
         .access_secret("hidden-secret")

@@ -1,5 +1,5 @@
-//! A controller that lives for long: orders that are given up, answers that wait while the process is
-//! busy, and a daemon that comes and goes.
+//! A long-running controller: cancelled orders, replies that arrive while the process is busy, and
+//! daemon restarts.
 
 use std::time::Duration;
 
@@ -14,9 +14,9 @@ fn builder(script: &Script) -> Builder {
     Client::builder().tcp(script.address()).token("t")
 }
 
-/// An event comes before the answer to each order, in a loop that gives the order anew each time.
+/// An event arrives before each reply, and the loop sends a new order in each iteration.
 #[tokio::test]
-async fn orders_dropped_in_a_select_loop_leave_the_socket_in_step() {
+async fn orders_cancelled_in_a_select_loop_keep_the_socket_in_sync() {
     const ROUNDS: usize = 50;
     let script = Script::start().await;
     let connecting = builder(&script).connect();
@@ -42,22 +42,22 @@ async fn orders_dropped_in_a_select_loop_leave_the_socket_in_step() {
         tokio::select! {
             ordered = client.be_primary("n1") => {
                 ordered.unwrap();
-                // Some rounds end by the answer.
+                // In some iterations the reply wins the race.
                 if dropped + 1 >= ROUNDS { break }
                 dropped += 1;
             }
             Some(_) = events.recv() => dropped += 1,
         }
     }
-    // Each answer was taken in before the next order: this is not one of them.
+    // Each reply was consumed before the next order, so `status` gets its own reply.
     assert_eq!(client.status().await.unwrap().state, HaState::None);
     let (orders, status) = timeout(LONG, daemon).await.unwrap().unwrap();
     assert_eq!((orders.len(), &status[..]), (ROUNDS, &b"\x83h\x01a\x04"[..]));
 }
 
-/// The loop of the documentation: the same future in each round.
+/// This is the loop from the documentation, which polls the same future in each iteration.
 #[tokio::test]
-async fn one_order_in_a_select_loop() {
+async fn pinned_order_completes_across_iterations_of_a_select_loop() {
     let script = Script::start().await;
     let (client, mut peer) = tokio::join!(builder(&script).connect(), script.accept());
     let client = client.unwrap();
@@ -89,7 +89,7 @@ async fn one_order_in_a_select_loop() {
 
 /// The runtime learns of the answer and of the deadline at the same time.
 #[tokio::test]
-async fn an_answer_that_has_arrived_is_no_timeout() {
+async fn received_reply_wins_over_an_expired_deadline() {
     let script = Script::start().await;
     let (client, mut peer) = tokio::join!(builder(&script).connect(), script.accept());
     let client = client.unwrap().with_timeout(LONG / 2);
@@ -104,9 +104,9 @@ async fn an_answer_that_has_arrived_is_no_timeout() {
     ordered.unwrap();
 }
 
-/// The daemon is gone, and the runtime had no chance yet to say so.
+/// The daemon has exited, but the runtime has not reported the closed socket yet.
 #[tokio::test]
-async fn an_order_is_not_sent_to_a_daemon_that_has_gone_before_it() {
+async fn order_is_not_sent_to_a_daemon_that_has_exited() {
     let script = Script::start().await;
     let (client, peer) = tokio::join!(builder(&script).connect(), script.accept());
     let client = client.unwrap();
@@ -118,9 +118,9 @@ async fn an_order_is_not_sent_to_a_daemon_that_has_gone_before_it() {
     assert!(!error.to_string().contains("whether it obeyed"), "{error}");
 }
 
-/// The reader is busy for longer than a silence may last, while heartbeats arrive.
+/// The reader is busy for longer than the heartbeat timeout, while heartbeats arrive.
 #[tokio::test]
-async fn heartbeats_that_have_arrived_are_no_silence() {
+async fn buffered_heartbeats_are_not_reported_as_missed() {
     const SECOND: Duration = Duration::from_secs(1);
     let script = Script::start().await;
     let plan = builder(&script).events().unwrap().heartbeat(SECOND).heartbeat_grace(SECOND / 10);
@@ -132,7 +132,7 @@ async fn heartbeats_that_have_arrived_are_no_silence() {
     };
     let (events, mut peer) = tokio::join!(plan.subscribe(), daemon);
     let mut events = events.unwrap();
-    // Nothing has arrived yet, and the runtime knows that.
+    // Poll once, so that the runtime records the socket as not readable.
     assert!(futures::poll!(std::pin::pin!(events.next())).is_pending());
     for _ in 0..3 {
         peer.send(b"\x83h\x01b\0\0\x20\0").await;
@@ -145,13 +145,13 @@ async fn heartbeats_that_have_arrived_are_no_silence() {
 }
 
 #[tokio::test]
-async fn a_daemon_that_closes_and_stays_has_evicted_and_one_that_goes_is_waited_for() {
+async fn client_reconnects_after_a_restart_but_not_after_an_eviction() {
     let quick = Reconnect::new().longest_pause(Duration::from_millis(10));
     let script = Script::start().await;
     let connecting = builder(&script).reconnect(quick).connect();
     let (client, peer) = tokio::join!(connecting, script.accept());
     let client = client.unwrap();
-    // The daemon goes: no sockets are left.
+    // The daemon exits, which closes its listener too.
     let address = script.address();
     drop((peer, script));
     let reason = timeout(LONG, client.lost()).await.unwrap();
@@ -161,7 +161,7 @@ async fn a_daemon_that_closes_and_stays_has_evicted_and_one_that_goes_is_waited_
     let mut peer = timeout(LONG, script.accept()).await.unwrap();
     timeout(LONG, client.restored()).await.unwrap().unwrap();
     assert_eq!(peer.frame().await, b"t");
-    // The daemon stays, and prefers another one.
+    // The daemon keeps listening, and closes the HA socket as it does for another controller.
     drop(peer);
     let reason = timeout(LONG, client.lost()).await.unwrap();
     assert_eq!(reason.kind(), ErrorKind::Evicted, "{reason}");
@@ -170,7 +170,7 @@ async fn a_daemon_that_closes_and_stays_has_evicted_and_one_that_goes_is_waited_
 
 /// The kernel accepts connections for a daemon that is about to exit.
 #[tokio::test]
-async fn a_daemon_that_is_about_to_exit_is_not_taken_for_one_that_stays() {
+async fn exiting_daemon_is_not_mistaken_for_an_eviction() {
     let script = Script::start().await;
     let (client, peer) = tokio::join!(builder(&script).connect(), script.accept());
     let client = client.unwrap();
@@ -185,10 +185,10 @@ async fn a_daemon_that_is_about_to_exit_is_not_taken_for_one_that_stays() {
     assert_eq!(reason.kind(), ErrorKind::Closed, "{reason}");
 }
 
-/// A listener may outlive its daemon, as the system's does that starts it on demand: then the client's own
-/// event socket, which ends at the same time, tells a restart from an eviction.
+/// A listener may outlive its daemon, as with socket activation. The client's own event socket then
+/// distinguishes a restart from an eviction, because only a restart closes it.
 #[tokio::test]
-async fn a_daemon_that_was_replaced_at_once_is_told_by_its_event_socket() {
+async fn event_socket_distinguishes_a_quick_restart_from_an_eviction() {
     let quick = Reconnect::new().longest_pause(Duration::from_millis(10));
     let script = Script::start().await;
     for stops in [true, false] {
@@ -212,7 +212,7 @@ async fn a_daemon_that_was_replaced_at_once_is_told_by_its_event_socket() {
     }
 }
 
-/// Frames may be longer than 1 MiB where that was asked for.
+/// `max_frame` allows frames longer than the default of 1 MiB.
 #[tokio::test]
 async fn the_limit_of_a_frame_can_be_raised() {
     let nodes = 20_000;
@@ -238,7 +238,7 @@ async fn the_limit_of_a_frame_can_be_raised() {
         let daemon = async {
             peer.frame().await;
             let len = u32::try_from(status.len()).unwrap().to_be_bytes();
-            // The client may close in the middle of it.
+            // The client may close the socket in the middle of the frame.
             let _closed = tokio::io::AsyncWriteExt::write_all(
                 &mut peer.stream,
                 &[&len[..], &status].concat(),

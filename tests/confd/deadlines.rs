@@ -1,4 +1,4 @@
-//! Deadlines, and orders that are given up.
+//! Deadlines and cancelled orders.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::common::{Daemon, LONG, node0};
 const SECOND: Duration = Duration::from_secs(1);
 
 #[tokio::test(start_paused = true)]
-async fn an_order_has_five_seconds() {
+async fn order_times_out_after_five_seconds() {
     let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
     daemon.react_always(OrderNumber::BeNone, Some(Reaction::Silent));
     let client = daemon.client().await;
@@ -22,7 +22,8 @@ async fn an_order_has_five_seconds() {
     assert!(error.may_have_executed(), "{error}");
     let taken = start.elapsed();
     assert!(taken >= 5 * SECOND && taken < 6 * SECOND, "{taken:?}");
-    // Its answer is owed: no other order is sent before it came, or there is a new socket.
+    // The reply is outstanding, so no other order is sent until it arrives or the client
+    // reconnects.
     for _ in 0..2 {
         let error = client.clone().status().await.unwrap_err();
         assert!(error.is_timeout() && error.is_retryable(), "{error}");
@@ -36,7 +37,7 @@ async fn an_order_has_five_seconds() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn synchronising_has_none_but_may_be_given_one() {
+async fn initial_sync_has_no_deadline_unless_one_is_set() {
     let hour = 3600 * SECOND;
     let daemon =
         Daemon::on_stopped_clock(FakeConfd::builder().peer(node0()).sync_delay(hour)).await;
@@ -45,7 +46,7 @@ async fn synchronising_has_none_but_may_be_given_one() {
     client.be_secondary("node1", node0(), Wait::ForSync).await.unwrap();
     assert!(start.elapsed() >= hour);
     let short = client.with_timeout(60 * SECOND);
-    // Under other names, since an order that changes nothing has nothing to wait for.
+    // Use new node ids, because an order that changes nothing returns immediately.
     let error = short.be_secondary("node2", node0(), Wait::ForSync).await.unwrap_err();
     assert!(error.is_timeout(), "{error}");
     let limited = daemon.builder().sync_timeout(60 * SECOND).connect().await.unwrap();
@@ -54,7 +55,7 @@ async fn synchronising_has_none_but_may_be_given_one() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn each_call_may_have_its_own() {
+async fn timeout_can_be_set_per_call_or_per_client() {
     let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
     daemon.react(OrderNumber::Status, Reaction::Delay(60 * SECOND));
     let client = daemon.client().await;
@@ -85,7 +86,7 @@ async fn waiting_for_another_order_does_not_close_the_socket() {
 }
 
 #[tokio::test]
-async fn the_answer_to_an_order_dropped_on_its_way_stays_owed() {
+async fn order_cancelled_in_flight_blocks_later_orders_until_a_reconnect() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
     daemon.react(OrderNumber::BeNone, Reaction::Silent);
     let client = daemon.client().await;
@@ -103,12 +104,12 @@ async fn the_answer_to_an_order_dropped_on_its_way_stays_owed() {
     timeout(LONG, client.reconnect()).await.unwrap().unwrap();
     client.status().await.unwrap();
     assert_eq!(daemon.connections(), 2);
-    // One that owes nothing is kept.
+    // A socket without an outstanding reply is kept.
     client.reconnect().await.unwrap();
     assert_eq!(daemon.connections(), 2);
 }
 
-/// A daemon that hangs may never answer it.
+/// A hung daemon may never answer the order.
 #[tokio::test]
 async fn reconnecting_does_not_wait_for_an_order_in_progress() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
@@ -129,7 +130,7 @@ async fn an_order_dropped_before_it_was_sent_has_no_effect() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
     daemon.react(OrderNumber::BeNone, Reaction::Delay(Duration::from_millis(50)));
     let client = daemon.client().await;
-    // Polled once, which sends it; the second waits for the first and is dropped meanwhile.
+    // One poll sends the first order. The second is dropped while it waits for the first.
     let mut first = Box::pin(client.be_none());
     assert!(futures::poll!(&mut first).is_pending());
     {
@@ -154,9 +155,9 @@ async fn connecting_has_a_deadline() {
     assert!(start.elapsed() < 2 * SECOND);
 }
 
-/// One deadline for all of it, not one for each of its steps.
+/// The steps of connecting do not get a deadline each.
 #[tokio::test(start_paused = true)]
-async fn the_deadline_of_connecting_is_for_all_of_it() {
+async fn connect_deadline_covers_the_handshake_and_the_subscription() {
     let daemon =
         Daemon::on_stopped_clock(FakeConfd::builder().greeting(Greeting::Delay(4 * SECOND))).await;
     daemon.react_to_subscriptions(Some(Reaction::Silent));

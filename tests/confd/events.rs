@@ -45,7 +45,7 @@ fn other(flag: i128) -> Notification {
 }
 
 #[test]
-fn all_arrive_on_every_transport() {
+fn all_events_arrive_on_every_transport() {
     on_both_runtimes(|| async {
         for delivery in [Delivery::Whole, Delivery::ByteByByte] {
             for daemon in on_every_transport(|| FakeConfd::builder().delivery(delivery)).await {
@@ -62,7 +62,7 @@ fn all_arrive_on_every_transport() {
 }
 
 #[tokio::test]
-async fn all_in_one_write_with_the_reply() {
+async fn events_written_together_with_the_subscription_reply_are_delivered() {
     let notifications = all_events().into_iter().map(Notification::HaInfo);
     let notifications: Vec<_> = notifications.chain([Notification::Heartbeat]).collect();
     let describe = || {
@@ -80,7 +80,7 @@ async fn all_in_one_write_with_the_reply() {
 }
 
 #[tokio::test]
-async fn it_is_a_stream() {
+async fn events_implement_stream() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
     let events = daemon.events().await;
     for event in all_events() {
@@ -113,7 +113,7 @@ async fn unknown_notifications_are_delivered() {
 }
 
 #[tokio::test]
-async fn a_daemon_that_is_about_to_stop_says_so() {
+async fn shutdown_and_compaction_notifications_are_delivered() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
     let builder = daemon.builder().events().unwrap();
     let mut events = builder.system_going_down().compaction().subscribe().await.unwrap();
@@ -150,7 +150,7 @@ async fn fake_sends_a_high_notification_only_to_those_who_request_it() {
     let mut request = BytesMut::from(&[11, 0, 88, 8, 8, 0, 0, 0, 0][..]);
     subscription.encode(Dialect::Erlang, &mut request);
     wide.write_all(&request).await.unwrap();
-    // Its reply, and `ok`.
+    // Skip the handshake reply and `ok`.
     wide.read_exact(&mut [0; 9 + 10]).await.unwrap();
     assert_eq!(daemon.subscriptions()[1], subscription);
 
@@ -164,7 +164,7 @@ async fn fake_sends_a_high_notification_only_to_those_who_request_it() {
 }
 
 #[tokio::test]
-async fn a_notification_that_is_none_is_an_error_and_not_the_end() {
+async fn stream_survives_a_malformed_notification_but_not_an_oversized_frame() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
     let mut events = daemon.events().await;
     daemon.send_to_subscribers(b"\0\0\0\x02\x83j");
@@ -178,7 +178,7 @@ async fn a_notification_that_is_none_is_an_error_and_not_the_end() {
 }
 
 #[tokio::test]
-async fn the_end_is_an_error_and_then_none() {
+async fn closed_socket_yields_an_error_and_then_ends_the_stream() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
     let mut events = daemon.events().await;
     daemon.emit(HaEvent::IsNone);
@@ -192,7 +192,7 @@ async fn the_end_is_an_error_and_then_none() {
 }
 
 #[tokio::test]
-async fn subscriptions_say_what_was_asked_for() {
+async fn subscription_request_matches_the_builder_settings() {
     use std::time::Duration;
 
     let daemon = Daemon::start(FakeConfd::builder()).await;
@@ -214,13 +214,13 @@ async fn subscriptions_say_what_was_asked_for() {
     assert_eq!((alive.heartbeat_ms, alive.health_check_ms), (1000, 12_000));
     let signs = EventMask::HEARTBEAT | EventMask::HEALTH_CHECK;
     assert_eq!(alive.mask, EventMask::HA_INFO | signs);
-    // What would have to be answered, and what needs an interval, is not asked for by the way.
+    // `also` omits the notifications that need an acknowledgement or an interval.
     let unanswered = EventMask::COMMIT_DIFF | EventMask::AUDIT_SYNC | EventMask::AUDIT_NETWORK_SYNC;
     assert_eq!(all.mask, EventMask::all() - unanswered - signs);
 }
 
 #[tokio::test]
-async fn a_client_and_its_events_see_each_other() {
+async fn event_stream_of_a_client_reports_its_role_changes() {
     let daemon = Daemon::start(FakeConfd::builder().peer(node0())).await;
     let client = daemon.client().await;
     let mut events = client.events().subscribe().await.unwrap();

@@ -1,4 +1,4 @@
-//! Who else controls the daemon, and whether it is there at all.
+//! Eviction by another controller, and how it differs from a daemon that has stopped.
 
 use confd_ha::{ErrorKind, HaState, Reconnect};
 use quorate_codec::confd_ha::OrderNumber;
@@ -12,14 +12,14 @@ async fn a_second_controller_evicts_the_first() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
     let first = daemon.builder().reconnect(Reconnect::new()).connect().await.unwrap();
     first.be_primary("node1").await.unwrap();
-    // Since it may connect again, it has an event socket too.
+    // A client that reconnects also has an event socket.
     daemon.wait_for_subscribers(1).await;
     let second = daemon.client().await;
-    // Noticed without an order.
+    // The client notices the eviction without sending an order.
     let reason = timeout(LONG, first.lost()).await.unwrap();
     assert_eq!(reason.kind(), ErrorKind::Evicted, "{reason}");
     assert_eq!(first.restored().await.unwrap_err().kind(), ErrorKind::Evicted);
-    // The role stays.
+    // The daemon keeps its role.
     assert_eq!(second.status().await.unwrap().state, HaState::Primary);
     for _ in 0..2 {
         let error = first.status().await.unwrap_err();
@@ -27,17 +27,17 @@ async fn a_second_controller_evicts_the_first() {
         assert!(error.is_closed() && !error.is_retryable());
         assert!(error.to_string().contains("another controller"), "{error}");
     }
-    // It was not kicked out in return, although the first one may reconnect.
+    // The first client does not evict the second in return, despite its reconnect policy.
     second.status().await.unwrap();
     assert_eq!(daemon.connections(), 3);
-    // Only an explicit wish takes the socket back.
+    // Only a call of `reconnect` takes the socket back.
     first.reconnect().await.unwrap();
     first.status().await.unwrap();
     assert_eq!(second.status().await.unwrap_err().kind(), ErrorKind::Evicted);
 }
 
 #[tokio::test]
-async fn eviction_while_an_order_is_on_its_way() {
+async fn eviction_fails_the_order_in_flight() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
     let first = daemon.client().await;
     first.status().await.unwrap();
@@ -51,7 +51,7 @@ async fn eviction_while_an_order_is_on_its_way() {
 }
 
 #[tokio::test]
-async fn before_any_answer_it_may_be_that_ha_is_not_enabled() {
+async fn close_before_the_first_reply_hints_that_ha_may_be_disabled() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
     daemon.react(OrderNumber::Status, Reaction::Close);
     let client = daemon.client().await;
@@ -61,7 +61,7 @@ async fn before_any_answer_it_may_be_that_ha_is_not_enabled() {
 }
 
 #[tokio::test]
-async fn a_daemon_that_is_gone_is_told_apart() {
+async fn stopped_daemon_is_reported_as_closed_not_evicted() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
     let client = daemon.client().await;
     client.status().await.unwrap();
@@ -72,7 +72,7 @@ async fn a_daemon_that_is_gone_is_told_apart() {
 }
 
 #[tokio::test]
-async fn a_daemon_that_dies_with_an_order_on_its_way() {
+async fn order_in_flight_has_an_unknown_outcome_if_the_daemon_dies() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
     daemon.react(OrderNumber::BeNone, Reaction::Silent);
     let client = daemon.client().await;

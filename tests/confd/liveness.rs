@@ -1,4 +1,4 @@
-//! A daemon that hangs is noticed.
+//! Detection of a hung daemon.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::common::{Daemon, next};
 const SECOND: Duration = Duration::from_secs(1);
 
 #[tokio::test(start_paused = true)]
-async fn a_missed_heartbeat_is_an_item() {
+async fn missed_heartbeat_is_reported_as_an_event() {
     let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
     let plan = daemon.builder().events().unwrap().heartbeat(10 * SECOND);
     let mut events = plan.subscribe().await.unwrap();
@@ -23,7 +23,7 @@ async fn a_missed_heartbeat_is_an_item() {
         let expected = 15 * times * SECOND;
         assert!(silent_for >= expected && silent_for < expected + SECOND, "{silent_for:?}");
     }
-    // Anything that comes ends the silence.
+    // Any notification ends the silence.
     daemon.emit(HaEvent::IsNone);
     assert!(matches!(next(&mut events).await, Event::Ha { .. }));
     daemon.recover();
@@ -31,7 +31,7 @@ async fn a_missed_heartbeat_is_an_item() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_grace_can_be_set() {
+async fn heartbeat_grace_period_is_configurable() {
     let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
     daemon.hang();
     let plan = daemon.builder().events().unwrap().heartbeat(10 * SECOND);
@@ -42,7 +42,7 @@ async fn the_grace_can_be_set() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn without_heartbeats_silence_is_nothing() {
+async fn hang_is_undetected_without_heartbeats() {
     let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
     let plan = daemon.builder().events().unwrap().health_check(10 * SECOND);
     let mut events = plan.subscribe().await.unwrap();

@@ -31,7 +31,7 @@ async fn every_order(daemon: &Daemon) {
 }
 
 #[test]
-fn over_every_transport() {
+fn every_order_works_on_every_transport() {
     on_both_runtimes(|| async {
         for daemon in on_every_transport(|| FakeConfd::builder().peer(node0())).await {
             every_order(&daemon).await;
@@ -40,7 +40,7 @@ fn over_every_transport() {
 }
 
 #[test]
-fn one_byte_at_a_time() {
+fn every_order_works_when_replies_arrive_byte_by_byte() {
     on_both_runtimes(|| async {
         let describe = || FakeConfd::builder().peer(node0()).delivery(Delivery::ByteByByte);
         for daemon in on_every_transport(describe).await {
@@ -50,7 +50,7 @@ fn one_byte_at_a_time() {
 }
 
 #[tokio::test]
-async fn without_waiting_the_next_order_is_answered() {
+async fn be_secondary_without_waiting_does_not_block_the_next_order() {
     let daemon = Daemon::start(FakeConfd::builder().peer(node0())).await;
     let client = daemon.client().await;
     client.be_secondary("node1", node0(), Wait::No).await.unwrap();
@@ -61,7 +61,7 @@ async fn without_waiting_the_next_order_is_answered() {
 }
 
 #[tokio::test]
-async fn any_number_of_nodes() {
+async fn status_lists_thousands_of_nodes() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
     let client = daemon.client().await;
     for count in [255, 256, 5000] {
@@ -77,7 +77,7 @@ async fn any_number_of_nodes() {
 }
 
 #[tokio::test]
-async fn orders_given_at_once_are_answered_each() {
+async fn concurrent_orders_each_get_their_reply() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
     let client = daemon.client().await;
     let orders = (0..100).map(|i| {
@@ -99,7 +99,7 @@ async fn orders_given_at_once_are_answered_each() {
 }
 
 #[test]
-fn clients_and_their_futures_can_go_to_other_threads() {
+fn clients_and_their_futures_are_send() {
     fn send<T: Send>(_: &T) {}
     fn send_and_sync<T: Send + Sync + 'static>() {}
     send_and_sync::<confd_ha::Client>();

@@ -8,7 +8,7 @@ use tokio::net::UnixListener;
 use crate::common::{Daemon, on_every_transport};
 
 #[tokio::test]
-async fn it_stops_writes_in_any_role_and_keeps_the_controller() {
+async fn read_only_mode_blocks_writes_without_evicting_the_controller() {
     for daemon in on_every_transport(|| FakeConfd::builder().access_secret(b"secret")).await {
         let builder = daemon.builder().access_secret("secret");
         let controller = builder.clone().connect().await.unwrap();
@@ -23,7 +23,7 @@ async fn it_stops_writes_in_any_role_and_keeps_the_controller() {
 }
 
 #[tokio::test]
-async fn it_is_refused_in_phase_0() {
+async fn set_read_only_is_refused_in_phase_0() {
     let daemon = Daemon::start(FakeConfd::builder().phase0()).await;
     let error = daemon.builder().set_read_only(true).await.unwrap_err();
     assert_eq!((error.status(), error.may_have_executed()), (Some(ErrorCode::BadState), false));
@@ -70,7 +70,7 @@ async fn every_form_of_reply_is_understood() {
 }
 
 #[tokio::test]
-async fn anything_else_leaves_the_outcome_unknown() {
+async fn missing_or_malformed_reply_leaves_the_outcome_unknown() {
     for (reply, kind) in [
         (Some(&b""[..]), ErrorKind::Lost),
         (Some(b"\0\0\0\x04\0"), ErrorKind::Lost),

@@ -1,4 +1,4 @@
-//! Connecting again, where it was wished for.
+//! Automatic reconnection.
 
 use std::pin::pin;
 use std::time::Duration;
@@ -15,7 +15,7 @@ fn quick() -> Reconnect {
     Reconnect::new().first_pause(pause).longest_pause(2 * pause)
 }
 
-/// Another daemon in the place of one that is gone.
+/// Stops the daemon, and starts another at the same address.
 async fn restart(daemon: Daemon) -> Daemon {
     let address = daemon.tcp_addr().unwrap().to_string();
     daemon.fake.stop().await;
@@ -40,13 +40,13 @@ async fn each_outage_is_one_loss_and_one_restoration() {
         assert!(!reason.is_closed(), "the stream goes on");
         let restored = timeout(LONG, next(&mut events)).await.unwrap();
         assert!(matches!(restored, Event::Restored), "{restored:?}");
-        // Subscribed before that was reported: nothing from here on is missed.
+        // The client subscribes before it reports `Restored`, so no later event is missed.
         daemon.wait_for_subscribers(1).await;
     }
 }
 
 #[tokio::test]
-async fn the_daemon_may_take_its_time() {
+async fn event_stream_is_restored_after_a_slow_restart() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
     let address = daemon.tcp_addr().unwrap().to_string();
     let plan = daemon.builder().reconnect(quick()).events().unwrap();
@@ -60,12 +60,12 @@ async fn the_daemon_may_take_its_time() {
 }
 
 #[tokio::test]
-async fn a_daemon_that_is_not_there_yet_is_waited_for() {
+async fn including_first_waits_for_the_daemon_to_start() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
     let address = daemon.tcp_addr().unwrap().to_string();
     daemon.fake.stop().await;
     let builder = Client::builder().tcp(&address).token("t");
-    // Only if it is asked for.
+    // Without `including_first`, the first connection is not retried.
     let error = builder.clone().reconnect(quick()).connect().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Unavailable);
     let patient = builder.reconnect(quick().including_first());
@@ -84,7 +84,7 @@ async fn a_daemon_that_is_not_there_yet_is_waited_for() {
 }
 
 #[tokio::test]
-async fn attempts_end_with_an_error() {
+async fn event_stream_ends_with_an_error_after_the_last_attempt() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
     let plan = daemon.builder().events().unwrap().reconnect(quick().attempts(3));
     let mut events = plan.subscribe().await.unwrap();
@@ -107,7 +107,7 @@ async fn a_restart_is_noticed_while_the_client_is_idle() {
         let reason = timeout(LONG, client.lost()).await.unwrap();
         assert_eq!(reason.kind(), ErrorKind::Lost, "{reason}");
         daemon = start_at(&address).await;
-        // No order is needed for it.
+        // The client reconnects without being given an order.
         timeout(LONG, client.restored()).await.unwrap().unwrap();
         daemon.wait_for_ha_socket(true).await;
         assert_eq!(client.status().await.unwrap().state, HaState::None);
@@ -115,14 +115,15 @@ async fn a_restart_is_noticed_while_the_client_is_idle() {
     }
 }
 
-/// The client's only thread is busy while the daemon restarts: when it looks, a daemon is there.
+/// The client's only thread is busy during the restart, so the new daemon already listens when the
+/// client notices the closed socket.
 #[tokio::test]
-async fn a_restart_that_is_over_before_the_client_looks_is_no_eviction() {
+async fn quick_restart_is_not_mistaken_for_an_eviction() {
     let mut daemon = Daemon::start(FakeConfd::builder()).await;
     let client = daemon.builder().reconnect(quick()).connect().await.unwrap();
     for _ in 0..5 {
         client.be_primary("node1").await.unwrap();
-        // Its own, which it keeps beside the HA socket.
+        // The subscriber is the event socket that the client keeps beside its HA socket.
         timeout(LONG, daemon.wait_for_subscribers(1)).await.unwrap();
         daemon = restart(daemon).await;
         timeout(LONG, daemon.wait_for_ha_socket(true)).await.unwrap();
@@ -131,7 +132,7 @@ async fn a_restart_that_is_over_before_the_client_looks_is_no_eviction() {
 }
 
 #[tokio::test]
-async fn while_the_daemon_is_away_orders_wait_until_their_deadline() {
+async fn orders_wait_until_their_deadline_during_an_outage() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
     let address = daemon.tcp_addr().unwrap().to_string();
     let client = daemon.builder().reconnect(quick()).connect().await.unwrap();
@@ -144,9 +145,9 @@ async fn while_the_daemon_is_away_orders_wait_until_their_deadline() {
     assert_eq!(status.unwrap().state, HaState::None);
 }
 
-/// The same order, under way when its daemon dies, of a client that connects again and of one that does not.
+/// The daemon dies while an order is in flight, with and without a reconnect policy.
 #[tokio::test]
-async fn an_order_under_way_is_lost_or_the_client_is_over() {
+async fn order_in_flight_fails_as_lost_or_closed_depending_on_the_policy() {
     for reconnects in [true, false] {
         let daemon = Daemon::start(FakeConfd::builder()).await;
         let address = daemon.tcp_addr().unwrap().to_string();
@@ -162,7 +163,7 @@ async fn an_order_under_way_is_lost_or_the_client_is_over() {
         let kind = if reconnects { ErrorKind::Lost } else { ErrorKind::Closed };
         assert_eq!((error.kind(), error.is_closed()), (kind, !reconnects), "{error}");
         assert_eq!(error.to_string().contains("connect again"), !reconnects, "{error}");
-        // It may have been obeyed.
+        // The daemon may have executed the order.
         assert!(!error.is_retryable() && error.to_string().contains("not known"), "{error}");
         let _daemon = start_at(&address).await;
         let next = timeout(LONG, client.status()).await.unwrap();
@@ -171,7 +172,7 @@ async fn an_order_under_way_is_lost_or_the_client_is_over() {
 }
 
 #[tokio::test]
-async fn a_client_that_gives_up_is_over() {
+async fn client_is_closed_after_the_last_attempt() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
     let client = daemon.builder().reconnect(quick().attempts(3)).connect().await.unwrap();
     daemon.fake.stop().await;
@@ -183,7 +184,7 @@ async fn a_client_that_gives_up_is_over() {
 }
 
 #[tokio::test]
-async fn without_a_policy_a_lost_socket_stays_lost() {
+async fn client_without_a_policy_reconnects_only_on_request() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
     let address = daemon.tcp_addr().unwrap().to_string();
     let client = Client::builder().tcp(&address).token("t").connect().await.unwrap();

@@ -1,4 +1,4 @@
-//! What a daemon refuses, with every code and in both shapes.
+//! Refusals of orders, with every error code, with and without a reason.
 
 use confd_ha::{Client, Error, ErrorCode, ErrorKind, Wait};
 use quorate_codec::confd_ha::{OrderNumber, Refusal};
@@ -18,7 +18,7 @@ async fn give(client: &Client, order: OrderNumber) -> Result<(), Error> {
 }
 
 #[tokio::test]
-async fn every_code_for_every_order() {
+async fn every_error_code_is_reported_for_every_order() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
     let client = daemon.client().await;
     let unknown = [-1, 0, 74, i32::MAX, i32::MIN].map(ErrorCode::from);
@@ -37,7 +37,7 @@ async fn every_code_for_every_order() {
             }
         }
     }
-    // The connection has lived through all of it.
+    // No refusal has closed the connection.
     assert_eq!(daemon.connections(), 1);
 }
 
@@ -59,7 +59,7 @@ async fn start_phase_0_allows_status_only() {
 }
 
 #[tokio::test]
-async fn the_daemons_words_are_cut_and_tamed_in_the_text_only() {
+async fn reason_is_truncated_and_escaped_only_in_the_error_text() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
     let client = daemon.client().await;
     let reason = format!("line\nbreak {}", "x".repeat(5000));

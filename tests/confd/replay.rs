@@ -1,4 +1,4 @@
-//! Our client against the recorded daemons: it sends what the real clients were recorded with.
+//! Replays the captures against our client, which has to send what the recorded clients sent.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -11,18 +11,18 @@ use quorate_fixtures::captures::confd::{Capture, all};
 use quorate_fixtures::captures::{Direction, Message};
 use quorate_fixtures::replay::{ConfdReplay, Place};
 
-/// A connection, of whichever kind it is.
+/// An HA socket or an event socket.
 #[derive(Default)]
 struct Connection {
     client: Option<Client>,
     events: Option<Events>,
 }
 
-/// Why a recording cannot be acted out to its end.
+/// Why a capture cannot be replayed to its end.
 enum Stop {
     /// The client does not make such a call.
     NoSuchCall,
-    /// The client closes the connection, or cannot open it, and is right.
+    /// The client correctly closes the connection, or fails to open it.
     Closed(Error),
 }
 
@@ -49,12 +49,13 @@ async fn act(capture: &Capture, address: &str) -> Result<(), Stop> {
             }
             continue;
         }
-        // What comes next on this connection from the daemon.
+        // This is the daemon's next message on the same connection.
         let next = messages[index..].iter().find(|next| {
             next.connection == message.connection && next.direction == Direction::ServerToClient
         });
         match message.name.as_str() {
-            // The rest of the handshake comes with the token, if it comes to that.
+            // The client connects at the token or the subscription. If neither follows, the
+            // recorded handshake failed, and ours has to fail too.
             "handshake_request" | "access_response" => {
                 let mut rest = messages[index..].iter();
                 let goes_on = rest.any(|later| {
@@ -185,7 +186,7 @@ fn check(
             assert_eq!(code, error.status().map(|code| code.code().into()), "{scenario}");
         }
         Err(error) if error.kind() == ErrorKind::Protocol && result == Some("unexpected") => {
-            // The connection is as good as before.
+            // The connection stays usable.
         }
         Err(error) => return Err(error.into()),
     }
@@ -193,7 +194,7 @@ fn check(
 }
 
 #[tokio::test]
-async fn every_recorded_client_of_confd() {
+async fn client_reproduces_the_confd_captures() {
     let mut played = 0;
     let mut not_made = BTreeSet::new();
     let mut closed = BTreeMap::new();
@@ -225,7 +226,7 @@ async fn every_recorded_client_of_confd() {
         }
     }
     assert_eq!(played, 181);
-    // docs/captures.md lists the same.
+    // docs/captures.md lists the same captures.
     let not_of_a_client = [
         // Subscriptions with masks, streams and verbosities that are not HA's.
         "econfd_notif_verbosity",

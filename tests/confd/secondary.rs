@@ -11,7 +11,7 @@ use crate::common::{Daemon, LONG, node0};
 const SECOND: Duration = Duration::from_secs(1);
 
 #[tokio::test(start_paused = true)]
-async fn the_socket_is_free_meanwhile() {
+async fn ha_socket_stays_usable_while_joining() {
     let daemon =
         Daemon::on_stopped_clock(FakeConfd::builder().peer(node0()).sync_delay(600 * SECOND)).await;
     let client = daemon.client().await;
@@ -26,7 +26,7 @@ async fn the_socket_is_free_meanwhile() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn no_other_event_is_the_result() {
+async fn unrelated_events_do_not_complete_the_join() {
     let daemon =
         Daemon::on_stopped_clock(FakeConfd::builder().peer(node0()).sync_delay(60 * SECOND)).await;
     let client = daemon.client().await;
@@ -47,7 +47,7 @@ async fn no_other_event_is_the_result() {
 }
 
 #[tokio::test]
-async fn its_failure_is_that_of_the_event() {
+async fn join_fails_with_the_daemons_error_code() {
     let daemon = Daemon::start(FakeConfd::builder().peer(node0())).await;
     let client = daemon.client().await;
     let absent = Node::new("node9", "10.9.9.9");
@@ -80,7 +80,7 @@ async fn hint_names_a_primary_address_that_is_not_an_ip_address() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn its_deadline_leaves_the_socket_open() {
+async fn join_timeout_leaves_the_socket_open() {
     let daemon =
         Daemon::on_stopped_clock(FakeConfd::builder().peer(node0()).sync_delay(60 * SECOND)).await;
     let client = daemon.client().await;
@@ -92,7 +92,7 @@ async fn its_deadline_leaves_the_socket_open() {
 }
 
 #[tokio::test]
-async fn a_daemon_that_dies_meanwhile() {
+async fn join_has_an_unknown_outcome_if_the_daemon_dies() {
     for kind in [ErrorKind::Closed, ErrorKind::Lost] {
         let daemon = Daemon::start(FakeConfd::builder().peer(node0()).sync_delay(LONG)).await;
         let builder = match kind {

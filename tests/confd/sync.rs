@@ -83,12 +83,12 @@ async fn a_guard_outlives_its_stream() {
 }
 
 #[tokio::test]
-async fn an_ha_info_that_cannot_be_read_is_acknowledged_too() {
+async fn malformed_ha_event_is_acknowledged() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
     let mut events = blocking(&daemon).await;
     daemon.emit(HaEvent::IsNone);
     let held = next(&mut events).await;
-    // Sent past the queue: only the acknowledgement shows that it was seen.
+    // This event bypasses the fake's queue, so only the acknowledgement shows that it was read.
     daemon.send_to_subscribers(b"\0\0\0\x09\x83h\x02a@h\x01a\x01");
     events.next().await.unwrap().unwrap_err();
     daemon.wait_for_sync(|account| account.acknowledged == 1).await;
@@ -106,7 +106,7 @@ async fn without_sync_there_is_nothing_to_acknowledge() {
 }
 
 #[tokio::test]
-async fn a_guard_of_a_daemon_that_is_gone_is_harmless() {
+async fn dropping_a_guard_after_the_daemon_stopped_is_harmless() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
     let mut events = blocking(&daemon).await;
     daemon.emit(HaEvent::IsNone);
@@ -136,7 +136,7 @@ async fn the_stream_fails_if_the_daemon_reads_no_acknowledgements() {
     let builder = Client::builder().unix(&path).events().unwrap();
     let mut events = builder.sync().subscribe().await.unwrap();
     let mut taken = 0;
-    // The kernel has room for some thousands of them at most.
+    // The socket buffer holds at most a few thousand acknowledgements.
     while let Ok(event) = timeout(LONG / 30, events.next()).await {
         drop(event.unwrap().unwrap());
         taken += 1;
@@ -146,7 +146,7 @@ async fn the_stream_fails_if_the_daemon_reads_no_acknowledgements() {
     daemon.await.unwrap();
 }
 
-/// A task that owns the guard of an event, and is gone with its last waker.
+/// A task that owns an event's guard, and is dropped with its last waker.
 struct Owns {
     _event: Event,
 }
@@ -155,8 +155,8 @@ impl Wake for Owns {
     fn wake(self: Arc<Self>) {}
 }
 
-/// The stream has the last waker of a task, and the task a guard, which is acknowledged when it is
-/// dropped.
+/// The stream holds the last waker of a task that owns a guard. Replacing the waker drops the
+/// guard, whose acknowledgement must not deadlock.
 #[test]
 fn a_waker_may_be_the_last_owner_of_a_guard() {
     let (ended, end) = mpsc::channel();

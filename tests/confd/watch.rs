@@ -1,4 +1,4 @@
-//! The role and the secondaries of a daemon, kept from its events.
+//! `Watch`, which tracks a daemon's role and secondaries through its events.
 
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ fn quick() -> Reconnect {
 }
 
 #[tokio::test]
-async fn from_one_status_and_events() {
+async fn view_is_built_from_one_status_and_later_events() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
     let client = daemon.client().await;
     client.be_primary("node1").await.unwrap();
@@ -40,7 +40,7 @@ async fn from_one_status_and_events() {
     client.be_none().await.unwrap();
     let view = wait_for(&mut watch, |view| view.role == HaState::None).await;
     assert!(view.secondaries.is_empty());
-    // One status, on the controller's own socket.
+    // The watch has sent one status order, on the controller's own socket.
     let statuses = daemon.orders().iter().filter(|order| **order == Order::Status).count();
     assert_eq!((statuses, daemon.connections()), (1, 2));
 }
@@ -57,14 +57,14 @@ async fn a_secondary_is_ready_when_its_own_daemon_says_so() {
     assert_eq!(view.ready().count(), 0);
     secondary.emit(HaEvent::SecondaryInitialized(confd_ha::CdbInitialized::WithoutCopy));
     wait_for(&mut watch, |view| view.ready().count() == 1).await;
-    // Its daemon goes: it is still connected, as far as the primary has noticed.
+    // The secondary's daemon stops, but the primary still lists it as connected.
     secondary.fake.stop().await;
     let view = wait_for(&mut watch, |view| view.ready().count() == 0).await;
     assert_eq!(view.secondaries[0].synchronised, Synchronised::Unknown);
 }
 
 #[tokio::test]
-async fn by_events_alone_it_is_unknown_until_one_tells_the_role() {
+async fn watch_without_a_client_is_unknown_until_an_event_reports_the_role() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
     let mut watch = Watch::new(daemon.events().await);
     assert_eq!(watch.now(), WatchState::Unknown);
@@ -73,7 +73,7 @@ async fn by_events_alone_it_is_unknown_until_one_tells_the_role() {
     let view = wait_for(&mut watch, |_| true).await;
     assert_eq!((view.role, view.secondaries.len()), (HaState::None, 0));
     assert!(daemon.orders().is_empty());
-    // It is a stream, whose end says why.
+    // The watch is a stream, and its last item is the error that ended it.
     daemon.fake.stop().await;
     let states: Vec<_> = timeout(LONG, watch.collect::<Vec<_>>()).await.unwrap();
     let last = states.last().unwrap().as_ref().unwrap_err();
@@ -81,7 +81,7 @@ async fn by_events_alone_it_is_unknown_until_one_tells_the_role() {
 }
 
 #[tokio::test]
-async fn it_survives_restarts_and_is_unknown_meanwhile() {
+async fn watch_is_unknown_during_a_restart_and_recovers() {
     let mut daemon = Daemon::start(FakeConfd::builder()).await;
     let client = daemon.builder().reconnect(quick()).connect().await.unwrap();
     let mut watch = client.watch().await.unwrap();
@@ -98,15 +98,15 @@ async fn it_survives_restarts_and_is_unknown_meanwhile() {
     }
 }
 
-/// No event reports the order: for as long as the copy takes, the node would seem to be primary.
+/// No event reports the order, so the node would otherwise appear to be primary during the copy.
 #[tokio::test(start_paused = true)]
-async fn a_primary_that_is_ordered_to_be_secondary_is_unknown_until_it_is() {
+async fn role_is_unknown_while_a_primary_becomes_secondary() {
     let delay = Duration::from_secs(600);
     let daemon =
         Daemon::on_stopped_clock(FakeConfd::builder().peer(node0()).sync_delay(delay)).await;
     let client = daemon.client().await;
     let mut watch = client.watch().await.unwrap();
-    // The event of this is not read before the next order is given.
+    // The event for this order is still unread when the next order is sent.
     client.be_primary("node1").await.unwrap();
     let ordered = async {
         client.be_secondary("node1", node0(), Wait::ForSync).await.unwrap();
@@ -123,14 +123,14 @@ async fn a_primary_that_is_ordered_to_be_secondary_is_unknown_until_it_is() {
     let view = known.0.known().unwrap();
     assert_eq!((view.role, view.synchronised), (HaState::Secondary, Synchronised::Yes));
     assert_eq!(view.primary, Some(node0()));
-    // Given again, the order changes nothing.
+    // Repeating the order leads to the same view.
     client.be_secondary("node1", node0(), Wait::ForSync).await.unwrap();
     assert_eq!(watch.changed().await.unwrap(), WatchState::Unknown);
     assert_eq!(watch.changed().await.unwrap(), known.0);
 }
 
 #[tokio::test]
-async fn a_primary_whose_order_to_be_secondary_fails_is_what_its_status_says() {
+async fn role_is_read_from_the_status_after_a_failed_be_secondary() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
     let client = daemon.client().await;
     client.be_primary("node1").await.unwrap();
@@ -144,9 +144,9 @@ async fn a_primary_whose_order_to_be_secondary_fails_is_what_its_status_says() {
     }
 }
 
-/// It drops its secondaries, and reports only that it is primary.
+/// The daemon drops its secondaries, but reports only that it is primary.
 #[tokio::test]
-async fn a_primary_of_another_id_has_lost_its_secondaries() {
+async fn changing_the_primarys_id_clears_its_secondaries() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
     let client = daemon.client().await;
     client.be_primary("node1").await.unwrap();
@@ -164,7 +164,7 @@ async fn a_primary_of_another_id_has_lost_its_secondaries() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_no_event_reports_is_refreshed() {
+async fn refresh_finds_changes_that_no_event_reports() {
     let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
     let client = daemon.client().await;
     let mut watch = client.watch().await.unwrap();
@@ -178,13 +178,13 @@ async fn what_no_event_reports_is_refreshed() {
     daemon.report(Some(relay("b")));
     let state = watch.changed().await.unwrap();
     assert!(state.known().unwrap().secondary(&"b".into()).is_some());
-    // By events alone there is nothing to ask.
+    // A watch without a client cannot request the status.
     let mut watch = Watch::new(daemon.events().await);
     assert_eq!(watch.refresh().await.unwrap_err().kind(), ErrorKind::InvalidInput);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_daemon_that_hangs_is_unknown() {
+async fn state_is_unknown_while_the_daemon_hangs() {
     let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
     let client = daemon.client().await;
     let mut watch = client.watch().await.unwrap();
@@ -196,13 +196,13 @@ async fn a_daemon_that_hangs_is_unknown() {
 }
 
 #[tokio::test]
-async fn an_evicted_controller_is_not_asked_in_vain() {
+async fn watch_of_an_evicted_client_continues_on_events_alone() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
     let client = daemon.client().await;
     let mut watch = client.watch().await.unwrap();
     let other = daemon.client().await;
     timeout(LONG, client.lost()).await.unwrap();
-    // Events go on, and the other controller stays.
+    // Events still arrive, and the other controller is not evicted.
     other.be_primary("node1").await.unwrap();
     wait_for(&mut watch, |view| view.role == HaState::Primary).await;
     daemon.emit(HaEvent::BeSecondaryResult(Err(ErrorCode::HaConnect)));

@@ -1,4 +1,4 @@
-//! What the tests share.
+//! Helpers that the ConfD tests share.
 #![allow(
     dead_code,
     unreachable_pub,
@@ -17,7 +17,7 @@ use tempfile::TempDir;
 
 use quorate_tests::loopback::own_address;
 
-/// A fake, and what must live as long as it.
+/// A fake, and the directory of its unix socket if it has one.
 pub struct Daemon {
     pub fake: FakeConfd,
     _dir: Option<TempDir>,
@@ -97,7 +97,7 @@ pub fn node0() -> Node {
     Node::new("node0", "127.0.0.1")
 }
 
-/// The next HA event; anything else fails.
+/// Returns the next event. Panics unless it is an HA event.
 pub async fn next_ha(events: &mut Events) -> HaEvent {
     match next(events).await {
         Event::Ha { event, .. } => event,
@@ -105,10 +105,10 @@ pub async fn next_ha(events: &mut Events) -> HaEvent {
     }
 }
 
-/// The next event; an error or the end fails.
+/// Returns the next event. Panics on an error or at the end of the stream.
 pub async fn next(events: &mut Events) -> Event {
     events.next().await.expect("the stream has not ended").expect("the stream has no error")
 }
 
-/// Long enough for anything on this machine; a test that takes it has failed.
+/// A timeout that only a failing test reaches.
 pub const LONG: Duration = Duration::from_secs(30);

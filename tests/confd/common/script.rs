@@ -1,4 +1,4 @@
-//! A daemon that does what its test says, one step after the other.
+//! A daemon that its test drives step by step.
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -25,13 +25,12 @@ impl Script {
         self.listener.local_addr().unwrap().to_string()
     }
 
-    /// Accepts a client and its handshake; connections without one, which are probes, are closed after
-    /// the client has closed them.
+    /// Accepts a client and completes its handshake. Skips probes, which close without a handshake.
     pub async fn accept(&self) -> Peer {
         self.accept_with(&[0, 0, 78, 7, 8, 2, 0, 20, 9]).await
     }
 
-    /// Accepts a client and answers its handshake like this.
+    /// Accepts a client and answers its handshake with `reply`.
     pub async fn accept_with(&self, reply: &[u8]) -> Peer {
         loop {
             let (mut stream, _) = self.listener.accept().await.unwrap();
@@ -45,7 +44,7 @@ impl Script {
 }
 
 impl Peer {
-    /// The next frame: the token, then orders.
+    /// Reads the next frame. The first frame is the token, and later ones are orders.
     pub async fn frame(&mut self) -> Vec<u8> {
         let len = self.stream.read_u32().await.unwrap();
         let mut frame = vec![0; len.try_into().unwrap()];
@@ -60,6 +59,6 @@ impl Peer {
     }
 }
 
-/// Answers, as terms.
+/// Replies, encoded as Erlang terms.
 pub const OK: &[u8] = b"\x83d\0\x02ok";
 pub const STATUS_NONE: &[u8] = b"\x83h\x02a\x01j";
