@@ -35,7 +35,7 @@ impl Drop for Dir {
     }
 }
 
-/// A client of a service that is looked for wherever it may be.
+/// Returns options that look for the service in every default location.
 fn client(name: &str) -> ConnectOptions {
     ConnectOptions::new(name).server_uids([our_uid()])
 }
@@ -44,12 +44,12 @@ fn listen_in(dir: &Path, name: &str) -> Result<Listener, ConnectError> {
     ListenOptions::new(name).namespace(SocketNamespace::Directory(dir.to_owned())).listen()
 }
 
-/// Connects to a server, which accepts.
+/// Connects with `options` while `listener` accepts the client.
 async fn connect(listener: &mut Listener, options: &ConnectOptions) -> Result<(), ConnectError> {
     let accept = async { listener.accept().await.unwrap().accept().await.unwrap() };
     let connecting = async { options.connect().await.map(drop) };
     tokio::select! {
-        // It ends first if it fails before the server has a client to accept.
+        // The client may fail before the server has anything to accept.
         outcome = connecting => outcome,
         _server = async { let server = accept.await; std::future::pending::<()>().await; server } => {
             Ok(())
@@ -57,7 +57,7 @@ async fn connect(listener: &mut Listener, options: &ConnectOptions) -> Result<()
     }
 }
 
-/// The client's mount namespace may have the server's directory elsewhere.
+/// The client's mount namespace may have the server's directory at another path.
 #[tokio::test]
 async fn the_shm_root_may_have_another_path_than_on_the_server() {
     for connection_type in BOTH {
@@ -73,7 +73,7 @@ async fn the_shm_root_may_have_another_path_than_on_the_server() {
             connect(&mut listener, &client(&name).shm_root(path)).await.unwrap();
         }
         fs::remove_file(elsewhere).unwrap();
-        // Where it is not.
+        // The default root lacks the files.
         let error = connect(&mut listener, &client(&name)).await.unwrap_err();
         assert!(matches!(error, ConnectError::File { .. }), "{error}");
         assert!(error.to_string().contains("/dev/shm/qb-"), "{error}");
@@ -81,7 +81,7 @@ async fn the_shm_root_may_have_another_path_than_on_the_server() {
     }
 }
 
-/// What any user can make in /tmp.
+/// A kind of file that any user can create in /tmp.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Oddity {
     Loop,
@@ -126,14 +126,14 @@ async fn a_foreign_file_in_a_fallback_directory_counts_as_no_server() {
     let path = Path::new("/tmp").join(&name);
     for oddity in Oddity::ALL {
         let _made = oddity.make(&path);
-        // As if the one there, if there is one, were another user's.
+        // The client trusts only another user, so a listener at that path is untrusted.
         let options = ConnectOptions::new(&name).server_uids([our_uid() + 1]);
         let error = options.connect().await.unwrap_err();
         let ConnectError::Unavailable { address, elsewhere, .. } = &error else {
             panic!("{oddity:?}: {error}")
         };
         assert_eq!(*address, format!("@{name}"), "{oddity:?}");
-        // A file is as good as nothing: no process can listen there.
+        // The error omits a regular file or a directory, because no process can listen there.
         let is_told =
             elsewhere.as_ref().is_some_and(|other| other.contains(path.to_str().unwrap()));
         let is_odd = !matches!(oddity, Oddity::File | Oddity::Directory);
@@ -151,16 +151,16 @@ async fn a_foreign_file_in_a_fallback_directory_hides_no_server() {
     for oddity in Oddity::ALL {
         let _made = oddity.make(&path);
         connect(&mut listener, &client(&name)).await.unwrap();
-        // Nor what there is to say about the one in the abstract namespace.
+        // The file also does not hide the error about the server in the abstract namespace.
         let error = client(&name).server_uids([our_uid() + 1]).connect().await.unwrap_err();
         let ConnectError::Untrusted { address, .. } = &error else { panic!("{error}") };
         assert_eq!(*address, format!("@{name}"));
-        // That client has left.
+        // Discard the connection of the client that failed.
         drop(listener.accept().await.unwrap());
     }
 }
 
-/// A directory that was named is no fallback.
+/// Unlike in a fallback directory, a foreign file here does not count as a missing server.
 #[tokio::test]
 async fn errors_in_an_explicit_directory_are_reported() {
     let dir = Dir::new();
@@ -179,7 +179,7 @@ async fn errors_in_an_explicit_directory_are_reported() {
     assert!(matches!(error, ConnectError::Untrusted { .. }), "{error}");
 }
 
-/// As with SELinux, where not even root may.
+/// SELinux can deny access in the same way, even to root.
 #[test]
 fn a_socket_without_permission_is_reported() {
     if !is_root() {
@@ -202,8 +202,8 @@ fn a_socket_without_permission_is_reported() {
     assert!(error.remedy().unwrap().contains("SELinux"));
 }
 
-/// A program whose real user is not its effective one, as with sudo's relatives: the daemon gives
-/// its files to the real one.
+/// In a setuid program, the real and the effective user differ. The daemon makes the real user the
+/// owner of the files.
 #[test]
 fn the_files_may_belong_to_the_real_uid() {
     if !is_root() {
@@ -321,10 +321,10 @@ async fn listening_replaces_only_a_stale_socket() {
         assert!(error.to_string().contains(path.to_str().unwrap()), "{error}");
         assert!(path.symlink_metadata().is_ok(), "it was removed");
     }
-    // The socket of a server that has died.
+    // Leave a stale socket behind, as a dead server does.
     drop(UnixListener::bind(&path).unwrap());
     let first = listen_in(&dir.0, &name).unwrap();
-    // The first removes its own socket, not that of the second.
+    // Dropping the first listener must not remove the second listener's socket.
     let second = listen_in(&dir.0, &name).unwrap();
     drop(first);
     assert!(path.exists());
@@ -332,7 +332,8 @@ async fn listening_replaces_only_a_stale_socket() {
     assert!(!path.exists());
 }
 
-/// As in another network namespace, with the rendezvous in the filesystem.
+/// A client in another network namespace can reach a socket in the file system, but not the
+/// abstract datagram sockets.
 #[tokio::test]
 async fn unreachable_datagram_sockets_are_reported() {
     let error = crate::files::named_with_a_control_file().await;

@@ -1,4 +1,4 @@
-//! Datagrams on the sockets of a connection that are not its messages.
+//! Malformed and foreign datagrams on the sockets of a connection.
 
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
@@ -12,7 +12,7 @@ use quorate_codec::qb::auth::ConnectionType;
 
 use crate::support::{From, connected, listen, next, request, response, send};
 
-/// One of a connection's sockets, as libqb names it: padded with NULs.
+/// Returns the address of one of a connection's sockets, padded with NULs as in libqb.
 fn socket_of(server: &mut ServerConnection, service: &str, suffix: &str) -> SocketAddr {
     let base = server.dir().join(format!("qb-{service}{suffix}"));
     let mut name = base.to_str().unwrap().as_bytes().to_vec();
@@ -26,7 +26,7 @@ fn service_of(server: &mut ServerConnection) -> String {
 }
 
 #[tokio::test]
-async fn datagrams_that_are_too_short() {
+async fn datagram_shorter_than_a_header_is_an_error() {
     let (mut client, mut server) = connected(ConnectionType::Socket, 65536).await;
     let mut transmit = client.transmit();
     transmit.push(&[1; 15], &[]).unwrap();
@@ -41,9 +41,9 @@ async fn datagrams_that_are_too_short() {
     assert!(matches!(error, ChannelError::Datagram { len: 0 }), "{error}");
 }
 
-/// Every process can see the names; not every process can use the sockets.
+/// Every process can see the sockets' names, but only the peer's datagrams are delivered.
 #[tokio::test]
-async fn strangers_are_not_heard() {
+async fn foreign_datagrams_are_not_delivered() {
     let (mut client, mut server) = connected(ConnectionType::Socket, 65536).await;
     let service = service_of(&mut server);
     let stranger = UnixDatagram::unbound().unwrap();
@@ -65,9 +65,9 @@ async fn strangers_are_not_heard() {
     assert_eq!(error.raw_os_error(), Some(1), "{error}");
 }
 
-/// Not even while the client makes its sockets.
+/// A foreign datagram could arrive after the client has bound a socket and before it connects it.
 #[tokio::test]
-async fn strangers_are_not_heard_while_connecting() {
+async fn foreign_datagrams_are_not_delivered_while_connecting() {
     let (mut listener, options) = listen(ConnectionType::Socket);
     for _ in 0..200 {
         let client = options.clone();
@@ -81,7 +81,7 @@ async fn strangers_are_not_heard_while_connecting() {
         let stranger = std::thread::spawn(move || {
             let stranger = UnixDatagram::unbound().unwrap();
             while !stopped.load(Ordering::Relaxed) {
-                // Most of the time there is nobody, or it is not allowed.
+                // Most sends fail, because the socket is not bound yet or is already connected.
                 let _ = stranger.send_to_addr(&response(666, 24), &to);
             }
         });

@@ -1,4 +1,4 @@
-//! Either side leaves, or does what it should not.
+//! Peers that disconnect, die or misbehave.
 
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::time::Duration;
@@ -16,7 +16,7 @@ use crate::support::{
 };
 
 #[tokio::test]
-async fn a_server_that_leaves_is_noticed_and_leaves_nothing() {
+async fn server_disconnect_is_detected_and_leaves_no_files() {
     for connection_type in BOTH {
         let (mut client, mut server) = connected(connection_type, 65536).await;
         let dir = server.dir().to_owned();
@@ -35,13 +35,13 @@ async fn a_server_that_leaves_is_noticed_and_leaves_nothing() {
         let mut event = BytesMut::new();
         assert!(client.pop_event(&mut event).unwrap(), "what came before that is there");
         assert!(!dir.exists());
-        // Twice is harmless.
+        // Removing the files a second time is harmless.
         client.remove_files();
     }
 }
 
 #[tokio::test]
-async fn a_client_that_leaves_is_noticed_and_leaves_nothing() {
+async fn client_disconnect_is_detected_and_leaves_no_files() {
     for connection_type in BOTH {
         let (client, mut server) = connected(connection_type, 65536).await;
         let dir = server.dir().to_owned();
@@ -55,7 +55,7 @@ async fn a_client_that_leaves_is_noticed_and_leaves_nothing() {
 }
 
 #[tokio::test]
-async fn a_client_may_be_refused() {
+async fn refused_client_gets_the_errno_and_a_remedy() {
     for connection_type in BOTH {
         let (mut listener, options) = listen(connection_type);
         let refuse = async { listener.accept().await.unwrap().refuse(13).await.unwrap() };
@@ -69,7 +69,7 @@ async fn a_client_may_be_refused() {
 }
 
 #[tokio::test]
-async fn a_server_that_is_starting_is_asked_again() {
+async fn connect_retries_while_the_server_is_starting() {
     let (mut listener, options) = listen(ConnectionType::Shm);
     let serve = async {
         for _ in 0..3 {
@@ -85,7 +85,7 @@ async fn a_server_that_is_starting_is_asked_again() {
             listener.accept().await.unwrap().refuse(11).await.unwrap();
         }
     };
-    // A slow machine may not get as far as the first refusal in the shortest of these.
+    // On a slow machine, the shortest timeout may expire before the first refusal.
     let attempts = async {
         for millis in [100, 1000, 10_000] {
             let options = options.clone().timeout(Duration::from_millis(millis));
@@ -108,9 +108,8 @@ async fn a_server_that_is_starting_is_asked_again() {
     }
 }
 
-/// Such a client keeps no other waiting.
 #[tokio::test]
-async fn clients_that_say_nothing_or_nonsense() {
+async fn silent_or_malformed_handshakes_do_not_block_other_clients() {
     let dir = std::env::temp_dir().join(service_name());
     std::fs::create_dir(&dir).unwrap();
     let namespace = SocketNamespace::Directory(dir.clone());
@@ -166,10 +165,10 @@ async fn files_belong_to_the_client_alone() {
     }
 }
 
-/// A server that is killed leaves its files; the client removes those it opened, whether or not
-/// the server's process is still there (as here, where it is this one).
+/// A killed server leaves its files behind. The client removes those that it opened, even if the
+/// server's process still exists, as it does here.
 #[tokio::test]
-async fn files_of_a_dead_server() {
+async fn client_removes_the_files_of_a_dead_server() {
     for (connection_type, files) in [(ConnectionType::Shm, 6), (ConnectionType::Socket, 1)] {
         let (mut client, mut server) = connected(connection_type, 65536).await;
         server.send_event(&response(1, 24)).unwrap();
@@ -179,17 +178,16 @@ async fn files_of_a_dead_server() {
         client.remove_files();
         assert!(!dir.exists());
         client.remove_files();
-        // What came before is still there.
+        // An event that was sent earlier can still be read.
         let mut event = BytesMut::new();
         assert!(client.pop_event(&mut event).unwrap());
         assert_eq!(event, response(1, 24));
     }
 }
 
-/// A client that is dropped without having looked does the same, also if there are events that it
-/// did not read.
+/// The client has not noticed the server's death, and has unread events.
 #[tokio::test]
-async fn files_of_a_server_that_died_unnoticed() {
+async fn dropped_client_removes_the_files_of_a_dead_server() {
     for connection_type in BOTH {
         let (client, mut server) = connected(connection_type, 65536).await;
         for id in 0..100 {
@@ -204,9 +202,9 @@ async fn files_of_a_server_that_died_unnoticed() {
     }
 }
 
-/// Over shared memory they stay while the server lives, which removes them itself.
+/// Over shared memory, a live server removes its files itself.
 #[tokio::test]
-async fn files_of_a_server_that_lives() {
+async fn dropped_client_keeps_the_files_of_a_live_server() {
     let (client, mut server) = connected(ConnectionType::Shm, 65536).await;
     let dir = server.dir().to_owned();
     drop(client);
@@ -215,7 +213,7 @@ async fn files_of_a_server_that_lives() {
     assert!(!dir.exists());
 }
 
-/// Only what was opened is removed, and a name that leads elsewhere is not followed.
+/// The client removes only the files that it opened.
 #[tokio::test]
 async fn only_the_connections_own_files_are_removed() {
     let (mut client, mut server) = connected(ConnectionType::Shm, 65536).await;
@@ -230,9 +228,8 @@ async fn only_the_connections_own_files_are_removed() {
     assert!(!dir.exists());
 }
 
-/// However a server's connection ends, what it made does not stay.
 #[tokio::test]
-async fn a_server_removes_its_files_on_every_way_out() {
+async fn server_removes_its_files_however_the_connection_ends() {
     for connection_type in BOTH {
         for way in 0..4 {
             let (client, mut server) = connected(connection_type, 65536).await;
@@ -258,7 +255,7 @@ async fn a_server_removes_its_files_on_every_way_out() {
 
 /// The client's side of a connection lingers only where the server would wait for it.
 #[tokio::test]
-async fn what_has_to_linger() {
+async fn only_a_socket_client_with_requests_in_flight_lingers() {
     for connection_type in BOTH {
         let (client, _server) = connected(connection_type, 65536).await;
         assert_eq!(client.has_to_linger(1), connection_type == ConnectionType::Socket);
@@ -267,7 +264,7 @@ async fn what_has_to_linger() {
 }
 
 #[tokio::test]
-async fn connections_come_and_go_without_a_trace() {
+async fn repeated_connections_leak_no_descriptors_or_files() {
     let descriptors = || std::fs::read_dir("/proc/self/fd").unwrap().count();
     for connection_type in BOTH {
         let (mut listener, options) = listen(connection_type);

@@ -1,4 +1,4 @@
-//! What a server may not name, and what must not be where it does.
+//! Paths and files that a client rejects during the handshake.
 
 use std::fs::{self, OpenOptions};
 use std::os::linux::net::SocketAddrExt;
@@ -16,7 +16,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use crate::rings::file_of;
 use crate::support::{BOTH, is_root, our_uid, overwrite, service_name};
 
-/// What a client makes of a server whose files are spoilt before it looks at them.
+/// Returns the client's error if `spoil` changes the server's files before the client opens them.
 async fn connect(connection_type: ConnectionType, spoil: impl Fn(&Path)) -> ConnectError {
     let root = std::env::temp_dir().join(service_name());
     fs::create_dir(&root).unwrap();
@@ -25,11 +25,11 @@ async fn connect(connection_type: ConnectionType, spoil: impl Fn(&Path)) -> Conn
     let mut listener = options.listen().unwrap();
     let client = ConnectOptions::new(&name).server_uids([our_uid()]).shm_root(&root);
     let connecting = tokio::spawn(async move { client.connect().await });
-    // The client's task runs only when this one waits: what it is going to open is there when
-    // the answer is, and is spoilt before it can look.
+    // The client's task runs only when this one waits. The files exist once the server has
+    // answered, so they can be changed before the client opens them.
     let mut server = listener.accept().await.unwrap().accept().await.unwrap();
     let dir = server.dir().to_owned();
-    // So that it does not hit itself.
+    // Unmap the files, so that truncating them cannot crash the server.
     let _server = server.unmap();
     spoil(&dir);
     let outcome = connecting.await.unwrap();
@@ -37,7 +37,7 @@ async fn connect(connection_type: ConnectionType, spoil: impl Fn(&Path)) -> Conn
     outcome.expect_err("must not be used")
 }
 
-/// Puts something else in the place of every kind of file there is, over both transports.
+/// Applies `put` to each kind of file of both transports, and returns the client's errors.
 async fn each_file(put: impl Fn(&Path)) -> Vec<ConnectError> {
     let mut errors = Vec::new();
     for (connection_type, channel, suffix) in [
@@ -63,14 +63,14 @@ fn all_not_opened(errors: Vec<ConnectError>) {
 }
 
 #[tokio::test]
-async fn files_that_are_missing() {
+async fn missing_files_are_an_error() {
     all_not_opened(each_file(|file| fs::remove_file(file).unwrap()).await);
 }
 
 #[tokio::test]
-async fn files_that_are_symbolic_links() {
+async fn symlinked_files_are_rejected() {
     let link = |file: &Path| {
-        // Even to what would be a good one.
+        // The link is rejected although its target is valid.
         let elsewhere = file.with_extension("moved");
         fs::rename(file, &elsewhere).unwrap();
         symlink(elsewhere, file).unwrap();
@@ -79,7 +79,7 @@ async fn files_that_are_symbolic_links() {
 }
 
 #[tokio::test]
-async fn a_directory_that_is_a_symbolic_link() {
+async fn symlinked_directory_is_rejected() {
     for connection_type in BOTH {
         let error = connect(connection_type, |dir| {
             let elsewhere = dir.with_extension("moved");
@@ -92,12 +92,12 @@ async fn a_directory_that_is_a_symbolic_link() {
 }
 
 #[tokio::test]
-async fn files_that_have_another_name_as_well() {
+async fn hard_linked_files_are_rejected() {
     all_unusable(each_file(|file| fs::hard_link(file, file.with_extension("2")).unwrap()).await);
 }
 
 #[tokio::test]
-async fn files_that_are_too_short() {
+async fn truncated_files_are_rejected() {
     let cut = |file: &Path| {
         let file = OpenOptions::new().write(true).open(file).unwrap();
         let len = file.metadata().unwrap().len();
@@ -110,7 +110,7 @@ async fn files_that_are_too_short() {
 }
 
 #[tokio::test]
-async fn files_that_are_not_regular() {
+async fn fifos_and_directories_are_rejected() {
     let fifo = |file: &Path| {
         fs::remove_file(file).unwrap();
         let mode = Mode::RUSR | Mode::WUSR;
@@ -124,9 +124,9 @@ async fn files_that_are_not_regular() {
     all_not_opened(each_file(dir).await);
 }
 
-/// Only root can give files away.
+/// Only root can change the owner of a file.
 #[tokio::test]
-async fn files_of_somebody_else() {
+async fn files_of_another_user_are_rejected() {
     if !is_root() {
         return;
     }
@@ -134,7 +134,7 @@ async fn files_of_somebody_else() {
 }
 
 #[tokio::test]
-async fn a_word_size_that_lies() {
+async fn wrong_word_size_is_rejected() {
     for word_size in [0u32, 1, 1024, 0x4000_0000, u32::MAX] {
         let spoil = |dir: &Path| overwrite(&file_of(dir, "qb-event-", "-header"), 8, word_size);
         all_unusable(vec![connect(ConnectionType::Shm, spoil).await]);
@@ -142,7 +142,7 @@ async fn a_word_size_that_lies() {
 }
 
 #[tokio::test]
-async fn a_header_that_names_another_data_file() {
+async fn header_that_names_another_data_file_is_rejected() {
     let error = connect(ConnectionType::Shm, |dir| {
         let header = OpenOptions::new().write(true).open(file_of(dir, "qb-event-", "-header"));
         header.unwrap().write_all_at(b"/etc/passwd\0", 4108).unwrap();
@@ -151,9 +151,9 @@ async fn a_header_that_names_another_data_file() {
     assert!(matches!(error, ConnectError::Path { .. }), "{error}");
 }
 
-/// Names are looked at before anything is opened: none of these exists.
+/// None of these files exists, which shows that paths are validated before anything is opened.
 #[tokio::test]
-async fn paths_that_no_server_has() {
+async fn invalid_paths_are_rejected() {
     for connection_type in BOTH {
         for (root, dir) in [
             ("/dev/shm", ".."),
@@ -166,17 +166,17 @@ async fn paths_that_no_server_has() {
             let error = named(|name| paths(connection_type, root, dir, name)).await;
             assert!(matches!(error, ConnectError::Path { .. }), "{root}/{dir}: {error}");
         }
-        // As libqb names them that makes no directory.
+        // libqb before 1.0.4 creates no directory, and sends relative names.
         let error = named(|name| paths(connection_type, ".", "qb-1-2-3-x", name)).await;
         assert!(matches!(error, ConnectError::Unsupported { .. }), "{error}");
         assert!(error.to_string().contains("1.0.4") && error.remedy().is_some(), "{error}");
-        // Another service's files.
+        // These files belong to another service.
         let error = named(|_| paths(connection_type, "/dev/shm", "qb-1-2-3-x", "another")).await;
         assert!(matches!(error, ConnectError::Path { .. }), "{error}");
     }
 }
 
-/// The paths a server with its files there would give.
+/// Returns the handshake reply of a server whose files are in `root/dir`.
 fn paths(connection_type: ConnectionType, root: &str, dir: &str, service: &str) -> Accepted {
     let path = |file: &str| format!("{root}/{dir}/{file}{service}").into_bytes();
     let (request, response, event) = match connection_type {
@@ -188,7 +188,7 @@ fn paths(connection_type: ConnectionType, root: &str, dir: &str, service: &str) 
 
 /// All files have to be in the directory of the first.
 #[tokio::test]
-async fn files_in_several_directories() {
+async fn files_in_different_directories_are_rejected() {
     let dir = Path::new("/dev/shm").join(format!("qb-{}", service_name()));
     fs::create_dir(&dir).unwrap();
     let here = dir.file_name().unwrap().to_str().unwrap();
@@ -204,7 +204,7 @@ async fn files_in_several_directories() {
     fs::remove_dir(&dir).unwrap();
 }
 
-/// What a client makes of a server with a control file, whose datagram sockets are out of reach.
+/// Returns the client's error if the control file exists but the datagram sockets are unreachable.
 pub(crate) async fn named_with_a_control_file() -> ConnectError {
     let dir = Path::new("/dev/shm").join(format!("qb-{}", service_name()));
     fs::create_dir(&dir).unwrap();
@@ -218,7 +218,7 @@ pub(crate) async fn named_with_a_control_file() -> ConnectError {
     error
 }
 
-/// What a client makes of a server that answers this.
+/// Returns the client's error if the server replies to the handshake with `answer`.
 async fn named(answer: impl Fn(&str) -> Accepted) -> ConnectError {
     let name = service_name();
     let mut padded = name.clone().into_bytes();

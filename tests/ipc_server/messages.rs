@@ -1,4 +1,4 @@
-//! What goes in comes out.
+//! Delivery of requests, responses and events.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use tokio::time::timeout;
 use crate::support::{BOTH, From, connected, next, our_uid, request, response, send, service_name};
 
 #[tokio::test]
-async fn every_size_both_ways() {
+async fn messages_up_to_the_size_limit_arrive_intact() {
     for connection_type in BOTH {
         let (mut client, mut server) = connected(connection_type, 65536).await;
         assert_eq!(client.connection_type(), connection_type);
@@ -38,9 +38,8 @@ async fn every_size_both_ways() {
     }
 }
 
-/// In any two parts, over either transport, out comes one message.
 #[tokio::test]
-async fn requests_in_two_parts() {
+async fn request_split_into_head_and_body_arrives_as_one_message() {
     for connection_type in BOTH {
         let (mut client, mut server) = connected(connection_type, 65536).await;
         let mut received = Vec::new();
@@ -53,7 +52,8 @@ async fn requests_in_two_parts() {
                 transmit.finish().unwrap();
                 server.recv(&mut received).await.unwrap();
                 assert_eq!(received, sent, "{split} of {len} bytes");
-                // Over sockets fewer fit in before the server has answered.
+                // Answer each request, because fewer fit into a socket until the server has
+                // answered.
                 server.respond(&response(8, 24)).unwrap();
                 next(&mut client, From::Responses).await;
             }
@@ -61,10 +61,10 @@ async fn requests_in_two_parts() {
     }
 }
 
-/// One message of every size that is said to be possible is; one byte more is refused before
-/// anything is sent, and harms nothing.
+/// A request of the advertised size arrives. One that is a byte longer is rejected before anything
+/// is sent, and the connection stays usable.
 #[tokio::test]
-async fn the_largest_request() {
+async fn largest_request_is_the_exact_limit() {
     for connection_type in BOTH {
         for max_msg_size in [12328, 65536, 1 << 20, 8 << 20] {
             let (mut client, mut server) = connected(connection_type, max_msg_size).await;
@@ -87,9 +87,9 @@ async fn the_largest_request() {
     }
 }
 
-/// A response is received into a buffer that was split off, and one that was not.
+/// The buffer is either empty after a split, or still holds earlier data.
 #[tokio::test]
-async fn buffers_that_are_split_off() {
+async fn receiving_replaces_the_buffer_and_keeps_split_off_messages_intact() {
     for connection_type in BOTH {
         let (mut client, mut server) = connected(connection_type, 65536).await;
         let mut out = BytesMut::new();
@@ -111,7 +111,7 @@ async fn buffers_that_are_split_off() {
     }
 }
 
-/// A server that floods a client which does not read: nothing is lost, and in order.
+/// The server floods a client that is not reading yet. Every event arrives, in order.
 #[tokio::test]
 async fn bulk_events_are_not_lost() {
     const EVENTS: i32 = 30_000;
@@ -139,7 +139,7 @@ async fn bulk_events_are_not_lost() {
 /// Events are queued up to a limit. What is queued stays in order, and there is room again when the
 /// client has read.
 #[tokio::test]
-async fn the_queue_of_events_has_an_end() {
+async fn event_queue_is_bounded() {
     for connection_type in BOTH {
         let name = service_name();
         let options = ListenOptions::new(&name).connection_type(connection_type);
@@ -158,7 +158,7 @@ async fn the_queue_of_events_has_an_end() {
         assert!(matches!(error, TransmitError::Busy), "{error}");
         let queued = server.queued_events();
         assert!((10_000 / 100..10_000 / 60).contains(&queued), "{queued} events queued");
-        // One that could never be sent does not get into the queue.
+        // An oversized event is not queued.
         let error = server.send_event(&response(0, 2 * 65536)).unwrap_err();
         assert!(matches!(error, TransmitError::TooLong { .. }), "{error}");
         let serving = tokio::spawn(async move {
@@ -177,9 +177,9 @@ async fn the_queue_of_events_has_an_end() {
     }
 }
 
-/// Those before the one that cannot be sent are.
+/// The events before the oversized one are sent.
 #[tokio::test]
-async fn a_batch_with_an_event_that_is_too_long() {
+async fn batch_stops_at_an_oversized_event() {
     for connection_type in BOTH {
         let (mut client, mut server) = connected(connection_type, 65536).await;
         let [good, long] = [response(1, 24), response(2, 2 * 65536)];
@@ -191,7 +191,7 @@ async fn a_batch_with_an_event_that_is_too_long() {
 }
 
 #[tokio::test]
-async fn events_in_batches() {
+async fn batched_events_arrive_in_order() {
     for connection_type in BOTH {
         let (mut client, mut server) = connected(connection_type, 65536).await;
         let events: Vec<_> = (0..200).map(|id| response(id, 64)).collect();
@@ -205,9 +205,8 @@ async fn events_in_batches() {
     }
 }
 
-/// An event that was sent before the client has asked anything.
 #[tokio::test]
-async fn an_event_on_creation() {
+async fn event_sent_before_the_first_request_is_delivered() {
     for connection_type in BOTH {
         let (mut client, mut server) = connected(connection_type, 65536).await;
         server.send_event(&response(1, 24)).unwrap();
@@ -269,9 +268,9 @@ async fn flow_control_holds_requests_back() {
     }
 }
 
-/// A client that sends and never reads its responses: the server gets an error, and goes on.
+/// The client never reads its responses. The server gets an error, and keeps receiving requests.
 #[tokio::test]
-async fn responses_that_nobody_reads() {
+async fn respond_returns_busy_when_the_client_does_not_read() {
     for connection_type in BOTH {
         let (mut client, mut server) = connected(connection_type, 12328).await;
         let mut received = Vec::new();
@@ -290,7 +289,7 @@ async fn responses_that_nobody_reads() {
 }
 
 #[tokio::test]
-async fn the_other_side_is_known() {
+async fn both_sides_know_the_peer_credentials() {
     for connection_type in [ConnectionType::Shm, ConnectionType::Socket] {
         let (client, server) = connected(connection_type, 65536).await;
         for peer in [client.peer(), server.peer()] {

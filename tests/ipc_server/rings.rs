@@ -1,4 +1,4 @@
-//! Either side writes into the shared files what it should not.
+//! Peers that corrupt the shared rings.
 
 use std::path::{Path, PathBuf};
 
@@ -26,9 +26,8 @@ pub(crate) fn file_of(dir: &Path, channel: &str, suffix: &str) -> PathBuf {
     files.find(wanted).unwrap()
 }
 
-/// What a server may have done to the rings, once the client has them.
 #[tokio::test]
-async fn rings_that_a_server_breaks_while_in_use() {
+async fn client_detects_a_ring_corrupted_while_in_use() {
     let spoils: [(&str, &str, u64, u32); 7] = [
         ("qb-event-", "-header", WRITE_PT, 0xffff_fff0),
         ("qb-event-", "-header", SEMAPHORE, 3), // tokens without chunks
@@ -57,9 +56,8 @@ async fn rings_that_a_server_breaks_while_in_use() {
     }
 }
 
-/// What a client may have done to them, seen from the server.
 #[tokio::test]
-async fn rings_that_a_client_breaks_while_in_use() {
+async fn server_detects_a_ring_corrupted_while_in_use() {
     let spoils: [(&str, &str, u64, u32); 6] = [
         ("qb-request-", "-header", WRITE_PT, 0xffff_fff0),
         ("qb-request-", "-header", SEMAPHORE, 3),
@@ -92,10 +90,9 @@ async fn rings_that_a_client_breaks_while_in_use() {
     }
 }
 
-/// The length of a ring is read once, and the paths are not read again: what becomes of them later
-/// changes nothing for either side.
+/// Each side reads a ring's length and paths only while it opens the ring.
 #[tokio::test]
-async fn lengths_and_paths_that_change_later_mean_nothing() {
+async fn later_changes_to_the_ring_length_and_paths_are_ignored() {
     let (mut client, mut server) = connected(ConnectionType::Shm, 65536).await;
     for channel in ["qb-request-", "qb-response-", "qb-event-"] {
         let header = header(server.dir(), channel);
@@ -104,7 +101,7 @@ async fn lengths_and_paths_that_change_later_mean_nothing() {
         }
     }
     let mut out = Vec::new();
-    // Several times around the rings.
+    // These messages wrap around the rings several times.
     for id in 0..300 {
         send(&mut client, &request(id, 4000));
         server.recv(&mut out).await.unwrap();
@@ -116,9 +113,8 @@ async fn lengths_and_paths_that_change_later_mean_nothing() {
     }
 }
 
-/// Reference counts and flow control that lie stop requests at most.
 #[tokio::test]
-async fn counts_that_lie_stop_requests_at_most() {
+async fn corrupt_reference_count_or_flow_control_stops_only_requests() {
     let offsets = [(file::REF_COUNT, 0), (file::REF_COUNT, u32::MAX), (file::FLOW_CONTROL, 1)];
     for (offset, value) in offsets {
         let (mut client, mut server) = connected(ConnectionType::Shm, 65536).await;

@@ -36,7 +36,7 @@ pub(crate) fn is_root() -> bool {
     is_root
 }
 
-/// A service, and how to connect to it.
+/// Listens on a new service. Returns the listener and the options for connecting to it.
 pub(crate) fn listen(connection_type: ConnectionType) -> (Listener, ConnectOptions) {
     let name = service_name();
     let options = ListenOptions::new(&name).connection_type(connection_type);
@@ -44,7 +44,7 @@ pub(crate) fn listen(connection_type: ConnectionType) -> (Listener, ConnectOptio
     (options.listen().unwrap(), client)
 }
 
-/// A connection, both sides of it.
+/// Returns both sides of a new connection.
 pub(crate) async fn connected(
     connection_type: ConnectionType,
     max_msg_size: u32,
@@ -105,7 +105,8 @@ pub(crate) async fn next(connection: &mut Connection, from: From) -> BytesMut {
     out
 }
 
-/// Directories in shared memory that this process has made, for itself.
+/// Returns the directories in /dev/shm of connections whose client and server are both this
+/// process.
 pub(crate) fn shm_dirs() -> Vec<PathBuf> {
     let pid = std::process::id();
     let prefix = format!("qb-{pid}-{pid}-");
@@ -117,7 +118,7 @@ pub(crate) fn shm_dirs() -> Vec<PathBuf> {
     paths.filter(ours).collect()
 }
 
-/// Writes into a file, past the code that has it mapped.
+/// Writes to a file directly, bypassing the code that has mapped it.
 pub(crate) fn overwrite(file: &Path, offset: u64, value: u32) {
     let file = std::fs::OpenOptions::new().write(true).open(file).unwrap();
     std::os::unix::fs::FileExt::write_all_at(&file, &value.to_ne_bytes(), offset).unwrap();

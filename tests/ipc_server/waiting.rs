@@ -1,4 +1,4 @@
-//! What wakes a client that waits.
+//! Wake-ups of a waiting client.
 
 use std::future::poll_fn;
 use std::task::Poll;
@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::support::{BOTH, connected, request, response, send};
 
-/// Whether it has rung already.
+/// Returns whether a wake-up is pending.
 async fn has_rung(client: &Connection) -> bool {
     poll_fn(|cx| Poll::Ready(client.poll_rung(cx).is_ready())).await
 }
@@ -20,13 +20,13 @@ async fn rings(client: &Connection) -> Result<Rung, ChannelError> {
     poll_fn(|cx| client.poll_rung(cx)).await
 }
 
-/// Waits until nothing rings any more on a connection.
+/// Consumes all pending wake-ups.
 async fn come_to_rest(client: &Connection) {
     while has_rung(client).await {}
 }
 
 #[tokio::test]
-async fn a_response_rings_an_event_rings_and_so_does_the_end() {
+async fn response_event_and_disconnect_each_wake_the_client() {
     for connection_type in BOTH {
         let (mut client, mut server) = connected(connection_type, 65536).await;
         come_to_rest(&client).await;
@@ -37,7 +37,7 @@ async fn a_response_rings_an_event_rings_and_so_does_the_end() {
             server
         };
         let (rung, mut server) = tokio::join!(rings(&client), answering);
-        // Over shared memory responses and events ring alike.
+        // Over shared memory, a wake-up does not distinguish responses from events.
         let for_response = match connection_type {
             ConnectionType::Socket => Rung::Response,
             _ => Rung::Any,
@@ -86,9 +86,9 @@ async fn messages_are_received_before_the_close() {
     }
 }
 
-/// Each request takes a write, and the setup socket has room for far fewer.
+/// Each request needs a write to the setup socket, whose buffer holds far fewer than `COUNT`.
 #[tokio::test]
-async fn requests_that_had_to_wait_are_sent_by_any_use_of_the_connection() {
+async fn any_use_of_the_connection_flushes_deferred_requests() {
     const COUNT: i32 = 5000;
     let uses: [fn(&mut Connection, &mut std::task::Context<'_>); 5] = [
         |client, _| client.transmit().finish().unwrap(),
