@@ -1,4 +1,4 @@
-//! Clusters that are administered: constraints, policies, first starts, and the time to recover.
+//! Administration of a cluster: constraints, policies, first starts, and recovery times.
 
 use fastrand::Rng;
 
@@ -21,7 +21,7 @@ pub(super) const PROMOTION: Time = 2000;
 pub(super) const BOTH_MODES: [Setup; 2] = [Setup::NORMAL, Setup::STRICT];
 
 impl World {
-    /// How long it takes from now until a primary other than `old` takes writes.
+    /// Runs until a primary other than `old` takes writes, and returns the elapsed time.
     pub(super) fn time_to_replace(&mut self, old: usize) -> Time {
         let begun = self.now;
         let is_replaced = |world: &Self| {
@@ -113,7 +113,7 @@ fn a_refused_primary_can_be_forced() {
 }
 
 #[test]
-fn a_primary_that_was_stopped_in_order_returns_although_the_others_are_banned() {
+fn a_cleanly_stopped_primary_returns_although_the_others_are_banned() {
     let by_restart = Setup { gate: Gate::Process, ..Setup::NORMAL };
     let external = Setup { managed: false, ..Setup::NORMAL };
     for setup in [Setup::NORMAL, Setup::STRICT, by_restart, external] {
@@ -230,7 +230,7 @@ fn an_earlier_failure_or_a_warning_does_not_delay_a_failover() {
     });
 }
 
-/// Something happens to n1 shortly before the primary is lost. n2 remains able to take over.
+/// A fault hits n1 shortly before the primary is lost. n2 remains able to take over.
 fn failover_after_trouble(seed: u64) -> Schedule {
     let mut rng = Rng::with_seed(seed);
     let setup = Setup {

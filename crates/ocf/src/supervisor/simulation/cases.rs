@@ -1,4 +1,4 @@
-//! Single situations, for what the random schedules do not judge: availability and messages.
+//! Fixed scenarios for availability and messages, which the random schedules do not check.
 
 use confd_ha::{ErrorCode, HaEvent};
 
@@ -10,7 +10,7 @@ use crate::outcome::{Code, Outcome};
 use crate::parameters::Gate;
 use crate::supervisor::protocol::{Event, Request};
 
-/// Each fault is followed by so much time.
+/// Injects each fault into a healthy cluster, and runs for the given time after it.
 pub(super) fn after(setup: Setup, faults: &[(Kind, usize, Time)]) -> World {
     let mut world = World::new(setup, 1);
     for (kind, node, time) in faults {
@@ -29,7 +29,7 @@ impl World {
         assert!(found == code && reason.contains(text), "{found:?} {reason}");
     }
 
-    /// For how long within the next `time` no writes are taken.
+    /// Runs for `time`, and returns for how long no writes were taken.
     pub(super) fn outage(&mut self, time: Time) -> Time {
         let step = |_| {
             self.run(100);
@@ -61,7 +61,7 @@ fn a_planned_switchover_loses_nothing() {
 }
 
 #[test]
-fn nothing_waits_for_a_slow_start() {
+fn a_slow_daemon_start_does_not_delay_a_failover() {
     for setup in [Setup::NORMAL, Setup::STRICT, Setup { managed: false, ..Setup::NORMAL }] {
         for (kind, node) in [(Move, 1), (Crash, 0), (Standby, 0), (WipeDatabase, 0)] {
             let world = after(Setup { launch: 12_000, ..setup }, &[(kind, node, 2000)]);
@@ -71,7 +71,7 @@ fn nothing_waits_for_a_slow_start() {
 }
 
 #[test]
-fn the_cluster_goes_on_while_one_fault_lasts() {
+fn the_cluster_takes_writes_while_one_fault_lasts() {
     for setup in [Setup::NORMAL, Setup::STRICT] {
         for kind in [Unplug, Isolate, Hang, CutReplication(!0, 0), Standby, KillSupervisor] {
             for (nodes, node) in [(3, 0), (3, 1), (2, 0), (2, 1)] {
@@ -89,7 +89,7 @@ fn a_node_that_is_behind_is_not_promoted() {
 }
 
 #[test]
-fn nor_is_it_when_the_better_node_crashes_during_its_promotion() {
+fn a_node_that_is_behind_is_not_promoted_when_the_better_node_crashes_during_promotion() {
     let faults = [(KillSupervisor, 0, 10), (Reset, 1, 3000), (Unplug, 0, 0)];
     let mut world = after(Setup { launch: 12_000, ..Setup::NORMAL }, &faults);
     assert!((0..10_000).any(|_| {
@@ -162,7 +162,7 @@ fn a_second_bootstrap_does_not_overwrite_a_stale_survivor() {
 }
 
 #[test]
-fn a_reinstalled_node_is_not_taken_for_the_in_sync_one_that_it_was() {
+fn a_reinstalled_node_does_not_count_as_in_sync() {
     let setup =
         Setup { managed: false, tick: 1000, detection: 3600, fencing: 25_000, ..Setup::NORMAL };
     let faults = vec![(0, (Unplug, 1)), (12_846, (Standby, 0)), (70_146, (Reinstall, 2))];
@@ -171,7 +171,7 @@ fn a_reinstalled_node_is_not_taken_for_the_in_sync_one_that_it_was() {
 }
 
 #[test]
-fn a_node_that_never_closes_leads_alone_until_the_others_follow() {
+fn an_always_open_primary_starts_as_the_only_in_sync_node() {
     let mut world = World::new(Setup { stays_open: true, ..Setup::NORMAL }, 1);
     world.inject((Unplug, 0));
     let primary = (0..10_000).find_map(|_| {
@@ -289,7 +289,7 @@ fn a_primary_below_min_in_sync_is_closed() {
 }
 
 #[test]
-fn one_late_answer_is_not_a_failure_but_two_are() {
+fn a_hung_primary_is_replaced_only_after_two_late_answers() {
     for (pause, primary_stays) in [(4000, true), (7000, false)] {
         let mut world = after(Setup::NORMAL, &[(Hang, 0, 0)]);
         world.ask(0, Request::Probe);
@@ -341,7 +341,7 @@ fn a_probe_restores_the_scores_that_pacemaker_has_forgotten() {
 }
 
 #[test]
-fn so_does_the_supervisor_without_any_action() {
+fn the_supervisor_restores_forgotten_scores_without_a_probe() {
     let mut world = after(Setup::NORMAL, &[]);
     world.is_held = true;
     world.nodes().for_each(|node| world.inject((EraseFromCib, node)));
@@ -350,7 +350,7 @@ fn so_does_the_supervisor_without_any_action() {
 }
 
 #[test]
-fn nodes_in_sync_say_that_none_is_promoted() {
+fn in_sync_nodes_report_that_no_node_is_promoted() {
     let mut world = after(Setup::NORMAL, &[]);
     world.is_held = true;
     world.expect(0, Request::Demote, Code::Success, "");
@@ -361,7 +361,7 @@ fn nodes_in_sync_say_that_none_is_promoted() {
 }
 
 #[test]
-fn a_disk_that_went_back_does_not_win() {
+fn a_rolled_back_disk_does_not_overwrite_newer_data() {
     use NoQuorum::{Demote, Stop};
     for (kind, no_quorum) in [(RollBack, Demote), (RollBack, Stop), (LoseTail, Demote)] {
         for setup in [Setup::NORMAL, Setup::STRICT] {
@@ -385,7 +385,7 @@ fn an_order_that_the_daemon_has_missed_is_repeated() {
 #[test]
 fn a_primary_that_cannot_open_is_replaced() {
     for setup in [Setup::NORMAL, Setup::STRICT, Setup { gate: Gate::Process, ..Setup::NORMAL }] {
-        // Pacemaker goes on preferring that node.
+        // Pacemaker keeps preferring n1.
         let mut world = after(setup, &[(BreakOpening, 1, 0), (Move, 1, 25_000)]);
         assert_eq!(world.outage(120_000), 0, "{setup:?}");
         world.repair();
@@ -396,7 +396,7 @@ fn a_primary_that_cannot_open_is_replaced() {
 }
 
 #[test]
-fn but_not_by_one_that_cannot_either() {
+fn a_primary_that_cannot_open_stays_if_no_other_node_can_open() {
     let faults = [(BreakOpening, 0, 0), (BreakOpening, 1, 0), (Move, 1, 90_000)];
     let mut world = after(Setup { nodes: 2, ..Setup::NORMAL }, &faults);
     let primary = world.primary().unwrap();
@@ -418,7 +418,7 @@ fn a_copy_that_keeps_failing_seldom_blocks_the_primary() {
 
 #[test]
 fn a_failure_is_counted_once() {
-    // Fencing holds up the recovery, so that a monitor falls before it.
+    // Fencing delays the recovery, so that a monitor runs before it.
     for delay in (0..10_000).step_by(500) {
         let faults = [(Heal, 0, delay), (Unplug, 0, 8500), (Crash, 1, 30_000)];
         let world = after(Setup { fencing: 8000, ..Setup::STRICT }, &faults);
@@ -427,7 +427,7 @@ fn a_failure_is_counted_once() {
 }
 
 #[test]
-fn strict_durability_says_how_many_nodes_it_needs() {
+fn strict_durability_reports_how_many_nodes_it_needs() {
     let mut world = after(Setup::STRICT, &[(Standby, 1, 10_000)]);
     world.expect(0, Request::Probe, Code::DegradedPromoted, "2 of 3 nodes, and has none to spare");
     world.inject((Standby, 0));
@@ -516,7 +516,7 @@ fn a_restored_primary_does_not_win_after_all_nodes_were_down() {
 }
 
 #[test]
-fn a_primary_that_hung_is_not_recorded_as_one_that_ended() {
+fn a_hang_is_not_recorded_as_a_crash() {
     let world = after(Setup::STRICT, &[(Hang, 0, 40_000)]);
     assert_eq!(world.hosts[0].last_failure, "the daemon does not answer");
 }

@@ -12,7 +12,7 @@ use crate::supervisor::protocol::Request;
 /// How long a supervisor may take to close its node.
 const REACTION: Time = 100;
 
-/// The same for one that has just started.
+/// How long a supervisor that has just started may take to close its node.
 const STARTUP: Time = 3300;
 
 /// How closely the nodes can tell who followed for longer, if one of them lost its daemon.
@@ -21,7 +21,7 @@ const RESOLUTION: Time = 1400;
 /// How long a cluster may neither take writes nor say why.
 const LIVENESS: Time = 120_000;
 
-/// How messages name an outage, and how they name its remedy.
+/// Phrases with which messages name an outage and its remedy.
 const CAUSES: &[&str] =
     &["cannot promote", "no node is promoted", "writes are blocked", "rules cannot be applied"];
 const REMEDIES: &[&str] = &[": start ", ": set ", ": let ", ": check ", ": fix ", ": end "];
@@ -29,12 +29,12 @@ const REMEDIES: &[&str] = &[": start ", ": set ", ": let ", ": check ", ": fix "
 #[derive(Default)]
 pub(super) struct Checker {
     pub(super) writes: BTreeMap<u64, Write>,
-    /// Something other than a planned move has happened.
+    /// Whether a fault other than a planned move was injected.
     pub(super) had_fault: bool,
-    /// Something has happened after which the cluster may wait for an operator.
+    /// Whether a fault was injected after which the cluster may wait for an operator.
     pub(super) may_need_operator: bool,
     pub(super) cib_went_back: bool,
-    /// A node has forgotten what it had promised to remember.
+    /// Whether a rollback has reverted the state that a node had stored.
     pub(super) ledger_went_back: bool,
     /// The ledger of an operator's last decision.
     pub(super) forced: Option<Ledger>,
@@ -43,7 +43,7 @@ pub(super) struct Checker {
     pub(super) reached: BTreeSet<Situation>,
 }
 
-/// What the random schedules have to reach, beyond injecting their faults.
+/// A situation that the random schedules have to reach.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(super) enum Situation {
     PromotionBesidePausedNode,
@@ -60,9 +60,10 @@ pub(super) struct Write {
     pub(super) at: Time,
     node: usize,
     pub(super) by_primary: bool,
-    /// A disk has lost it. Only a node that kept running is certain to be preferred for having it.
+    /// A disk has lost this write. Only a node that kept running is certain to be preferred for
+    /// having it.
     pub(super) forgotten: bool,
-    /// It was acknowledged before a supervisor could react.
+    /// The write was acknowledged before a supervisor could react.
     pub(super) at_risk: bool,
     /// Only the CIB told a majority of nodes about the in-sync set.
     needs_cib: bool,
@@ -82,7 +83,8 @@ impl World {
         let is_surprised =
             daemon.surprised_at.is_some_and(|at| is_blind || self.now <= at + REACTION);
         let at_risk = !self.setup.strict && self.checker.had_fault && is_surprised;
-        let informed = self.hosts.iter().filter(|it| it.disk.stored.ledger >= host.disk.cib.1);
+        let informed =
+            self.hosts.iter().filter(|other| other.disk.stored.ledger >= host.disk.cib.1);
         let nodes = self.hosts.len();
         let needs_cib = !self.setup.strict && nodes > 2 && informed.count() <= nodes / 2;
         let had_quorum = self.now <= host.quorate_at + 2 * REACTION;
@@ -118,13 +120,16 @@ impl World {
             let missed =
                 theirs.data.difference(&disk.data).filter_map(|id| self.checker.writes.get(id));
             let kept_running = self.hosts[*other].marks.contains(&Mark::Current)
-                && self.hosts[*other].daemon.as_ref().is_some_and(|it| it.was_in_sync && !it.hung);
+                && self.hosts[*other]
+                    .daemon
+                    .as_ref()
+                    .is_some_and(|daemon| daemon.was_in_sync && !daemon.hung);
             let mut missed = missed.filter(|write| {
                 write.by_primary && write.node != *other && (kept_running || !write.forgotten)
             });
             let Some(first) = missed.next() else { return false };
-            // A node is credited only while it has a supervisor, unless it has kept running and
-            // either was paused, or this one is its primary.
+            // A node counts as following only while it has a supervisor. The exception is a node
+            // that has kept running, and either was paused or had the promoted node as its primary.
             let was_paused = self.hosts[*other].marks.contains(&Mark::Paused);
             let is_credited =
                 if kept_running && first.forgotten && (was_paused || first.node == node) {
@@ -133,7 +138,11 @@ impl World {
                     !self.was_unsupervised(*other, first.at.saturating_sub(STARTUP))
                 };
             missed.last().is_some_and(|last| last.at > first.at + RESOLUTION)
-                && disk.stored.ledger.as_ref().is_some_and(|it| it.in_sync.contains(&name(*other)))
+                && disk
+                    .stored
+                    .ledger
+                    .as_ref()
+                    .is_some_and(|ledger| ledger.in_sync.contains(&name(*other)))
                 && !theirs.stored.outdated
                 && is_credited
         };
@@ -158,10 +167,11 @@ impl World {
 
     /// Whether `crm_mon` shows why no writes are taken, and what to do about it.
     fn explains_outage(&self) -> bool {
-        let is_quorate = |node: &usize| self.hosts[*node].corosync.is_some_and(|it| it.quorate);
+        let is_quorate =
+            |node: &usize| self.hosts[*node].corosync.is_some_and(|corosync| corosync.quorate);
         let hosts = self.nodes().filter(is_quorate).map(|node| &self.hosts[node]);
         let has_both = |reason: &str| {
-            [CAUSES, REMEDIES].iter().all(|words| words.iter().any(|it| reason.contains(it)))
+            [CAUSES, REMEDIES].iter().all(|words| words.iter().any(|word| reason.contains(word)))
         };
         // Pacemaker itself shows a lack of quorum, nodes in standby or maintenance, and failures.
         hosts.clone().all(|host| host.outside.standby || host.outside.maintenance)
@@ -176,13 +186,15 @@ impl World {
         while !self.takes_writes() && !self.explains_outage() && self.violation.is_none() {
             self.run(100);
             if self.now > deadline {
-                let shown = Vec::from_iter(self.hosts.iter().map(|it| it.resource.warning.clone()));
+                let shown =
+                    Vec::from_iter(self.hosts.iter().map(|host| host.resource.warning.clone()));
                 self.violate(format_args!("no writes, and crm_mon shows only {shown:?}"));
             }
         }
     }
 
-    /// One open primary, and all others in sync and, by default, readable.
+    /// Whether one primary is open and all other nodes are in sync. Under normal durability, they
+    /// also have to be readable.
     pub(super) fn is_healthy(&self) -> bool {
         let Some(primary) = self.primary().filter(|node| self.is_open(*node)) else { return false };
         let data = &self.hosts[primary].disk.data;
@@ -200,12 +212,12 @@ impl World {
                     || (node != primary && host.marks.contains(&Mark::CannotOpen)))
                 && host.disk.stored.ledger == host.disk.cib.1
                 && !host.resource.has_malformed_record
-                && host.disk.cib.1.as_ref().is_some_and(|it| it.in_sync.len() == self.hosts.len())
+                && host.disk.cib.1.as_ref().is_some_and(|cib| cib.in_sync.len() == self.hosts.len())
                 && host.disk.data == *data
         })
     }
 
-    /// Gives up on the writes that none of these nodes has.
+    /// Stops tracking the writes that none of the kept nodes has.
     pub(super) fn keep_only_writes_on(&mut self, is_kept: impl Fn(usize) -> bool) {
         let hosts = self.hosts.iter().enumerate().filter(|(node, _)| is_kept(*node));
         self.checker
@@ -219,12 +231,18 @@ impl World {
     }
 
     pub(super) fn check_data(&mut self) {
-        let is_excused = |it: &Write| {
+        let is_excused = |write: &Write| {
             let Checker { cib_went_back, ledger_went_back, .. } = self.checker;
-            it.at_risk || it.forgotten || ledger_went_back || (it.needs_cib && cib_went_back)
+            write.at_risk
+                || write.forgotten
+                || ledger_went_back
+                || (write.needs_cib && cib_went_back)
         };
-        let lost: Vec<_> =
-            self.lost().filter(|it| !is_excused(it)).map(|it| (it.node, it.at)).collect();
+        let lost: Vec<_> = self
+            .lost()
+            .filter(|write| !is_excused(write))
+            .map(|write| (write.node, write.at))
+            .collect();
         if let Some((node, at)) = lost.first() {
             self.violate(format_args!(
                 "{} writes are lost, the first taken by n{node} at {at}",

@@ -30,9 +30,9 @@ pub(super) struct Daemon {
     pub(super) phase2: bool,
     pub(super) suspended: bool,
     pub(super) hung: bool,
-    /// This process has been a secondary.
+    /// Whether this process has ever been a secondary.
     pub(super) was_in_sync: bool,
-    /// When it last lost its primary or a secondary without being ordered to.
+    /// When the daemon last lost its primary or a secondary without being ordered to.
     pub(super) surprised_at: Option<Time>,
     /// The write that its client waits for.
     commit: Option<u64>,
@@ -47,9 +47,9 @@ impl Daemon {
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum Socket {
     Open,
-    /// The peer notices once the network lets it.
+    /// The socket is closed, and the peer notices once the network delivers the close.
     Closed,
-    /// The peer is not told.
+    /// The socket is gone, and the peer is not notified.
     Lost,
 }
 
@@ -67,8 +67,9 @@ pub(super) struct Connection {
     at_primary: Socket,
     at_secondary: Socket,
     stage: Stage,
-    /// When the daemons, and when their kernels, last heard each other.
+    /// When the daemons last heard each other.
     heard_at: Time,
+    /// When the kernels last heard each other.
     acked_at: Time,
 }
 
@@ -84,28 +85,31 @@ impl World {
     }
 
     pub(super) fn status(&self, node: usize) -> Output {
-        let served = self.connections.iter().filter(|it| it.is_served_by(node));
+        let served = self.connections.iter().filter(|connection| connection.is_served_by(node));
         Output::Daemon(match &self.hosts[node].daemon {
             None => DaemonState::Gone,
             Some(daemon) if daemon.suspended => return Output::Suspended,
             Some(daemon) => match daemon.role {
                 Role::None | Role::Copying => DaemonState::NoRole,
-                Role::Primary => {
-                    DaemonState::Primary(served.map(|it| name(it.secondary)).collect())
-                }
+                Role::Primary => DaemonState::Primary(
+                    served.map(|connection| name(connection.secondary)).collect(),
+                ),
                 Role::Secondary(primary) => DaemonState::Secondary(name(primary)),
             },
         })
     }
 
-    /// The kernel only retransmits if there is something to send.
+    /// Returns the peers whose connections are stalled. The kernel retransmits only if there is
+    /// something to send.
     pub(super) fn stalled(&self, node: usize) -> Names {
-        let has_commit = self.hosts[node].daemon.as_ref().is_some_and(|it| it.commit.is_some());
-        let silent = self.connections.iter().filter(|it| it.acked_at + 3000 < self.now);
-        let peer = |it: &Connection| match it.stage {
-            Stage::Connecting => (it.secondary == node).then_some(it.primary),
+        let has_commit =
+            self.hosts[node].daemon.as_ref().is_some_and(|daemon| daemon.commit.is_some());
+        let silent =
+            self.connections.iter().filter(|connection| connection.acked_at + 3000 < self.now);
+        let peer = |connection: &Connection| match connection.stage {
+            Stage::Connecting => (connection.secondary == node).then_some(connection.primary),
             Stage::InSync if !has_commit => None,
-            _ => it.is_served_by(node).then_some(it.secondary),
+            _ => connection.is_served_by(node).then_some(connection.secondary),
         };
         silent.filter_map(peer).map(name).collect()
     }
@@ -113,7 +117,7 @@ impl World {
     pub(super) fn launch(&mut self, node: usize) {
         self.kill_daemon(node);
         if !self.setup.managed {
-            // A unit's ExecStartPre.
+            // This models the `ExecStartPre` of the systemd unit.
             self.hosts[node].firewall_closed = true;
             self.with_files(node, |store, _| store.inspect().unwrap());
         }
@@ -139,17 +143,22 @@ impl World {
 
     pub(super) fn kill_daemon(&mut self, node: usize) {
         self.hosts[node].daemon = None;
-        if self.hosts[node].process.as_mut().is_some_and(|it| mem::take(&mut it.subscribed)) {
+        if self.hosts[node]
+            .process
+            .as_mut()
+            .is_some_and(|process| mem::take(&mut process.subscribed))
+        {
             self.send(node, Event::Subscription(Subscription::Absent));
         }
         self.drop_connections(node, true);
     }
 
     pub(super) fn drop_connections(&mut self, node: usize, tells_peer: bool) {
-        for it in &mut self.connections {
-            for (owner, socket) in
-                [(it.primary, &mut it.at_primary), (it.secondary, &mut it.at_secondary)]
-            {
+        for connection in &mut self.connections {
+            for (owner, socket) in [
+                (connection.primary, &mut connection.at_primary),
+                (connection.secondary, &mut connection.at_secondary),
+            ] {
                 if owner == node && *socket != Socket::Lost {
                     *socket = if tells_peer { Socket::Closed } else { Socket::Lost };
                 }
@@ -159,7 +168,8 @@ impl World {
     }
 
     pub(super) fn set_role(&mut self, node: usize, role: Role) {
-        let Some(daemon) = self.hosts[node].daemon.as_mut().filter(|it| it.role != role) else {
+        let Some(daemon) = self.hosts[node].daemon.as_mut().filter(|daemon| daemon.role != role)
+        else {
             return;
         };
         daemon.commit = None;
@@ -188,18 +198,20 @@ impl World {
     }
 
     pub(super) fn disconnect(&mut self, primary: usize, secondary: usize) {
-        let is_it = |it: &&mut Connection| it.is_served_by(primary) && it.secondary == secondary;
-        if let Some(it) = self.connections.iter_mut().find(is_it) {
+        let is_target = |connection: &&mut Connection| {
+            connection.is_served_by(primary) && connection.secondary == secondary
+        };
+        if let Some(connection) = self.connections.iter_mut().find(is_target) {
             // The kernel does not repeat its FIN for ever.
-            let is_cut = it.acked_at + 1000 < self.now;
-            it.at_primary = if is_cut { Socket::Lost } else { Socket::Closed };
+            let is_cut = connection.acked_at + 1000 < self.now;
+            connection.at_primary = if is_cut { Socket::Lost } else { Socket::Closed };
             self.emit(primary, HaEvent::SecondaryDied(Node::new(name(secondary).as_str(), "")));
         }
-        // A commit that waited for it is acknowledged before the supervisor can react.
+        // A commit that waited for this secondary is acknowledged before the supervisor can react.
         self.replicate();
     }
 
-    /// Something resets a secondary's connection.
+    /// Resets a secondary's connection to its primary.
     pub(super) fn reset(&mut self, node: usize) {
         if matches!(self.role(node), Some(Role::Secondary(_) | Role::Copying))
             && self.is_awake(node)
@@ -216,7 +228,7 @@ impl World {
             Role::Copying => self.emit(node, HaEvent::BeSecondaryResult(Err(reason))),
             _ => self.emit(node, HaEvent::NoPrimary { reason }),
         }
-        // A client that is quicker than any supervisor.
+        // A client writes before any supervisor can react.
         self.write_to(node);
     }
 
@@ -232,7 +244,8 @@ impl World {
 
     pub(super) fn is_open(&self, node: usize) -> bool {
         let host = &self.hosts[node];
-        !host.firewall_closed && host.daemon.as_ref().is_some_and(|it| it.phase2 && !it.is_frozen())
+        !host.firewall_closed
+            && host.daemon.as_ref().is_some_and(|daemon| daemon.phase2 && !daemon.is_frozen())
     }
 
     fn passes(&self, from: usize, to: usize) -> bool {
@@ -246,7 +259,8 @@ impl World {
     fn write_to(&mut self, node: usize) {
         let (id, is_open) = (self.id(), self.is_open(node));
         let host = &mut self.hosts[node];
-        let Some(daemon) = host.daemon.as_mut().filter(|it| is_open && it.commit.is_none()) else {
+        let Some(daemon) = host.daemon.as_mut().filter(|daemon| is_open && daemon.commit.is_none())
+        else {
             return;
         };
         if matches!(daemon.role, Role::Primary | Role::None) {
@@ -259,72 +273,92 @@ impl World {
         for index in 0..self.connections.len() {
             self.connections[index] = self.advance(self.connections[index]);
         }
-        self.connections
-            .retain(|it| it.at_primary == Socket::Open || it.at_secondary == Socket::Open);
+        self.connections.retain(|connection| {
+            connection.at_primary == Socket::Open || connection.at_secondary == Socket::Open
+        });
         for node in self.nodes() {
-            let waits =
-                self.connections.iter().any(|it| it.is_served_by(node) && !self.is_working(it));
-            let daemon = self.hosts[node].daemon.as_mut().filter(|it| !waits && !it.is_frozen());
-            if let Some(id) = daemon.and_then(|it| it.commit.take()).filter(|_| self.is_open(node))
+            let waits = self
+                .connections
+                .iter()
+                .any(|connection| connection.is_served_by(node) && !self.is_working(connection));
+            let daemon =
+                self.hosts[node].daemon.as_mut().filter(|daemon| !waits && !daemon.is_frozen());
+            if let Some(id) =
+                daemon.and_then(|daemon| daemon.commit.take()).filter(|_| self.is_open(node))
             {
                 self.acknowledge(node, id);
             }
         }
     }
 
-    fn is_intact(&self, it: &Connection) -> bool {
-        (it.at_primary, it.at_secondary) == (Socket::Open, Socket::Open)
-            && self.passes(it.primary, it.secondary)
-            && self.passes(it.secondary, it.primary)
-            && [it.primary, it.secondary].iter().all(|node| !self.hosts[*node].outside.small_mtu)
+    fn is_intact(&self, connection: &Connection) -> bool {
+        (connection.at_primary, connection.at_secondary) == (Socket::Open, Socket::Open)
+            && self.passes(connection.primary, connection.secondary)
+            && self.passes(connection.secondary, connection.primary)
+            && [connection.primary, connection.secondary]
+                .iter()
+                .all(|node| !self.hosts[*node].outside.small_mtu)
     }
 
-    fn is_working(&self, it: &Connection) -> bool {
-        self.is_intact(it) && self.is_awake(it.primary) && self.is_awake(it.secondary)
+    fn is_working(&self, connection: &Connection) -> bool {
+        self.is_intact(connection)
+            && self.is_awake(connection.primary)
+            && self.is_awake(connection.secondary)
     }
 
-    fn advance(&mut self, mut it: Connection) -> Connection {
-        let Connection { primary, secondary, .. } = it;
-        let is_overdue = self.setup.tick > 0 && it.heard_at + 3 * self.setup.tick < self.now;
-        if it.stage == Stage::Connecting {
-            return self.connect(it, is_overdue);
+    fn advance(&mut self, mut connection: Connection) -> Connection {
+        let Connection { primary, secondary, .. } = connection;
+        let is_overdue =
+            self.setup.tick > 0 && connection.heard_at + 3 * self.setup.tick < self.now;
+        if connection.stage == Stage::Connecting {
+            return self.connect(connection, is_overdue);
         }
-        if self.is_intact(&it) {
-            it.acked_at = self.now;
+        if self.is_intact(&connection) {
+            connection.acked_at = self.now;
         }
-        if self.is_working(&it) {
-            return self.transfer(Connection { heard_at: self.now, ..it });
+        if self.is_working(&connection) {
+            return self.transfer(Connection { heard_at: self.now, ..connection });
         }
         // Strict durability drops FIN and RST on their way to the primary.
-        let is_told = it.at_secondary == Socket::Closed
+        let is_told = connection.at_secondary == Socket::Closed
             && self.passes(secondary, primary)
             && !self.setup.strict;
-        if it.at_primary == Socket::Open && self.is_awake(primary) && (is_told || is_overdue) {
-            it.at_primary = Socket::Closed;
+        if connection.at_primary == Socket::Open
+            && self.is_awake(primary)
+            && (is_told || is_overdue)
+        {
+            connection.at_primary = Socket::Closed;
             self.hosts[primary].daemon.as_mut().unwrap().surprised_at = Some(self.now);
             self.emit(primary, HaEvent::SecondaryDied(Node::new(name(secondary).as_str(), "")));
         }
-        let is_told = it.at_primary == Socket::Closed && self.passes(primary, secondary);
-        if it.at_secondary == Socket::Open && self.is_awake(secondary) && (is_told || is_overdue) {
-            it.at_secondary = Socket::Closed;
+        let is_told = connection.at_primary == Socket::Closed && self.passes(primary, secondary);
+        if connection.at_secondary == Socket::Open
+            && self.is_awake(secondary)
+            && (is_told || is_overdue)
+        {
+            connection.at_secondary = Socket::Closed;
             self.lose_primary(
                 secondary,
                 if is_overdue { ErrorCode::HaNoTick } else { ErrorCode::HaClosed },
             );
         }
-        it
+        connection
     }
 
-    fn connect(&mut self, mut it: Connection, is_overdue: bool) -> Connection {
-        let Connection { primary, secondary, .. } = it;
+    fn connect(&mut self, mut connection: Connection, is_overdue: bool) -> Connection {
+        let Connection { primary, secondary, .. } = connection;
         let arrives = self.passes(primary, secondary) && self.passes(secondary, primary);
-        let is_known =
-            self.connections.iter().any(|it| it.is_served_by(primary) && it.secondary == secondary);
+        let is_known = self
+            .connections
+            .iter()
+            .any(|other| other.is_served_by(primary) && other.secondary == secondary);
         let refusal = match self.role(primary) {
-            _ if it.at_secondary != Socket::Open || !self.is_awake(secondary) => return it,
+            _ if connection.at_secondary != Socket::Open || !self.is_awake(secondary) => {
+                return connection;
+            }
             _ if is_overdue => ErrorCode::HaConnect,
-            _ if !arrives => return it,
-            Some(Role::Primary) if !self.is_awake(primary) => return it,
+            _ if !arrives => return connection,
+            Some(Role::Primary) if !self.is_awake(primary) => return connection,
             Some(Role::Primary) if is_known => ErrorCode::HaClosed,
             Some(Role::Primary) => {
                 let mut until = self.now;
@@ -333,24 +367,25 @@ impl World {
                     self.hosts[secondary].disk.data.clear();
                     until += self.setup.copy;
                 }
-                (it.at_primary, it.stage) = (Socket::Open, Stage::Copying { until });
+                (connection.at_primary, connection.stage) =
+                    (Socket::Open, Stage::Copying { until });
                 self.emit(
                     primary,
                     HaEvent::SecondaryArrived(Node::new(name(secondary).as_str(), "")),
                 );
-                return Connection { heard_at: self.now, acked_at: self.now, ..it };
+                return Connection { heard_at: self.now, acked_at: self.now, ..connection };
             }
             _ => ErrorCode::HaConnect,
         };
         self.lose_primary(secondary, refusal);
-        Connection { at_secondary: Socket::Lost, ..it }
+        Connection { at_secondary: Socket::Lost, ..connection }
     }
 
-    fn transfer(&mut self, mut it: Connection) -> Connection {
-        let Connection { primary, secondary, .. } = it;
-        match it.stage {
+    fn transfer(&mut self, mut connection: Connection) -> Connection {
+        let Connection { primary, secondary, .. } = connection;
+        match connection.stage {
             Stage::Copying { until } if until <= self.now => {
-                it.stage = Stage::InSync;
+                connection.stage = Stage::InSync;
                 self.hosts[secondary].disk.data = self.hosts[primary].disk.data.clone();
                 let daemon = self.hosts[secondary].daemon.as_mut().unwrap();
                 (daemon.role, daemon.was_in_sync) = (Role::Secondary(primary), true);
@@ -362,6 +397,6 @@ impl World {
             }
             _ => {}
         }
-        it
+        connection
     }
 }

@@ -34,12 +34,12 @@ impl World {
         sends(a, b) && sends(b, a)
     }
 
-    /// The node's ring, unless that is broken.
+    /// Returns the node's ring, or `None` if the ring is broken.
     pub(super) fn ring(&self, node: usize) -> Option<Mask> {
         let ring = self.hosts[node].corosync?.ring;
         let is_in = |member: usize| {
             let host = &self.hosts[member];
-            host.corosync.is_some_and(|it| it.ring == ring)
+            host.corosync.is_some_and(|corosync| corosync.ring == ring)
                 && host.outside.corosync_cut & ring & !(1 << member) == 0
         };
         (ring != 0 && members(ring).all(is_in)).then_some(ring)
@@ -48,14 +48,18 @@ impl World {
     pub(super) fn form_rings(&mut self) {
         let mut rings: Vec<Mask> = Vec::new();
         for node in self.nodes().rev().filter(|node| self.is_linked(*node, *node)) {
-            match rings.iter_mut().find(|ring| members(**ring).all(|it| self.is_linked(it, node))) {
+            match rings
+                .iter_mut()
+                .find(|ring| members(**ring).all(|member| self.is_linked(member, node)))
+            {
                 Some(ring) => *ring |= 1 << node,
                 None => rings.push(1 << node),
             }
         }
         rings.retain(|ring| members(*ring).any(|node| self.ring(node) != Some(*ring)));
         let is_broken = |node: usize| {
-            self.hosts[node].corosync.is_some_and(|it| it.ring != 0) && self.ring(node).is_none()
+            self.hosts[node].corosync.is_some_and(|corosync| corosync.ring != 0)
+                && self.ring(node).is_none()
         };
         let takes = if self.nodes().any(is_broken) { self.setup.detection } else { 300 };
         if rings.is_empty() || *self.next_rings.get_or_insert(self.now + takes) <= self.now {
@@ -70,12 +74,14 @@ impl World {
         let before = members(ring).map(|node| self.hosts[node].corosync.unwrap());
         let fenced = self.nodes().filter(|node| self.hosts[*node].outside.fenced);
         let expected = fenced.fold(0, |all, node| all | (1 << node));
-        let unclean =
-            before.clone().fold(0, |all, it| all | it.unclean | (it.ring & !expected)) & !ring;
+        let unclean = before
+            .clone()
+            .fold(0, |all, corosync| all | corosync.unclean | (corosync.ring & !expected))
+            & !ring;
         let is_majority = members(ring).count() > self.hosts.len() / 2;
         let needs_one_vote = match is_majority {
             true => self.hosts.len() == 2,
-            false => before.clone().any(|it| it.needs_one_vote),
+            false => before.clone().any(|corosync| corosync.needs_one_vote),
         };
         let quorate = is_majority || needs_one_vote;
         let escapes = self.rng.bool();
@@ -94,7 +100,10 @@ impl World {
             self.hosts[node].disk.cib = cib.clone();
             self.hosts[node].outside.fenced &= !quorate;
             // A node that rejoins may or may not escape the fencing that was in flight.
-            self.hosts[node].resource.fencing.take_if(|it| ring & (1 << it.0) != 0 && escapes);
+            self.hosts[node]
+                .resource
+                .fencing
+                .take_if(|(victim, _)| ring & (1 << *victim) != 0 && escapes);
         }
     }
 
@@ -103,7 +112,7 @@ impl World {
         Some(Address { node: id.into(), pid: self.hosts[node].process.as_ref()?.pid })
     }
 
-    /// Tells the supervisors what has changed, and delivers their reports.
+    /// Sends changes of membership and quorum to the supervisors, and delivers their reports.
     pub(super) fn gossip(&mut self) {
         self.nodes().for_each(|node| self.announce(node));
         for node in self.nodes() {
@@ -119,9 +128,12 @@ impl World {
 
     fn announce(&mut self, node: usize) {
         let corosync = self.hosts[node].corosync;
-        let quorum =
-            corosync.map(|it| Quorum { quorate: it.quorate, members: members(it.ring).count() });
-        let others = |ring: Mask| members(ring & !(1 << node)).filter_map(|it| self.address(it));
+        let quorum = corosync.map(|corosync| Quorum {
+            quorate: corosync.quorate,
+            members: members(corosync.ring).count(),
+        });
+        let others =
+            |ring: Mask| members(ring & !(1 << node)).filter_map(|other| self.address(other));
         let group: Option<Vec<_>> = self.ring(node).map(|ring| others(ring).collect());
         let Some(process) = &mut self.hosts[node].process else { return };
         let before = std::mem::replace(&mut process.quorum, quorum);

@@ -13,7 +13,7 @@ use crate::database::{Database, Moment};
 use crate::store::Store;
 use crate::supervisor::protocol::Output;
 
-/// What the agent writes, apart from the ledger and the position.
+/// The files that the agent writes, apart from the ledger and the position.
 const AGENT_FILES: [&str; 4] = [STAMP, "state/database", "state/mismatch", "state/empty"];
 
 const STAMP: &str = "cdb/quorate-identity";
@@ -52,7 +52,7 @@ impl Files {
     }
 }
 
-/// In memory if possible, since the agent syncs what it writes.
+/// Creates a temporary directory, in memory if possible, because the agent syncs what it writes.
 pub(super) fn scratch_directory() -> TempDir {
     tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).unwrap()
 }

@@ -1,4 +1,4 @@
-//! What goes wrong, and what operators do.
+//! Faults and operator actions, and schedules of them.
 
 use std::time::Duration;
 
@@ -50,7 +50,7 @@ impl NoQuorum {
 }
 
 impl Setup {
-    /// That of the guide.
+    /// The setup that the guide describes.
     pub(super) const NORMAL: Self = Self {
         nodes: 3,
         strict: false,
@@ -111,13 +111,13 @@ impl Setup {
     }
 }
 
-/// Something that happens to a node.
+/// A fault or an operator action, and the node that it affects.
 pub(super) type Fault = (Kind, usize);
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Kind {
     PowerLoss,
-    /// It stays off until `PowerOn`, even if it is fenced.
+    /// The node loses power and stays off until `PowerOn`, even if it is fenced.
     Unplug,
     PowerOn,
     /// All nodes lose power, and this one comes back last.
@@ -140,15 +140,15 @@ pub(super) enum Kind {
     /// Truncates the data file, and leaves the rest of the directory.
     EmptyDatabase,
     Reinstall,
-    /// Copies the machine's disk. Each has a copy from before the first fault.
+    /// Takes a snapshot of the node's disk. Every node also gets one before the first fault.
     Snapshot,
-    /// It loses power, and its disk goes back to the snapshot.
+    /// The node loses power, and its disk is rolled back to the snapshot.
     RollBack,
-    /// It loses power, and the last three seconds of its database have not reached the disk.
+    /// The node loses power, and its database loses the last three seconds of writes.
     LoseTail,
     /// Pacemaker restarts, and forgets the node's attributes.
     EraseAttributes,
-    /// Only the CIB forgets them, so that setting the same value again changes nothing.
+    /// Only the CIB forgets the attributes, so that setting the same value again changes nothing.
     EraseFromCib,
     /// The daemon misses the next order to follow a primary.
     DropOrder,
@@ -162,7 +162,7 @@ pub(super) enum Kind {
     LoadFirewall,
     /// A constraint prefers the node as primary.
     Move,
-    /// A constraint forbids its promotion.
+    /// A constraint forbids the node's promotion.
     Ban,
     /// Removes the constraints for the node.
     Clear,
@@ -172,19 +172,19 @@ pub(super) enum Kind {
     RestoreCib,
     /// An operator writes something else in place of the CIB's ledger.
     CorruptCib,
-    /// A setting gives reason for a warning.
+    /// A wrong setting causes a warning.
     Misconfigure,
     /// Another program orders a primary to drop its role.
     DropRole,
     /// The node and those of the set are put into maintenance.
     Maintain(Mask),
-    /// The same, and their supervisors are paused.
+    /// Like `Maintain`, and also pauses the nodes' supervisors.
     Pause(Mask),
-    /// Their maintenance ends.
+    /// The node and those of the set leave maintenance.
     Manage(Mask),
     /// The daemon is killed and started again at once, but not by the agent.
     Restart,
-    /// The same, and its database lacks the last three seconds.
+    /// Like `Restart`, and the database loses the last three seconds of writes.
     Restore,
     /// A switchover to the node by hand, in maintenance mode.
     SwitchByHand,
@@ -208,7 +208,8 @@ impl Schedule {
         let setup = Setup::random(&mut rng);
         let (mut at, mut faults) = (0, Vec::new());
         let [a, b] = [1, setup.nodes - 1];
-        // Sequences that chance alone seldom finds. Their timing and what follows are random.
+        // These openings are sequences that chance alone seldom finds. Their timing and the later
+        // faults are random.
         let subset = rng.u8(..);
         let opening: &[Fault] = match rng.u8(..19) {
             0 => &[(KillSupervisor, 0), (Reset, a), (PowerLoss, 0)],
@@ -249,7 +250,8 @@ impl Schedule {
         Self { seed, setup, faults, aftermath: rng.u64(..30_000) }
     }
 
-    /// A disk goes back, perhaps while the primary fails, and Pacemaker prefers that node.
+    /// Returns a schedule in which a disk is rolled back, perhaps while the primary fails, and
+    /// Pacemaker prefers that node.
     pub(super) fn with_rollback(seed: u64) -> Self {
         use Kind::*;
         let mut rng = Rng::with_seed(seed);
@@ -300,17 +302,21 @@ impl World {
             Kind::Reset => self.reset(node),
             Kind::KillSupervisor => host.process = None,
             Kind::StopSupervisor => {
-                host.process.iter_mut().for_each(|it| _ = it.backlog.get_or_insert_default());
+                host.process
+                    .iter_mut()
+                    .for_each(|process| _ = process.backlog.get_or_insert_default());
             }
             Kind::ContinueSupervisor => self.continue_process(node),
             Kind::KillCorosync => host.corosync = None,
-            Kind::CutCorosync(to, from) => self.cut(node, to, from, |it| &mut it.corosync_cut),
+            Kind::CutCorosync(to, from) => {
+                self.cut(node, to, from, |outside| &mut outside.corosync_cut);
+            }
             Kind::CutReplication(to, from) => {
-                self.cut(node, to, from, |it| &mut it.replication_cut);
+                self.cut(node, to, from, |outside| &mut outside.replication_cut);
             }
             Kind::Isolate => {
-                self.cut(node, !0, !0, |it| &mut it.corosync_cut);
-                self.cut(node, !0, !0, |it| &mut it.replication_cut);
+                self.cut(node, !0, !0, |outside| &mut outside.corosync_cut);
+                self.cut(node, !0, !0, |outside| &mut outside.replication_cut);
             }
             Kind::Heal => {
                 for host in &mut self.hosts {
@@ -399,7 +405,7 @@ impl World {
         let (disk, checker) = (&mut self.hosts[node].disk, &mut self.checker);
         let mut before = disk.data.clone();
         if let Some(snapshot) = disk.snapshot.clone() {
-            // The node also forgets that it has lost any of them since.
+            // The rollback also erases the node's record of having lost any of these writes.
             before.extend(checker.writes.keys());
             checker.ledger_went_back |= snapshot.stored != disk.stored;
             *disk = Disk { snapshot: disk.snapshot.take(), cib: disk.cib.clone(), ..*snapshot };
@@ -427,7 +433,9 @@ impl World {
 
     /// `is_refreshed` is whether Pacemaker learns of the new roles before the maintenance ends.
     pub(super) fn switch_by_hand(&mut self, node: usize, is_refreshed: bool) {
-        let is_cut = |it: &Outside| it.replication_cut != 0 || it.small_mtu || it.drops_order;
+        let is_cut = |outside: &Outside| {
+            outside.replication_cut != 0 || outside.small_mtu || outside.drops_order
+        };
         let has_cuts = self.hosts.iter().any(|host| is_cut(&host.outside));
         let is_managed = self.nodes().all(|other| self.is_managed(other));
         if !self.is_healthy() || !is_managed || has_cuts || self.primary() == Some(node) {
@@ -463,7 +471,10 @@ impl World {
     }
 
     fn force(&mut self, node: usize) {
-        if self.ask(node, Request::Force(name(node))).is_some_and(|it| it.code == Code::Success) {
+        if self
+            .ask(node, Request::Force(name(node)))
+            .is_some_and(|outcome| outcome.code == Code::Success)
+        {
             self.keep_only_writes_on(|other| other == node);
             self.checker.forced = self.hosts[node].disk.stored.ledger.clone();
         }

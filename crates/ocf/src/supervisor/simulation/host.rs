@@ -34,7 +34,7 @@ pub(super) struct Host {
     pub(super) task_counts: BTreeMap<&'static str, usize>,
     pub(super) firewall_closed: bool,
     pub(super) daemon: Option<Daemon>,
-    /// The daemon's process, as the run directory has it.
+    /// The daemon's pid, as recorded in the run directory.
     pub(super) recorded_pid: Option<u64>,
     /// When the service manager's start of the daemon will have ended.
     pub(super) service_ready_at: Option<Time>,
@@ -49,9 +49,10 @@ impl Host {
         self.recorded_pid = self.daemon.as_ref().map(|daemon| daemon.pid);
     }
 
-    /// As `Agent::drop_stale_mark`.
+    /// Models `Agent::drop_stale_mark`.
     pub(super) fn drop_stale_mark(&mut self) {
-        let is_same = self.daemon.as_ref().is_some_and(|it| Some(it.pid) == self.recorded_pid);
+        let is_same =
+            self.daemon.as_ref().is_some_and(|daemon| Some(daemon.pid) == self.recorded_pid);
         let is_restarting =
             self.marks.contains(&Mark::Starting) && !self.marks.contains(&Mark::Paused);
         if !is_same && !is_restarting {
@@ -67,7 +68,7 @@ pub(super) struct Disk {
     pub(super) data: Data,
     pub(super) files: Files,
     pub(super) cib: (u64, Option<Ledger>),
-    /// For the checker: when the daemon last ran without a working supervisor.
+    /// When the daemon last ran without a working supervisor. Only the checker reads this.
     pub(super) unsupervised_at: Option<Time>,
     pub(super) snapshot: Option<Box<Self>>,
 }
@@ -86,12 +87,12 @@ pub(super) struct Outside {
     pub(super) corosync_cut: Mask,
     pub(super) replication_cut: Mask,
     pub(super) stays_off: bool,
-    /// Pacemaker expects it to leave the ring.
+    /// Pacemaker has fenced the node, and expects it to leave the ring.
     pub(super) fenced: bool,
     pub(super) standby: bool,
-    /// Pacemaker runs no action on it.
+    /// Pacemaker runs no action on the node.
     pub(super) maintenance: bool,
-    /// A constraint keeps it from being promoted.
+    /// A constraint forbids the node's promotion.
     pub(super) banned: bool,
     pub(super) slow_disk: bool,
     pub(super) small_mtu: bool,
@@ -99,25 +100,26 @@ pub(super) struct Outside {
     pub(super) cannot_open: bool,
     pub(super) refuses_events: bool,
     pub(super) misconfigured: bool,
-    /// Pacemaker runs no monitor on it before this time.
+    /// Pacemaker runs no monitor on the node before this time.
     pub(super) busy_until: Time,
 }
 
 pub(super) struct Process {
     pub(super) pid: u32,
-    /// While it is stopped: the events that wait, each with its task's id.
+    /// The events that queue up while the process is stopped, each with its task's id.
     pub(super) backlog: Option<Vec<(Event, u64)>>,
     pub(super) subscribed: bool,
-    /// Its subscription brings no heartbeats.
+    /// The subscription delivers no heartbeats.
     pub(super) is_deaf: bool,
     pub(super) unsent: Option<Report>,
-    /// What corosync has told it.
+    /// The process group and the quorum, as corosync last reported them.
     pub(super) group: Option<Vec<Address>>,
     pub(super) quorum: Option<Quorum>,
     pub(super) replies: BTreeMap<u64, Outcome>,
     supervisor: Supervisor,
     lanes: BTreeMap<Lane, u64>,
-    /// The latest delivery from the daemon and from corosync. Each is in order, but not with others.
+    /// The times of the latest deliveries from corosync and from the daemon. Each source delivers
+    /// in order, independently of the other.
     delivered: [Time; 2],
 }
 
@@ -184,7 +186,7 @@ impl World {
     }
 
     pub(super) fn continue_process(&mut self, node: usize) {
-        let backlog = self.hosts[node].process.as_mut().and_then(|it| it.backlog.take());
+        let backlog = self.hosts[node].process.as_mut().and_then(|process| process.backlog.take());
         backlog.into_iter().flatten().for_each(|(event, id)| self.handle(node, event, id));
     }
 
@@ -378,13 +380,13 @@ impl World {
         }
     }
 
-    /// Timers, subscriptions and heartbeats.
+    /// Fires due timers, opens subscriptions and sends heartbeats.
     pub(super) fn tick_hosts(&mut self) {
         for node in self.nodes() {
             if !self.is_supervised(node) && self.hosts[node].daemon.is_some() {
                 self.hosts[node].disk.unsupervised_at = Some(self.now);
             }
-            if self.hosts[node].corosync.is_some_and(|it| it.quorate) {
+            if self.hosts[node].corosync.is_some_and(|corosync| corosync.quorate) {
                 self.hosts[node].quorate_at = self.now;
             }
             let now = self.clock(node).monotonic;

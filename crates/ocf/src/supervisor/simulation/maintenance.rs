@@ -36,7 +36,7 @@ impl World {
         }
     }
 
-    /// As the command `pause`, which the operator runs once no action is in flight.
+    /// Models the command `pause`, which the operator runs once no action is in flight.
     fn pause(&mut self, node: usize) {
         let host = &mut self.hosts[node];
         if host.marks.contains(&Mark::Active) && host.resource.action.is_none() {
@@ -47,7 +47,7 @@ impl World {
         }
     }
 
-    /// As `Agent::replace_supervisor`.
+    /// Models `Agent::replace_supervisor`.
     pub(super) fn end_pause(&mut self, node: usize) {
         let host = &mut self.hosts[node];
         if !host.marks.contains(&Mark::Paused) {
@@ -62,7 +62,7 @@ impl World {
         host.resource.published = None;
     }
 
-    /// Kills a daemon and starts it again, closed. `Restore` takes its last writes away meanwhile.
+    /// Kills a daemon and starts it again, closed. `Restore` also drops its most recent writes.
     pub(super) fn restart_by_hand(&mut self, node: usize, kind: Kind) {
         if self.hosts[node].daemon.is_none() {
             return;
@@ -90,13 +90,13 @@ impl World {
     }
 }
 
-/// Both durabilities, with a daemon that the agent starts and one that it does not.
+/// Returns both durability modes, each with a managed and an unmanaged daemon.
 fn setups() -> impl Iterator<Item = Setup> {
     BOTH_MODES.into_iter().flat_map(|setup| [true, false].map(|managed| Setup { managed, ..setup }))
 }
 
 #[test]
-fn a_primary_that_was_restored_unseen_does_not_overwrite_the_others() {
+fn a_primary_restored_without_a_supervisor_does_not_overwrite_the_others() {
     let sequences: [&[(Kind, usize, Time)]; 7] = [
         &[(Pause(ALL), 0, 1000), (Restore, 0, 1000)],
         &[(Pause(0b110), 1, 5000), (Pause(0), 0, 1000), (Restore, 0, 1000)],
@@ -188,7 +188,7 @@ fn a_node_in_maintenance_whose_supervisor_has_died_does_not_stop_a_failover() {
 }
 
 #[test]
-fn a_primary_goes_on_without_a_paused_peer_which_then_does_not_trust_its_record() {
+fn a_primary_continues_without_a_paused_peer_and_the_peer_distrusts_its_record() {
     for setup in BOTH_MODES {
         let mut world = after(Setup { nodes: 2, ..setup }, &[(Pause(0), 1, 1000), (Reset, 1, 0)]);
         world.inject((CutReplication(ALL, ALL), 1));

@@ -45,7 +45,7 @@ fn random_faults_break_no_guarantee() {
 fn strict_durability_keeps_what_normal_durability_does() {
     search(200, Schedule::with_rollback, |schedule| {
         let [normal, mut strict] =
-            [false, true].map(|it| World::play(&schedule.with_durability(it)));
+            [false, true].map(|is_strict| World::play(&schedule.with_durability(is_strict)));
         let lost = |world: &World| world.lost().filter(|write| write.by_primary).count();
         match (lost(&normal), lost(&strict)) {
             _ if normal.violation.is_some() => return normal,
@@ -81,7 +81,7 @@ fn search(count: u64, schedule: fn(u64) -> Schedule, play: fn(&Schedule) -> Worl
     }
 }
 
-/// Leaves out faults for as long as the schedule still fails.
+/// Removes faults for as long as the schedule still fails.
 fn shrink(schedule: Schedule, play: fn(&Schedule) -> World) -> Schedule {
     let mut shorter = (0..schedule.faults.len()).rev().map(|index| {
         let mut shorter = schedule.clone();

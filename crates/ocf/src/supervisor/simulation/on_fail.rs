@@ -16,7 +16,7 @@ pub(super) enum OnFail {
     Block,
     /// All instances are stopped.
     Stop,
-    /// Only for `promote` and the primary's monitor.
+    /// The instance is demoted. Only `promote` and the primary's monitor allow this policy.
     Demote,
     Fence,
     Standby,
@@ -99,7 +99,7 @@ impl World {
         sanctions.any(|sanction| *sanction != OnFail::Restart)
     }
 
-    /// `crm_resource --cleanup`, after the policies were set back to their defaults.
+    /// Resets the policies to their defaults, and models `crm_resource --cleanup`.
     pub(super) fn clean_up(&mut self) {
         self.setup.on_fail = Policies::DEFAULT;
         for host in &mut self.hosts {

@@ -21,14 +21,14 @@ pub(super) struct Resource {
     pub(super) promoted: bool,
     pub(super) failed: bool,
     pub(super) fail_count: usize,
-    /// What `on-fail` of its failed actions demands until a cleanup.
+    /// The `on-fail` policies of the node's failed actions. They apply until a cleanup.
     pub(super) sanctions: Vec<OnFail>,
     /// The promotion score in the CIB, and in the daemon that writes its changes there.
     pub(super) score: Option<Score>,
     pub(super) attrd: Option<Score>,
     /// The node attribute that `crm_mon` shows.
     pub(super) warning: String,
-    /// The CIB has a text in place of the ledger.
+    /// The CIB holds malformed text in place of the ledger.
     pub(super) has_malformed_record: bool,
     /// `None` from a change of role until the end of that transition, which starts a new monitor.
     pub(super) monitor_at: Option<Time>,
@@ -55,10 +55,11 @@ impl World {
     pub(super) fn cluster_status(&self, node: usize) -> ClusterStatus {
         let corosync = self.hosts[node].corosync.unwrap();
         // A node that has died counts as running until the ring says otherwise.
-        let is_active = |it: &usize| self.hosts[*it].resource.started || self.ring(node).is_none();
+        let is_active =
+            |member: &usize| self.hosts[*member].resource.started || self.ring(node).is_none();
         let active = members(corosync.ring).filter(is_active).chain(members(corosync.unclean));
-        let published =
-            members(corosync.ring).filter_map(|it| self.hosts[it].resource.published.clone());
+        let published = members(corosync.ring)
+            .filter_map(|member| self.hosts[member].resource.published.clone());
         let is_unattended = |member: &usize| {
             let resource = &self.hosts[*member].resource;
             resource.started && !resource.promoted && !self.is_managed(*member)
@@ -74,7 +75,8 @@ impl World {
     pub(super) fn schedule_actions(&mut self) {
         for node in self.nodes() {
             let host = &mut self.hosts[node];
-            if let Some((victim, _)) = host.resource.fencing.take_if(|it| it.1 <= self.now) {
+            if let Some((victim, _)) = host.resource.fencing.take_if(|(_, done)| *done <= self.now)
+            {
                 self.fence(node, victim);
             } else {
                 self.run_service(node);
@@ -267,7 +269,8 @@ impl World {
 
     fn shut_down(&mut self, node: usize) {
         self.hosts[node].process = None;
-        if self.setup.managed || self.hosts[node].daemon.as_ref().is_some_and(|it| it.hung) {
+        if self.setup.managed || self.hosts[node].daemon.as_ref().is_some_and(|daemon| daemon.hung)
+        {
             self.kill_daemon(node);
         } else {
             self.hosts[node].firewall_closed = true;

@@ -1,5 +1,4 @@
-//! The situations for which a timer exists, where no other test has one. Each test is named after
-//! its timer.
+//! One test for each timer that no other test needs. Each test's name begins with its timer.
 
 use super::cases::after;
 use super::faults::Kind::*;
@@ -116,7 +115,7 @@ fn removal_is_awaited_unless_the_primary_does_not_answer() {
 }
 
 #[test]
-fn stop_that_never_comes_lets_the_node_follow_again() {
+fn stop_timeout_lets_the_node_follow_again() {
     let mut world = held(Setup::NORMAL);
     world.expect(1, Request::Leave, Code::Success, "");
     world.run(2000);
@@ -126,7 +125,7 @@ fn stop_that_never_comes_lets_the_node_follow_again() {
 }
 
 #[test]
-fn relaunch_spares_a_start_between_a_demotion_and_a_stop() {
+fn relaunch_avoids_a_start_between_a_demotion_and_a_stop() {
     let world = after(
         Setup { gate: Gate::Process, ..Setup::NORMAL },
         &[(Standby, 1, 3000), (Standby, 2, 3000), (Standby, 0, 5000)],
@@ -171,7 +170,7 @@ fn score_lost_for_good_is_reported() {
 }
 
 #[test]
-fn recovery_from_one_failure_covers_the_next() {
+fn recovery_suppresses_the_report_of_a_second_failure() {
     let mut world = held(Setup::NORMAL);
     world.expect(1, Request::Promote, Code::Failed, "n0 is primary");
     world.run(1000);
@@ -187,7 +186,7 @@ fn spare_that_is_missing_briefly_is_not_reported() {
 }
 
 #[test]
-fn warning_that_passes_at_once_is_not_shown() {
+fn warning_with_a_transient_cause_is_not_shown() {
     let mut world = after(Setup::STRICT, &[(BreakOpening, 0, 0)]);
     assert!((0..50).any(|_| {
         world.run(100);

@@ -81,7 +81,7 @@ impl World {
         if !world.recovers() {
             world.violate("the cluster does not start");
         }
-        // The first writes reach the identities.
+        // Give the supervisors time to record the first writes in the databases' identities.
         world.run(1500);
         world
     }
@@ -126,7 +126,8 @@ impl World {
         let end = self.now + duration;
         loop {
             let tick = (self.now / TICK + 1) * TICK;
-            while let Some(step) = self.steps.first_entry().filter(|it| it.key().0 < tick.min(end))
+            while let Some(step) =
+                self.steps.first_entry().filter(|entry| entry.key().0 < tick.min(end))
             {
                 self.now = step.key().0;
                 step.remove()(self);
