@@ -163,7 +163,7 @@ impl Admin {
         })
     }
 
-    /// A connection for one late answer, which may take this much longer than others.
+    /// Opens a connection whose call timeout is extended by `longer`.
     async fn connection_of_its_own(&self, longer: Duration) -> Result<Client, Error> {
         let client: Client = self.builder.connect().await?;
         let timeout = client.inner.timeout();
