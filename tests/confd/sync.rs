@@ -118,7 +118,7 @@ async fn dropping_a_guard_after_the_daemon_stopped_is_harmless() {
 
 /// Unsent acknowledgements have to be buffered, so their number is limited.
 #[tokio::test]
-async fn the_stream_fails_if_the_daemon_reads_no_acknowledgements() {
+async fn stream_stalls_if_the_daemon_reads_no_acknowledgements() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("ipc");
     let listener = UnixListener::bind(&path).unwrap();
