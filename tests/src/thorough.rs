@@ -1,6 +1,8 @@
 //! Tests that do the same thing very often do a tenth of it, unless `QUORATE_THOROUGH` is set, as it is
 //! in `.ci/run`.
 
+use quorate_fixtures::live::skip;
+
 /// Whether everything is to be done.
 pub fn is_thorough() -> bool {
     std::env::var_os("QUORATE_THOROUGH").is_some()
@@ -9,4 +11,16 @@ pub fn is_thorough() -> bool {
 /// How often something is done that is to be done `all` times.
 pub fn repetitions(all: u32) -> u32 {
     if is_thorough() { all } else { all / 10 }
+}
+
+/// Returns whether a slow test is to run, and prints `SKIPPED` if not.
+///
+/// `QUORATE_LIVE=required` allows no skipping, so it runs these tests too.
+pub fn runs_slow_test() -> bool {
+    let runs =
+        is_thorough() || std::env::var_os("QUORATE_LIVE").is_some_and(|live| live == "required");
+    if !runs {
+        skip("it is slow, and needs QUORATE_THOROUGH=1");
+    }
+    runs
 }
