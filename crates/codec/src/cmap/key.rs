@@ -257,6 +257,17 @@ mod tests {
     }
 
     #[test]
+    fn name_that_grows_when_it_is_read_is_written_as_whole_characters() {
+        let mut bytes = [0; name::LEN];
+        bytes[8..92].fill(0xff);
+        bytes[92..96].copy_from_slice("éé".as_bytes());
+        let take = |bytes: &[u8]| Key::take(&mut Fields::new("test", bytes), "key_name").unwrap();
+        let mut out = Vec::new();
+        take(&bytes).put(&mut out);
+        assert_eq!(take(&out).as_str(), format!("{}é", "\u{fffd}".repeat(84)));
+    }
+
+    #[test]
     fn a_client_may_announce_any_length_of_a_name() {
         let mut bytes = [0xaa; name::LEN];
         bytes[8..12].copy_from_slice(b"abc\0");

@@ -14,9 +14,11 @@ pub(super) const LEN: usize = 264;
 const ROOM: usize = 256;
 
 /// Appends a name of at most 255 bytes.
+///
+/// A client's name that is not UTF-8 grows when it is read. It is cut between two characters.
 pub(super) fn write(name: &str, out: &mut impl BufMut) {
-    let name = name.as_bytes();
-    let name = name.get(..ROOM - 1).unwrap_or(name);
+    let mut prefixes = (0..=name.len().min(ROOM - 1)).rev().filter_map(|len| name.get(..len));
+    let name = prefixes.next().unwrap_or_default().as_bytes();
     out.put_u16_ne(u16::try_from(name.len()).unwrap_or_default());
     out.put_bytes(0, 6);
     out.put_slice(name);
