@@ -1,5 +1,6 @@
 //! The runtimes that tests run on, all with I/O and timers.
 
+use std::pin::Pin;
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 
@@ -9,7 +10,13 @@ use tokio::sync::oneshot;
 
 /// Runs a future on a new single-threaded runtime.
 pub fn block_on<T>(future: impl Future<Output = T>) -> T {
-    current_thread().block_on(future)
+    run_on(&current_thread(), future)
+}
+
+/// Like [`Runtime::block_on`], but erases the future's type, so that tokio is not compiled again for each test.
+pub fn run_on<T>(runtime: &Runtime, future: impl Future<Output = T>) -> T {
+    let future: Pin<Box<dyn Future<Output = T> + '_>> = Box::pin(future);
+    runtime.block_on(future)
 }
 
 pub fn current_thread() -> Runtime {

@@ -1,6 +1,7 @@
 //! One interface to a fake and to a real cluster, so that a scenario runs on both.
 
 use std::path::PathBuf;
+use std::pin::Pin;
 use std::process::Command;
 use std::time::Duration;
 
@@ -74,7 +75,7 @@ pub fn simulate<T>(
     transport: ConnectionType,
     scenario: impl AsyncFnOnce(&Testbed) -> T,
 ) -> T {
-    runtime::paused().block_on(async {
+    runtime::run_on(&runtime::paused(), async {
         let bed = Testbed::from(Fake::from(fake::start(config, transport)));
         // The first ring takes a few message delays to form.
         sleep(Duration::from_millis(100)).await;
@@ -180,6 +181,8 @@ impl Testbed {
         node: u32,
         task: impl Future<Output = T> + Send + 'static,
     ) -> JoinHandle<T> {
+        // With its type erased, so that tokio is not compiled again for each task.
+        let task: Pin<Box<dyn Future<Output = T> + Send>> = Box::pin(task);
         match &self.0 {
             Backend::Fake(_) => tokio::spawn(task),
             Backend::Live(runtimes, _) => runtimes[node as usize - 1].handle().spawn(task),
@@ -197,7 +200,7 @@ impl Testbed {
     /// Like [`block_on`](Self::block_on), in a multi-threaded runtime.
     pub fn block_on_multi_thread<T: Send>(&self, future: impl AsyncFnOnce() -> T + Send) -> T {
         match &self.0 {
-            Backend::Fake(_) => runtime::multi_thread(2).block_on(future()),
+            Backend::Fake(_) => runtime::run_on(&runtime::multi_thread(2), future()),
             Backend::Live(_, cluster) => cluster.node(1).run_multi_thread(future),
         }
     }
