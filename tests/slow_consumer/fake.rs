@@ -10,7 +10,7 @@ use quorate_fixtures::corosync::FakeCorosync;
 use quorate_fixtures::corosync::engine::Config;
 use quorate_tests::process::{Running, run_only};
 use quorate_tests::runtime::{block_on, current_thread, multi_thread};
-use quorate_tests::thorough::{is_thorough, repetitions};
+use quorate_tests::thorough::{is_thorough, repetitions, runs_slow_test};
 use votequorum::{Builder, TrackFlags};
 
 use crate::memory::Memory;
@@ -47,6 +47,9 @@ fn unread_events_do_not_grow_memory_over_shm() {
 
 #[test]
 fn unread_events_do_not_grow_memory_over_sockets() {
+    if !runs_slow_test() {
+        return;
+    }
     events_unread("socket");
 }
 
@@ -88,6 +91,9 @@ fn events_unread(transport: &str) {
 
 #[test]
 fn a_reader_that_keeps_up_misses_nothing() {
+    if !runs_slow_test() {
+        return;
+    }
     let _alone = alone();
     for transport in ["shm", "socket"] {
         for runtime in [current_thread(), multi_thread(2)] {

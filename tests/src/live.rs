@@ -10,6 +10,7 @@ use quorate_fixtures::live::{Config, Corosync, Namespace, Network, Pid, QbIpcTyp
 use votequorum::{Event, SocketNamespace, TrackFlags};
 
 use crate::runtime;
+use crate::thorough::is_thorough;
 
 /// A test that takes longer hangs. The largest take half a minute on an idle machine.
 const TIMEOUT: Duration = Duration::from_secs(900);
@@ -133,7 +134,7 @@ impl Node {
     /// Runs a future on a multi-threaded runtime in the node's namespace.
     pub fn run_multi_thread<T: Send>(&self, future: impl AsyncFnOnce() -> T + Send) -> T {
         let runtime = runtime::multi_thread_in(self.namespace());
-        self.namespace().run(move || runtime.block_on(with_timeout(future())))
+        self.namespace().run(move || runtime::run_on(&runtime, with_timeout(future())))
     }
 
     /// Runs a program in the node's namespace, and returns its standard output.
@@ -238,17 +239,18 @@ pub fn has_corosync() -> bool {
     available(&["corosync", "corosync-quorumtool", "corosync-cmapctl", "corosync-cfgtool"])
 }
 
-/// Runs a case over both transports at the same time, if real daemons can be started here.
-pub fn over_both_transports(case: impl Fn(QbIpcType) + Sync) {
-    if has_corosync() {
-        for_both_transports(case);
+/// Runs a case over shared memory, if real daemons can be started here. A thorough run adds sockets.
+pub fn over_each_transport(case: impl Fn(QbIpcType) + Sync) {
+    if !has_corosync() {
+        return;
     }
+    if is_thorough() { for_both_transports(case) } else { case(QbIpcType::Shm) }
 }
 
 /// Runs a case over both transports at the same time.
 pub fn for_both_transports(case: impl Fn(QbIpcType) + Sync) {
+    let case: &(dyn Fn(QbIpcType) + Sync) = &case;
     std::thread::scope(|scope| {
-        let case = &case;
         let cases = [QbIpcType::Shm, QbIpcType::Socket].map(|qb_ipc_type| {
             // The thread's name appears in panics, and in the line of a skipped test.
             let test = std::thread::current().name().unwrap_or_default().to_owned();
@@ -266,7 +268,7 @@ pub fn for_both_transports(case: impl Fn(QbIpcType) + Sync) {
     });
 }
 
-/// Runs a case on a single node, over both transports.
+/// Runs a case on a single node, [over each transport](over_each_transport).
 pub fn on_live_nodes(case: impl Fn(&Node) + Sync) {
-    over_both_transports(|qb_ipc_type| case(&Node::start(&Config::single(qb_ipc_type))));
+    over_each_transport(|qb_ipc_type| case(&Node::start(&Config::single(qb_ipc_type))));
 }

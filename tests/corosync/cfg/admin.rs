@@ -2,7 +2,7 @@
 
 use quorate::cfg::{Admin, Client, CsError, ErrorKind, ShutdownKind};
 
-use quorate_tests::live::{Cluster, on_live_nodes, over_both_transports};
+use quorate_tests::live::{Cluster, on_live_nodes, over_each_transport};
 
 #[test]
 fn configuration_and_logs() {
@@ -24,7 +24,7 @@ fn configuration_and_logs() {
 
 #[test]
 fn a_node_is_killed_and_a_cluster_reloads() {
-    over_both_transports(|qb_ipc_type| {
+    over_each_transport(|qb_ipc_type| {
         let cluster = Cluster::start(3, qb_ipc_type);
         cluster.node(1).run(async || {
             let admin = Admin::connect(Client::builder()).await.unwrap();

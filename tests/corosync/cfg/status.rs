@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use quorate::cfg::{Client, CsError, ErrorKind, NodeStatus};
 use quorate_fixtures::live::Config;
 
-use quorate_tests::live::{Cluster, Node, on_live_nodes, over_both_transports};
+use quorate_tests::live::{Cluster, Node, on_live_nodes, over_each_transport};
 
 #[test]
 fn a_single_node_reports_what_cfgtool_prints() {
@@ -54,7 +54,7 @@ fn interfaces_are_as_printed(node: &Node, status: &str) {
 /// corosync omits an address that begins with two zero bytes.
 #[test]
 fn an_address_that_corosync_omits_is_absent() {
-    over_both_transports(|qb_ipc_type| {
+    over_each_transport(|qb_ipc_type| {
         let node = Node::start(&Config::single_at(qb_ipc_type, "::1"));
         node.run(async || {
             let client = Client::connect().await.unwrap();
@@ -84,7 +84,7 @@ fn statuses_of_peers(node: &Node, reachable: &[u32]) -> (String, [NodeStatus; 2]
 
 #[test]
 fn link_status_agrees_with_cfgtool() {
-    over_both_transports(|qb_ipc_type| {
+    over_each_transport(|qb_ipc_type| {
         let cluster = Cluster::start(3, qb_ipc_type);
         let node = cluster.node(1);
         let (text, statuses) = statuses_of_peers(node, &[2, 3]);
@@ -108,7 +108,7 @@ fn link_status_agrees_with_cfgtool() {
 fn links_of_mixed_families_keep_their_addresses() {
     use quorate_fixtures::live::{Corosync, Namespace};
 
-    over_both_transports(|qb_ipc_type| {
+    over_each_transport(|qb_ipc_type| {
         for links in [["127.0.0.1", "fd00::1"], ["fd00::1", "127.0.0.1"]] {
             let namespace = std::sync::Arc::new(Namespace::new());
             let add = ["address", "add", "fd00::1/128", "dev", "lo", "nodad"];

@@ -5,7 +5,7 @@ use quorate_fixtures::live::{Config, Signal};
 use tokio::time::timeout;
 
 use crate::cmap::LONG;
-use quorate_tests::live::{Cluster, Node, over_both_transports};
+use quorate_tests::live::{Cluster, Node, over_each_transport};
 
 fn members(nodes: &Nodes) -> Vec<u32> {
     nodes.iter().filter(|node| node.is_member()).map(|node| node.id.get()).collect()
@@ -13,7 +13,7 @@ fn members(nodes: &Nodes) -> Vec<u32> {
 
 #[test]
 fn a_node_leaves_and_comes_back() {
-    over_both_transports(|qb_ipc_type| {
+    over_each_transport(|qb_ipc_type| {
         let cluster = Cluster::start(3, qb_ipc_type);
         let read = || {
             let nodes = cluster.node(1).run(async || Client::connect().await?.nodes().await);
@@ -55,7 +55,7 @@ fn a_node_leaves_and_comes_back() {
 
 #[test]
 fn the_table_survives_a_restart() {
-    over_both_transports(|qb_ipc_type| {
+    over_each_transport(|qb_ipc_type| {
         let node = Node::start(&Config::single(qb_ipc_type));
         node.run(async || {
             let client: Client =

@@ -7,7 +7,7 @@ use quorate_fixtures::live::{Config, Signal};
 use tokio::time::timeout;
 
 use crate::cmap::LONG;
-use quorate_tests::live::{Node, on_live_nodes, over_both_transports};
+use quorate_tests::live::{Node, on_live_nodes, over_each_transport};
 
 #[test]
 fn they_are_read_and_cleared() {
@@ -88,7 +88,7 @@ fn they_survive_a_restart() {
 /// A daemon that was paused has keys of which one request of the C library makes it crash.
 #[test]
 fn late_scheduling_is_read() {
-    over_both_transports(|qb_ipc_type| {
+    over_each_transport(|qb_ipc_type| {
         // It keeps a record of each pause that is longer than 0.8 of this.
         let config = Config::single(qb_ipc_type).token(Duration::from_millis(600));
         let node = Node::start(&config);

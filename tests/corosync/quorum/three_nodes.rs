@@ -10,7 +10,7 @@ use quorate_fixtures::live::Signal;
 use tokio::time::timeout;
 
 use crate::quorum::LONG;
-use quorate_tests::live::{Cluster, Node, over_both_transports};
+use quorate_tests::live::{Cluster, Node, over_each_transport};
 
 type Ids = BTreeSet<u32>;
 
@@ -94,7 +94,7 @@ fn is_as_printed(node: &Node, members: usize, quorate: bool) {
 
 #[test]
 fn leave_cut_heal_and_join() {
-    over_both_transports(|qb_ipc_type| {
+    over_each_transport(|qb_ipc_type| {
         let cluster = Cluster::start(3, qb_ipc_type);
         for id in 1..=3 {
             is_as_printed(cluster.node(id), 3, true);
@@ -118,7 +118,7 @@ fn leave_cut_heal_and_join() {
 /// A node that was frozen is told that all others left and joined, at once or one after the other.
 #[test]
 fn a_frozen_node_learns_that_it_was_out() {
-    over_both_transports(|qb_ipc_type| {
+    over_each_transport(|qb_ipc_type| {
         let cluster = Cluster::start(3, qb_ipc_type);
         cluster.node(3).run(async || {
             let mut ring = Follower::start(3).await;

@@ -1,7 +1,7 @@
 //! Which users have access, and where the daemon listens.
 
 use quorate_fixtures::live::{Config, QbIpcType};
-use quorate_tests::live::{Node, over_both_transports};
+use quorate_tests::live::{Node, over_each_transport};
 use quorate_tests::runtime::block_on;
 use rustix::process::{Gid, Uid};
 use rustix::thread::{set_thread_groups, set_thread_res_gid, set_thread_res_uid};
@@ -22,7 +22,7 @@ fn become_nobody() {
 
 #[test]
 fn another_user_is_denied_access_unless_uidgid_lists_it() {
-    over_both_transports(|transport| {
+    over_each_transport(|transport| {
         let node = Node::start(&Config::single(transport));
         node.with_options(async |options| {
             become_nobody();
@@ -47,7 +47,7 @@ fn another_user_is_denied_access_unless_uidgid_lists_it() {
 /// The kernel reports the real user to corosync, which gives its files to that one.
 #[test]
 fn access_follows_the_real_uid() {
-    over_both_transports(|transport| {
+    over_each_transport(|transport| {
         let uidgid = format!("uidgid {{\n  uid: {NOBODY}\n}}");
         let node = Node::start(&Config::single(transport).section(&uidgid));
         node.with_options(async |options| {
@@ -65,7 +65,7 @@ fn access_follows_the_real_uid() {
 
 #[test]
 fn filesystem_sockets_work_and_datagrams_need_the_same_namespace() {
-    over_both_transports(|transport| {
+    over_each_transport(|transport| {
         let node = Node::start(&Config::single(transport).filesystem_sockets());
         node.with_options(async |options| {
             let client = connect(options.clone()).await;

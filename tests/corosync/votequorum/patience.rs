@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_fixtures::corosync::{Fault, engine};
 use quorate_fixtures::live::{Config, Namespace, QbIpcType, wait_until};
-use quorate_tests::live::{Node, for_both_transports, over_both_transports, shm_dirs};
+use quorate_tests::live::{Node, for_both_transports, over_each_transport, shm_dirs};
 use quorate_tests::runtime::{block_on, current_thread};
 use rustix::process::Signal;
 use tokio::sync::{mpsc, oneshot};
@@ -103,7 +103,7 @@ fn a_device_keeps_voting_after_its_calls_time_out() {
 
 #[test]
 fn connect_waits_for_corosync_only_with_including_first() {
-    over_both_transports(|transport| {
+    over_each_transport(|transport| {
         let node = Node::new(&Config::single(transport), Arc::new(Namespace::new()));
         node.with_options(async |options| {
             let error = options.clone().reconnect(Reconnect::new()).connect().await;
@@ -122,7 +122,7 @@ fn connect_waits_for_corosync_only_with_including_first() {
 
 #[test]
 fn a_killed_daemons_files_are_removed_however_the_client_ends() {
-    over_both_transports(|transport| {
+    over_each_transport(|transport| {
         for way in ["closed", "dropped", "with its runtime"] {
             let node = Node::start(&Config::single(transport));
             let pid = node.pid();

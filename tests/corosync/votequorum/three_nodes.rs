@@ -1,7 +1,7 @@
 //! Nodes that leave, are cut off and come back, as seen by two of three.
 
 use quorate_fixtures::live::wait_until;
-use quorate_tests::live::{Cluster, Node, over_both_transports};
+use quorate_tests::live::{Cluster, Node, over_each_transport};
 use rustix::process::Signal;
 use tokio::time::{Instant, timeout};
 use votequorum::{
@@ -83,7 +83,7 @@ async fn track(client: &Client) -> Track {
 fn a_track_reports_a_leave_a_partition_and_the_returns() {
     const MEMBER: NodeState = NodeState::Member;
     const DEAD: NodeState = NodeState::Dead;
-    over_both_transports(|transport| {
+    over_each_transport(|transport| {
         let cluster = Cluster::start(3, transport);
         cluster.node(1).with_options(async |options| {
             let client = connect(options).await;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use quorate_fixtures::corosync::engine::{Config, Device, ServiceName};
 use quorate_fixtures::corosync::{FakeCorosync, Fault};
-use quorate_tests::live::{Cluster, over_both_transports};
+use quorate_tests::live::{Cluster, over_each_transport};
 use tokio::time::{sleep, timeout};
 use votequorum::{Builder, Client, QuorumState, QuorumView, Reconnect, Vote, Watch};
 
@@ -62,7 +62,7 @@ async fn late_watches_agree_on_the_fake() {
 
 #[test]
 fn late_watches_agree_on_corosync() {
-    over_both_transports(|transport| {
+    over_each_transport(|transport| {
         // A long token timeout, so that load causes no membership change of its own.
         let cluster = Cluster::start_with(2, transport, |config| {
             config.qdevice(120_000, 120_000).token(Duration::from_secs(2))

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use confd_ha::{Error, ErrorCode, ErrorKind};
 use quorate_codec::confd_ha::Refusal;
 use quorate_fixtures::confd::{Greeting, Reaction};
+use quorate_tests::thorough::runs_slow_test;
 
 use super::{Daemon, LONG, SHORT, Transport, expect, patiently, run};
 
@@ -89,11 +90,17 @@ fn every_fault_while_connecting_over_tcp() {
 
 #[test]
 fn every_fault_while_connecting_over_tcp6() {
+    if !runs_slow_test() {
+        return;
+    }
     run(cases(Transport::Tcp6), meet);
 }
 
 #[test]
 fn every_fault_while_connecting_over_unix_sockets() {
+    if !runs_slow_test() {
+        return;
+    }
     run(cases(Transport::Unix), meet);
 }
 

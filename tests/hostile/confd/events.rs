@@ -6,6 +6,7 @@ use std::time::Duration;
 use confd_ha::{Error, ErrorKind, Event, Events, HaEvent, Reconnect};
 use quorate_codec::confd_ha::Notification;
 use quorate_fixtures::confd::EventFault;
+use quorate_tests::thorough::runs_slow_test;
 
 use super::{Daemon, Transport, expect, patiently, run};
 
@@ -56,11 +57,17 @@ fn every_event_fault_in_every_state_over_tcp() {
 
 #[test]
 fn every_event_fault_in_every_state_over_tcp6() {
+    if !runs_slow_test() {
+        return;
+    }
     run(cases(Transport::Tcp6), meet);
 }
 
 #[test]
 fn every_event_fault_in_every_state_over_unix_sockets() {
+    if !runs_slow_test() {
+        return;
+    }
     run(cases(Transport::Unix), meet);
 }
 

@@ -8,6 +8,7 @@ use confd_ha::ErrorKind::{Closed, Evicted, Protocol, Refused, Timeout};
 use confd_ha::{Client, Error, ErrorCode, ErrorKind, Node, Wait};
 use quorate_codec::confd_ha::{OrderNumber, Refusal};
 use quorate_fixtures::confd::{FakeConfd, Reaction};
+use quorate_tests::thorough::runs_slow_test;
 
 use self::Outcome::{Answered, Ends, EndsAfterwards, Fails};
 use super::{Daemon, LONG, SHORT, Transport, expect, patiently, run};
@@ -126,11 +127,17 @@ fn every_reaction_has_its_outcome_over_ipv4() {
 
 #[test]
 fn every_reaction_has_its_outcome_over_ipv6() {
+    if !runs_slow_test() {
+        return;
+    }
     run(cases(Transport::Tcp6), check);
 }
 
 #[test]
 fn every_reaction_has_its_outcome_over_unix_sockets() {
+    if !runs_slow_test() {
+        return;
+    }
     run(cases(Transport::Unix), check);
 }
 

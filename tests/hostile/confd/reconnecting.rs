@@ -6,6 +6,7 @@ use std::time::Duration;
 use confd_ha::{ErrorCode, ErrorKind, Event, Reconnect};
 use quorate_codec::confd_ha::{Notification, Refusal};
 use quorate_fixtures::confd::{EventFault, Greeting, Reaction};
+use quorate_tests::thorough::runs_slow_test;
 use tokio::time::{Instant, timeout};
 
 use super::{Daemon, LONG, SHORT, Transport, patiently, run};
@@ -48,11 +49,17 @@ fn every_fault_while_coming_back_over_tcp() {
 
 #[test]
 fn every_fault_while_coming_back_over_tcp6() {
+    if !runs_slow_test() {
+        return;
+    }
     run(cases(Transport::Tcp6), meet);
 }
 
 #[test]
 fn every_fault_while_coming_back_over_unix_sockets() {
+    if !runs_slow_test() {
+        return;
+    }
     run(cases(Transport::Unix), meet);
 }
 

@@ -13,6 +13,7 @@ use quorate_fixtures::record::Proxy;
 use quorate_fixtures::replay::{Place, Playback, ReplayError};
 use quorate_tests::live::{Node, has_corosync};
 use quorate_tests::runtime;
+use quorate_tests::thorough::runs_slow_test;
 use tokio::time::{sleep, timeout};
 use votequorum::{Monitor, Verdict};
 
@@ -143,6 +144,9 @@ async fn verify(recording: &Recording, edit: Edit) -> Result<Option<()>, ReplayE
 
 #[tokio::test(start_paused = true)]
 async fn guard_passes_with_harmless_edits() {
+    if !runs_slow_test() {
+        return;
+    }
     for recorded in [Edit::None, Edit::Repeats, Edit::HoldsDown] {
         let recording = record(recorded).await;
         for edit in [Edit::None, Edit::Repeats, Edit::HoldsDown] {

@@ -14,6 +14,7 @@ use quorate_fixtures::live::{Config, Network, QbIpcType, Signal, available, wait
 use quorate_fixtures::record::Proxy;
 use quorate_fixtures::replay::Playback;
 use quorate_tests::live::{Node, TOKEN};
+use quorate_tests::thorough::repetitions;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 use votequorum::{Client, Monitor, QuorumState, QuorumView, Reason, Reconnect, Verdict};
@@ -161,10 +162,10 @@ fn shipped_report() -> PathBuf {
 }
 
 #[test]
-fn the_shipped_incident_replays_as_it_happened_100_times() {
+fn the_shipped_incident_replays_as_it_happened_every_time() {
     let recording = Recording::load(programs().join("incident.json")).unwrap();
     let expected = std::fs::read_to_string(shipped_report()).unwrap();
-    for run in 1..=100 {
+    for run in 1..=repetitions(100) {
         assert_eq!(replay(recording.clone()).text(), expected, "run {run}");
     }
 }

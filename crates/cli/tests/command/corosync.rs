@@ -1,7 +1,7 @@
 //! `status`, `nodes` and `watch` on real daemons, compared with corosync's own tools.
 
 use quorate_fixtures::live::{Config, QbIpcType, available};
-use quorate_tests::live::{Cluster, Node, over_both_transports};
+use quorate_tests::live::{Cluster, Node, over_each_transport};
 use quorate_tests::process::{json_lines, stderr};
 use serde_json::{Value, json};
 
@@ -171,7 +171,7 @@ fn nodes(node: &Node, subcommand: &str) -> Value {
 
 #[test]
 fn nodes_matches_cfgtool_across_a_partition() {
-    over_both_transports(|qb_ipc_type| {
+    over_each_transport(|qb_ipc_type| {
         let cluster = Cluster::start(3, qb_ipc_type);
         let [first, last] = [1, 3].map(|id| cluster.node(id));
         let is_shown = |expected: Value| {

@@ -7,6 +7,7 @@ use std::time::Duration;
 use quorate_fixtures::corosync::engine::Direction;
 use quorate_fixtures::live::{Config, Corosync, Network, QbIpcType, available, wait_until};
 use quorate_tests::process::{Running, json_lines};
+use quorate_tests::thorough::runs_slow_test;
 use serde_json::json;
 
 use crate::doctor::Report;
@@ -49,6 +50,9 @@ fn notify() -> Command {
 
 #[test]
 fn lost_token_is_undecided_on_the_fake() {
+    if !runs_slow_test() {
+        return;
+    }
     let service = service("no-token");
     let fake = start_fake(&service);
     assert_all_commands_report_undecided(

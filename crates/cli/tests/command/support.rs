@@ -10,7 +10,7 @@ use quorate_fixtures::corosync::FakeCorosync;
 use quorate_fixtures::corosync::engine::{Config, ServiceName};
 use quorate_fixtures::live::{self, wait_until};
 use quorate_tests::fake::{self, Fake};
-use quorate_tests::live::{Cluster, over_both_transports};
+use quorate_tests::live::{Cluster, over_each_transport};
 use quorate_tests::process::{Running, json_lines, output_with_input, stdout};
 use quorate_tests::testbed::Testbed;
 use serde_json::Value;
@@ -67,9 +67,9 @@ pub(crate) fn on_fake_testbeds(case: impl Fn(&Testbed)) {
     }
 }
 
-/// Runs a case on a single real node, over both transports.
+/// Runs a case on a single real node, over each transport.
 pub(crate) fn on_live_testbeds(case: impl Fn(&Testbed) + Sync) {
-    over_both_transports(|transport| {
+    over_each_transport(|transport| {
         case(&Testbed::from(Cluster::single(&live::Config::single(transport))));
     });
 }

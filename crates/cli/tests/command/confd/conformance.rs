@@ -15,6 +15,7 @@ use quorate_fixtures::confd::{FakeConfd, Quirk, Reaction, StartPhase};
 use quorate_tests::loopback::own_address;
 use quorate_tests::process::{Running, json_lines, stderr};
 use quorate_tests::runtime;
+use quorate_tests::thorough::runs_slow_test;
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
@@ -224,6 +225,9 @@ fn decisive_check_is_required_unless_excluded() {
 
 #[test]
 fn start_phase_checks_pass_and_detect_a_broken_restart() {
+    if !runs_slow_test() {
+        return;
+    }
     let pair = Pair::new(None, LONG_TICK);
     assert_eq!(totals(&mut pair.command("--only start-roles,start-read-only"))["passed"], 2);
     pair.assert_clean();
@@ -247,6 +251,9 @@ fn start_phase_checks_pass_and_detect_a_broken_restart() {
 
 #[test]
 fn silence_checks_pass_and_detect_quirks() {
+    if !runs_slow_test() {
+        return;
+    }
     let passes = |check| {
         let pair = Pair::new(None, SHORT_TICK);
         assert_eq!(totals(&mut pair.command(&format!("--only {check}")))["passed"], 1);
@@ -272,6 +279,9 @@ fn silence_checks_pass_and_detect_quirks() {
 
 #[test]
 fn without_ticks_a_commit_waits_for_secondary_dead() {
+    if !runs_slow_test() {
+        return;
+    }
     let check = "silent-secondary";
     thread::scope(|scope| {
         scope.spawn(|| {
@@ -302,6 +312,9 @@ fn without_effect() -> Reaction {
 
 #[test]
 fn every_quirk_fails_its_check() {
+    if !runs_slow_test() {
+        return;
+    }
     let omits = Quirk::OmitsEvent;
     let cases = [
         (omits(HaEventType::IsPrimary), "be-primary", "IS_PRIMARY"),
@@ -335,6 +348,9 @@ fn every_quirk_fails_its_check() {
 
 #[test]
 fn join_result_is_compared_with_the_end_of_the_copy() {
+    if !runs_slow_test() {
+        return;
+    }
     let detail =
         |command: &mut Command| json_lines(&command.output().unwrap())[2]["detail"].clone();
     let pair = Pair::new(None, LONG_TICK);
@@ -350,6 +366,9 @@ fn join_result_is_compared_with_the_end_of_the_copy() {
 
 #[test]
 fn requests_without_effect_fail_their_checks() {
+    if !runs_slow_test() {
+        return;
+    }
     let cases = [
         (0, Some(OrderNumber::BePrimary), "be-primary", "not primary"),
         (1, Some(OrderNumber::BeSecondary), "be-secondary", "not secondary"),
@@ -370,6 +389,9 @@ fn requests_without_effect_fail_their_checks() {
 
 #[test]
 fn join_lost_with_its_socket_fails_only_the_reconnect_check() {
+    if !runs_slow_test() {
+        return;
+    }
     let pair = Pair::new(None, LONG_TICK);
     let slow = Reaction::Delay(Duration::from_secs(1));
     pair.daemons[1].fake.react_always(OrderNumber::BeSecondary, Some(slow));

@@ -28,7 +28,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use quorate_fixtures::live::Config;
-use quorate_tests::live::{Node, over_both_transports};
+use quorate_tests::live::{Node, over_each_transport};
 use quorate_tests::loopback::own_address;
 use quorate_tests::process::Running;
 use quorate_tests::root;
@@ -73,7 +73,7 @@ fn cmap_matches_its_transcript_on_the_fake() {
 
 #[test]
 fn cmap_matches_its_transcript_on_corosync() {
-    over_both_transports(|transport| {
+    over_each_transport(|transport| {
         let node = Node::start(&Config::single(transport).filesystem_sockets());
         let sockets = format!("/proc/{}/root/tmp", node.pid().as_raw_nonzero());
         node.namespace().run(|| Transcript::new("cmap").env("SOCKETS", &sockets).check());
