@@ -37,6 +37,7 @@ jobs:
           - documentation
           - book
           - tests
+          - conformance-script
           - resource-agent
           - debian-package
           - oldest-versions
