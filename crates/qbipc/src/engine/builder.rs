@@ -227,7 +227,7 @@ impl<S: Service, T: From<Client<S>>> Builder<S, T> {
     pub async fn connect(&self) -> Result<T, Error> {
         let connector = Connector::new(self.connect.clone(), self.reconnect);
         let shared = Shared::start(connector, &self.settings).map_err(Error::no_runtime)?;
-        // Dropped with this future, it closes the client.
+        // If this future is dropped, dropping the handle closes the client.
         let handle = Handle::new(shared.clone(), self.event_capacity, self.connect.clone());
         let client = Client::new(handle, self.call_timeout);
         match shared.connected().await {

@@ -15,27 +15,27 @@ use super::state::{Next, Operation, Submitted};
 
 /// One operation, from its submission to its outcome.
 ///
-/// Nothing happens until it is polled. Dropped before its request has gone out, it never does;
-/// dropped after that, the reply is discarded when it arrives.
+/// The operation is submitted on the first poll. If the call is dropped before its request is sent,
+/// the request is cancelled. If it is dropped later, the reply is discarded.
 #[derive(Debug)]
 #[must_use = "a call does nothing until it is awaited"]
 pub(super) struct Call<'a, S: Service> {
     shared: &'a Shared<S>,
     name: &'static str,
     timeout: Option<Duration>,
-    /// When the time is up, once it is submitted.
+    /// Set when the call is submitted.
     deadline: Option<Instant>,
     stage: Stage<S>,
-    /// The reader that was added. Until its first state has come, it ends with the call.
+    /// The reader that a subscription added. It is removed if the call fails or is dropped.
     pub(super) reader: Option<ReaderId>,
-    /// Set where another runtime than the driver's polls the call: the driver's may not run.
+    /// Set if the call is polled outside the driver's runtime, which may not be running.
     own_timer: Option<Pin<Box<Sleep>>>,
 }
 
 #[derive(Debug)]
 enum Stage<S: Service> {
     New(Operation<S>),
-    /// It has yielded, and spins when it is next polled.
+    /// The call has yielded, and spins on its next poll.
     Yielded(Ticket),
     Parked(Ticket),
     Done,
@@ -111,8 +111,8 @@ impl<'a, S: Service> Call<'a, S> {
         }
     }
 
-    /// Keeps the deadline where another runtime than the driver's polls the call. Returns whether it
-    /// has passed; the calls that are late have failed then.
+    /// Enforces the deadline of a call that is polled outside the driver's runtime. Returns whether
+    /// the deadline has passed, in which case all overdue calls have been failed.
     #[inline(always)]
     fn poll_own_timer(&mut self, cx: &mut Context<'_>) -> bool {
         let Some(deadline) = self.deadline else { return false };
@@ -143,10 +143,10 @@ impl<'a, S: Service> Call<'a, S> {
 
     #[cold]
     fn failed(&mut self, error: CallError) -> Error {
-        // The session keeps a reader until it is removed, also one that never had its first state.
+        // The session keeps a reader until it is removed, even if subscribing failed.
         if let Some(reader) = self.reader.take() {
             let waker = self.shared.lock().unsubscribe(reader);
-            // Where no lock is held.
+            // Dropped after the lock is released.
             drop(waker);
         }
         self.shared.lock().call_error(self.name, self.timeout, error)
@@ -173,7 +173,7 @@ impl<S: Service> Future for Call<'_, S> {
     }
 }
 
-/// A call whose reply is wanted. An async block in its place would move the reply once more.
+/// A call that resolves to its reply. An async block would move the reply once more.
 #[derive(Debug)]
 #[must_use = "a call does nothing until it is awaited"]
 pub(super) struct Asking<'a, S: Service>(pub(super) Call<'a, S>);
@@ -190,7 +190,7 @@ impl<S: Service> Future for Asking<'_, S> {
     }
 }
 
-/// The caller went away.
+/// Cancels the call.
 impl<S: Service> Drop for Call<'_, S> {
     fn drop(&mut self) {
         let (Stage::Yielded(ticket) | Stage::Parked(ticket)) = self.stage else { return };

@@ -331,7 +331,8 @@ impl<S: Service> Client<S> {
         self.handle.shared().lock().send_direct(request, batch)
     }
 
-    /// The daemon may have found the request in the ring without its announcement.
+    /// The request counts as sent: the daemon may have read it from the ring without a notification
+    /// byte.
     #[cold]
     fn lost(&self, request: &S::Request) -> Error {
         self.handle.shared().lock().call_error(request.name(), None, CallError::Lost { sent: true })

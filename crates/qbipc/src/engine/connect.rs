@@ -1,4 +1,4 @@
-//! Making connections: the first, and those after a loss.
+//! Connecting and reconnecting.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,9 +16,9 @@ use crate::{ConnectError, ConnectOptions};
 pub(super) struct Connector {
     options: ConnectOptions,
     backoff: Option<Backoff>,
-    /// Whether the first connection is tried again as those after a loss are.
+    /// Whether the first connection is retried with backoff too.
     insists: bool,
-    /// Since when there has been a connection.
+    /// When the last connection was established.
     since: Option<Instant>,
 }
 
@@ -37,12 +37,12 @@ impl Connector {
         outcome
     }
 
-    /// The pause before the next attempt; `None` if there is to be none.
+    /// Returns the backoff before the next attempt, or `None` to give up.
     fn pause(&mut self) -> Option<Duration> {
         self.backoff.as_mut()?.pause()
     }
 
-    /// Makes the next connection, with backoff. Fails when no further attempt is to be made.
+    /// Connects, with backoff. Fails once it gives up retrying.
     pub(super) async fn connect(&mut self) -> Result<Connection, CloseReason> {
         let is_first = self.since.is_none();
         let mut last = match self.since.take() {
@@ -62,7 +62,7 @@ impl Connector {
             sleep(pause).await;
             match self.attempt().await {
                 Ok(connection) => return Ok(connection),
-                // A daemon that was there before may be there again, whatever it says meanwhile.
+                // Every error is retried on a reconnect, because the daemon has been reachable.
                 Err(error) if is_first && !is_retryable(&error) => {
                     return Err(CloseReason::NoConnection(Arc::new(error)));
                 }

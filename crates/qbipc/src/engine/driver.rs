@@ -14,10 +14,11 @@ use super::shared::Shared;
 use super::state::Step;
 use crate::runtime::{Arc, Sleep, sleep};
 
-/// How often the driver goes round before it lets other tasks run.
+/// The most rounds that the driver runs before it yields to other tasks.
 const ROUNDS: usize = 16;
 
-/// Ends the client when the task is dropped: with its runtime, or before it was ever polled.
+/// Closes the client when the driver task is dropped, for example with its runtime. This works even
+/// if the task was never polled.
 pub(super) struct Guard<S: Service>(Arc<Shared<S>>);
 
 impl<S: Service> Guard<S> {
@@ -32,7 +33,7 @@ impl<S: Service> Drop for Guard<S> {
     }
 }
 
-/// Drives a client from its first connection to its end.
+/// Drives a client from its first connection until it is closed.
 pub(super) async fn drive<S: Service>(guard: Guard<S>, mut connect: Connector) {
     let shared = &*guard.0;
     let mut driver = Driver { shared, armed: None };
@@ -41,7 +42,7 @@ pub(super) async fn drive<S: Service>(guard: Guard<S>, mut connect: Connector) {
         let connected = {
             // Boxed, so that a connected client does not keep the memory of the handshake.
             let mut connecting = Box::pin(connect.connect());
-            // Deadlines are kept while there is no connection, too.
+            // Calls time out while there is no connection, too.
             poll_fn(|cx| match connecting.as_mut().poll(cx) {
                 Poll::Ready(connected) => Poll::Ready(Some(connected)),
                 Poll::Pending => driver.poll(timer.as_mut(), cx, Until::Closed).map(|()| None),
@@ -74,7 +75,7 @@ enum Until {
 
 struct Driver<'a, S: Service> {
     shared: &'a Shared<S>,
-    /// When the timer fires.
+    /// The deadline that the timer is set to.
     armed: Option<Instant>,
 }
 
@@ -103,8 +104,8 @@ impl<S: Service> Driver<'_, S> {
                 Step::Wait | Step::Again => {}
             }
         }
-        // Lets everything that is ready run first. If the waker were woken at once, this task would
-        // get in line before a reader in `block_on`, which stands in no line.
+        // Lets every ready task run first. If the waker were woken at once, this task would run
+        // before a reader in `block_on`, which is not in the run queue.
         let _ = pin!(tokio::task::yield_now()).poll(cx);
         Poll::Pending
     }

@@ -364,7 +364,7 @@ fn connect_kind(error: &ConnectError) -> ErrorKind {
     }
 }
 
-/// Whether connecting may succeed later without anything being done about it.
+/// Returns whether the error is transient, so that a retry may succeed.
 pub(super) fn is_retryable(error: &ConnectError) -> bool {
     match error {
         ConnectError::Unavailable { .. }

@@ -34,14 +34,16 @@ const MAX_UNPOLLED: usize = 4096;
 /// finds no room for an event delays it by tens of milliseconds.
 const BATCH_BYTES: usize = 256 * 1024;
 
-/// The least that a request counts towards [`BATCH_BYTES`], which bounds the length of a batch.
+/// The minimum size that a request counts towards [`BATCH_BYTES`]. It limits the number of requests
+/// in a batch.
 const MIN_REQUEST_COST: usize = BATCH_BYTES / 32;
 
-/// Most requests in flight over sockets: the replies to more could overflow the daemon's socket.
+/// The most requests in flight over sockets. More replies could overflow the daemon's socket.
 const SOCKET_WINDOW: u32 = 64;
 
-/// Most requests in flight over sockets until the daemon has connected back, which it does to
-/// reply. For each reply to a client that is gone meanwhile, it blocks for a second.
+/// The most requests in flight over sockets before the first reply. The daemon connects to the
+/// client's socket to send that reply. If the client is gone by then, the daemon blocks for a
+/// second for each reply.
 const SOCKET_FIRST_WINDOW: u32 = 1;
 
 /// Returns what the session may have in flight on `connection`.
@@ -94,7 +96,7 @@ pub(super) enum Staged {
     Sent,
     /// The next [`Link::send`] announces it.
     Batched,
-    /// As `Batched`, and that send is due now.
+    /// Like `Batched`, but the batch is full and must be sent now.
     BatchFull,
 }
 
@@ -185,7 +187,8 @@ impl Link {
         self.unpolled < MAX_UNPOLLED && self.connection.as_ref().is_some_and(Connection::has_event)
     }
 
-    /// Returns whether there were any. Without `force` it trusts [`Connection::may_have_response`].
+    /// Receives all responses, and returns whether there were any. Without `force`, it receives
+    /// only while [`Connection::may_have_response`] is true.
     fn receive_responses<S: Service>(
         &mut self,
         session: &mut Session<S>,
@@ -313,7 +316,7 @@ impl Link {
 struct BufferPool(VecDeque<BytesMut>);
 
 impl BufferPool {
-    /// As many as a ring of 1 MiB holds messages of 64 KiB.
+    /// The number of 64 KiB messages that fit into a ring of 1 MiB.
     const MAX_BUFFERS: usize = 16;
 
     /// Larger buffers are not kept.
@@ -340,7 +343,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn memory_is_used_again_though_some_events_are_kept() {
+    fn pool_reuses_buffers_while_older_events_are_held() {
         let (mut buffer, mut pool) = (BytesMut::new(), BufferPool::default());
         let mut receive = || {
             buffer.extend_from_slice(&[7; 5000]);

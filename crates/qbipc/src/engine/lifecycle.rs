@@ -9,35 +9,35 @@ use crate::{ChannelError, ConnectError};
 /// Why a client is closed, or a connection was lost.
 #[derive(Clone, Debug)]
 pub(crate) enum CloseReason {
-    /// It was closed here.
+    /// The client was closed locally.
     Local,
-    /// It was closed here, because of this error.
+    /// The client was closed locally, because of this error.
     Failed(Error),
-    /// The task that drove it was dropped, with its runtime.
+    /// The driver task was dropped with its runtime.
     DriverGone,
     /// The daemon closed the connection.
     Server,
-    /// The daemon broke the transport.
+    /// The transport failed or is corrupt.
     Channel(Arc<ChannelError>),
     /// The daemon broke the protocol.
     Protocol(Arc<ProtocolError>),
-    /// There is no connection, and no further attempt is to be made.
+    /// Connecting failed, and is not retried.
     NoConnection(Arc<ConnectError>),
 }
 
-/// What a client that is to be closed waits for.
+/// What a closing client waits for.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum WaitFor {
     /// The replies to all calls in flight.
     AllCalls,
-    /// A late reply: until it came, the daemon holds a pointer to the connection.
+    /// A late reply. The daemon holds a pointer to the connection until it has sent that reply.
     LateReply,
 }
 
-/// Where a client is in its life.
+/// The phase of a client's lifecycle.
 #[derive(Clone, Debug, Default)]
 pub(super) enum Phase {
-    /// There is no connection, and one is being made.
+    /// The client is connecting or reconnecting.
     #[default]
     Connecting,
     Up,
@@ -46,7 +46,7 @@ pub(super) enum Phase {
     Closed(CloseReason),
 }
 
-/// The phase, and every step from one to the next.
+/// The phase, and its transitions.
 ///
 /// ```text
 /// Connecting ⇄ Up ──► Draining ──► Closed      any ──► Closed
@@ -93,7 +93,7 @@ impl Lifecycle {
         matches!(self.phase, Phase::Connecting | Phase::Up)
     }
 
-    /// Whether it ends as soon as it waits for nothing.
+    /// Whether the client is waiting for replies before it closes.
     pub(super) fn is_draining(&self) -> bool {
         matches!(self.phase, Phase::Draining(_))
     }
@@ -102,7 +102,7 @@ impl Lifecycle {
         matches!(self.phase, Phase::Connecting)
     }
 
-    /// There is a connection. Returns `false` if the client was closed while it was being made.
+    /// Records a new connection. Returns `false` if the client was closed while it was connecting.
     #[must_use]
     pub(super) fn connected(&mut self) -> bool {
         let wanted = self.is_connecting();
@@ -112,8 +112,8 @@ impl Lifecycle {
         wanted
     }
 
-    /// The connection is lost. Returns whether another is to be made; otherwise the client is
-    /// closed.
+    /// Records the loss of the connection. Returns whether the client reconnects; if not, the
+    /// caller must close it.
     #[must_use]
     pub(super) fn lost(&mut self, reason: &CloseReason) -> bool {
         let again = self.reconnects && self.is_open();
@@ -137,7 +137,7 @@ impl Lifecycle {
         }
     }
 
-    /// The client is closed. Returns `false` if it was before: the first reason counts.
+    /// Closes the client. Returns `false`, and keeps the first reason, if it was already closed.
     #[must_use]
     pub(super) fn close(&mut self, reason: CloseReason) -> bool {
         let first = !matches!(self.phase, Phase::Closed(_));
@@ -149,7 +149,7 @@ impl Lifecycle {
 }
 
 impl CloseReason {
-    /// The error behind it.
+    /// Returns the underlying error.
     pub(super) fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
         match self {
             Self::Channel(error) => Some(&**error),
@@ -160,12 +160,12 @@ impl CloseReason {
         }
     }
 
-    /// Whether the daemon closed the connection, so that its files are ours to remove.
+    /// Whether the daemon closed the connection. The client then removes the connection's files.
     pub(super) fn is_server(&self) -> bool {
         matches!(self, Self::Server)
     }
 
-    /// What readers get of it.
+    /// Returns the reason that is reported to readers.
     pub(super) fn as_loss(&self) -> LossReason {
         match self {
             Self::Channel(_) | Self::Protocol(_) => LossReason::Protocol,

@@ -1,4 +1,4 @@
-//! The end of a connection, so that neither side is left with anything of the other.
+//! Closes a connection, after keeping it open for as long as the daemon needs it.
 
 use std::mem;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -11,46 +11,48 @@ use tracing::debug;
 use crate::TransmitError;
 use crate::runtime::{Connection, spawn_thread};
 
-/// How long a connection stays open for answers that are owed. A daemon that takes longer is stopped.
+/// How long a connection stays open for outstanding replies. A slower daemon is assumed to be
+/// stopped.
 const LINGER: Duration = Duration::from_secs(1);
 
-/// How often to look for those answers.
+/// The interval at which lingering connections are polled.
 const LOOK_AGAIN: Duration = Duration::from_millis(2);
 
-/// Most events received at a look.
+/// The most events that one poll discards.
 const MAX_EVENTS: usize = 256;
 
-/// A connection that has ended.
+/// A connection that the client has stopped using.
 ///
-/// The work is done in `Drop`, and so on every way out: a client that is closed, a runtime that is
-/// dropped, a panic. No task has to be waited for.
+/// The work is done in `Drop`, so it needs no task. It also runs when the runtime is dropped, and
+/// during a panic.
 #[derive(Debug)]
 pub(super) struct Closing {
     last: Option<Last>,
     daemon_is_gone: bool,
 }
 
-/// What is left of a connection.
+/// A closing connection, and its outstanding work.
 #[derive(Debug)]
 struct Last {
     connection: Connection,
     owed: usize,
     /// Whether the daemon may not have read all requests, and would drop them with the connection.
     has_unread: bool,
-    /// The last request, until there is room for it. Its answer shows that all before it were read.
+    /// The last request, while there is no room to send it. Its reply proves that the daemon has
+    /// read all earlier requests.
     last_request: Option<BytesMut>,
     until: Instant,
 }
 
 impl Closing {
-    /// The end of a connection over which `owed` replies are outstanding.
+    /// Starts closing a connection that has `owed` outstanding replies.
     pub(super) fn new(connection: Connection, owed: usize, daemon_is_gone: bool) -> Self {
         let until = Instant::now() + LINGER;
         let last = Last { connection, owed, has_unread: false, last_request: None, until };
         Self { last: Some(last), daemon_is_gone }
     }
 
-    /// As [`new`](Self::new), where requests without a reply may not have been read yet.
+    /// Records that the daemon may not have read all one-way requests yet.
     pub(super) fn with_unread(mut self) -> Self {
         if let Some(last) = &mut self.last {
             last.has_unread = true;
@@ -80,18 +82,18 @@ impl Drop for Closing {
 }
 
 impl Last {
-    /// Sends what is to be sent still, requests and the bytes that announce them.
+    /// Sends the last request, and any notification bytes that are still unsent.
     fn transmit(&mut self) {
         let mut transmit = self.connection.transmit();
         if let Some(request) = self.last_request.take() {
             match transmit.push(&request, &[]) {
                 Ok(()) => self.owed += 1,
                 Err(TransmitError::Busy) => self.last_request = Some(request),
-                // There is no more to be done for it.
+                // The request can never be sent.
                 Err(_) => {}
             }
         }
-        // An unusable connection is found to be so when it is looked at.
+        // The next poll detects an unusable connection.
         let _ = transmit.finish();
     }
 
@@ -100,11 +102,11 @@ impl Last {
         flushes || self.connection.has_to_linger(self.owed)
     }
 
-    /// Takes in what has come. Returns whether the daemon still needs the sockets.
+    /// Discards pending messages. Returns whether the daemon still needs the sockets.
     ///
-    /// When it first answers, and when it first sends an event, it connects to them. If they are gone
-    /// it tries for a second to reach them, and serves no other client meanwhile. Nor does it read
-    /// what was sent before the connection was closed.
+    /// The daemon connects to the sockets for its first reply and its first event. If they are
+    /// gone, it retries for a second and serves no other client meanwhile. It also drops the unread
+    /// requests of a closed connection.
     fn look(&mut self) -> bool {
         if self.has_unread {
             self.transmit();
@@ -132,13 +134,13 @@ impl Last {
     }
 }
 
-/// The connections of this process that linger.
+/// The lingering connections of this process.
 static LINGERING: Mutex<Lingering> =
     Mutex::new(Lingering { connections: Vec::new(), watched: false });
 
 struct Lingering {
     connections: Vec<Last>,
-    /// Whether a thread looks after them.
+    /// Whether a thread is polling them.
     watched: bool,
 }
 
@@ -146,7 +148,7 @@ fn lingering() -> MutexGuard<'static, Lingering> {
     LINGERING.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Keeps a connection until the daemon does not need it any more. One thread does that for all.
+/// Keeps a connection open until the daemon no longer needs it. All connections share one thread.
 fn linger(connection: Last) {
     let mut lingering = lingering();
     lingering.connections.push(connection);
@@ -154,7 +156,7 @@ fn linger(connection: Last) {
         return;
     }
     if let Err(error) = spawn_thread("qbipc-linger", look_after) {
-        // The daemon is as well off as if this process had been killed.
+        // For the daemon, this is no worse than a client that was killed.
         debug!(%error, "connections are closed before the daemon has answered");
         lingering.watched = false;
         let connections = mem::take(&mut lingering.connections);
@@ -163,7 +165,7 @@ fn linger(connection: Last) {
     }
 }
 
-/// Runs while connections linger.
+/// Polls the lingering connections until none is left.
 fn look_after() {
     let mut connections = Vec::new();
     loop {

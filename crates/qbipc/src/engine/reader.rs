@@ -53,7 +53,7 @@ pub struct Reader<S: Service> {
     refill: usize,
     /// Taken from the session, and not returned yet.
     batch: VecDeque<Item<S::Event>>,
-    /// What follows the batch.
+    /// The end of the stream, if it follows the batch.
     end: Option<End>,
     over: bool,
 }
@@ -189,7 +189,7 @@ impl<S: Service> Reader<S> {
         if self.is_exhausted() {
             self.spin();
             let (shared, events) = (self.handle.shared(), self.refill);
-            // A waker is cloned and dropped where no lock is held: that runs the user's code.
+            // Cloning or dropping a waker can run user code, so both happen outside the lock.
             let mut waker = Some(cx.waker().clone());
             self.end = shared.lock().poll_items(self.id, events, &mut self.batch, &mut waker);
             if self.is_exhausted() {
@@ -200,8 +200,9 @@ impl<S: Service> Reader<S> {
         Poll::Ready(self.next_in_batch())
     }
 
-    /// In a fast stream, waits for the next events without parking. The daemon pays for each wake-up,
-    /// and for each look at the cache lines that it is writing.
+    /// Spins for the next events of a fast stream instead of parking, because each wake-up costs
+    /// the daemon time. It does not poll the connection meanwhile, which would contend for the
+    /// cache lines that the daemon writes.
     fn spin(&self) {
         let shared = self.handle.shared();
         let Some(until) = shared.lock().start_event_spin(self.id) else { return };
@@ -211,17 +212,17 @@ impl<S: Service> Reader<S> {
         shared.lock().end_event_spin(self.id);
     }
 
-    /// Takes in what has come. Returns whether there is more.
+    /// Receives pending messages. Returns whether there are more.
     fn receive(&mut self) -> bool {
         self.handle.shared().lock().receive_items(self.id, &mut self.batch, &mut self.end)
     }
 
-    /// How many bytes of events have come for all readers of the client.
+    /// Returns the bytes of events that the client has received, for all its readers.
     fn received(&self) -> u64 {
         self.handle.shared().lock().link().received()
     }
 
-    /// The next thing to return, of what was taken from the session.
+    /// Returns the next item of the batch, or the error that ends the stream.
     #[inline(always)]
     fn next_in_batch(&mut self) -> Option<Result<Item<S::Event>, Error>> {
         if let Some(item) = self.batch.pop_front() {
@@ -232,12 +233,12 @@ impl<S: Service> Reader<S> {
         self.handle.shared().lock().end_reader(self.id, end).map(Err)
     }
 
-    /// Whether everything that was taken from the session has been returned, and more may follow.
+    /// Returns whether the batch is empty and the stream has not ended.
     fn is_exhausted(&self) -> bool {
         self.batch.is_empty() && self.end.is_none()
     }
 
-    /// Takes what the session has for this reader, if everything before was returned.
+    /// Refills an empty batch from the session.
     fn fill(&mut self) {
         if self.is_exhausted() {
             self.end = self.handle.shared().lock().take_items(self.id, &mut self.batch, None);
@@ -257,7 +258,7 @@ impl<S: Service> Unpin for Reader<S> {}
 
 impl<S: Service> fmt::Debug for Reader<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Without what waits in it, which can be a thousand events.
+        // Omits the batch, which can hold a thousand events.
         f.debug_struct("Reader")
             .field("service", &S::NAME)
             .field("taken", &self.batch.len())

@@ -15,10 +15,11 @@ use super::state::{Settings, State};
 use crate::ConnectOptions;
 use crate::runtime::{self, Arc, Mutex, MutexGuard};
 
-/// Keeps a client alive. All users share it; when the last of them has gone, the client closes.
+/// Keeps a client open. Its clones and readers share one handle, and dropping the handle closes the
+/// client.
 pub(super) struct Handle<S: Service> {
     shared: Arc<Shared<S>>,
-    /// How much may wait for a reader by default.
+    /// The default capacity of a reader's queue.
     pub(super) event_capacity: Capacity,
     pub(super) options: ConnectOptions,
 }
@@ -43,11 +44,11 @@ impl<S: Service> Drop for Handle<S> {
     }
 }
 
-/// A client, as its handles, calls, readers and driver share it.
+/// The part of a client that its handles, calls, readers and driver share.
 #[derive(Debug)]
 pub(crate) struct Shared<S: Service> {
     state: Mutex<State<S>>,
-    /// The runtime the driver runs in. Calls that are polled in another one keep their own time.
+    /// The driver's runtime. A call that is polled in another runtime uses its own timer.
     runtime: Runtime,
     driver_runs_by_itself: bool,
 }
@@ -68,21 +69,21 @@ impl<S: Service> Shared<S> {
         Ok(shared)
     }
 
-    /// The one way to the state. What is to be woken or dropped is, once the lock is released.
+    /// Locks the state. Wake-ups and drops are deferred until the lock is released.
     pub(super) fn lock(&self) -> Locked<'_, S> {
-        // Nothing that panics with the lock held leaves the state half changed: the worst that can
-        // happen is a message that is not handed on.
+        // Poisoning is ignored. A panic under the lock leaves the state consistent, and at worst
+        // one message is not delivered.
         let guard = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         Locked { guard: Some(guard) }
     }
 
-    /// Whether the runtime that polls this is the driver's: then the driver keeps deadlines.
+    /// Returns whether the current runtime is the driver's. If so, the driver enforces deadlines.
     pub(super) fn is_at_home(&self) -> bool {
         Runtime::try_current().is_ok_and(|here| here.id() == self.runtime.id())
     }
 
-    /// Whether the driver gets its turn whatever the task does that is polled now. A runtime without
-    /// threads of its own runs only while one is in its `block_on`, and may never do so again.
+    /// Returns whether the driver runs independently of the calling task. A `current_thread`
+    /// runtime runs tasks only during `block_on`, which may never be called again.
     pub(super) fn driver_runs_by_itself(&self) -> bool {
         self.driver_runs_by_itself
     }
@@ -116,16 +117,16 @@ impl<S: Service> Shared<S> {
         .await
     }
 
-    /// Accepts no more calls, and ends the client when those in flight are answered.
+    /// Stops accepting calls, and closes the client once the calls in flight are answered.
     pub(super) fn begin_close(&self) {
         self.lock().drain(WaitFor::AllCalls, None);
     }
 
-    /// As [`begin_close`](Self::begin_close), and waits for that, or until the time is up. Returns
-    /// whether they were answered.
+    /// Calls [`begin_close`](Self::begin_close), and waits up to `timeout` for the client to close.
+    /// Returns whether all calls in flight were answered.
     ///
-    /// The time is kept by the runtime this is polled in; no other task is needed. Outside of any
-    /// runtime, the driver's keeps it.
+    /// The timer runs on the current runtime, so it needs no other task. Outside of any runtime, it
+    /// runs on the driver's.
     pub(super) async fn close(&self, timeout: Option<Duration>) -> bool {
         self.begin_close();
         let Some(timeout) = timeout else {
@@ -158,13 +159,14 @@ impl<S: Service> Drop for Waiter<'_, S> {
     fn drop(&mut self) {
         if let Some(key) = self.key {
             let waker = self.shared.lock().remove_waiter(key);
-            // Where no lock is held.
+            // Dropped after the lock is released.
             drop(waker);
         }
     }
 }
 
-/// The state, locked. Dropping it unlocks first, and then wakes and drops what has gathered.
+/// The guard of the state's lock. Dropping it unlocks, and then runs the
+/// [`Deferred`](super::wake::Deferred) work.
 pub(super) struct Locked<'a, S: Service> {
     guard: Option<MutexGuard<'a, State<S>>>,
 }
@@ -195,7 +197,7 @@ impl<S: Service> Drop for Locked<'_, S> {
 }
 
 impl<S: Service> Locked<'_, S> {
-    // Apart, so that the way without anything to do is short.
+    // Out of line, to keep the path without deferred work short.
     #[inline(never)]
     fn settle_and_unlock(&mut self) {
         let deferred = self.settle();

@@ -12,10 +12,10 @@ use tracing::{debug, error, info};
 use super::lifecycle::CloseReason;
 use super::linger::Closing;
 
-/// Wakers of tasks that wait, by ticket or reader.
+/// The wakers of waiting calls or readers.
 ///
-/// They are stored by slot. The key is stored beside: a slot is used again when its owner has
-/// ended, and a late caller with an old key must not take the waker of the next owner.
+/// Each waker is stored with its key, at the key's slot. Slots are reused, and a stale key must not
+/// take the waker of the slot's next owner.
 #[derive(Debug)]
 pub(super) struct Wakers<K>(Vec<Option<(Key<K>, Waker)>>);
 
@@ -26,8 +26,7 @@ impl<K> Default for Wakers<K> {
 }
 
 impl<K> Wakers<K> {
-    /// Stores a waker. `waker` becomes the one that was there before, to be dropped by the caller when
-    /// it holds no lock.
+    /// Swaps `waker` with the stored one. The caller drops the old waker after unlocking.
     #[inline(always)]
     pub(super) fn swap(&mut self, key: Key<K>, waker: &mut Option<Waker>) {
         let slot = key.slot();
@@ -98,8 +97,8 @@ impl<S: Service> Deferred<S> {
         self.empty
     }
 
-    /// Does it all, with no lock held. What a waker or a payload does, and whether it panics, is its
-    /// owner's affair: no other task is affected.
+    /// Runs the work. No lock may be held. A panic in a waker or in a payload's destructor is
+    /// caught, so that other tasks are not affected.
     pub(super) fn run(self) {
         drop(self.closing);
         self.notes.into_iter().for_each(|note| guarded(|| note.trace(S::NAME)));
@@ -108,7 +107,7 @@ impl<S: Service> Deferred<S> {
     }
 }
 
-/// What is traced.
+/// A log message that is deferred until the lock is released.
 #[derive(Debug)]
 pub(super) enum Note {
     Lost(CloseReason),
@@ -129,7 +128,7 @@ impl Note {
 }
 
 fn guarded(run: impl FnOnce()) {
-    // What it leaves half done is its owner's.
+    // A panic can leave only the user's own state inconsistent.
     if catch_unwind(AssertUnwindSafe(run)).is_err() {
         error!("a user's waker or payload panicked");
     }
