@@ -6,11 +6,10 @@ use std::task::{Context, Poll};
 
 use bytes::BytesMut;
 use quorate_codec::qb::auth::ConnectionType;
-use tokio::net::UnixStream;
 
 use crate::engine::{MAX_POLL_INTERVAL, MIN_POLL_INTERVAL};
 use crate::sockets::{
-    datagram_readable, datagram_writable, is_peer_closed, poll_bytes, stream_writable,
+    UnixStream, datagram_readable, datagram_writable, is_peer_closed, poll_bytes, stream_writable,
 };
 use crate::transport::Transport;
 use crate::{ChannelError, PeerCredentials, TransmitError};

@@ -3,15 +3,16 @@
 //! The setup socket carries the peer's credentials, the handshake, one notification byte for each
 //! message in a ring, and the end of the connection.
 
-use std::io;
+use std::io::{self, Read, Write};
 use std::mem::MaybeUninit;
-use std::os::fd::{AsFd, BorrowedFd};
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd, RawFd};
+use std::os::unix::net as unix;
 use std::task::{Context, Poll};
 
 use rustix::io::Errno;
 use rustix::net::{self, RecvFlags, SendFlags};
 use tokio::io::Interest;
-use tokio::net::{UnixDatagram, UnixStream};
+use tokio::io::unix::{AsyncFd, AsyncFdReadyGuard};
 
 use crate::{ChannelError, ConnectError};
 
@@ -21,6 +22,40 @@ const READ_LEN: usize = 4096;
 /// The number of reads that [`is_peer_closed`] makes at most. They cover more than a socket buffer
 /// holds.
 const MAX_READS: usize = 256;
+
+/// A non-blocking socket that is registered with tokio.
+///
+/// tokio's own socket types clear their readiness only when an operation on them would block. Here
+/// readiness also announces messages in shared memory, so it is cleared through [`AsyncFd`].
+#[derive(Debug)]
+pub(crate) struct Socket<T: AsRawFd>(AsyncFd<T>);
+
+pub(crate) type UnixStream = Socket<unix::UnixStream>;
+pub(crate) type UnixDatagram = Socket<unix::UnixDatagram>;
+
+impl<T: AsRawFd + Into<OwnedFd>> Socket<T> {
+    /// Registers a non-blocking socket with the current runtime.
+    #[expect(clippy::allow_attributes, reason = "older versions of tokio do not deprecate it")]
+    #[allow(
+        deprecated,
+        reason = "it is sound if `T` owns its descriptor, and `register` is unsafe"
+    )]
+    pub(crate) fn from_std(socket: T) -> io::Result<Self> {
+        AsyncFd::new(socket).map(Self)
+    }
+}
+
+impl<T: AsFd + AsRawFd> AsFd for Socket<T> {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.0.get_ref().as_fd()
+    }
+}
+
+impl<T: AsRawFd> AsRawFd for Socket<T> {
+    fn as_raw_fd(&self) -> RawFd {
+        self.0.as_raw_fd()
+    }
+}
 
 /// The credentials of the peer process, as reported by the kernel.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
@@ -32,6 +67,12 @@ pub struct PeerCredentials {
 
 impl PeerCredentials {
     pub(crate) fn of(socket: &UnixStream) -> io::Result<Self> {
+        // tokio reads credentials only from its own type, and rustix cannot represent a pid of 0.
+        let duplicate = socket.0.get_ref().try_clone()?;
+        Self::of_tokio(&tokio::net::UnixStream::from_std(duplicate)?)
+    }
+
+    pub(crate) fn of_tokio(socket: &tokio::net::UnixStream) -> io::Result<Self> {
         let credentials = socket.peer_cred()?;
         // The kernel reports 0 for a process in another pid namespace.
         let pid = credentials.pid().filter(|&pid| pid > 0);
@@ -95,12 +136,9 @@ impl NotifyBytes {
 
 pub(crate) async fn write_all(setup: &UnixStream, mut bytes: &[u8]) -> io::Result<()> {
     while !bytes.is_empty() {
-        setup.writable().await?;
-        match setup.try_write(bytes) {
-            Ok(written) => bytes = bytes.get(written..).unwrap_or_default(),
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
-            Err(error) => return Err(error),
-        }
+        let written =
+            setup.0.async_io(Interest::WRITABLE, |mut socket| socket.write(bytes)).await?;
+        bytes = bytes.get(written..).unwrap_or_default();
     }
     Ok(())
 }
@@ -109,12 +147,9 @@ pub(crate) async fn read_exactly(setup: &UnixStream, len: usize) -> io::Result<V
     let mut bytes = vec![0; len];
     let mut filled = 0;
     while let Some(rest) = bytes.get_mut(filled..).filter(|rest| !rest.is_empty()) {
-        setup.readable().await?;
-        match setup.try_read(rest) {
-            Ok(0) => return Err(io::ErrorKind::UnexpectedEof.into()),
-            Ok(read) => filled += read,
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
-            Err(error) => return Err(error),
+        match setup.0.async_io(Interest::READABLE, |mut socket| socket.read(rest)).await? {
+            0 => return Err(io::ErrorKind::UnexpectedEof.into()),
+            read => filled += read,
         }
     }
     Ok(bytes)
@@ -133,17 +168,12 @@ pub(crate) fn handshake_failed(address: &str, source: io::Error) -> ConnectError
 
 /// Drains notification bytes, and returns whether the socket was readable. Fails at end of stream.
 pub(crate) fn poll_bytes(setup: &UnixStream, cx: &mut Context<'_>) -> Result<bool, ChannelError> {
-    let Poll::Ready(ready) = setup.poll_read_ready(cx) else { return Ok(false) };
-    ready?;
-    let taken = setup.try_io(Interest::READABLE, || match take_bytes(setup.as_fd())? {
-        MoreBytes::Maybe => Ok(()),
-        MoreBytes::No => would_block(),
-    });
-    match taken {
-        Ok(()) => Ok(true),
-        Err(error) if error.kind() == io::ErrorKind::WouldBlock => Ok(true),
-        Err(error) => Err(error.into()),
+    let Poll::Ready(ready) = setup.0.poll_read_ready(cx) else { return Ok(false) };
+    let mut ready = ready?;
+    if take_bytes(setup.as_fd())? == MoreBytes::No {
+        ready.clear_ready();
     }
+    Ok(true)
 }
 
 /// Whether there may be more bytes to read.
@@ -180,12 +210,14 @@ pub(crate) fn is_peer_closed(setup: BorrowedFd<'_>) -> bool {
 }
 
 /// Returns whether the socket became writable, and clears that readiness.
+///
+/// The kernel signals this whenever the peer reads, even if the socket was writable before. Over
+/// shared memory, that signal is the only sign that the server has handled a request.
 pub(crate) fn stream_writable(
     socket: &UnixStream,
     cx: &mut Context<'_>,
 ) -> Result<bool, ChannelError> {
-    let clear = || socket.try_io(Interest::WRITABLE, would_block);
-    take_readiness(socket.poll_write_ready(cx), clear)
+    take_readiness(socket.0.poll_write_ready(cx))
 }
 
 /// Returns whether the socket became readable, and clears that readiness.
@@ -193,8 +225,7 @@ pub(crate) fn datagram_readable(
     socket: &UnixDatagram,
     cx: &mut Context<'_>,
 ) -> Result<bool, ChannelError> {
-    let clear = || socket.try_io(Interest::READABLE, would_block);
-    take_readiness(socket.poll_recv_ready(cx), clear)
+    take_readiness(socket.0.poll_read_ready(cx))
 }
 
 /// Returns whether the socket became writable, and clears that readiness.
@@ -202,27 +233,79 @@ pub(crate) fn datagram_writable(
     socket: &UnixDatagram,
     cx: &mut Context<'_>,
 ) -> Result<bool, ChannelError> {
-    let clear = || socket.try_io(Interest::WRITABLE, would_block);
-    take_readiness(socket.poll_send_ready(cx), clear)
+    take_readiness(socket.0.poll_write_ready(cx))
 }
 
-/// Returns whether the socket is ready, and if so calls `clear`, which makes it edge-triggered.
-fn take_readiness(
-    ready: Poll<io::Result<()>>,
-    clear: impl FnOnce() -> io::Result<()>,
+/// Returns whether a socket is ready, and if so makes tokio wait for the kernel's next signal.
+///
+/// The socket may still be ready. So after `true`, the caller must drain its channel, and poll again
+/// before it sleeps. No wake-up is lost in that order: the drain finds every message that arrived
+/// before the readiness was cleared, and a later one sets it again. A closed socket stays ready.
+fn take_readiness<T: AsRawFd>(
+    ready: Poll<io::Result<AsyncFdReadyGuard<'_, T>>>,
 ) -> Result<bool, ChannelError> {
-    match ready {
-        Poll::Pending => Ok(false),
-        Poll::Ready(ready) => {
-            ready?;
-            // `clear` always returns `WouldBlock`.
-            let _ = clear();
-            Ok(true)
+    let Poll::Ready(ready) = ready else { return Ok(false) };
+    ready?.clear_ready();
+    Ok(true)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::poll_fn;
+
+    use super::*;
+
+    /// Returns a registered socket, and its blocking peer.
+    fn stream_pair() -> (UnixStream, unix::UnixStream) {
+        let (socket, peer) = unix::UnixStream::pair().unwrap();
+        socket.set_nonblocking(true).unwrap();
+        (UnixStream::from_std(socket).unwrap(), peer)
+    }
+
+    /// Waits until `take` returns `true`, or fails.
+    async fn signalled(
+        take: impl Fn(&mut Context<'_>) -> Result<bool, ChannelError>,
+    ) -> Result<(), ChannelError> {
+        poll_fn(|cx| if take(cx)? { Poll::Ready(Ok(())) } else { Poll::Pending }).await
+    }
+
+    /// Lets tokio poll the kernel, and then calls `take` once.
+    async fn is_signalled(take: impl Fn(&mut Context<'_>) -> Result<bool, ChannelError>) -> bool {
+        tokio::task::yield_now().await;
+        poll_fn(|cx| Poll::Ready(take(cx).unwrap())).await
+    }
+
+    #[tokio::test]
+    async fn writable_stream_is_signalled_once_each_time_the_peer_reads() {
+        let (socket, mut peer) = stream_pair();
+        signalled(|cx| stream_writable(&socket, cx)).await.unwrap();
+        for _ in 0..3 {
+            NotifyBytes::default().send(socket.as_fd(), 1).unwrap();
+            assert!(!is_signalled(|cx| stream_writable(&socket, cx)).await);
+            peer.read_exact(&mut [0]).unwrap();
+            signalled(|cx| stream_writable(&socket, cx)).await.unwrap();
         }
     }
-}
 
-/// Returns `WouldBlock`, which makes tokio's `try_io` clear the socket's readiness.
-fn would_block() -> io::Result<()> {
-    Err(io::ErrorKind::WouldBlock.into())
+    #[tokio::test]
+    async fn each_datagram_is_signalled_while_earlier_ones_are_unread() {
+        let (socket, peer) = unix::UnixDatagram::pair().unwrap();
+        socket.set_nonblocking(true).unwrap();
+        let socket = UnixDatagram::from_std(socket).unwrap();
+        for _ in 0..3 {
+            assert!(!is_signalled(|cx| datagram_readable(&socket, cx)).await);
+            peer.send(&[0]).unwrap();
+            signalled(|cx| datagram_readable(&socket, cx)).await.unwrap();
+        }
+    }
+
+    #[tokio::test]
+    async fn close_is_reported_after_a_short_read_has_cleared_the_readiness() {
+        let (socket, mut peer) = stream_pair();
+        peer.write_all(&[0]).unwrap();
+        drop(peer);
+        signalled(|cx| poll_bytes(&socket, cx)).await.unwrap();
+        let closed = signalled(|cx| poll_bytes(&socket, cx)).await;
+        assert!(matches!(closed, Err(ChannelError::Closed)), "{closed:?}");
+    }
 }

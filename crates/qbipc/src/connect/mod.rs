@@ -15,13 +15,12 @@ use quorate_codec::qb::auth::{
 use quorate_codec::qb::errno;
 use rustix::io::Errno;
 use rustix::net::{self, AddressFamily, SocketFlags, SocketType, sockopt};
-use tokio::net::UnixStream;
 use tokio::runtime::Handle;
 use tokio::time::{self, Instant};
 use tracing::{Instrument, debug, debug_span};
 
 use crate::address::Address;
-use crate::sockets::{PeerCredentials, handshake_failed, read_exactly, write_all};
+use crate::sockets::{PeerCredentials, UnixStream, handshake_failed, read_exactly, write_all};
 use crate::transport::{ShmTransport, SocketTransport, Transport};
 use crate::{ConnectError, Connection, ServiceName, SocketNamespace};
 

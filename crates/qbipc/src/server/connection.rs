@@ -7,14 +7,14 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use quorate_codec::qb::auth::ConnectionType;
-use tokio::net::{UnixDatagram, UnixStream};
 use tokio::time::{Instant, Sleep, sleep};
 
 use super::files::ConnectionDir;
 use super::shm::ServerShm;
 use super::socket::ServerSocket;
 use crate::sockets::{
-    datagram_readable, datagram_writable, poll_bytes, stream_writable, take_bytes,
+    UnixDatagram, UnixStream, datagram_readable, datagram_writable, poll_bytes, stream_writable,
+    take_bytes,
 };
 use crate::transport::datagram::Received;
 use crate::{ChannelError, PeerCredentials, TransmitError};

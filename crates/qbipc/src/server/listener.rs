@@ -16,6 +16,7 @@ use tracing::{debug, warn};
 
 use super::Incoming;
 use crate::address::Address;
+use crate::sockets::UnixStream;
 use crate::{ConnectError, PeerCredentials, ServiceName, SocketNamespace};
 
 /// How many clients may wait to be accepted, as with libqb.
@@ -252,8 +253,8 @@ impl Listener {
         const LONGEST: Duration = Duration::from_secs(1);
         let mut pause = Duration::from_millis(10);
         loop {
-            let error = match self.socket.accept().await {
-                Ok((setup, _)) => match PeerCredentials::of(&setup) {
+            let error = match self.accept_socket().await {
+                Ok((setup, peer)) => match peer {
                     Ok(peer) => {
                         let (service, options) = (self.service.clone(), self.options.clone());
                         let address = self.address.clone();
@@ -278,5 +279,12 @@ impl Listener {
                 _ => return Err(error),
             }
         }
+    }
+
+    /// Accepts a setup socket, and reads the credentials of its peer.
+    async fn accept_socket(&self) -> io::Result<(UnixStream, io::Result<PeerCredentials>)> {
+        let (setup, _) = self.socket.accept().await?;
+        let peer = PeerCredentials::of_tokio(&setup);
+        Ok((UnixStream::from_std(setup.into_std()?)?, peer))
     }
 }

@@ -7,13 +7,13 @@ use quorate_codec::qb::auth::{Accepted, ConnectionType};
 use quorate_codec::qb::header::REQUEST_LEN;
 use rustix::io::Errno;
 use rustix::net::{self, SocketAddrUnix, SocketType};
-use tokio::net::UnixDatagram;
 
 use super::files::ConnectionDir;
 use super::listener::ListenOptions;
 use crate::address::abstract_addr;
 use crate::ring::PushError;
 use crate::shm::{Control, Mapped};
+use crate::sockets::UnixDatagram;
 use crate::transport::bind_datagram;
 use crate::transport::datagram::{self, Received};
 use crate::{ChannelError, ServiceName};

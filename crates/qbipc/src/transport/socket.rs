@@ -6,7 +6,6 @@ use bytes::BytesMut;
 use quorate_codec::qb::auth::Accepted;
 use rustix::io::Errno;
 use rustix::net::{self, AddressFamily, SocketFlags, SocketType, sockopt};
-use tokio::net::UnixDatagram;
 use tracing::warn;
 
 use super::datagram;
@@ -14,6 +13,7 @@ use super::inbox::Inbox;
 use crate::address::abstract_addr;
 use crate::connect::ServerDir;
 use crate::shm::{Control, Mapped};
+use crate::sockets::UnixDatagram;
 use crate::{
     ChannelError, ConnectError, ConnectOptions, PeerCredentials, ServiceName, TransmitError,
 };
