@@ -1,5 +1,7 @@
 //! Runs contenders in turn, and collects the rows.
 
+use std::collections::HashMap;
+
 use serde_json::{Map, Value};
 
 use crate::Outcome;
@@ -7,7 +9,7 @@ use crate::contender::{Contender, Programs, Sample};
 use crate::host::Host;
 use crate::load::{MAX_BUSY_CORES, OtherProcesses};
 use crate::row::{Metric, Row};
-use crate::workloads::DOCUMENTED;
+use crate::workloads::is_documented;
 
 /// The first argument of `ours`, in the order of the table's columns.
 const RUNTIMES: [&str; 2] = ["multi", "current"];
@@ -72,11 +74,16 @@ impl<'a> Bench<'a> {
         (self.rows, self.samples)
     }
 
+    /// Returns whether only the documented workloads run.
+    pub(crate) fn is_documenting(&self) -> bool {
+        matches!(self.selection, Selection::Documented)
+    }
+
     /// Returns whether a workload is selected.
     pub(crate) fn wants(&self, title: &str) -> bool {
         match &self.selection {
             Selection::All => true,
-            Selection::Documented => DOCUMENTED.contains(&title),
+            Selection::Documented => is_documented(self.section, title),
             Selection::Only(text) => format!("{}: {title}", self.section).contains(text),
         }
     }
@@ -108,15 +115,11 @@ impl<'a> Bench<'a> {
         }
         eprintln!("{}: {title}", self.section);
         let others = OtherProcesses::start()?;
+        let pairs = RUNTIMES.map(pair);
+        let all_samples = self.run_rounds(host, pairs.as_flattened())?;
         let mut runtimes = Vec::new();
-        for runtime in RUNTIMES {
-            let pair = pair(runtime);
-            let mut samples = [Vec::new(), Vec::new()];
-            for _ in 0..self.rounds {
-                for (contender, samples) in pair.iter().zip(&mut samples) {
-                    samples.push(contender.run(self.programs, host)?);
-                }
-            }
+        for (runtime, pair) in RUNTIMES.iter().zip(&pairs) {
+            let samples = pair.each_ref().map(|contender| all_samples[contender].clone());
             for (contender, samples) in pair.iter().zip(&samples) {
                 let key = format!("{}: {title}: {runtime}: {}", self.section, contender.name());
                 self.samples.insert(key, samples.iter().map(Sample::json).collect());
@@ -124,7 +127,7 @@ impl<'a> Bench<'a> {
             runtimes.push(samples);
         }
         let busy = others.busy_cores()?;
-        if busy > MAX_BUSY_CORES && matches!(self.selection, Selection::Documented) {
+        if busy > MAX_BUSY_CORES && self.is_documenting() {
             let workload = format!("{}: {title} ({busy:.2} cores)", self.section);
             eprintln!("other processes were busy during {workload}");
             self.disturbed.push(workload);
@@ -132,6 +135,24 @@ impl<'a> Bench<'a> {
         let comparison = Comparison { title: title.into(), runtimes };
         metrics.iter().for_each(|metric| self.add(&comparison, metric));
         Ok(Some(comparison))
+    }
+
+    /// Runs each contender once per round, even if it is listed for both runtimes, as a C program is.
+    fn run_rounds(
+        &self,
+        host: &Host,
+        contenders: &[Contender],
+    ) -> Outcome<HashMap<Contender, Vec<Sample>>> {
+        let mut all_samples = HashMap::<_, Vec<_>>::new();
+        for round in 0..self.rounds {
+            for contender in contenders {
+                let samples = all_samples.entry(contender.clone()).or_default();
+                if samples.len() == round {
+                    samples.push(contender.run(self.programs, host)?);
+                }
+            }
+        }
+        Ok(all_samples)
     }
 
     /// Adds a row that compares our samples of `large` with our samples of `small`.

@@ -35,7 +35,7 @@ impl Programs {
 }
 
 /// Command lines that run at the same time, each on a node.
-#[derive(Clone, Default)]
+#[derive(Clone, Default, Eq, Hash, PartialEq)]
 pub(crate) struct Contender {
     processes: Vec<(usize, String)>,
     processor: Option<&'static str>,

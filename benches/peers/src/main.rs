@@ -13,6 +13,7 @@ mod host;
 mod load;
 mod row;
 mod setting;
+mod wake_up;
 mod workloads;
 
 use std::fs;
@@ -66,7 +67,7 @@ fn run() -> Outcome<()> {
         load::busy_cores()?
     };
     let programs = Programs::find()?;
-    let setting = setting::describe(rounds, busy_cores);
+    let setting = setting::describe(rounds, busy_cores, wake_up::measure()?);
     eprintln!("{setting}");
     let selection = match (&only, &update) {
         (Some(text), _) => Selection::Only(text.clone()),

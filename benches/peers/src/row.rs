@@ -16,7 +16,7 @@ pub(crate) struct Metric {
 
 /// Elapsed time per operation.
 pub(crate) const TIME: Metric = Metric {
-    label: "",
+    label: ", elapsed",
     unit: "µs",
     of: |sample| sample.get("ns") / sample.get("ops") / 1e3,
     shows_load: true,

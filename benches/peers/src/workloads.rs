@@ -10,24 +10,27 @@ use crate::row::{CPU, Metric, TIME, median};
 
 const NODES: usize = 3;
 
-/// The workloads that `--update` runs and documents.
-pub(crate) const DOCUMENTED: [&str; 15] = [
-    "shared memory",
-    "shared memory vs `AsyncFd`",
-    "sockets",
-    "sockets vs `AsyncFd`",
-    "one call",
-    "128 calls in flight",
-    "all of cmap",
-    "connect and close",
-    "sustained votequorum events",
-    "sustained cpg events",
-    "sustained cmap events",
-    "64 B messages",
-    "64 KiB messages",
-    "own message back",
-    "1000 connections",
-];
+const SUSTAINED: &str = "Sustained events";
+const EVERY_MILLISECOND: &str = "One message every millisecond";
+
+/// The transports, as corosync and as the tables name them.
+const TRANSPORT_NAMES: [(&str, &str); 2] = [("shm", "shared memory"), ("socket", "sockets")];
+
+/// Returns whether `--update` runs and documents a workload.
+pub(crate) fn is_documented(section: &str, title: &str) -> bool {
+    const TITLES: [&str; 9] = [
+        "one call, busy-polling",
+        "one call, not busy-polling",
+        "128 calls in flight",
+        "all of cmap",
+        "connect and close",
+        "64 B messages",
+        "64 KiB messages",
+        "own message back",
+        "1000 connections",
+    ];
+    [SUSTAINED, EVERY_MILLISECOND].contains(&section) || TITLES.contains(&title)
+}
 
 /// The time from sending a message to receiving it.
 const MEDIAN: Metric =
@@ -36,19 +39,28 @@ const P99: Metric =
     Metric { label: ", 99th percentile", of: |sample| sample.get("p99_ns") / 1e3, ..CPU };
 
 pub(crate) fn all(bench: &mut Bench<'_>, connections: u32) -> Outcome<()> {
-    bench.section("One message every millisecond");
-    for (transport, title) in [("shm", "shared memory"), ("socket", "sockets")] {
+    bench.section(SUSTAINED);
+    for (transport, name) in TRANSPORT_NAMES {
+        sustained(bench, transport, name)?;
+    }
+    bench.section(EVERY_MILLISECOND);
+    for (transport, title) in TRANSPORT_NAMES {
         every_millisecond(bench, &Host::corosync(transport, 1)?, title)?;
     }
-    for (transport, heading) in [("shm", "Shared memory"), ("socket", "Sockets")] {
+    for (transport, heading) in [
+        ("shm", "Calls and messages over shared memory"),
+        ("socket", "Calls and messages over sockets"),
+    ] {
         bench.section(heading);
         let corosync = Host::corosync(transport, 1)?;
         calls(bench, &corosync)?;
-        sustained(bench, transport)?;
         notifications(bench, &corosync)?;
         messages(bench, &corosync)?;
         delivery(bench, &corosync, 0)?;
         many_connections(bench, &corosync, connections)?;
+    }
+    if bench.is_documenting() {
+        return Ok(());
     }
     bench.section("Three nodes");
     let cluster = Host::corosync("shm", NODES)?;
@@ -64,10 +76,13 @@ pub(crate) fn all(bench: &mut Bench<'_>, connections: u32) -> Outcome<()> {
 }
 
 /// Messages from a C sender, so far apart that the receiver goes to sleep after each.
+///
+/// The sender sets the elapsed time, and the delays are too noisy to compare. So only the processor
+/// time gets a row.
 fn every_millisecond(bench: &mut Bench<'_>, host: &Host, title: &str) -> Outcome<()> {
     const N: u32 = 1000;
     const INTERVAL_NS: u32 = 1_000_000;
-    let metrics = [MEDIAN, P99, CPU];
+    let metrics = [CPU];
     let paced = |receiver: &str| {
         let sender = format!("group pace {N} {INTERVAL_NS}");
         Contender::new(format!("{receiver} latency {N}")).and(0, sender)
@@ -80,14 +95,14 @@ fn every_millisecond(bench: &mut Bench<'_>, host: &Host, title: &str) -> Outcome
 }
 
 fn calls(bench: &mut Bench<'_>, host: &Host) -> Outcome<()> {
-    const C: &str = "client rtt 20000";
-    bench.versus(host, "one call", [C, "rtt 20000"], &[TIME, CPU])?;
-    let in_main = |runtime: &str| [C.into(), format!("ours {runtime}-main rtt 20000")];
+    const C: &str = "client rtt 10000";
+    bench.versus(host, "one call, busy-polling", [C, "rtt 10000"], &[TIME, CPU])?;
+    bench.versus(host, "one call, not busy-polling", [C, "rtt-parking 10000"], &[TIME, CPU])?;
+    let in_main = |runtime: &str| [C.into(), format!("ours {runtime}-main rtt 10000")];
     let in_main = |runtime: &str| in_main(runtime).map(Contender::new);
     bench.compare(host, "one call, in `main`", in_main, &[TIME])?;
-    bench.versus(host, "one call, spin off", [C, "rtt-parking 20000"], &[TIME])?;
-    bench.versus(host, "one call, no engine", [C, "rtt-bare 20000"], &[TIME])?;
-    let binding = ["rust-corosync rtt 20000", "rtt 20000"];
+    bench.versus(host, "one call, no engine", [C, "rtt-bare 10000"], &[TIME])?;
+    let binding = ["rust-corosync rtt 10000", "rtt 10000"];
     bench.versus(host, "one call vs rust-corosync", binding, &[TIME])?;
     bench.versus(host, "128 calls in flight", [C, "pipeline 100000"], &[TIME, CPU])?;
     bench.versus(host, "cmap get", ["map get 20000", "map-get 20000"], &[TIME])?;
@@ -97,21 +112,21 @@ fn calls(bench: &mut Bench<'_>, host: &Host) -> Outcome<()> {
         ["map get 20000", "map-pipeline 100000"],
         &[TIME],
     )?;
-    bench.versus(host, "all of cmap", ["map list 50", "map-list 200"], &[TIME])?;
-    bench.versus(host, "connect and close", ["client connect 100", "connect 200"], &[TIME])?;
+    bench.versus(host, "all of cmap", ["map list 25", "map-list 100"], &[TIME, CPU])?;
+    bench.versus(host, "connect and close", ["client connect 100", "connect 200"], &[TIME, CPU])?;
     let large = ["client connect 100", "connect-1m 100"];
     bench.versus(host, "connect and close, C's buffer size", large, &[TIME])
 }
 
 /// Events from a libqb server that sends as fast as it can.
-fn sustained(bench: &mut Bench<'_>, transport: &str) -> Outcome<()> {
+fn sustained(bench: &mut Bench<'_>, transport: &str, transport_name: &str) -> Outcome<()> {
     const N: &str = "300000";
     for (service, c, ours) in [
         ("votequorum", "client", "sustained"),
         ("cpg", "group", "group-sustained"),
         ("cmap", "map", "map-sustained"),
     ] {
-        let title = format!("sustained {service} events");
+        let title = format!("{service} over {transport_name}");
         if bench.wants(&title) {
             let flood = bench.programs().path("flood");
             let (server, _) = Host::server(&flood, &[service, transport, N])?;
@@ -159,7 +174,12 @@ fn messages(bench: &mut Bench<'_>, host: &Host) -> Outcome<()> {
             bench.compare(host, &format!("{size} messages, views vs plain cpg"), pair, &[TIME])?;
         }
     }
-    bench.versus(host, "own message back", ["group echo 3000 64", "group-echo 3000 64"], &[TIME])
+    bench.versus(
+        host,
+        "own message back",
+        ["group echo 3000 64", "group-echo 3000 64"],
+        &[TIME, CPU],
+    )
 }
 
 /// From a C sender on `node` into a task on the first node, at half the rate that the other
@@ -191,7 +211,8 @@ fn many_connections(bench: &mut Bench<'_>, host: &Host, n: u32) -> Outcome<()> {
         Metric { label, unit: "KiB", of, shows_load: false }
     }
     let metrics = [
-        Metric { label: ", one change to all", shows_load: false, ..TIME },
+        Metric { label: ", one change to all, elapsed", shows_load: false, ..TIME },
+        Metric { label: ", one change to all, CPU", ..CPU },
         each(", heap of each", |s| s.get("rss_anon_kib") / s.get("connections")),
         each(", shared memory touched", |s| s.get("rss_shmem_kib") / s.get("connections")),
         each(", shared memory allocated", |s| s.get("daemon_kib") / s.get("connections")),
