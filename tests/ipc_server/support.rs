@@ -1,4 +1,3 @@
-use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
@@ -8,6 +7,7 @@ use qbipc::server::{ListenOptions, Listener, ServerConnection};
 use qbipc::{ConnectOptions, Connection};
 use quorate_codec::qb::auth::ConnectionType;
 use quorate_codec::qb::header::{REQUEST_LEN, RESPONSE_LEN};
+use quorate_fixtures::live::skip;
 use tokio::time::timeout;
 
 pub(crate) const BOTH: [ConnectionType; 2] = [ConnectionType::Shm, ConnectionType::Socket];
@@ -27,11 +27,7 @@ pub(crate) fn our_uid() -> u32 {
 pub(crate) fn is_root() -> bool {
     let is_root = our_uid() == 0;
     if !is_root {
-        let is_required = std::env::var_os("QUORATE_LIVE").is_some_and(|value| value == "required");
-        assert!(!is_required, "QUORATE_LIVE=required, but this test needs root");
-        // Not by `eprintln`: the test runner would keep that, and drop it as the test passes.
-        let name = std::thread::current().name().unwrap_or_default().to_owned();
-        let _ = std::io::stderr().write_all(format!("SKIPPED {name}: it needs root\n").as_bytes());
+        skip("it needs root");
     }
     is_root
 }

@@ -1,8 +1,9 @@
-use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
+
+use quorate_fixtures::live::skip;
 
 /// A client built against libqb.
 pub(crate) struct Judge {
@@ -40,15 +41,6 @@ impl Judge {
     pub(crate) fn client(&self) -> &Path {
         &self.client
     }
-}
-
-/// Prints that this test does not run, and why; fails if it is required.
-pub(crate) fn skip(reason: &str) {
-    let is_required = std::env::var_os("QUORATE_LIVE").is_some_and(|value| value == "required");
-    assert!(!is_required, "QUORATE_LIVE=required, but {reason}");
-    // Not by `eprintln`: the test runner would keep that, and drop it as the test passes.
-    let name = std::thread::current().name().unwrap_or_default().to_owned();
-    let _ = std::io::stderr().write_all(format!("SKIPPED {name}: {reason}\n").as_bytes());
 }
 
 /// Waits until no files are left that this process has made as a server.

@@ -15,6 +15,7 @@ use std::time::Duration;
 use qbipc::server::{FlowControl, Incoming, ListenOptions, ServerConnection};
 use quorate_codec::qb::auth::ConnectionType;
 use quorate_codec::qb::header::RESPONSE_LEN;
+use quorate_fixtures::live::skip;
 use quorate_tests::process::{Running, run_only};
 use quorate_tests::runtime;
 
@@ -175,7 +176,7 @@ async fn unprivileged_client_is_served() {
     const NOBODY: u32 = 65534;
     let Some(judge) = Judge::get() else { return };
     if !rustix::process::geteuid().is_root() {
-        judge::skip("only root can run clients of other users");
+        skip("only root can run clients of other users");
         return;
     }
     // Other users may have no access to the build directory.
@@ -200,7 +201,7 @@ async fn unprivileged_client_is_served() {
 fn a_server_that_is_not_root_serves_root() {
     let Some(judge) = Judge::get() else { return };
     if !rustix::process::geteuid().is_root() {
-        return judge::skip("only root can run servers of other users");
+        return skip("only root can run servers of other users");
     }
     for connection_type in [ConnectionType::Shm, ConnectionType::Socket] {
         let service = format!("quorate-libqb-{}-user-{connection_type:?}", std::process::id());
@@ -245,6 +246,7 @@ const SERVE: &str = "QUORATE_LIBQB_SERVE";
 
 /// The server of the two tests below, which start this program again to run it.
 #[tokio::test]
+#[ignore = "the body of a child process"]
 async fn serve_one_client() {
     let Some(serve_as) = std::env::var_os(SERVE) else { return };
     let serve_as = serve_as.into_string().unwrap();

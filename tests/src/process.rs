@@ -188,9 +188,17 @@ impl Lines {
 
 /// Makes `command`, which starts the current test program, run only `test` and not capture its output.
 ///
-/// Tests use this to get a child process that runs their own code.
+/// Tests use this to get a child process that runs their own code. A test that is nothing but
+/// such a child has `#[ignore = "the body of a child process"]`, so that it is not counted as passed.
 pub fn run_only<'a>(command: &'a mut Command, test: &str) -> &'a mut Command {
-    command.args(["--exact", test, "--nocapture", "--quiet", "--test-threads=1"])
+    command.args([
+        "--exact",
+        test,
+        "--include-ignored",
+        "--nocapture",
+        "--quiet",
+        "--test-threads=1",
+    ])
 }
 
 pub fn stdout(output: &Output) -> &str {

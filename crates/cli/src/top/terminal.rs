@@ -160,8 +160,7 @@ mod tests {
         script.args(["-qc", &format!("stty -g; {test}; stty -g"), "/dev/null"]);
         script.env("QUORATE_TEST_PROGRAM", env::current_exe().unwrap()).env("SHELL", "/bin/sh");
         let Ok(mut child) = script.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn() else {
-            assert!(env::var_os("QUORATE_LIVE").is_none_or(|live| live != "required"));
-            return writeln!(io::stderr(), "SKIPPED: script is not installed").unwrap();
+            return quorate_fixtures::live::skip("script is not installed");
         };
         let _keyboard = child.stdin.take();
         let text = String::from_utf8(child.wait_with_output().unwrap().stdout).unwrap();

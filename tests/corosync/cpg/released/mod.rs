@@ -9,9 +9,8 @@ use corosync_cpg::{Address, Bytes, GroupName, NodeId};
 use quorate_codec::qb::auth::ConnectionType;
 use quorate_fixtures::corosync::FakeCorosync;
 use quorate_fixtures::corosync::engine::{Config, ServiceName};
-use quorate_fixtures::live::skip;
 use quorate_tests::process::Running;
-use quorate_tests::thorough::is_thorough;
+use quorate_tests::thorough::runs_slow_test;
 use tokio::time::timeout;
 
 use crate::cpg::views::{settle, step};
@@ -21,8 +20,7 @@ const DIR: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/released-cpg");
 /// Builds a program of this directory against a released commit, and returns its path.
 pub(super) fn build(commit: &str, program: &str) -> Option<String> {
     static BUILDING: Mutex<()> = Mutex::new(());
-    if !is_thorough() && std::env::var_os("QUORATE_LIVE").is_none_or(|live| live != "required") {
-        skip(&format!("building {commit} needs QUORATE_THOROUGH=1 or QUORATE_LIVE=required"));
+    if !runs_slow_test() {
         return None;
     }
     let _building = BUILDING.lock().unwrap();
