@@ -2,8 +2,10 @@
 
 use bytes::{Bytes, BytesMut};
 use proptest::prelude::*;
+use proptest::test_runner::{RngAlgorithm, TestCaseResult, TestRng, TestRunner};
 use quorate_codec::DecodeError;
 use quorate_codec::confd_ha::term::{Dialect, RawTerm, Term};
+use quorate_tests::seeds::{Seeds, Tally};
 
 const ATOM_CACHE_REF: u8 = 82;
 
@@ -118,30 +120,70 @@ fn ours(term: &eetf::Term) -> Option<Term> {
     })
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig { cases: 2000,
-        max_global_rejects: 100_000, failure_persistence: None, ..ProptestConfig::default() })]
+/// Runs `test` on 2,000 values of `strategy`, which have to reach each of the `cases`.
+fn check<S: Strategy>(
+    strategy: &S,
+    cases: &[&str],
+    test: impl Fn(S::Value, &Tally) -> TestCaseResult,
+) {
+    Seeds::new(20).require(cases).run(|seed, tally| {
+        let config = ProptestConfig {
+            cases: 100,
+            max_global_rejects: 100_000,
+            failure_persistence: None,
+            ..ProptestConfig::default()
+        };
+        let random = TestRng::from_seed(RngAlgorithm::ChaCha, &seed.to_le_bytes().repeat(4));
+        let mut runner = TestRunner::new_with_rng(config, random);
+        runner.run(strategy, |value| test(value, tally)).unwrap_or_else(|error| panic!("{error}"));
+    });
+}
 
-    #[test]
-    fn what_we_write_as_erlang_the_other_reads_alike(term in terms()) {
+/// Runs `test` on terms, which have to include every kind.
+fn check_terms(terms: &impl Strategy<Value = Term>, test: impl Fn(Term) -> TestCaseResult) {
+    let kinds = ["integer", "float", "atom", "binary", "tuple", "list", "improper list"];
+    check(terms, &kinds, |term, tally| {
+        let kind = match term {
+            Term::Integer(_) => "integer",
+            Term::Float(_) => "float",
+            Term::Atom(_) => "atom",
+            Term::Binary(_) => "binary",
+            Term::Tuple(_) => "tuple",
+            Term::List(_) => "list",
+            Term::ImproperList(..) => "improper list",
+            _ => unreachable!("{term} is not generated"),
+        };
+        test(term).inspect(|()| tally.reach([kind]))
+    });
+}
+
+#[test]
+fn what_we_write_as_erlang_the_other_reads_alike() {
+    check_terms(&terms(), |term| {
         let mut bytes = BytesMut::new();
         term.encode(Dialect::Erlang, &mut bytes);
         let theirs = eetf::Term::decode(&bytes[..]).unwrap();
         prop_assert_eq!(ours(&theirs), Some(term.clone()));
         prop_assert_eq!(decode(&bytes).unwrap(), term);
-    }
+        Ok(())
+    });
+}
 
-    #[test]
-    fn what_we_write_as_libconfd_the_other_reads_alike(term in terms_with_small_floats()) {
+#[test]
+fn what_we_write_as_libconfd_the_other_reads_alike() {
+    check_terms(&terms_with_small_floats(), |term| {
         let mut bytes = BytesMut::new();
         term.encode(Dialect::Libconfd, &mut bytes);
         let theirs = eetf::Term::decode(&bytes[..]).unwrap();
         prop_assert_eq!(ours(&theirs), Some(term.clone()));
         prop_assert_eq!(decode(&bytes).unwrap(), term);
-    }
+        Ok(())
+    });
+}
 
-    #[test]
-    fn what_the_other_writes_we_read_alike(term in terms()) {
+#[test]
+fn what_the_other_writes_we_read_alike() {
+    check_terms(&terms(), |term| {
         prop_assume!(!is_miswritten(&term));
         let mut bytes = BytesMut::new();
         term.encode(Dialect::Erlang, &mut bytes);
@@ -149,15 +191,19 @@ proptest! {
         let mut again = Vec::new();
         theirs.encode(&mut again).unwrap();
         prop_assert_eq!(decode(&again).unwrap(), term);
-    }
+        Ok(())
+    });
+}
 
-    #[test]
-    fn nearly_terms_are_read_alike_or_refused_by_both(bytes in nearly_terms()) {
+#[test]
+fn nearly_terms_are_read_alike_or_refused_by_both() {
+    check(&nearly_terms(), &["read", "refused"], |bytes, tally| {
         let we = decode(&bytes);
         prop_assume!(!may_hold_latin1(&bytes));
         // The other library panics when it meets it; tests/library checks that we refuse it.
         prop_assume!(!bytes.contains(&ATOM_CACHE_REF));
         let they = eetf::Term::decode(&bytes[..]);
+        tally.reach([if we.is_ok() { "read" } else { "refused" }]);
         match (&we, &they) {
             (Ok(we), Ok(they)) => prop_assert_eq!(Some(we.clone()), ours(they)),
             // What we refuse and they do not is beyond our bounds.
@@ -167,26 +213,36 @@ proptest! {
             (Ok(we), Err(error)) => prop_assert!(false, "{} but {}", we, error),
             (Err(_), Err(_)) => {}
         }
-    }
+        Ok(())
+    });
+}
 
-    #[test]
-    fn every_prefix_is_refused_and_a_raw_term_survives(term in terms()) {
+#[test]
+fn every_prefix_is_refused_and_a_raw_term_survives() {
+    check_terms(&terms(), |term| {
         let raw = term.to_raw(Dialect::Libconfd).unwrap();
         prop_assert_eq!(raw.term(), term);
         for len in 0..raw.as_bytes().len() {
             prop_assert!(RawTerm::from_bytes(raw.as_bytes().slice(..len)).is_err());
         }
         prop_assert_eq!(RawTerm::from_bytes(raw.as_bytes().clone()), Ok(raw));
-    }
+        Ok(())
+    });
+}
 
-    #[test]
-    fn no_bytes_make_it_panic(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
-        if let Ok(term) = decode(&bytes) {
+#[test]
+fn no_bytes_make_it_panic() {
+    // Arbitrary bytes are hardly ever a term.
+    let inputs = (proptest::collection::vec(any::<u8>(), 0..200), nearly_terms());
+    check(&inputs, &["read"], |(arbitrary, nearly), tally| {
+        for term in [arbitrary, nearly].iter().filter_map(|bytes| decode(bytes).ok()) {
+            tally.reach(["read"]);
             let mut again = BytesMut::new();
             term.encode(Dialect::Erlang, &mut again);
             prop_assert_eq!(decode(&again), Ok(term));
         }
-    }
+        Ok(())
+    });
 }
 
 /// Whether there may be an atom in latin-1 beyond ASCII, which the other library takes for UTF-8.

@@ -479,8 +479,11 @@ impl Hosts {
             if self.by_id[&id].responsive().is_none_or(|confd| confd.write(&key, "").is_err()) {
                 continue;
             }
-            let copies = self.by_id.values().filter(|host| host.data().contains_key(&key)).count();
-            if copies > self.by_id.len() / 2 {
+            // Reading a database copies all of it, so this stops as soon as there is a majority.
+            let needed = self.by_id.len() / 2;
+            let others = self.by_id.iter().filter(|(other, _)| **other != id);
+            let copies = others.filter(|(_, host)| host.data().contains_key(&key));
+            if copies.take(needed).count() == needed {
                 self.assert_has_durable_writes(id);
                 self.durable.insert(key);
                 self.failovers +=
@@ -494,7 +497,13 @@ impl Hosts {
         let data = host.data();
         let is_whole = host.awaited.iter().all(|key| data.contains_key(key));
         assert!(is_whole, "node {id} serves half a database");
-        let lost: Vec<_> = self.durable.iter().filter(|key| !data.contains_key(*key)).collect();
+        // Both are sorted, and one pass is much quicker than a search for each key.
+        let mut keys = data.keys().peekable();
+        let mut has = |key: &String| {
+            while keys.next_if(|next| *next < key).is_some() {}
+            keys.next_if_eq(&key).is_some()
+        };
+        let lost: Vec<_> = self.durable.iter().filter(|key| !has(key)).collect();
         assert!(lost.is_empty(), "node {id} lacks writes that most nodes had: {lost:?}");
     }
 

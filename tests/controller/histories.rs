@@ -2,17 +2,16 @@
 //!
 //! Each one ends with every fault repaired, one [`Trial`], and a primary that all nodes follow.
 
-use std::cell::RefCell;
-use std::collections::BTreeSet;
 use std::fs;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
 use fastrand::Rng;
 use quorate_fixtures::confd::Quirk;
-use quorate_tests::history::{Conf, HOSTS, History, Mix, Site, Step, check, seeds};
+use quorate_tests::history::{Conf, HOSTS, History, Mix, Site, Step, check_seed};
 use quorate_tests::live::{TOKEN, has_corosync};
-use quorate_tests::thorough::is_thorough;
+use quorate_tests::seeds::{Seeds, Tally};
+use quorate_tests::thorough::{is_thorough, scaled};
 
 use super::cluster::{Cluster, SECOND, with_paused_clock, with_real_clock};
 use super::trials::Trial;
@@ -60,67 +59,52 @@ const FAULTS: [(usize, Fault); 14] = [
 /// Most pauses end in the middle of an election or a copy.
 const PAUSES_MS: [u64; 7] = [0, 30, 100, 250, 500, 1500, 3000];
 
-/// What a history has exercised.
-struct Coverage {
-    /// The failovers before the final repair.
-    failovers: usize,
-    trial: Option<Trial>,
-}
+/// The primary has changed before the final repair.
+const FAILOVER: &str = "failover";
 
 #[test]
 fn generated_histories_lose_no_write_and_end_with_a_primary() {
-    if let Some(reached) = run_seeds(if is_thorough() { 35 } else { 10 }, false) {
-        let trials: BTreeSet<_> = reached.iter().filter_map(|history| history.trial).collect();
-        assert_eq!(trials.len(), Trial::ALL.len(), "only {trials:?} were tried");
+    let mut seeds = Seeds::histories(scaled(1, 35)).require(["trial"]);
+    if is_thorough() {
+        seeds = seeds.require(Trial::ALL.map(|trial| format!("{trial:?}")));
     }
+    run_on_fake(seeds, false);
 }
 
 #[test]
 fn generated_histories_with_released_controllers_lose_no_write_and_end_with_a_primary() {
-    run_seeds(if is_thorough() { 12 } else { 4 }, true);
+    run_on_fake(Seeds::histories(scaled(1, 12)), true);
 }
 
 #[test]
-#[ignore = "takes a minute for each history"]
+#[ignore = "takes a minute for each history; the nightly workflow runs it"]
 fn generated_histories_on_real_corosync() {
     if has_corosync() {
-        for seed in seeds(1) {
+        Seeds::histories(1).require([FAILOVER]).run(|seed, tally| {
             let history = History::generate(seed, Mix::Live);
             println!("{}", history.conf);
             with_real_clock(async {
-                run(Site::live(&history.conf, TOKEN), &history, seed, false).await;
+                run(Site::live(&history.conf, TOKEN), &history, seed, false, tally).await;
             });
-        }
+        });
     }
 }
 
-/// Runs the histories of `count` seeds, and asserts that enough of them fail over.
-///
-/// Returns `None` if `QUORATE_HISTORIES` selects too few for that, as to repeat a single one.
-fn run_seeds(count: u64, is_mixed: bool) -> Option<Vec<Coverage>> {
-    let can_fail_over = |seed: u64| History::generate(seed, Mix::All).conf.nodes.len() >= 3;
-    let reached = RefCell::new(Vec::new());
-    // Most histories of one or two nodes are left out.
-    for seed in seeds(count).filter(|seed| seed % 5 == 0 || can_fail_over(*seed)) {
-        println!("seed {seed}");
-        check(seed..seed + 1, Mix::All, |history| {
+fn run_on_fake(seeds: Seeds, is_mixed: bool) {
+    seeds.require_percent(50, FAILOVER).run(|seed, tally| {
+        // Most histories of one or two nodes are left out.
+        if seed % 5 != 0 && History::generate(seed, Mix::All).conf.nodes.len() < 3 {
+            return;
+        }
+        check_seed(seed, Mix::All, |history| {
             let site = || Site::fake(&history.conf, TOKEN);
-            let coverage = with_paused_clock(async { run(site(), history, seed, is_mixed).await });
-            reached.borrow_mut().push(coverage);
+            with_paused_clock(async { run(site(), history, seed, is_mixed, tally).await });
         });
-    }
-    let reached = reached.into_inner();
-    let failing_over = reached.iter().filter(|history| history.failovers > 0).count();
-    println!("{failing_over} of {} histories fail over before their repair", reached.len());
-    if seeds(count).end - seeds(count).start < count {
-        return None;
-    }
-    assert!(2 * failing_over >= reached.len(), "fewer than half of the histories fail over");
-    Some(reached)
+    });
 }
 
 /// With `is_mixed`, every other node runs the released controller until the final repair.
-async fn run(site: Site, history: &History, seed: u64, is_mixed: bool) -> Coverage {
+async fn run(site: Site, history: &History, seed: u64, is_mixed: bool, tally: &Tally) {
     let mut cluster = Cluster::new(site, &history.conf);
     let ids = cluster.ids();
     // The option stays for all later starts, as it would in a unit file.
@@ -155,7 +139,7 @@ async fn run(site: Site, history: &History, seed: u64, is_mixed: bool) -> Covera
     cluster.repair().await;
     cluster.pass(SECOND).await;
     println!("after the last step, the primary is {:?}", cluster.settle().await);
-    let failovers = cluster.hosts.failovers;
+    tally.count(FAILOVER, cluster.hosts.failovers > 0);
 
     for id in std::mem::take(&mut cluster.released) {
         cluster.kill_controller(id).await;
@@ -170,11 +154,10 @@ async fn run(site: Site, history: &History, seed: u64, is_mixed: bool) -> Covera
 
     let trial = Trial::ALL[usize::try_from(seed).unwrap() % Trial::ALL.len()];
     let is_possible = ids.len() >= 3 && !(trial == Trial::LateRing && cluster.site.is_live());
-    let trial = is_possible.then_some(trial);
-    if let Some(trial) = trial {
+    if is_possible {
         trial.run(&mut cluster).await;
+        tally.reach(["trial", &format!("{trial:?}")]);
     }
-    Coverage { failovers, trial }
 }
 
 /// Depends on no other kind of step, so that shrinking leaves the remaining faults as they were.

@@ -9,6 +9,7 @@ use quorate_fixtures::confd::{Greeting, Reaction};
 use quorate_fixtures::live::Signal;
 use quorate_tests::history::{Conf, Site, Step};
 use quorate_tests::live::{TOKEN, has_corosync};
+use quorate_tests::thorough::sample;
 use tokio::sync::watch;
 
 use super::cluster::{Cluster, SECOND, with_paused_clock, with_real_clock};
@@ -90,13 +91,14 @@ fn writes_are_blocked_while_corosync_has_never_run() {
 
 #[test]
 fn a_returning_primary_follows_its_successor() {
-    for (fault, repair) in [
+    let faults = [
         ("partition 1 / 2,3", "merge"),
         ("firewall 1 in", "merge"),
         ("pause 1", "resume 1"),
         ("crash 1", "start 1"),
         ("stop 1", "start 1"),
-    ] {
+    ];
+    for (fault, repair) in sample(5, faults) {
         println!("{fault}");
         on_three_nodes(async |cluster| {
             cluster.steps(fault).await;
@@ -301,7 +303,7 @@ fn a_damaged_record_is_named_and_left_alone() {
         let path = cluster.record(1).path();
         let record = fs::read(&path).unwrap();
         let damaged = [&b""[..], &record[..record.len() / 2], b"{}", b"\xff\xfe", &[b' '; 10_000]];
-        for bytes in damaged {
+        for bytes in sample(4, damaged) {
             fs::write(&path, bytes).unwrap();
             assert!(cluster.settle().await.is_some());
             assert_blocked(cluster, 1, &format!("cannot read {}", path.display()));
@@ -677,7 +679,7 @@ fn on_real_corosync_failovers_and_a_power_failure_lose_no_write() {
 }
 
 #[test]
-#[ignore = "takes a minute, and needs an idle machine to delay the ring by just enough"]
+#[ignore = "needs an idle machine to delay the ring by just enough; the nightly workflow runs it"]
 fn on_real_corosync_a_late_ring_fails_over_and_an_unreachable_primary_does_not() {
     if !has_corosync() {
         return;

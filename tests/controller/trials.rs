@@ -1,5 +1,7 @@
 //! Faults whose right outcome is known, if they strike a cluster in which every node is in sync.
 
+use quorate_tests::thorough::runs_slow_test;
+
 use super::cluster::{Cluster, SECOND, with_paused_clock};
 use super::example::State;
 
@@ -86,6 +88,9 @@ async fn expect_successor(cluster: &mut Cluster, former: u32) {
 
 #[test]
 fn every_trial_passes_on_three_and_on_five_nodes() {
+    if !runs_slow_test() {
+        return;
+    }
     for conf in ["nodes 1 2 3", "nodes 1 2 3 4 5"] {
         for trial in Trial::ALL {
             with_paused_clock(async {

@@ -14,6 +14,7 @@ pub mod loopback;
 pub mod process;
 pub mod random;
 pub mod runtime;
+pub mod seeds;
 pub mod sleeper;
 pub mod testbed;
 pub mod thorough;

@@ -1,5 +1,7 @@
 //! Seeded random numbers.
 
+use crate::seeds::first_seed;
+
 /// Numbers that are the same in every run.
 #[derive(Clone, Debug)]
 pub struct Random(fastrand::Rng);
@@ -7,6 +9,12 @@ pub struct Random(fastrand::Rng);
 impl Random {
     pub fn new(seed: u64) -> Self {
         Self(fastrand::Rng::with_seed(seed))
+    }
+
+    /// Adds `QUORATE_SEED` to `seed`, and prints the variable for the log of a failure.
+    pub fn shifted(seed: u64) -> Self {
+        println!("QUORATE_SEED={}", first_seed());
+        Self::new(seed + first_seed())
     }
 
     /// A number below `bound`.

@@ -13,6 +13,16 @@ pub fn repetitions(all: u32) -> u32 {
     if is_thorough() { all } else { all / 10 }
 }
 
+/// Returns `thorough` in a thorough run, and `quick` otherwise.
+pub fn scaled<T>(quick: T, thorough: T) -> T {
+    if is_thorough() { thorough } else { quick }
+}
+
+/// Returns all `cases` in a thorough run, and otherwise only every `nth`, starting with the first.
+pub fn sample<T>(nth: usize, cases: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {
+    cases.into_iter().step_by(scaled(nth, 1))
+}
+
 /// Returns whether a slow test is to run, and prints `SKIPPED` if not.
 ///
 /// `QUORATE_LIVE=required` allows no skipping, so it runs these tests too.

@@ -10,6 +10,7 @@ use std::fs;
 use std::panic::catch_unwind;
 use std::path::PathBuf;
 
+use quorate_tests::thorough::runs_slow_test;
 use tokio::sync::watch;
 
 use super::Error;
@@ -96,6 +97,9 @@ fn reports_are_understood_in_both_directions() {
 
 #[test]
 fn a_rolling_upgrade_and_its_reversal_fail_over_at_every_stage() {
+    if !runs_slow_test() {
+        return;
+    }
     with_paused_clock(async {
         let mut cluster = Cluster::in_sync("nodes 1 2 3", &[1, 2, 3]).await;
         for id in [3, 1, 2, 3, 1, 2] {
@@ -128,6 +132,9 @@ fn a_released_controller_does_not_replace_a_primary_that_reports_a_hang() {
 /// Shows that the trials can fail.
 #[test]
 fn the_released_controller_fails_every_trial() {
+    if !runs_slow_test() {
+        return;
+    }
     for (trial, symptom) in [
         (Trial::UnreachablePrimary, "two nodes take writes"),
         (Trial::LateRing, "no secondary takes over"),

@@ -1,43 +1,41 @@
 //! The view protocol and `Replica` in seeded schedules. `QUORATE_SCHEDULES` sets how many.
 
-use std::ops::Range;
-use std::panic::{UnwindSafe, catch_unwind};
-
 use corosync_cpg::view::{Cause, StateMachine, SubmitError};
 use quorate_models::views::{Call, History, Operation, Store, log, store};
-use quorate_tests::thorough::repetitions;
-
-pub(super) fn seeds() -> Range<u64> {
-    let count = std::env::var("QUORATE_SCHEDULES").map(|count| count.parse().expect("a number"));
-    0..count.unwrap_or_else(|_| repetitions(1000)).into()
-}
-
-fn with_seed<T>(seed: u64, run: impl FnOnce(u64) -> T + UnwindSafe) -> T {
-    catch_unwind(move || run(seed)).unwrap_or_else(|_| panic!("seed {seed} failed"))
-}
+use quorate_tests::seeds::Seeds;
+use quorate_tests::thorough::{repetitions, scaled};
 
 #[test]
 fn views_agree_make_progress_and_name_only_the_guilty() {
-    let runs: Vec<_> = seeds().map(|seed| with_seed(seed, log::run)).collect();
-    assert!(
-        runs.iter().any(|run| run.diverged),
-        "no two members differed beyond the stable messages"
-    );
-    assert!(runs.iter().any(|run| run.ghost), "no view excluded a ghost");
-    assert!(runs.iter().any(|run| run.stalled), "no stall was checked");
-    assert!(runs.iter().any(|run| run.refused), "no member's limit applied to another");
+    let cases = [
+        "members differ beyond the stable messages",
+        "a view excludes a ghost",
+        "a stall is checked",
+        "one member's limit applies to another",
+    ];
+    Seeds::schedules(repetitions(1000)).require(cases).run(|seed, tally| {
+        let run = log::run(seed);
+        let reached = [run.diverged, run.ghost, run.stalled, run.refused];
+        cases.iter().zip(reached).for_each(|(case, is_reached)| tally.count(case, is_reached));
+    });
 }
 
 #[test]
 fn a_member_that_stops_within_its_state_is_named() {
-    assert!((0..30).filter(|seed| with_seed(*seed, log::stop_within_state)).count() > 5);
+    let case = "a member stops within its state";
+    Seeds::new(30).require_percent(20, case).run(|seed, tally| {
+        tally.count(case, log::stop_within_state(seed));
+    });
 }
 
 #[test]
 fn the_store_is_linearizable_and_its_replicas_end_equal() {
-    let served: usize = seeds().map(|seed| with_seed(seed, store::run)).sum();
-    println!("{served} calls succeeded in {} schedules", seeds().end);
-    assert!(served as u64 > 15 * seeds().end, "too few calls succeed to prove anything");
+    let count = scaled(20, 1000);
+    let seeds = Seeds::schedules(count).require_times(15 * count as usize + 1, "call succeeds");
+    seeds.run(|seed, tally| {
+        let served = store::run(seed);
+        tally.add("call succeeds", served, served);
+    });
 }
 
 #[test]

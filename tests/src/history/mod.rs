@@ -38,12 +38,15 @@ use quorate_fixtures::corosync::engine::Direction;
 
 pub use self::conf::{Conf, DeviceVotes, TieBreaker};
 pub use self::generate::Mix;
-pub use self::shrink::{check, seeds, shrink};
+pub use self::shrink::{check, check_seed, shrink};
 pub use self::simulation::{Simulation, node_list, running};
 pub use self::site::Site;
 
 /// The ids of all hosts, whether a file lists them or not.
 pub const HOSTS: [u32; 5] = [1, 2, 3, 4, 5];
+
+/// What a test of [`Mix::Planned`] has to reach. See [`History::planned_operations`].
+pub const PLANNED_OPERATIONS: [&str; 2] = ["a node stops", "a file is reloaded"];
 
 /// A configuration, and what happens to the cluster.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -113,6 +116,16 @@ impl History {
         let mut lines = text.split(['\n', ';']).map(str::trim).filter(|line| !line.is_empty());
         let conf = Conf::parse(lines.next().expect("the first line is the configuration"));
         Self { conf, steps: lines.flat_map(parse_steps).collect() }
+    }
+
+    /// Returns which of the [`PLANNED_OPERATIONS`] each step is, if any.
+    pub fn planned_operations(&self) -> impl Iterator<Item = &'static str> {
+        let [stop, reload] = PLANNED_OPERATIONS;
+        self.steps.iter().filter_map(move |step| match step {
+            Step::Stop(_) => Some(stop),
+            Step::Reload(_) => Some(reload),
+            _ => None,
+        })
     }
 }
 

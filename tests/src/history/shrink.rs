@@ -1,38 +1,32 @@
 //! Runs a property on generated histories, and shrinks the first that fails.
 
-use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 use super::conf::Conf;
-use super::{HOSTS, History, Mix, Step, number};
+use super::{HOSTS, History, Mix, Step};
+use crate::seeds::{Seeds, Tally};
 
-/// Returns the seeds to run: `0..default`, unless `QUORATE_HISTORIES` is `COUNT` or `FIRST..END`.
-pub fn seeds(default: u64) -> Range<u64> {
-    let Ok(text) = std::env::var("QUORATE_HISTORIES") else { return 0..default };
-    match text.split_once("..") {
-        Some((first, end)) => number(first)..number(end),
-        None => 0..number(&text),
-    }
+/// Runs `property` on the history of each seed, as [`check_seed`] does.
+#[track_caller]
+pub fn check(seeds: Seeds, mix: Mix, property: impl Fn(&History, &Tally)) {
+    seeds.run(|seed, tally| check_seed(seed, mix, |history| property(history, tally)));
 }
 
-/// Runs `property` on the history of each seed.
+/// Runs `property` on the history of a seed.
 ///
 /// If it panics, this prints the smallest history found for which it still does, and fails.
-pub fn check(seeds: Range<u64>, mix: Mix, property: impl Fn(&History)) {
-    assert!(!seeds.is_empty(), "there are no seeds to run");
+pub fn check_seed(seed: u64, mix: Mix, property: impl Fn(&History)) {
     let run = |history: &History| catch_unwind(AssertUnwindSafe(|| property(history)));
-    for seed in seeds {
-        let history = History::generate(seed, mix);
-        let Err(mut panic) = run(&history) else { continue };
-        // Without some of its steps, a planned history would not be planned any more.
-        let smallest = match mix {
-            Mix::Planned => history,
-            _ => shrink(history, |smaller| run(smaller).map_err(|last| panic = last).is_err()),
-        };
-        eprintln!("The history of seed {seed} fails, as the last panic above says. Its essence:");
-        eprintln!("History::parse(\n\"{smallest}\")");
-        resume_unwind(panic);
-    }
+    let history = History::generate(seed, mix);
+    let Err(mut panic) = run(&history) else { return };
+    // Without some of its steps, a planned history would not be planned any more.
+    let smallest = match mix {
+        Mix::Planned => history,
+        _ => shrink(history, |smaller| run(smaller).map_err(|last| panic = last).is_err()),
+    };
+    eprintln!("The last panic above is that of the smallest history that fails:");
+    eprintln!("History::parse(\n\"{smallest}\")");
+    resume_unwind(panic);
 }
 
 /// Removes steps, nodes and options from a history for as long as it `fails`.

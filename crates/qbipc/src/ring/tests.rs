@@ -117,7 +117,9 @@ fn behaves_like_a_queue() {
     let (mut writer, mut reader) = (writer(&ring), reader(&ring));
     let mut model = VecDeque::new();
     let mut staged = VecDeque::new();
-    let mut random: usize = 1;
+    let seed: usize = std::env::var("QUORATE_SEED").map_or(0, |seed| seed.parse().unwrap());
+    println!("QUORATE_SEED={seed}");
+    let mut random = seed + 1;
     let mut full = 0;
     for step in 0..200_000 {
         random =

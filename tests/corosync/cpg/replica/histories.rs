@@ -14,10 +14,11 @@ use quorate_fixtures::corosync::engine::{Cluster, ServiceName};
 use quorate_fixtures::live::available;
 use quorate_models::views::cluster::{Daemon, Program, Replicas};
 use quorate_models::views::{History, Operation, Store};
-use quorate_tests::history::{HOSTS, Mix, Outcome, Simulation, Site, node_list, seeds};
+use quorate_tests::history::{HOSTS, Mix, Outcome, Simulation, Site, node_list};
 use quorate_tests::live::TOKEN;
 use quorate_tests::runtime;
-use quorate_tests::thorough::repetitions;
+use quorate_tests::seeds::{Seeds, Tally};
+use quorate_tests::thorough::{is_thorough, scaled};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
@@ -173,52 +174,69 @@ fn simulate(script: &Script, seed: u64, seen: &mut Coverage) {
     }
 }
 
+/// A step that serves is checked for linearizability.
+const LINEARIZED_STEP: &str = "linearized step";
+
+/// A history has such a step.
+const LINEARIZED_HISTORY: &str = "linearized history";
+
+const MET_EMPTY: &str = "met an empty history";
+
+/// Returns how often the judge has seen each rare case. The most frequent come first.
+fn rare_cases(seen: &Coverage) -> [(&'static str, usize); 9] {
+    [
+        ("refused with quorum", seen.refused_with_quorum),
+        ("lost all holders", seen.lost_all_holders),
+        ("fork", seen.forks),
+        ("replaced", seen.replaced),
+        ("ranked", seen.ranked),
+        (MET_EMPTY, seen.met_empty),
+        ("met a higher ring", seen.met_higher_ring),
+        ("served by lowered votes", seen.served_by_lowered_votes),
+        ("resumed in order", seen.resumed_in_order),
+    ]
+}
+
+/// Adds what the judge has seen in one history.
+fn add_history(tally: &Tally, seen: &Coverage) {
+    tally.add(LINEARIZED_STEP, seen.linearized, seen.served);
+    tally.count(LINEARIZED_HISTORY, seen.linearized > 0);
+    rare_cases(seen).into_iter().for_each(|(case, count)| tally.count(case, count > 0));
+}
+
 #[test]
 fn generated_histories_lose_nothing_in_silence_and_serve_with_a_majority() {
-    let mut seen = Coverage::default();
-    let mut linearized_histories = 0;
-    let seeds = seeds(repetitions(1000).into());
-    for seed in seeds.clone() {
+    let rare = rare_cases(&Coverage::default()).map(|(case, _)| case);
+    let seeds = Seeds::histories(scaled(15, 1000))
+        .require(&rare[..scaled(5, rare.len())])
+        .require_percent(91, LINEARIZED_HISTORY)
+        .require_percent(51, LINEARIZED_STEP);
+    seeds.run(|seed, tally| {
         let fails = |script: &Script, seen: &mut Coverage| {
             catch_unwind(AssertUnwindSafe(|| simulate(script, seed, seen))).is_err()
         };
         let script = Script::generate(seed, Mix::All);
-        let linearized = seen.linearized;
+        let mut seen = Coverage::default();
         if fails(&script, &mut seen) {
             let smallest = script.shrink(|smaller| fails(smaller, &mut Coverage::default()));
             fails(&smallest, &mut seen);
-            panic!("the history of seed {seed} fails, as the last panic above says:\n{smallest}");
+            panic!("this history fails, as the last panic above says:\n{smallest}");
         }
-        linearized_histories += usize::from(seen.linearized > linearized);
-    }
-    println!("{seeds:?}: {linearized_histories} checked for linearizability, {seen:?}");
-    let count = seeds.count();
-    if count >= 100 {
-        let rare = [
-            seen.refused_with_quorum,
-            seen.lost_all_holders,
-            seen.forks,
-            seen.replaced,
-            seen.ranked,
-            seen.met_empty,
-            seen.met_higher_ring,
-            seen.served_by_lowered_votes,
-            seen.resumed_in_order,
-        ];
-        assert!(!rare.contains(&0), "a case is never reached: {seen:?}");
-        assert!(10 * linearized_histories > 9 * count, "too few histories are checked");
-        assert!(2 * seen.linearized > seen.served, "too few steps are checked: {seen:?}");
-    }
+        add_history(tally, &seen);
+    });
 }
 
+/// The seed selects the calls and the order of the messages.
 #[test]
 fn known_histories_pass_in_the_simulation() {
-    for text in REGRESSIONS.into_iter().chain(MORE_REGRESSIONS) {
-        println!("{text}");
-        for seed in 0..8 {
-            simulate(&Script::parse(text), seed, &mut Coverage::default());
+    Seeds::new(scaled(1, 8)).require_percent(51, LINEARIZED_STEP).run(|seed, tally| {
+        for text in REGRESSIONS.into_iter().chain(MORE_REGRESSIONS) {
+            println!("{text}");
+            let mut seen = Coverage::default();
+            simulate(&Script::parse(text), seed, &mut seen);
+            add_history(tally, &seen);
         }
-    }
+    });
 }
 
 /// Real replicas on a cluster with sockets. A program that crashes is restarted once in each step.
@@ -249,7 +267,7 @@ async fn call(
 }
 
 impl Run {
-    async fn check(site: Site, script: &Script, seen: &mut Coverage) {
+    async fn check(site: Site, script: &Script, tally: &Tally) {
         println!("{script}");
         let mut run = Self {
             site,
@@ -258,10 +276,12 @@ impl Run {
             calls: Arc::new(Mutex::new((History::default(), Rng::with_seed(0)))),
             background: JoinSet::new(),
         };
+        let mut seen = Coverage::default();
         for action in &script.actions {
             run.apply(action).await;
-            run.check_sides(seen).await;
+            run.check_sides(&mut seen).await;
         }
+        add_history(tally, &seen);
     }
 
     async fn apply(&mut self, action: &Action) {
@@ -376,16 +396,18 @@ impl Run {
     }
 }
 
-#[tokio::test(start_paused = true)]
-async fn histories_pass_on_the_fake_with_real_replicas() {
-    let generated = seeds(repetitions(30).into()).map(|seed| Script::generate(seed, Mix::Live));
-    let known = REGRESSIONS.into_iter().chain(MORE_REGRESSIONS).map(Script::parse);
-    let mut seen = Coverage::default();
-    for script in known.chain(generated) {
-        Box::pin(Run::check(Site::fake(&script.conf, Duration::ZERO), &script, &mut seen)).await;
-    }
-    println!("{seen:?}");
-    assert!(2 * seen.linearized > seen.served, "too few steps are checked: {seen:?}");
+#[test]
+fn histories_pass_on_the_fake_with_real_replicas() {
+    let check = |script: &Script, tally: &Tally| {
+        runtime::paused().block_on(Box::pin(async {
+            Run::check(Site::fake(&script.conf, Duration::ZERO), script, tally).await;
+        }));
+    };
+    let tally = Tally::default();
+    let more = MORE_REGRESSIONS.into_iter().filter(|_| is_thorough());
+    REGRESSIONS.into_iter().chain(more).for_each(|text| check(&Script::parse(text), &tally));
+    let seeds = Seeds::histories(scaled(1, 30)).require_percent(51, LINEARIZED_STEP);
+    seeds.run_with(tally, |seed, tally| check(&Script::generate(seed, Mix::Live), tally));
 }
 
 #[test]
@@ -393,14 +415,13 @@ fn histories_pass_on_real_clusters() {
     if !available(&["corosync"]) {
         return;
     }
-    let generated = seeds(2).map(|seed| Script::from_history(seed, Mix::Planned));
-    let mut seen = Coverage::default();
-    for script in REGRESSIONS.map(Script::parse).into_iter().chain(generated) {
+    let check = |script: &Script, tally: &Tally| {
         runtime::block_on(Box::pin(async {
-            Run::check(Site::live(&script.conf, TOKEN), &script, &mut seen).await;
+            Run::check(Site::live(&script.conf, TOKEN), script, tally).await;
         }));
-    }
-    println!("{seen:?}");
-    assert!(2 * seen.linearized > seen.served, "too few steps are checked: {seen:?}");
-    assert!(seen.met_empty > 0, "no empty node has joined: {seen:?}");
+    };
+    let tally = Tally::default();
+    REGRESSIONS.into_iter().for_each(|text| check(&Script::parse(text), &tally));
+    let seeds = Seeds::histories(2).require_percent(51, LINEARIZED_STEP).require([MET_EMPTY]);
+    seeds.run_with(tally, |seed, tally| check(&Script::from_history(seed, Mix::Planned), tally));
 }

@@ -11,13 +11,14 @@ use quorate_codec::qb::auth::ConnectionType;
 use quorate_fixtures::corosync::engine::Config;
 use quorate_fixtures::live::{QbIpcType, Signal};
 use quorate_models::views::{History, Operation, Store};
+use quorate_tests::seeds::{Seeds, Tally};
 use quorate_tests::testbed::{Setup, THREE, Testbed, simulate};
+use quorate_tests::thorough::{sample, scaled};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 use votequorum::Vote;
 
 use super::start;
-use crate::cpg::schedules::seeds;
 use crate::cpg::voter::Voter;
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
@@ -189,7 +190,8 @@ impl<'a> Stores<'a> {
 
 #[test]
 fn the_store_is_linearizable_under_partitions_pauses_and_restarts() {
-    for (nodes, transport) in [(3, QbIpcType::Shm), (3, QbIpcType::Socket), (5, QbIpcType::Shm)] {
+    let clusters = [(3, QbIpcType::Shm), (3, QbIpcType::Socket), (5, QbIpcType::Shm)];
+    for (nodes, transport) in sample(3, clusters) {
         Setup { nodes, transport, ..THREE }.on_both(async |bed| {
             let mut stores = Stores::start(bed, nodes).await;
             (1..=nodes).for_each(|node| stores.spawn_load(node));
@@ -355,24 +357,25 @@ fn a_ghost_does_not_stop_the_replicas() {
 
 #[test]
 fn the_store_is_linearizable_under_random_faults_of_the_fake() {
-    for seed in seeds() {
-        println!("seed {seed}");
+    let faults = ["partition", "crash", "stop", "pause", "reboot"];
+    let seeds = Seeds::schedules(scaled(3, 1000)).require(faults).require(["call fails"]);
+    seeds.run(|seed, tally| {
         let mut random = Rng::with_seed(seed);
         let nodes = random.choice([3, 3, 3, 4, 5]).unwrap();
         let config = Config::new(1..=nodes).realistic_timing().bus_delay(Duration::from_millis(2));
         simulate(config, ConnectionType::Socket, async |bed| {
-            run_schedule(bed, nodes, random).await;
+            run_schedule(bed, nodes, random, tally).await;
         });
-    }
+    });
 }
 
 /// Injects random faults while calls are in flight, repairs everything, and checks the results.
-async fn run_schedule(bed: &Testbed, nodes: u32, mut random: Rng) {
+async fn run_schedule(bed: &Testbed, nodes: u32, mut random: Rng, tally: &Tally) {
     let mut stores = Stores::start(bed, nodes).await;
     for _ in 0..12 {
         (1..=nodes).for_each(|node| stores.spawn_call(node));
         sleep(Duration::from_millis(random.u64(0..12))).await;
-        inject_fault(&mut stores, nodes, &mut random).await;
+        inject_fault(&mut stores, nodes, &mut random, tally).await;
         // Within a round trip, or before, between and after the token and consensus timeouts.
         let delay = random.choice([0, 3, 8, 500, 6000, 12_000, 12_000]).unwrap();
         sleep(Duration::from_millis(delay)).await;
@@ -381,27 +384,35 @@ async fn run_schedule(bed: &Testbed, nodes: u32, mut random: Rng) {
     repair_nodes(bed, nodes);
     stores.wait_for_writes(1..=nodes).await;
     stores.join_calls().await;
+    for call in &stores.calls.lock().unwrap().history.calls {
+        tally.count("call fails", matches!(call.returned, Some((_, Err(_)))));
+    }
     stores.check(1..=nodes).await;
 }
 
-async fn inject_fault(stores: &mut Stores<'_>, nodes: u32, random: &mut Rng) {
+async fn inject_fault(stores: &mut Stores<'_>, nodes: u32, random: &mut Rng, tally: &Tally) {
     let bed = stores.bed;
     let node = random.u32(1..=nodes);
     let is_running = bed.fake().node(node).membership().is_some();
     // The state is only in memory, so the replica with the latest result has to survive.
     let may_reboot = stores.calls.lock().unwrap().latest.1 != node;
+    let signal = |signal, fault| {
+        bed.signal(node, signal);
+        tally.reach([fault]);
+    };
     match random.u8(0..12) {
         _ if !is_running => bed.start(node),
         0..=2 => {
-            let (left, right) = (1..=nodes).partition(|_| random.bool());
+            let (left, right): (Vec<_>, Vec<_>) = (1..=nodes).partition(|_| random.bool());
+            tally.count("partition", !left.is_empty() && !right.is_empty());
             bed.fake().partition(&[left, right]).unwrap();
         }
         3 => bed.merge(),
-        4 => bed.signal(node, Signal::KILL),
-        5 => bed.signal(node, Signal::TERM),
-        6 | 7 => bed.signal(node, Signal::STOP),
+        4 => signal(Signal::KILL, "crash"),
+        5 => signal(Signal::TERM, "stop"),
+        6 | 7 => signal(Signal::STOP, "pause"),
         8 | 9 if may_reboot => {
-            bed.signal(node, Signal::KILL);
+            signal(Signal::KILL, "reboot");
             stores.stop_replica(node).await;
             bed.start(node);
             stores.start_replica(node).await;

@@ -27,7 +27,6 @@ type Sending = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 #[test]
 fn sends_dropped_and_aborted() {
-    println!("seed {SEED}");
     on_clusters(1, |cluster| {
         let node = &cluster.nodes[0];
         let seconds = Seconds::of(node);
@@ -41,7 +40,7 @@ async fn give_all_up() {
     let (member, events) = client.join("g").await.unwrap();
     let reader = tokio::spawn(read(events));
     let mut sender = Sender { member, next: Arc::default(), sent: Arc::default() };
-    let mut random = Random::new(SEED);
+    let mut random = Random::shifted(SEED);
     let (sends, mut made) = (repetitions(SENDS), 0);
     while made < sends {
         made += sender.give_up(&mut random).await;

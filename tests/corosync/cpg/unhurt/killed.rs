@@ -27,7 +27,6 @@ const IN_FLIGHT: usize = 32;
 
 #[test]
 fn killing_senders_in_a_flood_damages_no_message() {
-    println!("seed {SEED}");
     let kills = repetitions(KILLS);
     on_clusters(1, |cluster| {
         let node = &cluster.nodes[0];
@@ -35,7 +34,7 @@ fn killing_senders_in_a_flood_damages_no_message() {
         std::thread::scope(|scope| {
             let bystander = scope.spawn(|| node.run(async || observe(&over).await));
             while_watched(node, || {
-                let mut random = Random::new(SEED);
+                let mut random = Random::shifted(SEED);
                 for _ in 0..kills {
                     let mut victim = Victim::start(node.namespace(), VICTIM);
                     // Some die before or while they connect and join.
@@ -99,8 +98,8 @@ async fn observe(over: &AtomicBool) -> (u32, u32) {
     (messages, deaths)
 }
 
-/// The body of the process that is killed. In any other process it does nothing.
 #[test]
+#[ignore = "the body of a child process"]
 fn victim_floods_until_killed() {
     if !is_victim() {
         return;

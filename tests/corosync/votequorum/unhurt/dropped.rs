@@ -27,9 +27,8 @@ type Call = Pin<Box<dyn Future<Output = ()> + Send>>;
 fn cancelled_calls_never_block_the_daemon() {
     on_live_nodes(|node| {
         let seconds = Seconds::of(node.corosync());
-        println!("seed {SEED}");
         while_watched(node.corosync(), || {
-            let mut random = Random::new(SEED);
+            let mut random = Random::shifted(SEED);
             let total = repetitions(CALLS);
             let mut cancelled = 0;
             // Every runtime ends with calls in flight.

@@ -38,8 +38,7 @@ type Call = Pin<Box<dyn Future<Output = ()> + Send>>;
 #[test]
 fn killed_clients_never_block_the_daemon_for_long() {
     on_live_nodes(|node| {
-        println!("seed {SEED}");
-        let mut random = Random::new(SEED);
+        let mut random = Random::shifted(SEED);
         let kills = repetitions(KILLS);
         while_watched(node.corosync(), || {
             for _ in 0..kills {
@@ -98,8 +97,8 @@ fn spin_for(pause: Duration) {
     }
 }
 
-/// The body of the process that is killed. In any other process it does nothing.
 #[test]
+#[ignore = "the body of a child process"]
 fn victim_calls_until_killed() {
     if !is_victim() {
         return;

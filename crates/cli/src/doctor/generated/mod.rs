@@ -6,13 +6,14 @@
 mod observe;
 mod plans;
 
-use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use quorate_tests::history::{
-    Conf, HOSTS, History, Mix, Outcome, Simulation, Step, check, node_list, running, seeds,
+    Conf, HOSTS, History, Mix, Outcome, Simulation, Step, check, check_seed, node_list, running,
 };
+use quorate_tests::seeds::{Seeds, Tally};
+use quorate_tests::thorough::{repetitions, scaled};
 use votequorum::{NodeId, NodeInfoFlags};
 
 use self::observe::{observe, observe_with_file};
@@ -22,88 +23,75 @@ use crate::conf::Difference;
 use crate::consequences::{self, Change, Consequences, Edit, Refusal, Report, predict};
 use crate::state::{Observed, Split};
 
-/// How many cases there were, and in how many of them something held.
-#[derive(Debug, Default)]
-struct Share {
-    all: Cell<u32>,
-    held: Cell<u32>,
-}
-
-impl Share {
-    fn count(&self, holds: bool) {
-        self.all.set(self.all.get() + 1);
-        self.held.set(self.held.get() + u32::from(holds));
-    }
-
-    #[track_caller]
-    fn assert_at_least(&self, percent: u32, what: &str) {
-        let held = self.held.get();
-        let all = self.all.get();
-        assert!(held > 0 && held * 100 >= all * percent, "{what}: only {held} of {all}");
-    }
-}
+/// The prediction has both the quorum and the expected votes.
+const KNOWN: &str = "known prediction";
 
 #[test]
 fn at_most_one_partition_has_an_ok_quorum() {
-    check(seeds(300), Mix::Live, |history| {
+    let seeds = Seeds::histories(repetitions(300))
+        .require_percent(20, "ok quorum")
+        .require(["two quorate sides", "quorate, but not ok"]);
+    check(seeds, Mix::Live, |history, tally| {
         let mut simulation = replay(history, 0);
         for step in &history.steps {
             run(&mut simulation, step);
-            assert_one_ok_partition(&simulation);
+            assert_one_ok_partition(&simulation, tally);
         }
     });
 }
 
 #[test]
 fn reloads_happen_as_predicted() {
-    let known = Share::default();
-    let refused = Share::default();
-    for mix in [Mix::Live, Mix::Edited] {
-        check(seeds(30), mix, |history| {
-            for_each_partition(history, |steps, node, simulation| {
-                for file in proposals(simulation.file(node)) {
-                    let predicted = check_reload(replay(history, steps), node, file);
-                    known.count(is_known(&predicted));
-                    refused.count(matches!(predicted.refusal, Refusal::Certain(_)));
-                }
-            });
-        });
-    }
-    known.assert_at_least(90, "predictions of both the quorum and the expected votes");
-    refused.assert_at_least(1, "refused reloads");
+    let seeds = Seeds::histories(scaled(2, 30))
+        .require_percent(90, KNOWN)
+        .require_percent(1, "refused reload");
+    seeds.run(|seed, tally| {
+        for mix in [Mix::Live, Mix::Edited] {
+            check_seed(seed, mix, |history| check_reloads(history, tally));
+        }
+    });
+}
+
+fn check_reloads(history: &History, tally: &Tally) {
+    for_each_partition(history, |steps, node, simulation| {
+        for file in proposals(simulation.file(node)) {
+            let predicted = check_reload(replay(history, steps), node, file);
+            tally.count(KNOWN, is_known(&predicted));
+            tally.count("refused reload", matches!(predicted.refusal, Refusal::Certain(_)));
+        }
+    });
 }
 
 #[test]
 fn reload_that_is_safe_on_every_member_changes_no_membership_or_quorum() {
-    let safe = Share::default();
-    check(seeds(40), Mix::Edited, |history| {
+    let seeds = Seeds::histories(repetitions(40)).require_percent(40, "safe reload");
+    check(seeds, Mix::Edited, |history, tally| {
         for_each_partition(history, |steps, node, simulation| {
             let is_safe = |member| verdict(simulation, member) == consequences::Verdict::Safe;
             let is_safe = members(simulation, node).into_iter().all(is_safe);
-            safe.count(is_safe);
+            tally.count("safe reload", is_safe);
             if is_safe {
                 check_safe_reload(replay(history, steps), node);
             }
         });
     });
-    safe.assert_at_least(40, "safe reloads");
 }
 
 #[test]
 fn restarts_cost_no_more_than_predicted() {
-    let kept = Share::default();
-    check(seeds(40), Mix::Live, |history| {
+    let seeds = Seeds::histories(repetitions(40)).require_percent(5, "quorum predicted to last");
+    check(seeds, Mix::Live, |history, tally| {
         for_each_partition(history, |steps, node, _| {
-            kept.count(check_restart(replay(history, steps), node));
+            tally.count("quorum predicted to last", check_restart(replay(history, steps), node));
         });
     });
-    kept.assert_at_least(5, "restarts that are predicted to keep the quorum");
 }
 
 #[test]
 fn votes_change_as_predicted() {
-    let known = Share::default();
-    check(seeds(40), Mix::Live, |history| {
+    let seeds =
+        Seeds::histories(repetitions(40)).require_percent(90, KNOWN).require(["refused change"]);
+    check(seeds, Mix::Live, |history, tally| {
         for_each_partition(history, |steps, at, _| {
             // Each step of a history tries other values.
             let votes = u32::try_from(steps % 5).unwrap();
@@ -111,11 +99,12 @@ fn votes_change_as_predicted() {
                 (Step::SetExpected { at, votes: votes + 1 }, Change::ExpectedVotes(votes + 1)),
                 (Step::SetVotes { at, node: at, votes }, Change::Votes(at.into(), votes)),
             ] {
-                known.count(is_known(&check_votes(replay(history, steps), at, &step, change)));
+                let predicted = check_votes(replay(history, steps), at, &step, change);
+                tally.count(KNOWN, is_known(&predicted));
+                tally.count("refused change", matches!(predicted.refusal, Refusal::Certain(_)));
             }
         });
     });
-    known.assert_at_least(90, "predictions of both the quorum and the expected votes");
 }
 
 fn is_known(predicted: &Consequences) -> bool {
@@ -180,13 +169,17 @@ fn verdict(simulation: &Simulation, node: u32) -> consequences::Verdict {
     Report::new((&observed).into(), &file, &predicted).verdict
 }
 
-fn assert_one_ok_partition(simulation: &Simulation) {
+fn assert_one_ok_partition(simulation: &Simulation, tally: &Tally) {
     let is_ok = |node: &u32| {
         let Observed { map, config, quorum, .. } = observe(simulation, *node);
         votes::quorum(&quorum.unwrap(), &map, &config).verdict == Verdict::Ok
     };
     let cluster = simulation.cluster();
     let confident: Vec<_> = running(cluster).into_iter().filter(is_ok).collect();
+    let is_doubted = |node: &u32| is_quorate(simulation, *node) && !confident.contains(node);
+    tally.count("ok quorum", !confident.is_empty());
+    tally.count("two quorate sides", quorate_sides(simulation) > 1);
+    tally.count("quorate, but not ok", running(cluster).iter().any(is_doubted));
     for &one in &confident {
         assert!(is_quorate(simulation, one), "node {one} has no quorum");
         for &other in confident.iter().filter(|other| !members(simulation, one).contains(other)) {

@@ -1,12 +1,13 @@
 //! Follows `doctor`'s remedies, in the order in which it prints them, until none is left.
 
-use std::cell::RefCell;
-use std::collections::BTreeSet;
-
-use quorate_tests::history::{Conf, HOSTS, History, Mix, Outcome, Simulation, Step, check, seeds};
+use quorate_tests::history::{
+    Conf, HOSTS, History, Mix, Outcome, PLANNED_OPERATIONS, Simulation, Step, check,
+};
+use quorate_tests::seeds::Seeds;
+use quorate_tests::thorough::{repetitions, scaled};
 
 use super::observe::observe_with_file;
-use super::{Share, for_each_partition, is_quorate, members, quorate_sides, replay, run};
+use super::{for_each_partition, is_quorate, members, quorate_sides, replay, run};
 use crate::consequences::{Edit, leaves_version};
 use crate::doctor::adviser::Adviser;
 use crate::doctor::finding::{Check, Finding};
@@ -20,27 +21,26 @@ const MAX_ROUNDS: usize = 8;
 
 #[test]
 fn every_plan_ends_in_health_or_in_a_decision() {
-    let taken = RefCell::new(BTreeSet::new());
-    let cured = Share::default();
-    let configured = Share::default();
-    check(seeds(80), Mix::Edited, |history| {
+    const ACTIONS: [&str; 6] =
+        ["reload", "restart", "stop", "full_restart", "relink", "device_restart"];
+    let seeds = Seeds::histories(repetitions(80))
+        // Many histories end with a node down or cut off, which no plan repairs.
+        .require_percent(10, "no problem is left")
+        .require_percent(70, "no problem is left in the configuration")
+        // The last three are rare.
+        .require(&ACTIONS[..scaled(3, ACTIONS.len())]);
+    check(seeds, Mix::Edited, |history, tally| {
         for_each_partition(history, |steps, node, simulation| {
             if plan(&diagnose(simulation, node)).is_empty() {
                 return;
             }
             let mut operator = Operator::new(replay(history, steps), node);
             let left = operator.follow_until_the_end();
-            cured.count(left.is_empty());
-            configured.count(!left.contains(&Check::Config));
-            taken.borrow_mut().extend(operator.taken);
+            tally.count("no problem is left", left.is_empty());
+            tally.count("no problem is left in the configuration", !left.contains(&Check::Config));
+            tally.reach(operator.taken);
         });
     });
-    // Many histories end with a node down or cut off, which no plan repairs.
-    cured.assert_at_least(10, "plans that leave no problem");
-    configured.assert_at_least(70, "plans that leave no problem in the configuration");
-    for action in ["reload", "relink", "device_restart", "restart", "full_restart", "stop"] {
-        assert!(taken.borrow().contains(action), "no plan had `{action}`: {taken:?}");
-    }
 }
 
 #[test]
@@ -91,7 +91,9 @@ fn votes_from_another_file_are_a_decision() {
 
 #[test]
 fn planned_operations_leave_no_problem() {
-    check(seeds(100), Mix::Planned, |history| {
+    let seeds = Seeds::histories(repetitions(100)).require(PLANNED_OPERATIONS);
+    check(seeds, Mix::Planned, |history, tally| {
+        tally.reach(history.planned_operations());
         let simulation = replay(history, history.steps.len());
         for node in quorate_tests::history::running(simulation.cluster()) {
             let findings = diagnose(&simulation, node);

@@ -6,8 +6,10 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use quorate_fixtures::live::{available, wait_until};
-use quorate_tests::history::{Conf, HOSTS, History, Mix, check, seeds};
+use quorate_tests::history::{Conf, HOSTS, History, Mix, PLANNED_OPERATIONS, check};
 use quorate_tests::process::Running;
+use quorate_tests::seeds::Seeds;
+use quorate_tests::thorough::scaled;
 use serde_json::json;
 
 use super::operator::Operator;
@@ -22,9 +24,17 @@ const AFTERMATH: usize = 11 * 60 / STEP_SECONDS;
 const RESTARTS: &str = "nodes 1 2 3; start 1 2 3; stop 1; start 1; stop 2; start 2; stop 3; start 3; \
     stop 1 2 3; start 1 2 3";
 
+/// Runs `property` on planned histories, which have to include each kind of operation.
+fn check_planned(count: u32, property: impl Fn(&History)) {
+    check(Seeds::histories(count).require(PLANNED_OPERATIONS), Mix::Planned, |history, tally| {
+        property(history);
+        tally.reach(history.planned_operations());
+    });
+}
+
 #[test]
 fn planned_histories_end_without_a_problem() {
-    check(seeds(6), Mix::Planned, |history| {
+    check_planned(scaled(2, 6), |history| {
         assert_healthy(&Operator::fake(&history.conf).after(&history.steps));
     });
 }
@@ -32,18 +42,22 @@ fn planned_histories_end_without_a_problem() {
 #[test]
 fn planned_histories_fire_no_alert_on_the_fake() {
     if available(&["promtool"]) {
-        check(seeds(1), Mix::Planned, |history| assert_no_alert(Operator::fake, history));
+        check_planned(1, |history| assert_no_alert(Operator::fake, history));
+    }
+}
+
+#[test]
+#[ignore = "too slow for CI; the nightly workflow runs it"]
+fn planned_histories_fire_no_alert_on_corosync() {
+    if available(&["promtool", "corosync"]) {
+        check_planned(2, |history| assert_no_alert(Operator::live, history));
     }
 }
 
 #[test]
 fn planned_restarts_fire_no_alert_on_corosync() {
-    if !available(&["promtool", "corosync"]) {
-        return;
-    }
-    assert_no_alert(Operator::live, &History::parse(RESTARTS));
-    for seed in seeds(0) {
-        assert_no_alert(Operator::live, &History::generate(seed, Mix::Planned));
+    if available(&["promtool", "corosync"]) {
+        assert_no_alert(Operator::live, &History::parse(RESTARTS));
     }
 }
 

@@ -2,121 +2,115 @@
 //!
 //! `QUORATE_HISTORIES=COUNT` or `FIRST..END` runs more of them.
 
-use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_tests::history::{HOSTS, History, Mix, Outcome, Step, check, node_list, seeds};
+use quorate_tests::history::{HOSTS, History, Mix, Outcome, Step, check, node_list};
 use quorate_tests::live::has_corosync;
 use quorate_tests::process::stderr;
+use quorate_tests::seeds::{Seeds, Tally};
+use quorate_tests::thorough::{is_thorough, scaled};
 use serde_json::{Value, json};
 
 use super::operator::{Operator, Views};
 use crate::doctor::Report;
 
-/// How much a run has checked.
-#[derive(Debug, Default)]
-struct Counts {
-    reports: Cell<u32>,
-    remedies: Cell<u32>,
-    predictions: Cell<u32>,
-    /// Predictions that reported the quorum as unknown.
-    unknown: Cell<u32>,
-}
+const REMEDY: &str = "remedy followed";
 
-impl Counts {
-    fn assert_coverage(&self) {
-        println!("{self:?}");
-        assert!(self.remedies.get() > 0 && self.predictions.get() > 0, "{self:?}");
-        assert!(self.unknown.get() * 10 <= self.predictions.get(), "{self:?}");
-    }
-}
+/// The prediction says whether the node is quorate afterwards.
+const KNOWN: &str = "known prediction";
 
-fn count(counter: &Cell<u32>) {
-    counter.set(counter.get() + 1);
+fn seeds(count: u32) -> Seeds {
+    Seeds::histories(count).require([REMEDY, "ok quorum"]).require_percent(90, KNOWN)
 }
 
 #[test]
 fn remedies_are_safe_and_predictions_true_on_the_fake() {
-    let counts = Counts::default();
-    check(seeds(4), Mix::Live, |history| check_every_step(history, &counts));
-    counts.assert_coverage();
+    check(seeds(scaled(1, 4)), Mix::Live, check_on_fake);
 }
 
-/// A real cluster cannot be copied, so its remedies are followed after the last step.
 #[test]
 fn remedies_are_safe_and_predictions_true_on_corosync() {
     if !has_corosync() {
         return;
     }
-    let counts = Counts::default();
+    let tally = Tally::default();
     // A generated history may need no remedy.
     let removal = History::parse("nodes 1 2 3; start 1 2 3; write 1,2,3: nodes 1 2 two_node");
-    for history in seeds(1).map(|seed| History::generate(seed, Mix::Live)).chain([removal]) {
-        println!("{history}");
-        let mut operator = Operator::live(&history.conf);
-        for step in &history.steps {
-            run_step(&mut operator, step, &counts);
-            ask_every_node(&operator, &counts);
-        }
-        for node in operator.running() {
-            if !operator.running().contains(&node) {
-                continue;
-            }
-            if let Some(plan) = Plan::all(&operator.doctor(node), node, &operator).first() {
-                plan.follow(&mut operator, &counts);
-            }
-        }
-        if let Some(&node) = operator.running().first() {
-            operator.run(&Step::Write(HOSTS.into(), operator.file(node).clone()));
-            reload(&mut operator, node, &counts);
-        }
-    }
-    counts.assert_coverage();
+    check_on_corosync(&removal, &tally);
+    seeds(1).run_with(tally, |seed, tally| {
+        check_on_corosync(&History::generate(seed, Mix::Live), tally);
+    });
 }
 
-/// After each step, tries every remedy and a reload of every file, each on a copy of the cluster.
-fn check_every_step(history: &History, counts: &Counts) {
+/// A real cluster cannot be copied, so its remedies are followed after the last step.
+fn check_on_corosync(history: &History, tally: &Tally) {
+    println!("{history}");
+    let mut operator = Operator::live(&history.conf);
+    for step in &history.steps {
+        run_step(&mut operator, step, tally);
+        ask_every_node(&operator, tally);
+    }
+    for node in operator.running() {
+        if !operator.running().contains(&node) {
+            continue;
+        }
+        if let Some(plan) = Plan::all(&operator.doctor(node), node, &operator).first() {
+            plan.follow(&mut operator, tally);
+        }
+    }
+    if let Some(&node) = operator.running().first() {
+        operator.run(&Step::Write(HOSTS.into(), operator.file(node).clone()));
+        reload(&mut operator, node, tally);
+    }
+}
+
+/// Tries every remedy and a reload of every file, each on a copy of the cluster.
+///
+/// A thorough run does this after each step, and any other only after the last.
+fn check_on_fake(history: &History, tally: &Tally) {
     let mut operator = Operator::fake(&history.conf);
     for (index, step) in history.steps.iter().enumerate() {
         match step {
             Step::SetExpected { .. } | Step::SetVotes { .. } => change_votes(&mut operator, step),
-            _ => run_step(&mut operator, step, counts),
+            _ => run_step(&mut operator, step, tally),
+        }
+        if !is_thorough() && index + 1 < history.steps.len() {
+            continue;
         }
         let copy = || Operator::fake(&history.conf).after(&history.steps[..=index]);
         let views = operator.views();
         // Members with one file get the same advice.
         let mut tried = BTreeSet::new();
-        for (node, report) in ask_every_node(&operator, counts) {
+        for (node, report) in ask_every_node(&operator, tally) {
             let situation = (&views.0[&node].members, operator.file(node).to_string());
             for plan in Plan::all(&report, node, &operator) {
                 if tried.insert((situation.clone(), plan.remedy.clone())) {
-                    plan.follow(&mut copy(), counts);
+                    plan.follow(&mut copy(), tally);
                 }
             }
             if tried.insert((situation, String::new())) {
                 let mut copy = copy();
                 copy.run(&Step::Write(HOSTS.into(), operator.file(node).clone()));
-                reload(&mut copy, node, counts);
+                reload(&mut copy, node, tally);
             }
         }
     }
 }
 
-fn run_step(operator: &mut Operator, step: &Step, counts: &Counts) {
+fn run_step(operator: &mut Operator, step: &Step, tally: &Tally) {
     match *step {
-        Step::Reload(at) if operator.running().contains(&at) => reload(operator, at, counts),
+        Step::Reload(at) if operator.running().contains(&at) => reload(operator, at, tally),
         _ => drop(operator.run(step)),
     }
 }
 
 /// Returns each node's report, of which at most one partition's may say `ok quorum`.
-fn ask_every_node(operator: &Operator, counts: &Counts) -> BTreeMap<u32, Report> {
+fn ask_every_node(operator: &Operator, tally: &Tally) -> BTreeMap<u32, Report> {
     let views = operator.views();
     let reports: BTreeMap<_, _> =
         views.0.keys().map(|node| (*node, operator.doctor(*node))).collect();
     let mut confident = Vec::new();
     for (node, report) in &reports {
-        count(&counts.reports);
         if report.with_verdict("ok").contains(&"quorum") {
             assert!(
                 views.0[node].is_quorate,
@@ -126,6 +120,7 @@ fn ask_every_node(operator: &Operator, counts: &Counts) -> BTreeMap<u32, Report>
             confident.push(*node);
         }
     }
+    tally.count("ok quorum", !confident.is_empty());
     for one in &confident {
         for other in confident.iter().filter(|other| !views.0[one].members.contains(other)) {
             assert!(
@@ -152,7 +147,7 @@ fn are_unrelated(operator: &Operator, one: u32, other: u32) -> bool {
 }
 
 /// Reloads, and compares the result with each member's dry run. That assumes one file on all members.
-fn reload(operator: &mut Operator, at: u32, counts: &Counts) {
+fn reload(operator: &mut Operator, at: u32, tally: &Tally) {
     let before = operator.views();
     let members = &before.0[&at].members;
     let has_one_file = members.iter().all(|node| operator.file(*node) == operator.file(at));
@@ -180,14 +175,14 @@ fn reload(operator: &mut Operator, at: u32, counts: &Counts) {
         }
         assert_eq!(prediction["quorate_before"], before.0[node].is_quorate, "{prediction}");
         if has_one_file {
-            compare(prediction, *node, &before, &after, counts);
+            compare(prediction, *node, &before, &after, tally);
         } else if prediction["changes"] != json!([]) {
             assert!(prediction["unknown"].to_string().contains("other members"), "{prediction}");
         }
     }
 }
 
-fn compare(prediction: &Value, node: u32, before: &Views, after: &Views, counts: &Counts) {
+fn compare(prediction: &Value, node: u32, before: &Views, after: &Views, tally: &Tally) {
     let context =
         format!("node {node} predicted {prediction}\nbefore: {before:?}\nafter: {after:?}");
     let view = &after.0[&node];
@@ -212,10 +207,7 @@ fn compare(prediction: &Value, node: u32, before: &Views, after: &Views, counts:
         assert_ne!(prediction["may_split"], false, "{context}");
         assert_ne!(prediction["warnings"], json!([]), "{context}");
     }
-    count(&counts.predictions);
-    if prediction["quorate_after"].is_null() {
-        count(&counts.unknown);
-    }
+    tally.count(KNOWN, !prediction["quorate_after"].is_null());
 }
 
 /// Makes the change with the command, which must warn if it costs the quorum or splits the cluster.
@@ -263,8 +255,8 @@ impl Plan {
         groups.filter(|findings| !findings.is_empty()).map(plan).collect()
     }
 
-    fn follow(&self, operator: &mut Operator, counts: &Counts) {
-        count(&counts.remedies);
+    fn follow(&self, operator: &mut Operator, tally: &Tally) {
+        tally.reach([REMEDY]);
         self.follow_and_check(operator);
     }
 

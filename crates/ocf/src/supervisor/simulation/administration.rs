@@ -1,6 +1,8 @@
 //! Administration of a cluster: constraints, policies, first starts, and recovery times.
 
 use fastrand::Rng;
+use quorate_tests::seeds::Seeds;
+use quorate_tests::thorough::{sample, scaled};
 
 use super::cases::after;
 use super::database::Layout;
@@ -185,7 +187,7 @@ fn a_malformed_record_stops_only_a_node_that_depends_on_it() {
 fn a_primary_that_loses_its_role_is_replaced_at_once_and_counted() {
     for kind in [Crash, DropRole] {
         for managed in [true, false] {
-            for delay in (0..10_000).step_by(1700) {
+            for delay in sample(4, (0..10_000).step_by(1700)) {
                 let setup = Setup { managed, ..Setup::NORMAL };
                 let mut world = after(setup, &[(Heal, 0, delay), (kind, 0, 0)]);
                 assert!(world.time_to_replace(0) <= PROMOTION, "{kind:?}, {setup:?}");
@@ -211,10 +213,13 @@ fn a_switchover_by_hand_is_adopted_if_its_monitor_runs_first_and_alone() {
 
 #[test]
 fn an_earlier_failure_or_a_warning_does_not_delay_a_failover() {
-    search(150, failover_after_trouble, |schedule| {
+    let seeds = Seeds::schedules(scaled(6, 150)).require(["earlier failure", "warning"]);
+    search(seeds, failover_after_trouble, |schedule, tally| {
         let mut world = World::new(schedule.setup, schedule.seed);
         world.inject_all(&schedule.faults);
         world.run(schedule.aftermath);
+        tally.count("earlier failure", world.hosts[1].resource.fail_count > 0);
+        tally.count("warning", world.hosts.iter().any(|host| !host.resource.warning.is_empty()));
         world.inject((Unplug, 0));
         let time = world.time_to_replace(0);
 
@@ -261,7 +266,7 @@ fn failover_after_trouble(seed: u64) -> Schedule {
 fn every_switchover_succeeds_at_the_first_attempt() {
     for setup in BOTH_MODES {
         let mut world = World::new(setup, 1);
-        for round in 1..=150 {
+        for round in 1..=scaled(9, 150) {
             let old = world.primary().unwrap();
             world.inject((Move, round % 3));
             let time = world.time_to_replace(old);

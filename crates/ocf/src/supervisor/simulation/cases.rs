@@ -1,6 +1,7 @@
 //! Fixed scenarios for availability and messages, which the random schedules do not check.
 
 use confd_ha::{ErrorCode, HaEvent};
+use quorate_tests::thorough::sample;
 
 use super::confd::Role;
 use super::faults::Kind::{self, *};
@@ -74,7 +75,7 @@ fn a_slow_daemon_start_does_not_delay_a_failover() {
 fn the_cluster_takes_writes_while_one_fault_lasts() {
     for setup in [Setup::NORMAL, Setup::STRICT] {
         for kind in [Unplug, Isolate, Hang, CutReplication(!0, 0), Standby, KillSupervisor] {
-            for (nodes, node) in [(3, 0), (3, 1), (2, 0), (2, 1)] {
+            for (nodes, node) in sample(3, [(3, 0), (3, 1), (2, 0), (2, 1)]) {
                 let world = after(Setup { nodes, ..setup }, &[(kind, node, 40_000)]);
                 assert!(world.takes_writes(), "{kind:?} on n{node} of {nodes}, {setup:?}");
             }
@@ -103,7 +104,7 @@ fn a_node_that_is_behind_is_not_promoted_when_the_better_node_crashes_during_pro
 
 #[test]
 fn a_service_that_restarts_blank_before_the_subscription_is_noticed() {
-    for delay in (0..600).step_by(10) {
+    for delay in sample(10, (0..600).step_by(10)) {
         let faults = [(Crash, 0, delay), (WipeDatabase, 0, 20), (PowerLoss, 1, 22_000)];
         after(Setup { nodes: 2, managed: false, ..Setup::STRICT }, &faults).expect_no_loss();
     }
@@ -384,7 +385,8 @@ fn an_order_that_the_daemon_has_missed_is_repeated() {
 
 #[test]
 fn a_primary_that_cannot_open_is_replaced() {
-    for setup in [Setup::NORMAL, Setup::STRICT, Setup { gate: Gate::Process, ..Setup::NORMAL }] {
+    let setups = [Setup::NORMAL, Setup::STRICT, Setup { gate: Gate::Process, ..Setup::NORMAL }];
+    for setup in sample(3, setups) {
         // Pacemaker keeps preferring n1.
         let mut world = after(setup, &[(BreakOpening, 1, 0), (Move, 1, 25_000)]);
         assert_eq!(world.outage(120_000), 0, "{setup:?}");
@@ -419,7 +421,7 @@ fn a_copy_that_keeps_failing_seldom_blocks_the_primary() {
 #[test]
 fn a_failure_is_counted_once() {
     // Fencing delays the recovery, so that a monitor runs before it.
-    for delay in (0..10_000).step_by(500) {
+    for delay in sample(4, (0..10_000).step_by(500)) {
         let faults = [(Heal, 0, delay), (Unplug, 0, 8500), (Crash, 1, 30_000)];
         let world = after(Setup { fencing: 8000, ..Setup::STRICT }, &faults);
         assert_eq!(world.hosts[1].resource.fail_count, 1, "after {delay} ms");

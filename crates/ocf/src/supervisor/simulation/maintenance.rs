@@ -1,6 +1,8 @@
 //! Nodes in maintenance, paused supervisors, and daemons that are restarted by hand.
 
 use fastrand::Rng;
+use quorate_tests::seeds::Seeds;
+use quorate_tests::thorough::{sample, scaled};
 
 use super::administration::{BOTH_MODES, PROMOTION};
 use super::cases::after;
@@ -111,7 +113,7 @@ fn a_primary_restored_without_a_supervisor_does_not_overwrite_the_others() {
             (Restore, 0, 0),
         ],
     ];
-    for setup in setups() {
+    for setup in sample(3, setups()) {
         for faults in sequences {
             after(setup, &[&[(Move, 0, 3000)], faults].concat()).expect_no_replicated_write_lost();
         }
@@ -146,13 +148,16 @@ fn a_pause_that_changes_nothing_leaves_the_primary_in_place() {
 
 #[test]
 fn paused_secondaries_delay_neither_a_failover_nor_a_switchover() {
-    search(60, failover_beside_paused_nodes, |schedule| {
+    const CASE: &str = "promotion beside a paused node";
+    let seeds = Seeds::schedules(scaled(3, 60)).require_percent(50, CASE);
+    search(seeds, failover_beside_paused_nodes, |schedule, tally| {
         let ((_, last), pauses) = schedule.faults.split_last().unwrap();
         let mut world = World::new(schedule.setup, schedule.seed);
         world.inject_all(pauses);
         world.run(schedule.aftermath);
         world.inject(*last);
         let time = world.time_to_replace(0);
+        tally.count(CASE, world.checker.reached.contains(&Situation::PromotionBesidePausedNode));
 
         let mut usual = World::new(schedule.setup, schedule.seed);
         usual.inject(*last);

@@ -17,8 +17,11 @@ mod pacemaker;
 mod timers;
 mod world;
 
-use std::sync::Mutex;
+use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
+
+use quorate_tests::seeds::{Seeds, Tally, with_seed};
+use quorate_tests::thorough::scaled;
 
 use self::checker::Situation;
 use self::faults::Schedule;
@@ -26,27 +29,28 @@ use self::world::World;
 
 #[test]
 fn random_faults_break_no_guarantee() {
-    static REACHED: Mutex<Vec<Situation>> = Mutex::new(Vec::new());
-    search(1000, Schedule::random, |schedule| {
+    // A short run cannot reach the rare situations.
+    let required = scaled(&[Situation::UnseenRestore][..], &Situation::ALL);
+    let seeds = required.iter().fold(Seeds::schedules(scaled(30, 1000)), |seeds, situation| {
+        seeds.require_times(scaled(1, 10), format!("{situation:?}"))
+    });
+    search(seeds, Schedule::random, |schedule, tally| {
         let world = World::play(schedule);
-        REACHED.lock().unwrap().extend(&world.checker.reached);
+        tally.reach(world.checker.reached.iter().map(|situation| format!("{situation:?}")));
         world
     });
-    // A few schedules, as for reproducing a failure, cannot reach everything.
-    if std::env::var_os("QUORATE_SCHEDULES").is_none() {
-        for situation in Situation::ALL {
-            let count = REACHED.lock().unwrap().iter().filter(|found| **found == situation).count();
-            assert!(count >= 10, "only {count} schedules reach {situation:?}");
-        }
-    }
 }
 
 #[test]
 fn strict_durability_keeps_what_normal_durability_does() {
-    search(200, Schedule::with_rollback, |schedule| {
+    const CASE: &str = "a disk loses writes that normal durability keeps";
+    let seeds = Seeds::schedules(scaled(5, 200)).require_percent(25, CASE);
+    search(seeds, Schedule::with_rollback, |schedule, tally| {
         let [normal, mut strict] =
             [false, true].map(|is_strict| World::play(&schedule.with_durability(is_strict)));
         let lost = |world: &World| world.lost().filter(|write| write.by_primary).count();
+        let has_forgotten = strict.checker.writes.values().any(|write| write.forgotten);
+        tally.count(CASE, has_forgotten && lost(&normal) == 0);
         match (lost(&normal), lost(&strict)) {
             _ if normal.violation.is_some() => return normal,
             (0, lost @ 1..) => strict.violate(format_args!("only strict loses writes: {lost}")),
@@ -56,13 +60,19 @@ fn strict_durability_keeps_what_normal_durability_does() {
     });
 }
 
-/// Plays so many schedules, and panics if one ends in a violation.
-fn search(count: u64, schedule: fn(u64) -> Schedule, play: fn(&Schedule) -> World) {
-    let variable = |name| Some(std::env::var(name).ok()?.parse::<u64>().expect("a number"));
-    let first = variable("QUORATE_SEED").unwrap_or(0);
-    let end = first + variable("QUORATE_SCHEDULES").unwrap_or(count);
-    assert!(first < end, "there is no schedule to run");
-    let next = AtomicU64::new(first);
+/// Plays a schedule, and counts the cases that it reaches.
+type Play = fn(&Schedule, &Tally) -> World;
+
+/// Plays the schedule of each seed, and panics if one ends in a violation.
+#[track_caller]
+fn search(seeds: Seeds, schedule: fn(u64) -> Schedule, play: Play) {
+    seeds.run_ranges(Tally::default(), |seeds, tally| search_range(seeds, schedule, play, tally));
+}
+
+fn search_range(seeds: Range<u64>, schedule: fn(u64) -> Schedule, play: Play, tally: &Tally) {
+    let play = |schedule: &Schedule| with_seed(schedule.seed, || play(schedule, tally));
+    let end = seeds.end;
+    let next = AtomicU64::new(seeds.start);
     let work = || {
         let seeds = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
         let mut schedules = seeds.take_while(|seed| *seed < end).map(schedule);
@@ -75,14 +85,16 @@ fn search(count: u64, schedule: fn(u64) -> Schedule, play: fn(&Schedule) -> Worl
         let threads: Vec<_> = (0..threads).map(|_| scope.spawn(work)).collect();
         threads.into_iter().find_map(|thread| thread.join().unwrap())
     });
-    if let Some(schedule) = failed.map(|schedule| shrink(schedule, play)) {
+    if let Some(schedule) = failed.map(|schedule| shrink(schedule, &play)) {
         let world = play(&schedule);
-        panic!("{}\n{schedule:?}\nviolation: {}", world.log.join("\n"), world.violation.unwrap());
+        let log = world.log.join("\n");
+        let violation = world.violation.unwrap();
+        with_seed(schedule.seed, || panic!("{log}\n{schedule:?}\nviolation: {violation}"));
     }
 }
 
 /// Removes faults for as long as the schedule still fails.
-fn shrink(schedule: Schedule, play: fn(&Schedule) -> World) -> Schedule {
+fn shrink(schedule: Schedule, play: &dyn Fn(&Schedule) -> World) -> Schedule {
     let mut shorter = (0..schedule.faults.len()).rev().map(|index| {
         let mut shorter = schedule.clone();
         shorter.faults.remove(index);

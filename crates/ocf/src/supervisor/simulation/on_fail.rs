@@ -1,6 +1,7 @@
 //! Pacemaker's `on-fail`: what follows from the failure of each operation.
 
 use fastrand::Rng;
+use quorate_tests::thorough::sample;
 
 use super::cases::after;
 use super::checker::Situation;
@@ -112,7 +113,7 @@ impl World {
 fn only_the_monitors_policy_applies_to_a_failed_primary() {
     for on_fail in OnFail::OF_ANY_OPERATION {
         for kind in [Crash, DropRole, Hang] {
-            for managed in [true, false] {
+            for managed in sample(2, [true, false]) {
                 let on_fail = Policies {
                     start: on_fail,
                     promote: on_fail,

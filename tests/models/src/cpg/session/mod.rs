@@ -8,6 +8,9 @@ mod member;
 pub mod operation;
 mod world;
 
+use std::collections::BTreeSet;
+
+pub use self::world::CASES;
 use self::world::World;
 use crate::{Input, Memory, Target};
 
@@ -15,10 +18,11 @@ use crate::{Input, Memory, Target};
 pub const SESSION: Target = Target {
     name: "cpg_session",
     check: |_| {},
-    decode: run,
+    decode: |input| drop(run(input)),
     memory: Memory { per_byte: 4096, beside: 512 * 1024 },
 };
 
-fn run(input: &[u8]) {
-    World::new().run(Input::new(input));
+/// Runs the operations that `input` stands for, and returns the [`CASES`] that they reach.
+pub fn run(input: &[u8]) -> BTreeSet<&'static str> {
+    World::new().run(Input::new(input))
 }

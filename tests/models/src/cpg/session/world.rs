@@ -30,6 +30,14 @@ const MOST_PARTS: usize = 3;
 /// What messages are made of. Long ones are told apart by their length.
 static BYTES: [u8; (MOST_PARTS + 1) * MAX_PAYLOAD] = [0; (MOST_PARTS + 1) * MAX_PAYLOAD];
 
+/// The cases that random inputs have to reach, by name.
+pub const CASES: [&str; 4] = [
+    "a message is sent",
+    "a message is given up",
+    "a long message is partly sent",
+    "calls are pending during flow control",
+];
+
 /// A session, and all that is around it.
 #[derive(Debug)]
 pub(super) struct World {
@@ -117,14 +125,28 @@ impl World {
         world
     }
 
-    /// Runs all operations there are, then sees to it that all ends well.
-    pub(super) fn run(mut self, mut input: Input<'_>) {
+    /// Runs all operations there are, then sees to it that all ends well. Returns the [`CASES`]
+    /// that the operations have reached.
+    pub(super) fn run(mut self, mut input: Input<'_>) -> BTreeSet<&'static str> {
+        let mut reached = BTreeSet::new();
         while !input.is_empty() {
             self.operate(&mut input);
             self.check();
+            reached.extend(self.current_cases());
         }
         self.settle();
         self.lose(LossReason::Disconnected);
+        reached
+    }
+
+    fn current_cases(&self) -> impl Iterator<Item = &'static str> {
+        let holds = [
+            !self.sent.is_empty(),
+            !self.gone.is_empty(),
+            self.in_parts.is_some(),
+            self.stopped && !self.calls.is_empty(),
+        ];
+        CASES.into_iter().zip(holds).filter_map(|(case, holds)| holds.then_some(case))
     }
 
     fn operate(&mut self, input: &mut Input<'_>) {

@@ -11,6 +11,8 @@ pub mod variant;
 pub mod wire;
 pub mod world;
 
+use std::collections::BTreeSet;
+
 use self::variant::{Group, Keyed, Plain, Stepped, Strict, Tracked};
 use self::world::World;
 use crate::{Input, Memory, Target};
@@ -20,16 +22,17 @@ use crate::{Input, Memory, Target};
 pub const SESSION: Target = Target {
     name: "qb_session",
     check: |_| {},
-    decode: run,
+    decode: |input| drop(run(input)),
     memory: Memory { per_byte: 4096, beside: 256 * 1024 },
 };
 
 /// Runs the operations that `input` stands for; the first byte chooses the kind of service.
+/// Returns the [`CASES`](world::CASES) that they reach.
 ///
 /// # Panics
 ///
 /// If the session breaks one of its promises.
-pub fn run(input: &[u8]) {
+pub fn run(input: &[u8]) -> BTreeSet<&'static str> {
     let mut input = Input::new(input);
     match input.below(6) {
         0 => World::<Tracked>::new().run(input),

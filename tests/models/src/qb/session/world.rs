@@ -17,6 +17,14 @@ use crate::Input;
 /// How long readers with an odd capacity may pause receiving.
 pub(super) const GRACE: Duration = Duration::from_millis(10);
 
+/// The cases that random inputs have to reach, by name.
+pub const CASES: [&str; 5] = [SENT, FLOW_CONTROL, LOSS, LAG, REFUSAL];
+const SENT: &str = "a request is sent";
+const FLOW_CONTROL: &str = "calls are pending during flow control";
+const LOSS: &str = "calls are pending when the connection is lost";
+const LAG: &str = "a reader misses events";
+const REFUSAL: &str = "a subscription is refused";
+
 /// A session, and all that is around it.
 #[derive(Debug)]
 pub struct World<V: Variant> {
@@ -36,6 +44,7 @@ pub struct World<V: Variant> {
     /// Whether the daemon asks for flow control.
     pub(super) stopped: bool,
     pub(super) refused: bool,
+    reached: BTreeSet<&'static str>,
 }
 
 #[derive(Debug)]
@@ -67,21 +76,31 @@ impl<V: Variant> World<V> {
             last_gated: 0,
             stopped: false,
             refused: false,
+            reached: BTreeSet::new(),
         }
     }
 
-    /// Runs all operations there are, then sees to it that all ends well.
+    /// Runs all operations there are, then sees to it that all ends well. Returns the [`CASES`]
+    /// that the operations have reached.
     ///
     /// # Panics
     ///
     /// If the session breaks one of its promises.
-    pub fn run(mut self, mut input: Input<'_>) {
+    pub fn run(mut self, mut input: Input<'_>) -> BTreeSet<&'static str> {
         while !input.is_empty() {
             self.operate(&mut input);
             self.check();
+            self.reach(FLOW_CONTROL, self.stopped && !self.calls.is_empty());
         }
+        self.reach(SENT, !self.sent.is_empty());
+        let reached = std::mem::take(&mut self.reached);
         self.settle();
         self.finish();
+        reached
+    }
+
+    fn reach(&mut self, case: &'static str, is_reached: bool) {
+        self.reached.extend(is_reached.then_some(case));
     }
 
     fn operate(&mut self, input: &mut Input<'_>) {
@@ -228,10 +247,13 @@ impl<V: Variant> World<V> {
         assert!(!(missed && reader.keeps_up), "a reader that keeps up misses nothing");
         reader.keeps_up |= reader.has_grace && !is_news;
         batch.into_iter().for_each(|item| reader.told::<V>(item));
+        let is_refused = matches!(end, Some(End::Refused(_)));
+        assert!(self.refused || !is_refused);
         if let Some(end) = end {
-            assert!(self.refused || !matches!(end, End::Refused(_)));
             reader.ended::<V>(end);
         }
+        self.reach(LAG, missed);
+        self.reach(REFUSAL, is_refused);
     }
 
     /// Lets up to `most` requests go, if they may.
@@ -298,6 +320,7 @@ impl<V: Variant> World<V> {
 
     pub(super) fn lose(&mut self) {
         if self.daemon.take().is_some() {
+            self.reach(LOSS, !self.calls.is_empty());
             self.stopped = false;
             // Losses take room in a queue too.
             self.readers.iter_mut().for_each(|reader| reader.keeps_up = false);
