@@ -4,9 +4,15 @@ on:
   schedule:
     - cron: "17 2 * * *"
   workflow_dispatch:
+    inputs:
+      seed:
+        description: The first seed of the generated tests. The default is the id of the run.
 
 permissions:
   contents: read
+
+env:
+  FRESH_SEED: ${{ inputs.seed || github.run_id }}
 
 jobs:
   long:
@@ -20,10 +26,31 @@ jobs:
       fail-fast: false
       matrix:
         include:
+          # The step `tests` sets QUORATE_THOROUGH=1 and QUORATE_LIVE=required, and installs what the ignored tests need.
+          - name: fresh seeds, and the slowest tests
+            command: |
+              export QUORATE_SEED="$FRESH_SEED"
+              status=0
+              .ci/run tests || status=1
+              export PATH="$PWD/target/prometheus/usr/bin:$PATH" QUORATE_LIVE=required QUORATE_THOROUGH=1
+              cargo test --workspace --features lab --config .ci/optimised.toml --locked --no-fail-fast \
+                  --test command --test controller -- --ignored --test-threads 1
+              exit "$status"
+          - name: mutants of the agent
+            command: lab/pacemaker/mutants
+          - name: mutants of the replica
+            command: lab/replica/mutants
           - name: every Pacemaker scenario
-            command: lab/pacemaker/run --trials 1
+            command: lab/pacemaker/run --trials 1 --seed "$FRESH_SEED"
           - name: thread sanitizer
             command: rustup toolchain install nightly --profile minimal --component rust-src && .ci/tsan
     steps:
       - uses: actions/checkout@v4
+        with:
+          # Tests of upgrades build earlier releases.
+          fetch-depth: 0
+      - run: |
+          git config --global --add safe.directory "$PWD"
+          # `quorate fake exec` is tested without root, for which Ubuntu restricts user namespaces.
+          echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
       - run: ${{ matrix.command }}
