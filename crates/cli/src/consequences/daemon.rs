@@ -318,6 +318,15 @@ impl Daemon {
         Some(daemon)
     }
 
+    /// The state after a member has started that expects these votes.
+    pub(super) fn expecting(&self, expected: u64) -> Self {
+        let mut daemon = self.clone();
+        if expected > self.highest_expected() {
+            daemon.receive(Message::ExpectedVotes(expected));
+        }
+        daemon
+    }
+
     /// Whether the other members stay quorate while `nodes` are down, and the device does not vote.
     pub(super) fn survives_without(&self, nodes: &[NodeId]) -> bool {
         let Some(other) = self.members.keys().find(|other| !nodes.contains(other)) else {

@@ -164,6 +164,12 @@ impl Consequences {
         self.was_quorate != Some(true) && self.is_quorate != Some(false)
     }
 
+    /// Whether this partition has quorum, and may lose it if corosync accepts the file.
+    pub(crate) fn may_lose_quorum_if_accepted(&self) -> bool {
+        let accepted = self.if_accepted.as_deref().unwrap_or(self);
+        accepted.was_quorate == Some(true) && accepted.is_quorate != Some(true)
+    }
+
     /// Whether the change can leave this partition and the missing nodes quorate.
     ///
     /// Any gain of quorum can: the votes of the missing nodes may have been changed too.
@@ -301,7 +307,10 @@ impl Consequences {
         };
         self.expected_votes = None;
         if self.was_quorate == Some(true) {
-            let is_interrupted = daemons.iter().chain(reloaded.first()).any(is_fragile);
+            // A reload leaves tracked expected votes as they are, but a start raises them.
+            let started =
+                reloaded.first().map(|daemon| daemon.expecting(new.expected_votes_with(false)));
+            let is_interrupted = daemons.iter().chain(&started).any(is_fragile);
             self.interruption = is_interrupted.then_some(WHEN);
             self.is_quorate = self.is_quorate.filter(|_| !is_interrupted);
         } else {

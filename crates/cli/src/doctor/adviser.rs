@@ -159,6 +159,13 @@ impl Adviser<'_> {
     fn costs(&self, change: Change<'_>, consequences: &Consequences) -> Vec<String> {
         let mut costs = consequences.costs(self.running);
         let Some(file) = change.file() else { return costs };
+        // The second step of a relink applies the whole file, with the votes of these nodes.
+        if matches!(change, Change::Reload(_, Edit::RemoveNodes(_))) {
+            let second_step = predict(self.running, Change::Reload(Some(file), &Edit::None));
+            if second_step.may_lose_quorum_if_accepted() {
+                costs.push("this partition may lose its quorum in the second reload".into());
+            }
+        }
         costs.extend(consequences.left_behind_text(self.running, file));
         costs.extend(file.moved_name.clone());
         if matches!(change, Change::Restart(_)) && file.key_doubt(self.running).is_some() {

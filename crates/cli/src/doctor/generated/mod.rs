@@ -88,6 +88,16 @@ fn restarts_cost_no_more_than_predicted() {
 }
 
 #[test]
+fn restart_that_raises_tracked_expected_votes_may_lose_the_quorum() {
+    for option in ["allow_downscale", "tracking"] {
+        let history = History::parse(&format!(
+            "nodes 1 2 3 {option}; start 1 2 3; write 1,2,3: nodes 1 2 3 4 {option}"
+        ));
+        assert!(!check_restart(replay(&history, history.steps.len()), 1), "{option}");
+    }
+}
+
+#[test]
 fn votes_change_as_predicted() {
     let seeds =
         Seeds::histories(repetitions(40)).require_percent(90, KNOWN).require(["refused change"]);

@@ -75,6 +75,24 @@ fn known_traps_end_in_health() {
 }
 
 #[test]
+fn relink_warns_if_its_second_reload_ends_a_forced_quorum() {
+    for (steps, warns) in [("start 3 4; expected 4 2", true), ("start 1 3 4", false)] {
+        let history =
+            History::parse(&format!("nodes 1 2 3 4; {steps}; write 4: nodes 1 2 3 4 moved=2"));
+        let mut operator = Operator::new(replay(&history, history.steps.len()), 4);
+        let remedy = plan(&diagnose(&operator.simulation, 4)).remove(0);
+        assert_eq!(
+            remedy.text.contains("its quorum in the second reload"),
+            warns,
+            "{}",
+            remedy.text
+        );
+        operator.follow(&remedy);
+        assert_eq!(is_quorate(&operator.simulation, 4), !warns);
+    }
+}
+
+#[test]
 fn votes_from_another_file_are_a_decision() {
     for (history, node, what) in [
         ("nodes 1 2 3; start 1 2 3; write 1: nodes 1=3 2 3; reload 1", 2, "n1 has 3 votes"),
