@@ -318,12 +318,16 @@ impl Daemon {
         Some(daemon)
     }
 
-    /// The state after a member has started that expects these votes.
-    pub(super) fn expecting(&self, expected: u64) -> Self {
+    /// Turns the state after a reload of `rules` into the state during a rolling restart with them.
+    ///
+    /// Unlike a reload, a restart raises tracked expected votes, and does not lower the quorum.
+    pub(super) fn restarted(&self, before: &Self, rules: &Rules) -> Self {
         let mut daemon = self.clone();
+        let expected = rules.expected_votes_with(false);
         if expected > self.highest_expected() {
             daemon.receive(Message::ExpectedVotes(expected));
         }
+        daemon.quorum = daemon.quorum.max(before.quorum);
         daemon
     }
 

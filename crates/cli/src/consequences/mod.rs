@@ -307,10 +307,8 @@ impl Consequences {
         };
         self.expected_votes = None;
         if self.was_quorate == Some(true) {
-            // A reload leaves tracked expected votes as they are, but a start raises them.
-            let started =
-                reloaded.first().map(|daemon| daemon.expecting(new.expected_votes_with(false)));
-            let is_interrupted = daemons.iter().chain(&started).any(is_fragile);
+            let restarted = reloaded.first().map(|daemon| daemon.restarted(&daemons[0], new));
+            let is_interrupted = daemons.iter().chain(&restarted).any(is_fragile);
             self.interruption = is_interrupted.then_some(WHEN);
             self.is_quorate = self.is_quorate.filter(|_| !is_interrupted);
         } else {

@@ -79,7 +79,8 @@ fn reload_that_is_safe_on_every_member_changes_no_membership_or_quorum() {
 
 #[test]
 fn restarts_cost_no_more_than_predicted() {
-    let seeds = Seeds::histories(repetitions(40)).require_percent(5, "quorum predicted to last");
+    let seeds =
+        Seeds::histories(repetitions(40)).require_percent(scaled(1, 5), "quorum predicted to last");
     check(seeds, Mix::Live, |history, tally| {
         for_each_partition(history, |steps, node, _| {
             tally.count("quorum predicted to last", check_restart(replay(history, steps), node));
@@ -88,12 +89,14 @@ fn restarts_cost_no_more_than_predicted() {
 }
 
 #[test]
-fn restart_that_raises_tracked_expected_votes_may_lose_the_quorum() {
-    for option in ["allow_downscale", "tracking"] {
-        let history = History::parse(&format!(
-            "nodes 1 2 3 {option}; start 1 2 3; write 1,2,3: nodes 1 2 3 4 {option}"
-        ));
-        assert!(!check_restart(replay(&history, history.steps.len()), 1), "{option}");
+fn restart_may_lose_a_quorum_that_a_reload_would_keep() {
+    for text in [
+        "nodes 1 2 3 allow_downscale; start 1 2 3; write 3: nodes 1 2 3 4 allow_downscale",
+        "nodes 1 2 3 tracking; start 1 2 3; write 3: nodes 1 2 3 4 tracking",
+        "nodes 1 2 3 4 expected=3 auto_tie_breaker=highest; start 3 2 4; votes 4 2 2",
+    ] {
+        let history = History::parse(text);
+        assert!(!check_restart(replay(&history, history.steps.len()), 3), "{text}");
     }
 }
 
