@@ -12,6 +12,7 @@ use quorate_tests::history::{Conf, HOSTS, History, Mix, Site, Step, check_seed};
 use quorate_tests::live::{TOKEN, has_corosync};
 use quorate_tests::seeds::{Seeds, Tally};
 use quorate_tests::thorough::{is_thorough, scaled};
+use tokio::time::Instant;
 
 use super::cluster::{Cluster, SECOND, with_paused_clock, with_real_clock};
 use super::trials::Trial;
@@ -58,6 +59,9 @@ const FAULTS: [(usize, Fault); 14] = [
 
 /// Most pauses end in the middle of an election or a copy.
 const PAUSES_MS: [u64; 7] = [0, 30, 100, 250, 500, 1500, 3000];
+
+/// How long the report of a cut link may take to reach the other nodes.
+const REPORT_TIME: Duration = Duration::from_millis(100);
 
 /// The primary has changed before the final repair.
 const FAILOVER: &str = "failover";
@@ -172,6 +176,7 @@ fn random_after(steps: &[Step], seed: u64) -> Rng {
 /// Injects faults, with pauses around them. Returns whether a database was deleted.
 async fn inject_some(cluster: &mut Cluster, count: usize, random: &mut Rng) -> bool {
     let mut was_wiped = false;
+    let mut reported = Instant::now();
     for _ in 0..count {
         cluster.pass(Duration::from_millis(random.choice(PAUSES_MS).unwrap())).await;
         let weighted = FAULTS.iter().flat_map(|(weight, fault)| vec![*fault; *weight]);
@@ -180,7 +185,15 @@ async fn inject_some(cluster: &mut Cluster, count: usize, random: &mut Rng) -> b
         let any_node = random.choice(cluster.ids()).unwrap();
         let primary = cluster.hosts.writer.filter(|_| random.bool());
         let peer = random.choice(cluster.ids()).unwrap();
-        inject(cluster, fault, primary.unwrap_or(any_node), peer).await;
+        let id = primary.unwrap_or(any_node);
+        // The guide lists this limit: a write can be lost if the primary fails before the report.
+        if cluster.hosts.writer == Some(id) && Instant::now() < reported {
+            cluster.pass(reported - Instant::now()).await;
+        }
+        inject(cluster, fault, id, peer).await;
+        if matches!(fault, Fault::CutLink) {
+            reported = Instant::now() + REPORT_TIME;
+        }
     }
     cluster.pass(Duration::from_millis(random.choice(PAUSES_MS).unwrap())).await;
     was_wiped
