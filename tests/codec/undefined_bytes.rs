@@ -40,9 +40,11 @@ fn slot_of_an_omitted_address_is_ignored() {
 #[test]
 fn value_bytes_of_a_length_only_reply_are_ignored() {
     let mut bytes = vec![0; 40];
-    for (at, byte) in [(0, 2), (8, 40), (16, 1), (24, 5), (32, 11), (33, 0xaa)] {
-        bytes[at] = byte;
+    for (at, word) in [(0, 2), (8, 40), (16, 1)] {
+        bytes[at..at + 4].copy_from_slice(&u32::to_ne_bytes(word));
     }
+    bytes[24..32].copy_from_slice(&5u64.to_ne_bytes());
+    bytes[32..34].copy_from_slice(&[11, 0xaa]);
     let response = cmap::Response::decode(&Bytes::from(bytes.clone())).unwrap();
     let mut again = BytesMut::new();
     response.result.unwrap().encode(&mut again);

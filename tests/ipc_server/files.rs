@@ -10,6 +10,7 @@ use bytes::BytesMut;
 use qbipc::server::ListenOptions;
 use qbipc::{ConnectError, ConnectOptions};
 use quorate_codec::qb::auth::{AUTH_REQUEST_LEN, Accepted, AuthResponse, ConnectionType};
+use quorate_codec::qb::ring::file::MIN_LEN;
 use rustix::fs::{CWD, FileType, Mode, mknodat};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
@@ -101,7 +102,7 @@ async fn truncated_files_are_rejected() {
     let cut = |file: &Path| {
         let file = OpenOptions::new().write(true).open(file).unwrap();
         let len = file.metadata().unwrap().len();
-        file.set_len(len.min(8244) - 1).unwrap();
+        file.set_len(len.min(MIN_LEN as u64) - 1).unwrap();
     };
     all_unusable(each_file(cut).await);
     let empty =
@@ -139,6 +140,16 @@ async fn wrong_word_size_is_rejected() {
         let spoil = |dir: &Path| overwrite(&file_of(dir, "qb-event-", "-header"), 8, word_size);
         all_unusable(vec![connect(ConnectionType::Shm, spoil).await]);
     }
+}
+
+/// musl leaves this word zero, and on these hosts it counts tokens differently.
+#[cfg(any(target_pointer_width = "32", target_endian = "big"))]
+#[tokio::test]
+async fn a_semaphore_of_another_c_library() {
+    let offset = quorate_codec::qb::ring::file::SEMAPHORE_SHARED as u64;
+    let spoil = |dir: &Path| overwrite(&file_of(dir, "qb-event-", "-header"), offset, 0);
+    let error = connect(ConnectionType::Shm, spoil).await;
+    assert!(error.to_string().ends_with("its semaphore is not glibc's"), "{error}");
 }
 
 #[tokio::test]

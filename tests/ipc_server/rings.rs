@@ -9,7 +9,7 @@ use quorate_codec::qb::ring::file;
 
 use crate::support::{From, connected, next, overwrite, request, response, send};
 
-const SEMAPHORE: u64 = file::SEMAPHORE as u64;
+const TOKENS: u64 = file::TOKENS as u64;
 const WRITE_PT: u64 = file::WRITE_PT as u64;
 const READ_PT: u64 = file::READ_PT as u64;
 
@@ -30,9 +30,9 @@ pub(crate) fn file_of(dir: &Path, channel: &str, suffix: &str) -> PathBuf {
 async fn client_detects_a_ring_corrupted_while_in_use() {
     let spoils: [(&str, &str, u64, u32); 7] = [
         ("qb-event-", "-header", WRITE_PT, 0xffff_fff0),
-        ("qb-event-", "-header", SEMAPHORE, 3), // tokens without chunks
-        ("qb-event-", "-data", 0, 0x7fff_ffff), // the length of the first chunk
-        ("qb-response-", "-header", SEMAPHORE, 2),
+        ("qb-event-", "-header", TOKENS, 3 * file::ONE_TOKEN), // tokens without chunks
+        ("qb-event-", "-data", 0, 0x7fff_ffff),                // the length of the first chunk
+        ("qb-response-", "-header", TOKENS, 2 * file::ONE_TOKEN),
         ("qb-response-", "-header", WRITE_PT, u32::MAX),
         ("qb-response-", "-data", 4, 0), // its magic
         ("qb-request-", "-header", READ_PT, u32::MAX),
@@ -60,7 +60,7 @@ async fn client_detects_a_ring_corrupted_while_in_use() {
 async fn server_detects_a_ring_corrupted_while_in_use() {
     let spoils: [(&str, &str, u64, u32); 6] = [
         ("qb-request-", "-header", WRITE_PT, 0xffff_fff0),
-        ("qb-request-", "-header", SEMAPHORE, 3),
+        ("qb-request-", "-header", TOKENS, 3 * file::ONE_TOKEN),
         ("qb-request-", "-data", 0, 0x7fff_ffff),
         ("qb-request-", "-data", 4, 0),
         ("qb-response-", "-header", READ_PT, u32::MAX),

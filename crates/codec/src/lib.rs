@@ -75,8 +75,9 @@
 //!
 //! # Byte order
 //!
-//! libqb IPC never leaves the machine, so its integers are in the host's byte order. ConfD's
-//! protocol is big-endian throughout.
+//! libqb IPC never leaves the machine, so its messages have the host's byte order and C layout. The
+//! offsets in this reference are those of 64-bit hosts; the three messages that differ on armhf or
+//! i386 say so. ConfD's protocol is big-endian throughout.
 
 #![cfg_attr(docsrs, feature(doc_cfg))]
 #![cfg_attr(

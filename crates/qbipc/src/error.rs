@@ -15,7 +15,8 @@ use crate::ring::{PushError, RingError};
 const OVERFLOW_UID: u32 = 65534;
 
 /// The hint for a server that this library does not support.
-const SUPPORTED: &str = "the server must be 64-bit, with libqb 1.0.4 or later";
+const SUPPORTED: &str =
+    "the server must be built for the same architecture as this program, with libqb 1.0.4 or later";
 
 /// An error from establishing a connection.
 ///
@@ -236,7 +237,8 @@ impl ConnectError {
             Self::File { source, .. } => return file_hint(source),
             Self::UnusableFile { .. } => {
                 "another process has changed the daemon's shared memory, or the daemon is not \
-                 supported: the server must be 64-bit, with libqb 1.0.4 or later"
+                 supported: it must be built for the same architecture as this program, with glibc \
+                 and libqb 1.0.4 or later"
             }
             Self::Datagram { source, .. } => datagram_hint(source, service)?,
             Self::Timeout { source: Some(source), .. } => return source.hint_for(service),

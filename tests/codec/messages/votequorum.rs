@@ -30,6 +30,9 @@ check_all!(
     [(ResponseId::GetInfo, 320), (ResponseId::QdeviceGetExtraInfo, 32)]
 );
 
+/// The offset of `seq` in a ring id.
+const SEQ: usize = if cfg!(target_arch = "x86") { 4 } else { 8 };
+
 fn name(text: &str) -> QdeviceName {
     QdeviceName::new(text).unwrap()
 }
@@ -83,7 +86,7 @@ fn all_requests() -> Vec<Sample<Request>> {
                 text_at(16, "Qdevice\0"),
                 u32_at(272, 1),
                 u32_at(280, MARK),
-                u64_at(288, MARK64),
+                u64_at(280 + SEQ, MARK64),
             ],
         ),
         Sample::new(
@@ -150,7 +153,13 @@ fn all_notifications() -> Vec<Sample<Event>> {
         Sample::new(
             Event::Nodelist(NodelistNotification::new(MARK64, RingId::new(node, 9), members)),
             68,
-            [u32_at(0, 5), u64_at(24, MARK64), u32_at(32, MARK), u64_at(40, 9), u32_at(60, MARK)],
+            [
+                u32_at(0, 5),
+                u64_at(24, MARK64),
+                u32_at(32, MARK),
+                u64_at(32 + SEQ, 9),
+                u32_at(60, MARK),
+            ],
         ),
         Sample::new(
             Event::ExpectedVotes(ExpectedVotesNotification::new(MARK64, MARK)),

@@ -88,6 +88,7 @@ integer!(bool as u32, u32::from, |word| word != 0);
 integer!(NodeId as u32, Self::get, Self::new);
 integer!(TrackFlags as u32, |flags| flags.bits(), Self::from_bits_retain);
 
+/// With both members aligned to 8 bytes. votequorum has a layout of its own.
 impl Field for RingId {
     const LEN: usize = 16;
 

@@ -5,6 +5,8 @@
 //! - [`service`] describes a service, and [`session`] is a sans-IO client for one.
 //! - [`errno`] maps libqb's error numbers to corosync's [`CsError`].
 
+#[doc(hidden)]
+pub mod abi;
 pub mod auth;
 mod cs_error;
 pub mod errno;

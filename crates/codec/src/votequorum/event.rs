@@ -5,9 +5,8 @@ use std::sync::Arc;
 use bytes::{BufMut, Bytes};
 
 use super::qdevice::read_extra_info;
-use super::{EventId, NodeId, NodeList, NodeState, RingId};
+use super::{EventId, NodeId, NodeList, NodeState, RingId, ring_id};
 use crate::qb::Message;
-use crate::qb::layout::Field;
 use crate::qb::tables::events;
 use crate::{DecodeError, Fields, Problem};
 
@@ -191,6 +190,8 @@ impl Message for QuorumNotification {
 /// | 48 | `node_list_entries` u32 |
 /// | 52 | padding |
 /// | 56 | per node: `nodeid` u32 |
+///
+/// On i386, `ring_id.seq` is at 36 and its padding at 44.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub struct NodelistNotification {
@@ -221,7 +222,7 @@ impl Message for NodelistNotification {
     #[inline]
     fn write(&self, out: &mut impl BufMut) {
         out.put_u64_ne(self.context);
-        self.ring_id.put(out);
+        ring_id::write(self.ring_id, out);
         out.put_u32_ne(u32::try_from(self.nodes.len()).unwrap_or(u32::MAX));
         out.put_u32_ne(0);
         for node in &*self.nodes {
@@ -233,7 +234,7 @@ impl Message for NodelistNotification {
     fn read(fields: &mut Fields<'_>) -> Result<Self, DecodeError> {
         let mut body = fields.fixed::<32>("body")?;
         let context = body.u64_ne("context")?;
-        let ring_id = RingId::take(&mut body, "ring_id")?;
+        let ring_id = ring_id::read(&mut body)?;
         let count = EntryCount::read(&mut body)?;
         let nodes = count.read_entries(fields, |&bytes| NodeId::new(u32::from_ne_bytes(bytes)))?;
         Ok(Self { context, ring_id, nodes: nodes.collect() })

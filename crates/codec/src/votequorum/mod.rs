@@ -12,6 +12,7 @@ mod node_info;
 mod node_list;
 mod qdevice;
 mod qdevice_name;
+mod ring_id;
 mod service;
 
 #[expect(deprecated, reason = "kept for compatibility")]

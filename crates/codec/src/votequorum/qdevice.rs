@@ -5,10 +5,10 @@ use std::str::FromStr;
 
 use bytes::{BufMut, Bytes};
 
-use super::{InvalidText, NodeId, QdeviceName, RequestId, ResponseId, RingId};
+use super::{InvalidText, NodeId, QdeviceName, RequestId, ResponseId, RingId, ring_id};
 use crate::limits::MAX_EXTRA_INFO;
 use crate::qb::Message;
-use crate::qb::layout::{integer, layout};
+use crate::qb::layout::{Field, integer, layout};
 use crate::{DecodeError, Fields, Problem};
 
 /// QDEVICE_REGISTER, request id 5.
@@ -84,6 +84,8 @@ layout!(QdeviceUpdate, RequestId::QdeviceUpdate, "QDEVICE_UPDATE request" {
 /// | 280 | `ring_id.nodeid` u32 |
 /// | 284 | padding |
 /// | 288 | `ring_id.seq` u64 |
+///
+/// On i386, `ring_id.seq` is at 284 and its padding at 292.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct QdevicePoll {
     /// The name of the device.
@@ -99,11 +101,33 @@ integer!(Vote as i32, |vote| (vote == Self::Yes).into(), |word| match word {
     _ => Self::Yes,
 });
 
-layout!(QdevicePoll, RequestId::QdevicePoll, "QDEVICE_POLL request" {
-    name: "name" + 1,
-    vote: "cast_vote" + 4,
-    ring_id: "ring_id",
-});
+impl Message for QdevicePoll {
+    const ID: i32 = RequestId::QdevicePoll.code();
+    const NAME: &'static str = "QDEVICE_POLL request";
+
+    #[inline]
+    fn body_len(&self) -> usize {
+        QdeviceName::LEN + 1 + Vote::LEN + 4 + ring_id::LEN
+    }
+
+    #[inline]
+    fn write(&self, out: &mut impl BufMut) {
+        self.name.put(out);
+        out.put_u8(0);
+        self.vote.put(out);
+        out.put_u32_ne(0);
+        ring_id::write(self.ring_id, out);
+    }
+
+    #[inline]
+    fn read(fields: &mut Fields<'_>) -> Result<Self, DecodeError> {
+        let name = QdeviceName::take(fields, "name")?;
+        fields.skip(1)?;
+        let vote = Vote::take(fields, "cast_vote")?;
+        fields.skip(4)?;
+        Ok(Self { name, vote, ring_id: ring_id::read(fields)? })
+    }
+}
 
 /// QDEVICE_MASTER_WINS, request id 9. Answered by [STATUS](super::status).
 ///

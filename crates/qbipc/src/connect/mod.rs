@@ -337,8 +337,7 @@ async fn authenticate(
     let response = read_exactly(setup, AUTH_RESPONSE_LEN).await.map_err(failed)?;
     set_passcred(setup, false).map_err(failed)?;
     let address = || address.to_owned();
-    if is_from_32_bit_server(&response) {
-        let problem = "it was built for 32 bits";
+    if let Some(problem) = width_mismatch(&response) {
         return Err(ConnectError::Unsupported { address: address(), problem });
     }
     match AuthResponse::decode(&response) {
@@ -355,13 +354,13 @@ async fn authenticate(
     }
 }
 
-/// Whether a response has the 32-bit layout, in which each path starts four bytes earlier because
-/// the pointer before them is half as long.
-///
-/// In the 64-bit layout neither offset holds a `/`: the first is the upper half of that pointer,
-/// and the second is padding after a path.
-fn is_from_32_bit_server(response: &[u8]) -> bool {
-    [36, 4132].iter().all(|&at| response.get(at) == Some(&b'/'))
+/// Describes a server whose pointers have another width, and whose structs therefore differ.
+fn width_mismatch(response: &[u8]) -> Option<&'static str> {
+    match (AuthResponse::server_pointer_len(response)?, size_of::<usize>()) {
+        (4, 8) => Some("it was built for 32 bits, and this program for 64"),
+        (8, 4) => Some("it was built for 64 bits, and this program for 32"),
+        _ => None,
+    }
 }
 
 fn set_passcred(setup: &UnixStream, on: bool) -> io::Result<()> {
@@ -431,7 +430,7 @@ mod tests {
 
     /// `docs/wire/libqb-ipc.md` describes both layouts.
     #[test]
-    fn detects_response_from_32_bit_server() {
+    fn detects_response_from_server_of_other_width() {
         let accepted = Accepted {
             connection_type: ConnectionType::Shm,
             max_msg_size: 65536,
@@ -441,12 +440,16 @@ mod tests {
         };
         let mut bytes = BytesMut::new();
         AuthResponse::Accepted(accepted).encode(&mut bytes);
-        assert!(!is_from_32_bit_server(&bytes));
-        let mut bytes = bytes.to_vec();
-        bytes.drain(32..36);
-        bytes.extend([0; 4]);
-        assert!(is_from_32_bit_server(&bytes));
-        assert!(!is_from_32_bit_server(&[0; AUTH_RESPONSE_LEN]));
-        assert!(!is_from_32_bit_server(&[]));
+        assert_eq!(width_mismatch(&bytes), None);
+        let expected = if cfg!(target_pointer_width = "64") {
+            bytes[36..].rotate_left(4);
+            "it was built for 32 bits, and this program for 64"
+        } else {
+            bytes[36..].rotate_right(4);
+            "it was built for 64 bits, and this program for 32"
+        };
+        assert_eq!(width_mismatch(&bytes), Some(expected));
+        assert_eq!(width_mismatch(&[0; AUTH_RESPONSE_LEN]), None);
+        assert_eq!(width_mismatch(&[]), None);
     }
 }

@@ -53,6 +53,30 @@ pub trait DoubleWord {
     fn fetch_add(&self, value: u64, ordering: Ordering) -> u64;
 }
 
+/// The word of glibc's 32-bit semaphore, viewed as that of the 64-bit one.
+///
+/// It has the tokens above bit 0, which a thread sets before it sleeps and the last waiter clears.
+/// The view shows that bit as one waiter. Adding changes only the tokens.
+#[derive(Debug)]
+#[repr(transparent)]
+#[expect(clippy::exhaustive_structs, reason = "it is laid out as the word")]
+pub struct NarrowSemaphore<W>(pub W);
+
+impl<W: Word> DoubleWord for NarrowSemaphore<W> {
+    fn load(&self, ordering: Ordering) -> u64 {
+        widen(self.0.load(ordering))
+    }
+
+    #[expect(clippy::cast_possible_truncation, reason = "the tokens are the low half")]
+    fn fetch_add(&self, value: u64, ordering: Ordering) -> u64 {
+        widen(self.0.fetch_add((value as u32) << 1, ordering))
+    }
+}
+
+fn widen(word: u32) -> u64 {
+    (u64::from(word & 1) << 32) | u64::from(word >> 1)
+}
+
 /// The memory of one ring.
 ///
 /// It is exposed only as atomics, never as a reference to plain bytes.

@@ -41,7 +41,7 @@ use quorate_codec::qb::ring::{CHUNK_HEADER_WORDS, Index, Magic, RingSize, WORD, 
 use chunk::Chunk;
 
 #[doc(hidden)]
-pub use memory::{DoubleWord, HeapRing, RingMemory, Word};
+pub use memory::{DoubleWord, HeapRing, NarrowSemaphore, RingMemory, Word};
 
 /// The reading side of a ring.
 #[derive(Debug)]
@@ -327,9 +327,9 @@ pub enum PushError {
 
 /// Adds `count` tokens to the semaphore, like `sem_post`.
 ///
-/// This implements glibc's 64-bit semaphore directly, so it works whichever libc is linked: tokens
-/// are in the low 32 bits, and the number of waiters in the high ones. This library never blocks on
-/// the semaphore, so it never counts itself as a waiter.
+/// This implements glibc's semaphore directly, so it works whichever libc is linked: tokens are in
+/// the low 32 bits, and waiters in the high ones. A [`NarrowSemaphore`] presents the 32-bit layout
+/// in that form. This library never blocks on the semaphore, so it never counts itself as a waiter.
 fn post_tokens<M: RingMemory>(memory: &M, count: u32) {
     // Release: pairs with the acquire in `take_tokens` or the peer's `sem_wait`, so whoever takes a
     // token sees the chunk.

@@ -117,14 +117,14 @@ fn behaves_like_a_queue() {
     let (mut writer, mut reader) = (writer(&ring), reader(&ring));
     let mut model = VecDeque::new();
     let mut staged = VecDeque::new();
-    let seed: usize = std::env::var("QUORATE_SEED").map_or(0, |seed| seed.parse().unwrap());
+    let seed: u64 = std::env::var("QUORATE_SEED").map_or(0, |seed| seed.parse().unwrap());
     println!("QUORATE_SEED={seed}");
     let mut random = seed + 1;
     let mut full = 0;
     for step in 0..200_000 {
         random =
             random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        let dice = random >> 33;
+        let dice = usize::try_from(random >> 33).unwrap();
         match dice % 5 {
             0..=2 => {
                 let message = message(dice / 5 % 300, step);

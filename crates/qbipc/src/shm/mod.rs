@@ -14,6 +14,7 @@
 mod control;
 mod mapping;
 mod ring;
+mod semaphore;
 mod word;
 
 pub(crate) use control::Control;
