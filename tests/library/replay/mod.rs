@@ -3,6 +3,7 @@
 
 mod confd;
 mod guard;
+mod i386;
 mod incident;
 mod manual;
 mod of_c;
