@@ -17,6 +17,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("corosync-cmap", &["qbipc", "quorate-codec", "quorate-support"]),
     ("corosync-cfg", &["qbipc", "quorate-codec"]),
     ("confd-ha", &["quorate-codec", "quorate-support"]),
+    ("quorate-architectures", &[]),
     ("quorate-benches", &[]),
     ("quorate-lab", &[]),
     (
