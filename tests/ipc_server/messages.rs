@@ -221,7 +221,8 @@ async fn pipelined_requests_are_answered_in_order() {
         let serving = tokio::spawn(async move {
             let mut request = Vec::new();
             while server.recv(&mut request).await.is_ok() {
-                server.respond(&response(request[0].into(), 320)).unwrap();
+                let id = i32::from_ne_bytes(*request.first_chunk().unwrap());
+                server.respond(&response(id, 320)).unwrap();
             }
         });
         for round in 0..100 {

@@ -166,7 +166,7 @@ async fn cpg(daemon: &Daemon) {
             match events.next().await.unwrap().unwrap() {
                 Event::Message(message) => break message,
                 Event::Configuration(configuration) => {
-                    assert_eq!(*configuration.members, [address])
+                    assert_eq!(*configuration.members, [address]);
                 }
                 Event::Ring(_) => {}
                 other => panic!("{other:?}"),

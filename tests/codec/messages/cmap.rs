@@ -53,7 +53,7 @@ fn key() -> Key {
 }
 
 fn all_requests() -> Vec<Sample<Request>> {
-    let name = || [u64_at(16, 11), text_at(24, "totem.token\0")];
+    let name = || [(16, 11u16.to_ne_bytes().to_vec()), text_at(24, "totem.token\0")];
     let set = |value: Value| {
         let len = 296 + value_len(&value);
         let kind = (288, vec![value.value_type().code()]);
