@@ -1,8 +1,7 @@
-//! The codecs and sessions, and the inputs of the fuzzers.
+//! The codecs and sessions.
 
 mod cpg_session;
 mod erlang_terms;
-mod fuzz_replay;
 mod messages;
 mod session;
 mod session_allocations;

@@ -1,8 +1,9 @@
-//! What spans the client crates: the contracts that they share, and replays of programs that use them.
+//! What spans the client crates: shared contracts, replays of whole programs, and the fuzzers' inputs.
 
 mod allocations;
 mod auto_traits;
 mod deprecated;
+mod fuzz_replay;
 mod replay;
 mod serde;
 mod watch_contract;

@@ -127,8 +127,8 @@ fn start_daemon(root: &Path, transport: &str) -> (Running, Builder) {
     (daemon, Builder::new().service(service).shm_root(root).server_uids([uid]))
 }
 
-/// The body of the daemon's process. In any other process it does nothing.
 #[test]
+#[ignore = "the body of a child process"]
 fn daemon_sends_events_on_request() {
     let Ok(description) = std::env::var(DAEMON) else { return };
     let [service, root, transport] = description.split(' ').collect::<Vec<_>>()[..] else {

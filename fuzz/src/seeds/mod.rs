@@ -1,4 +1,4 @@
-//! The inputs that fuzzing starts with. `seed-corpora` writes them, and `tests/codec/fuzz_replay.rs` runs them.
+//! The inputs that fuzzing starts with. `seed-corpora` writes them, and `tests/library/fuzz_replay.rs` runs them.
 //!
 //! Seeds are generated from the captures and from lists of operations. What fuzzers have found is in
 //! `fuzz/packed/TARGET.hex`, one input a line.
