@@ -42,6 +42,10 @@ jobs:
             command: lab/replica/mutants
           - name: every Pacemaker scenario
             command: lab/pacemaker/run --trials 1 --seed "$FRESH_SEED"
+          - name: other architectures
+            command: lab/architectures/run
+          - name: the package under systemd
+            command: lab/systemd/run --suite bookworm && lab/systemd/run --suite trixie
           - name: thread sanitizer
             command: rustup toolchain install nightly --profile minimal --component rust-src && .ci/tsan
     steps:
