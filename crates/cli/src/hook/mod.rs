@@ -18,7 +18,7 @@ use std::path::Path;
 use std::process::ExitStatus;
 use std::time::Duration;
 
-use rustix::process::Pid;
+use rustix::process::{Pid, Signal};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixStream;
 use tokio::net::unix::pipe;
@@ -36,6 +36,15 @@ pub(crate) enum Problem {
     NotRun(io::Error),
     Exited(ExitStatus),
     TimedOut,
+}
+
+impl Problem {
+    /// Whether the command died of SIGSYS, which seccomp sends, or is a shell that says so of its child.
+    pub(crate) fn is_sigsys(&self) -> bool {
+        let Self::Exited(status) = self else { return false };
+        let signal = Signal::SYS.as_raw();
+        status.signal() == Some(signal) || status.code() == Some(128 + signal)
+    }
 }
 
 /// A command with a supervisor in front of it. Its environment and output are set as usual.
@@ -125,6 +134,13 @@ impl fmt::Display for Problem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::NotRun(error) => write!(f, "cannot be run: {error}"),
+            Self::Exited(status) if self.is_sigsys() => {
+                status.fmt(f)?;
+                if status.code().is_some() {
+                    f.write_str(", a shell's status for SIGSYS")?;
+                }
+                f.write_str(": killed by a system call filter, such as systemd's SystemCallFilter=")
+            }
             Self::Exited(status) => status.fmt(f),
             Self::TimedOut => f.write_str("timed out"),
         }

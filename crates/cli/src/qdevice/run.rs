@@ -128,10 +128,12 @@ async fn connect(cluster: &Cluster) -> Result<(Client, Duration), Failure> {
     Ok((client, timeout))
 }
 
-/// Votes by the result of a check, and logs each change of the vote.
+/// Votes by the result of a check, and logs each change of the vote. A check that the sandbox kills is
+/// logged even if the vote was already no.
 struct Voter {
     check: Check,
-    last: Cell<Option<Vote>>,
+    /// The last verdict's `vote` and `is_sigsys`.
+    last: Cell<Option<(Vote, bool)>>,
     timestamps: Timestamps,
     json: bool,
 }
@@ -139,7 +141,8 @@ struct Voter {
 impl Voter {
     async fn vote(&self) -> Vote {
         let verdict = self.check.verdict().await;
-        if self.last.replace(Some(verdict.vote)) != Some(verdict.vote) {
+        let current = Some((verdict.vote, verdict.is_sigsys));
+        if self.last.replace(current) != current {
             let line =
                 if self.json { verdict_json(&verdict).to_string() } else { verdict_text(&verdict) };
             log::line(self.timestamps.add(line, self.json));
@@ -148,11 +151,11 @@ impl Voter {
     }
 }
 
-fn verdict_json(Verdict { vote, reason, output }: &Verdict) -> Value {
+fn verdict_json(Verdict { vote, reason, output, .. }: &Verdict) -> Value {
     json!({ "event": "vote", "vote": vote.to_string(), "reason": reason, "output": output })
 }
 
-fn verdict_text(Verdict { vote, reason, output }: &Verdict) -> String {
+fn verdict_text(Verdict { vote, reason, output, .. }: &Verdict) -> String {
     let output = output.as_ref().map_or_else(String::new, |output| format!(": {output}"));
     printable(format_args!("votes {vote} ({reason}){output}"))
 }
@@ -172,6 +175,7 @@ struct Verdict {
     reason: String,
     /// The last line that the command has printed.
     output: Option<String>,
+    is_sigsys: bool,
 }
 
 impl Check {
@@ -183,16 +187,18 @@ impl Check {
                 } else {
                     (Vote::No, "does not exist")
                 };
-                Verdict { vote, reason: format!("{} {exists}", path.display()), output: None }
+                let reason = format!("{} {exists}", path.display());
+                Verdict { vote, reason, output: None, is_sigsys: false }
             }
             Self::Command { words, timeout } => {
                 let (outcome, output) = run_command(words, *timeout).await;
+                let is_sigsys = outcome.as_ref().is_err_and(Problem::is_sigsys);
                 let (vote, reason) = match outcome {
                     Ok(()) => (Vote::Yes, "success".to_owned()),
                     Err(problem) => (Vote::No, problem.to_string()),
                 };
                 let reason = format!("{}: {reason}", words[0].to_string_lossy());
-                Verdict { vote, reason, output }
+                Verdict { vote, reason, output, is_sigsys }
             }
         }
     }

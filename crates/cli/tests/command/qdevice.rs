@@ -62,6 +62,28 @@ fn vote_follows_the_exit_status_of_a_command() {
 }
 
 #[test]
+fn check_that_dies_of_sigsys_is_reported_although_the_vote_was_no() {
+    let service = service("device-sigsys");
+    let _cluster = cluster(&service);
+    for (end, status) in [
+        ("kill -s SYS $$", "(SIGSYS)"),
+        ("sh -c 'kill -s SYS $$' || exit", "a shell's status for SIGSYS"),
+    ] {
+        let dir = tempdir().unwrap();
+        let script = format!("ulimit -c 0; mkdir has-run && exit 1; {end}");
+        let mut device = device(&service);
+        device.current_dir(&dir).args(["--exec-timeout", "60", "--exec", "sh", "-c", &script]);
+        let mut device = Running::start(&mut device);
+        assert_eq!(wait_for_vote(&mut device, "no")["reason"], "sh: exit status: 1");
+        let killed = wait_for_vote(&mut device, "no");
+        let reason = killed["reason"].as_str().unwrap();
+        assert!(reason.contains(status) && reason.contains("SystemCallFilter="), "{reason}");
+        device.signal(Signal::TERM);
+        assert_eq!(device.wait(), Some(0));
+    }
+}
+
+#[test]
 fn vote_follows_the_existence_of_a_file() {
     let service = service("device-file");
     let dir = tempdir().unwrap();
