@@ -90,7 +90,8 @@ fn hidden_sockets(own: &Process, process: &Process) -> Option<Finding> {
             Check::Services,
             format!("corosync listens in a {} that this process does not share", directory.display()),
             format!(
-                "set PrivateTmp=no for corosync and for its clients, or remove \
+                "set PrivateTmp=no for corosync and for its clients; a unit with DynamicUser= needs \
+                 PrivateTmp=yes and BindPaths=/tmp instead. Or remove \
                  /etc/libqb/force-filesystem-sockets. Until corosync restarts, root reaches it with \
                  `quorate status --socket-dir {}`",
                 inside.display()
