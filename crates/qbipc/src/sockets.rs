@@ -7,6 +7,7 @@ use std::io::{self, Read, Write};
 use std::mem::MaybeUninit;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd, RawFd};
 use std::os::unix::net as unix;
+use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::task::{Context, Poll};
 
 use rustix::io::Errno;
@@ -44,6 +45,10 @@ impl<T: AsRawFd + Into<OwnedFd>> Socket<T> {
         AsyncFd::new(socket).map(Self)
     }
 }
+
+// As for tokio's own sockets. The public types that hold a socket have promised both.
+impl<T: AsRawFd + UnwindSafe> UnwindSafe for Socket<T> {}
+impl<T: AsRawFd + RefUnwindSafe> RefUnwindSafe for Socket<T> {}
 
 impl<T: AsFd + AsRawFd> AsFd for Socket<T> {
     fn as_fd(&self) -> BorrowedFd<'_> {
