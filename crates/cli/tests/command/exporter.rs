@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use quorate_fixtures::live::wait_until;
 use quorate_tests::process::Running;
+use quorate_tests::thorough::runs_slow_test;
 
 use crate::exporter_process::{Exporter, Metrics};
 use crate::support::{quorate, service};
@@ -80,6 +81,9 @@ fn a_quorum_device_is_node_0() {
 
 #[test]
 fn counters_follow_a_node_that_leaves_repeatedly() {
+    if !runs_slow_test() {
+        return;
+    }
     let directory = tempfile::tempdir().unwrap();
     let script = directory.path().join("script");
     std::fs::write(&script, "wait 1s\nleave 3\nwait 100ms\njoin 3\nrepeat").unwrap();

@@ -9,6 +9,7 @@ use quorate_fixtures::live::{Config, QbIpcType, available, skip};
 use quorate_tests::live::Node;
 use quorate_tests::process::{Running, json_lines, stderr};
 use quorate_tests::root;
+use quorate_tests::thorough::runs_slow_test;
 use rustix::process::{Signal, geteuid};
 use tempfile::TempDir;
 
@@ -293,6 +294,9 @@ fn a_step_waits_for_the_fake_to_start() {
 
 #[test]
 fn a_step_waits_until_the_failure_is_detected() {
+    if !runs_slow_test() {
+        return;
+    }
     let sandbox = Sandbox::new();
     let file = sandbox.dir.path().join("corosync.conf");
     fs::write(&file, corosync_conf(3)).unwrap();

@@ -6,6 +6,7 @@ use std::process::Command;
 use quorate_fixtures::live::{Config, QbIpcType, Signal, available, wait_until};
 use quorate_tests::live::Node;
 use quorate_tests::process::{Running, json_lines, stdout};
+use quorate_tests::thorough::runs_slow_test;
 use serde_json::{Value, json};
 use tempfile::tempdir;
 
@@ -97,6 +98,9 @@ fn vote_follows_the_existence_of_a_file() {
 
 #[test]
 fn hung_command_votes_no_and_is_killed() {
+    if !runs_slow_test() {
+        return;
+    }
     let service = service("device-hangs");
     let _cluster = cluster(&service);
     for signal in [Signal::INT, Signal::KILL] {

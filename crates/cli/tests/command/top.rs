@@ -7,6 +7,7 @@ use std::process::Command;
 use quorate_fixtures::corosync::engine::Config;
 use quorate_fixtures::live::{self, QbIpcType, available, skip, wait_until};
 use quorate_tests::live::Node;
+use quorate_tests::thorough::runs_slow_test;
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::{TempDir, tempdir};
 
@@ -197,6 +198,9 @@ fn the_terminal_is_restored() {
 
 #[test]
 fn state_becomes_unknown_while_corosync_hangs() {
+    if !runs_slow_test() {
+        return;
+    }
     let Some(tmux) = Tmux::start() else { return };
     let service = service("top-stale");
     let fake = start_fake(&service);

@@ -180,6 +180,9 @@ fn totals(command: &mut Command) -> Value {
 
 #[test]
 fn the_fake_passes_and_checks_without_their_commands_are_skipped() {
+    if !runs_slow_test() {
+        return;
+    }
     let pair = Pair::new(None, LONG_TICK);
     let output = pair.bare("--overwrite-databases").output().unwrap();
     let expected = json!({
