@@ -162,7 +162,8 @@ class Workspace:
         for key, name in self.names.items():
             api.update(self.signatures(key, name, {}))
         for package in json.loads((self.directory / "metadata.json").read_text())["packages"]:
-            features = package["features"]
+            # No program can depend on a package that has `publish = false`.
+            features = package["features"] if package["publish"] != [] else {}
             api.update({f"feature {package['name']}/{name}": "" for name in features})
             api.update({f"default feature {package['name']}/{name}": "" for name in features.get("default", [])})
         return api
