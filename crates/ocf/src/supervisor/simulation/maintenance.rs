@@ -226,3 +226,20 @@ fn no_node_is_promoted_beside_a_paused_primary() {
         assert!(!world.log.iter().any(|line| line.ends_with("n1: become primary")), "{setup:?}");
     }
 }
+
+#[test]
+fn the_only_node_in_sync_is_promoted_when_its_maintenance_ends() {
+    let faults = [(Standby, 1, 20_000), (Standby, 0, 20_000), (Ban, 0, 0), (Online, 0, 20_000)];
+    let mut world = after(Setup { nodes: 2, ..Setup::NORMAL }, &faults);
+    for fault in [(Maintain(0), 0), (Crash, 0), (Clear, 0), (Online, 1)] {
+        world.inject(fault);
+    }
+    world.run(60_000);
+    assert_eq!(world.primary(), None);
+    world.check_liveness();
+    world.inject((Manage(0), 0));
+    world.run(60_000);
+    assert_eq!(world.primary(), Some(0));
+    world.finish();
+    assert_eq!(world.violation, None);
+}
