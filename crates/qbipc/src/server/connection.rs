@@ -7,6 +7,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use quorate_codec::qb::auth::ConnectionType;
+use rustix::net::{Shutdown, shutdown};
 use tokio::time::{Instant, Sleep, sleep};
 
 use super::files::ConnectionDir;
@@ -33,13 +34,25 @@ const ROUNDS: usize = 32;
 /// Dropping it closes the connection and removes its files.
 #[derive(Debug)]
 pub struct ServerConnection {
-    setup: UnixStream,
+    setup: Setup,
     transport: ServerTransport,
     peer: PeerCredentials,
     max_msg_size: u32,
     flow_control: FlowControl,
     queued: EventQueue,
     retry: Pin<Box<Sleep>>,
+}
+
+/// The setup socket. Dropping it ends the connection at once, even if a child that another thread
+/// is spawning has the descriptor.
+#[derive(Debug)]
+struct Setup(UnixStream);
+
+impl Drop for Setup {
+    fn drop(&mut self) {
+        // The socket is closed next, so an error does not matter.
+        let _ = shutdown(&self.0, Shutdown::Both);
+    }
 }
 
 #[derive(Debug)]
@@ -78,7 +91,7 @@ impl ServerConnection {
         limits: Limits,
     ) -> Self {
         Self {
-            setup,
+            setup: Setup(setup),
             transport,
             peer,
             max_msg_size: limits.max_msg_size,
@@ -199,7 +212,7 @@ impl ServerConnection {
                 if !shm.has_requests() {
                     // That the bytes of its requests are read is how a client may learn that they
                     // are answered. Whether the client has left is for the next `recv` to find.
-                    let _ = take_bytes(self.setup.as_fd());
+                    let _ = take_bytes(self.setup.0.as_fd());
                 }
             }
             ServerTransport::Socket(socket) => socket.respond(message)??,
@@ -292,7 +305,7 @@ impl ServerConnection {
         Unmapped { setup, _datagrams: datagrams, _files: files }
     }
 
-    fn take_apart(self) -> (UnixStream, Vec<UnixDatagram>, LeftBehind) {
+    fn take_apart(self) -> (Setup, Vec<UnixDatagram>, LeftBehind) {
         let (datagrams, dir) = match self.transport {
             ServerTransport::Shm(mut shm) => (Vec::new(), shm.dir().take()),
             ServerTransport::Socket(mut socket) => {
@@ -324,14 +337,14 @@ impl ServerConnection {
 
     fn announce(&mut self) -> Result<(), ChannelError> {
         match &mut self.transport {
-            ServerTransport::Shm(shm) => shm.announce(self.setup.as_fd()),
+            ServerTransport::Shm(shm) => shm.announce(self.setup.0.as_fd()),
             ServerTransport::Socket(_) => Ok(()),
         }
     }
 
     /// Whether something has happened that makes it worth to look again.
     fn poll_woken(&mut self, cx: &mut Context<'_>) -> Result<bool, ChannelError> {
-        let setup = &self.setup;
+        let setup = &self.setup.0;
         let mut woken = poll_bytes(setup, cx)?;
         let waits_for_room = match &self.transport {
             ServerTransport::Shm(shm) => {
@@ -371,7 +384,7 @@ fn try_send_event(transport: &mut ServerTransport, message: &[u8]) -> Result<(),
 /// connection and removes the files.
 #[derive(Debug)]
 pub struct Unmapped {
-    setup: UnixStream,
+    setup: Setup,
     /// The sockets of the socket transport, which stay open but are not read.
     _datagrams: Vec<UnixDatagram>,
     _files: LeftBehind,
@@ -385,7 +398,7 @@ impl Unmapped {
     /// This method is cancel safe.
     pub async fn closed(&mut self) {
         poll_fn(|cx| {
-            while let Ok(woken) = poll_bytes(&self.setup, cx) {
+            while let Ok(woken) = poll_bytes(&self.setup.0, cx) {
                 if !woken {
                     return Poll::Pending;
                 }
@@ -460,5 +473,23 @@ impl EventQueue {
             // Free the memory of the backlog once the client has caught up.
             self.events = VecDeque::new();
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Read;
+    use std::os::unix::net as unix;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn connection_ends_although_a_copy_of_its_descriptor_is_open() {
+        let (socket, mut client) = unix::UnixStream::pair().unwrap();
+        socket.set_nonblocking(true).unwrap();
+        client.set_nonblocking(true).unwrap();
+        let _copy = socket.try_clone().unwrap();
+        drop(Setup(UnixStream::from_std(socket).unwrap()));
+        assert_eq!(client.read(&mut [0]).unwrap(), 0);
     }
 }
