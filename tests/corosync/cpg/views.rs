@@ -278,7 +278,12 @@ fn a_real_ghost_is_excluded_with_no_member_on_its_node() {
                 // Short, since the kills have to fall into the synchronization.
                 std::thread::sleep(Duration::from_micros(100));
             }
-            extras.iter().for_each(|extra| extra.signal(Signal::KILL));
+            // An exit makes a ghost only for a few milliseconds, so the kills are spread out.
+            let gap = Duration::from_millis([2, 1, 4][attempt % 3]);
+            for extra in &extras {
+                extra.signal(Signal::KILL);
+                std::thread::sleep(gap);
+            }
             for member in &mut all {
                 member.states(2).await;
             }
