@@ -11,9 +11,17 @@ use votequorum::Vote;
 pub(crate) struct Voter(pub(crate) votequorum::Client);
 
 impl Voter {
+    /// Waits for the node's daemon, if that is still starting.
     pub(crate) async fn connect(bed: &Testbed, node: u32) -> Self {
-        let builder = bed.votequorum(node).call_timeout(None);
-        Self(bed.spawn(node, async move { builder.connect().await }).await.unwrap().unwrap())
+        loop {
+            let builder = bed.votequorum(node).call_timeout(None);
+            match bed.spawn(node, async move { builder.connect().await }).await.unwrap() {
+                Err(error) if error.kind() == votequorum::ErrorKind::Unavailable => {
+                    sleep(Duration::from_millis(20)).await;
+                }
+                client => return Self(client.unwrap()),
+            }
+        }
     }
 
     /// Waits for a ring of `size` nodes, which may still be waiting for the device.

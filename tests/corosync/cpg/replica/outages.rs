@@ -104,7 +104,10 @@ fn a_call_outlasts_the_wait_for_a_node_while_another_replica_keeps_restarting() 
         all.pop().unwrap().leave().await;
         let mut restarting = all.pop().unwrap();
         (1..=5).for_each(|node| bed.signal(node, Signal::KILL));
-        [5, 4, 3, 2, 1].into_iter().for_each(|node| bed.start(node));
+        // A majority that formed a ring without node 5 would have nobody to wait for.
+        [5, 4, 3].into_iter().for_each(|node| bed.start(node));
+        Voter::connect(bed, 3).await.ring(3).await;
+        [2, 1].into_iter().for_each(|node| bed.start(node));
         let waiting = Status::WaitingForRejoin(vec![NodeId::new(5)]);
         until(&all[0], |status| *status == waiting).await;
 
