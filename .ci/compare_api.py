@@ -162,8 +162,10 @@ class Workspace:
         for key, name in self.names.items():
             api.update(self.signatures(key, name, {}))
         for package in json.loads((self.directory / "metadata.json").read_text())["packages"]:
-            # No program can depend on a package that has `publish = false`.
-            features = package["features"] if package["publish"] != [] else {}
+            features = package["features"]
+            if package["name"] == "quorate-tests":
+                # In 0.1.1 these only made cargo build the binaries for this unpublished package.
+                features = {name: on for name, on in features.items() if name not in ("cli", "fixtures", "ocf")}
             api.update({f"feature {package['name']}/{name}": "" for name in features})
             api.update({f"default feature {package['name']}/{name}": "" for name in features.get("default", [])})
         return api
