@@ -67,7 +67,7 @@ fn waiting_node_that_joins_a_members_quorum_adds_no_quorate_side() {
     let history =
         History::parse("nodes 1 2 3; write 2: nodes 1 2 3 wait_for_all=1; start 2; start 3");
     let mut simulation = replay(&history, history.steps.len());
-    assert!(Before::of(&simulation, 2).waits_beside_quorum);
+    assert!(!is_quorate(&simulation, 2) && is_quorate(&simulation, 3));
     run(&mut simulation, &Step::Reload(2));
     assert!(is_quorate(&simulation, 2));
     assert_eq!(quorate_sides(&simulation), 1);
@@ -221,7 +221,7 @@ fn check_reload(mut simulation: Simulation, node: u32, file: Conf) -> Consequenc
     simulation.apply(&Step::Write(HOSTS.into(), file));
     let (observed, file) = observe_with_file(&simulation, node);
     let predicted = predict((&observed).into(), Change::Reload(Some(&file), &Edit::None));
-    let before = Before::of(&simulation, node);
+    let sides = quorate_sides(&simulation);
     let mut departed = members(&simulation, node);
 
     let is_refused = matches!(predicted.refusal, Refusal::Certain(_));
@@ -241,7 +241,7 @@ fn check_reload(mut simulation: Simulation, node: u32, file: Conf) -> Consequenc
         departed.retain(|member| !members(&simulation, node).contains(member));
         let departed = Vec::from_iter(departed.into_iter().map(NodeId::new));
         assert_eq!(predicted.expelled, departed, "{context}");
-        assert_came_true(&predicted, &simulation, node, before, &context);
+        assert_came_true(&predicted, &simulation, node, sides, &context);
     }
     predicted
 }
@@ -270,57 +270,35 @@ fn check_votes(
     change: Change<'_>,
 ) -> Consequences {
     let predicted = predict((&observe(&simulation, node)).into(), change);
-    let before = Before::of(&simulation, node);
+    let sides = quorate_sides(&simulation);
     let is_refused = matches!(simulation.apply(step), Outcome::Refused(_));
     assert_eq!(
         matches!(predicted.refusal, Refusal::Certain(_)),
         is_refused,
         "{step}: {predicted:?}"
     );
-    assert_came_true(&predicted, &simulation, node, before, &step.to_string());
+    assert_came_true(&predicted, &simulation, node, sides, &step.to_string());
     predicted
 }
 
-/// The state before a change.
-#[derive(Clone, Copy)]
-struct Before {
-    quorate_sides: usize,
-    /// The node waits for all, although another member is quorate. The node cannot see that, and
-    /// joins that member's quorum with the next message.
-    waits_beside_quorum: bool,
-}
-
-impl Before {
-    fn of(simulation: &Simulation, node: u32) -> Self {
-        let flags = simulation.cluster().local_info(node).unwrap().flags;
-        let waits = flags.contains(NodeInfoFlags::WAIT_FOR_ALL) && !is_quorate(simulation, node);
-        let has_quorate_member =
-            members(simulation, node).into_iter().any(|member| is_quorate(simulation, member));
-        Self {
-            quorate_sides: quorate_sides(simulation),
-            waits_beside_quorum: waits && has_quorate_member,
-        }
-    }
-}
-
+/// `sides` were quorate before the change.
 fn assert_came_true(
     predicted: &Consequences,
     simulation: &Simulation,
     node: u32,
-    before: Before,
+    sides: usize,
     context: &str,
 ) {
     let info = simulation.cluster().local_info(node).unwrap();
     let context = format!("{context}\npredicted: {predicted:?}\nhappened: {info:?}");
     let is_quorate = info.flags.contains(NodeInfoFlags::QUORATE);
-    let is_right = predicted.is_quorate.is_none_or(|predicted| predicted == is_quorate);
-    assert!(is_right || (is_quorate && before.waits_beside_quorum), "{context}");
+    assert!(predicted.is_quorate.is_none_or(|predicted| predicted == is_quorate), "{context}");
     let expected = u64::from(info.expected_votes);
     assert!(predicted.expected_votes.is_none_or(|predicted| predicted == expected), "{context}");
     let is_foreseen = predicted.split == Split::Now
         || predicted.endangers_missing_nodes()
         || predicted.endangers_removed_nodes();
-    assert!(is_foreseen || quorate_sides(simulation) <= before.quorate_sides.max(1), "{context}");
+    assert!(is_foreseen || quorate_sides(simulation) <= sides.max(1), "{context}");
 }
 
 /// Restarts the members in turn, unless a remedy would not advise that. Returns whether the

@@ -176,19 +176,8 @@ impl World {
         // Pacemaker itself shows a lack of quorum, nodes in standby or maintenance, and failures.
         hosts.clone().all(|host| host.outside.standby || host.outside.maintenance)
             || hosts.clone().any(|host| host.outside.maintenance && host.resource.promoted)
-            || self
-                .nodes()
-                .filter(is_quorate)
-                .any(|node| self.is_only_copy_down_in_maintenance(node))
             || self.awaits_cleanup()
             || hosts.into_iter().any(|host| has_both(&host.resource.warning))
-    }
-
-    /// The other nodes show no warning for this: they take it for a daemon that is being restarted.
-    fn is_only_copy_down_in_maintenance(&self, node: usize) -> bool {
-        let host = &self.hosts[node];
-        let is_only_copy = host.disk.cib.1.as_ref().is_some_and(|cib| cib.has_only(&name(node)));
-        is_only_copy && host.outside.maintenance && host.daemon.is_none()
     }
 
     /// While the faults last, a primary takes writes or an operator is told why none does.

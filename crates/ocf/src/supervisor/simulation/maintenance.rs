@@ -236,7 +236,6 @@ fn the_only_node_in_sync_is_promoted_when_its_maintenance_ends() {
     }
     world.run(60_000);
     assert_eq!(world.primary(), None);
-    world.check_liveness();
     world.inject((Manage(0), 0));
     world.run(60_000);
     assert_eq!(world.primary(), Some(0));
