@@ -1,6 +1,7 @@
 //! Finding and signalling processes.
 
-use std::ffi::OsStr;
+use std::collections::HashMap;
+use std::ffi::{OsStr, OsString};
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -20,6 +21,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// How long a killed process may take to end.
 const KILL_LIMIT: Duration = Duration::from_secs(10);
+
+/// How long a process may take to load a program.
+const EXEC_LIMIT: Duration = Duration::from_secs(10);
 
 /// A process. Its start time tells it from a later one with the same id, on any kernel.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
@@ -61,29 +65,22 @@ impl Process {
         if inodes.is_empty() {
             return Ok(None);
         }
-        Self::find(|process| {
+        let owners = all_processes()?.flatten().filter(|process| {
             let mut descriptors = process.fd().into_iter().flatten().flatten();
             descriptors.any(|it| matches!(it.target, FDTarget::Socket(n) if inodes.contains(&n)))
-        })?
-        .next()
-        .transpose()
+        });
+        owners.filter_map(|process| Self::with_id(process.pid).transpose()).next().transpose()
     }
 
     /// Those that have inherited this environment variable.
-    pub(crate) fn with_variable(name: &str, value: &str) -> Result<Vec<Self>, Error> {
-        let found = Self::find(|process| {
-            process
-                .environ()
-                .is_ok_and(|all| all.get(OsStr::new(name)).is_some_and(|it| it == value))
-        });
-        found?.collect()
-    }
-
-    fn find(
-        is_wanted: impl FnMut(&process::Process) -> bool,
-    ) -> Result<impl Iterator<Item = Result<Self, Error>>, Error> {
-        let found = all_processes()?.flatten().filter(is_wanted);
-        Ok(found.filter_map(|process| Self::with_id(process.pid).transpose()))
+    pub(crate) async fn with_variable(name: &str, value: &str) -> Result<Vec<Self>, Error> {
+        let mut found = Vec::new();
+        for process in all_processes()?.flatten() {
+            if environment(&process).await?.get(OsStr::new(name)).is_some_and(|it| it == value) {
+                found.extend(Self::with_id(process.pid)?);
+            }
+        }
+        Ok(found)
     }
 
     fn stat(self) -> Result<Option<Stat>, Error> {
@@ -208,6 +205,31 @@ fn stat(pid: i32) -> Result<Option<Stat>, Error> {
     }
 }
 
+/// The environment of a process, which is empty if it has ended or may not be read.
+///
+/// Waits while the process is in `execve`: /proc shows only a part of its environment then, or none.
+async fn environment(process: &process::Process) -> Result<HashMap<OsString, OsString>, Error> {
+    let layout = |stat: &Stat| (stat.startcode, stat.env_start, stat.env_end);
+    let deadline = Instant::now() + EXEC_LIMIT;
+    loop {
+        let (Ok(before), Ok(variables), Ok(after)) =
+            (process.stat(), process.environ(), process.stat())
+        else {
+            return Ok(HashMap::new());
+        };
+        // The kernel sets `startcode` after the environment. Zombies and its own threads have no memory.
+        let is_loading = variables.is_empty() && after.startcode == 0 && after.vsize > 0;
+        if !is_loading && layout(&before) == layout(&after) {
+            return Ok(variables);
+        }
+        if Instant::now() >= deadline {
+            let what = format!("reading the environment of process {}", process.pid);
+            return Err(Error::Timeout { what, limit: EXEC_LIMIT });
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
 /// Whether a listening socket takes connections to this host, if that is an address, and port.
 fn accepts(local: SocketAddr, host: Option<IpAddr>, port: u16) -> bool {
     let ip = local.ip().to_canonical();
@@ -217,6 +239,7 @@ fn accepts(local: SocketAddr, host: Option<IpAddr>, port: u16) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::command;
 
     #[test]
     fn daemons_with_the_same_port_are_told_apart() {
@@ -238,5 +261,25 @@ mod tests {
         let found = Process::listening_at_path(&root.path().join("alias/ipc")).unwrap().unwrap();
         assert!(found.is_running().unwrap());
         assert!(!Process { started: found.started + 1, ..found }.is_running().unwrap());
+    }
+
+    #[tokio::test]
+    async fn an_empty_environment_is_not_waited_for() {
+        let mut command = command::new(&["/bin/sleep", "60"]);
+        let child = command.env_clear().kill_on_drop(true).spawn().unwrap();
+        let process = process::Process::new(child.id().unwrap().try_into().unwrap()).unwrap();
+        assert_eq!(environment(&process).await.unwrap(), HashMap::new());
+    }
+
+    #[tokio::test]
+    async fn a_process_is_found_while_it_executes_another_program() {
+        const EXEC_FOR_EVER: &str = r#"exec sh -c "$0" "$0""#;
+        let tag = std::process::id().to_string();
+        let mut command = command::new(&["sh", "-c", EXEC_FOR_EVER, EXEC_FOR_EVER]);
+        let child = command.env("QUORATE_EXECUTING", &tag).kill_on_drop(true).spawn().unwrap();
+        let process = Process::with_id(child.id().unwrap().try_into().unwrap()).unwrap().unwrap();
+        for _ in 0..100 {
+            assert_eq!(Process::with_variable("QUORATE_EXECUTING", &tag).await.unwrap(), [process]);
+        }
     }
 }

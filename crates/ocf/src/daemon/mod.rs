@@ -322,7 +322,7 @@ impl Daemon {
         }
         match self.listener().await? {
             None if self.marks.has(Mark::Starting) => {
-                Ok(Process::with_variable(TAG, &self.tag)?.pop())
+                Ok(Process::with_variable(TAG, &self.tag).await?.pop())
             }
             found => Ok(found),
         }
@@ -369,12 +369,12 @@ impl Daemon {
             return Ok(());
         }
         let find = || Process::with_variable(APPLICATION_TAG, &self.tag);
-        let (applications, deadline) = (find()?, Instant::now() + TERM_LIMIT);
+        let (applications, deadline) = (find().await?, Instant::now() + TERM_LIMIT);
         applications.iter().try_for_each(|process| process.signal(Signal::TERM))?;
         for process in applications {
             let _killed_next = process.ended(deadline.duration_since(Instant::now())).await;
         }
-        while let Some(process) = find()?.pop() {
+        while let Some(process) = find().await?.pop() {
             process.kill().await?;
         }
         Ok(())

@@ -66,7 +66,6 @@ async fn what_a_hook_leaves_may_write_and_is_ended() {
         }
     };
     timeout(Duration::from_secs(30), has_written).await.unwrap();
-    let find = || Process::with_variable(APPLICATION_TAG, &daemon.tag).unwrap();
     daemon.end_applications().await.unwrap();
-    assert_eq!(find(), []);
+    assert_eq!(Process::with_variable(APPLICATION_TAG, &daemon.tag).await.unwrap(), []);
 }
