@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use quorate_fixtures::live::{Signal, available};
 use quorate_tests::process::Running;
+use rustix::process::{getpriority_process, setpriority_pgrp};
 use serde_json::json;
 
 use self::table::{Apart, LINK, NODE, TABLE, Takes, effect, matches};
@@ -62,6 +63,12 @@ fn device_shows(pattern: &str) -> String {
     format!("corosync-qdevice-tool -sv -p $DEVICE | grep -qE '{pattern}'")
 }
 
+/// A nice value other than this process's, which the daemon inherits.
+fn other_priority() -> Case {
+    let nice = if getpriority_process(None).unwrap() == 1 { "2" } else { "1" };
+    case("system.priority", nice, format!("test $(cut -d ' ' -f 19 /proc/$PID/stat) = {nice}"))
+}
+
 fn totem_and_system() -> Vec<Case> {
     vec![
         // With a third node in the list, the timeout is the sum of these two.
@@ -97,7 +104,7 @@ fn totem_and_system() -> Vec<Case> {
         case("logging.debug", "on", logs("debug .*IPC")),
         case("logging.to_logfile", "yes", "test -s $NODE/log"),
         case("logging.logfile", "/run/node/log", "test -s $NODE/log"),
-        case("system.priority", "5", "test $(cut -d ' ' -f 19 /proc/$PID/stat) = 5"),
+        other_priority(),
         case("system.qb_ipc_type", "socket", shows("\"transport\":\"socket")),
         case("system.state_dir", "/run/node", "test $(readlink /proc/$PID/cwd) = /run/node"),
     ]
@@ -376,7 +383,10 @@ fn settings_that_nodes_can_change_one_by_one() {
         "{THIRD_NODE}; {SECOND_LINK}; nodelist.node.2.ring1_addr=10.9.9.3; system.sched_rr=no; \
          totem.secauth=on; totem.keyfile=/run/node/authkey"
     );
+    let nice = getpriority_process(None).unwrap();
     Bench::start(&base).check(&totem_and_system());
+    // corosync has applied `system.priority` to its whole process group, which includes cargo.
+    setpriority_pgrp(None, nice).unwrap();
     Bench::start("").check(&links_logs_and_ignored());
     Bench::start("").check(&votes());
     Bench::start("").check(&quorum_options());
