@@ -11,7 +11,8 @@ use quorate_tests::runtime::{block_on, current_thread};
 use tokio::runtime::Runtime;
 use tokio::time::{sleep, timeout};
 use votequorum::{
-    Builder, Client, Event, MasterWins, NodeId, QuorumState, RingId, TrackFlags, Vote, Watch,
+    Builder, Client, Event, MasterWins, NodeId, NodeInfo, QuorumState, RingId, TrackFlags, Vote,
+    Watch,
 };
 
 use crate::votequorum::support::{
@@ -147,8 +148,12 @@ fn announced_changes_invalidate_the_node_info_and_a_refresh_renews_it() {
         for (change, is_announced) in changes {
             let before = actor.local_info().await.unwrap();
             change.make(&actor, ring).await;
+            // Unregistering clears the flag at once, but the name only once it has been multicast.
+            let is_applied = |info: NodeInfo| {
+                info != before && (change != Change::Unregister || info.qdevice_name.is_none())
+            };
             let applied = async {
-                while actor.local_info().await.unwrap() == before {
+                while !is_applied(actor.local_info().await.unwrap()) {
                     sleep(Duration::from_millis(2)).await;
                 }
             };
