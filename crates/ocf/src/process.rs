@@ -76,7 +76,8 @@ impl Process {
     pub(crate) async fn with_variable(name: &str, value: &str) -> Result<Vec<Self>, Error> {
         let mut found = Vec::new();
         for process in all_processes()?.flatten() {
-            if environment(&process).await?.get(OsStr::new(name)).is_some_and(|it| it == value) {
+            let variables = environment(&process).await?;
+            if variables.get(OsStr::new(name)).is_some_and(|actual| actual == value) {
                 found.extend(Self::with_id(process.pid)?);
             }
         }
@@ -217,7 +218,7 @@ async fn environment(process: &process::Process) -> Result<HashMap<OsString, OsS
         else {
             return Ok(HashMap::new());
         };
-        // The kernel sets `startcode` after the environment. Zombies and its own threads have no memory.
+        // The kernel sets `startcode` after the environment. Zombies and kernel threads have no memory.
         let is_loading = variables.is_empty() && after.startcode == 0 && after.vsize > 0;
         if !is_loading && layout(&before) == layout(&after) {
             return Ok(variables);

@@ -369,7 +369,8 @@ impl Daemon {
             return Ok(());
         }
         let find = || Process::with_variable(APPLICATION_TAG, &self.tag);
-        let (applications, deadline) = (find().await?, Instant::now() + TERM_LIMIT);
+        let applications = find().await?;
+        let deadline = Instant::now() + TERM_LIMIT;
         applications.iter().try_for_each(|process| process.signal(Signal::TERM))?;
         for process in applications {
             let _killed_next = process.ended(deadline.duration_since(Instant::now())).await;
