@@ -20,10 +20,10 @@ use crate::outcome::{Code, Outcome};
 use crate::process::Process;
 
 /// The first word of a request. An action replaces a supervisor of another version.
-const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), "+5");
+const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), "+6");
 
 /// Those of the supervisors that may still run right after an upgrade, newest first.
-const PREVIOUS_VERSIONS: [&str; 4] = ["0.1.1+4", "0.1.0+3", "0.1.0+2", "0.1.0"];
+const PREVIOUS_VERSIONS: [&str; 5] = ["0.1.2+5", "0.1.1+4", "0.1.0+3", "0.1.0+2", "0.1.0"];
 
 const LINE_LIMIT: u64 = 64 << 10;
 
@@ -78,8 +78,8 @@ impl SupervisorClient {
             // Each is sent to the versions that know it.
             let previous = match request {
                 Request::Show => &PREVIOUS_VERSIONS[..],
-                Request::Leave | Request::Force(_) | Request::Discard => &PREVIOUS_VERSIONS[..3],
-                Request::Describe => &PREVIOUS_VERSIONS[..2],
+                Request::Leave | Request::Force(_) | Request::Discard => &PREVIOUS_VERSIONS[..4],
+                Request::Describe => &PREVIOUS_VERSIONS[..3],
                 _ => &[],
             };
             for version in [&[VERSION], previous].concat() {
@@ -200,7 +200,7 @@ mod tests {
     #[tokio::test]
     async fn released_supervisors_get_the_requests_that_precede_their_replacement() {
         let success = Ok(Code::Success.into());
-        for version in ["0.1.1+4", "0.1.0+3", "0.1.0+2"] {
+        for version in ["0.1.2+5", "0.1.1+4", "0.1.0+3", "0.1.0+2"] {
             let force = Request::Force("n1".to_owned());
             for request in [Request::Show, Request::Leave, Request::Discard, force] {
                 assert_eq!(ask(version, request).await, success, "{version}");
@@ -208,6 +208,7 @@ mod tests {
             assert_eq!(ask(version, Request::Monitor).await, Err(NoAnswer::OtherVersion));
         }
         assert_eq!(ask("0.1.0", Request::Show).await, success);
+        assert_eq!(ask("0.1.2+5", Request::Describe).await, success);
         assert_eq!(ask("0.1.1+4", Request::Describe).await, success);
         assert_eq!(ask("0.1.0+3", Request::Describe).await, success);
         assert_eq!(ask("0.1.0+2", Request::Describe).await, Err(NoAnswer::OtherVersion));
