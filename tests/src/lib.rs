@@ -16,6 +16,7 @@ pub mod random;
 pub mod runtime;
 pub mod seeds;
 pub mod sleeper;
+pub mod stalled;
 pub mod testbed;
 pub mod thorough;
 pub mod victim;

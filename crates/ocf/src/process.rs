@@ -1,7 +1,5 @@
 //! Finding and signalling processes.
 
-use std::collections::HashMap;
-use std::ffi::{OsStr, OsString};
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -21,9 +19,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// How long a killed process may take to end.
 const KILL_LIMIT: Duration = Duration::from_secs(10);
-
-/// How long a process may take to load a program.
-const EXEC_LIMIT: Duration = Duration::from_secs(10);
 
 /// A process. Its start time tells it from a later one with the same id, on any kernel.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
@@ -65,23 +60,11 @@ impl Process {
         if inodes.is_empty() {
             return Ok(None);
         }
-        let owners = all_processes()?.flatten().filter(|process| {
+        let owners = all_processes()?.flatten().filter(has_program).filter(|process| {
             let mut descriptors = process.fd().into_iter().flatten().flatten();
             descriptors.any(|it| matches!(it.target, FDTarget::Socket(n) if inodes.contains(&n)))
         });
         owners.filter_map(|process| Self::with_id(process.pid).transpose()).next().transpose()
-    }
-
-    /// Those that have inherited this environment variable.
-    pub(crate) async fn with_variable(name: &str, value: &str) -> Result<Vec<Self>, Error> {
-        let mut found = Vec::new();
-        for process in all_processes()?.flatten() {
-            let variables = environment(&process).await?;
-            if variables.get(OsStr::new(name)).is_some_and(|actual| actual == value) {
-                found.extend(Self::with_id(process.pid)?);
-            }
-        }
-        Ok(found)
     }
 
     fn stat(self) -> Result<Option<Stat>, Error> {
@@ -163,7 +146,9 @@ impl Process {
     pub(crate) async fn kill_with_commands(self) -> Result<(), Error> {
         // It must not start another meanwhile.
         self.signal(Signal::STOP)?;
-        let children = all_processes()?.flatten().filter_map(|process| process.stat().ok());
+        // Unlike `stat`, `status` never waits for a process that is stuck in `execve`.
+        let may_be_child = |it: &process::Process| !it.status().is_ok_and(|it| it.ppid != self.pid);
+        let children = all_processes()?.flatten().filter(may_be_child).flat_map(|it| it.stat());
         for child in children.filter(|stat| stat.ppid == self.pid) {
             let _ended = Pid::from_raw(child.pgrp).map(|it| kill_process_group(it, Signal::KILL));
         }
@@ -206,29 +191,9 @@ fn stat(pid: i32) -> Result<Option<Stat>, Error> {
     }
 }
 
-/// The environment of a process, which is empty if it has ended or may not be read.
-///
-/// Waits while the process is in `execve`: /proc shows only a part of its environment then, or none.
-async fn environment(process: &process::Process) -> Result<HashMap<OsString, OsString>, Error> {
-    let layout = |stat: &Stat| (stat.startcode, stat.env_start, stat.env_end);
-    let deadline = Instant::now() + EXEC_LIMIT;
-    loop {
-        let (Ok(before), Ok(variables), Ok(after)) =
-            (process.stat(), process.environ(), process.stat())
-        else {
-            return Ok(HashMap::new());
-        };
-        // The kernel sets `startcode` after the environment. Zombies and kernel threads have no memory.
-        let is_loading = variables.is_empty() && after.startcode == 0 && after.vsize > 0;
-        if !is_loading && layout(&before) == layout(&after) {
-            return Ok(variables);
-        }
-        if Instant::now() >= deadline {
-            let what = format!("reading the environment of process {}", process.pid);
-            return Err(Error::Timeout { what, limit: EXEC_LIMIT });
-        }
-        sleep(POLL_INTERVAL).await;
-    }
+/// `false` while the process is loading one, when a look at its descriptors can block.
+fn has_program(process: &process::Process) -> bool {
+    !process.status().is_ok_and(|status| status.vmexe == Some(0))
 }
 
 /// Whether a listening socket takes connections to this host, if that is an address, and port.
@@ -240,7 +205,6 @@ fn accepts(local: SocketAddr, host: Option<IpAddr>, port: u16) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::command;
 
     #[test]
     fn daemons_with_the_same_port_are_told_apart() {
@@ -262,25 +226,5 @@ mod tests {
         let found = Process::listening_at_path(&root.path().join("alias/ipc")).unwrap().unwrap();
         assert!(found.is_running().unwrap());
         assert!(!Process { started: found.started + 1, ..found }.is_running().unwrap());
-    }
-
-    #[tokio::test]
-    async fn an_empty_environment_is_not_waited_for() {
-        let mut command = command::new(&["/bin/sleep", "60"]);
-        let child = command.env_clear().kill_on_drop(true).spawn().unwrap();
-        let process = process::Process::new(child.id().unwrap().try_into().unwrap()).unwrap();
-        assert_eq!(environment(&process).await.unwrap(), HashMap::new());
-    }
-
-    #[tokio::test]
-    async fn a_process_is_found_while_it_executes_another_program() {
-        const EXEC_FOR_EVER: &str = r#"exec sh -c "$0" "$0""#;
-        let tag = std::process::id().to_string();
-        let mut command = command::new(&["sh", "-c", EXEC_FOR_EVER, EXEC_FOR_EVER]);
-        let child = command.env("QUORATE_EXECUTING", &tag).kill_on_drop(true).spawn().unwrap();
-        let process = Process::with_id(child.id().unwrap().try_into().unwrap()).unwrap().unwrap();
-        for _ in 0..100 {
-            assert_eq!(Process::with_variable("QUORATE_EXECUTING", &tag).await.unwrap(), [process]);
-        }
     }
 }

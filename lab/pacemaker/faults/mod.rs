@@ -10,6 +10,7 @@ mod maintenance;
 pub(crate) mod nso;
 mod operator;
 mod pause;
+mod processes;
 mod random;
 mod remedies;
 mod replication;
@@ -156,6 +157,8 @@ const SEQUENCES: &[Fault] = &[
     fault("primary cannot open", agent::cannot_open).lossless().spoiling(),
     fault("old CIB restored", maintenance::old_cib_restored),
     fault("random faults", random::rounds).losing(MayLose::UNTIL_PRIMARY_REPAIRED),
+    fault("stuck process", processes::stuck).lossless(),
+    fault("stuck process and a hook", processes::stuck_beside_an_application).lossless().spoiling(),
     fault("resource renamed", maintenance::renamed).spoiling(),
 ];
 

@@ -6,6 +6,7 @@ mod marks;
 mod orders;
 mod probe;
 mod state;
+mod tagged;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -321,11 +322,13 @@ impl Daemon {
             return Ok(Some(process));
         }
         match self.listener().await? {
-            None if self.marks.has(Mark::Starting) => {
-                Ok(Process::with_variable(TAG, &self.tag).await?.pop())
-            }
+            None if self.marks.has(Mark::Starting) => Ok(self.tagged(TAG).await?.pop()),
             found => Ok(found),
         }
+    }
+
+    async fn tagged(&self, name: &str) -> Result<Vec<Process>, Error> {
+        tagged::find(name, &self.tag, &self.run_directory).await
     }
 
     /// The process behind the IPC endpoint. `None` only if no candidate has a listener.
@@ -368,14 +371,13 @@ impl Daemon {
         if self.parameters.after_phase0.is_none() && self.parameters.after_phase1.is_none() {
             return Ok(());
         }
-        let find = || Process::with_variable(APPLICATION_TAG, &self.tag);
-        let applications = find().await?;
+        let applications = self.tagged(APPLICATION_TAG).await?;
         let deadline = Instant::now() + TERM_LIMIT;
         applications.iter().try_for_each(|process| process.signal(Signal::TERM))?;
         for process in applications {
             let _killed_next = process.ended(deadline.duration_since(Instant::now())).await;
         }
-        while let Some(process) = find().await?.pop() {
+        while let Some(process) = self.tagged(APPLICATION_TAG).await?.pop() {
             process.kill().await?;
         }
         Ok(())

@@ -1,6 +1,8 @@
 use std::net::TcpListener;
 use std::os::unix::net::UnixListener;
 
+use quorate_tests::process::run_only;
+use quorate_tests::stalled::{Stalled, can_stall};
 use tempfile::TempDir;
 use tokio::net::UnixStream;
 
@@ -67,5 +69,75 @@ async fn what_a_hook_leaves_may_write_and_is_ended() {
     };
     timeout(Duration::from_secs(30), has_written).await.unwrap();
     daemon.end_applications().await.unwrap();
-    assert_eq!(Process::with_variable(APPLICATION_TAG, &daemon.tag).await.unwrap(), []);
+    assert_eq!(daemon.tagged(APPLICATION_TAG).await.unwrap(), []);
+}
+
+/// Runs a test of this module again in a PID namespace, where its stalled processes delay no other test.
+/// Returns `true` in there.
+fn is_isolated(test: &str) -> bool {
+    if std::process::id() == 1 {
+        return true;
+    }
+    if can_stall() {
+        let mut command = std::process::Command::new("unshare");
+        command.args(["--pid", "--kill-child", "--mount-proc", "setsid"]);
+        command.arg(std::env::current_exe().unwrap());
+        let output = run_only(&mut command, &format!("daemon::tests::{test}")).output().unwrap();
+        assert!(String::from_utf8_lossy(&output.stdout).contains(" 1 passed"), "{output:?}");
+    }
+    false
+}
+
+/// A daemon with a hook, in the middle of its start.
+fn starting_daemon() -> (Daemon, TempDir, tokio::net::TcpSocket) {
+    let (daemon, root, reserved) = daemon(&[("after_phase1", "true")]);
+    daemon.marks.set(Mark::Starting).unwrap();
+    (daemon, root, reserved)
+}
+
+fn is_running(stalled: &Stalled) -> bool {
+    Process::with_id(stalled.pid).unwrap().is_some()
+}
+
+#[tokio::test]
+async fn of_the_processes_that_are_stuck_in_execve_only_ours_are_ended() {
+    if !is_isolated("of_the_processes_that_are_stuck_in_execve_only_ours_are_ended") {
+        return;
+    }
+    let earlier = Stalled::start(&["env"]);
+    let (daemon, _root, _reserved) = starting_daemon();
+    let tagged = |name, tag: &str| Stalled::start(&["env", &format!("{name}={tag}")]);
+    let of_another_resource = tagged(APPLICATION_TAG, &format!("{}2", daemon.tag));
+    let others = [earlier, Stalled::start(&["setsid"]), of_another_resource];
+    let ours = [TAG, APPLICATION_TAG].map(|name| tagged(name, &daemon.tag));
+
+    daemon.kill().await.unwrap();
+    assert_eq!(ours.each_ref().map(is_running), [false, true]);
+    daemon.end_applications().await.unwrap();
+    assert_eq!(ours.each_ref().map(is_running), [false, false]);
+    assert!(others.iter().all(is_running));
+}
+
+#[tokio::test]
+async fn an_unreadable_process_is_ignored_only_if_it_cannot_be_ours() {
+    if !is_isolated("an_unreadable_process_is_ignored_only_if_it_cannot_be_ours") {
+        return;
+    }
+    let earlier = Stalled::start(&["setsid"]).lock_memory();
+    // Start times are only as exact as the kernel's ticks.
+    sleep(Duration::from_millis(100)).await;
+    let (daemon, _root, _reserved) = starting_daemon();
+    let below_a_shell = ["setsid", "sh", "-c", r#""$@"; exit"#, "sh"];
+    let in_another_session = Stalled::start(&below_a_shell).lock_memory();
+    daemon.kill().await.unwrap();
+    daemon.end_applications().await.unwrap();
+    assert!(is_running(&earlier) && is_running(&in_another_session));
+
+    let tag = format!("{APPLICATION_TAG}={}", daemon.tag);
+    let below_our_shell = [&["env", &tag][..], &below_a_shell].concat();
+    let ours = [&["env", &tag][..], &["env", &tag, "setsid"], &below_our_shell]
+        .map(|launcher| Stalled::start(launcher).lock_memory());
+    let error = daemon.end_applications().await.unwrap_err().to_string();
+    let pids = ours.each_ref().map(|stalled| stalled.pid.to_string()).join(", ");
+    assert_eq!(error, format!("reading the environment of process {pids} took longer than 10 s"));
 }
