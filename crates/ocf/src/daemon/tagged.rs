@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;
-use std::io::{Read, Seek, SeekFrom};
+use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::mpsc::channel;
 use std::sync::{Arc, Mutex};
@@ -30,9 +30,6 @@ const READ_LIMIT: Duration = Duration::from_secs(10);
 
 /// A process can leave a child and end after it was listed, and a daemon does that twice.
 const LISTINGS: usize = 3;
-
-/// More than the kernel allows for the arguments and the environment together.
-const STRINGS_LIMIT: u64 = 8 << 20;
 
 /// Returns the processes with this variable. None of them is older than the files in `run_directory`.
 ///
@@ -164,12 +161,14 @@ impl Tag {
     /// The kernel copies the arguments and the environment to the top of the new stack before it loads
     /// the program. Nothing tells the two apart yet.
     fn is_on_stack(&self, process: &process::Process, stat: &Stat) -> Option<bool> {
-        let (mut memory, mut strings) = (process.mem().ok()?, Vec::new());
-        memory.seek(SeekFrom::Start(stat.arg_start?)).ok()?;
-        let _end_of_stack = memory.take(STRINGS_LIMIT).read_to_end(&mut strings);
+        let start = stat.arg_start?;
+        // A read beyond the stack would wait for a lock that a stuck process can hold.
+        let mut mappings = process.maps().ok()?.into_iter().map(|mapping| mapping.address);
+        let (_, end) = mappings.find(|(from, to)| (*from..*to).contains(&start))?;
+        let mut strings = vec![0; usize::try_from(end - start).ok()?];
+        process.mem().ok()?.read_exact_at(&mut strings, start).ok()?;
         let entry = format!("{}={}", self.name, self.value);
-        let has_entry = strings.split(|byte| *byte == 0).any(|string| string == entry.as_bytes());
-        (!strings.is_empty()).then_some(has_entry)
+        Some(strings.split(|byte| *byte == 0).any(|string| string == entry.as_bytes()))
     }
 }
 
@@ -193,6 +192,7 @@ fn first_tick(directory: &Path) -> Option<u64> {
 mod tests {
     use super::*;
     use crate::command;
+    use crate::daemon::tests::lock_processes;
 
     #[tokio::test]
     async fn an_empty_environment_is_not_waited_for() {
@@ -205,6 +205,7 @@ mod tests {
     #[tokio::test]
     async fn a_process_is_found_while_it_executes_another_program() {
         const EXEC_FOR_EVER: &str = r#"exec sh -c "$0" "$0""#;
+        let _lock = lock_processes();
         let (tag, directory) = (std::process::id().to_string(), tempfile::tempdir().unwrap());
         let mut command = command::new(&["sh", "-c", EXEC_FOR_EVER, EXEC_FOR_EVER]);
         let child = command.env("QUORATE_EXECUTING", &tag).kill_on_drop(true).spawn().unwrap();

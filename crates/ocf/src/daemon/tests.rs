@@ -1,8 +1,10 @@
+use std::fs::File;
 use std::net::TcpListener;
 use std::os::unix::net::UnixListener;
 
 use quorate_tests::process::run_only;
 use quorate_tests::stalled::{Stalled, can_stall};
+use rustix::fs::{FlockOperation, flock};
 use tempfile::TempDir;
 use tokio::net::UnixStream;
 
@@ -56,6 +58,7 @@ async fn a_port_that_closing_leaves_open_is_found() {
 
 #[tokio::test]
 async fn what_a_hook_leaves_may_write_and_is_ended() {
+    let _lock = lock_processes();
     let (daemon, root, _reserved) = daemon(&[("after_phase1", "true")]);
     let done = root.path().join("done");
     let application =
@@ -72,13 +75,21 @@ async fn what_a_hook_leaves_may_write_and_is_ended() {
     assert_eq!(daemon.tagged(APPLICATION_TAG).await.unwrap(), []);
 }
 
-/// Runs a test of this module again in a PID namespace, where its stalled processes delay no other test.
+/// Keeps tests that search all processes apart from those that make one unreadable.
+pub(super) fn lock_processes() -> File {
+    let file = File::open(std::env::current_exe().unwrap()).unwrap();
+    flock(&file, FlockOperation::LockExclusive).unwrap();
+    file
+}
+
+/// Runs a test of this module again in a PID namespace, which its stalled processes do not outlive.
 /// Returns `true` in there.
 fn is_isolated(test: &str) -> bool {
     if std::process::id() == 1 {
         return true;
     }
     if can_stall() {
+        let _lock = lock_processes();
         let mut command = std::process::Command::new("unshare");
         command.args(["--pid", "--kill-child", "--mount-proc", "setsid"]);
         command.arg(std::env::current_exe().unwrap());
