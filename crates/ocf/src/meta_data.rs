@@ -162,10 +162,6 @@ mod tests {
     #[test]
     fn parameters_and_actions_of_later_releases_remain() {
         for (flavour, released) in [
-            (Flavour::Confd, include_str!("released/232b1cbe/confd.xml")),
-            (Flavour::Nso, include_str!("released/232b1cbe/nso.xml")),
-            (Flavour::Confd, include_str!("released/ee8ed0c9/confd.xml")),
-            (Flavour::Nso, include_str!("released/ee8ed0c9/nso.xml")),
             (Flavour::Confd, include_str!("released/030d3ec5/confd.xml")),
             (Flavour::Nso, include_str!("released/030d3ec5/nso.xml")),
         ] {

@@ -1,7 +1,8 @@
 //! Scripts written against a release keep working.
 //!
 //! The files in `released/` come from the binaries of b95c2f1 and, where named so, of a later release;
-//! `options.txt` has all. Add to them at a release; never change or remove a line.
+//! `options.txt` has all. Add to them at a release; never change or remove a line. Metrics are only added,
+//! so one file that has them all stands for every release.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +16,8 @@ use crate::fake_exec::corosync_conf;
 use crate::support::{quorate, service};
 
 /// The keys whose values scripts branch on.
-const WORDS: [&str; 9] = [
+const WORDS: [&str; 11] = [
+    ".action",
     ".check",
     ".event",
     ".flags[]",
@@ -25,19 +27,24 @@ const WORDS: [&str; 9] = [
     ".state",
     ".type",
     ".undecided_reason",
+    ".verdict",
 ];
 
 /// The lists of sentences. Which sentences are printed may change, like their wording.
 const SENTENCES: [&str; 2] = [".unknown", ".warnings"];
 
 /// Files beside the fake's corosync.conf, and the edit that makes each of them.
-const EDITS: [(&str, &str, &str); 6] = [
+const EDITS: [(&str, &str, &str); 10] = [
     ("token.conf", "token: 1000", "token: 2000"),
     ("wait.conf", "quorum {", "quorum {\nwait_for_all: 1"),
     ("udpu.conf", "totem {", "totem {\ntransport: udpu"),
     ("moved.conf", "192.0.2.2", "192.0.2.7"),
     ("renumbered.conf", "nodeid: 3", "nodeid: 13"),
     ("broken.conf", "nodelist {", "nodelist"),
+    ("logging.conf", "quorum {", "logging {\ndebug: on\n}\nquorum {"),
+    ("unlisted.conf", "totem {", "totem {\nunlisted: 1"),
+    ("ignored.conf", "totem {", "totem {\nrrp_mode: none\ntransport: udpu"),
+    ("device.conf", "quorum {", "quorum {\ndevice {\nmodel: net\nvotes: 1\ntimeout: 5000\n}"),
 ];
 
 #[test]
@@ -109,6 +116,11 @@ fn json_keys_and_exit_statuses_match_030d3ec5() {
     replay("030d3ec5", include_str!("released/session-030d3ec5.txt"));
 }
 
+#[test]
+fn json_keys_and_exit_statuses_match_674811b3() {
+    replay("674811b3", include_str!("released/session-674811b3.txt"));
+}
+
 /// Runs the commands of a session. SERVICE is a fake corosync with a quorum device, DIR the directory
 /// of one with a corosync.conf, and SOCKET a fake ConfD.
 fn replay(release: &str, session: &str) {
@@ -163,23 +175,15 @@ fn replay(release: &str, session: &str) {
 
 #[test]
 fn released_metrics_keep_their_types_and_labels() {
-    let released = [
-        include_str!("released/metrics.txt"),
-        include_str!("released/metrics-232b1cbe.txt"),
-        include_str!("released/metrics-ee8ed0c9.txt"),
-        include_str!("released/metrics-030d3ec5.txt"),
-    ];
-    let released = released.map(Metrics::parse);
-    assert_eq!(released.each_ref().map(|metrics| metrics.types.len()), [23, 31, 40, 40]);
+    let released = Metrics::parse(include_str!("released/metrics-030d3ec5.txt"));
+    assert_eq!(released.types.len(), 40);
     let service = service("released-metrics");
     let _corosync = fake_corosync(&service);
     let exporter = Exporter::start(&format!("--service {service}"));
     wait_until("every released metric is exported", || {
         let now = exporter.scrape();
-        let changed = released.iter().find_map(|released| {
-            released.types.iter().find(|(name, kind)| {
-                now.types.get(*name) != Some(kind) || now.labels(name) != released.labels(name)
-            })
+        let changed = released.types.iter().find(|(name, kind)| {
+            now.types.get(*name) != Some(kind) || now.labels(name) != released.labels(name)
         });
         println!("missing or changed: {changed:?}");
         changed.is_none()

@@ -11,6 +11,11 @@
 //! those of the primary `n1`, which has crashed beside banned secondaries; `crm_mon.xml` has its
 //! warning. `run` is that of a paused secondary. `empty` is what `check` has made of the state
 //! `unused` beside an empty database directory.
+//!
+//! In `674811b3`, `state` and `attribute` are those of the paused primary `n1`, which is still open.
+//! `reports` has those of a secondary and of the primary after a pause. Its other files have not changed.
+//!
+//! The help and the meta-data only grow, so those of `030d3ec5` stand for the other releases.
 
 use std::fs;
 use std::path::Path;
@@ -32,7 +37,7 @@ use crate::store::Store;
 
 const FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/released");
 
-const RELEASES: [&str; 3] = ["232b1cbe", "ee8ed0c9", "030d3ec5"];
+const RELEASES: [&str; 4] = ["232b1cbe", "ee8ed0c9", "030d3ec5", "674811b3"];
 
 pub(crate) fn released(release: &str, path: &str) -> String {
     fs::read_to_string(Path::new(FILES).join(release).join(path)).unwrap()
@@ -285,6 +290,8 @@ fn the_reports_open_whole() {
     assert!(reports.iter().any(|it| it.leads().is_some() && it.says(|it| it.yielding)));
     assert!(reports.iter().any(|it| it.role == Role::None && it.says(|it| it.ticket.is_some())));
     assert!(reports.iter().any(|report| report.says(|details| details.cannot_open)));
+    let paused = reports.iter().filter(|report| report.says(|details| details.paused));
+    assert!(paused.map(|report| report.role).eq([Role::Secondary(1), Role::Primary]));
 }
 
 #[tokio::test]
@@ -294,9 +301,9 @@ async fn the_commands_remain() {
         let usages = lines.filter_map(|line| line.split("  ").next());
         usages.filter(|usage| !usage.is_empty()).map(str::to_owned).collect()
     };
-    let before = RELEASES.map(|release| usages(&released(release, "help"))).concat();
+    let before = usages(&released("030d3ec5", "help"));
     let now = usages(crate::operator::HELP);
-    assert_eq!(before.len(), 8 + 9 + 9);
+    assert_eq!(before.len(), 9);
     for usage in before {
         assert!(now.iter().any(|it| it.starts_with(&usage)), "{usage}");
     }
