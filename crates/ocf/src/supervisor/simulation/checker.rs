@@ -49,11 +49,16 @@ pub(super) enum Situation {
     PromotionBesidePausedNode,
     UnseenRestore,
     FailureWithOwnPolicy,
+    ForgottenPrimary,
 }
 
 impl Situation {
-    pub(super) const ALL: [Self; 3] =
-        [Self::PromotionBesidePausedNode, Self::UnseenRestore, Self::FailureWithOwnPolicy];
+    pub(super) const ALL: [Self; 4] = [
+        Self::PromotionBesidePausedNode,
+        Self::UnseenRestore,
+        Self::FailureWithOwnPolicy,
+        Self::ForgottenPrimary,
+    ];
 }
 
 pub(super) struct Write {
@@ -67,6 +72,8 @@ pub(super) struct Write {
     pub(super) at_risk: bool,
     /// Only the CIB told a majority of nodes about the in-sync set.
     needs_cib: bool,
+    /// A paused primary has acknowledged the write.
+    in_pause: bool,
 }
 
 impl World {
@@ -99,10 +106,39 @@ impl World {
         }
         // Nodes that an operator has declared lost must not form a cluster of their own.
         let at_risk = at_risk || self.hosts[node].disk.stored.ledger < self.checker.forced;
-        self.checker.writes.insert(
-            id,
-            Write { at: self.now, node, by_primary, forgotten: false, at_risk, needs_cib },
-        );
+        let host = &self.hosts[node];
+        let in_pause = by_primary && host.marks.contains(&Mark::Paused) && host.process.is_none();
+        let write = Write {
+            at: self.now,
+            node,
+            by_primary,
+            forgotten: false,
+            at_risk,
+            needs_cib,
+            in_pause,
+        };
+        self.checker.writes.insert(id, write);
+    }
+
+    /// No node claims an epoch while it lacks writes of a paused primary, and hears from an in-sync
+    /// node that has them.
+    pub(super) fn check_claim(&mut self, node: usize, claim: &Ledger) {
+        let has_more = |other: &usize| {
+            let host = &self.hosts[*other];
+            let is_heard = !self.was_unsupervised(*other, self.now - 2 * REACTION);
+            let missed = host.disk.data.difference(&self.hosts[node].disk.data);
+            let mut missed = missed.filter_map(|id| self.checker.writes.get(id));
+            let is_known = |write: &Write| match write.node == *other {
+                true => is_heard || host.resource.published.is_some(),
+                false => is_heard && host.marks.contains(&Mark::Paused),
+            };
+            claim.in_sync.contains(&name(*other))
+                && !host.disk.stored.outdated
+                && missed.any(|write| write.in_pause && !write.forgotten && is_known(write))
+        };
+        if let Some(other) = members(self.ring(node).unwrap_or(0)).find(has_more) {
+            self.violate(format_args!("n{node} is promoted over n{other} after a pause"));
+        }
     }
 
     /// No node is promoted over a reachable in-sync one that has followed the primary for longer.
@@ -173,15 +209,18 @@ impl World {
         let has_both = |reason: &str| {
             [CAUSES, REMEDIES].iter().all(|words| words.iter().any(|word| reason.contains(word)))
         };
-        // Pacemaker itself shows a lack of quorum, nodes in standby or maintenance, and failures.
-        hosts.clone().all(|host| host.outside.standby || host.outside.maintenance)
-            || hosts.clone().any(|host| host.outside.maintenance && host.resource.promoted)
+        // Pacemaker itself shows a lack of quorum, nodes that it does not use, and failures.
+        hosts.clone().all(|host| {
+            host.outside.standby || host.outside.maintenance || host.resource.is_offline
+        }) || hosts.clone().any(|host| host.outside.maintenance && host.resource.promoted)
             || self.awaits_cleanup()
             || hosts.into_iter().any(|host| has_both(&host.resource.warning))
     }
 
     /// While the faults last, a primary takes writes or an operator is told why none does.
     pub(super) fn check_liveness(&mut self) {
+        let are_true_at = self.wrong_roles.as_ref().map_or(0, |wrong| wrong.until);
+        self.run(are_true_at.saturating_sub(self.now));
         let deadline = self.now + LIVENESS;
         while !self.takes_writes() && !self.explains_outage() && self.violation.is_none() {
             self.run(100);

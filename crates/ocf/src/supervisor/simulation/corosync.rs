@@ -72,8 +72,8 @@ impl World {
     fn install(&mut self, ring: Mask) {
         self.note(format_args!("ring {:?}", Vec::from_iter(members(ring))));
         let before = members(ring).map(|node| self.hosts[node].corosync.unwrap());
-        let fenced = self.nodes().filter(|node| self.hosts[*node].outside.fenced);
-        let expected = fenced.fold(0, |all, node| all | (1 << node));
+        let leaving = self.nodes().filter(|node| self.hosts[*node].outside.is_expected_down);
+        let expected = leaving.fold(0, |all, node| all | (1 << node));
         let unclean = before
             .clone()
             .fold(0, |all, corosync| all | corosync.unclean | (corosync.ring & !expected))
@@ -98,7 +98,7 @@ impl World {
             self.hosts[node].resource.has_malformed_record = is_malformed;
             self.hosts[node].corosync = Some(Corosync { ring, quorate, unclean, needs_one_vote });
             self.hosts[node].disk.cib = cib.clone();
-            self.hosts[node].outside.fenced &= !quorate;
+            self.hosts[node].outside.is_expected_down &= !quorate;
             // A node that rejoins may or may not escape the fencing that was in flight.
             self.hosts[node]
                 .resource

@@ -6,6 +6,7 @@ use fastrand::Rng;
 
 use super::confd::{Data, Role};
 use super::database::Layout;
+use super::forgetting::{Misreport, Services};
 use super::host::{Disk, Outside};
 use super::on_fail::Policies;
 use super::world::{Mask, Time, World, members, name};
@@ -146,10 +147,19 @@ pub(super) enum Kind {
     RollBack,
     /// The node loses power, and its database loses the last three seconds of writes.
     LoseTail,
-    /// Pacemaker restarts, and forgets the node's attributes.
+    /// Pacemaker forgets the node's attributes.
     EraseAttributes,
     /// Only the CIB forgets the attributes, so that setting the same value again changes nothing.
     EraseFromCib,
+    /// Pacemaker takes the node's instance for unpromoted, as it can after `reload-agent`.
+    ForgetRole,
+    /// Pacemaker knows nothing of the node's instance until a probe returns.
+    ForgetHistory,
+    /// `crm_mon` shows wrong roles for a while.
+    WrongReport(Misreport),
+    /// The resource keeps running if the node is in maintenance.
+    StopServices(Services),
+    StartServices,
     /// The daemon misses the next order to follow a primary.
     DropOrder,
     /// Small packets pass, but neither a copy of the database nor a commit does.
@@ -176,6 +186,8 @@ pub(super) enum Kind {
     Misconfigure,
     /// Another program orders a primary to drop its role.
     DropRole,
+    /// An operator closes the node, and orders its daemon to drop its role.
+    Detach,
     /// The node and those of the set are put into maintenance.
     Maintain(Mask),
     /// Like `Maintain`, and also pauses the nodes' supervisors.
@@ -211,7 +223,9 @@ impl Schedule {
         // These openings are sequences that chance alone seldom finds. Their timing and the later
         // faults are random.
         let subset = rng.u8(..);
-        let opening: &[Fault] = match rng.u8(..19) {
+        let by_hand = [(); 3].map(|()| rng.choice([Detach, Restart, Restore, Crash]).unwrap());
+        let services = rng.choice([Services::Pacemaker, Services::PacemakerAndCorosync]).unwrap();
+        let opening: &[Fault] = match rng.u8(..24) {
             0 => &[(KillSupervisor, 0), (Reset, a), (PowerLoss, 0)],
             1 => &[(CutCorosync(!0, !0), 0), (Reset, a), (KillCorosync, 0)],
             2 => &[(Unplug, a), (Move, b), (Move, 0), (Crash, 0), (Disaster, a)],
@@ -223,6 +237,16 @@ impl Schedule {
             9 => &[(Pause(subset), b), (Pause(0), 0), (Restore, 0), (Manage(!0), 0)],
             10 => &[(Move, 0), (KillSupervisor, 0), (Restore, 0)],
             11 => &[(Pause(subset & !1), b), (Crash, 0)],
+            12 => &[(Pause(subset), 0), (ForgetRole, 0)],
+            13 => &[(Pause(subset), 0), (ForgetHistory, 0)],
+            14 => &[(Pause(subset), 0), (StopServices(services), 0), (StartServices, 0)],
+            15 | 16 => &[
+                (Pause(subset), 0),
+                (by_hand[0], a),
+                (by_hand[1], b),
+                (by_hand[2], 0),
+                (Manage(!0), 0),
+            ],
             _ => &[],
         };
         for fault in opening {
@@ -232,6 +256,9 @@ impl Schedule {
         for _ in 0..rng.u8(1..9) {
             let mut mask = || [0, !0, rng.u8(..)][rng.usize(..3)];
             let (to, from) = (mask(), mask());
+            let misreports =
+                [Misreport::Stale, Misreport::Unpromoted, Misreport::Stopped, Misreport::Missing];
+            let misreport = WrongReport(rng.choice(misreports).unwrap());
             #[rustfmt::skip]
             let kinds = [
                 PowerLoss, PowerLoss, Unplug, PowerOn, Blackout, Crash, Crash, Hang, Reset, Reset,
@@ -241,7 +268,8 @@ impl Schedule {
                 SwitchByHand, Disaster, Snapshot, RollBack, LoseTail, EraseAttributes, EraseFromCib,
                 DropOrder, ShrinkMtu, BreakOpening, LoadFirewall, EmptyDatabase, Ban, Ban, Clear,
                 CorruptCib, Misconfigure, Maintain(to), Pause(to), Pause(from), Manage(to), Restart,
-                Restore,
+                Restore, Detach, ForgetRole, ForgetHistory, misreport, misreport, misreport,
+                StopServices(services), StopServices(services), StartServices,
             ];
             faults.push((at, (rng.choice(kinds).unwrap(), rng.usize(..setup.nodes))));
             let longest = rng.choice([50, 600, 5000, 20_000]).unwrap();
@@ -332,6 +360,11 @@ impl World {
                 host.resource.warning.clear();
             }
             Kind::EraseFromCib => host.resource.score = None,
+            Kind::ForgetRole => host.resource.promoted &= host.resource.action.is_some(),
+            Kind::ForgetHistory => self.forget_history(node),
+            Kind::WrongReport(misreport) => self.misreport(node, misreport),
+            Kind::StopServices(services) => host.outside.stopped = Some(services),
+            Kind::StartServices => host.outside.stopped = None,
             Kind::DropOrder => host.outside.drops_order = true,
             Kind::ShrinkMtu => host.outside.small_mtu = true,
             Kind::BreakOpening => host.outside.cannot_open = true,
@@ -355,7 +388,8 @@ impl World {
                 }
             }
             Kind::Misconfigure => host.outside.misconfigured = true,
-            Kind::DropRole => {
+            Kind::DropRole | Kind::Detach => {
+                host.firewall_closed |= kind == Kind::Detach && self.setup.gate == Gate::Firewall;
                 host.daemon.iter_mut().for_each(|daemon| daemon.surprised_at = Some(self.now));
                 self.set_role(node, Role::None);
             }
@@ -437,7 +471,9 @@ impl World {
             outside.replication_cut != 0 || outside.small_mtu || outside.drops_order
         };
         let has_cuts = self.hosts.iter().any(|host| is_cut(&host.outside));
-        let is_managed = self.nodes().all(|other| self.is_managed(other));
+        let is_managed = self
+            .nodes()
+            .all(|other| self.is_managed(other) && self.hosts[other].outside.stopped.is_none());
         if !self.is_healthy() || !is_managed || has_cuts || self.primary() == Some(node) {
             return;
         }
@@ -463,6 +499,7 @@ impl World {
         self.nodes().for_each(|other| self.inject((Kind::Unplug, other)));
         self.inject((Kind::Online, node));
         self.inject((Kind::Manage(0), node));
+        self.inject((Kind::StartServices, node));
         self.inject((Kind::PowerOn, node));
         let corosync = self.hosts[node].corosync.as_mut().unwrap();
         (corosync.needs_one_vote, corosync.unclean) = (true, 0);

@@ -9,6 +9,7 @@ use corosync_cpg::Address;
 use super::confd::{Daemon, Data, Role};
 use super::corosync::Corosync;
 use super::database::Files;
+use super::forgetting::Services;
 use super::pacemaker::Resource;
 use super::world::{Mask, Time, World, members, name, number};
 use crate::daemon::{DaemonState, Mark};
@@ -87,8 +88,9 @@ pub(super) struct Outside {
     pub(super) corosync_cut: Mask,
     pub(super) replication_cut: Mask,
     pub(super) stays_off: bool,
-    /// Pacemaker has fenced the node, and expects it to leave the ring.
-    pub(super) fenced: bool,
+    /// Pacemaker expects the node to leave the ring: it was fenced, or has shut down.
+    pub(super) is_expected_down: bool,
+    pub(super) stopped: Option<Services>,
     pub(super) standby: bool,
     /// Pacemaker runs no action on the node.
     pub(super) maintenance: bool,
@@ -171,6 +173,7 @@ impl World {
         let host = &self.hosts[node];
         if host.marks.contains(&Mark::Active)
             && !host.outside.maintenance
+            && !host.resource.is_offline
             && !self.is_supervised(node)
         {
             self.note(format_args!("n{node} gets a new supervisor"));
@@ -243,6 +246,13 @@ impl World {
         };
         match action {
             Action::Run(task) => {
+                let claim = match &task {
+                    Task::Store(Stored { ledger: Some(ledger), .. }) => Some(ledger.clone()),
+                    _ => None,
+                };
+                let epoch = disk.stored.ledger.as_ref().map_or(0, |ledger| ledger.epoch);
+                let claim =
+                    claim.filter(|claim| claim.epoch > epoch && claim.is_led_by(&name(node)));
                 process.lanes.insert(task.lane(), id);
                 *task_counts.entry(task.name()).or_default() += 1;
                 let takes = match (&task, task.lane()) {
@@ -256,6 +266,7 @@ impl World {
                 };
                 let deadline = self.now + if task == Task::Launch { 40_000 } else { 5000 };
                 self.after(takes, move |world| world.complete(node, id, task, deadline));
+                claim.inspect(|claim| self.check_claim(node, claim));
             }
             Action::Cancel(lane) => _ = process.lanes.remove(&lane),
             Action::Mark(mark, true) => _ = marks.insert(mark),
@@ -280,7 +291,9 @@ impl World {
         if host.process.as_ref().is_none_or(|process| process.lanes.get(&lane) != Some(&id)) {
             return;
         }
+        let needs_pacemaker = matches!(lane, Lane::Cib | Lane::Attributes | Lane::Warning);
         let is_blocked = match (&task, &host.daemon) {
+            _ if host.resource.is_offline && needs_pacemaker => true,
             (Task::ReadCib { .. } | Task::ReadScore, _) => host.corosync.is_none(),
             _ if matches!(lane, Lane::Cib | Lane::Attributes) => self.ring(node).is_none(),
             (Task::Launch, None) => !self.setup.managed,
@@ -330,7 +343,7 @@ impl World {
                     true => "v1 epoch=1".parse().map(Some),
                     false => Ok(host.disk.cib.1.clone()),
                 };
-                return Ok(Output::Cib(ledger, with_status.then(|| self.cluster_status(node))));
+                return Ok(Output::Cib(ledger, self.cluster_status(node).filter(|_| with_status)));
             }
             (Task::WriteCib(ledger), _) => self.write_cib(node, Some(&ledger)),
             (Task::SetScore(score), _) => {

@@ -85,7 +85,7 @@ impl World {
     }
 
     #[track_caller]
-    fn expect_no_replicated_write_lost(mut self) {
+    pub(super) fn expect_no_replicated_write_lost(mut self) {
         self.finish();
         let lost = self.lost().filter(|write| write.by_primary && !write.at_risk).count();
         assert_eq!((lost, &self.violation), (0, &None), "{:?}", self.setup);
@@ -93,7 +93,7 @@ impl World {
 }
 
 /// Returns both durability modes, each with a managed and an unmanaged daemon.
-fn setups() -> impl Iterator<Item = Setup> {
+pub(super) fn setups() -> impl Iterator<Item = Setup> {
     BOTH_MODES.into_iter().flat_map(|setup| [true, false].map(|managed| Setup { managed, ..setup }))
 }
 
@@ -132,6 +132,61 @@ fn a_secondary_that_was_restored_in_a_pause_does_not_overwrite_one_that_was_paus
         (Manage(ALL), 0, 20_000),
     ];
     setups().for_each(|setup| after(setup, &faults).expect_no_replicated_write_lost());
+}
+
+#[test]
+fn an_operator_chooses_if_the_primary_has_lost_its_role_in_a_pause() {
+    for setup in setups() {
+        for of_secondaries in [Restart, Detach] {
+            for of_primary in sample(2, [Restart, Crash, Detach]) {
+                let faults = [
+                    (Pause(ALL), 0, 1000),
+                    (of_secondaries, 1, 0),
+                    (of_secondaries, 2, 4000),
+                    (of_primary, 0, 1000),
+                    (Manage(ALL), 0, 40_000),
+                ];
+                let mut world = after(setup, &faults);
+                assert_eq!(world.primary(), None, "{faults:?}, {setup:?}");
+                for host in &world.hosts {
+                    let warning = &host.resource.warning;
+                    assert!(warning.contains("choose with force-primary"), "{warning}");
+                }
+                world.expect(0, Request::Force("n0".into()), Code::Success, "");
+                world.finish();
+                assert_eq!(world.lost().filter(|write| write.by_primary).count(), 0);
+            }
+        }
+    }
+}
+
+#[test]
+fn the_choice_stays_open_when_the_primary_that_was_paused_goes_away() {
+    for last in [Standby, Unplug] {
+        let faults = [
+            (Pause(ALL), 0, 1000),
+            (Detach, 1, 0),
+            (Detach, 2, 4000),
+            (Restart, 0, 1000),
+            (Manage(ALL), 0, 20_000),
+            (last, 0, 60_000),
+        ];
+        assert_eq!(after(Setup::NORMAL, &faults).primary(), None, "{last:?}");
+    }
+}
+
+#[test]
+fn an_operator_chooses_between_paused_secondaries_if_their_primary_is_lost() {
+    let faults = [
+        (Pause(0), 2, 3000),
+        (Pause(ALL), 0, 1000),
+        (Detach, 1, 4000),
+        (Unplug, 0, 30_000),
+        (Manage(ALL), 0, 30_000),
+    ];
+    let mut world = after(Setup::NORMAL, &faults);
+    assert_eq!(world.primary(), None);
+    world.expect(1, Request::Probe, Code::Degraded, "choose with force-primary");
 }
 
 #[test]
@@ -236,6 +291,9 @@ fn the_only_node_in_sync_is_promoted_when_its_maintenance_ends() {
     }
     world.run(60_000);
     assert_eq!(world.primary(), None);
+    world.check_liveness();
+    assert_eq!(world.violation, None);
+    assert!(world.hosts[1].resource.warning.contains("end its maintenance"));
     world.inject((Manage(0), 0));
     world.run(60_000);
     assert_eq!(world.primary(), Some(0));

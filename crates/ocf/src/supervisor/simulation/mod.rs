@@ -10,6 +10,7 @@ mod confd;
 mod corosync;
 mod database;
 mod faults;
+mod forgetting;
 mod host;
 mod maintenance;
 mod on_fail;

@@ -20,6 +20,10 @@ pub(super) struct Resource {
     pub(super) started: bool,
     pub(super) promoted: bool,
     pub(super) failed: bool,
+    /// Pacemaker has been stopped on the node.
+    pub(super) is_offline: bool,
+    /// When the probe returns, if Pacemaker has no history of the node.
+    pub(super) probe_at: Option<Time>,
     pub(super) fail_count: usize,
     /// The `on-fail` policies of the node's failed actions. They apply until a cleanup.
     pub(super) sanctions: Vec<OnFail>,
@@ -52,24 +56,31 @@ impl World {
         host.resource.published = host.disk.stored.clone().report(&name(node), host.disk.position);
     }
 
-    pub(super) fn cluster_status(&self, node: usize) -> ClusterStatus {
+    pub(super) fn cluster_status(&self, node: usize) -> Option<ClusterStatus> {
         let corosync = self.hosts[node].corosync.unwrap();
+        let instances = self.reported_instances()?;
         // A node that has died counts as running until the ring says otherwise.
-        let is_active =
-            |member: &usize| self.hosts[*member].resource.started || self.ring(node).is_none();
-        let active = members(corosync.ring).filter(is_active).chain(members(corosync.unclean));
+        let is_active = |member: &usize| instances[*member].started || self.ring(node).is_none();
+        let listed = self.listed_nodes(corosync.ring);
+        let active = members(listed).filter(is_active).chain(members(corosync.unclean));
         let published = members(corosync.ring)
             .filter_map(|member| self.hosts[member].resource.published.clone());
         let is_unattended = |member: &usize| {
-            let resource = &self.hosts[*member].resource;
-            resource.started && !resource.promoted && !self.is_managed(*member)
+            let instance = instances[*member];
+            instance.started && !instance.promoted && !self.is_managed(*member)
         };
-        ClusterStatus {
+        Some(ClusterStatus {
             active: active.map(name).collect(),
-            unattended: members(corosync.ring).filter(is_unattended).map(name).collect(),
+            unattended: members(listed).filter(is_unattended).map(name).collect(),
             published: published.collect(),
             unmanaged: false,
-        }
+        })
+    }
+
+    /// The nodes whose history Pacemaker has: those in the ring, and those that left it in order.
+    fn listed_nodes(&self, ring: Mask) -> Mask {
+        let offline = self.nodes().filter(|node| self.hosts[*node].resource.is_offline);
+        offline.fold(ring, |all, node| all | (1 << node))
     }
 
     pub(super) fn schedule_actions(&mut self) {
@@ -82,10 +93,12 @@ impl World {
                 self.run_service(node);
             }
             self.collect_result(node);
+            self.run_services(node);
+            let is_online = |member: &usize| !self.hosts[*member].resource.is_offline;
             let Some(ring) = self.ring(node).filter(|_| !self.is_held) else { continue };
             if self.is_monitor_due(node, ring) {
                 self.begin(node, Request::Monitor);
-            } else if members(ring).next() == Some(node) {
+            } else if members(ring).find(is_online) == Some(node) {
                 self.transition(node, ring);
             }
         }
@@ -98,6 +111,7 @@ impl World {
             |node: usize| matches!(self.hosts[node].resource.action, Some((Request::Monitor, ..)));
         host.resource.started
             && self.is_managed(node)
+            && !host.resource.is_offline
             && host.resource.monitor_at.is_some_and(|at| at <= self.now)
             && host.outside.busy_until <= self.now
             && host.resource.action.is_none()
@@ -121,11 +135,12 @@ impl World {
             let keeps_running = self.setup.no_quorum != NoQuorum::Stop && resource(node).started;
             !(corosync.quorate || keeps_running)
                 || self.hosts[*node].outside.standby
+                || self.hosts[*node].outside.stopped.is_some()
                 || self.is_stopped_by_failure(*node, ring)
         };
         let must_stop =
             |node: &usize| resource(node).started && (is_banned(node) || resource(node).failed);
-        let candidates = members(ring).filter(|node| {
+        let candidates = members(self.listed_nodes(ring)).filter(|node| {
             // An unmanaged primary keeps its place only as long as no other node is preferred.
             if !self.is_managed(*node) {
                 return resource(node).promoted;
@@ -142,7 +157,11 @@ impl World {
             let size = self.hosts[*node].disk.data.len();
             (self.preferred == Some(*node), resource(node).promoted, Reverse(size))
         });
-        let managed = members(ring).filter(|node| self.is_managed(*node));
+        let managed = members(ring).filter(|node| {
+            self.is_managed(*node)
+                && !resource(node).is_offline
+                && resource(node).probe_at.is_none()
+        });
         let all =
             |condition: &dyn Fn(&usize) -> bool| Vec::from_iter(managed.clone().filter(condition));
         let must_demote = |node: &usize| {
@@ -168,7 +187,7 @@ impl World {
     pub(super) fn fence(&mut self, coordinator: usize, victim: usize) {
         self.note(format_args!("n{coordinator} fences n{victim}"));
         self.power_off(victim);
-        self.hosts[victim].outside.fenced = true;
+        self.hosts[victim].outside.is_expected_down = true;
         self.after(1000..12_000, move |world| world.power_on(victim));
         for node in members(self.ring(coordinator).unwrap_or(0)) {
             self.hosts[node].corosync.as_mut().unwrap().unclean &= !(1 << victim);
@@ -180,7 +199,7 @@ impl World {
     fn notify_stopped(&mut self, coordinator: usize, stopped: usize) {
         let ring = self.ring(coordinator).filter(|_| self.rng.u8(..4) > 0);
         for node in members(ring.unwrap_or(0) & !(1 << stopped)) {
-            if !self.is_managed(node) {
+            if !self.is_managed(node) || self.hosts[node].resource.is_offline {
                 continue;
             }
             let id = self.id();
@@ -193,7 +212,15 @@ impl World {
         if request != Request::Monitor {
             self.note(format_args!("Pacemaker: {request} n{node}"));
         }
+        if request == Request::Promote {
+            self.note_promotion_request(node);
+        }
         if request == Request::Start {
+            // A probe has found no daemon, so no `stop` has cleaned up.
+            if self.hosts[node].marks.contains(&Mark::Active) {
+                self.shut_down(node);
+                self.hosts[node].marks.retain(|mark| *mark == Mark::CannotOpen);
+            }
             let host = &mut self.hosts[node];
             host.marks.insert(Mark::Active);
             if self.setup.managed || host.daemon.is_none() {

@@ -11,6 +11,7 @@ use super::checker::Checker;
 use super::confd::Connection;
 use super::database::scratch_directory;
 use super::faults::{Fault, Schedule, Setup};
+use super::forgetting::WrongRoles;
 use super::host::Host;
 use crate::supervisor::timers::Now;
 
@@ -39,6 +40,7 @@ pub(super) struct World {
     /// Pacemaker runs no action, so that a test can send requests in its place.
     pub(super) is_held: bool,
     pub(super) preferred: Option<usize>,
+    pub(super) wrong_roles: Option<WrongRoles>,
     pub(super) log: Vec<String>,
     pub(super) violation: Option<String>,
     pub(super) scratch: TempDir,
@@ -71,6 +73,7 @@ impl World {
             next_rings: None,
             is_held: false,
             preferred: None,
+            wrong_roles: None,
             log: Vec::new(),
             violation: None,
             scratch: scratch_directory(),
