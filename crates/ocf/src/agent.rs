@@ -13,8 +13,9 @@ use crate::ledger::Names;
 use crate::log::Log;
 use crate::notification::Duty;
 use crate::outcome::{Code, Outcome};
-use crate::pacemaker::{self, Pacemaker};
-use crate::store::Store;
+use crate::pacemaker::{self, ClusterStatus, Pacemaker};
+use crate::report::{Position, Report};
+use crate::store::{Store, Stored};
 use crate::supervisor::{Request, SupervisorClient, topology};
 
 /// A supervisor that takes longer over what it answers at once is hung.
@@ -50,6 +51,10 @@ impl Agent {
     pub(crate) async fn run(&self, action: &str) -> Result<Outcome, Error> {
         let directory = &self.environment.run_directory;
         fs::create_dir_all(directory).map_err(Error::file(directory))?;
+        if self.has(Mark::Paused) {
+            // An older agent may have begun the pause.
+            self.warn(self.store.record_pause(&self.environment.node));
+        }
         match action {
             "start" => return self.start().await,
             "monitor" | "status" => return self.monitor().await,
@@ -153,7 +158,7 @@ impl Agent {
         if has_kept_running {
             self.warn(self.record_final_position());
         }
-        let (published, cleared) = tokio::join!(self.publish(), self.clear_warning());
+        let (published, cleared) = tokio::join!(self.publish(Stored::report), self.clear_warning());
         self.warn(published.and(cleared));
         let _missing = fs::remove_dir_all(&self.environment.run_directory);
         Ok(())
@@ -241,7 +246,7 @@ impl Agent {
             return Ok(self.probe().await);
         }
         if self.is_paused().await || !(self.has(Mark::Active) || self.adopt().await?) {
-            return Ok(self.observe().await);
+            return Ok(self.outcome_of(self.poll().await));
         }
         if self.environment.is_notified {
             self.daemon.marks.clear(Mark::Unnotified);
@@ -253,25 +258,34 @@ impl Agent {
 
     /// A monitor that is not recurring starts nothing.
     async fn probe(&self) -> Outcome {
-        let answer = self.supervisor.ask(&Request::Probe, self.remaining() / 2).await;
-        if !self.has(Mark::Active) || (self.has(Mark::Paused) && answer == Err(NoAnswer::Missing)) {
-            self.warn(self.publish().await);
+        let silence = match self.supervisor.ask(&Request::Probe, self.remaining() / 2).await {
+            Ok(outcome) => return outcome,
+            Err(silence) => silence,
+        };
+        let state = self.poll().await;
+        let is_paused = self.has(Mark::Paused) && silence == NoAnswer::Missing;
+        if is_paused || !self.has(Mark::Active) {
+            let may_take_writes = match state {
+                DaemonState::Gone => false,
+                DaemonState::Primary(_) | DaemonState::Silent => true,
+                // Nothing closes a paused node.
+                _ => is_paused,
+            };
+            let report = if may_take_writes { Stored::unchecked_report } else { Stored::report };
+            self.warn(self.publish(report).await);
             if self.store.load().is_ok_and(|stored| stored.ledger.is_some()) {
                 // A probe follows a restart of Pacemaker, after which the CIB may lack the report.
                 self.warn(pacemaker::refresh().await);
             }
         }
-        match answer {
-            Ok(outcome) => outcome,
-            Err(_) => self.observe().await,
-        }
+        self.outcome_of(state)
     }
 
     /// The result of a monitor without a supervisor. With `mode=roles`, a daemon that the agent has
     /// not taken over counts only if it is primary or does not answer.
-    async fn observe(&self) -> Outcome {
+    fn outcome_of(&self, state: DaemonState) -> Outcome {
         let is_active = self.has(Mark::Active);
-        match self.poll().await {
+        match state {
             DaemonState::Gone => Code::NotRunning.into(),
             DaemonState::Primary(_) => Code::Promoted.into(),
             state if state.is_running() && is_active => Code::Success.into(),
@@ -323,7 +337,9 @@ impl Agent {
 
     /// A pause lasts for as long as Pacemaker does not manage the resource.
     async fn is_paused(&self) -> bool {
-        self.has(Mark::Paused) && self.pacemaker.status().await.is_some_and(|it| it.unmanaged)
+        let is_unmanaged =
+            |status: ClusterStatus| status.unmanaged.contains(&self.environment.node);
+        self.has(Mark::Paused) && self.pacemaker.status().await.is_some_and(is_unmanaged)
     }
 
     async fn ask(&self, request: &Request, limit: Duration) -> Result<Outcome, Error> {
@@ -358,8 +374,15 @@ impl Agent {
     }
 
     /// Tells the other nodes what this one has stored, while it has no supervisor to do so.
-    async fn publish(&self) -> Result<(), Error> {
-        self.pacemaker.publish_stored(&self.store).await
+    async fn publish(
+        &self,
+        report: fn(Stored, &str, Position) -> Option<Report>,
+    ) -> Result<(), Error> {
+        let stored = self.store.load()?;
+        if stored.ledger.is_none() {
+            return Ok(());
+        }
+        self.pacemaker.publish(report(stored, &self.environment.node, self.store.position())).await
     }
 
     async fn poll(&self) -> DaemonState {

@@ -19,7 +19,7 @@ pub(crate) struct Notification {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) enum Duty {
     /// Another node is about to be promoted, and Pacemaker does not know this one as primary: to drop
-    /// that role if it has it. Pacemaker forgets the role between `reload-agent` and the next monitor.
+    /// that role if it has it. Pacemaker can forget the role after `reload-agent`.
     Yield,
     /// Another node has become primary: to follow it, before Pacemaker goes on.
     Settle,

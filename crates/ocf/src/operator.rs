@@ -15,7 +15,7 @@ use crate::firewall::{self, Ports};
 use crate::flavour::Flavour;
 use crate::inspection::inspect;
 use crate::outcome::Code;
-use crate::pacemaker::Pacemaker;
+use crate::pacemaker::{self, Pacemaker};
 use crate::store::Store;
 use crate::supervisor::{Request, SupervisorClient};
 
@@ -134,10 +134,20 @@ async fn pause(resource: &str) -> Result<(), Error> {
     if !is_started(resource) {
         return supervisor.kill().await;
     }
+    let node = node_name(&supervisor).await;
     Marks::new(&directory).set(Mark::Paused)?;
     supervisor.kill().await?;
-    // Pacemaker may be stopped for the maintenance. Its next probe then leaves the report.
-    if let Err(error) = leave_report(resource).await {
+    // Pacemaker may be stopped for the maintenance. Its next probe then does the rest.
+    let store = Store::new(resource);
+    let told = match node {
+        Ok(node) => {
+            store.record_pause(&node)?;
+            let report = store.load()?.unchecked_report(&node, store.position());
+            Pacemaker::on_node(resource, &node).publish(report).await
+        }
+        Err(error) => Err(error),
+    };
+    if let Err(error) = told {
         eprintln!(
             "warning: the other nodes may wait for this one, since they were not told: {error}"
         );
@@ -145,8 +155,15 @@ async fn pause(resource: &str) -> Result<(), Error> {
     Ok(())
 }
 
-async fn leave_report(resource: &str) -> Result<(), Error> {
-    Pacemaker::on_this_node(resource).await?.publish_stored(&Store::new(resource)).await
+/// Asks Pacemaker, or the supervisor if Pacemaker is stopped.
+async fn node_name(supervisor: &SupervisorClient) -> Result<String, Error> {
+    let error = match pacemaker::node_name().await {
+        Ok(name) => return Ok(name),
+        Err(error) => error,
+    };
+    let answer = supervisor.ask(&Request::Describe, LIMIT).await.ok();
+    let status = answer.and_then(|outcome| serde_json::from_str::<Value>(&outcome.reason).ok());
+    status.and_then(|status| Some(status["node"].as_str()?.to_owned())).ok_or(error)
 }
 
 async fn close(resource: &str, ports: &Ports) -> Result<(), Error> {

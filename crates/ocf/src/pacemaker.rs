@@ -1,8 +1,10 @@
 //! What is asked of Pacemaker, through its command-line tools.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+use chrono::{DateTime, FixedOffset};
 use roxmltree::{Document, Node};
 
 use crate::command;
@@ -10,7 +12,6 @@ use crate::environment::{Environment, boolean};
 use crate::error::Error;
 use crate::ledger::{Ledger, Names};
 use crate::report::Report;
-use crate::store::Store;
 
 /// A tool that takes longer is waiting for a cluster that does not answer.
 const LIMIT: Duration = Duration::from_secs(10);
@@ -42,7 +43,10 @@ impl fmt::Display for Score {
     }
 }
 
-/// What `crm_mon` says about the resource.
+/// What `crm_mon` says about the resource and the nodes.
+///
+/// Pacemaker forgets where the resource runs, and in which role. `active` and `unattended` can
+/// therefore be wrong, and never show that a primary has stopped.
 #[derive(Debug, Default)]
 pub(crate) struct ClusterStatus {
     /// The nodes on which it may be running, including all that await fencing.
@@ -51,8 +55,12 @@ pub(crate) struct ClusterStatus {
     pub(crate) unattended: Names,
     /// The reports that probes, stops and pauses have left in node attributes.
     pub(crate) published: Vec<Report>,
-    /// Pacemaker does not manage it on this node.
-    pub(crate) unmanaged: bool,
+    /// The nodes that are in the cluster, or have left it and await fencing.
+    pub(crate) present: Names,
+    /// The nodes on which Pacemaker does not manage it, unless they await fencing.
+    pub(crate) unmanaged: Names,
+    /// When each node was last fenced, since the Unix epoch.
+    pub(crate) fenced: BTreeMap<String, Duration>,
 }
 
 /// A resource on this node.
@@ -67,10 +75,9 @@ impl Pacemaker {
         Self { resource: environment.resource.clone(), node: environment.node.clone() }
     }
 
-    /// For a command that an operator runs, which is not told the node's name.
-    pub(crate) async fn on_this_node(resource: &str) -> Result<Self, Error> {
-        let node = run(&["crm_node", "--name"], LIMIT).await?;
-        Ok(Self { resource: resource.to_owned(), node })
+    /// For a command that an operator runs, which has no environment of Pacemaker's.
+    pub(crate) fn on_node(resource: &str, node: &str) -> Self {
+        Self { resource: resource.to_owned(), node: node.to_owned() }
     }
 
     pub(crate) async fn ledger(&self) -> Result<Option<Ledger>, Error> {
@@ -121,14 +128,6 @@ impl Pacemaker {
         run(&words, SHORT_LIMIT).await.map(drop)
     }
 
-    /// Publishes what the node has stored, if it has a ledger.
-    pub(crate) async fn publish_stored(&self, store: &Store) -> Result<(), Error> {
-        match store.load()?.report(&self.node, store.position()) {
-            Some(report) => self.publish(Some(report)).await,
-            None => Ok(()),
-        }
-    }
-
     /// Shows a warning among this node's attributes, or removes it if `text` is empty.
     pub(crate) async fn set_warning(&self, text: &str) -> Result<(), Error> {
         let change = match attribute_value(text) {
@@ -156,28 +155,52 @@ impl Pacemaker {
         let document = Document::parse(xml).ok()?;
         let all = |tag: &'static str| document.descendants().filter(move |it| it.has_tag_name(tag));
         let name = |element: Node<'_, '_>| element.attribute("name").map(str::to_owned);
-        let unclean = all("nodes").next()?.children();
-        let unclean = unclean.filter(|node| node.attribute("unclean") == Some("true"));
-        let unclean: Names = unclean.filter_map(name).collect();
-        let mut status = ClusterStatus { active: unclean.clone(), ..ClusterStatus::default() };
-        for instance in all("resource") {
-            if instance.attribute("id").and_then(|id| id.split(':').next()) == Some(&self.resource)
-            {
-                let nodes: Names = instance.children().filter_map(name).collect();
-                let is_unmanaged = instance.attribute("managed") == Some("false");
-                status.unmanaged |= is_unmanaged && nodes.contains(&self.node);
-                if is_unmanaged
-                    && matches!(instance.attribute("role"), Some("Unpromoted" | "Slave"))
-                {
-                    status.unattended.extend(nodes.difference(&unclean).cloned());
+        let nodes = all("nodes").next()?.children();
+        let nodes_with = |flag: &str| -> Names {
+            let flagged = nodes.clone().filter(|node| node.attribute(flag) == Some("true"));
+            flagged.filter_map(name).collect()
+        };
+        let unclean = nodes_with("unclean");
+        let mut status = ClusterStatus {
+            active: unclean.clone(),
+            present: &nodes_with("online") | &unclean,
+            unmanaged: &nodes_with("maintenance") - &unclean,
+            ..ClusterStatus::default()
+        };
+        let is_ours = |instance: &Node<'_, '_>| {
+            instance.attribute("id").and_then(|id| id.split(':').next()) == Some(&self.resource)
+        };
+        for instance in all("resource").filter(is_ours) {
+            let hosts: Names = instance.children().filter_map(name).collect();
+            if instance.attribute("managed") == Some("false") {
+                // A stopped instance is unmanaged only if the whole resource is.
+                let everywhere = || nodes.clone().filter_map(name).collect();
+                let unmanaged = if hosts.is_empty() { everywhere() } else { hosts.clone() };
+                status.unmanaged.extend(&unmanaged - &unclean);
+                if matches!(instance.attribute("role"), Some("Unpromoted" | "Slave")) {
+                    status.unattended.extend(&hosts - &unclean);
                 }
-                status.active.extend(nodes);
             }
+            status.active.extend(hosts);
+        }
+        for (node, time) in all("fence_event").filter_map(fencing) {
+            let latest = status.fenced.entry(node).or_default();
+            *latest = time.max(*latest);
         }
         let ours = all("attribute").filter(|it| name(*it) == Some(self.attribute()));
         status.published = ours.filter_map(|it| Report::parse(it.attribute("value")?)).collect();
         Some(status)
     }
+}
+
+/// The node that an event has fenced, and when.
+fn fencing(event: Node<'_, '_>) -> Option<(String, Duration)> {
+    if event.attribute("status")? != "success" || event.attribute("action")? == "on" {
+        return None;
+    }
+    let completed: DateTime<FixedOffset> = event.attribute("completed")?.parse().ok()?;
+    let time = Duration::from_millis(completed.timestamp_millis().try_into().ok()?);
+    Some((event.attribute("target")?.to_owned(), time))
 }
 
 /// Makes foreign text fit for the CIB, which is XML, and for the terminal of `crm_mon`.
@@ -187,6 +210,11 @@ fn attribute_value(text: &str) -> String {
         _ => '?',
     };
     text.chars().take(WARNING_LIMIT).map(printable).collect()
+}
+
+/// This node's name in Pacemaker.
+pub(crate) async fn node_name() -> Result<String, Error> {
+    run(&["crm_node", "--name"], LIMIT).await
 }
 
 /// Has all node attributes written to the CIB. Setting one to the value that it has does not.
@@ -254,9 +282,37 @@ mod tests {
         </pacemaker-result>"#;
         let pacemaker = Pacemaker { resource: "app".into(), node: "n1".into() };
         let status = pacemaker.parse_status(xml).unwrap();
-        assert!(status.active.iter().eq(["n1", "n2"]) && status.unmanaged);
+        assert!(status.active.iter().eq(["n1", "n2"]) && status.unmanaged.iter().eq(["n1"]));
         assert_eq!(status.published[0].node, "n3");
         assert!(pacemaker.parse_status("<pacemaker-result/>").is_none());
+    }
+
+    #[test]
+    fn membership_maintenance_and_fencing_are_read_without_the_roles() {
+        let xml = r#"<pacemaker-result>
+            <nodes>
+              <node name="n1" online="true" pending="true" maintenance="false" unclean="false"/>
+              <node name="n2" online="false" maintenance="true" unclean="false"/>
+              <node name="n3" online="false" maintenance="true" unclean="true"/>
+            </nodes>
+            <resources><resource id="app" role="Stopped" managed="true"/></resources>
+            <fence_history>
+              <fence_event action="reboot" target="n1" status="success" completed="1970-01-01 00:00:18Z"/>
+              <fence_event action="off" target="n1" status="success" completed="1970-01-01 00:00:07Z"/>
+              <fence_event action="off" target="n2" status="success" completed="1970-01-01 02:00:05.250000 +02:00"/>
+              <fence_event action="on" target="n3" status="success" completed="1970-01-01 00:00:09Z"/>
+              <fence_event action="reboot" target="n3" status="failed" completed="1970-01-01 00:00:09Z"/>
+              <fence_event action="reboot" target="n3" status="pending"/>
+            </fence_history>
+        </pacemaker-result>"#;
+        let pacemaker = Pacemaker::on_node("app", "n1");
+        let status = pacemaker.parse_status(xml).unwrap();
+        assert!(status.present.iter().eq(["n1", "n3"]) && status.unmanaged.iter().eq(["n2"]));
+        let fenced = status.fenced.iter().map(|(node, time)| (node.as_str(), time.as_millis()));
+        assert_eq!(Vec::from_iter(fenced), [("n1", 18_000), ("n2", 5250)]);
+
+        let unmanaged = xml.replace(r#"managed="true""#, r#"managed="false""#);
+        assert!(pacemaker.parse_status(&unmanaged).unwrap().unmanaged.iter().eq(["n1", "n2"]));
     }
 
     #[test]

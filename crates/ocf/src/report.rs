@@ -88,6 +88,21 @@ impl Position {
         Self { epoch, until: u64::MAX }
     }
 
+    /// Of a primary that was paused. Nobody has seen until when it took writes, or which secondaries
+    /// have them. Older agents take it for a late position.
+    pub(crate) fn unknown(epoch: u64) -> Self {
+        Self { epoch, until: u64::MAX - 1 }
+    }
+
+    pub(crate) fn is_unknown(self) -> bool {
+        self == Self::unknown(self.epoch)
+    }
+
+    /// The time since the Unix epoch.
+    pub(crate) fn time(self) -> Duration {
+        Duration::from_millis(self.until)
+    }
+
     pub(crate) fn milliseconds(time: Duration) -> u64 {
         time.as_millis().try_into().unwrap_or(u64::MAX)
     }
@@ -116,6 +131,16 @@ impl Report {
     pub(crate) fn leads(&self) -> Option<&Ledger> {
         let is_primary = self.role == Role::Primary && !self.says(|it| it.outdated);
         self.ledger.as_ref().filter(|ledger| is_primary && ledger.is_led_by(&self.node))
+    }
+
+    /// Whether a supervisor's report says that the node takes no writes.
+    pub(crate) fn is_closed(&self) -> bool {
+        match self.role {
+            Role::Primary => false,
+            Role::Secondary(_) => true,
+            // A daemon without a role takes writes until its node is closed.
+            Role::None => !self.says(|details| !details.closed),
+        }
     }
 
     pub(crate) fn followed(&self) -> Position {

@@ -67,7 +67,25 @@ impl Stored {
         }
     }
 
-    /// The report of a node on which the resource is stopped or paused.
+    /// The position of a node that is paused. That of a primary becomes unknown.
+    pub(crate) fn paused_position(&self, node: &str, position: Position) -> Position {
+        match &self.ledger {
+            Some(ledger) if position == Position::end_of(ledger.epoch) => position,
+            Some(ledger) if ledger.is_led_by(node) && position.is_of(Some(ledger)) => {
+                Position::unknown(ledger.epoch)
+            }
+            _ => position,
+        }
+    }
+
+    /// The report of a node whose daemon may take writes. The primary leaves none, because its report
+    /// is the evidence that allows another node's promotion.
+    pub(crate) fn unchecked_report(self, node: &str, followed: Position) -> Option<Report> {
+        let is_primary = self.ledger.as_ref()?.is_led_by(node);
+        self.report(node, followed).filter(|_| !is_primary)
+    }
+
+    /// The report of a node without a supervisor, whose daemon was seen to take no writes.
     pub(crate) fn report(self, node: &str, followed: Position) -> Option<Report> {
         let Self { ledger, outdated, learner, .. } = self;
         Some(Report {
@@ -146,6 +164,16 @@ impl Store {
         let text = format!("{:<63}\n", serde_json::json!(position).to_string());
         let file = OpenOptions::new().write(true).create(true).truncate(false).open(path);
         let _lost = file.and_then(|mut file| file.write_all(text.as_bytes()));
+    }
+
+    /// Records [`Stored::paused_position`]. It is synced, since its loss could lose writes.
+    pub(crate) fn record_pause(&self, node: &str) -> Result<(), Error> {
+        let recorded = self.position();
+        let position = self.load()?.paused_position(node, recorded);
+        if position == recorded {
+            return Ok(());
+        }
+        files::write_json(&self.0.join("position"), &position)
     }
 
     fn identity(&self) -> Result<Option<Identity>, Error> {

@@ -76,6 +76,8 @@ pub(super) enum Timer {
     /// Time for Pacemaker to recover from a failure that an action has returned. Another failure
     /// in that time is not reported.
     Recovery,
+    /// Time for Pacemaker to restart a failed daemon, before the wait for that is reported.
+    Restart,
     /// Time for Pacemaker to promote an eligible node, before the lack of a primary is reported.
     Vacancy,
     /// Delay before a strict cluster's lack of a spare node is reported.
@@ -109,7 +111,7 @@ impl Timer {
             Self::ScoreLost => 4,
             Self::Heartbeat | Self::Monitor | Self::JoinWait | Self::Promotion => 5,
             Self::Takeover | Self::Handover | Self::Unlisted => 5,
-            Self::Redundancy | Self::Vacancy | Self::Spare | Self::Opening => 8,
+            Self::Redundancy | Self::Restart | Self::Vacancy | Self::Spare | Self::Opening => 8,
             Self::Stop | Self::ReadScore | Self::Recovery | Self::Order => 10,
             Self::Inspection | Self::Reminder => 10,
             Self::Merging => 20,

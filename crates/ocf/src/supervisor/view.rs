@@ -38,6 +38,10 @@ pub(super) struct View {
     pub(super) primary: Primary,
     pub(super) secondary: Secondary,
     pub(super) cluster: Cluster,
+    /// A time at which the ledger's epoch had begun, since the Unix epoch.
+    pub(super) epoch_seen_at: Duration,
+    /// The epoch of a primary whose supervisor has last reported that it takes no writes.
+    pub(super) closed_epoch: Option<u64>,
     /// The promotion score that was last set.
     pub(super) score: Option<Score>,
     pub(super) readback: Readback,
@@ -291,8 +295,12 @@ impl View {
 
     /// The peer that is primary according to both the ledger and its own report.
     pub(super) fn leader(&self) -> Option<&Report> {
-        let peer = self.cluster.peer(self.ledger()?.primary.as_deref()?)?;
-        peer.leads().map(|_| peer)
+        self.named_peer().filter(|peer| peer.leads().is_some())
+    }
+
+    /// The peer that the ledger names as the primary, whatever its role.
+    pub(super) fn named_peer(&self) -> Option<&Report> {
+        self.cluster.peer(self.ledger()?.primary.as_deref()?)
     }
 
     pub(super) fn other_primary(&self) -> Option<&Report> {

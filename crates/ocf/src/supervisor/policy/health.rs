@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use super::northbound::{self, Access};
-use super::{agreement, primary, promotion, secondary};
+use super::promotion::{self, Refusal};
+use super::{agreement, primary, secondary};
 use crate::daemon::{DaemonState, Mark};
 use crate::outcome::{Code, Outcome};
 use crate::report::Report;
@@ -17,6 +18,9 @@ const TIME_TO_CLOSE: Duration = Duration::from_millis(500);
 const UNVERIFIED_RULES: &str = "the firewall rules cannot be applied again";
 
 const COPY_REMEDY: &str = "check its disk and the network's MTU";
+
+const NOT_RESTARTED: &str = "cannot promote: the daemon of this in-sync node has failed, and is not \
+                             restarted: end its maintenance";
 
 const LOST_ROLE: &str = "the daemon has lost the primary role without a demotion: it was \
                          restarted, or another program has changed its role";
@@ -55,8 +59,17 @@ pub(in crate::supervisor) fn monitor(view: &View) -> Outcome {
 pub(in crate::supervisor) fn warning(view: &View) -> String {
     match monitor(view) {
         Outcome { code: Code::Degraded | Code::DegradedPromoted, reason } => reason,
+        _ if is_restart_overdue(view) => NOT_RESTARTED.to_owned(),
         _ => view.remark.clone().unwrap_or_default(),
     }
+}
+
+/// Whether no node is primary, and Pacemaker leaves the failed daemon of this in-sync node alone.
+fn is_restart_overdue(view: &View) -> bool {
+    view.timers.has_expired(Timer::Restart)
+        && view.is_listed()
+        && view.other_primary().is_none()
+        && view.misses_supervisor() != Some(true)
 }
 
 /// A failure that only Pacemaker can recover from.
@@ -192,6 +205,9 @@ fn of_follower(view: &View) -> Option<String> {
         return Some(format!("the database has another history than the primary's: {remedy}"));
     }
     let Some(leader) = view.leader() else {
+        if let Some(node) = promotion::possibly_open_primary(view).filter(|_| view.is_promoting()) {
+            return Some(format!("cannot promote: {}", Refusal::PossiblyOpen(node)));
+        }
         if let Some(node) = promotion::unheard_rival(view).filter(|_| view.is_promoting()) {
             let remedy = "check that node, and end its maintenance";
             return Some(format!("cannot promote: {node} has no supervisor: {remedy}"));

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::agreement::{self, Headcount};
 use crate::daemon::Mark;
 use crate::ledger::Ledger;
-use crate::pacemaker::Score;
+use crate::pacemaker::{ClusterStatus, Score};
 use crate::report::{Position, Report, Role};
 use crate::supervisor::timers::Timer;
 use crate::supervisor::view::View;
@@ -47,12 +47,19 @@ pub(in crate::supervisor) enum Refusal<'a> {
          force-primary"
     )]
     Unattended(&'a str),
+    #[error(
+        "after a pause, it is unknown whether {0} has newer data: check both databases, and choose \
+         with force-primary"
+    )]
+    Incomparable(&'a str),
     #[error("the database of {0} was newer when it was last seen: start it, or run force-primary")]
     WasBehind(&'a str),
     #[error("the in-sync record in the CIB is malformed: start all nodes, or run force-primary")]
     Malformed,
     #[error("{0} is primary")]
     OtherPrimary(&'a str),
+    #[error("{0} may still be primary: end its maintenance, start the resource there, or fence it")]
+    PossiblyOpen(&'a str),
     #[error("the partition has no quorum, or corosync does not answer")]
     NoQuorum,
     #[error("the CIB or another node's report has not been read")]
@@ -76,7 +83,55 @@ pub(in crate::supervisor) fn may_lead(view: &View) -> Result<(), Refusal<'_>> {
     if !view.cluster.is_quorate() {
         return Err(Refusal::NoQuorum);
     }
-    view.other_primary().map_or(Ok(()), |peer| Err(Refusal::OtherPrimary(&peer.node)))
+    if let Some(peer) = view.other_primary() {
+        return Err(Refusal::OtherPrimary(&peer.node));
+    }
+    possibly_open_primary(view).map_or(Ok(()), |node| Err(Refusal::PossiblyOpen(node)))
+}
+
+/// The primary that the ledger names, unless there is evidence that it takes no writes. No other
+/// node becomes primary without that evidence.
+///
+/// Either the agent on that node has looked at its daemon and said so, or the node has left the
+/// cluster and cannot be running the daemon. Where Pacemaker believes the resource to run can only
+/// add a wait.
+pub(in crate::supervisor) fn possibly_open_primary(view: &View) -> Option<&String> {
+    let ledger = view.ledger()?;
+    let node = ledger.primary.as_ref().filter(|node| **node != view.me)?;
+    let cluster = &view.cluster;
+    if let Some(peer) = cluster.peer(node) {
+        return (!peer.is_closed()).then_some(node);
+    }
+    let Some(status) = &cluster.status else {
+        let was_removed = 1 + cluster.peers().count() >= cluster.size();
+        return (!was_removed).then_some(node);
+    };
+
+    // Its supervisor has said so, to this supervisor or in a handover that the position records.
+    let has_closed =
+        view.closed_epoch == Some(ledger.epoch) || view.position == Position::end_of(ledger.epoch);
+    // A stop or a probe has said so. A report of another epoch may date from a pause as a secondary.
+    let is_of_epoch = |theirs: &Ledger| theirs.epoch == ledger.epoch && theirs.is_led_by(node);
+    let mut reports = status.published.iter().filter(|report| report.node == *node);
+    let has_stopped = cluster.stopped.contains(node)
+        || reports.any(|report| report.ledger.as_ref().is_some_and(is_of_epoch));
+    // Pacemaker lets a node go only once it is fenced or `stop` has succeeded. The exception is a
+    // node on which it does not manage the resource.
+    let is_fenced = status.fenced.get(node).is_some_and(|time| *time > view.epoch_seen_at);
+    let is_down = !status.present.contains(node) && (is_fenced || !status.unmanaged.contains(node));
+
+    let has_evidence = has_closed || has_stopped || is_down;
+    (!has_evidence || !cluster.is_stopped(node)).then_some(node)
+}
+
+/// A possibly open primary that no action of Pacemaker's is going to stop, fence or supervise.
+fn abandoned_primary(view: &View) -> Option<&String> {
+    let is_abandoned = |node: &String, status: &ClusterStatus| {
+        view.cluster.peer(node).is_none()
+            && (status.unmanaged.contains(node) || !status.active.contains(node))
+    };
+    let status = view.cluster.status.as_ref()?;
+    possibly_open_primary(view).filter(|node| is_abandoned(node, status))
 }
 
 /// Whether promoting this node would lose no data that promoting another would keep.
@@ -105,6 +160,9 @@ pub(in crate::supervisor) fn has_best_data(view: &View) -> Result<(), Refusal<'_
 /// Compares this node with the other in-sync nodes: the primary may have gone on without one of
 /// them, and failed before it could say so.
 fn rank<'a>(view: &'a View, ledger: &'a Ledger) -> Result<(), Refusal<'a>> {
+    if let Some(peer) = view.reports().find(|peer| is_incomparable(view, peer, ledger)) {
+        return Err(Refusal::Incomparable(&peer.node));
+    }
     match better_peer(view, ledger) {
         Some(peer) if view.is_named() || outlasts_this_node(view, peer, ledger) => {
             return Err(Refusal::Restarted(&peer.node));
@@ -123,6 +181,22 @@ fn rank<'a>(view: &'a View, ledger: &'a Ledger) -> Result<(), Refusal<'a>> {
         }
     }
     only_other_copy(view, ledger).map_or(Ok(()), |node| Err(Refusal::Unattended(node)))
+}
+
+/// Whether a pause has left it unknown if this node or `peer` has the newer database.
+///
+/// A paused node records no position. That does no harm while the primary has a supervisor, which
+/// removes a secondary from the ledger when it stops following.
+fn is_incomparable(view: &View, peer: &Report, ledger: &Ledger) -> bool {
+    // An operator who has made a daemon primary has already chosen.
+    if !is_candidate(peer, ledger) || view.daemon.is_primary() || peer.role == Role::Primary {
+        return false;
+    }
+    let pair = [Standing::own(view), Standing::of(peer)];
+    let mut known = pair.into_iter().chain(view.reports().map(Standing::of));
+    let primary = known.find(|any| ledger.is_led_by(any.node) && any.followed.is_of(Some(ledger)));
+    let was_supervised = primary.is_some_and(|primary| !primary.followed.is_unknown());
+    !was_supervised && pair.iter().any(|standing| standing.has_no_position(ledger))
 }
 
 /// An unattended in-sync node, if this node has crashed and no other in-sync node runs.
@@ -161,6 +235,12 @@ impl<'a> Standing<'a> {
             is_current: peer.says(|details| details.current),
             was_paused: peer.says(|details| details.paused),
         }
+    }
+
+    /// Whether it is unknown until when the node had every write.
+    fn has_no_position(self, ledger: &Ledger) -> bool {
+        self.followed == Position::unknown(ledger.epoch)
+            || (self.was_paused && self.followed != Position::end_of(ledger.epoch))
     }
 
     fn may_have_gone_back(self, ledger: &Ledger) -> bool {
@@ -219,7 +299,7 @@ fn is_ahead(view: &View, peer: &Report, ledger: &Ledger) -> bool {
     (is_later && !is_outlasted(view, peer, ledger)) || outlasts_this_node(view, peer, ledger)
 }
 
-/// The node whose database this one has seen to be newer than its own.
+/// The node whose database this one has seen to be newer than its own, or cannot compare with it.
 ///
 /// Neither time nor the absence of that node changes this. It ends when this node is in sync again,
 /// when the other reports that it has nothing newer, or when an operator forces a primary.
@@ -229,7 +309,7 @@ pub(in crate::supervisor) fn newer_database(view: &View) -> Option<&String> {
         return None;
     }
     let still_holds = |node: &&String| match view.reports().find(|peer| peer.node == **node) {
-        Some(peer) => is_ahead(view, peer, ledger),
+        Some(peer) => is_ahead(view, peer, ledger) || is_incomparable(view, peer, ledger),
         None => ledger.in_sync.contains(*node),
     };
     if let Some(node) = view.state.behind.as_ref().filter(still_holds) {
@@ -242,14 +322,16 @@ pub(in crate::supervisor) fn newer_database(view: &View) -> Option<&String> {
     if !could_lead {
         return None;
     }
+    if let Some(peer) = view.reports().find(|peer| is_incomparable(view, peer, ledger)) {
+        return Some(&peer.node);
+    }
     let better = better_peer(view, ledger)?;
     // One secondary often notices the loss of the primary a moment before the other.
     let may_pass = view.has(Mark::Current) && better.role != Role::None;
     (!may_pass).then_some(&better.node)
 }
 
-/// The nodes whose supervisors a promotion waits for: the next action there starts them, unless the
-/// node is an unmanaged primary.
+/// The nodes whose supervisors a promotion waits for, since they may know of newer data.
 pub(in crate::supervisor) fn awaited_nodes(view: &View) -> impl Iterator<Item = &String> {
     let is_any_missing = view.misses_supervisor() == Some(true);
     view.unheard_nodes().filter(move |node| is_any_missing && !view.cluster.is_unattended(node))
@@ -314,8 +396,11 @@ pub(in crate::supervisor) fn is_failover_waiting(view: &View) -> bool {
 
 /// Why no running node can be promoted, if an operator has to know.
 pub(super) fn impasse(view: &View) -> Option<Refusal<'_>> {
-    let refusal = has_best_data(view).err()?;
+    let abandoned = || abandoned_primary(view).map(|node| Refusal::PossiblyOpen(node));
+    let refusal = has_best_data(view).err().or_else(abandoned)?;
     let is_stuck = match &refusal {
+        // A paused primary that this node follows is no outage.
+        Refusal::PossiblyOpen(node) if is_followed(view, node) => false,
         Refusal::NotInSync(ledger) | Refusal::Outdated(ledger) => {
             !view.cluster.peers().any(|peer| is_candidate(peer, ledger))
         }
@@ -324,6 +409,10 @@ pub(super) fn impasse(view: &View) -> Option<Refusal<'_>> {
         _ => view.timers.has_expired(Timer::Redundancy),
     };
     (is_stuck && view.cluster.has_heard_all()).then_some(refusal)
+}
+
+fn is_followed(view: &View, primary: &str) -> bool {
+    matches!(view.role(), Role::Secondary(_)) && !view.cluster.is_stopped(primary)
 }
 
 /// The promotion score; `None` leaves it as it is.
@@ -346,6 +435,8 @@ pub(in crate::supervisor) fn score(view: &View) -> Option<Score> {
         Ok(()) if view.ledger().is_none() => Some(Score::Bootstrap),
         // Pacemaker would demote the primary for a node that may then turn out to be behind it.
         Ok(()) if view.other_primary().is_some() && !view.followed().is_of(view.ledger()) => None,
+        // A promotion would only time out, and Pacemaker would then restart this node's daemon.
+        Ok(()) if abandoned_primary(view).is_some() => Some(Score::Never),
         Ok(()) => Some(Score::InSync),
         Err(Refusal::Uninformed) => None,
         Err(_) => Some(Score::Never),

@@ -33,6 +33,8 @@ pub(super) struct Checker {
     pub(super) had_fault: bool,
     /// Whether a fault was injected after which the cluster may wait for an operator.
     pub(super) may_need_operator: bool,
+    /// Whether a primary was paused.
+    pub(super) had_paused_primary: bool,
     pub(super) cib_went_back: bool,
     /// Whether a rollback has reverted the state that a node had stored.
     pub(super) ledger_went_back: bool,
@@ -219,8 +221,7 @@ impl World {
 
     /// While the faults last, a primary takes writes or an operator is told why none does.
     pub(super) fn check_liveness(&mut self) {
-        let are_true_at = self.wrong_roles.as_ref().map_or(0, |wrong| wrong.until);
-        self.run(are_true_at.saturating_sub(self.now));
+        self.correct_reports();
         let deadline = self.now + LIVENESS;
         while !self.takes_writes() && !self.explains_outage() && self.violation.is_none() {
             self.run(100);

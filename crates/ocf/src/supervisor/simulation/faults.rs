@@ -519,7 +519,12 @@ impl World {
 
     /// Does what `crm_mon` asks for. Returns `false` if no fault justifies an operator.
     pub(super) fn call_operator(&mut self) -> bool {
-        if !self.checker.may_need_operator {
+        // After a pause, the agent asks if it cannot tell which database is the newest.
+        let is_asked = self
+            .hosts
+            .iter()
+            .any(|host| host.resource.warning.contains("choose with force-primary"));
+        if !self.checker.may_need_operator && !(is_asked && self.checker.had_paused_primary) {
             return false;
         }
         if self.primary().is_none() {

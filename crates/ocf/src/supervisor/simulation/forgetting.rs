@@ -72,6 +72,16 @@ impl World {
         self.wrong_roles = Some(WrongRoles { until: self.now + self.rng.u64(..40_000), instances });
     }
 
+    /// Waits until `crm_mon` is right again. In maintenance, that takes a refresh.
+    pub(super) fn correct_reports(&mut self) {
+        let until = self.wrong_roles.as_ref().map_or(0, |wrong| wrong.until);
+        self.run(until.saturating_sub(self.now));
+        if let Some(primary) = self.primary().filter(|primary| !self.is_managed(*primary)) {
+            let resource = &mut self.hosts[primary].resource;
+            resource.promoted |= resource.started;
+        }
+    }
+
     /// Erases the node's history. Pacemaker may promote another node before the probe returns.
     pub(super) fn forget_history(&mut self, node: usize) {
         let probe_at = self.now + self.rng.u64(300..8000);
@@ -130,7 +140,10 @@ impl World {
         let is_starting = is_supervised && host.marks.contains(&Mark::Starting);
         host.resource.started = is_active && (host.daemon.is_some() || is_starting);
         host.resource.promoted = is_primary;
-        if !is_active || (host.marks.contains(&Mark::Paused) && host.process.is_none()) {
+        let is_paused = host.marks.contains(&Mark::Paused) && host.process.is_none();
+        if is_paused && host.daemon.is_some() {
+            self.publish_unchecked(node);
+        } else if is_paused || !is_active {
             self.publish(node);
         }
     }

@@ -90,6 +90,8 @@ pub(super) struct Outside {
     pub(super) stays_off: bool,
     /// Pacemaker expects the node to leave the ring: it was fenced, or has shut down.
     pub(super) is_expected_down: bool,
+    /// The time of its last entry in the fencing history.
+    pub(super) fenced_at: Option<Duration>,
     pub(super) stopped: Option<Services>,
     pub(super) standby: bool,
     /// Pacemaker runs no action on the node.
@@ -247,7 +249,7 @@ impl World {
         match action {
             Action::Run(task) => {
                 let claim = match &task {
-                    Task::Store(Stored { ledger: Some(ledger), .. }) => Some(ledger.clone()),
+                    Task::Store(Stored { ledger, outdated: false, .. }) => ledger.clone(),
                     _ => None,
                 };
                 let epoch = disk.stored.ledger.as_ref().map_or(0, |ledger| ledger.epoch);

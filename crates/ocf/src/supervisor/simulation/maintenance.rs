@@ -7,11 +7,12 @@ use quorate_tests::thorough::{sample, scaled};
 use super::administration::{BOTH_MODES, PROMOTION};
 use super::cases::after;
 use super::checker::Situation;
+use super::confd::Role;
 use super::faults::Kind::{self, *};
 use super::faults::{Schedule, Setup};
 use super::on_fail::OnFail;
 use super::search;
-use super::world::{Mask, Time, World, members};
+use super::world::{Mask, Time, World, members, name};
 use crate::daemon::Mark;
 use crate::outcome::Code;
 use crate::parameters::Gate;
@@ -45,7 +46,9 @@ impl World {
             host.marks.insert(Mark::Paused);
             host.process = None;
             host.disk.unsupervised_at = Some(self.now);
-            self.publish(node);
+            host.disk.position = host.disk.stored.paused_position(&name(node), host.disk.position);
+            self.checker.had_paused_primary |= host.disk.position.is_unknown();
+            self.publish_unchecked(node);
         }
     }
 
@@ -158,6 +161,20 @@ fn an_operator_chooses_if_the_primary_has_lost_its_role_in_a_pause() {
             }
         }
     }
+}
+
+#[test]
+fn a_primary_that_an_operator_has_chosen_is_adopted_while_the_old_one_is_stopped() {
+    let faults = [(Pause(ALL), 0, 0), (Crash, 0, 100), (Standby, 0, 0)];
+    let mut world = after(Setup::NORMAL, &faults);
+    world.set_role(1, Role::Primary);
+    world.follow(2, 1);
+    world.nodes().for_each(|node| world.inject((ForgetHistory, node)));
+    world.run(10_000);
+    world.inject((Manage(ALL), 0));
+    world.run(10_000);
+    assert!(world.primary() == Some(1) && world.takes_writes());
+    assert!(world.hosts[1].disk.stored.ledger.as_ref().unwrap().is_led_by("n1"));
 }
 
 #[test]
@@ -293,7 +310,7 @@ fn the_only_node_in_sync_is_promoted_when_its_maintenance_ends() {
     assert_eq!(world.primary(), None);
     world.check_liveness();
     assert_eq!(world.violation, None);
-    assert!(world.hosts[1].resource.warning.contains("end its maintenance"));
+    assert!(world.hosts[0].resource.warning.contains("end its maintenance"));
     world.inject((Manage(0), 0));
     world.run(60_000);
     assert_eq!(world.primary(), Some(0));

@@ -56,6 +56,13 @@ impl World {
         host.resource.published = host.disk.stored.clone().report(&name(node), host.disk.position);
     }
 
+    /// Leaves the report of a node whose daemon may take writes.
+    pub(super) fn publish_unchecked(&mut self, node: usize) {
+        let Host { disk, resource, .. } = &mut self.hosts[node];
+        let report = disk.stored.clone().unchecked_report(&name(node), disk.position);
+        resource.published = report.filter(|_| !resource.is_offline);
+    }
+
     pub(super) fn cluster_status(&self, node: usize) -> Option<ClusterStatus> {
         let corosync = self.hosts[node].corosync.unwrap();
         let instances = self.reported_instances()?;
@@ -69,11 +76,16 @@ impl World {
             let instance = instances[*member];
             instance.started && !instance.promoted && !self.is_managed(*member)
         };
+        let is_unmanaged =
+            |other: &usize| !self.is_managed(*other) && corosync.unclean & (1 << other) == 0;
+        let fencing = |other: usize| Some((name(other), self.hosts[other].outside.fenced_at?));
         Some(ClusterStatus {
             active: active.map(name).collect(),
             unattended: members(listed).filter(is_unattended).map(name).collect(),
             published: published.collect(),
-            unmanaged: false,
+            present: members(corosync.ring | corosync.unclean).map(name).collect(),
+            unmanaged: self.nodes().filter(is_unmanaged).map(name).collect(),
+            fenced: self.nodes().filter_map(fencing).collect(),
         })
     }
 
@@ -188,6 +200,7 @@ impl World {
         self.note(format_args!("n{coordinator} fences n{victim}"));
         self.power_off(victim);
         self.hosts[victim].outside.is_expected_down = true;
+        self.hosts[victim].outside.fenced_at = Some(self.clock(coordinator).wall);
         self.after(1000..12_000, move |world| world.power_on(victim));
         for node in members(self.ring(coordinator).unwrap_or(0)) {
             self.hosts[node].corosync.as_mut().unwrap().unclean &= !(1 << victim);

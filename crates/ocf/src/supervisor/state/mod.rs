@@ -70,6 +70,10 @@ impl Supervisor {
         let acknowledged = stored.ledger.clone();
         let view = View { me, rules, marks, state, acknowledged, position, ..View::default() };
         let mut this = Self { view, on_disk: stored, ..Self::default() };
+        this.view.epoch_seen_at = match position.is_of(this.view.ledger()) {
+            true => position.time().min(now.wall),
+            false => now.wall,
+        };
         this.view.timers.advance(now.monotonic);
         this.view.timers.start(Timer::Startup);
         this.view.timers.start(Timer::HoldDown);
@@ -232,6 +236,7 @@ impl Supervisor {
                 Timer::Spare,
                 agreement::headcount(&self.view).is_some_and(|count| !count.has_spare()),
             ),
+            (Timer::Restart, self.view.daemon.has_failed() && !self.view.has(Mark::Starting)),
             (Timer::Vacancy, promotion::is_vacant(&self.view)),
         ] {
             self.view.timers.track(timer, condition);

@@ -11,7 +11,8 @@ use crate::ledger::{Ledger, Names};
 use crate::outcome::{Code, Outcome};
 use crate::pacemaker::{ClusterStatus, Score};
 use crate::report::{Position, Role};
-use crate::supervisor::policy::{agreement, health, promotion, secondary, status};
+use crate::supervisor::policy::promotion::{self, Refusal};
+use crate::supervisor::policy::{agreement, health, secondary, status};
 use crate::supervisor::protocol::{Action, Lane, Output, Request, RequestId, Task};
 use crate::supervisor::timers::Timer;
 use crate::supervisor::view::{Readback, Transition, View};
@@ -162,6 +163,10 @@ impl Supervisor {
             return None;
         }
         let refusal = promotion::may_lead(view).err()?;
+        if matches!(refusal, Refusal::PossiblyOpen(_)) {
+            // The evidence may still come, and a failure would restart this node's daemon.
+            return None;
+        }
         // With the score lowered first, Pacemaker chooses another node next.
         let is_final = !refusal.is_transient() && health::is_score_set(view);
         let is_reading = !view.cluster.cib_is_fresh && self.in_flight.contains_key(&Lane::Cib);

@@ -64,6 +64,9 @@ impl Supervisor {
                 self.adopt(ledger);
             }
         }
+        if let Some((peer, ledger)) = self.view.named_peer().zip(self.view.ledger()) {
+            self.view.closed_epoch = peer.is_closed().then_some(ledger.epoch);
+        }
     }
 
     /// Replaces the ledger with one from elsewhere.
@@ -97,6 +100,7 @@ impl Supervisor {
     fn set_ledger(&mut self, ledger: Ledger) {
         let view = &mut self.view;
         if view.ledger().is_none_or(|own| own.epoch != ledger.epoch) {
+            view.epoch_seen_at = self.wall;
             // Another primary may accept this node.
             view.secondary.failure = None;
             view.timers.stop(Timer::Rejoin);
@@ -128,6 +132,7 @@ impl Supervisor {
             && view.cluster.has_heard_all()
             && view.cluster.cib_is_fresh
             && view.other_primary().is_none()
+            && promotion::possibly_open_primary(view).is_none()
             && (view.ledger().is_none() || view.misses_supervisor() != Some(true));
         if is_only_primary && self.may_change_ledger() {
             match promotion::has_best_data(view) {
@@ -145,7 +150,8 @@ impl Supervisor {
         let view = &self.view;
         let is_informed = view.cluster.has_heard_all()
             && view.cluster.cib_is_fresh
-            && view.misses_supervisor() != Some(true);
+            && view.misses_supervisor() != Some(true)
+            && promotion::possibly_open_primary(view).is_none();
         let can_decide = view.is_stray() && (is_informed || view.other_primary().is_some());
         self.view.timers.track(Timer::Takeover, can_decide);
     }
@@ -169,6 +175,9 @@ impl Supervisor {
             self.mark_in_sync();
         }
         self.propose_ledger();
+        if self.view.position.is_unknown() {
+            self.record_position(Duration::ZERO);
+        }
         self.update_transfers();
         if !self.view.is_yielding() && self.view.is_checked() && !self.view.has(Mark::Suspended) {
             let admissions = primary::admissions(&self.view);
@@ -504,7 +513,10 @@ impl Supervisor {
     /// Records that this node had every write of the primary until `ago`.
     pub(super) fn record_position(&mut self, ago: Duration) {
         let at = |epoch: u64, ago: Duration| Position::at(epoch, self.wall.saturating_sub(ago));
+        let is_unknown = self.view.position.is_unknown();
         self.view.position = match (&self.view.secondary.link, &self.view.primary.committed) {
+            // The ledger may still list a secondary that has left during the pause.
+            (_, Some(_)) if is_unknown && !primary::is_up_to_date(&self.view) => return,
             (_, Some(ledger)) => at(ledger.epoch, PRIMARY_HANDICAP),
             (Link::Following { epoch, handover: true, .. }, _) => Position::end_of(*epoch),
             _ if self.view.timers.is_running(Timer::Backlog) => return,
