@@ -61,7 +61,7 @@ pub(crate) struct Cluster {
     pub(crate) application: Application,
     pub(crate) nodes: Vec<Node>,
     pub(crate) token: Duration,
-    /// The wait for a new cluster. A trial leaves it settled for the next.
+    /// The set-up of a new cluster. A trial leaves it settled for the next.
     pub(crate) first_start: Once,
 }
 

@@ -102,6 +102,7 @@ const SHORT_SET: &[&str] = &[
     "ConfD 3 nodes: replication reset in a corosync partition$",
     "ConfD 3 nodes: supervisors killed before a switchover$",
     "ConfD 3 nodes: primary restored in a pause$",
+    "ConfD 3 nodes: primary paused after a reload$",
     "ConfD 3 nodes: secondary paused then a crash$",
     "ConfD 3 nodes: crash with on-fail=stop for demote$",
     "ConfD 3 nodes: warning then the DC is lost$",

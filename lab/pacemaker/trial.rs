@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::time::{Duration, Instant};
 
 use crate::cluster::{Cluster, wait_until};
-use crate::faults::Fault;
+use crate::faults::{Fault, set_up};
 use crate::history::{History, Hit};
 use crate::ledger::Ledger;
 use crate::node::Node;
@@ -34,7 +34,11 @@ impl<'a> Trial<'a> {
             forfeited: Cell::default(),
             has_preference: Cell::default(),
         };
-        cluster.first_start.call_once(|| trial.wait_until_healthy());
+        cluster.first_start.call_once(|| {
+            trial.wait_until_healthy();
+            set_up::finish(&trial);
+        });
+        trial.clear_failures();
         trial.wait_until_in_sync();
         let hits = (fault.strike)(&trial);
         cluster.clear_filters();
@@ -55,6 +59,15 @@ impl<'a> Trial<'a> {
             fenced,
             may_lose: fault.may_lose,
             forfeited: trial.forfeited.take(),
+        }
+    }
+
+    /// The failures of earlier trials must not count towards `migration-threshold`.
+    fn clear_failures(&self) {
+        if !self.cluster.failures().is_empty() {
+            self.wait_until_in_sync();
+            self.primary().sh("crm_resource --cleanup");
+            self.wait_until_healthy();
         }
     }
 

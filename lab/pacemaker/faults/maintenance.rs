@@ -115,8 +115,8 @@ pub(super) fn renamed(trial: &Trial<'_>) -> Vec<Hit> {
         trial.cluster.clear_filters();
         trial.prefer(&[behind]);
         trial.primary().sh(&format!(
-            r#"cibadmin --query --scope resources |
-                sed 's/id="app"/id="renamed"/; /"bootstrap"/s/"n1"/"{behind}"/' |
+            r#"crm_resource --resource app --set-parameter bootstrap --parameter-value {behind}
+            cibadmin --query --scope resources | sed 's/id="app"/id="renamed"/' |
                 cibadmin --replace --scope resources --xml-pipe"#
         ));
     });

@@ -15,7 +15,7 @@ mod random;
 mod remedies;
 mod replication;
 mod reporting;
-mod set_up;
+pub(crate) mod set_up;
 mod storage;
 mod two_nodes;
 mod upgrade;
@@ -91,7 +91,7 @@ const VARIANTS: [Fault; 6] = [
     fault("secondary's ConfD crashes", confd::secondary_crash),
 ];
 
-const TWO_NODES: [Fault; 10] = [
+const TWO_NODES: [Fault; 11] = [
     fault("power loss", machines::power_loss),
     fault("cut off", two_nodes::cut_off),
     fault("one of two nodes boots alone", two_nodes::boots_alone),
@@ -102,6 +102,7 @@ const TWO_NODES: [Fault; 10] = [
     fault("replication cut", replication::silent_cut),
     fault("paused secondary stopped", pause::only_secondary_stopped).lossless(),
     fault("crash beside a paused secondary", pause::crash_beside_the_only_copy).lossless(),
+    PAUSE_AFTER_A_RELOAD,
     fault("lone survivor forced", remedies::lone_survivor).spoiling(),
 ];
 
@@ -145,6 +146,12 @@ const SEQUENCES: &[Fault] = &[
     fault("secondary paused, then a switchover", pause::switchover).lossless(),
     fault("secondary paused, then power loss", pause::power_loss),
     fault("primary paused, then a switchover", pause::primary_paused).lossless(),
+    fault("primary paused, then power loss", pause::primary_loses_power),
+    PAUSE_AFTER_A_RELOAD,
+    fault("Pacemaker restarted on a paused primary", pause::pacemaker_restarted).lossless(),
+    fault("all daemons restarted in a pause", pause::all_restarted).lossless(),
+    fault("primary restarted after its secondaries were detached", pause::secondaries_detached)
+        .lossless(),
     fault("Pacemaker restarted in maintenance", maintenance::pacemaker_restarted).lossless(),
     fault("snapshot restored while the primary is lost", storage::snapshot_restored),
     fault("primary restored beside a banned node", storage::primary_restored_beside_a_banned_node),
@@ -183,6 +190,9 @@ const STRICT_REMEDIES: &[Fault] = &[
     fault("stale node restores the majority", remedies::stale_node_restores_the_majority),
     fault("primary forced without a majority", remedies::forced_without_a_majority),
 ];
+
+const PAUSE_AFTER_A_RELOAD: Fault =
+    fault("primary paused after a reload", pause::after_a_reload).lossless();
 
 const SLOW_START_CRASH: Fault = fault("crash with a 12 s start", confd::slow_start_crash);
 

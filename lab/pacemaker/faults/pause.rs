@@ -1,5 +1,8 @@
 //! Supervisors are paused or dead while daemons fail, or are restored from older files.
 
+use std::thread::sleep;
+use std::time::Duration;
+
 use super::confd::CONFD;
 use super::machines;
 use crate::application::Application;
@@ -10,6 +13,9 @@ use crate::node::{CONFIGURATION, Node};
 use crate::trial::Trial;
 
 const CLOSE: &str = "quorate-confd-ocf close app 2022";
+
+/// Long enough for Pacemaker to promote a node, several times over.
+const OBSERVED: Duration = Duration::from_secs(6);
 
 /// Puts a node into maintenance, and pauses its supervisor.
 fn pause(node: Node) {
@@ -43,14 +49,31 @@ fn crash_and_restore(node: Node) {
     ));
 }
 
-/// The secondaries are paused first, so the primary's recorded position is the latest.
+/// Puts the whole cluster into maintenance, and pauses and closes the secondaries.
+fn pause_both_secondaries(trial: &Trial<'_>) -> [Node; 2] {
+    trial.primary().sh("crm_attribute --name maintenance-mode --update true; crm_resource --wait");
+    let secondaries = trial.secondaries();
+    for node in secondaries {
+        node.sh(&format!("quorate-confd-ocf pause app; {CLOSE}"));
+    }
+    secondaries
+}
+
+/// Waits until `crm_mon` asks an operator to choose a database, and forces that of `node`.
+fn choose(trial: &Trial<'_>, node: Node) -> Vec<Hit> {
+    assert!(!trial.elects_a_primary(3), "the agent cannot know which database is the newest");
+    wait_until("crm_mon asks for a choice", || {
+        trial.cluster.warning(node).contains("choose with force-primary")
+    });
+    node.sh(&format!("quorate-confd-ocf force-primary app {node}"));
+    [trial.service_hits(), vec![Hit::Forced(node)]].concat()
+}
+
+/// The secondaries have the newer data. To the agent, this looks like [`secondaries_detached`].
 pub(super) fn primary_restored(trial: &Trial<'_>) -> Vec<Hit> {
     let primary = trial.primary();
     trial.prefer(&[primary]);
-    primary.sh("crm_attribute --name maintenance-mode --update true; crm_resource --wait");
-    for node in trial.secondaries::<2>() {
-        node.sh(&format!("quorate-confd-ocf pause app; {CLOSE}"));
-    }
+    let [secondary, _] = pause_both_secondaries(trial);
     save_older_data(trial);
     primary.sh("quorate-confd-ocf pause app");
     crash_and_restore(primary);
@@ -58,8 +81,88 @@ pub(super) fn primary_restored(trial: &Trial<'_>) -> Vec<Hit> {
     primary.sh(&format!(
         "{CLOSE}; {CONFD} -c {CONFIGURATION}; crm_attribute --name maintenance-mode --delete"
     ));
+    choose(trial, secondary)
+}
+
+pub(super) fn all_restarted(trial: &Trial<'_>) -> Vec<Hit> {
+    primary_restarted_last(trial, restart_daemon)
+}
+
+pub(super) fn secondaries_detached(trial: &Trial<'_>) -> Vec<Hit> {
+    primary_restarted_last(trial, |node| {
+        node.sh("quorate confd --token-file /etc/confd.token be-none");
+    })
+}
+
+/// The paused primary goes on without its secondaries, and is then restarted in order.
+fn primary_restarted_last(trial: &Trial<'_>, disconnect: fn(Node)) -> Vec<Hit> {
+    let primary = trial.primary();
+    let secondaries = pause_both_secondaries(trial);
+    trial.prefer(&secondaries);
+    primary.sh("quorate-confd-ocf pause app");
+    secondaries.into_iter().for_each(disconnect);
+    // With strict durability, commits wait for the secondaries.
+    if trial.cluster.application != Application::Strict {
+        trial.wait_until_acknowledged_by(0);
+    }
+    primary.sh(CLOSE);
+    restart_daemon(primary);
+    primary.sh("crm_attribute --name maintenance-mode --delete");
+    choose(trial, primary)
+}
+
+fn restart_daemon(node: Node) {
+    node.sh(&format!("{CONFD} --stop"));
+    wait_until("the daemon has ended", || node.run(&["pidof", CONFD]).is_none());
+    node.sh(&format!("{CONFD} -c {CONFIGURATION}"));
+}
+
+/// Lets Pacemaker do what it wants for a while. The primary has to keep its role and its secondaries.
+fn assert_primary_stays(trial: &Trial<'_>, primary: Node) {
+    sleep(OBSERVED);
     trial.wait_until_in_sync();
+    assert_eq!(trial.primary(), primary);
+}
+
+/// After a reload, a monitor's result is Pacemaker's only record of the role. Maintenance cancels it.
+pub(super) fn after_a_reload(trial: &Trial<'_>) -> Vec<Hit> {
+    let primary = trial.primary();
+    primary.sh("crm_resource -r app -p join_wait -v 6s; crm_resource --wait");
+    trial.wait_until_healthy();
+    pause(primary);
+    assert_primary_stays(trial, primary);
+    end_maintenance(primary);
+    trial.wait_until_healthy();
+    primary.sh("crm_resource -r app -d join_wait; crm_resource --wait; crm_resource --refresh");
     trial.service_hits()
+}
+
+/// When the node rejoins, Pacemaker does not know the resource there until its probe has returned.
+pub(super) fn pacemaker_restarted(trial: &Trial<'_>) -> Vec<Hit> {
+    let primary = trial.primary();
+    pause(primary);
+    primary.sh("touch /run/pacemaker-stopped; kill $(pidof pacemakerd)");
+    wait_until("Pacemaker has stopped", || primary.run(&["pidof", "pacemakerd"]).is_none());
+    assert_primary_stays(trial, primary);
+    primary.sh("rm /run/pacemaker-stopped");
+    wait_until("the node has rejoined", || trial.cluster.is_whole(primary));
+    assert_primary_stays(trial, primary);
+    end_maintenance(primary);
+    Vec::new()
+}
+
+/// Fencing is the evidence that the primary takes no writes, also in maintenance.
+pub(super) fn primary_loses_power(trial: &Trial<'_>) -> Vec<Hit> {
+    let primary = trial.primary();
+    let secondary = trial.secondary();
+    pause(primary);
+    let stays_off = Switch::on("bmc/stay-off");
+    primary.power_off();
+    trial.wait_for_another_primary(primary);
+    drop(stays_off);
+    primary.power_on();
+    secondary.sh(&format!("crm_attribute -N {primary} -n maintenance -D"));
+    machines::fenced(trial, primary)
 }
 
 /// The service manager restarts the daemon before an action replaces the supervisor.
@@ -110,13 +213,7 @@ pub(super) fn primary_paused(trial: &Trial<'_>) -> Vec<Hit> {
     let successor = trial.secondary();
     pause(primary);
     trial.prefer(&[successor]);
-    // Whether Pacemaker begins the promotion depends on how it orders the instances.
-    wait_until("Pacemaker is idle, or the promotion waits", || {
-        trial.cluster.warning(successor).contains("end its maintenance")
-            || successor.run(&["crm_resource", "--wait", "--timeout=3s"]).is_some()
-    });
-    trial.wait_until_in_sync();
-    assert_eq!(trial.primary(), primary);
+    assert_primary_stays(trial, primary);
     end_maintenance(primary);
     wait_until("the role has moved", || trial.primary() == successor);
     trial.service_hits()

@@ -3,6 +3,7 @@
 use std::fs;
 
 use super::operator;
+use crate::application::Application;
 use crate::cluster::wait_until;
 use crate::history::Hit;
 use crate::node::Node;
@@ -23,6 +24,19 @@ pub(super) fn pcs(trial: &Trial<'_>) -> Vec<Hit> {
 
 pub(super) fn crmsh(trial: &Trial<'_>) -> Vec<Hit> {
     set_up(trial, &commands(GUIDE, "crm configure"))
+}
+
+/// Runs the guide's last step on a new cluster of the lab.
+pub(crate) fn finish(trial: &Trial<'_>) {
+    if trial.cluster.application != Application::Stateful {
+        finish_resource(trial, "app");
+    }
+}
+
+fn finish_resource(trial: &Trial<'_>, resource: &str) {
+    let script = commands(GUIDE, "--delete-parameter bootstrap");
+    trial.primary().sh(&script.replace("confd", resource));
+    trial.wait_until_healthy();
 }
 
 /// The shell blocks of a page that contain `text`, except those for fence devices: the lab has its own.
@@ -57,6 +71,7 @@ fn set_up(trial: &Trial<'_>, script: &str) -> Vec<Hit> {
     let printed = first.sh(&format!("exec 2>&1\n{script}"));
     assert!(!printed.to_lowercase().contains("warning"), "{printed}");
     trial.wait_until_healthy();
+    finish_resource(trial, "confd");
     assert_eq!(trial.primary(), first);
     first.sh("crm_resource --move --promoted --resource confd-clone --node n2");
     wait_until("n2 is primary", || trial.primary() == Node(2));

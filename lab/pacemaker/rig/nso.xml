@@ -7,6 +7,8 @@
   <primitive id="app" class="ocf" provider="quorate" type="nso">
     <meta_attributes id="app-options">
       <nvpair id="app-priority" name="priority" value="1"/>
+      <nvpair id="app-threshold" name="migration-threshold" value="10"/>
+      <nvpair id="app-failure-timeout" name="failure-timeout" value="10min"/>
     </meta_attributes>
     <instance_attributes id="app-parameters">
       <nvpair id="app-token" name="token_file" value="/etc/confd.token"/>

@@ -127,7 +127,8 @@ pub(super) fn leave_rule_based_ha(trial: &Trial<'_>) -> Vec<Hit> {
 /// Removes the agent, and checks that nothing of it remains.
 fn remove(trial: &Trial<'_>) {
     stop_resource(trial);
-    trial.primary().sh("cibadmin --query --xpath //clone >/run/resource.xml
+    trial.primary().sh("crm_resource --resource app --set-parameter bootstrap --parameter-value n1
+        cibadmin --query --xpath //clone >/run/resource.xml
         crm_resource --cleanup; crm configure delete app-clone app; crm_resource --wait
         crm_attribute -t crm_config -s quorate_app -n app-ledger -D");
     for node in &trial.cluster.nodes {
