@@ -211,15 +211,35 @@ mod tests {
             in_view(1, Body::Ack { count: 0x0c0d, digest: 0xf1f2_f3f4_f5f6_f7f8 }),
             in_view(0x0e0f, Body::Probe),
         ];
-        let lines = include_str!("released_frames.hex").lines();
-        let lines: Vec<_> = lines.filter(|line| !line.starts_with('#')).collect();
+        assert_stored(&frames, include_str!("released_frames.hex"));
+    }
+
+    #[test]
+    fn frames_of_0_1_2_are_unchanged() {
+        let id = ViewId { number: 0x0708, ring: RingId::new(NodeId::new(0x0102), 0x0304_0506) };
+        let members = [(1, 0x0a0b), (2, 7)].map(|(node, pid)| Address::new(NodeId::new(node), pid));
+        let propose = |quorate, version| {
+            let offer = Offer { limit: Some(0x1000_0000), version };
+            Frame::Propose(View { id, members: members.into(), quorate }, offer)
+        };
+        let frames = [
+            propose(true, 2),
+            propose(false, 0),
+            Frame::Ghosts(id, members.into()),
+            Frame::Echo(id, 0x0e0f),
+        ];
+        assert_stored(&frames, include_str!("released_frames_0_1_2.hex"));
+    }
+
+    fn assert_stored(frames: &[Frame], hex: &str) {
+        let lines: Vec<_> = hex.lines().filter(|line| !line.starts_with('#')).collect();
         assert_eq!(lines.len(), frames.len());
         for (line, frame) in lines.into_iter().zip(frames) {
             let digits = line.replace(' ', "");
             let byte = |at| u8::from_str_radix(&digits[at..at + 2], 16).unwrap();
             let bytes: Bytes = (0..digits.len()).step_by(2).map(byte).collect();
             assert_eq!(frame.encode(), bytes);
-            assert_eq!(Frame::decode(bytes), Some(frame));
+            assert_eq!(Frame::decode(bytes).as_ref(), Some(frame));
         }
     }
 

@@ -1,4 +1,4 @@
-//! Replicas of every version have to read and write the bytes in `released.hex` and `released_0_1_1.hex`.
+//! Replicas of every version have to read and write the bytes in the `released*.hex` files.
 
 use std::collections::BTreeSet;
 use std::error::Error;
@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use quorate_codec::votequorum::NodeInfo;
 
-use super::{Census, Core, NodeConfig, Request, StateMachine};
+use super::{Census, Core, NodeConfig, Request, StateMachine, VERSION};
 use crate::view::Event;
 use crate::view::protocol::Protocol;
 use crate::{Address, Configuration, Delivered, Message, NodeId, RingId, TotemConfchg};
@@ -33,7 +33,7 @@ impl StateMachine for Register {
 }
 
 /// The replicas of nodes 1 and 2, and every report and message that they have exchanged. They offer
-/// only version 1, as the released ones do.
+/// version 1, unless a test sets another.
 struct Pair {
     replicas: Vec<(Protocol, Core<Register>)>,
     census: Census,
@@ -177,4 +177,36 @@ fn reports_and_messages_of_0_1_1_are_unchanged() {
     pair.form_ring(24, &[1]);
 
     pair.assert_has_sent(include_str!("released_0_1_1.hex"));
+}
+
+#[test]
+fn reports_of_0_1_2_are_unchanged() {
+    let start = |node, id| {
+        let (mut protocol, core) = replica(node, id, 1000);
+        protocol.set_version(VERSION);
+        protocol.set_time(Duration::from_secs(0x6000_0000));
+        (protocol, core)
+    };
+    let replicas = vec![start(1, 0x0a01), start(2, 0x0a02)];
+    let mut pair = Pair { replicas, census: listing(&[(1, 1), (2, 1)]), payloads: BTreeSet::new() };
+    pair.announce_members();
+    pair.form_ring(4, &[1, 2]);
+    let (command, _output) = Request::command(b"set", None);
+    pair.replicas[1].1.submit(command);
+    pair.run_until_idle();
+
+    // The program of node 1 restarts within the ring.
+    pair.replicas[0] = start(1, 0x0b01);
+    pair.announce_members();
+    let nodes = [1, 2].map(NodeId::new);
+    let ring = TotemConfchg::new(RingId::new(nodes[0], 4), nodes);
+    pair.replicas[0].0.handle_event(crate::Event::Ring(ring));
+    pair.run_until_idle();
+    assert_eq!(pair.replicas[0].1.machine.0, b"set");
+
+    // A node enters the ring, and has no replica yet.
+    pair.census = listing(&[(1, 1), (2, 1), (3, 1)]);
+    pair.form_ring(8, &[1, 2, 3]);
+
+    pair.assert_has_sent(include_str!("released_0_1_2.hex"));
 }
