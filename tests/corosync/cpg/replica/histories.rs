@@ -38,8 +38,14 @@ const REGRESSIONS: [&str; 4] = [
      start 4; stop 4; start 4; write 1,2,3,4: nodes 1 2 3 4; reload 4; reload 1",
 ];
 
-/// More of those, and histories that need one rule each. They run only on the fake.
-const MORE_REGRESSIONS: [&str; 25] = [
+/// Histories in which a replica leaves in order, and its successor confirms commands that are then lost.
+const LOSSES_AFTER_AN_EXIT: [&str; 2] = [
+    "nodes 1 2 3 last_man_standing; start 1 2 3; quit 2; partition 1 / 2,3; run 2; crash 2 3; merge; start 2 3",
+    "nodes 1 2; start 1 2; quit 1; stop 1; partition 1 / 2; start 1; run 1; expected 1 1; crash 1; merge; start 1",
+];
+
+/// More regressions, and histories that need one rule each. They run only on the fake.
+const MORE_REGRESSIONS: [&str; 26] = [
     // The votes of some nodes added up to those of all.
     "nodes 1 2 3 device=1; start 3 1 2; partition 3 / 1,2; restart 1; stop 1; device 4; start 1",
     "nodes 1 2 3 4 device=1; start 1 2 3 4; partition 1,2,3 / 4; crash 1 2 3; start 1 2 3; merge",
@@ -84,6 +90,9 @@ const MORE_REGRESSIONS: [&str; 25] = [
      reload 1; stop 4; merge",
     // A stale node is a majority once the others are removed, but has to report a reset.
     "nodes 1 2 3; start 1 2 3; partition 1 / 2,3; crash 2 3; write 1: nodes 1; reload 1",
+    // A part of a forced side brought its history to a stale majority, while the other part had gone on.
+    "nodes 1 2 3 4 5; start 1 2 3 4 5; idle 3 4 5; partition 1,2 / 3 / 4 / 5; expected 1 2; \
+     partition 1 / 2 / 3 / 4 / 5; expected 1 1; crash 1; merge",
     // Neither side is serving, and the stale one has had more commands and more views.
     "nodes 1 2 3; start 1 2 3; restart 1 1 1 1; partition 1,2 / 3; crash 1 2; start 1 2; expected 1 2; \
      stop 1 2; merge; start 1 2",
@@ -182,6 +191,13 @@ const LINEARIZED_HISTORY: &str = "linearized history";
 
 const MET_EMPTY: &str = "met an empty history";
 
+const RESUMED_WITH_LOSS: &str = "resumed with a loss";
+
+const LOST_AFTER_EXIT: &str = "lost commands after an orderly exit";
+
+/// The loss that the guide allows to go unreported.
+const LOST_BEHIND_MAJORITY: &str = "lost commands of a side forced behind a majority";
+
 /// Returns how often the judge has seen each rare case. The most frequent come first.
 fn rare_cases(seen: &Coverage) -> [(&'static str, usize); 9] {
     [
@@ -201,7 +217,24 @@ fn rare_cases(seen: &Coverage) -> [(&'static str, usize); 9] {
 fn add_history(tally: &Tally, seen: &Coverage) {
     tally.add(LINEARIZED_STEP, seen.linearized, seen.served);
     tally.count(LINEARIZED_HISTORY, seen.linearized > 0);
+    tally.count(RESUMED_WITH_LOSS, seen.resumed_with_loss > 0);
+    tally.count(LOST_AFTER_EXIT, seen.lost_after_exit > 0);
+    tally.count(LOST_BEHIND_MAJORITY, seen.lost_behind_majority > 0);
     rare_cases(seen).into_iter().for_each(|(case, count)| tally.count(case, count > 0));
+}
+
+/// Simulates a script, and shrinks it if it fails.
+fn simulate_and_shrink(script: Script, seed: u64, tally: &Tally) {
+    let fails = |script: &Script, seen: &mut Coverage| {
+        catch_unwind(AssertUnwindSafe(|| simulate(script, seed, seen))).is_err()
+    };
+    let mut seen = Coverage::default();
+    if fails(&script, &mut seen) {
+        let smallest = script.shrink(|smaller| fails(smaller, &mut Coverage::default()));
+        fails(&smallest, &mut seen);
+        panic!("this history fails, as the last panic above says:\n{smallest}");
+    }
+    add_history(tally, &seen);
 }
 
 #[test]
@@ -211,26 +244,34 @@ fn generated_histories_lose_nothing_in_silence_and_serve_with_a_majority() {
         .require(&rare[..scaled(5, rare.len())])
         .require_percent(91, LINEARIZED_HISTORY)
         .require_percent(51, LINEARIZED_STEP);
-    seeds.run(|seed, tally| {
-        let fails = |script: &Script, seen: &mut Coverage| {
-            catch_unwind(AssertUnwindSafe(|| simulate(script, seed, seen))).is_err()
-        };
-        let script = Script::generate(seed, Mix::All);
-        let mut seen = Coverage::default();
-        if fails(&script, &mut seen) {
-            let smallest = script.shrink(|smaller| fails(smaller, &mut Coverage::default()));
-            fails(&smallest, &mut seen);
-            panic!("this history fails, as the last panic above says:\n{smallest}");
-        }
-        add_history(tally, &seen);
-    });
+    seeds.run(|seed, tally| simulate_and_shrink(Script::generate(seed, Mix::All), seed, tally));
+}
+
+#[test]
+fn generated_histories_with_outages_report_every_loss_without_a_majority() {
+    let seeds = Seeds::histories(scaled(15, 150))
+        .require_percent(20, RESUMED_WITH_LOSS)
+        .require_percent(10, LOST_AFTER_EXIT)
+        .require([LOST_BEHIND_MAJORITY]);
+    seeds.run(|seed, tally| simulate_and_shrink(Script::with_outages(seed), seed, tally));
+}
+
+/// Only the donor's verdict counts the removed nodes. The seed selects where views end before they serve.
+#[test]
+fn known_histories_report_a_removed_majority_however_a_view_ends() {
+    let script = Script::parse(
+        "nodes 1 2 3 4 5; start 1 2 3 4 5; partition 1,2 / 3,4,5; crash 3 4 5; write 1,2: nodes 1 2; reload 1",
+    );
+    println!("{script}");
+    let seeds = Seeds::histories(scaled(15, 100)).require_percent(100, RESUMED_WITH_LOSS);
+    seeds.run(|seed, tally| simulate_and_shrink(script.clone(), seed, tally));
 }
 
 /// The seed selects the calls and the order of the messages.
 #[test]
 fn known_histories_pass_in_the_simulation() {
     Seeds::new(scaled(1, 8)).require_percent(51, LINEARIZED_STEP).run(|seed, tally| {
-        for text in REGRESSIONS.into_iter().chain(MORE_REGRESSIONS) {
+        for text in REGRESSIONS.into_iter().chain(LOSSES_AFTER_AN_EXIT).chain(MORE_REGRESSIONS) {
             println!("{text}");
             let mut seen = Coverage::default();
             simulate(&Script::parse(text), seed, &mut seen);
@@ -267,7 +308,7 @@ async fn call(
 }
 
 impl Run {
-    async fn check(site: Site, script: &Script, tally: &Tally) {
+    async fn check(site: Site, script: &Script) -> Coverage {
         println!("{script}");
         let mut run = Self {
             site,
@@ -281,7 +322,7 @@ impl Run {
             run.apply(action).await;
             run.check_sides(&mut seen).await;
         }
-        add_history(tally, &seen);
+        seen
     }
 
     async fn apply(&mut self, action: &Action) {
@@ -400,7 +441,7 @@ impl Run {
 fn histories_pass_on_the_fake_with_real_replicas() {
     let check = |script: &Script, tally: &Tally| {
         runtime::paused().block_on(Box::pin(async {
-            Run::check(Site::fake(&script.conf, Duration::ZERO), script, tally).await;
+            add_history(tally, &Run::check(Site::fake(&script.conf, Duration::ZERO), script).await);
         }));
     };
     let tally = Tally::default();
@@ -410,6 +451,31 @@ fn histories_pass_on_the_fake_with_real_replicas() {
     seeds.run_with(tally, |seed, tally| check(&Script::generate(seed, Mix::Live), tally));
 }
 
+/// Runs a history on the fake and on corosync. The judge has to see the loss, and the reset on every node.
+fn check_loss_after_an_exit(text: &str) {
+    let script = Script::parse(text);
+    if available(&["corosync"]) {
+        let seen = runtime::block_on(Box::pin(async {
+            Run::check(Site::live(&script.conf, TOKEN), &script).await
+        }));
+        assert!(seen.lost_after_exit > 0, "{seen:?}");
+    }
+    let seen = runtime::paused().block_on(Box::pin(async {
+        Run::check(Site::fake(&script.conf, Duration::ZERO), &script).await
+    }));
+    assert!(seen.lost_after_exit > 0, "{seen:?}");
+}
+
+#[test]
+fn an_orderly_exit_hides_no_loss_under_last_man_standing() {
+    check_loss_after_an_exit(LOSSES_AFTER_AN_EXIT[0]);
+}
+
+#[test]
+fn an_orderly_shutdown_hides_no_loss_of_a_forced_node() {
+    check_loss_after_an_exit(LOSSES_AFTER_AN_EXIT[1]);
+}
+
 #[test]
 fn histories_pass_on_real_clusters() {
     if !available(&["corosync"]) {
@@ -417,7 +483,7 @@ fn histories_pass_on_real_clusters() {
     }
     let check = |script: &Script, tally: &Tally| {
         runtime::block_on(Box::pin(async {
-            Run::check(Site::live(&script.conf, TOKEN), script, tally).await;
+            add_history(tally, &Run::check(Site::live(&script.conf, TOKEN), script).await);
         }));
     };
     let tally = Tally::default();

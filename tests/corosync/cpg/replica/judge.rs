@@ -20,6 +20,7 @@ pub(super) struct Side {
     pub(super) daemons: BTreeSet<u32>,
     /// Those that have a replica.
     pub(super) nodes: BTreeSet<u32>,
+    /// By the daemons of those nodes. The others can expect other votes.
     pub(super) is_quorate: bool,
     /// The node list of each daemon, with the votes.
     lists: Vec<BTreeMap<u32, u32>>,
@@ -73,6 +74,8 @@ struct Service {
     side: BTreeSet<u32>,
     /// The only nodes that count, if the expected votes were lowered.
     counted: Option<BTreeSet<u32>>,
+    /// The nodes that certainly count for its next majority.
+    electorate: BTreeSet<u32>,
 }
 
 impl Service {
@@ -102,6 +105,12 @@ pub(super) struct Coverage {
     pub(super) served_by_lowered_votes: usize,
     /// Service has resumed after orderly steps had interrupted it.
     pub(super) resumed_in_order: usize,
+    /// A side without a majority has resumed, and lacks commands that were confirmed meanwhile.
+    pub(super) resumed_with_loss: usize,
+    /// The same, after a replica that it had served with has left in order.
+    pub(super) lost_after_exit: usize,
+    /// A majority lacks the commands of a side that was told to go on without it, and cannot know that.
+    pub(super) lost_behind_majority: usize,
     /// How many of the steps that `served` were checked for linearizability.
     pub(super) linearized: usize,
 }
@@ -113,6 +122,10 @@ pub(super) struct Judge {
     services: BTreeMap<u32, Service>,
     /// The commands confirmed so far.
     latest: Vec<u64>,
+    /// The step and the commands of each side that has confirmed one, in any history.
+    confirmations: Vec<(usize, Vec<u64>)>,
+    /// The step and the node of each orderly exit of a replica that had served.
+    exits: Vec<(usize, u32)>,
     /// The nodes that have served, and were not removed in good order.
     participants: BTreeSet<u32>,
     /// Whether an operator has lowered the expected votes, or allowed corosync to.
@@ -170,17 +183,15 @@ impl Judge {
 
     fn side(&self, cluster: &Cluster, ring: RingId, daemons: BTreeSet<u32>) -> Side {
         let infos = daemons.iter().filter_map(|node| cluster.local_info(*node));
+        let mut nodes = daemons.clone();
+        nodes.retain(|node| self.program(*node) != Program::Stopped);
         Side {
             ring,
-            nodes: daemons
-                .iter()
-                .copied()
-                .filter(|node| self.program(*node) != Program::Stopped)
-                .collect(),
-            is_quorate: daemons.iter().all(|node| cluster.is_quorate(*node) == Some(true)),
+            is_quorate: nodes.iter().all(|node| cluster.is_quorate(*node) == Some(true)),
             lists: daemons.iter().map(|node| node_list(cluster, *node)).collect(),
             satisfied: infos.filter(|info| info.total_votes >= info.highest_expected).count(),
             daemons,
+            nodes,
         }
     }
 
@@ -199,7 +210,12 @@ impl Judge {
             Action::Cluster(Step::Crash(node)) => {
                 self.is_disorderly |= self.services.contains_key(node);
             }
-            Action::Program(node, program) => _ = self.programs.insert(*node, *program),
+            Action::Program(node, program) => {
+                if *program == Program::Stopped && self.services.contains_key(node) {
+                    self.exits.push((self.step, *node));
+                }
+                self.programs.insert(*node, *program);
+            }
             Action::ForgetRing(_) => self.has_lost_ring_files = true,
             Action::Cluster(_) | Action::Restart(_) => {}
         }
@@ -274,6 +290,23 @@ impl Judge {
         last.counted.as_ref().is_some_and(|counted| self.has_most_of(counted, side, last))
     }
 
+    /// Returns the last service of the history that a side continues with `log`.
+    fn continued<'a>(&'a self, side: &'a Side, log: &[u64]) -> Option<&'a Service> {
+        let services = self.services_on(side).map(|(_, last)| last);
+        services
+            .filter(|last| log.starts_with(&last.log))
+            .max_by_key(|last| (last.log.len(), last.until))
+    }
+
+    /// Returns whether a side may know that only a forced side can have served since `last`: its ring is
+    /// the same, or it has a majority. When in doubt, this says yes.
+    fn may_vouch_for(&self, side: &Side, last: &Service) -> bool {
+        let may_count = |node: &u32| last.counted.as_ref().is_none_or(|nodes| nodes.contains(node));
+        let present =
+            BTreeSet::from_iter(self.services_on(side).map(|(node, _)| node).filter(may_count));
+        last.ring == side.ring || is_majority(&present, &(&last.electorate | &present))
+    }
+
     /// Checks the replicas after a step.
     pub(super) fn check(
         &mut self,
@@ -312,7 +345,8 @@ impl Judge {
             }
         }
         for (side, log) in &serving {
-            self.check_order(side, replicas, seen);
+            self.check_order(side, log, replicas, seen);
+            self.check_resumption(side, log, replicas, seen);
             self.check_fork(side, replicas, seen);
             self.check_ranking(side, log, seen);
             self.check_replaced(side, log, replicas, seen);
@@ -321,22 +355,66 @@ impl Judge {
             self.check_continuity(side, log, replicas, seen);
             self.dismiss_absent(side, replicas);
         }
-        for (side, _) in &serving {
-            self.record(side, replicas);
+        for (side, log) in &serving {
+            self.record(side, log, replicas);
         }
         if let [(side, _)] = serving[..] {
             self.check_reunion(side);
         }
     }
 
-    /// Orderly steps cause no reset, as long as a replica with the latest commands is left.
-    fn check_order(&self, side: &Side, replicas: &BTreeMap<u32, Observed>, seen: &mut Coverage) {
-        let Some((_, last)) = self.services_on(side).next() else { return };
-        if !self.is_disorderly && !self.is_forked {
+    /// Orderly steps cause no reset, as long as the ring or a majority of the replicas is left.
+    fn check_order(
+        &self,
+        side: &Side,
+        log: &[u64],
+        replicas: &BTreeMap<u32, Observed>,
+        seen: &mut Coverage,
+    ) {
+        let Some(last) = self.continued(side, log) else { return };
+        let present = BTreeSet::from_iter(self.services_on(side).map(|(node, _)| node));
+        let is_left = last.ring == side.ring || is_majority(&present, &self.participants);
+        if !self.is_disorderly && !self.is_forked && is_left {
             let has_reset = side.nodes.iter().any(|node| self.has_reset(*node, replicas));
             assert!(!has_reset, "a reset follows orderly steps: {side:?}");
             seen.resumed_in_order += usize::from(last.until + 1 < self.step);
         }
+    }
+
+    /// A side reports that it lacks commands which were confirmed since it last served, even those of a
+    /// fork. Only a majority is excused.
+    fn check_resumption(
+        &self,
+        side: &Side,
+        log: &[u64],
+        replicas: &BTreeMap<u32, Observed>,
+        seen: &mut Coverage,
+    ) {
+        let Some(last) = self.continued(side, log) else { return };
+        let mut since = self.confirmations.iter().filter(|(step, _)| *step > last.until);
+        if since.all(|(_, confirmed)| log.starts_with(confirmed)) {
+            return;
+        }
+        if self.may_vouch_for(side, last) {
+            seen.lost_behind_majority += 1;
+            return;
+        }
+        assert!(
+            self.all_report(side, replicas),
+            "it resumes without confirmed commands in silence: {side:?}"
+        );
+        seen.resumed_with_loss += 1;
+        let has_left =
+            |(step, node): &(usize, u32)| *step >= last.since && last.electorate.contains(node);
+        seen.lost_after_exit += usize::from(self.exits.iter().any(has_left));
+    }
+
+    /// Returns whether a side reports a reset. A new replica that joins afterwards had nothing to lose.
+    fn all_report(&self, side: &Side, replicas: &BTreeMap<u32, Observed>) -> bool {
+        let reports = |node: &u32| self.has_reset(*node, replicas);
+        let is_new = |node: &u32| !self.services.contains_key(node);
+        side.nodes.iter().any(reports)
+            && side.nodes.iter().all(|node| reports(node) || is_new(node))
     }
 
     fn has_reset(&self, node: u32, replicas: &BTreeMap<u32, Observed>) -> bool {
@@ -364,13 +442,21 @@ impl Judge {
             // After an earlier fork, a replica without commands is not worth waiting for.
             let mut absent = self.services.iter().filter(|(node, _)| !side.nodes.contains(node));
             let lacks_nothing = self.is_forked && absent.all(|(_, last)| last.log.is_empty());
+            // A majority of one history goes on when a part of another joins it, even if that one wins.
+            let has_other_majority = self.is_forked && self.has_majority_and_rival(side);
             assert!(
-                self.may_count_as_all(side) || has_removed || lacks_nothing,
+                self.may_count_as_all(side) || has_removed || lacks_nothing || has_other_majority,
                 "it starts over without a holder: {side:?}"
             );
             self.is_forked = true;
             seen.forks += 1;
         }
+    }
+
+    fn has_majority_and_rival(&self, side: &Side) -> bool {
+        let services = || self.services_on(side).map(|(_, last)| last);
+        let has_rival = |last: &Service| services().any(|other| other.side != last.side);
+        services().any(|last| self.may_vouch_for(side, last) && has_rival(last))
     }
 
     /// No history is given up for one without commands, nor for one that fewer nodes were serving. Of
@@ -443,17 +529,16 @@ impl Judge {
         if !self.is_forked && !log.starts_with(&self.latest) {
             let has_holder = self.services.values().any(|last| last.log.starts_with(&self.latest));
             assert!(!has_holder, "confirmed commands are lost, and a holder runs: {side:?}");
-            // A new replica that joins after the others have started over had nothing to lose.
-            let tells = |node: &u32| self.has_reset(*node, replicas);
-            let is_new = |node: &u32| !self.services.contains_key(node);
-            let all_tell = side.nodes.iter().any(tells)
-                && side.nodes.iter().all(|node| tells(node) || is_new(node));
-            assert!(all_tell, "confirmed commands are lost in silence: {side:?}");
+            assert!(
+                self.all_report(side, replicas),
+                "confirmed commands are lost in silence: {side:?}"
+            );
             seen.lost_all_holders += 1;
         }
         self.latest = log.to_vec();
         // A side on which nobody makes calls cannot contradict the others.
         if side.nodes.iter().any(|node| self.program(*node) != Program::Idle) {
+            self.confirmations.push((self.step, log.to_vec()));
             self.only_history =
                 self.only_history.take().filter(|only| log.starts_with(only)).map(|_| log.to_vec());
         }
@@ -468,7 +553,20 @@ impl Judge {
         }
     }
 
-    fn record(&mut self, side: &Side, replicas: &BTreeMap<u32, Observed>) {
+    /// Returns the nodes of a serving side, and the absent ones that it certainly still counts.
+    fn electorate(&self, side: &Side, log: &[u64]) -> BTreeSet<u32> {
+        let has_every_vote = side.lists.iter().flatten().all(|(node, votes)| {
+            *votes == 0 || side.nodes.contains(node) || !side.daemons.contains(node)
+        });
+        let may_be_complete =
+            side.has_all_nodes() || (has_every_vote && self.may_count_as_all(side));
+        let before = self.continued(side, log).filter(|_| !may_be_complete);
+        let before = before.into_iter().flat_map(|last| &last.electorate);
+        before.filter(|node| !side.has_removed(**node)).chain(&side.nodes).copied().collect()
+    }
+
+    fn record(&mut self, side: &Side, log: &[u64], replicas: &BTreeMap<u32, Observed>) {
+        let electorate = self.electorate(side, log);
         let has_restarted = side.nodes.iter().any(|node| !self.services.contains_key(node));
         let counted = if self.is_forced(side) {
             Some(side.nodes.clone())
@@ -497,6 +595,7 @@ impl Judge {
                 is_in_sync: true,
                 side: side.nodes.clone(),
                 counted: counted.clone(),
+                electorate: electorate.clone(),
             };
             self.services.insert(*node, service);
         }
@@ -512,4 +611,9 @@ impl Judge {
             self.participants.retain(|node| side.lists.iter().any(|list| list.contains_key(node)));
         }
     }
+}
+
+/// Returns whether `present` is most of `all`, or the half with the lowest node.
+fn is_majority(present: &BTreeSet<u32>, all: &BTreeSet<u32>) -> bool {
+    2 * present.len() + usize::from(present.first() == all.first()) > all.len()
 }

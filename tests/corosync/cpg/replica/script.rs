@@ -76,6 +76,40 @@ impl Script {
         script
     }
 
+    /// Returns a history in which some nodes go on without the others, once or twice, and may then fail.
+    ///
+    /// A loss takes about eight such steps in the right order, which independent faults almost never have.
+    /// So only this outline is fixed. Between its stages, any host may exit, restart, shut down or fail.
+    pub(super) fn with_outages(seed: u64) -> Self {
+        let mut random = Rng::with_seed(seed);
+        let count = random.choice([2, 2, 3, 3, 3, 4, 5]).unwrap();
+        let mut nodes = Vec::from_iter(1..=count);
+        let all = words(&nodes);
+        let option = random.choice(["", "", "last_man_standing"]).unwrap();
+        let mut script = Self::parse(&format!("nodes {all} {option}; start {all}"));
+        for _ in 0..random.u32(1..=2) {
+            random.shuffle(&mut nodes);
+            let (side, rest) = nodes.split_at(random.usize(1..nodes.len()));
+            let (first, hosts) = (side[0], words(side));
+            let stages = [
+                host_events(&mut random, side),
+                format!("partition {} / {}", list(side), list(rest)),
+                format!("start {hosts}; run {hosts}; expected {first} {}", side.len()),
+                host_events(&mut random, side),
+                format!("crash {}", words(&side[random.usize(..2)..])),
+                "merge".to_owned(),
+                format!("start {all}; run {all}; reload {first}"),
+            ];
+            for stage in stages {
+                script.append(&stage);
+                if random.f64() < 0.15 {
+                    script.append(&host_events(&mut random, &nodes));
+                }
+            }
+        }
+        script
+    }
+
     /// Removes actions for as long as the script `fails`.
     pub(super) fn shrink(mut self, mut fails: impl FnMut(&Self) -> bool) -> Self {
         loop {
@@ -136,6 +170,25 @@ impl fmt::Display for Script {
             }
         })
     }
+}
+
+/// Returns something that happens to each of some hosts.
+fn host_events(random: &mut Rng, hosts: &[u32]) -> String {
+    const EVENTS: [&str; 9] = [
+        "quit N",
+        "quit N; run N",
+        "quit N; stop N",
+        "quit N; stop N; start N; run N",
+        "restart N",
+        "stop N",
+        "crash N",
+        "crash N; start N",
+        "reform N",
+    ];
+    let count = random.usize(..=hosts.len().min(2));
+    let hosts = random.choose_multiple(hosts, count);
+    let event = |host: &u32| random.choice(EVENTS).unwrap().replace('N', &host.to_string());
+    Vec::from_iter(hosts.into_iter().map(event)).join("; ")
 }
 
 fn words(nodes: &[u32]) -> String {

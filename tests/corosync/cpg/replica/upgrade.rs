@@ -15,9 +15,10 @@ use tokio::time::{sleep, timeout};
 
 use super::{Text, start};
 use crate::cpg::released::build;
+use crate::cpg::voter::Voter;
 
-/// The releases that have `Replica`: the last 0.1.0, and 0.1.1.
-const RELEASES: [&str; 2] = ["ee8ed0c9", "030d3ec5"];
+/// The releases that have `Replica`: the last 0.1.0, 0.1.1 and 0.1.2.
+const RELEASES: [&str; 3] = ["ee8ed0c9", "030d3ec5", "674811b3"];
 
 const PATIENCE: Duration = Duration::from_secs(120);
 
@@ -161,6 +162,34 @@ fn an_upgrade_of_two_nodes_keeps_the_state_without_a_reset() {
             let Program::New(replica) = program else { unreachable!() };
             assert_eq!(replica.watch_state().now().last_reset, None);
         }
+    });
+}
+
+/// A replica of 0.1.2 vouches for one that has left in order, even after the ring has changed.
+#[test]
+fn a_new_replica_reports_a_loss_that_an_old_one_overlooks() {
+    with_each_release(async |_, path| {
+        let bed = Testbed::from(Fake::start(fake::builder(Config::new([1, 2]))));
+        let mut all = [Program::new(&bed, 1).await, Program::old(path, &bed, 2)];
+        let mut expected = String::new();
+        write_on(&mut all, &mut expected).await;
+        all[0].stop().await;
+        all[1].until_refused("too few replicas").await;
+
+        bed.isolate(1);
+        let one = Voter::connect(&bed, 1).await;
+        one.ring(1).await;
+        one.0.set_expected(1).await.unwrap();
+        all[0] = Program::new(&bed, 1).await;
+        write_on(&mut all[..1], &mut String::new()).await;
+        all[0].stop().await;
+
+        bed.merge();
+        one.ring(2).await;
+        all[0] = Program::new(&bed, 1).await;
+        write_on(&mut all, &mut expected).await;
+        let Program::New(replica) = &all[0] else { unreachable!() };
+        assert_eq!(replica.watch_state().now().last_reset, Some(Reset::Recovered));
     });
 }
 

@@ -159,6 +159,14 @@ impl<A: App> Bus<A> {
         &mut self.processes[process]
     }
 
+    /// Gives a member an event before any that its daemon has queued.
+    pub(super) fn tell_process(&mut self, process: usize, event: corosync_cpg::Event) {
+        let process = &mut self.processes[process];
+        if let Link::Joined(_) = process.link {
+            process.inbox.push_front(Input::Cpg(event));
+        }
+    }
+
     /// Splits the nodes at random, in two or not at all. A `ghost` exits while its new ring synchronizes.
     pub(super) fn partition(&mut self, ghost: Option<usize>) {
         let is_joined = |it: &usize| matches!(self.processes[*it].link, Link::Joined(_));

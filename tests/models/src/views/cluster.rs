@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use corosync_cpg::view::ReplicaState;
 use corosync_cpg::view::sans_io::Census;
-use corosync_cpg::{NodeId, Reason, RingId};
+use corosync_cpg::{Event, NodeId, Reason, RingId};
 use fastrand::Rng;
 
 use super::bus::{Bus, index};
@@ -119,6 +119,9 @@ impl Replicas {
                 start(&mut self.bus, node);
             }
         }
+        if self.bus.random.bool() {
+            self.interrupt_views();
+        }
         // A replica that has lost its daemon is in a backoff, so the others may form a view without it,
         // and get calls.
         if self.bus.random.bool() {
@@ -135,6 +138,19 @@ impl Replicas {
             self.restart_crashing_programs();
         }
         while self.bus.step() {}
+    }
+
+    /// Ends a few views at random points, so that some members get further than others.
+    fn interrupt_views(&mut self) {
+        let processes = self.bus.processes.len();
+        (0..processes).for_each(|process| _ = self.bus.wake(process));
+        for _ in 0..3 {
+            let steps = self.bus.random.usize(..=12 * processes * processes);
+            let is_busy = (0..steps).all(|_| self.bus.step());
+            if let Some(process) = self.bus.random.choice(0..processes).filter(|_| is_busy) {
+                self.bus.tell_process(process, Event::Unresponsive);
+            }
+        }
     }
 
     fn restart_crashing_programs(&mut self) {
