@@ -53,7 +53,6 @@
 //! Members trust each other.
 
 mod builder;
-mod companions;
 mod connection;
 mod event;
 mod frame;

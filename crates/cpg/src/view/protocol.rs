@@ -10,12 +10,11 @@ use std::mem;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::companions::Companions;
 use super::frame::{Body, Frame, Offer};
 use super::membership::Membership;
 use super::round::{Agreed, Limits, Round};
 use super::{Event, SendError, View, ViewId};
-use crate::{Address, Bytes, NodeId};
+use crate::{Address, Bytes, NodeId, RingId};
 
 /// How long to wait for progress before suspecting a lost frame. Doubles up to [`MAX_STALL`].
 const MIN_STALL: Duration = Duration::from_secs(2);
@@ -46,7 +45,6 @@ pub struct Protocol {
     us: Address,
     quorum: Quorum,
     membership: Membership,
-    pub(super) companions: Companions,
     /// The current view, or the one being proposed.
     id: ViewId,
     /// Seconds since 1970, if views are numbered by ring and time.
@@ -118,7 +116,6 @@ impl Protocol {
             us: Address::default(),
             quorum: Quorum::Unknown,
             membership: Membership::default(),
-            companions: Companions::default(),
             id: ViewId::default(),
             time: None,
             phase: Phase::Proposing { sent: false, received: BTreeMap::new() },
@@ -160,7 +157,6 @@ impl Protocol {
 
     pub fn disconnected(&mut self) {
         self.membership = Membership::default();
-        self.companions.ring_ended();
         self.daemon_changed();
     }
 
@@ -264,14 +260,12 @@ impl Protocol {
     pub fn handle_event(&mut self, event: crate::Event) {
         match event {
             crate::Event::Configuration(now) => {
-                self.companions.handle_configuration(&now);
                 self.membership.handle_configuration(now);
                 self.daemon_changed();
             }
             crate::Event::Ring(ring) => {
                 self.id.ring = ring.ring_id;
                 self.membership.handle_ring(ring.nodes);
-                self.companions.ring_ended();
                 self.daemon_changed();
             }
             // The proposal comes back when the daemon works again.
@@ -511,10 +505,9 @@ impl Protocol {
         self.propose(self.id.number.saturating_add(1).max(self.lowest_number()));
     }
 
-    /// See [`set_time`](Self::set_time). The limit on the ring leaves room to count on.
+    /// See [`set_time`](Self::set_time).
     fn lowest_number(&self) -> u64 {
-        let ring = self.id.ring.seq.min(u64::from(u32::MAX / 2));
-        self.time.map_or(0, |time| ring << 32 | u64::from(time))
+        self.time.map_or(0, |time| first_number(self.id.ring) | u64::from(time))
     }
 
     fn propose(&mut self, number: u64) {
@@ -529,10 +522,16 @@ impl Protocol {
     }
 }
 
+/// Returns the lowest number of a view in `ring`, if views are numbered by ring and time.
+pub(super) fn first_number(ring: RingId) -> u64 {
+    // The limit leaves room to count on.
+    ring.seq.min(u64::from(u32::MAX / 2)) << 32
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Configuration, Delivered, Message, RingId, TotemConfchg};
+    use crate::{Configuration, Delivered, Message, TotemConfchg};
 
     /// Runs three members that each send one message in every view, and drops the deliveries with
     /// these numbers. Returns the number of deliveries.

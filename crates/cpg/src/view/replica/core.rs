@@ -17,7 +17,7 @@ use super::rejoin::Rejoining;
 use super::{Cause, Census, ReplicaState, Request, Reset, StateMachine, Status};
 use crate::view::protocol::Protocol;
 use crate::view::{Event, Message, SendError, View};
-use crate::{Address, Bytes};
+use crate::{Address, Bytes, RingId};
 
 /// The longest piece of a snapshot. Pieces keep it independent of `max_payload`.
 const PIECE_LEN: usize = 60 * 1024;
@@ -31,6 +31,8 @@ pub struct Core<M: StateMachine> {
     /// Whether another replica on this node may be a voter too.
     shares_vote: bool,
     rejoining: Rejoining,
+    /// The ring of the last view, unless the connection has been lost since.
+    ring: Option<RingId>,
     status: Status,
     /// Empty while there is no view.
     members: Arc<[Address]>,
@@ -75,6 +77,7 @@ impl<M: StateMachine> Core<M> {
             census: Census::default(),
             shares_vote: false,
             rejoining: Rejoining::default(),
+            ring: None,
             status: Status::Joining,
             members: Arc::default(),
             must_share: false,
@@ -145,6 +148,9 @@ impl<M: StateMachine> Core<M> {
             Event::View(view) => {
                 let is_sibling = |member: &Address| member.node == us.node && *member != us;
                 self.shares_vote |= view.members.iter().any(is_sibling);
+                if self.ring.replace(view.id.ring) != Some(view.id.ring) {
+                    self.report.stayed.clear();
+                }
                 self.members = view.members;
                 self.status = Status::Joining;
                 self.must_share = true;
@@ -167,6 +173,7 @@ impl<M: StateMachine> Core<M> {
                     self.report.id = mix(self.report.id, 1);
                 }
                 self.rejoining = Rejoining::default();
+                self.ring = None;
                 self.stop_serving(Status::Disconnected(error.to_string()));
             }
             Event::Stalled(_) | Event::RingBroken => {}
@@ -217,7 +224,7 @@ impl<M: StateMachine> Core<M> {
             self.report.is_legacy = is_legacy;
             self.report.votes = votes;
             self.report.rejoining = rejoining;
-            if let Err(error) = protocol.share(view, self.encode_report(voters, protocol)) {
+            if let Err(error) = protocol.share(view, self.encode_report(voters)) {
                 self.stop(error.to_string());
             }
             return;
@@ -234,7 +241,7 @@ impl<M: StateMachine> Core<M> {
         }
     }
 
-    fn encode_report(&self, mut voters: Vec<Voters>, protocol: &Protocol) -> Bytes {
+    fn encode_report(&self, mut voters: Vec<Voters>) -> Bytes {
         let Report { is_legacy, serving_nodes, rejoining, .. } = &self.report;
         // Version 1 cannot name the nodes to wait for. But a set of absent voters has no majority.
         if *is_legacy && serving_nodes.is_empty() {
@@ -242,9 +249,7 @@ impl<M: StateMachine> Core<M> {
             let awaited = Voters::from_iter(awaited.copied());
             voters.extend((!awaited.is_empty()).then_some(awaited));
         }
-        let stayed = protocol.companions.stayed();
-        Report { voters, confirmed: self.lineage.confirmed(), stayed, ..self.report.clone() }
-            .encode()
+        Report { voters, confirmed: self.lineage.confirmed(), ..self.report.clone() }.encode()
     }
 
     /// Queues what there is room for. Returns whether there was anything.
@@ -413,14 +418,6 @@ impl<M: StateMachine> Core<M> {
     }
 
     fn handle_reports(&mut self, view: &View, reports: &Reports, protocol: &mut Protocol) {
-        // A voter that has served in no later view than this replica cannot do so unnoticed from now on.
-        let has_stayed = |member: &Address, report: &Report| {
-            let voter = (member.node, report.id);
-            report.epoch <= self.report.epoch
-                && self.report.voters.iter().any(|voters| voters.contains(&voter))
-        };
-        let stayed = reports.iter().filter(|(member, report)| has_stayed(member, report));
-        protocol.companions.follow(stayed.map(|(member, report)| (*member, report.id)));
         match decide(view, reports) {
             Ok(plan) => self.begin_sync(plan, protocol),
             Err(status) => self.stop_serving(self.explain(status, protocol)),
@@ -430,10 +427,10 @@ impl<M: StateMachine> Core<M> {
     fn begin_sync(&mut self, plan: Plan, protocol: &mut Protocol) {
         let us = protocol.address();
         let transfers = !plan.behind.is_empty();
-        protocol.expect(if transfers { vec![plan.donor] } else { self.members.to_vec() });
-        let is_behind = plan.behind.contains(&us);
+        let is_donor = plan.donor == us;
+        protocol.expect(vec![plan.donor]);
         self.sync = Some(Syncing {
-            outgoing: (transfers && plan.donor == us).then(|| self.machine.snapshot().into()),
+            outgoing: (transfers && is_donor).then(|| self.machine.snapshot().into()),
             incoming: Vec::new(),
             checkpoints: Vec::new(),
             reset: plan.reset_for(us, &self.report.voters),
@@ -441,14 +438,17 @@ impl<M: StateMachine> Core<M> {
             pending: self.members.to_vec(),
             plan,
         });
-        if !is_behind {
-            self.adopt(protocol);
+        if is_donor {
+            self.adopt();
         }
         self.status = Status::Syncing;
     }
 
     /// Records that this replica has the winning state.
-    fn adopt(&mut self, protocol: &mut Protocol) {
+    ///
+    /// The new voters hide that the old ones had no majority. So a member has to know the donor's reset by
+    /// now, and carries it into the next view if this one ends.
+    fn adopt(&mut self) {
         let Some(sync) = &mut self.sync else { return };
         let target = &sync.plan.target;
         self.report.epoch = target.epoch;
@@ -456,7 +456,7 @@ impl<M: StateMachine> Core<M> {
         self.report.digest = target.digest;
         self.report.voters.clone_from(&target.voters);
         self.report.serving_nodes.clone_from(&target.serving_nodes);
-        protocol.companions.follow(sync.plan.ids.iter().copied());
+        self.report.stayed.extend(&sync.plan.present);
         self.lineage.note(sync.reset);
         sync.must_announce = true;
     }
@@ -480,7 +480,7 @@ impl<M: StateMachine> Core<M> {
                     }
                     let Report { applied, digest, .. } = sync.plan.target;
                     self.lineage.restored(applied, digest, mem::take(&mut sync.checkpoints));
-                    self.adopt(protocol);
+                    self.adopt();
                 }
             }
             Some(Payload::InSync { reset, checkpoints }) => {
@@ -488,12 +488,15 @@ impl<M: StateMachine> Core<M> {
                 sync.reset = sync.reset.or(reset);
                 if from == sync.plan.donor {
                     sync.checkpoints = checkpoints;
+                    if !is_behind && self.report.epoch != sync.plan.target.epoch {
+                        self.adopt();
+                    }
                 }
             }
             // Its sender is serving, so this member has lost a frame.
             _ => return protocol.propose_next(),
         }
-        if let Some(sync) = self.sync.as_ref().filter(|sync| sync.plan.behind.is_empty()) {
+        if let Some(sync) = self.sync.as_ref().filter(|sync| !sync.awaits_donor()) {
             protocol.expect(sync.pending.clone());
             if sync.pending.is_empty() {
                 self.lineage.note(sync.reset);
@@ -508,7 +511,7 @@ impl<M: StateMachine> Core<M> {
         let sets = &mut self.report.voters;
         sets.drain(..sets.len().saturating_sub(1));
         self.shares_vote = sets.iter().flatten().filter(|(node, _)| *node == us.node).count() > 1;
-        sets.iter().for_each(|voters| protocol.companions.retain(voters));
+        self.report.stayed.retain(|replica| sets.iter().any(|voters| voters.contains(replica)));
         self.lineage.serving(self.report.applied, self.report.digest);
         self.report.serving_nodes = nodes_of(&self.members);
         self.sync = None;
@@ -517,6 +520,10 @@ impl<M: StateMachine> Core<M> {
 }
 
 impl Syncing {
+    fn awaits_donor(&self) -> bool {
+        !self.plan.behind.is_empty() || self.pending.contains(&self.plan.donor)
+    }
+
     fn next_message(&mut self, lineage: &Lineage, protocol: &Protocol) -> Option<Bytes> {
         let round = protocol.round().filter(|round| round.has_room(1 + PIECE_LEN))?;
         // A donor announces first, so that its checkpoints are known when its snapshot is restored.

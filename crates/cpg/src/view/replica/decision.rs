@@ -7,7 +7,7 @@
 //! member of that view is known to have the new one.
 //!
 //! A view without most voters serves only if it has all nodes, because then nobody is left to wait for.
-//! If the absent voters may have served without those that are present, that is a [`Reset`].
+//! A view reports a [`Reset`] unless most voters of the winning history are [accounted for](accounted_for).
 //!
 //! Replicas of 0.1.1 and earlier decide from reports of version 1, and all members have to pick the same
 //! donor. So each later rule has to do nothing when the fields of version 2 are empty.
@@ -20,6 +20,7 @@ use bytes::Bytes;
 use super::message::{Nodes, Report, Voters, Votes};
 use super::{Reset, Status};
 use crate::view::View;
+use crate::view::protocol::first_number;
 use crate::{Address, NodeId};
 
 pub(super) type Reports = BTreeMap<Address, Report>;
@@ -34,21 +35,20 @@ pub(super) struct Plan {
     pub(super) target: Report,
     /// The members that need its snapshot.
     pub(super) behind: Vec<Address>,
-    /// The id of each member.
-    pub(super) ids: Vec<(Address, u64)>,
+    /// The node and id of each member.
+    pub(super) present: Voters,
     /// The reset that follows from the reports.
     reset: Option<Reset>,
-    /// The member whose voters show whether commands may be missing.
-    witness: Address,
-    /// The replicas that are present, or are known to have confirmed nothing that the members lack.
+    /// See [`accounted_for`].
     accounted: Voters,
 }
 
 impl Plan {
     /// Returns the reset that member `us` announces. `sets` are its voters, with any removed nodes.
     pub(super) fn reset_for(&self, us: Address, sets: &[Voters]) -> Option<Reset> {
-        // If it is a majority only since nodes were removed, they may have gone on without it.
-        self.reset.or_else(|| reset_of(sets, &self.accounted).filter(|_| self.witness == us))
+        // If the donor has a majority only since nodes were removed, they may have gone on without it.
+        // The others need not check, because none takes its history before it has heard the result.
+        self.reset.or_else(|| reset_of(sets, &self.accounted).filter(|_| self.donor == us))
     }
 }
 
@@ -69,17 +69,13 @@ pub(super) fn decide(view: &View, reports: &Reports) -> Result<Plan, Status> {
     let present = voters_of(&ranking);
     let voters =
         next_voters(&sponsor.map_or(best, |(_, report)| report).voters, &present, has_all_nodes);
-    // The voters of a later history say nothing about the commands of the winner's.
-    let witness = sponsor.filter(|(_, report)| report.epoch <= best.epoch).unwrap_or((donor, best));
-    let stayed = reports.values().flat_map(|report| &report.stayed);
-    let accounted = present.iter().chain(stayed).copied().collect();
+    let accounted = accounted_for(view, best, &present);
     Ok(Plan {
         donor,
         target: Report { epoch: view.id.number, voters, ..best.clone() },
         behind: members_behind(reports, best),
-        ids: reports.iter().map(|(member, report)| (*member, report.id)).collect(),
-        reset: reset_of(&witness.1.voters, &accounted),
-        witness: witness.0,
+        present,
+        reset: reset_of(&best.voters, &accounted),
         accounted,
     })
 }
@@ -193,7 +189,25 @@ fn awaited_nodes(
     rejoining.into_iter().copied().filter(|node| has_time(node) && may_run_replica(node)).collect()
 }
 
+/// Returns the replicas that cannot have continued the history of `donor` without it.
+///
+/// A member that had done so would have a later epoch. It would be the donor, or it reports
+/// [`Reset::Replaced`] if that costs it a confirmed command.
+///
+/// The others have stayed in the donor's ring since it was last brought in sync with them. Every view of a
+/// ring has all its replicas, so nothing on their nodes has served without the donor, whether they have left
+/// in order or were killed. That ends with the ring: a successor on the same node can then go on elsewhere.
+fn accounted_for(view: &View, donor: &Report, present: &Voters) -> Voters {
+    // A donor of 0.1.2 also lists those that have left in order in an earlier ring.
+    let is_same_ring = donor.epoch >= first_number(view.id.ring);
+    if is_same_ring { present | &donor.stayed } else { present.clone() }
+}
+
 /// Returns the reset of a history with these voters, unless most of them are `accounted` for.
+///
+/// The rest are then no majority, so they have confirmed nothing as long as they wait for all nodes. An
+/// operator or corosync can tell them not to. That side reports a reset when it starts, but it leaves no
+/// trace that a majority could tell from an ordinary failure.
 fn reset_of(sets: &[Voters], accounted: &Voters) -> Option<Reset> {
     if sets.is_empty() {
         return Some(Reset::Initial);

@@ -62,9 +62,10 @@ impl Lineage {
     /// Records that the state is now a snapshot of `applied` commands, with this digest and these
     /// checkpoints.
     pub(super) fn restored(&mut self, applied: u64, digest: u64, checkpoints: Vec<u64>) {
+        // A history that has passed the anchor has every command that this replica has shown as confirmed.
         let is_continued = |anchor: u64| anchor == digest || checkpoints.contains(&anchor);
         let is_other_history = self.anchor.take_if(|anchor| !is_continued(*anchor)).is_some();
-        // A replica without commands loses none, and its program sees `confirmed` grow.
+        // A replica that has shown no command as confirmed loses none, and its program sees the count grow.
         let only_gains = self.confirmed == 0 && applied > 0;
         if is_other_history && !only_gains {
             // At once, since `read_local` sees the new state even if the view never serves.
@@ -73,11 +74,12 @@ impl Lineage {
             self.confirmed = 0;
         }
         self.checkpoints = checkpoints.into();
-        self.unreported = None;
     }
 
     /// Records that a view serves, which confirms the `applied` commands that it starts with.
     pub(super) fn serving(&mut self, applied: u64, digest: u64) {
+        // This replica has answered no call since it reported `Replaced`. So whatever its program rebuilds
+        // after that reset comes from the state that serves now.
         if let Some(reset) = self.unreported.take().filter(|_| !self.is_replaced) {
             self.report(reset);
         }
@@ -144,6 +146,15 @@ mod tests {
         lineage.restored(0, 10, Vec::new());
         lineage.restored(5, 25, vec![10, 21]);
         assert_eq!(lineage.resets(), 0);
+    }
+
+    #[test]
+    fn a_reset_that_is_not_reported_yet_outlives_a_snapshot() {
+        let mut lineage = with_two_commands();
+        lineage.note(Some(Reset::Recovered));
+        lineage.restored(5, 15, vec![10, 11]);
+        lineage.serving(5, 15);
+        assert_eq!(lineage.last_reset(), Some(Reset::Recovered));
     }
 
     #[test]

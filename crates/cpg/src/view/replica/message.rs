@@ -69,7 +69,7 @@ pub(super) struct Report {
     pub(super) serving_nodes: Nodes,
     /// The nodes that have just entered the ring, and have no replica yet.
     pub(super) rejoining: Nodes,
-    /// The replicas that it knows to have served in no view after its epoch.
+    /// The replicas that it was brought in sync with, since it has been connected to this ring.
     pub(super) stayed: Voters,
 }
 

@@ -232,8 +232,7 @@ impl<M: StateMachine> Replica<M> {
     /// Stops the replica for all clones: refuses new calls, finishes those in flight, and leaves the
     /// group.
     ///
-    /// Call it before the program exits. The other replicas then know that this one has not gone on
-    /// without them, and need not report a [`Reset`].
+    /// Call it before the program exits, so that no call is left with an unknown outcome.
     ///
     /// # Cancel safety
     ///
