@@ -73,6 +73,52 @@ fn the_watchdog_spares_the_survivors_of_a_failed_node_and_kills_a_silent_member(
     });
 }
 
+/// A pause of a daemon stops the token, as a lost packet does.
+#[test]
+fn the_watchdog_kills_a_silent_member_although_the_ring_keeps_breaking() {
+    const LIMIT: Duration = Duration::from_secs(5);
+    Setup { token: 4 * LIMIT, ..THREE }.on_both(async |bed| {
+        let all = three(bed, |builder| builder).await;
+        let (killer, mut killed) = mpsc::unbounded_channel::<Address>();
+        let kill = move |member| killer.send(member).unwrap();
+        let (silent, _events) = bed.join(2, "g", |builder| builder.pid(1)).await.unwrap();
+        let break_the_ring = async {
+            for _ in 0..20 {
+                until(&all[0], |status| matches!(status, Status::Stalled(_))).await;
+                bed.signal(3, Signal::STOP);
+                until(&all[0], |status| *status == Status::RingBroken).await;
+                bed.signal(3, Signal::CONT);
+            }
+        };
+        tokio::select! {
+            member = killed.recv() => assert_eq!(member, Some(silent.address())),
+            result = watchdog(all[0].watch_state(), LIMIT, kill) => panic!("it ended: {result:?}"),
+            () = break_the_ring => panic!("the watchdog has not fired"),
+        }
+    });
+}
+
+#[test]
+fn the_watchdog_does_not_add_up_separate_stalls_and_ends_with_its_replica() {
+    const LIMIT: Duration = Duration::from_secs(5);
+    THREE.on_fake(async |bed| {
+        let all = three(bed, |builder| builder).await;
+        let stall_briefly = async {
+            for _ in 0..3 {
+                let silent = bed.join(2, "g", |builder| builder.pid(1)).await.unwrap();
+                until(&all[0], |status| matches!(status, Status::Stalled(_))).await;
+                sleep(LIMIT / 2).await;
+                drop(silent);
+                serving(&all[0], 3).await;
+            }
+            all[0].clone().leave().await;
+        };
+        let kill = |member| panic!("{member} is killed");
+        let (result, ()) = tokio::join!(watchdog(all[0].watch_state(), LIMIT, kill), stall_briefly);
+        result.unwrap_err();
+    });
+}
+
 #[test]
 fn votes_that_are_lowered_while_the_group_serves_count_at_the_next_failure() {
     FIVE.on_both(async |bed| {

@@ -1,5 +1,6 @@
 //! The watchdog of the guide.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use corosync_cpg::Address;
@@ -12,11 +13,21 @@ pub(super) async fn watchdog(
     limit: Duration,
     mut kill: impl FnMut(Address),
 ) -> Result<(), Cause> {
+    const TICK: Duration = Duration::from_millis(100);
     loop {
-        let seen = watch.wait_for(|state| matches!(state.status, Status::Stalled(_))).await?.status;
-        let change = timeout(limit, watch.wait_for(|state| state.status != seen)).await;
-        if let (Err(_), Status::Stalled(members)) = (change, seen) {
-            members.into_iter().for_each(&mut kill);
+        watch.wait_for(|state| matches!(state.status, Status::Stalled(_))).await?;
+        let mut totals = BTreeMap::<Address, Duration>::new();
+        // Only `Serving` ends a stall. Lost packets interrupt it with `RingBroken`.
+        while timeout(TICK, watch.wait_for(|state| state.status.is_serving())).await.is_err() {
+            let Status::Stalled(members) = watch.now().status else { continue };
+            totals.retain(|member, total| members.contains(member) && *total < limit);
+            for member in members {
+                let total = totals.entry(member).or_default();
+                *total += TICK;
+                if *total >= limit {
+                    kill(member);
+                }
+            }
         }
     }
 }
