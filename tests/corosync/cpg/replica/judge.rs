@@ -536,6 +536,12 @@ impl Judge {
             seen.lost_all_holders += 1;
         }
         self.latest = log.to_vec();
+        // A lone replica that keeps crashing also loses commands within a step, which the judge cannot see.
+        if side.nodes.len() == 1
+            && side.nodes.iter().all(|node| self.program(*node) == Program::Crashing)
+        {
+            self.only_history = None;
+        }
         // A side on which nobody makes calls cannot contradict the others.
         if side.nodes.iter().any(|node| self.program(*node) != Program::Idle) {
             self.confirmations.push((self.step, log.to_vec()));
