@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use quorate::confd_ha::{self, ErrorKind, HaState};
 use quorate::cpg::view::ViewId;
-use quorate::votequorum::{ConnectOptions, Monitor, Verdict};
+use quorate::votequorum::{ConnectOptions, Monitor, NodeId, Verdict};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
@@ -102,8 +102,7 @@ async fn supervise(
         };
         let standing_by = stand_by(settings, confd, error.to_string());
         let (new_state, report) = controller.exchange.during(standing_by).await?;
-        show(state, new_state);
-        controller.exchange.publish(report);
+        controller.announce(new_state, report);
         controller.exchange.during(sleep(INTERVAL)).await?;
     }
 }
@@ -129,9 +128,15 @@ struct Controller<'a> {
     id: u32,
     quorum: Monitor,
     exchange: Exchange,
-    /// The view in which this node last began a term.
+    /// The view in which this node last began a term. It is `None` once that term has to end.
     began_in: Option<ViewId>,
-    /// See [`Facts::outlasted`]. It is `None` once the node may have fewer writes than another.
+    /// At the last observation: ConfD's secondaries, and the other members that took part.
+    secondaries: BTreeSet<u32>,
+    participants: BTreeSet<u32>,
+    /// The node has reported a hang since the last pass.
+    has_hung: bool,
+    /// See [`Facts::outlasted`]. It is `None` once the node may have fewer writes than another:
+    /// after an error, a pause, a missed ring or a step down, or if another node has outlasted it.
     outlasted: Option<BTreeSet<u32>>,
     /// When the last successful observation began, and how many rings the node had missed by then.
     observed: Instant,
@@ -153,6 +158,9 @@ impl<'a> Controller<'a> {
             quorum,
             exchange: Exchange::join(settings.corosync.clone()).await?,
             began_in: None,
+            secondaries: BTreeSet::new(),
+            participants: BTreeSet::new(),
+            has_hung: false,
             outlasted: None,
             observed: Instant::now(),
             missed_rings: 0,
@@ -175,15 +183,29 @@ impl<'a> Controller<'a> {
                 break error.into();
             }
         };
+        self.began_in = None;
         self.outlasted = None;
         let (state, report) = out_of_control(&error);
-        show(self.state, state);
-        self.exchange.publish(report);
+        self.announce(state, report);
         error
     }
 
+    /// Tells the operator and the other nodes why this node takes no part.
+    fn announce(&mut self, state: State, report: Report) {
+        self.has_hung |= report == Report::Hung;
+        show(self.state, state);
+        self.exchange.publish(report);
+    }
+
     async fn reconcile(&mut self, confd: &mut Session) -> Result<(), Error> {
+        // A hung secondary is dropped, but may not notice. A primary of 0.1.2 begins no term for it.
+        if self.has_hung && self.settings.record.load()?.synced.primary != self.id {
+            confd.leave().await?;
+        }
+        self.has_hung = false;
+
         let (own, verdict) = self.observe(confd).await?;
+        self.note_dropouts(&own, &verdict);
         let situation = Situation {
             id: self.id,
             configured: &self.settings.nodes,
@@ -246,6 +268,27 @@ impl<'a> Controller<'a> {
             secondaries: self.settings.nodes.keys().copied().filter(is_connected).collect(),
         };
         Ok((facts, verdict))
+    }
+
+    /// Ends this node's term if ConfD has lost a secondary, or a node has stopped taking part.
+    ///
+    /// The latter comes before [`Action::Serve`] drops a node, so the commits that the drop releases
+    /// are in a later term already.
+    fn note_dropouts(&mut self, own: &Facts, verdict: &Verdict) {
+        let takes_part = |id: &u32| {
+            let report = self.exchange.reports().ok().and_then(|reports| reports.get(id));
+            let is_member =
+                verdict.known().is_some_and(|quorum| quorum.members.contains(&NodeId::new(*id)));
+            *id != self.id && is_member && report.and_then(Report::facts).is_some()
+        };
+        let participants = self.settings.nodes.keys().copied().filter(takes_part).collect();
+        if !self.secondaries.is_subset(&own.secondaries)
+            || !self.participants.is_subset(&participants)
+        {
+            self.began_in = None;
+        }
+        self.secondaries.clone_from(&own.secondaries);
+        self.participants = participants;
     }
 
     /// Whether the controller was paused, or the node missed a ring, since the last observation.

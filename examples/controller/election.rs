@@ -3,6 +3,17 @@
 //! A primary serves in a *term*, which a majority of the nodes has promised to follow and has then
 //! stored as in sync. Any two majorities share a node, so the next primary learns of the latest
 //! term, and is chosen among the nodes that have its writes.
+//!
+//! A term begins in three steps:
+//!
+//! 1. A node asks the others to promise that they will follow it.
+//! 2. When a majority has promised, the node becomes primary. It is still read-only.
+//! 3. When a majority is in sync, it accepts writes. Secondaries that stayed connected do not copy
+//!    the database again.
+//!
+//! Two secondaries of one term can have different writes, because ConfD goes on committing after it
+//! has lost one, and a dead controller begins no term. So only the primary of the latest term, or
+//! else an [uninterrupted](Facts::uninterrupted) secondary, may lead the next.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -41,7 +52,7 @@ pub(crate) struct Situation<'a> {
     pub(crate) verdict: &'a Verdict,
     /// The reports, or why there are none.
     pub(crate) reports: Result<&'a Reports, &'a str>,
-    /// This node has begun a term since the members last changed.
+    /// This node has begun a term since the members last changed, and since any node dropped out.
     pub(crate) has_begun_term: bool,
 }
 
