@@ -4,11 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::fs;
 use std::future::pending;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
-use confd_ha::{Client, ErrorCode, HaState};
+use confd_ha::{Client, ErrorCode, HaState, Node};
+use quorate_codec::confd_ha::Order;
 use quorate_fixtures::confd::{self, FakeConfd, Quirk};
 use quorate_fixtures::corosync::engine::{Direction, ServiceName};
 use quorate_tests::history::{Conf, HOSTS, History, Site, Step};
@@ -18,13 +20,25 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
+use super::Error;
+use super::confd::name;
 use super::example::{self, Settings, State};
 use super::record::RecordFile;
-use super::{Error, released};
+use super::released::Release;
 
 pub(super) const SECOND: Duration = Duration::from_secs(1);
 const WRITE_INTERVAL: Duration = Duration::from_millis(50);
 const COPY_TIME: Duration = Duration::from_millis(200);
+
+/// How long a new term, or the report of a broken link, may take to reach the other nodes.
+pub(super) const REPORT_TIME: Duration = Duration::from_millis(100);
+
+/// How many writes a primary may take in the term of a secondary that it has lost. A real clock
+/// needs this margin.
+const MAX_LATE_WRITES: u32 = 20;
+
+/// The address under which a primary lists a secondary whose link is stalled.
+const STALLED: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
 
 /// Reasons that an election passes through. None of them explains why there is no primary.
 const TRANSIENT: [&str; 7] = [
@@ -62,8 +76,8 @@ pub(super) struct Cluster {
     /// The options of the controllers that start from now on.
     pub(super) first: Option<u32>,
     pub(super) accept_term: Option<u64>,
-    /// The nodes on which the controller of version 0.1.1 starts from now on.
-    pub(super) released: BTreeSet<u32>,
+    /// The nodes on which a released controller starts from now on.
+    pub(super) released: BTreeMap<u32, Release>,
     /// The deviation of the ConfDs that start from now on.
     pub(super) quirk: Option<Quirk>,
     replication: confd::Cluster,
@@ -83,15 +97,27 @@ pub(super) struct Hosts {
     /// The node that took the latest of them, and how often that has changed.
     pub(super) writer: Option<u32>,
     pub(super) failovers: usize,
+    /// The writes that came before the controllers could know of a broken link. The guide says that
+    /// these are lost if the primary fails at once.
+    exposed: BTreeSet<String>,
+    exposed_until: Option<Instant>,
+    /// How often exposed writes, and only those, were lost. With `None`, that fails the test too.
+    pub(super) known_losses: Option<usize>,
+    /// How many writes in a row were in the term of a secondary that the primary had lost.
+    late_writes: u32,
 }
 
 #[derive(Default)]
 struct Host {
     directory: PathBuf,
-    confd: Option<FakeConfd>,
+    confd: Option<Arc<FakeConfd>>,
     /// The database, while ConfD is stopped.
     disk: BTreeMap<String, String>,
     is_hung: bool,
+    /// Runs while ConfD reports a primary that it has lost.
+    half_open: Option<JoinHandle<()>>,
+    /// The write that waits for a stalled link.
+    in_flight: Option<String>,
     /// The keys that the latest copy has to bring. The fake copies at once; a real daemon might
     /// hold half a database until they have arrived.
     awaited: Vec<String>,
@@ -101,6 +127,7 @@ struct Host {
 struct Controller {
     task: JoinHandle<Result<(), Error>>,
     state: Box<dyn Fn() -> State>,
+    is_released: bool,
 }
 
 impl Drop for Controller {
@@ -125,7 +152,7 @@ impl Cluster {
             site,
             first: Some(1),
             accept_term: None,
-            released: BTreeSet::new(),
+            released: BTreeMap::new(),
             quirk: None,
             replication: confd::Cluster::new(),
             _directory: directory,
@@ -133,10 +160,10 @@ impl Cluster {
     }
 
     /// Starts the nodes of `conf` on a fake corosync, and waits until node 1 is the primary of all.
-    pub(super) async fn in_sync(conf: &str, released: &[u32]) -> Self {
+    pub(super) async fn in_sync(conf: &str, released: &[(u32, Release)]) -> Self {
         let conf = Conf::parse(conf);
         let mut cluster = Self::new(Site::fake(&conf, TOKEN), &conf);
-        cluster.released.extend(released);
+        cluster.released.extend(released.iter().copied());
         for id in cluster.ids() {
             cluster.power_on(id).await;
         }
@@ -184,7 +211,7 @@ impl Cluster {
             let builder = builder.cluster(&self.replication).ha_address(address(id));
             let builder = self.quirk.into_iter().fold(builder, confd::Builder::quirk);
             let builder = builder.sync_delay(COPY_TIME).data(host.disk.clone());
-            host.confd = Some(builder.start().await.unwrap());
+            host.confd = Some(Arc::new(builder.start().await.unwrap()));
             self.hosts.apply_cuts();
         }
     }
@@ -192,9 +219,11 @@ impl Cluster {
     pub(super) async fn stop_confd(&mut self, id: u32) {
         let host = self.hosts.get(id);
         host.is_hung = false;
+        host.in_flight = None;
+        host.close_half_open_link().await;
         if let Some(confd) = host.confd.take() {
             host.disk = confd.data();
-            confd.stop().await;
+            Arc::into_inner(confd).unwrap().stop().await;
             let _absent = fs::remove_file(host.directory.join("hidden"));
         }
     }
@@ -243,6 +272,31 @@ impl Cluster {
         self.ids().into_iter().for_each(|other| self.cut_link(id, other));
     }
 
+    /// Ends a secondary's link at the primary's end only. Does nothing to other nodes.
+    pub(super) fn drop_unnoticed(&mut self, id: u32) {
+        if self.hosts.get(id).lose_primary_unnoticed().is_some() {
+            self.hosts.exposed_until = Some(Instant::now() + REPORT_TIME);
+        }
+    }
+
+    /// Hangs a ConfD. If it is a secondary, the next write fills its link, and waits there.
+    ///
+    /// Both ends still list each other. If the primary closes the link, that is stuck too.
+    pub(super) fn hang_with_data_in_flight(&mut self, id: u32) {
+        if let Some(primary) = self.hosts.get(id).lose_primary_unnoticed() {
+            let primary = self.ids().into_iter().find(|id| name(*id) == primary.id).unwrap();
+            self.confd(primary).arrive(Node::new(name(id), STALLED));
+        }
+        self.set_hung(id, true);
+    }
+
+    /// Whether a hung secondary still reports a primary that has dropped it.
+    pub(super) fn has_dropped_hung_secondary(&self) -> bool {
+        let hosts = || self.hosts.by_id.values();
+        hosts().any(|host| host.is_hung && host.is_half_open())
+            && !hosts().any(Host::has_stalled_link)
+    }
+
     /// Does what `quorate confd status` does, and returns whether it got an answer.
     pub(super) async fn query_status(&mut self, id: u32) -> bool {
         let builder = self.settings(id).confd;
@@ -259,6 +313,7 @@ impl Cluster {
         self.hosts.cuts.clear();
         self.hosts.apply_cuts();
         for id in self.ids() {
+            self.hosts.get(id).time_out_links().await;
             self.set_hung(id, false);
             self.set_reachable(id, true);
             self.start(id).await;
@@ -303,15 +358,17 @@ impl Cluster {
         if self.hosts.by_id[&id].controller.is_some() {
             return;
         }
-        let (task, state): (_, Box<dyn Fn() -> State>) = if self.released.contains(&id) {
-            let (run, state) = released::controller(self.settings(id), self.directory(id).into());
-            (self.site.spawn(id, run), Box::new(state))
+        let release = self.released.get(&id);
+        let is_released = release.is_some();
+        let (task, state): (_, Box<dyn Fn() -> State>) = if let Some(release) = release {
+            let (run, state) = release.controller(self.settings(id), self.directory(id));
+            (self.site.spawn(id, run), state)
         } else {
             let (sender, state) = watch::channel(State::Blocked("starting".to_owned()));
             let run = example::run(self.settings(id), sender, pending());
             (self.site.spawn(id, run), Box::new(move || state.borrow().clone()))
         };
-        self.hosts.get(id).controller = Some(Controller { task, state });
+        self.hosts.get(id).controller = Some(Controller { task, state, is_released });
     }
 
     /// Ends the controller without warning, as SIGKILL does.
@@ -476,15 +533,15 @@ impl Hosts {
         for id in Vec::from_iter(self.by_id.keys().copied()) {
             self.attempts += 1;
             let key = self.attempts.to_string();
-            if self.by_id[&id].responsive().is_none_or(|confd| confd.write(&key, "").is_err()) {
-                continue;
-            }
-            // Reading a database copies all of it, so this stops as soon as there is a majority.
             let needed = self.by_id.len() / 2;
+            let Some(key) = self.get(id).commit(key, needed) else { continue };
+            // Reading a database copies all of it, so this stops as soon as there is a majority.
             let others = self.by_id.iter().filter(|(other, _)| **other != id);
             let copies = others.filter(|(_, host)| host.data().contains_key(&key));
             if copies.take(needed).count() == needed {
                 self.assert_has_durable_writes(id);
+                self.assert_term_excludes_lost_secondaries(id);
+                self.note_exposure(id, &key);
                 self.durable.insert(key);
                 self.failovers +=
                     usize::from(self.writer.replace(id).is_some_and(|last| last != id));
@@ -492,7 +549,42 @@ impl Hosts {
         }
     }
 
-    fn assert_has_durable_writes(&self, id: u32) {
+    fn note_exposure(&mut self, writer: u32, key: &str) {
+        let now = Instant::now();
+        let is_recent = self.exposed_until.is_some_and(|until| now <= until);
+        // Only the primary's controller can know of a half-open link, and a released one may miss it.
+        let primary = &self.by_id[&writer];
+        let is_unwatched =
+            (is_recent && !primary.is_serving()) || primary.has_released_controller();
+        let stays_unknown = is_unwatched && self.by_id.values().any(Host::is_half_open);
+        if stays_unknown {
+            self.exposed_until = Some(now + REPORT_TIME);
+        }
+        if is_recent || stays_unknown {
+            self.exposed.insert(key.to_owned());
+        }
+    }
+
+    /// Finds the cause of a loss without the further faults that the loss itself would need.
+    fn assert_term_excludes_lost_secondaries(&mut self, writer: u32) {
+        let primary = &self.by_id[&writer];
+        let linked = primary.linked();
+        let term = |host: &Host| {
+            RecordFile::in_directory(&host.directory).load().ok().map(|record| record.synced)
+        };
+        let is_lost = |id: u32| id != writer && !linked.iter().any(|node| node.id == name(id));
+        let mut lost = self.by_id.iter().filter(|(id, _)| is_lost(**id));
+        let is_late = primary.is_serving()
+            && !primary.has_released_controller()
+            && lost.any(|(_, host)| term(host) == term(primary));
+        self.late_writes = if is_late { self.late_writes + 1 } else { 0 };
+        assert!(
+            self.late_writes <= MAX_LATE_WRITES,
+            "node {writer} has lost a secondary, and has begun no new term"
+        );
+    }
+
+    fn assert_has_durable_writes(&mut self, id: u32) {
         let host = &self.by_id[&id];
         let data = host.data();
         let is_whole = host.awaited.iter().all(|key| data.contains_key(key));
@@ -504,7 +596,15 @@ impl Hosts {
             keys.next_if_eq(&key).is_some()
         };
         let lost: Vec<_> = self.durable.iter().filter(|key| !has(key)).collect();
-        assert!(lost.is_empty(), "node {id} lacks writes that most nodes had: {lost:?}");
+        if lost.is_empty() {
+            return;
+        }
+        let is_known = lost.iter().all(|key| self.exposed.contains(*key));
+        let Some(count) = self.known_losses.as_mut().filter(|_| is_known) else {
+            panic!("node {id} lacks writes that most nodes had: {lost:?}");
+        };
+        *count += 1;
+        self.durable.retain(|key| data.contains_key(key));
     }
 
     /// Notes the copies in progress, and breaks the links that are cut or cross the partition.
@@ -514,7 +614,7 @@ impl Hosts {
         let side = |id: u32| self.sides.iter().position(|side| side.contains(&id));
         let mut links = Vec::new();
         for (id, host) in &self.by_id {
-            let status = host.confd.as_ref().map(FakeConfd::status);
+            let status = host.confd.as_deref().map(FakeConfd::status);
             let Some(status) = status.filter(|status| status.state == HaState::Primary) else {
                 continue;
             };
@@ -531,6 +631,9 @@ impl Hosts {
             if is_broken {
                 confd.lose_primary(ErrorCode::HaClosed);
             }
+            if self.cuts.contains(&(id, primary)) && !is_copying {
+                self.exposed_until = Some(Instant::now() + REPORT_TIME);
+            }
             let source = if is_copying { self.by_id[&primary].data() } else { BTreeMap::new() };
             self.get(id).awaited = source.into_keys().collect();
         }
@@ -539,11 +642,90 @@ impl Hosts {
 
 impl Host {
     fn responsive(&self) -> Option<&FakeConfd> {
-        self.confd.as_ref().filter(|_| !self.is_hung)
+        self.confd.as_deref().filter(|_| !self.is_hung)
+    }
+
+    fn is_serving(&self) -> bool {
+        self.controller.as_ref().is_some_and(|controller| (controller.state)() == State::Primary)
+    }
+
+    fn has_released_controller(&self) -> bool {
+        self.controller.as_ref().is_some_and(|controller| controller.is_released)
+    }
+
+    /// Returns the nodes that ConfD lists in its status.
+    fn linked(&self) -> Vec<Node> {
+        self.confd.as_ref().map(|confd| confd.status().nodes).unwrap_or_default()
+    }
+
+    fn has_stalled_link(&self) -> bool {
+        self.linked().iter().any(|node| node.address == STALLED.into())
+    }
+
+    fn is_half_open(&self) -> bool {
+        self.half_open.as_ref().is_some_and(|task| !task.is_finished())
+    }
+
+    /// Writes `key`, unless an earlier write is in flight. Returns the key that is acknowledged.
+    ///
+    /// A write that has waited counts only if the primary still has `needed` secondaries.
+    fn commit(&mut self, key: String, needed: usize) -> Option<String> {
+        let confd = self.responsive().filter(|_| !self.is_half_open())?;
+        let has_waited = self.in_flight.is_some();
+        if !has_waited {
+            confd.write(&key, "").ok()?;
+            self.in_flight = Some(key);
+        }
+        if self.has_stalled_link() {
+            return None;
+        }
+        let status = self.responsive()?.status();
+        let still_leads = status.state == HaState::Primary && status.nodes.len() >= needed;
+        self.in_flight.take().filter(|_| !has_waited || still_leads)
+    }
+
+    /// Ends the link of a secondary, which reports its primary until it is given another role.
+    ///
+    /// Returns that primary. The fake by itself always closes both ends of a link at once.
+    fn lose_primary_unnoticed(&mut self) -> Option<Node> {
+        let confd = self.confd.clone().filter(|_| !self.is_half_open())?;
+        let status = confd.status();
+        let primary = status.nodes.first().filter(|_| status.state == HaState::Secondary)?.clone();
+        confd.report(Some(status));
+        confd.lose_primary(ErrorCode::HaClosed);
+        self.awaited.clear();
+        let mut seen = confd.orders().len();
+        self.half_open = Some(tokio::spawn(async move {
+            loop {
+                confd.wait_for_orders(seen + 1).await;
+                if confd.orders()[seen] != Order::Status {
+                    return confd.report(None);
+                }
+                seen += 1;
+            }
+        }));
+        Some(primary)
+    }
+
+    async fn close_half_open_link(&mut self) {
+        if let Some(task) = self.half_open.take() {
+            task.abort();
+            let _cancelled = task.await;
+            self.confd.iter().for_each(|confd| confd.report(None));
+        }
+    }
+
+    /// Ends the links that are half open or stalled, as missed ticks do.
+    async fn time_out_links(&mut self) {
+        self.close_half_open_link().await;
+        if self.has_stalled_link() {
+            // The fake cannot end the stalled link alone.
+            self.confd.iter().for_each(|confd| confd.lose_all(ErrorCode::HaNoTick));
+        }
     }
 
     fn data(&self) -> BTreeMap<String, String> {
-        self.confd.as_ref().map_or_else(|| self.disk.clone(), FakeConfd::data)
+        self.confd.as_deref().map_or_else(|| self.disk.clone(), FakeConfd::data)
     }
 }
 

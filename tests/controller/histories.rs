@@ -1,6 +1,6 @@
 //! Generated histories, with faults of ConfD and of the controllers between their steps.
 //!
-//! Each one ends with every fault repaired, one [`Trial`], and a primary that all nodes follow.
+//! Each long one ends with every fault repaired, one [`Trial`], and a primary that all nodes follow.
 
 use std::fs;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -12,9 +12,9 @@ use quorate_tests::history::{Conf, HOSTS, History, Mix, Site, Step, check_seed};
 use quorate_tests::live::{TOKEN, has_corosync};
 use quorate_tests::seeds::{Seeds, Tally};
 use quorate_tests::thorough::{is_thorough, scaled};
-use tokio::time::Instant;
 
 use super::cluster::{Cluster, SECOND, with_paused_clock, with_real_clock};
+use super::released::{Release, has_0_1_2};
 use super::trials::Trial;
 
 #[derive(Clone, Copy, Debug)]
@@ -22,6 +22,10 @@ enum Fault {
     StopConfd,
     RestartConfd,
     Hang,
+    /// ConfD hangs, and so does its link to the primary.
+    HangWithDataInFlight,
+    /// The primary loses this secondary, which does not notice.
+    DropUnnoticed,
     /// ConfD runs, but its socket file is gone.
     Unreachable,
     LoseSubscriptions,
@@ -33,6 +37,8 @@ enum Fault {
     CutAllLinks,
     /// The node reboots, and the ring without it is late.
     LateRing,
+    /// The node loses power. Before it returns, the controllers reach every ConfD again.
+    PowerLoss,
     KillController,
     RestartController,
     Wipe,
@@ -40,10 +46,12 @@ enum Fault {
     Repair,
 }
 
-const FAULTS: [(usize, Fault); 14] = [
+const FAULTS: [(usize, Fault); 17] = [
     (2, Fault::StopConfd),
     (4, Fault::RestartConfd),
     (2, Fault::Hang),
+    (4, Fault::HangWithDataInFlight),
+    (3, Fault::DropUnnoticed),
     (2, Fault::Unreachable),
     (3, Fault::LoseSubscriptions),
     (1, Fault::LoseHaSocket),
@@ -51,20 +59,27 @@ const FAULTS: [(usize, Fault); 14] = [
     (3, Fault::CutLink),
     (2, Fault::CutAllLinks),
     (2, Fault::LateRing),
+    (1, Fault::PowerLoss),
     (3, Fault::KillController),
     (3, Fault::RestartController),
     (1, Fault::Wipe),
-    (14, Fault::Repair),
+    (18, Fault::Repair),
 ];
 
 /// Most pauses end in the middle of an election or a copy.
 const PAUSES_MS: [u64; 7] = [0, 30, 100, 250, 500, 1500, 3000];
 
-/// How long the report of a cut link may take to reach the other nodes.
-const REPORT_TIME: Duration = Duration::from_millis(100);
+/// Longer than a controller waits for a hung ConfD.
+const LONG_PAUSE: Duration = Duration::from_secs(8);
 
 /// The primary has changed before the final repair.
 const FAILOVER: &str = "failover";
+
+/// The primary has dropped a hung secondary, and has failed before that secondary noticed.
+const FAILURE_AFTER_DROP: &str = "failure after a drop";
+
+/// Not even a write that came just after a broken link was lost.
+const NO_KNOWN_LOSS: &str = "no known loss";
 
 #[test]
 fn generated_histories_lose_no_write_and_end_with_a_primary() {
@@ -72,12 +87,39 @@ fn generated_histories_lose_no_write_and_end_with_a_primary() {
     if is_thorough() {
         seeds = seeds.require(Trial::ALL.map(|trial| format!("{trial:?}")));
     }
-    run_on_fake(seeds, false);
+    run_on_fake(seeds, None);
 }
 
 #[test]
-fn generated_histories_with_released_controllers_lose_no_write_and_end_with_a_primary() {
-    run_on_fake(Seeds::histories(scaled(1, 12)), true);
+fn generated_histories_with_controllers_of_0_1_1_lose_no_write_and_end_with_a_primary() {
+    run_on_fake(Seeds::histories(scaled(1, 12)), Some(Release::V0_1_1));
+}
+
+#[test]
+fn generated_histories_with_controllers_of_0_1_2_lose_no_write_and_end_with_a_primary() {
+    if has_0_1_2() {
+        run_on_fake(Seeds::histories(scaled(1, 12)), Some(Release::V0_1_2));
+    }
+}
+
+/// Most steps of a long history leave no primary, so it seldom has one that could fail.
+#[test]
+fn generated_histories_on_a_sound_corosync_lose_no_write_when_the_primary_fails() {
+    let mut seeds = Seeds::histories(scaled(3, 60)).require_percent(90, NO_KNOWN_LOSS);
+    if is_thorough() {
+        seeds = seeds.require_times(3, FAILURE_AFTER_DROP).require_percent(50, FAILOVER);
+    }
+    seeds.run(|seed, tally| {
+        with_paused_clock(async {
+            let conf = if seed % 4 == 3 { "nodes 1 2 3 4 5" } else { "nodes 1 2 3" };
+            let mut cluster = Cluster::in_sync(conf, &[]).await;
+            cluster.hosts.known_losses = Some(0);
+            fail_primary_after_faults(&mut cluster, &mut Rng::with_seed(seed), tally).await;
+            cluster.settle_complete().await;
+            tally.count(FAILOVER, cluster.hosts.failovers > 0);
+            tally.count(NO_KNOWN_LOSS, cluster.hosts.known_losses == Some(0));
+        });
+    });
 }
 
 #[test]
@@ -88,33 +130,35 @@ fn generated_histories_on_real_corosync() {
             let history = History::generate(seed, Mix::Live);
             println!("{}", history.conf);
             with_real_clock(async {
-                run(Site::live(&history.conf, TOKEN), &history, seed, false, tally).await;
+                run(Site::live(&history.conf, TOKEN), &history, seed, None, tally).await;
             });
         });
     }
 }
 
-fn run_on_fake(seeds: Seeds, is_mixed: bool) {
-    seeds.require_percent(50, FAILOVER).run(|seed, tally| {
+fn run_on_fake(seeds: Seeds, release: Option<Release>) {
+    seeds.require_percent(50, FAILOVER).require_percent(90, NO_KNOWN_LOSS).run(|seed, tally| {
         // Most histories of one or two nodes are left out.
         if seed % 5 != 0 && History::generate(seed, Mix::All).conf.nodes.len() < 3 {
             return;
         }
         check_seed(seed, Mix::All, |history| {
             let site = || Site::fake(&history.conf, TOKEN);
-            with_paused_clock(async { run(site(), history, seed, is_mixed, tally).await });
+            with_paused_clock(async { run(site(), history, seed, release, tally).await });
         });
     });
 }
 
-/// With `is_mixed`, every other node runs the released controller until the final repair.
-async fn run(site: Site, history: &History, seed: u64, is_mixed: bool, tally: &Tally) {
+/// With a `release`, every other node runs its controller until the final repair.
+async fn run(site: Site, history: &History, seed: u64, release: Option<Release>, tally: &Tally) {
     let mut cluster = Cluster::new(site, &history.conf);
     let ids = cluster.ids();
     // The option stays for all later starts, as it would in a unit file.
     cluster.first = Rng::with_seed(seed).choice(ids.iter().copied());
     cluster.quirk = (seed % 4 == 3).then_some(Quirk::RoleChangeClearsReadOnly);
-    cluster.released.extend(ids.iter().filter(|id| is_mixed && u64::from(**id) % 2 == seed % 2));
+    let every_other = ids.iter().filter(|id| u64::from(**id) % 2 == seed % 2);
+    cluster.released.extend(every_other.filter_map(|id| Some((*id, release?))));
+    cluster.hosts.known_losses = Some(0);
 
     // A first start needs every node, also one that the history leaves stopped.
     let is_start = |step: &&Step| matches!(step, Step::Start(_) | Step::Device(_));
@@ -123,6 +167,10 @@ async fn run(site: Site, history: &History, seed: u64, is_mixed: bool, tally: &T
         cluster.power_on(*id).await;
     }
     cluster.settle().await;
+    // The released controllers have faults that this would find.
+    if release.is_none() {
+        fail_primary_after_faults(&mut cluster, &mut Rng::with_seed(seed), tally).await;
+    }
     // Few steps leave a quorum, so the first faults strike while corosync is sound.
     let mut was_wiped = inject_some(&mut cluster, 8, &mut Rng::with_seed(!seed)).await;
     for id in ids.iter().filter(|id| !history.steps[..starts].contains(&Step::Start(**id))) {
@@ -145,7 +193,7 @@ async fn run(site: Site, history: &History, seed: u64, is_mixed: bool, tally: &T
     println!("after the last step, the primary is {:?}", cluster.settle().await);
     tally.count(FAILOVER, cluster.hosts.failovers > 0);
 
-    for id in std::mem::take(&mut cluster.released) {
+    for id in std::mem::take(&mut cluster.released).into_keys() {
         cluster.kill_controller(id).await;
         cluster.start_controller(id);
     }
@@ -155,6 +203,7 @@ async fn run(site: Site, history: &History, seed: u64, is_mixed: bool, tally: &T
         start_over(&mut cluster).await;
     }
     println!("the whole cluster follows node {}", cluster.settle_complete().await);
+    tally.count(NO_KNOWN_LOSS, cluster.hosts.known_losses.take() == Some(0));
 
     let trial = Trial::ALL[usize::try_from(seed).unwrap() % Trial::ALL.len()];
     let is_possible = ids.len() >= 3 && !(trial == Trial::LateRing && cluster.site.is_live());
@@ -176,27 +225,54 @@ fn random_after(steps: &[Step], seed: u64) -> Rng {
 /// Injects faults, with pauses around them. Returns whether a database was deleted.
 async fn inject_some(cluster: &mut Cluster, count: usize, random: &mut Rng) -> bool {
     let mut was_wiped = false;
-    let mut reported = Instant::now();
     for _ in 0..count {
-        cluster.pass(Duration::from_millis(random.choice(PAUSES_MS).unwrap())).await;
-        let weighted = FAULTS.iter().flat_map(|(weight, fault)| vec![*fault; *weight]);
-        let fault = random.choice(Vec::from_iter(weighted)).unwrap();
+        cluster.pass(random_pause(random)).await;
+        let fault = random_fault(random, |_| true);
         was_wiped |= matches!(fault, Fault::Wipe);
         let any_node = random.choice(cluster.ids()).unwrap();
         let primary = cluster.hosts.writer.filter(|_| random.bool());
         let peer = random.choice(cluster.ids()).unwrap();
         let id = primary.unwrap_or(any_node);
-        // The guide lists this limit: a write can be lost if the primary fails before the report.
-        if cluster.hosts.writer == Some(id) && Instant::now() < reported {
-            cluster.pass(reported - Instant::now()).await;
-        }
         inject(cluster, fault, id, peer).await;
-        if matches!(fault, Fault::CutLink) {
-            reported = Instant::now() + REPORT_TIME;
-        }
     }
-    cluster.pass(Duration::from_millis(random.choice(PAUSES_MS).unwrap())).await;
+    cluster.pass(random_pause(random)).await;
     was_wiped
+}
+
+/// Injects faults, most of them on one secondary, fails the primary, and only then repairs them.
+///
+/// A secondary that has missed writes does no harm until it is promoted.
+async fn fail_primary_after_faults(cluster: &mut Cluster, random: &mut Rng, tally: &Tally) {
+    let Some(primary) = cluster.primary() else { return };
+    // The lowest id wins a tie.
+    let Some(secondary) = cluster.ids().into_iter().find(|id| *id != primary) else { return };
+    let breaks_link = |fault: Fault| {
+        matches!(fault, Fault::HangWithDataInFlight | Fault::DropUnnoticed | Fault::CutLink)
+    };
+    let mut faults = vec![(random_fault(random, breaks_link), secondary)];
+    for _ in 0..random.usize(0..=2) {
+        let fault = random_fault(random, |fault| !matches!(fault, Fault::Wipe | Fault::Repair));
+        let any_node = random.choice(cluster.ids()).unwrap();
+        faults.push((fault, if random.bool() { secondary } else { any_node }));
+    }
+    random.shuffle(&mut faults);
+    for (fault, id) in faults {
+        inject(cluster, fault, id, primary).await;
+        let pause = if random.bool() { LONG_PAUSE } else { random_pause(random) };
+        cluster.pass(pause).await;
+    }
+    tally.count(FAILURE_AFTER_DROP, cluster.has_dropped_hung_secondary());
+    inject(cluster, Fault::PowerLoss, primary, primary).await;
+    inject(cluster, Fault::Repair, primary, primary).await;
+}
+
+fn random_pause(random: &mut Rng) -> Duration {
+    Duration::from_millis(random.choice(PAUSES_MS).unwrap())
+}
+
+fn random_fault(random: &mut Rng, is_wanted: impl Fn(Fault) -> bool) -> Fault {
+    let weighted = FAULTS.iter().flat_map(|(weight, fault)| vec![*fault; *weight]);
+    random.choice(Vec::from_iter(weighted.filter(|fault| is_wanted(*fault)))).unwrap()
 }
 
 async fn inject(cluster: &mut Cluster, fault: Fault, id: u32, peer: u32) {
@@ -208,6 +284,8 @@ async fn inject(cluster: &mut Cluster, fault: Fault, id: u32, peer: u32) {
             cluster.start_confd(id).await;
         }
         Fault::Hang => cluster.set_hung(id, true),
+        Fault::HangWithDataInFlight => cluster.hang_with_data_in_flight(id),
+        Fault::DropUnnoticed => cluster.drop_unnoticed(id),
         Fault::Unreachable => cluster.set_reachable(id, false),
         Fault::LoseSubscriptions | Fault::LoseHaSocket if !cluster.has_confd(id) => {}
         Fault::LoseSubscriptions => cluster.confd(id).close_event_sockets(),
@@ -220,6 +298,15 @@ async fn inject(cluster: &mut Cluster, fault: Fault, id: u32, peer: u32) {
         Fault::LateRing => {
             cluster.power_off_with_late_ring(id).await;
             cluster.pass(SECOND).await;
+            cluster.power_on(id).await;
+        }
+        Fault::PowerLoss => {
+            cluster.power_off(id).await;
+            for other in cluster.ids() {
+                cluster.set_hung(other, false);
+                cluster.set_reachable(other, true);
+            }
+            cluster.pass(3 * SECOND).await;
             cluster.power_on(id).await;
         }
         Fault::KillController => cluster.kill_controller(id).await,

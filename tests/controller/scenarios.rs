@@ -12,7 +12,7 @@ use quorate_tests::live::{TOKEN, has_corosync};
 use quorate_tests::thorough::sample;
 use tokio::sync::watch;
 
-use super::cluster::{Cluster, SECOND, with_paused_clock, with_real_clock};
+use super::cluster::{Cluster, REPORT_TIME, SECOND, with_paused_clock, with_real_clock};
 use super::example::{self, State};
 use super::trials::Trial;
 
@@ -273,6 +273,72 @@ fn a_hung_secondary_does_not_stop_the_primary() {
 }
 
 #[test]
+fn a_hung_secondary_is_dropped_only_after_a_new_term_has_begun() {
+    on_three_nodes(async |cluster| {
+        cluster.hang_with_data_in_flight(2);
+        // The drop acknowledges this write, which node 2 lacks.
+        cluster.hosts.write_everywhere();
+        let dropped = cluster.confd(1).wait_for_status(|status| status.nodes.len() == 1);
+        tokio::time::timeout(60 * SECOND, dropped).await.unwrap();
+        let term = |id: u32| cluster.record(id).load().unwrap().synced;
+        assert!(term(2) < term(3));
+    });
+}
+
+#[test]
+fn a_secondary_that_confd_drops_is_not_promoted_whatever_its_controller_reports() {
+    let faults: [fn(&mut Cluster, bool); 3] = [
+        |cluster, is_faulty| cluster.set_hung(2, is_faulty),
+        |cluster, is_faulty| cluster.set_reachable(2, !is_faulty),
+        |cluster, is_faulty| cluster.confd(2).hold_orders(is_faulty),
+    ];
+    // The drop comes before or after the controller has noticed the fault.
+    for (set_fault, delay) in faults.into_iter().flat_map(|set| [(set, 0), (set, 2)]) {
+        on_three_nodes(async |cluster| {
+            set_fault(cluster, true);
+            cluster.pass(delay * SECOND).await;
+            cluster.drop_unnoticed(2);
+            cluster.pass(SECOND / 2).await;
+            cluster.power_off(1).await;
+            set_fault(cluster, false);
+            assert_eq!(cluster.settle().await, Some(3));
+        });
+    }
+}
+
+/// The guide lists this limit.
+#[test]
+fn a_write_is_lost_if_the_primary_fails_before_a_cut_link_is_reported() {
+    for (delay, successor, losses) in [(Duration::ZERO, 2, 1), (REPORT_TIME, 3, 0)] {
+        on_three_nodes(async |cluster| {
+            cluster.hosts.known_losses = Some(0);
+            cluster.cut_link(1, 2);
+            cluster.hosts.write_everywhere();
+            if !delay.is_zero() {
+                cluster.pass(delay).await;
+            }
+            cluster.power_off(1).await;
+            assert_eq!(cluster.settle().await, Some(successor));
+            assert_eq!(cluster.hosts.known_losses, Some(losses));
+        });
+    }
+}
+
+/// The guide lists this limit.
+#[test]
+fn writes_are_lost_if_a_primary_without_a_controller_drops_a_secondary_unnoticed() {
+    on_three_nodes(async |cluster| {
+        cluster.hosts.known_losses = Some(0);
+        cluster.kill_controller(1).await;
+        cluster.drop_unnoticed(2);
+        cluster.pass(2 * SECOND).await;
+        cluster.power_off(1).await;
+        assert_eq!(cluster.settle().await, Some(2));
+        assert_eq!(cluster.hosts.known_losses, Some(1));
+    });
+}
+
+#[test]
 fn after_a_power_failure_a_secondary_is_promoted_only_if_the_operator_accepts_its_term() {
     on_three_nodes(async |cluster| {
         for id in [1, 2, 3] {
@@ -370,8 +436,7 @@ fn a_term_does_not_count_until_most_nodes_have_promised() {
 #[test]
 fn a_secondary_that_has_not_noticed_its_removal_copies_again() {
     on_three_nodes(async |cluster| {
-        cluster.confd(2).report(Some(cluster.confd(2).status()));
-        cluster.confd(2).lose_primary(ErrorCode::HaClosed);
+        cluster.drop_unnoticed(2);
         assert_eq!(cluster.settle_complete().await, 1);
     });
 }

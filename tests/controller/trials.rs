@@ -15,16 +15,19 @@ pub(super) enum Trial {
     CutPrimary,
     /// A primary without a controller loses some secondaries, and fails later. Another takes over.
     OutlastedSecondaries,
+    /// The primary drops a secondary that hangs with data in flight, and fails. Another takes over.
+    HungSecondary,
     /// Another program keeps asking every ConfD for its status. Nothing changes.
     Status,
 }
 
 impl Trial {
-    pub(super) const ALL: [Self; 5] = [
+    pub(super) const ALL: [Self; 6] = [
         Self::UnreachablePrimary,
         Self::LateRing,
         Self::CutPrimary,
         Self::OutlastedSecondaries,
+        Self::HungSecondary,
         Self::Status,
     ];
 
@@ -56,6 +59,16 @@ impl Trial {
                 }
                 cluster.pass(2 * SECOND).await;
                 cluster.power_off(primary).await;
+                expect_successor(cluster, primary).await;
+            }
+            Self::HungSecondary => {
+                // The lowest id, which wins a tie.
+                let hung = cluster.ids().into_iter().find(|id| *id != primary).unwrap();
+                cluster.hang_with_data_in_flight(hung);
+                cluster.pass(15 * SECOND).await;
+                assert!(cluster.has_dropped_hung_secondary(), "commits wait for a hung secondary");
+                cluster.power_off(primary).await;
+                cluster.set_hung(hung, false);
                 expect_successor(cluster, primary).await;
             }
             Self::Status => {

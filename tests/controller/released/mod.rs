@@ -1,18 +1,29 @@
-//! The controller of version 0.1.1: its files, its reports, and clusters that mix it with today's.
+//! The released controllers: their files, their reports, and clusters that mix them with today's.
 //!
-//! `controller.rs` and `reports.rs` are that release's files, unchanged.
+//! `controller.rs` and `reports.rs` are the files of 0.1.1, unchanged. `tests/build.rs` extracts
+//! those of 0.1.2 from git.
 
 mod controller;
 mod reports;
 
+mod v0_1_2 {
+    use super::Error;
+
+    include!(concat!(env!("OUT_DIR"), "/controller_0_1_2.rs"));
+}
+
 use std::collections::BTreeSet;
 use std::fs;
+use std::future::pending;
 use std::panic::catch_unwind;
-use std::path::PathBuf;
+use std::path::Path;
 
+use futures::future::BoxFuture;
+use quorate_fixtures::live::skip;
 use quorate_tests::thorough::runs_slow_test;
 use tokio::sync::watch;
 
+use self::Release::{V0_1_1, V0_1_2};
 use super::Error;
 use super::cluster::{Cluster, SECOND, with_paused_clock};
 use super::example::{Settings, State};
@@ -23,11 +34,34 @@ use super::trials::Trial;
 const RECORD: &str =
     r#"{"promised":{"number":8,"primary":3},"synced":{"number":7,"primary":2},"copying":true}"#;
 
-/// Returns the released controller with today's settings, and a function that reads its state.
-pub(super) fn controller(
-    settings: Settings,
-    directory: PathBuf,
-) -> (impl Future<Output = Result<(), Error>>, impl Fn() -> State) {
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Release {
+    V0_1_1,
+    V0_1_2,
+}
+
+/// A controller, and a function that reads its state.
+type Released = (BoxFuture<'static, Result<(), Error>>, Box<dyn Fn() -> State>);
+
+impl Release {
+    /// Returns this release's controller with today's settings.
+    pub(super) fn controller(self, settings: Settings, directory: &Path) -> Released {
+        match self {
+            V0_1_1 => controller_0_1_1(settings, directory),
+            V0_1_2 => controller_0_1_2(settings, directory),
+        }
+    }
+}
+
+/// Returns whether the controller of 0.1.2 is available, and prints `SKIPPED` if not.
+pub(super) fn has_0_1_2() -> bool {
+    if !v0_1_2::IS_EXTRACTED {
+        skip("it needs git's history; fetch that, and run `cargo clean -p quorate-tests`");
+    }
+    v0_1_2::IS_EXTRACTED
+}
+
+fn controller_0_1_1(settings: Settings, directory: &Path) -> Released {
     let Settings { nodes, first, accept_term, corosync, confd, .. } = settings;
     let record = reports::RecordFile::in_directory(directory);
     let settings = controller::Settings { nodes, first, accept_term, record, corosync, confd };
@@ -38,7 +72,24 @@ pub(super) fn controller(
         controller::State::Copying { primary } => State::Copying { primary },
         controller::State::Blocked(reason) => State::Blocked(reason),
     };
-    (async { controller::run(settings, sender).await.map(drop) }, read_state)
+    (Box::pin(async { controller::run(settings, sender).await.map(drop) }), Box::new(read_state))
+}
+
+fn controller_0_1_2(settings: Settings, directory: &Path) -> Released {
+    use v0_1_2::controller;
+
+    let Settings { nodes, first, accept_term, corosync, confd, .. } = settings;
+    let record = v0_1_2::record::RecordFile::in_directory(directory);
+    let settings = controller::Settings { nodes, first, accept_term, record, corosync, confd };
+    let (sender, state) = watch::channel(controller::State::Blocked("starting".to_owned()));
+    let read_state = move || match state.borrow().clone() {
+        controller::State::Primary => State::Primary,
+        controller::State::Secondary { primary } => State::Secondary { primary },
+        controller::State::Copying { primary } => State::Copying { primary },
+        controller::State::Blocked(reason) => State::Blocked(reason),
+        controller::State::Unknown(reason) => State::Unknown(reason),
+    };
+    (Box::pin(controller::run(settings, sender, pending())), Box::new(read_state))
 }
 
 fn record() -> Record {
@@ -96,16 +147,65 @@ fn reports_are_understood_in_both_directions() {
 }
 
 #[test]
-fn a_rolling_upgrade_and_its_reversal_fail_over_at_every_stage() {
-    if !runs_slow_test() {
+fn a_record_of_0_1_2_opens_whole_and_is_written_back_unchanged() {
+    let json = RECORD.replace("true}", r#"true,"has_data":true}"#);
+    let directory = tempfile::tempdir().unwrap();
+    let file = RecordFile::in_directory(directory.path());
+    fs::write(file.path(), &json).unwrap();
+    assert_eq!(file.load().unwrap(), Record { has_data: true, ..record() });
+    file.update(|_| {}).unwrap();
+    assert_eq!(fs::read_to_string(file.path()).unwrap(), json);
+
+    if has_0_1_2() {
+        v0_1_2::record::RecordFile::in_directory(directory.path()).update(|_| {}).unwrap();
+        assert_eq!(fs::read_to_string(file.path()).unwrap(), json);
+    }
+}
+
+#[test]
+fn reports_are_the_same_as_in_0_1_2() {
+    if !has_0_1_2() {
         return;
     }
+    let facts = Facts {
+        record: Record { has_data: true, ..record() },
+        is_primary: true,
+        following: true,
+        uninterrupted: true,
+        outlasted: [5].into(),
+        cannot_join: true,
+        secondaries: [4].into(),
+    };
+    for report in [Report::Running(facts), Report::Closed, Report::Unknown, Report::Hung] {
+        let sent = serde_json::to_string(&report).unwrap();
+        let received: v0_1_2::reports::Report = serde_json::from_str(&sent).unwrap();
+        let returned = serde_json::to_string(&received).unwrap();
+        assert_eq!(returned, sent);
+        assert_eq!(serde_json::from_str::<Report>(&returned).unwrap(), report);
+    }
+}
+
+#[test]
+fn a_rolling_upgrade_from_0_1_1_and_its_reversal_fail_over_at_every_stage() {
+    if runs_slow_test() {
+        upgrade_and_downgrade(V0_1_1);
+    }
+}
+
+#[test]
+fn a_rolling_upgrade_from_0_1_2_and_its_reversal_fail_over_at_every_stage() {
+    if runs_slow_test() && has_0_1_2() {
+        upgrade_and_downgrade(V0_1_2);
+    }
+}
+
+fn upgrade_and_downgrade(release: Release) {
     with_paused_clock(async {
-        let mut cluster = Cluster::in_sync("nodes 1 2 3", &[1, 2, 3]).await;
+        let mut cluster = Cluster::in_sync("nodes 1 2 3", &[1, 2, 3].map(|id| (id, release))).await;
         for id in [3, 1, 2, 3, 1, 2] {
             let primary = cluster.primary().unwrap();
-            if !cluster.released.remove(&id) {
-                cluster.released.insert(id);
+            if cluster.released.remove(&id).is_none() {
+                cluster.released.insert(id, release);
             }
             cluster.kill_controller(id).await;
             cluster.start_controller(id);
@@ -120,9 +220,43 @@ fn a_rolling_upgrade_and_its_reversal_fail_over_at_every_stage() {
 }
 
 #[test]
+fn three_versions_share_a_cluster_and_each_takes_over() {
+    if !runs_slow_test() || !has_0_1_2() {
+        return;
+    }
+    with_paused_clock(async {
+        let mut cluster = Cluster::in_sync("nodes 1 2 3", &[(1, V0_1_1), (2, V0_1_2)]).await;
+        for (primary, successor) in [(1, 2), (2, 3), (3, 1)] {
+            // The third node falls behind, so that it cannot take over.
+            let third = 6 - primary - successor;
+            cluster.cut_link(primary, third);
+            cluster.pass(2 * SECOND).await;
+            cluster.power_off(primary).await;
+            cluster.pass(5 * SECOND).await;
+            cluster.repair().await;
+            cluster.power_on(primary).await;
+            assert_eq!(cluster.settle_complete().await, successor);
+        }
+    });
+}
+
+#[test]
+fn a_hung_secondary_is_not_promoted_if_it_or_its_primary_is_upgraded() {
+    if !has_0_1_2() {
+        return;
+    }
+    for released in [[1, 3], [2, 3]] {
+        with_paused_clock(async {
+            let released = released.map(|id| (id, V0_1_2));
+            Trial::HungSecondary.run(&mut Cluster::in_sync("nodes 1 2 3", &released).await).await;
+        });
+    }
+}
+
+#[test]
 fn a_released_controller_does_not_replace_a_primary_that_reports_a_hang() {
     with_paused_clock(async {
-        let mut cluster = Cluster::in_sync("nodes 1 2 3", &[2, 3]).await;
+        let mut cluster = Cluster::in_sync("nodes 1 2 3", &[(2, V0_1_1), (3, V0_1_1)]).await;
         cluster.set_hung(1, true);
         cluster.pass(15 * SECOND).await;
         assert_eq!(cluster.settle().await, None);
@@ -131,20 +265,22 @@ fn a_released_controller_does_not_replace_a_primary_that_reports_a_hang() {
 
 /// Shows that the trials can fail.
 #[test]
-fn the_released_controller_fails_every_trial() {
-    if !runs_slow_test() {
+fn a_released_controller_fails_each_trial() {
+    if !runs_slow_test() || !has_0_1_2() {
         return;
     }
-    for (trial, symptom) in [
-        (Trial::UnreachablePrimary, "two nodes take writes"),
-        (Trial::LateRing, "no secondary takes over"),
-        (Trial::CutPrimary, "no secondary takes over"),
-        (Trial::OutlastedSecondaries, "lacks writes that most nodes had"),
-        (Trial::Status, "a query has interrupted the writes"),
+    for (release, trial, symptom) in [
+        (V0_1_1, Trial::UnreachablePrimary, "two nodes take writes"),
+        (V0_1_1, Trial::LateRing, "no secondary takes over"),
+        (V0_1_1, Trial::CutPrimary, "no secondary takes over"),
+        (V0_1_1, Trial::OutlastedSecondaries, "lacks writes that most nodes had"),
+        (V0_1_1, Trial::Status, "a query has interrupted the writes"),
+        (V0_1_2, Trial::HungSecondary, "lacks writes that most nodes had"),
     ] {
         let outcome = catch_unwind(|| {
             with_paused_clock(async {
-                trial.run(&mut Cluster::in_sync("nodes 1 2 3", &[1, 2, 3]).await).await;
+                let released = [1, 2, 3].map(|id| (id, release));
+                trial.run(&mut Cluster::in_sync("nodes 1 2 3", &released).await).await;
             });
         });
         let message = outcome.unwrap_err().downcast::<String>().unwrap();
