@@ -1,7 +1,10 @@
 //! A controller that elects the primary of a ConfD or NSO cluster with corosync.
 //!
 //! `cargo run --example controller` shows three simulated nodes. With options it controls one real
-//! node. Start reading in `controller.rs`; `docs/guide/controller.md` walks through it.
+//! node. `README.md` says how to run it. To read it, start in `controller.rs`.
+//!
+//! This is a frozen demonstration of how the libraries combine, and not something to copy. It does
+//! not fence: a cluster that runs unattended needs the Pacemaker agent.
 
 mod confd;
 mod controller;
