@@ -4,25 +4,23 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::fs;
 use std::future::pending;
-use std::net::{IpAddr, Ipv4Addr};
-use std::path::{Path, PathBuf};
+use std::net::IpAddr;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use confd_ha::{Client, ErrorCode, HaState, Node};
-use quorate_codec::confd_ha::Order;
 use quorate_fixtures::confd::{self, FakeConfd, Quirk};
 use quorate_fixtures::corosync::engine::{Direction, ServiceName};
 use quorate_tests::history::{Conf, HOSTS, History, Site, Step};
 use quorate_tests::live::TOKEN;
 use tempfile::TempDir;
 use tokio::sync::watch;
-use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
-use super::Error;
 use super::confd::name;
 use super::example::{self, Settings, State};
+use super::host::{Controller, Host, STALLED};
 use super::record::RecordFile;
 use super::released::Release;
 
@@ -36,9 +34,6 @@ pub(super) const REPORT_TIME: Duration = Duration::from_millis(100);
 /// How many writes a primary may take in the term of a secondary that it has lost. A real clock
 /// needs this margin.
 const MAX_LATE_WRITES: u32 = 20;
-
-/// The address under which a primary lists a secondary whose link is stalled.
-const STALLED: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
 
 /// Reasons that an election passes through. None of them explains why there is no primary.
 const TRANSIENT: [&str; 7] = [
@@ -107,35 +102,6 @@ pub(super) struct Hosts {
     late_writes: u32,
 }
 
-#[derive(Default)]
-struct Host {
-    directory: PathBuf,
-    confd: Option<Arc<FakeConfd>>,
-    /// The database, while ConfD is stopped.
-    disk: BTreeMap<String, String>,
-    is_hung: bool,
-    /// Runs while ConfD reports a primary that it has lost.
-    half_open: Option<JoinHandle<()>>,
-    /// The write that waits for a stalled link.
-    in_flight: Option<String>,
-    /// The keys that the latest copy has to bring. The fake copies at once; a real daemon might
-    /// hold half a database until they have arrived.
-    awaited: Vec<String>,
-    controller: Option<Controller>,
-}
-
-struct Controller {
-    task: JoinHandle<Result<(), Error>>,
-    state: Box<dyn Fn() -> State>,
-    is_released: bool,
-}
-
-impl Drop for Controller {
-    fn drop(&mut self) {
-        self.task.abort();
-    }
-}
-
 impl Cluster {
     /// Creates a host for every node of `conf`. Nothing runs yet.
     pub(super) fn new(site: Site, conf: &Conf) -> Self {
@@ -144,7 +110,7 @@ impl Cluster {
         let host = |id: &u32| {
             let directory = directory.path().join(id.to_string());
             fs::create_dir(&directory).unwrap();
-            (*id, Host { directory, ..Host::default() })
+            (*id, Host::new(directory))
         };
         let by_id = conf.nodes.keys().map(host).collect();
         Self {
@@ -637,95 +603,6 @@ impl Hosts {
             let source = if is_copying { self.by_id[&primary].data() } else { BTreeMap::new() };
             self.get(id).awaited = source.into_keys().collect();
         }
-    }
-}
-
-impl Host {
-    fn responsive(&self) -> Option<&FakeConfd> {
-        self.confd.as_deref().filter(|_| !self.is_hung)
-    }
-
-    fn is_serving(&self) -> bool {
-        self.controller.as_ref().is_some_and(|controller| (controller.state)() == State::Primary)
-    }
-
-    fn has_released_controller(&self) -> bool {
-        self.controller.as_ref().is_some_and(|controller| controller.is_released)
-    }
-
-    /// Returns the nodes that ConfD lists in its status.
-    fn linked(&self) -> Vec<Node> {
-        self.confd.as_ref().map(|confd| confd.status().nodes).unwrap_or_default()
-    }
-
-    fn has_stalled_link(&self) -> bool {
-        self.linked().iter().any(|node| node.address == STALLED.into())
-    }
-
-    fn is_half_open(&self) -> bool {
-        self.half_open.as_ref().is_some_and(|task| !task.is_finished())
-    }
-
-    /// Writes `key`, unless an earlier write is in flight. Returns the key that is acknowledged.
-    ///
-    /// A write that has waited counts only if the primary still has `needed` secondaries.
-    fn commit(&mut self, key: String, needed: usize) -> Option<String> {
-        let confd = self.responsive().filter(|_| !self.is_half_open())?;
-        let has_waited = self.in_flight.is_some();
-        if !has_waited {
-            confd.write(&key, "").ok()?;
-            self.in_flight = Some(key);
-        }
-        if self.has_stalled_link() {
-            return None;
-        }
-        let status = self.responsive()?.status();
-        let still_leads = status.state == HaState::Primary && status.nodes.len() >= needed;
-        self.in_flight.take().filter(|_| !has_waited || still_leads)
-    }
-
-    /// Ends the link of a secondary, which reports its primary until it is given another role.
-    ///
-    /// Returns that primary. The fake by itself always closes both ends of a link at once.
-    fn lose_primary_unnoticed(&mut self) -> Option<Node> {
-        let confd = self.confd.clone().filter(|_| !self.is_half_open())?;
-        let status = confd.status();
-        let primary = status.nodes.first().filter(|_| status.state == HaState::Secondary)?.clone();
-        confd.report(Some(status));
-        confd.lose_primary(ErrorCode::HaClosed);
-        self.awaited.clear();
-        let mut seen = confd.orders().len();
-        self.half_open = Some(tokio::spawn(async move {
-            loop {
-                confd.wait_for_orders(seen + 1).await;
-                if confd.orders()[seen] != Order::Status {
-                    return confd.report(None);
-                }
-                seen += 1;
-            }
-        }));
-        Some(primary)
-    }
-
-    async fn close_half_open_link(&mut self) {
-        if let Some(task) = self.half_open.take() {
-            task.abort();
-            let _cancelled = task.await;
-            self.confd.iter().for_each(|confd| confd.report(None));
-        }
-    }
-
-    /// Ends the links that are half open or stalled, as missed ticks do.
-    async fn time_out_links(&mut self) {
-        self.close_half_open_link().await;
-        if self.has_stalled_link() {
-            // The fake cannot end the stalled link alone.
-            self.confd.iter().for_each(|confd| confd.lose_all(ErrorCode::HaNoTick));
-        }
-    }
-
-    fn data(&self) -> BTreeMap<String, String> {
-        self.confd.as_deref().map_or_else(|| self.disk.clone(), FakeConfd::data)
     }
 }
 

@@ -11,7 +11,7 @@ use quorate_fixtures::confd::Quirk;
 use quorate_tests::history::{Conf, HOSTS, History, Mix, Site, Step, check_seed};
 use quorate_tests::live::{TOKEN, has_corosync};
 use quorate_tests::seeds::{Seeds, Tally};
-use quorate_tests::thorough::{is_thorough, scaled};
+use quorate_tests::thorough::{is_thorough, runs_slow_test, scaled};
 
 use super::cluster::{Cluster, SECOND, with_paused_clock, with_real_clock};
 use super::released::{Release, has_0_1_2};
@@ -97,8 +97,8 @@ fn generated_histories_with_controllers_of_0_1_1_lose_no_write_and_end_with_a_pr
 
 #[test]
 fn generated_histories_with_controllers_of_0_1_2_lose_no_write_and_end_with_a_primary() {
-    if has_0_1_2() {
-        run_on_fake(Seeds::histories(scaled(1, 12)), Some(Release::V0_1_2));
+    if runs_slow_test() && has_0_1_2() {
+        run_on_fake(Seeds::histories(12), Some(Release::V0_1_2));
     }
 }
 

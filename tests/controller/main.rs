@@ -13,6 +13,7 @@ mod reports;
 
 mod cluster;
 mod histories;
+mod host;
 mod released;
 mod scenarios;
 mod trials;
