@@ -6,6 +6,7 @@ use std::io::{self, IsTerminal, Write};
 use anstyle::{AnsiColor, Style};
 use chrono::{Local, SecondsFormat};
 use serde_json::json;
+use textwrap::{Options, WordSplitter};
 use tokio::task::spawn_blocking;
 
 use crate::bytes::printable;
@@ -76,6 +77,20 @@ impl Timestamps {
 /// The local time in RFC 3339 format.
 pub(crate) fn now() -> String {
     Local::now().to_rfc3339_opts(SecondsFormat::Millis, false)
+}
+
+/// Wraps `text`, which has no control characters, and indents it to the end of `lead`.
+pub(crate) fn wrap(text: &str, lead: &str, width: usize) -> Vec<String> {
+    /// Stands for a space inside a command, so that it stays on one line.
+    const GLUE: &str = "\0";
+    let parts = text.split('`').enumerate().map(|(index, part)| {
+        let is_glued = index % 2 == 1 && part.len() + lead.len() + 5 <= width;
+        if is_glued { part.replace(' ', GLUE) } else { part.into() }
+    });
+    let (text, indent) = (join(parts, "`"), " ".repeat(lead.len()));
+    let options = Options::new(width).initial_indent(lead).subsequent_indent(&indent);
+    let lines = textwrap::wrap(&text, options.word_splitter(WordSplitter::NoHyphenation));
+    lines.iter().map(|line| line.replace(GLUE, " ")).collect()
 }
 
 /// Joins the items with a separator.

@@ -1,6 +1,6 @@
 //! `quorate reload`, and its dry run.
 
-use std::io::ErrorKind;
+use std::io::{ErrorKind, IsTerminal, stdout};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -8,10 +8,10 @@ use corosync_cfg::{Admin, CsError, Error};
 use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, Target};
-use crate::conf::{Checked, File};
+use crate::conf::{Checked, File, Takes};
 use crate::consequences::{Change, Consequences, Edit, Refusal, Report, Verdict, predict};
 use crate::failure::{Exit, Failure};
-use crate::output::{done, print};
+use crate::output::{done, join, print, wrap};
 use crate::state::{Config, Observed, Running, Split};
 use crate::{explain, log};
 
@@ -119,7 +119,8 @@ async fn dry_run(cluster: &Cluster, given: Option<&Path>, json: bool) -> Result<
     let consequences = predict_reload(cluster, &mut observed, &mut file).await;
     let report = Report::new(Running::from(&observed), &file, &consequences);
     let dry_run = DryRun { file: &file, consequences: &consequences, report: &report };
-    if json { print(dry_run.to_json()) } else { print(dry_run.to_text()) }?;
+    let columns = stdout().is_terminal().then(textwrap::termwidth);
+    if json { print(dry_run.to_json()) } else { print(dry_run.to_text(columns)) }?;
     match report.verdict {
         Verdict::Refused => Err(Failure::silent(Exit::Failed)),
         Verdict::Safe | Verdict::Unknown | Verdict::Risky => Ok(()),
@@ -188,7 +189,8 @@ impl DryRun<'_> {
         })
     }
 
-    fn to_text(&self) -> String {
+    /// Without a number of `columns`, each entry is one line.
+    fn to_text(&self, columns: Option<usize>) -> String {
         let Self { file, consequences, report } = *self;
         let reason = match (report.verdict, &consequences.refusal) {
             (_, Refusal::Certain(reason)) => reason,
@@ -199,9 +201,10 @@ impl DryRun<'_> {
         let verdict = format!("{}: {reason}", report.verdict.name());
         let mut lines = vec![("verdict", verdict), ("file", file.name.clone())];
         let changes = file.differences.iter();
-        lines.extend(
-            changes.map(|change| ("change", format!("{change}: needs {}", change.takes.text()))),
-        );
+        lines.extend(changes.map(|change| match change.takes {
+            Takes::Unknown => ("change", change.to_string()),
+            takes => ("change", format!("{change}: needs {}", takes.text())),
+        }));
         if file.differences.is_empty() && file.conf.is_ok() {
             lines.push(("change", "none: it matches the running configuration".into()));
         }
@@ -211,8 +214,11 @@ impl DryRun<'_> {
         let warnings = report.warnings.iter().skip(is_refused.into());
         lines.extend(warnings.map(|text| ("warning", text.clone())));
         lines.extend(report.unknown.iter().map(|text| ("unknown", text.clone())));
-        let lines: Vec<_> = lines.iter().map(|(kind, text)| format!("{kind:<8} {text}")).collect();
-        lines.join("\n")
+        let lines = lines.iter().flat_map(|(kind, text)| match columns {
+            Some(columns) => wrap(text, &format!("{kind:<8} "), columns.max(32)),
+            None => vec![format!("{kind:<8} {text}")],
+        });
+        join(lines, "\n")
     }
 
     fn quorum(&self) -> String {

@@ -48,7 +48,7 @@ impl Takes {
             }
             Self::FullRestart => "a restart of all nodes together",
             Self::Nothing => "nothing, because corosync ignores it",
-            Self::Unknown => "an unknown step",
+            Self::Unknown => "a step that quorate does not know",
         }
     }
 }
@@ -123,7 +123,13 @@ impl Comparison<'_> {
             }
             (_, Takes::Unknown) => {}
             // A reload reads all settings of a link that it adds.
-            (Some((link, _)), _) if !self.file.has_link(link) || !self.cmap.has_link(link) => {
+            (Some((link, _)), _) if !self.cmap.has_link(link) => {
+                difference.takes = Takes::Reload;
+                if difference.apart != Apart::Timer {
+                    difference.apart = Apart::Unknown;
+                }
+            }
+            (Some((link, _)), _) if !self.file.has_link(link) => {
                 (difference.takes, difference.apart) = effect(LINK);
             }
             // A reload skips a transport that it does not know.
@@ -375,6 +381,11 @@ impl Difference {
     pub(crate) fn is_harmless(&self) -> bool {
         let is_of_cluster = self.key == NODE || is_in_sections(&self.key);
         self.takes == Takes::Nothing || self.key.starts_with("logging.") || !is_of_cluster
+    }
+
+    /// Returns `true` if the other nodes are known to need this change too.
+    pub(crate) fn is_shared(&self) -> bool {
+        matches!(self.apart, Apart::Disagree | Apart::CutOff)
     }
 
     /// Returns `true` if a reload cuts off the members that lack this change.

@@ -7,7 +7,7 @@ use std::process::Stdio;
 use std::time::Duration;
 use std::{env, fs, io};
 
-use quorate_codec::cmap::conf::Conf;
+use quorate_codec::cmap::conf::{Conf, Setting};
 use rustix::fs::Access;
 use tokio::process::Command;
 
@@ -78,8 +78,14 @@ fn overrides(conf: &Conf, root: &Path) -> Vec<u8> {
     let mut set = |section: &str, name: &str, value: &[u8]| {
         text.extend([format!("\n{section} {{\n{name}: ").as_bytes(), value, b"\n}"].concat());
     };
-    set("logging", "to_stderr", b"yes");
-    set("logging", "to_syslog", b"no");
+    for (name, value) in [("to_stderr", "yes"), ("to_syslog", "no")] {
+        // A value that corosync rejects stays, for the test to find.
+        let is_valid =
+            |given: &Setting| matches!(given.value.as_str(), Some("yes" | "no" | "on" | "off"));
+        if conf.get(&format!("logging.{name}")).is_none_or(is_valid) {
+            set("logging", name, value.as_bytes());
+        }
+    }
     // corosync does not start if it cannot open its log file, so the test must fail too.
     if let Some(log) = conf.text("logging.logfile").map(inside) {
         let path = if is_writable(&log) { Path::new("/dev/null") } else { &log };

@@ -20,6 +20,8 @@ pub(crate) struct File {
     pub(crate) name: PathBuf,
     /// The path by which this process reaches it.
     pub(crate) path: PathBuf,
+    /// Like `path`, but of the file that corosync reads even if the user has named another.
+    pub(super) installed: PathBuf,
     /// The directory that corosync has as `/`. `None` if this process cannot reach it.
     pub(crate) root: Option<PathBuf>,
     /// Whether corosync belongs to this host, rather than to a container or a fake.
@@ -32,7 +34,8 @@ impl File {
     /// Returns the file that corosync reads unless it is given another.
     pub(crate) fn standard() -> Self {
         let root = Some("/".into());
-        Self { name: DEFAULT.into(), path: DEFAULT.into(), root, is_native: true, daemon: None }
+        let [name, path, installed] = [DEFAULT; 3].map(PathBuf::from);
+        Self { name, path, installed, root, is_native: true, daemon: None }
     }
 
     /// Returns the file of the corosync in this network namespace, if its process is visible.
@@ -49,7 +52,7 @@ impl File {
             (Ok(_), None) if is_native => name.clone(),
             (Ok(relative), _) => process.join("root").join(relative),
         };
-        Some(Self { name, path, root, is_native, daemon: Some(daemon) })
+        Some(Self { name, installed: path.clone(), path, root, is_native, daemon: Some(daemon) })
     }
 
     /// Returns a file that the user has named in place of the `daemon`'s.
@@ -70,12 +73,16 @@ impl File {
         Some(root.join(relative.trim_start_matches('/')))
     }
 
-    /// Reads at most one byte more than the parser accepts.
     pub(crate) fn read(&self) -> io::Result<Vec<u8>> {
-        let mut bytes = Vec::new();
-        fs::File::open(&self.path)?.take(MAX_LEN as u64 + 1).read_to_end(&mut bytes)?;
-        Ok(bytes)
+        read(&self.path)
     }
+}
+
+/// Reads at most one byte more than the parser accepts.
+pub(super) fn read(path: &Path) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    fs::File::open(path)?.take(MAX_LEN as u64 + 1).read_to_end(&mut bytes)?;
+    Ok(bytes)
 }
 
 /// The value of the last `-c` in `/proc/PID/cmdline`. No other option of corosync takes a value.

@@ -13,7 +13,7 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout_at};
 
 use super::device;
-use super::file::File;
+use super::file::{self, File};
 
 /// The directory is an option of corosync's build, so this is only a guess.
 pub(super) const DEFAULT_KEY_FILE: &str = "/etc/corosync/authkey";
@@ -37,7 +37,16 @@ pub(crate) struct Host {
     pub(crate) key: Key,
     /// `None` unless corosync-qdevice has answered.
     pub(crate) device: Option<device::Settings>,
-    pub(crate) is_proxmox: bool,
+    /// `None` unless this host runs Proxmox VE.
+    pub(crate) proxmox: Option<Proxmox>,
+}
+
+/// How [`PROXMOX_FILE`] compares with the file that corosync reads.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Proxmox {
+    Installed,
+    Differs,
+    Unreadable,
 }
 
 /// The state of the key file.
@@ -48,8 +57,10 @@ pub(crate) enum Key {
     Unseen,
     /// The configuration needs none, or it is older than the daemon.
     Unchanged,
-    /// It is newer than the daemon.
+    /// Its content is newer than the daemon.
     Modified,
+    /// Only its inode is newer, as after `chmod`. But `cp -p` and `mv` of another key look the same.
+    Touched,
     /// corosync cannot use it, for this reason.
     Invalid(String),
 }
@@ -73,7 +84,7 @@ impl Host {
             host.name = name.map(|name| name.trim_end().into());
             let names = addresses().filter(|address| parse_ip(address).is_none());
             host.names = look_up(names.map(Into::into).collect(), timeout).await;
-            host.is_proxmox = Path::new(PROXMOX_FILE).exists();
+            host.proxmox = proxmox(file);
         }
         if file.is_native || file.daemon.is_some() {
             let all =
@@ -164,6 +175,15 @@ async fn look_up(names: BTreeSet<String>, timeout: Duration) -> BTreeMap<String,
     resolved
 }
 
+fn proxmox(file: &File) -> Option<Proxmox> {
+    let source = Path::new(PROXMOX_FILE);
+    source.exists().then(|| match (file::read(source), file::read(&file.installed)) {
+        (Ok(source), Ok(installed)) if source == installed => Proxmox::Installed,
+        (Ok(_), Ok(_)) => Proxmox::Differs,
+        _ => Proxmox::Unreadable,
+    })
+}
+
 fn udp_ports() -> Option<BTreeSet<u16>> {
     // A kernel without IPv6 has no table for it.
     let sockets =
@@ -191,8 +211,12 @@ fn key(file: &File, conf: &Conf) -> Key {
         )),
         Ok(key) => {
             let link = fs::symlink_metadata(&path).ok();
-            let is_newer = [key].into_iter().chain(link).any(|file| changed(&file) > started);
-            if is_newer { Key::Modified } else { Key::Unchanged }
+            let mut newer = [key].into_iter().chain(link).filter(|file| changed(file) > started);
+            let is_modified = |file: fs::Metadata| file.modified().is_ok_and(|at| at > started);
+            match newer.clone().any(is_modified) {
+                true => Key::Modified,
+                false => newer.next().map_or(Key::Unchanged, |_| Key::Touched),
+            }
         }
     }
 }

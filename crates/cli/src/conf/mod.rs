@@ -5,8 +5,10 @@ mod diff;
 mod dry_run;
 mod file;
 mod host;
+mod links;
 mod mistakes;
 mod table;
+mod timers;
 
 use std::io;
 
@@ -15,20 +17,12 @@ use quorate_codec::cmap::conf::Conf;
 pub(crate) use self::diff::Difference;
 pub(crate) use self::dry_run::{Outcome, program};
 pub(crate) use self::file::File;
-pub(crate) use self::host::{Address, Host, Key, PROXMOX_FILE, is_foreign};
-pub(crate) use self::table::{Apart, Takes};
+pub(crate) use self::host::{Address, Host, Key, PROXMOX_FILE, Proxmox, is_foreign};
+use self::table::Apart;
+pub(crate) use self::table::Takes;
 use crate::bytes::printable;
 use crate::cluster::Cluster;
 use crate::state::{Map, Running};
-
-/// The settings whose valid values depend on how corosync and knet were built.
-const OF_BUILD: [&str; 5] = [
-    "totem.crypto_cipher",
-    "totem.crypto_hash",
-    "totem.crypto_model",
-    "totem.knet_compression_model",
-    "totem.secauth",
-];
 
 /// A corosync.conf that has been read and checked.
 pub(crate) struct Checked {
@@ -135,23 +129,42 @@ impl Checked {
 
     /// Why the key in use may differ from the key file, if that is in doubt and matters.
     pub(crate) fn key_doubt(&self, running: Running<'_>) -> Option<&'static str> {
-        let has_peers = running.config.nodes.len() > 1;
-        (self.host.key == Key::Modified && running.map.was_reloaded() && has_peers).then_some(
-            "the key file was modified after corosync started, and corosync does not record whether a \
-             reload has read it since",
-        )
+        match self.host.key {
+            _ if running.config.nodes.len() < 2 => None,
+            Key::Modified if running.map.was_reloaded() => Some(
+                "the key file was modified after corosync started, and corosync does not record \
+                 whether a reload has read it since",
+            ),
+            Key::Touched => Some(
+                "after corosync started, the key file got another mode or owner, or an older file \
+                 took its place",
+            ),
+            _ => None,
+        }
+    }
+
+    /// What to check about the values that a reload applies, unless they are known to be harmless.
+    pub(crate) fn value_doubts(&self, running: Running<'_>) -> Vec<String> {
+        let Ok(conf) = &self.conf else { return Vec::new() };
+        let unjudged = self.taking(Takes::Reload).filter(|change| change.apart == Apart::Unknown);
+        let unjudged = Difference::list(unjudged).map(|list| {
+            format!(
+                "whether the cluster works with {list}: check such values against corosync.conf(5), \
+                 and try them on a test cluster"
+            )
+        });
+        let doubts = [timers::doubt(conf, running), unjudged];
+        doubts.into_iter().flatten().chain(links::doubts(conf, running)).collect()
     }
 
     /// What cannot be told of this file's effect, whatever the state of the quorum is.
     pub(crate) fn doubts(&self, running: Running<'_>) -> Vec<String> {
         let Ok(conf) = &self.conf else { return Vec::new() };
-        let mut doubts = Vec::new();
+        let mut doubts = self.value_doubts(running);
         if let Some(list) = Difference::list(self.taking(Takes::Unknown)) {
-            doubts.push(format!("the effect of {list}: see corosync.conf(5)"));
-        }
-        let of_build = self.differences.iter().find(|change| OF_BUILD.contains(&&*change.key));
-        if let (Some(change), Outcome::NotRun(why)) = (of_build, &self.test) {
-            doubts.push(format!("whether this build of corosync supports {change}: {why}"));
+            doubts.push(format!(
+                "the effect of {list}: quorate does not know such settings, so see corosync.conf(5)"
+            ));
         }
         if let Some(doubt) = self.key_doubt(running) {
             doubts.push(format!(

@@ -24,7 +24,12 @@ pub(crate) enum Takes {
 /// What happens while only some nodes have applied a change.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Apart {
+    /// Nothing, with any value that corosync accepts.
     Harmless,
+    /// Nothing, within the range that `timers` accepts.
+    Timer,
+    /// That is not known, and some values do harm even on all nodes.
+    Unknown,
     /// They stay members, but decide on the quorum or on later joins by different rules.
     Disagree,
     /// They lose each other.
@@ -34,32 +39,33 @@ pub(crate) enum Apart {
 /// Stands for a node that is added or removed.
 pub(crate) const NODE: &str = "a node";
 
-/// Stands for a link that is added or removed.
+/// Stands for a link that is added or removed. A removal is also a doubt of its own.
 pub(crate) const LINK: &str = "a link";
 
-/// Settings and their effect. `*` stands for any text within one part of a key.
-pub(crate) const TABLE: [(&[&str], Takes, Apart); 9] = [
+/// Settings and their effect. `*` stands for any text within one part of a key, and a final `.` for a
+/// whole section.
+pub(crate) const TABLE: [(&[&str], Takes, Apart); 11] = [
+    (&[LINK, "logging.", "totem.cluster_uuid", "uidgid.config."], Takes::Reload, Apart::Harmless),
     (
         &[
-            LINK,
-            "logging.debug",
-            "logging.fileline",
-            "logging.function_name",
-            "logging.logfile",
-            "logging.logger_subsys.*.debug",
-            "logging.logger_subsys.*.subsys",
-            "logging.timestamp",
-            "logging.to_logfile",
+            "totem.consensus",
+            "totem.interface.*.knet_ping_interval",
+            "totem.interface.*.knet_ping_timeout",
+            "totem.token",
+            "totem.token_coefficient",
+        ],
+        Takes::Reload,
+        Apart::Timer,
+    ),
+    (
+        &[
             "totem.block_unlisted_ips",
             "totem.cancel_token_hold_on_retransmit",
-            "totem.consensus",
             "totem.crypto_model",
             "totem.downcheck",
             "totem.fail_recv_const",
             "totem.hold",
             "totem.interface.*.knet_link_priority",
-            "totem.interface.*.knet_ping_interval",
-            "totem.interface.*.knet_ping_timeout",
             "totem.interface.*.knet_pong_count",
             "totem.join",
             "totem.knet_compression_level",
@@ -72,16 +78,13 @@ pub(crate) const TABLE: [(&[&str], Takes, Apart); 9] = [
             "totem.miss_count_const",
             "totem.send_join",
             "totem.seqno_unchanged_const",
-            "totem.token",
-            "totem.token_coefficient",
             "totem.token_retransmit",
             "totem.token_retransmits_before_loss_const",
             "totem.token_warning",
             "totem.window_size",
-            "uidgid.config.*.*",
         ],
         Takes::Reload,
-        Apart::Harmless,
+        Apart::Unknown,
     ),
     (
         &[
@@ -171,10 +174,13 @@ pub(crate) const TABLE: [(&[&str], Takes, Apart); 9] = [
 /// Returns how a change of `key` takes effect.
 pub(crate) fn effect(key: &str) -> (Takes, Apart) {
     let row = TABLE.iter().find(|(keys, ..)| keys.iter().any(|pattern| matches(pattern, key)));
-    row.map_or((Takes::Unknown, Apart::Disagree), |(_, takes, apart)| (*takes, *apart))
+    row.map_or((Takes::Unknown, Apart::Unknown), |(_, takes, apart)| (*takes, *apart))
 }
 
 pub(crate) fn matches(pattern: &str, key: &str) -> bool {
+    if pattern.ends_with('.') {
+        return key.starts_with(pattern);
+    }
     let part_matches = |(pattern, part): (&str, &str)| match pattern.split_once('*') {
         Some((start, end)) => part.strip_prefix(start).is_some_and(|rest| rest.ends_with(end)),
         None => pattern == part,

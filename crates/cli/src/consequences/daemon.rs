@@ -37,6 +37,8 @@ pub(super) struct Daemon {
     tie_winner: Option<NodeId>,
     /// Whether the previous membership lets the tie breaker act. corosync does not reveal it.
     history_allows_tie: bool,
+    /// Whether the other members are quorate while this node waits for all. corosync does not reveal it.
+    pub(super) has_quorate_peers: bool,
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -68,6 +70,7 @@ impl Daemon {
         let doubts_history = daemon.tie_breaker.is_some()
             && quorum.exception().is_none()
             && !daemon.wins_tie_with_any_history(quorum);
+        let doubts_peers = daemon.is_waiting && daemon.members.len() > 1;
 
         let mut candidates = vec![daemon];
         let mut fork = |is_in_doubt: bool, change: fn(&mut Self)| {
@@ -80,6 +83,7 @@ impl Daemon {
         fork(doubts_wait, |daemon| daemon.waits_with_two_node = !daemon.waits_with_two_node);
         fork(doubts_tie_breaker, |daemon| daemon.tie_breaker = None);
         fork(doubts_history, |daemon| daemon.history_allows_tie = false);
+        fork(doubts_peers, |daemon| daemon.has_quorate_peers = true);
         candidates
     }
 
@@ -135,6 +139,7 @@ impl Daemon {
             breaks_ties,
             tie_winner,
             history_allows_tie: true,
+            has_quorate_peers: false,
         }
     }
 
@@ -201,7 +206,7 @@ impl Daemon {
         self.read_config(own);
         let messages = before.members.iter().map(|(&node, old)| {
             let is_local = node == self.local;
-            let is_quorate = before.is_quorate_on(old);
+            let is_quorate = before.is_quorate_on(old) || (before.has_quorate_peers && !is_local);
             let (votes, expected, device_votes) = if is_local {
                 (self.own().votes, self.own().expected, self.device_votes)
             } else {

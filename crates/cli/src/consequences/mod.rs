@@ -88,6 +88,8 @@ pub(crate) struct Consequences {
     /// Whether this node is quorate afterwards.
     pub(crate) is_quorate: Option<bool>,
     pub(crate) expected_votes: Option<u64>,
+    /// Whether this node becomes quorate only if another member already is, which adds no quorate side.
+    may_join_quorum: bool,
     /// Whether this node loses its quorum only if the other members' files lack the change.
     needs_same_file: bool,
     /// When the quorum may be lost during the change; `None` if it is not.
@@ -161,7 +163,7 @@ impl<'a> Change<'a> {
 impl Consequences {
     /// Whether this partition lacks quorum, and may have it afterwards.
     fn may_gain(&self) -> bool {
-        self.was_quorate != Some(true) && self.is_quorate != Some(false)
+        self.was_quorate != Some(true) && self.is_quorate != Some(false) && !self.may_join_quorum
     }
 
     /// Whether this partition has quorum, and may lose it if corosync accepts the file.
@@ -264,6 +266,9 @@ impl Consequences {
         if is_refused || self.is_predictable(quorum, daemon) {
             self.is_quorate = unanimous(&outcomes, |outcome| outcome.is_quorate);
             self.expected_votes = unanimous(&outcomes, Daemon::expected);
+            self.may_join_quorum = matches!(change, Change::Reload(..))
+                && self.is_quorate.is_none()
+                && outcomes.iter().all(|outcome| outcome.has_quorate_peers || !outcome.is_quorate);
         }
         if !self.expelled.is_empty()
             && quorum.local.flags.contains(NodeInfoFlags::LAST_MAN_STANDING)
@@ -281,7 +286,8 @@ impl Consequences {
             _ => {}
         }
         // A reload that is refused after all adds no split.
-        let after = outcomes.iter().take(changed).map(Daemon::partition);
+        let after = outcomes.iter().take(changed).filter(|outcome| !outcome.has_quorate_peers);
+        let after = after.map(Daemon::partition);
         self.compare_splits(&daemon.partition(), after, old, if is_refused { old } else { new });
     }
 
@@ -371,7 +377,7 @@ impl Consequences {
         let mut partitions: Vec<_> = outcomes.collect();
         partitions.dedup();
         for mut after in partitions {
-            after.is_quorate |= self.is_quorate.is_none();
+            after.is_quorate |= self.is_quorate.is_none() && !self.may_join_quorum;
             let split = after.split(old, new);
             let is_easier = split != Split::Impossible && after.margin() > before.margin();
             self.adds_split |= split > split_before || is_easier;

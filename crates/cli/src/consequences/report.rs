@@ -1,9 +1,9 @@
 //! Puts the consequences of a change into words, and judges a reload.
 
 use super::{Consequences, Outdated, Refusal};
-use crate::conf::{Apart, Checked, Difference, Takes};
+use crate::conf::{Checked, Difference, Outcome, PROXMOX_FILE, Proxmox, Takes};
 use crate::output::join;
-use crate::state::{Running, Split};
+use crate::state::{ForeignVotes, Running, Split};
 
 /// What an operator should know before a reload.
 #[derive(Debug)]
@@ -222,6 +222,10 @@ impl Consequences {
             unknown.push(format!("whether corosync accepts the file: {reason}"));
         }
         unknown.extend(file.doubts(running));
+        // Not every edit shows as a difference, so this does not depend on them.
+        if let (Ok(_), Outcome::NotRun(why)) = (&file.conf, &file.test) {
+            unknown.push(format!("whether corosync would start with this file: {why}"));
+        }
         if running.config.has_reload_failed {
             let text = "the settings that the file removes: the last reload has failed, and may have \
                 deleted them from cmap";
@@ -229,30 +233,59 @@ impl Consequences {
         }
         if running.quorum.is_none() {
             unknown.push("the quorum: votequorum does not answer".into());
+        } else if self.may_join_quorum {
+            let text = "the quorum: this node waits for all, but joins the quorum of a member that \
+                has one. `quorate status` on each member shows whether any does";
+            unknown.push(text.into());
         } else if self.was_quorate.is_some() && self.is_quorate.is_none() {
             unknown
                 .push("the quorum: it depends on timing, or on state that corosync hides".into());
         }
-        let is_shared = file.differences.iter().any(|change| change.apart != Apart::Harmless);
-        if running.foreign_votes().is_some() || running.has_several_versions() {
-            let text = "the files of the other members: their votes or versions differ from this \
-                node's configuration, and each reloads its own file";
-            unknown.push(text.into());
-        } else if is_shared && running.members().len() > 1 {
-            let text = "the files of the other members: each reloads its own, and all of them need \
-                this change";
-            unknown.push(text.into());
+        if let Some(ForeignVotes::Own { votes, .. }) = running.foreign_votes() {
+            unknown.push(format!(
+                "whether this node still needs the votes that were set by hand ({votes}): a reload \
+                 replaces them with those of the file"
+            ));
         }
+        unknown.extend(other_files(running, file));
         if !self.added.is_empty() {
-            let added = join(&self.added, ", ");
             unknown
-                .push(format!("whether the added nodes ({added}) run: this holds until they join"));
+                .push("whether the added nodes run: this prediction holds until they join".into());
         }
+        let is_shared = file.differences.iter().any(Difference::is_shared);
         if is_shared && !self.missing.is_empty() {
             let missing = running.names(&self.missing);
             unknown.push(format!("the state of {missing}: only members reload"));
         }
         unknown
+    }
+}
+
+/// Says how the outcome depends on files other than this one.
+fn other_files(running: Running<'_>, file: &Checked) -> Option<String> {
+    let has_foreign_votes =
+        running.foreign_votes().is_some_and(|votes| !matches!(votes, ForeignVotes::Own { .. }));
+    let is_shared = file.differences.iter().any(Difference::is_shared);
+    match file.host.proxmox {
+        _ if has_foreign_votes || running.has_several_versions() => Some(
+            "the files of the other members: their votes or versions differ from this node's \
+             configuration, and each reloads its own file"
+                .into(),
+        ),
+        Some(_) if !file.differences.is_empty() => {
+            Some("Proxmox VE copies and reloads the file itself; quorate does not check that".into())
+        }
+        Some(Proxmox::Differs) => Some(format!(
+            "the edit in {PROXMOX_FILE}: Proxmox VE installs it only with a higher `config_version`"
+        )),
+        Some(Proxmox::Unreadable) => {
+            Some(format!("whether {PROXMOX_FILE} has an edit: it could not be compared"))
+        }
+        _ if is_shared && running.members().len() > 1 => Some(
+            "the files of the other members: each reloads its own, and all of them need this change"
+                .into(),
+        ),
+        _ => None,
     }
 }
 

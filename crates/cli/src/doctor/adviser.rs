@@ -31,7 +31,7 @@ impl Adviser<'_> {
     /// Returns `action` with its costs, or what has to happen instead.
     pub(super) fn advise(&self, action: Action, text: &str) -> Remedy {
         match self.is_file_pending() {
-            true => Remedy::later("the differences of corosync.conf", Check::Config),
+            true => Remedy::later("the problem with corosync.conf", Check::Config),
             false => self.apply_file(action, text),
         }
     }
@@ -53,13 +53,18 @@ impl Adviser<'_> {
         let mut text = text.to_owned();
         if !stop.is_empty() {
             let nodes = self.running.names(&stop);
+            let until = if matches!(action, Action::Relink(_)) { " meanwhile" } else { "" };
             text = format!(
-                "first make sure that corosync is stopped on {nodes}, and stays off; {text}"
+                "first make sure that corosync is stopped on {nodes}, and stays off{until}; {text}"
             );
         }
         let costs = self.costs(change, &consequences);
         if !costs.is_empty() {
             text += &format!(". Cost: {}", costs.join("; "));
+        }
+        if let Some(file) = change.file().filter(|_| !matches!(action, Action::FullRestart)) {
+            let doubts = file.value_doubts(self.running);
+            text.extend(doubts.iter().map(|doubt| format!(". It is unknown {doubt}")));
         }
         match &action {
             Action::Stop(nodes) => stop.extend(nodes),
@@ -70,15 +75,23 @@ impl Adviser<'_> {
             }
             _ => {}
         }
-        Remedy { text, action: Some(action), stop }
+        Remedy { action: Some(action), stop, ..text.into() }
     }
 
     /// Describes how every member comes to reload the file with `edit`.
     pub(super) fn how_to_reload(&self, edit: &Edit) -> String {
-        if self.file.is_some_and(|file| file.host.is_proxmox) {
+        let has_new_key = self.file.is_some_and(|file| {
+            file.differences.iter().any(Difference::cuts_off)
+                || file.key_doubt(self.running).is_some()
+        });
+        if self.file.is_some_and(|file| file.host.proxmox.is_some()) {
+            let key = match has_new_key {
+                true => "copy the key to all nodes, which Proxmox VE does not do, and only then ",
+                false => "",
+            };
             return format!(
-                "make the change in {PROXMOX_FILE} with a higher `config_version`, so that Proxmox VE \
-                 copies and reloads it"
+                "{key}make the change in {PROXMOX_FILE} with a higher `config_version`, so that \
+                 Proxmox VE copies and reloads it"
             );
         }
         let is_versioned = self.running.config.version.is_some_and(|version| version > 0);
@@ -86,10 +99,6 @@ impl Adviser<'_> {
             Some(file) if *edit == Edit::None => leaves_version(self.running, file),
             _ => is_versioned && *edit != Edit::None,
         };
-        let has_new_key = self.file.is_some_and(|file| {
-            file.differences.iter().any(Difference::cuts_off)
-                || file.key_doubt(self.running).is_some()
-        });
         let raise = if must_raise { "raise `config_version`, " } else { "" };
         let key = if has_new_key { " and the key" } else { "" };
         format!("{raise}copy the file{key} to all nodes and run `quorate reload`")

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::adviser::Adviser;
 use super::finding::{Check, Finding};
+use super::remedy::Action;
 use crate::consequences::Edit;
 use crate::output::join;
 
@@ -15,7 +16,12 @@ pub(super) fn check(adviser: Adviser<'_>) -> Vec<Finding> {
             Some(message) => format!("the last reload could not be applied: {message}"),
             None => "the last reload was refused".into(),
         };
-        let remedy = adviser.reload(Edit::None, "once that is fixed, ");
+        let mut remedy = adviser.reload(Edit::None, "once that is fixed, ");
+        if remedy.action == Some(Action::Later) {
+            remedy.text = "the next reload that succeeds clears this, so see to corosync.conf as \
+                described above"
+                .into();
+        }
         let remedy = remedy.after("`journalctl -u corosync` names the cause; ");
         findings.push(Finding::problem(Check::Config, what, remedy));
     }

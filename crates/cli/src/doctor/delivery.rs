@@ -10,7 +10,8 @@ use corosync_cpg::{Error, Event};
 use tokio::time::{sleep, timeout};
 
 use super::finding::{Check, Finding, counted};
-use super::nodes::MTU_TEST;
+use super::nodes::mtu_test;
+use super::remedy::Remedy;
 use crate::cluster::Cluster;
 use crate::state::Totem;
 
@@ -26,7 +27,7 @@ pub(crate) async fn check(cluster: &Cluster) -> Finding {
         Err(error) if error.is_timeout() => Finding::problem(
             Check::Delivery,
             format!("a test message was not delivered within {:?}", cluster.timeout),
-            format!("unless a node has just failed, {}", stall_remedy()),
+            stall_remedy().after("unless a node has just failed, these are the "),
         ),
         Err(error) => Finding::not_looked_at(Check::Delivery, &error),
     }
@@ -63,12 +64,18 @@ fn is_stall(interval: &Totem) -> bool {
     twice >= interval.tokens && twice > interval.received
 }
 
-fn stall_remedy() -> String {
-    format!(
-        "the path MTU is too small, a member is overloaded, or the members' node lists differ. \
-         If {MTU_TEST} fails and \
-         `ping -c 1 ADDRESS` works, fix the MTU of that network"
-    )
+fn stall_remedy() -> Remedy {
+    let mtu = format!(
+        "the path MTU is too small, if {} fails and `ping -c 1 ADDRESS` works",
+        mtu_test("ADDRESS")
+    );
+    let causes = [
+        &*mtu,
+        "corosync.conf sets a `knet_mtu` that the network does not carry",
+        "a member is overloaded",
+        "the members' node lists differ",
+    ];
+    Remedy::causes("possible causes", causes)
 }
 
 /// By how much the counters grow in two consecutive intervals.

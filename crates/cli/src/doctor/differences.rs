@@ -7,7 +7,7 @@ use quorate_codec::cmap::conf::Conf;
 use super::adviser::Adviser;
 use super::finding::{Check, Finding};
 use super::remedy::{Action, Remedy};
-use crate::conf::{Checked, Difference, Takes};
+use crate::conf::{Checked, Difference, PROXMOX_FILE, Proxmox, Takes};
 use crate::consequences::{Change, Edit, predict};
 use crate::output::join;
 
@@ -26,6 +26,7 @@ pub(super) fn check(file: &Checked, conf: &Conf, adviser: Adviser<'_>) -> Vec<Fi
         findings
             .push(Finding::not_checked(Check::Config, doubt).about("the key is").remedy(remedy));
     }
+    findings.extend(file.host.proxmox.and_then(uninstalled_edit));
     // Until the first reload, cmap has what the device has read.
     let uses_qnetd = conf.has_device() && conf.get("quorum.device.net.host").is_some();
     if uses_qnetd && file.host.device.is_none() && adviser.running.map.was_reloaded() {
@@ -34,6 +35,23 @@ pub(super) fn check(file: &Checked, conf: &Conf, adviser: Adviser<'_>) -> Vec<Fi
         findings.push(Finding::not_checked(Check::Config, why).about(part));
     }
     findings
+}
+
+fn uninstalled_edit(proxmox: Proxmox) -> Option<Finding> {
+    match proxmox {
+        Proxmox::Installed => None,
+        Proxmox::Differs => {
+            let what = format!("{PROXMOX_FILE} differs from the file that corosync reads");
+            Some(Finding::note(Check::Config, what).remedy(format!(
+                "Proxmox VE installs an edit of it only with a higher `config_version`. Before you \
+                 raise that, see `quorate reload --dry-run --config {PROXMOX_FILE}`"
+            )))
+        }
+        Proxmox::Unreadable => {
+            let unread = Finding::not_checked(Check::Config, "this user cannot read it");
+            Some(unread.about(&format!("{PROXMOX_FILE} is")))
+        }
+    }
 }
 
 fn differs(file: &Checked, list: &str) -> String {
@@ -147,7 +165,7 @@ fn full_restart(adviser: Adviser<'_>) -> Remedy {
     let text = match adviser.running.members().len() {
         1 => {
             "this node is the only member: restart corosync here. It can join only the nodes that run \
-            this file"
+            this file, so follow `quorate doctor` on any other node first"
         }
         _ => {
             "that needs a restart of all nodes together, with the same file and key, and so an outage: \
@@ -161,13 +179,16 @@ fn full_restart(adviser: Adviser<'_>) -> Remedy {
 fn relink(file: &Checked, conf: &Conf, adviser: Adviser<'_>) -> Option<Remedy> {
     let changes: Vec<_> = file.taking(Takes::Relink).collect();
     let refused = match changes.iter().all(|change| change.is_uncertain) {
-        true => "unless the names resolve to the same address, corosync refuses to reload that",
-        false => "corosync refuses to reload that",
+        true => {
+            "unless the names resolve to the same address, a reload cannot change a link in use"
+        }
+        false => "a reload cannot change a link in use",
     };
-    let in_two_steps = |edit: Edit, part: String| {
+    let in_two_steps = |edit: Edit, removal: String| {
         let reload = adviser.how_to_reload(&edit);
         let text = format!(
-            "{refused}: remove {part}, {reload}; then add it as it should be, and do the same again"
+            "{refused}, so this takes two reloads. {removal}, {reload}. Then add it as it should be, \
+             and reload in the same way"
         );
         adviser.apply_file(Action::Relink(edit), &text)
     };
@@ -175,8 +196,12 @@ fn relink(file: &Checked, conf: &Conf, adviser: Adviser<'_>) -> Option<Remedy> {
     let has_other_link =
         conf.nodes().iter().flat_map(|node| node.links()).any(|link| !links.contains(&link));
     if has_other_link {
-        let part = format!("link {} from every node", join(&links, " and "));
-        let steps = in_two_steps(Edit::RemoveLinks(links), part);
+        let removal = format!(
+            "If `quorate nodes` on every node shows that the other links are up, remove link {} from \
+             every node",
+            join(&links, " and ")
+        );
+        let steps = in_two_steps(Edit::RemoveLinks(links), removal);
         if steps.changes_cluster() {
             return Some(steps);
         }
@@ -186,8 +211,13 @@ fn relink(file: &Checked, conf: &Conf, adviser: Adviser<'_>) -> Option<Remedy> {
     let members = running.members();
     let moved: Vec<_> = members.iter().copied().filter(|member| nodes.contains(member)).collect();
     if moved.is_empty() {
-        let part = format!("node {}", join(&nodes, " and "));
-        return Some(in_two_steps(Edit::RemoveNodes(nodes), part));
+        let names = running.names(&Vec::from_iter(nodes.iter().copied()));
+        let mut steps =
+            in_two_steps(Edit::RemoveNodes(nodes), format!("Remove {names} from the file"));
+        if steps.changes_cluster() {
+            steps.text += &format!(". After the second reload, start corosync on {names}");
+        }
+        return Some(steps);
     }
     (moved.len() == 1 && members.len() > 1).then(|| {
         let text = format!(

@@ -90,12 +90,19 @@ fn restore(quorum: &Quorum, adviser: Adviser<'_>) -> Remedy {
     }
 }
 
-/// This node cannot tell whose file is right, so the operator has to.
+/// This node cannot tell which votes are right, so the operator has to.
 fn foreign(votes: ForeignVotes, adviser: Adviser<'_>) -> Finding {
     const LEAD: &str = "the members' files may differ: compare `sha256sum /etc/corosync/corosync.conf` \
         on all of them, and reload the right file on all. If they are equal, the votes were changed on \
         purpose; to undo that: ";
     let (what, undo) = match votes {
+        ForeignVotes::Own { votes, listed } => {
+            let votes = counted(votes.into(), "vote");
+            let what = format!("this node has {votes}, but its node list gives it {listed}");
+            let undo = adviser.reload(Edit::None, "");
+            let lead = "the votes were set by hand, and last until the next reload; to undo that: ";
+            return Finding::problem(CHECK, what, undo.option_of(lead));
+        }
         ForeignVotes::Node { node, votes, listed } => {
             let name = adviser.running.config.name(node);
             let votes = counted(votes.into(), "vote");

@@ -84,16 +84,18 @@ impl Finding {
         Self { what: format!("{part} {}", self.what), ..self }
     }
 
-    /// Whether one remedy covers both.
+    /// Whether one remedy covers both. The possible causes may differ in the address that they name.
     pub(super) fn has_cause_of(&self, other: &Self) -> bool {
-        (self.check, self.verdict, &self.remedy) == (other.check, other.verdict, &other.remedy)
-            && self.remedy.is_some()
+        let (Some(own), Some(theirs)) = (&self.remedy, &other.remedy) else { return false };
+        (self.check, self.verdict, &own.text, own.causes.len())
+            == (other.check, other.verdict, &theirs.text, theirs.causes.len())
     }
 
     /// Adds what can be done about it.
     pub(crate) fn remedy(self, remedy: impl Into<Remedy>) -> Self {
         let remedy = remedy.into();
-        Self { remedy: Some(Remedy { text: printable(&remedy.text), ..remedy }), ..self }
+        let causes = remedy.causes.iter().map(printable).collect();
+        Self { remedy: Some(Remedy { text: printable(&remedy.text), causes, ..remedy }), ..self }
     }
 
     pub(crate) fn is_problem(&self) -> bool {
@@ -107,7 +109,7 @@ impl Finding {
             "check": self.check.name(),
             "verdict": self.verdict.name(),
             "what": self.what,
-            "remedy": remedy.map(|remedy| &remedy.text),
+            "remedy": remedy.map(Remedy::to_string),
             "action": remedy.and_then(|remedy| remedy.action.as_ref()).map(Action::name),
             "stop": stop.collect::<Vec<_>>(),
         })
@@ -123,7 +125,7 @@ impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (verdict, check) = (self.verdict.name(), self.check.name());
         write!(f, "{verdict:<8} {check:<14} {}", self.what)?;
-        self.remedy.as_ref().map_or(Ok(()), |remedy| write!(f, " -> {}", remedy.text))
+        self.remedy.as_ref().map_or(Ok(()), |remedy| write!(f, " -> {remedy}"))
     }
 }
 

@@ -16,9 +16,15 @@ use crate::state::{Config, Links, Pause, Totem, rejoins};
 /// How many nodes or links a finding names.
 const MAX_NAMED: usize = 8;
 
-const REMEDY: &str = "unless nodes were restarted, look for an unreliable or congested network, and at \
-    `pauses` on every node. `journalctl -u corosync` has the times; `quorate cmap clear all` resets all \
-    counts but rejoins";
+const LEAD: &str = "`journalctl -u corosync` has the times, and `quorate cmap clear all` resets all \
+    counts but rejoins. Possible causes";
+
+const CAUSES: [&str; 4] = [
+    "nodes were restarted",
+    "the members' timeouts differ (compare `token` in corosync.conf on all of them)",
+    "the network is unreliable or congested",
+    "a node was not scheduled in time (see `pauses` on every node)",
+];
 
 pub(crate) fn check(
     config: &Config,
@@ -44,7 +50,7 @@ pub(crate) fn check(
     let mut findings = Vec::new();
     if !events.is_empty() {
         let what = format!("since corosync started, {events}");
-        findings.push(Finding::note(Check::History, what).remedy(REMEDY));
+        findings.push(Finding::note(Check::History, what).remedy(Remedy::causes(LEAD, CAUSES)));
     }
     let unknown = |what, error| not_checked(Check::History, error).about(what);
     findings.extend(links.as_ref().err().map(|error| unknown("link downs", error)));

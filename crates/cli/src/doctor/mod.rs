@@ -188,6 +188,9 @@ async fn examine(
             "settings, nodes, links, delivery, history and pauses, because cmap does not answer",
         )),
     }
+    // The file comes first, because the fixes for the members' configuration wait for it.
+    let (of_members, mut findings): (Vec<_>, Vec<_>) =
+        findings.into_iter().partition(|found| found.check == Check::Config && found.is_problem());
     match &file {
         Ok(file) => findings.extend(file::check(cluster, file, adviser)),
         Err(why) => {
@@ -196,6 +199,7 @@ async fn examine(
             findings.extend(why.as_ref().map(unread));
         }
     }
+    findings.extend(of_members);
     findings.extend(host::leftovers(cluster.shm_root()).filter(|_| is_corosync));
     doubt_quorum_without_delivery(&mut findings);
     if let Some(adviser) = adviser {

@@ -9,14 +9,18 @@ use quorate_codec::cmap::conf::parse_ip;
 
 use super::adviser::Adviser;
 use super::finding::{Check, Finding};
-use super::remedy::Action;
+use super::remedy::{Action, Remedy};
 use crate::bytes::printable;
 use crate::conf::is_foreign;
 use crate::output::join;
 use crate::state::{Config, Links, LocalFault, Running, is_loopback};
 
 /// How to find out whether full-sized packets reach a node.
-pub(super) const MTU_TEST: &str = "`ping -c 1 -M do -s 1472 ADDRESS` (-s 8972 with jumbo frames)";
+pub(super) fn mtu_test(address: &str) -> String {
+    let headers = if address.contains(':') { 48 } else { 28 };
+    let (size, jumbo) = (1500 - headers, 9000 - headers);
+    format!("`ping -c 1 -M do -s {size} {address}` (-s {jumbo} with jumbo frames)")
+}
 
 /// Which nodes are configured but not members. `is_here` says that corosync uses this process's routes.
 pub(super) fn missing(adviser: Adviser<'_>, is_here: bool) -> Vec<Finding> {
@@ -39,6 +43,11 @@ pub(super) fn missing(adviser: Adviser<'_>, is_here: bool) -> Vec<Finding> {
     let finding = |node: &Node| {
         let mut names: Vec<_> = node.name.iter().chain(node.addresses.values()).collect();
         names.dedup();
+        let is_host_name =
+            |link: u8| node.addresses.get(&link).is_some_and(|a| parse_ip(a).is_none());
+        let resolved = links.into_iter().flat_map(Links::remote);
+        let resolved = resolved.filter(|(id, link, _)| *id == node.id && is_host_name(*link));
+        names.extend(resolved.map(|(.., link)| &link.address));
         let label = printable(format_args!("{} ({})", node.id, join(names, ", ")));
         let what = format!("node {label} is configured, but not a member");
         let is_accepted = adviser.offline.contains(&node.id);
@@ -59,11 +68,11 @@ pub(super) fn missing(adviser: Adviser<'_>, is_here: bool) -> Vec<Finding> {
                     format!(
                         "{what}; it last had config_version {theirs}, and this node has {ours}"
                     ),
-                    format!(
+                    causes.after(&format!(
                         "corosync exits when it joins with an older version: copy {} there, then \
-                         start it. Other {causes}",
+                         start it. Other ",
                         *file
-                    ),
+                    )),
                 )
             }
             _ => Finding { missing: Some(label), ..Finding::problem(Check::Nodes, what, causes) },
@@ -78,26 +87,38 @@ pub(super) fn missing(adviser: Adviser<'_>, is_here: bool) -> Vec<Finding> {
     missing
 }
 
-fn remote_causes(node: &Node, config: &Config, links: Option<&Links>) -> String {
-    let shared = format!(
-        "corosync.conf differs, as in its node list (`sha256sum /etc/corosync/corosync.conf` on both \
-         nodes); the path MTU is too small, if {MTU_TEST} fails"
-    );
+fn remote_causes(node: &Node, config: &Config, links: Option<&Links>) -> Remedy {
+    let written = node.addresses.values().next().map_or("", |address| address);
+    let in_use = links.and_then(|links| links.to(node.id).next());
+    let address = in_use.map_or(written, |link| &link.address);
+    let file = "corosync.conf differs, as in its node list (`sha256sum /etc/corosync/corosync.conf` \
+        on both nodes)";
+    let mtu = format!("the path MTU is too small, if {} fails", mtu_test(address));
     // Only knet pings. The other transports call a link connected whatever the peer receives.
     if config.transport.as_deref() == Some("knet")
         && links.is_some_and(|links| links.reaches(node.id))
     {
-        let peers = config.nodes.iter().filter(|node| node.is_member()).count() > 1;
+        let has_peers = config.nodes.iter().filter(|node| node.is_member()).count() > 1;
         let indirect =
-            if peers { "it cannot reach another member (`quorate doctor` there); " } else { "" };
-        return format!("possible causes, as its corosync answers pings: {indirect}{shared}");
+            has_peers.then_some("it cannot reach another member (`quorate doctor` there)");
+        let causes = indirect.into_iter().chain([file, &mtu]);
+        return Remedy::causes("possible causes, as its corosync answers pings", causes);
     }
-    format!(
-        "possible causes: corosync is not running there (`quorate doctor` there); the network or a \
-         firewall blocks its UDP port, if only in one direction (`nft list ruleset` on both); the \
-         authkeys differ (`sha256sum /etc/corosync/authkey` on both); {shared}. If it is off on purpose, \
-         use --allow-offline"
-    )
+    let family = parse_ip(written).is_none().then(|| {
+        format!(
+            "a name resolves to IPv6 on one host and to IPv4 on the other (`getent ahosts {written}` \
+             on both)"
+        )
+    });
+    let causes = [
+        "corosync is not running there (`quorate doctor` there)",
+        "the network or a firewall blocks its UDP port, if only in one direction \
+         (`nft list ruleset` on both)",
+        "the authkeys differ (`sha256sum /etc/corosync/authkey` on both)",
+        file,
+    ];
+    let last = [&*mtu, "it is off on purpose (use --allow-offline)"];
+    Remedy::causes("possible causes", causes.into_iter().chain(family.as_deref()).chain(last))
 }
 
 /// A fault on this node that explains why a peer is missing.
@@ -153,7 +174,10 @@ pub(crate) fn links(config: &Config, links: &Links, is_here: bool) -> Vec<Findin
             LocalFault::Disabled => Finding::problem(
                 Check::Links,
                 format!("link {number} is disabled on this node"),
-                "its interface is down or has lost its address: see `ip address`",
+                match config.transport.as_deref() {
+                    Some("knet") => "knet could not set it up, as with `knet_transport: sctp` on a host without SCTP, or a port that is taken: see `journalctl -u corosync`",
+                    _ => "its interface is down or has lost its address: see `ip address`",
+                },
             ),
             LocalFault::Loopback => Finding::problem(
                 Check::Links,

@@ -1,5 +1,7 @@
 //! What to do about a finding, in words and as a key.
 
+use std::fmt;
+
 use votequorum::NodeId;
 
 use super::finding::Check;
@@ -8,6 +10,8 @@ use crate::consequences::Edit;
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Remedy {
     pub(super) text: String,
+    /// The possible causes, which `text` introduces.
+    pub(super) causes: Vec<String>,
     /// `None` if the operator has to investigate, or to decide.
     pub(super) action: Option<Action>,
     /// The nodes on which corosync must be stopped first.
@@ -41,7 +45,12 @@ impl Remedy {
     pub(super) fn later(what: &str, check: Check) -> Self {
         let check = check.name();
         let text = format!("first see to {what} under `{check}`, then run `quorate doctor` again");
-        Self { text, action: Some(Action::Later), stop: Vec::new() }
+        Self { action: Some(Action::Later), ..text.into() }
+    }
+
+    /// Lists possible causes after `lead`.
+    pub(super) fn causes(lead: &str, causes: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        Self { causes: causes.into_iter().map(Into::into).collect(), ..format!("{lead}:").into() }
     }
 
     /// Puts `lead` before the text.
@@ -51,11 +60,20 @@ impl Remedy {
 
     /// Makes this one option of a decision that `lead` states.
     pub(super) fn option_of(self, lead: &str) -> Self {
-        self.after(lead).text.into()
+        self.after(lead).to_string().into()
     }
 
     pub(super) fn changes_cluster(&self) -> bool {
         self.action.as_ref().is_some_and(|action| *action != Action::Later)
+    }
+}
+
+impl fmt::Display for Remedy {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.causes.is_empty() {
+            true => f.write_str(&self.text),
+            false => write!(f, "{} {}", self.text, self.causes.join("; ")),
+        }
     }
 }
 

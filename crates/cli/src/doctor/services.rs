@@ -7,7 +7,7 @@ use qbipc::engine::{Error, ErrorKind};
 
 use super::answers::Answers;
 use super::finding::{Check, Finding};
-use super::nodes::MTU_TEST;
+use super::nodes::mtu_test;
 use crate::explain;
 use crate::state::Map;
 
@@ -63,8 +63,9 @@ pub(crate) fn services(answers: &Answers, is_running: bool) -> Vec<Finding> {
         let what = format!("{} do not answer: {}", names(true), reason(first));
         let remedy = match first.is_timeout() {
             true if is_running => format!(
-                "corosync is overloaded, or blocked by a path MTU that is too small: try {MTU_TEST} \
-                 with each node"
+                "corosync is overloaded, or blocked by a path MTU that is too small: try {} with each \
+                 node",
+                mtu_test("ADDRESS")
             ),
             _ => remedy(first),
         };

@@ -1,16 +1,12 @@
 //! The report for a person: wrapped, coloured, grouped by cause, and with a summary.
 
 use anstyle::{AnsiColor, Style};
-use textwrap::{Options, WordSplitter};
 
 use super::finding::{Finding, Verdict, counted};
-use crate::output::{BAD, join};
+use crate::output::{BAD, join, wrap};
 
 /// The width of the verdict and the check.
 const INDENT: usize = 24;
-
-/// Stands for a space inside a command, so that it stays on one line. Findings have no control characters.
-const GLUE: &str = "\0";
 
 pub(super) fn report(findings: &[Finding], columns: usize) -> String {
     let mut groups: Vec<Vec<&Finding>> = Vec::new();
@@ -36,20 +32,12 @@ fn entry(group: &[&Finding], width: usize) -> String {
         }
         None => group.iter().flat_map(|finding| wrap(&finding.what, "", width)).collect(),
     };
-    lines.extend(remedy.iter().flat_map(|remedy| wrap(&remedy.text, "-> ", width)));
+    if let Some(remedy) = remedy {
+        lines.extend(wrap(&remedy.text, "-> ", width));
+        lines.extend(remedy.causes.iter().flat_map(|cause| wrap(cause, "   - ", width)));
+    }
     let (style, text) = (style(*verdict), lines.join(&format!("\n{:INDENT$}", "")));
     format!("{style}{:<8}{style:#} {:<14} {text}", verdict.name(), check.name())
-}
-
-fn wrap(text: &str, lead: &str, width: usize) -> Vec<String> {
-    let parts = text.split('`').enumerate().map(|(index, part)| {
-        let is_glued = index % 2 == 1 && part.len() + lead.len() + 5 <= width;
-        if is_glued { part.replace(' ', GLUE) } else { part.into() }
-    });
-    let (text, indent) = (join(parts, "`"), " ".repeat(lead.len()));
-    let options = Options::new(width).initial_indent(lead).subsequent_indent(&indent);
-    let lines = textwrap::wrap(&text, options.word_splitter(WordSplitter::NoHyphenation));
-    lines.iter().map(|line| line.replace(GLUE, " ")).collect()
 }
 
 fn summary(groups: &[Vec<&Finding>], columns: usize) -> String {

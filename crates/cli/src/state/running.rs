@@ -1,7 +1,7 @@
 //! A view of everything that a prediction starts from.
 
 use quorate_codec::cmap::conf::default_ip_version;
-use votequorum::{NodeId, Reason};
+use votequorum::{NodeId, NodeInfo, Reason};
 
 use super::{Ballot, Config, Links, Map, Observed, Quorate, Quorum};
 use crate::output::join;
@@ -71,10 +71,12 @@ impl Running<'_> {
     pub(crate) fn foreign_votes(&self) -> Option<ForeignVotes> {
         // A refused reload may have deleted votes from cmap.
         let quorum = self.quorum.filter(|_| !self.config.has_reload_failed)?;
-        let mut peers = quorum.members().filter(|member| member.node_id != quorum.local.node_id);
-        let of_peer = peers.find_map(|peer| {
-            let listed = self.config.nodes.get(peer.node_id)?.votes.unwrap_or(1);
-            let node = peer.node_id;
+        let listed = |node| Some(self.config.nodes.get(node)?.votes.unwrap_or(1));
+        let NodeInfo { node_id: local, votes, .. } = quorum.local;
+        let own = listed(local).filter(|listed| *listed != votes);
+        let own = own.map(|listed| ForeignVotes::Own { votes, listed });
+        let of_peer = quorum.members().filter(|member| member.node_id != local).find_map(|peer| {
+            let (node, listed) = (peer.node_id, listed(peer.node_id)?);
             (peer.votes != listed).then_some(ForeignVotes::Node { node, votes: peer.votes, listed })
         });
         let expected = u64::from(quorum.local.expected_votes);
@@ -84,7 +86,7 @@ impl Running<'_> {
             || self.map.is_tracking()
             || self.map.get("quorum.expected_votes") == Some(expected);
         let of_all = ForeignVotes::Expected { expected, total };
-        of_peer.or_else(|| (expected > total && !is_explained).then_some(of_all))
+        of_peer.or(own).or_else(|| (expected > total && !is_explained).then_some(of_all))
     }
 
     /// Returns `true` if the members have announced different values of `config_version`.
@@ -98,6 +100,8 @@ impl Running<'_> {
 /// Votes that differ from this node's configuration.
 #[derive(Clone, Copy)]
 pub(crate) enum ForeignVotes {
+    /// This node has other votes than its node list gives it, so they were set by hand.
+    Own { votes: u32, listed: u32 },
     /// Another member has other votes than the node list gives it.
     Node { node: NodeId, votes: u32, listed: u32 },
     /// More votes are expected than all nodes and the quorum device have.

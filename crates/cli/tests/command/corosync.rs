@@ -13,10 +13,11 @@ const TOOLS: [&str; 2] = ["corosync", "corosync-quorumtool"];
 pub(crate) fn stable_cluster(count: usize) -> Cluster {
     let cluster = Cluster::start(count, QbIpcType::Shm);
     let nodes = || (1..=count).map(|id| cluster.node(id));
-    // If a key appears twice, the later line wins.
-    nodes().for_each(|node| {
-        node.corosync().edit_config("token_coefficient", "token: 4000\ntoken_coefficient");
-    });
+    // If a key appears twice, the later line wins. Derived pings would jump in a later reload, which
+    // can take the link down.
+    let timers = "token: 4000\ninterface {\nlinknumber: 0\nknet_ping_interval: 250\n\
+        knet_ping_timeout: 500\n}\ntoken_coefficient";
+    nodes().for_each(|node| node.corosync().edit_config("token_coefficient", timers));
     for node in nodes() {
         node.corosync().wait_until("the token timeout is reloaded", || {
             let token = output(node, "cmap get --quiet runtime.config.totem.token").stdout;

@@ -19,7 +19,7 @@ use votequorum::{NodeId, NodeInfoFlags};
 use self::observe::{observe, observe_with_file};
 use super::finding::Verdict;
 use super::votes;
-use crate::conf::Difference;
+use crate::conf::{self, Difference};
 use crate::consequences::{self, Change, Consequences, Edit, Refusal, Report, predict};
 use crate::state::{Observed, Split};
 
@@ -63,11 +63,15 @@ fn check_reloads(history: &History, tally: &Tally) {
 }
 
 #[test]
-fn waiting_node_that_joins_a_members_quorum_adds_no_quorate_side() {
+fn waiting_node_may_join_the_quorum_of_a_member() {
     let history =
         History::parse("nodes 1 2 3; write 2: nodes 1 2 3 wait_for_all=1; start 2; start 3");
-    let mut simulation = replay(&history, history.steps.len());
+    let replay = || replay(&history, history.steps.len());
+    let mut simulation = replay();
     assert!(!is_quorate(&simulation, 2) && is_quorate(&simulation, 3));
+    let predicted = check_reload(replay(), 2, simulation.file(2).clone());
+    assert_eq!(predicted.is_quorate, None);
+    assert_eq!(verdict(&simulation, 2), consequences::Verdict::Unknown);
     run(&mut simulation, &Step::Reload(2));
     assert!(is_quorate(&simulation, 2));
     assert_eq!(quorate_sides(&simulation), 1);
@@ -188,8 +192,10 @@ fn quorate_sides(simulation: &Simulation) -> usize {
 }
 
 fn verdict(simulation: &Simulation, node: u32) -> consequences::Verdict {
-    let (observed, file) = observe_with_file(simulation, node);
+    let (observed, mut file) = observe_with_file(simulation, node);
     let predicted = predict((&observed).into(), Change::Reload(Some(&file), &Edit::None));
+    // The prediction has applied the rules that `corosync -t` would.
+    file.test = conf::Outcome::Accepted;
     Report::new((&observed).into(), &file, &predicted).verdict
 }
 

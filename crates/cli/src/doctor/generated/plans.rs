@@ -128,20 +128,26 @@ fn diagnose(simulation: &Simulation, node: u32) -> Vec<Finding> {
     let quorum = running.quorum.unwrap();
     let mut findings = vec![votes::quorum(quorum, running.map, running.config)];
     findings.extend(vote_settings(quorum, adviser));
-    findings.extend(agreement::check(adviser));
     findings.extend(nodes::missing(adviser, false));
     findings.extend(differences::check(&file, file.conf.as_ref().unwrap(), adviser));
+    findings.extend(agreement::check(adviser));
     adviser.sequence(&mut findings);
 
     let waits = |finding: &Finding| {
         finding.remedy.as_ref().is_some_and(|remedy| remedy.action == Some(Action::Later))
     };
-    for waiting in findings.iter().filter(|finding| waits(finding)) {
+    for (index, waiting) in findings.iter().enumerate().filter(|(_, finding)| waits(finding)) {
         let is_awaited = |other: &&Finding| {
             let name = format!("under `{}`", other.check.name());
             other.is_problem() && !waits(other) && waiting.to_string().contains(&name)
         };
-        assert!(findings.iter().any(|other| is_awaited(&other)), "{waiting} waits for nothing");
+        let is_above =
+            |other: &Finding| other.check == waiting.check && other.is_problem() && !waits(other);
+        let is_found = match waiting.to_string().contains("described above") {
+            true => findings[..index].iter().any(is_above),
+            false => findings.iter().any(|other| is_awaited(&other)),
+        };
+        assert!(is_found, "{waiting} waits for nothing");
     }
     findings
 }

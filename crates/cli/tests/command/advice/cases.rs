@@ -147,6 +147,23 @@ fn votes_warns_only_of_a_split_that_can_occur() {
 }
 
 #[test]
+fn votes_that_were_set_by_hand_are_reported_on_every_member() {
+    let operator = fake_after("nodes 1 2 3; start 1 2 3; votes 1 1 2");
+    assert!(operator.doctor(2).has_problem("expected_votes", "n1 has 2 votes"));
+    assert!(operator.doctor(1).has_problem("expected_votes", "this node has 2 votes"));
+    let unknown = operator.dry_run(1)["unknown"].to_string();
+    assert!(unknown.contains("set by hand") && !unknown.contains("other members"), "{unknown}");
+}
+
+#[test]
+fn a_node_that_waits_for_all_cannot_tell_whether_it_stays_without_quorum() {
+    let history = "nodes 1 2 3; write 2: nodes 1 2 3 wait_for_all=1; start 2; start 3";
+    let prediction = fake_after(history).dry_run(2);
+    assert_eq!(prediction["quorate_after"], json!(null), "{prediction}");
+    assert_eq!(prediction["verdict"], "unknown", "{prediction}");
+}
+
+#[test]
 fn a_dry_run_says_when_it_cannot_read_the_file() {
     let operator = fake_after("nodes 1; start 1");
     for (words, status, reason) in [

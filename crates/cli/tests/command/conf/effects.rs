@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use quorate_fixtures::live::{Signal, available};
 use quorate_tests::process::Running;
-use rustix::process::{getpriority_process, setpriority_pgrp};
+use rustix::process::getpriority_process;
 use serde_json::json;
 
 use self::table::{Apart, LINK, NODE, TABLE, Takes, effect, matches};
@@ -133,6 +133,8 @@ fn links_logs_and_ignored() -> Vec<Case> {
         case("logging.function_name", "on", logs("message_handler_req_lib_votequorum_getinfo")),
         case("logging.timestamp", "off", logs("^debug")),
         Case { edits: "uidgid.uid=65534".into(), ..case("uidgid.config.uid.65534", "", user) },
+        // corosync only stores this.
+        case("totem.cluster_uuid", "1f", has_value("totem.cluster_uuid", "1f")),
         case("quorum.allow_downscale", "1", has_flag("AllowDownscale")),
         case("quorum.votes", "5", shows("\"votes\":5")),
         case("totem.nodeid", "7", shows("\"node_id\":7")),
@@ -385,8 +387,7 @@ fn settings_that_nodes_can_change_one_by_one() {
     );
     let nice = getpriority_process(None).unwrap();
     Bench::start(&base).check(&totem_and_system());
-    // corosync has applied `system.priority` to its whole process group, which includes cargo.
-    setpriority_pgrp(None, nice).unwrap();
+    assert_eq!(getpriority_process(None).unwrap(), nice);
     Bench::start("").check(&links_logs_and_ignored());
     Bench::start("").check(&votes());
     Bench::start("").check(&quorum_options());

@@ -6,12 +6,14 @@ use std::process::Output;
 use std::time::Duration;
 
 use quorate_fixtures::corosync::engine::{Cluster, Config, Version};
+use quorate_fixtures::live::available;
 use quorate_tests::process::{Running, json_lines, stderr};
 use serde_json::{Value, json};
 
 use super::{edited, sample};
 use crate::doctor::Report;
 use crate::exporter_process::Exporter;
+use crate::harm::on_terminal;
 use crate::support::{quorate, service};
 
 /// A fake corosync, and the file that it was started with.
@@ -128,6 +130,25 @@ fn a_reload_applies_the_file() {
     assert!(fake.run("reload").status.success());
     fake.assert_matches();
     assert_eq!(fake.status()["expected_votes"], 4);
+}
+
+#[test]
+fn dry_run_is_wrapped_on_a_terminal() {
+    if !available(&["script"]) {
+        return;
+    }
+    let fake = Configured::start("conf-wrapped", &sample("links"), "");
+    fake.edit("secauth: on", "secauth: on\nnetmtu: 1400\ntransport: knet\ntoken: 30000");
+    let (service, path) = (&fake.service, fake.path.display());
+    let (_, text) =
+        on_terminal(&format!("reload --dry-run --service {service} --config {path}"), "");
+    let labels = ["verdict  ", "file     ", "change   ", "quorum   ", "warning  ", "unknown  "];
+    let is_continued = |line: &str| line.starts_with("         ");
+    let is_labelled = |line: &str| labels.iter().any(|label| line.starts_with(label));
+    assert!(text.lines().any(is_continued) && !text.contains("unknown step"), "{text}");
+    for line in text.lines() {
+        assert!(line.len() <= 80 && (is_labelled(line) || is_continued(line)), "{text}");
+    }
 }
 
 #[test]

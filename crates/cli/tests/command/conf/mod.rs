@@ -5,6 +5,7 @@ mod fake;
 mod live;
 mod pair;
 mod reader;
+mod values;
 mod verdicts;
 
 /// One of the configurations with which the fake is compared with real daemons.

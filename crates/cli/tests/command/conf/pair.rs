@@ -109,6 +109,16 @@ impl Pair {
         report
     }
 
+    /// Makes the edits, takes the dry run, and undoes them.
+    pub(super) fn dry_run_of(&mut self, id: usize, edits: Edits<'_>) -> Value {
+        let before = self.files[id - 1].clone();
+        self.edit(id, edits);
+        let report = self.dry_run(id);
+        self.files[id - 1] = before;
+        self.edit(id, "");
+        report
+    }
+
     pub(super) fn doctor(&self, id: usize) -> Report {
         Report::of(&self.output(id, "quorate doctor --json --timeout 1min"))
     }

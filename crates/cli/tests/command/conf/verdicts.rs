@@ -12,11 +12,11 @@ use crate::broken_clusters::{start_daemon, wait_for_problem, wait_until_healthy}
 use crate::doctor::Report;
 use crate::remedies::{follow, shell};
 
-const ENCRYPTED: &str = "totem.secauth=on; totem.keyfile=/run/node/authkey";
+pub(super) const ENCRYPTED: &str = "totem.secauth=on; totem.keyfile=/run/node/authkey";
 
 /// Asserts the verdict, and that a warning or a caveat has these words.
 #[track_caller]
-fn assert_verdict(report: &Value, verdict: &str, words: &str) {
+pub(super) fn assert_verdict(report: &Value, verdict: &str, words: &str) {
     let sentences = json!([report["warnings"], report["unknown"]]).to_string();
     assert!(report["verdict"] == verdict && sentences.contains(words), "{report}");
 }

@@ -1,0 +1,32 @@
+//! What one node cannot tell about a change of the links.
+
+use std::collections::BTreeSet;
+
+use quorate_codec::cmap::conf::Conf;
+
+use crate::output::join;
+use crate::state::Running;
+
+/// Says what to check before a link is removed, or has to carry packets of a fixed size.
+pub(super) fn doubts(conf: &Conf, running: Running<'_>) -> Vec<String> {
+    let old = running.config.nodes.iter().flat_map(|node| node.addresses.keys().copied());
+    let old: BTreeSet<_> = old.collect();
+    let new: BTreeSet<_> = conf.nodes().iter().flat_map(|node| node.links()).collect();
+    let mut doubts = Vec::new();
+    if !old.is_subset(&new) {
+        doubts.push(format!(
+            "whether all nodes reach each other without link {}: this node sees only its own links, \
+             so check `quorate nodes` on every other node first",
+            join(old.difference(&new), " and ")
+        ));
+    }
+    let mtu = conf.number("totem.knet_mtu").filter(|mtu| *mtu != 0);
+    let is_changed = mtu != running.map.get("totem.knet_mtu") || !new.is_subset(&old);
+    if let Some(mtu) = mtu.filter(|_| is_changed) {
+        doubts.push(format!(
+            "whether every link carries a knet_mtu of {mtu}: delivery stalls on one that does not, \
+             so check the path MTU between all nodes first"
+        ));
+    }
+    doubts
+}
