@@ -120,3 +120,20 @@ async fn any_use_of_the_connection_flushes_deferred_requests() {
         assert!(!client.has_unread());
     }
 }
+
+/// A caller that waits for this before dropping the connection loses no request.
+#[tokio::test]
+async fn has_unread_is_true_until_the_server_has_taken_the_deferred_requests() {
+    const COUNT: i32 = 5000;
+    let (mut client, mut server) = connected(ConnectionType::Shm, 1 << 20).await;
+    (0..COUNT).for_each(|id| send(&mut client, &request(id, 24)));
+    let mut received = Vec::new();
+    let mut is_waiting = true;
+    for id in 0..COUNT {
+        // Once it is `false`, the client is left alone.
+        is_waiting = is_waiting && client.has_unread();
+        let receive = timeout(Duration::from_secs(60), server.recv(&mut received));
+        receive.await.unwrap_or_else(|_| panic!("only {id} requests were sent")).unwrap();
+    }
+    assert!(!client.has_unread());
+}

@@ -101,8 +101,11 @@ impl Connection {
         self.transport.flow_control() != 0
     }
 
-    /// Returns `true` if the server has not yet taken all published requests from shared memory.
+    /// Returns `true` if the server has not yet taken all transmitted requests from shared memory.
     /// Always `false` over sockets.
+    ///
+    /// Requests that [had to wait](Transmit) count too, and are sent as the server catches up. Wait
+    /// until this is `false` before dropping the connection.
     ///
     /// A process that is stopped in the instant between publishing a request and writing its
     /// notification byte blocks a libqb server that is busy with its earlier requests. To rule that
@@ -110,7 +113,7 @@ impl Connection {
     /// wakes when the server has caught up.
     pub fn has_unread(&self) -> bool {
         match &self.transport {
-            Transport::Shm(shm) => shm.has_unread(),
+            Transport::Shm(shm) => shm.has_unread(self.setup.as_fd()),
             Transport::Socket(_) => false,
         }
     }
