@@ -46,6 +46,7 @@ fn manners(service: &str) -> Vec<(&'static str, Manner, ErrorKind, bool)> {
     let refusal = |errno| encode(&AuthResponse::Refused { errno });
     let shm = || good(ConnectionType::Shm);
     let whole = answer(shm());
+    let sockets = answer(good(ConnectionType::Socket));
     let half = whole[..AUTH_RESPONSE_LEN / 2].to_vec();
     let positive = {
         let mut answer = whole.clone();
@@ -86,13 +87,10 @@ fn manners(service: &str) -> Vec<(&'static str, Manner, ErrorKind, bool)> {
             false,
         ),
         ("a path elsewhere", Closes(answer(elsewhere)), SharedMemory, false),
-        ("files that are not there", Closes(whole), SharedMemory, false),
-        (
-            "sockets that are not there",
-            Closes(answer(good(ConnectionType::Socket))),
-            SharedMemory,
-            false,
-        ),
+        ("files that are not there", FallsSilent(whole.clone()), SharedMemory, false),
+        ("files that are not there, the end", Closes(whole), Unavailable, true),
+        ("sockets that are not there", FallsSilent(sockets.clone()), SharedMemory, false),
+        ("sockets that are not there, the end", Closes(sockets), Unavailable, true),
     ]
 }
 

@@ -20,7 +20,9 @@ use tokio::time::{self, Instant};
 use tracing::{Instrument, debug, debug_span};
 
 use crate::address::Address;
-use crate::sockets::{PeerCredentials, UnixStream, handshake_failed, read_exactly, write_all};
+use crate::sockets::{
+    PeerCredentials, UnixStream, handshake_failed, is_peer_closed, read_exactly, write_all,
+};
 use crate::transport::{ShmTransport, SocketTransport, Transport};
 use crate::{ConnectError, Connection, ServiceName, SocketNamespace};
 
@@ -28,6 +30,9 @@ pub(crate) use self::files::ServerDir;
 
 /// The delay before retrying a server that is starting.
 const RETRY_DELAY: Duration = Duration::from_millis(20);
+
+/// How long an exiting server may take to close the setup socket, after it has closed a channel.
+const EXIT_GRACE: Duration = Duration::from_millis(250);
 
 /// Replaces a timeout that would overflow the clock.
 const FAR_FUTURE: Duration = Duration::from_secs(86400 * 365 * 30);
@@ -287,17 +292,39 @@ async fn handshake(
         let granted = accepted.max_msg_size;
         return Err(ConnectError::MessageSize { address, asked, granted });
     }
-    let transport = match accepted.connection_type {
+    let opened = match accepted.connection_type {
         ConnectionType::Shm => {
-            Transport::Shm(ShmTransport::open(&accepted, options, service, &peer, setup.as_fd())?)
+            ShmTransport::open(&accepted, options, service, &peer, setup.as_fd())
+                .map(Transport::Shm)
         }
         ConnectionType::Socket => {
-            Transport::Socket(SocketTransport::open(&accepted, options, service, &peer)?)
+            SocketTransport::open(&accepted, options, service, &peer).map(Transport::Socket)
         }
         other => return Err(ConnectError::Transport { address, code: other.code() }),
     };
+    let transport = match opened {
+        // A server that exits takes its files and sockets with it.
+        Err(
+            ConnectError::File { .. }
+            | ConnectError::UnusableFile { .. }
+            | ConnectError::Datagram { .. },
+        ) if is_exiting(&setup).await => return Err(ConnectError::Closed { address }),
+        opened => opened?,
+    };
     debug!(%address, transport = ?accepted.connection_type, "connected");
     Ok(Connection::new(setup, transport, peer, accepted.max_msg_size))
+}
+
+/// Whether the server has closed the setup socket, or does so in a moment.
+async fn is_exiting(setup: &UnixStream) -> bool {
+    let deadline = Instant::now() + EXIT_GRACE;
+    while !is_peer_closed(setup.as_fd()) {
+        if Instant::now() >= deadline {
+            return false;
+        }
+        time::sleep(RETRY_DELAY).await;
+    }
+    true
 }
 
 /// Connects the setup socket. A non-blocking connect to a Unix socket succeeds or fails at once.
