@@ -6,6 +6,7 @@ use std::time::Duration;
 use confd_ha::{Client, ErrorKind, Event, HaEvent, HaState, Reconnect};
 use quorate_codec::confd_ha::OrderNumber;
 use quorate_fixtures::confd::{FakeConfd, Reaction};
+use quorate_tests::warnings::Warnings;
 use tokio::time::{sleep, timeout};
 
 use crate::common::{Daemon, LONG, next, next_ha};
@@ -81,6 +82,32 @@ async fn including_first_waits_for_the_daemon_to_start() {
     let mut events = timeout(LONG, events).await.unwrap().unwrap();
     client.be_primary("node1").await.unwrap();
     assert_eq!(next_ha(&mut events).await, HaEvent::IsPrimary);
+}
+
+#[tokio::test]
+async fn each_outage_is_warned_of_once_with_its_cause() {
+    let warnings = Warnings::collect();
+    let daemon = Daemon::start(FakeConfd::builder()).await;
+    let address = daemon.tcp_addr().unwrap().to_string();
+    let patient = daemon.builder().reconnect(quick().including_first());
+    // The HA socket and the event socket each warn.
+    let outage = async |number: usize| {
+        warnings.wait_for(2 * number, &address).await;
+        // Time for more attempts.
+        sleep(Duration::from_millis(50)).await;
+        assert_eq!(warnings.containing("no daemon listens there").len(), 2 * number);
+        start_at(&address).await
+    };
+    daemon.fake.stop().await;
+    let events = patient.clone().events().unwrap().subscribe();
+    let (client, events, daemon) = tokio::join!(patient.connect(), events, outage(1));
+    let (client, mut events) = (client.unwrap(), events.unwrap());
+    daemon.wait_for_subscribers(2).await;
+    daemon.fake.stop().await;
+    assert!(matches!(next(&mut events).await, Event::Lost { .. }));
+    let (restored, _daemon) = tokio::join!(next(&mut events), outage(2));
+    assert!(matches!(restored, Event::Restored), "{restored:?}");
+    client.restored().await.unwrap();
 }
 
 #[tokio::test]

@@ -20,6 +20,7 @@ pub mod stalled;
 pub mod testbed;
 pub mod thorough;
 pub mod victim;
+pub mod warnings;
 pub mod watched;
 
 use std::path::Path;

@@ -297,7 +297,9 @@ impl Builder {
     /// Enables automatic reconnection of the HA socket and of event streams. Disabled by default.
     ///
     /// A client that was evicted by another controller does not reconnect. The initial connection
-    /// is attempted only once, unless [`Reconnect::including_first`] is set.
+    /// is attempted only once, unless [`Reconnect::including_first`] is set. A client or stream that
+    /// has to wait for the daemon logs the cause as a `tracing` warning, once per outage and kind of
+    /// error.
     pub fn reconnect(mut self, schedule: Reconnect) -> Self {
         self.options.reconnect = Some(schedule);
         self
@@ -322,8 +324,8 @@ impl Builder {
 
     /// Connects to the daemon as its controller.
     ///
-    /// A daemon has a single HA socket, so this evicts any previous controller. If the daemon
-    /// rejects the token, the first command fails, not this call.
+    /// A daemon has a single HA socket, so this evicts any previous controller. Neither this call
+    /// nor a successful command proves that the [token](Self::token) is right.
     ///
     /// # Errors
     ///

@@ -125,6 +125,7 @@ pub(crate) async fn retry_with_backoff<T, F>(
 where
     F: Future<Output = Result<T, Error>>,
 {
+    let mut outage = Outage::default();
     loop {
         let error = match attempt().await {
             Ok(connected) => return Ok(connected),
@@ -132,10 +133,27 @@ where
         };
         match backoff.pause() {
             Some(pause) if error.is_retryable() => {
-                debug!(?pause, %error, "the daemon is not back yet");
+                outage.log(&error);
                 sleep(pause).await;
             }
             _ => return Err(error),
+        }
+    }
+}
+
+/// Logs the failed attempts of one outage.
+#[derive(Default)]
+pub(crate) struct Outage {
+    warned_of: Option<ErrorKind>,
+}
+
+impl Outage {
+    /// Warns of the first failure, and of one whose kind differs from the previous.
+    pub(crate) fn log(&mut self, error: &Error) {
+        if self.warned_of.replace(error.kind()) == Some(error.kind()) {
+            debug!(%error, "still waiting for the daemon");
+        } else {
+            warn!(%error, "waiting for the daemon");
         }
     }
 }

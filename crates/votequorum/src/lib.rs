@@ -85,8 +85,9 @@
 //!
 //! # Logging
 //!
-//! The client uses `tracing`: `debug` for connection attempts, and `info` when a connection is made
-//! or lost. A [`QuorumDevice`] also logs its actions. Raw data from the daemon is never logged.
+//! The client uses `tracing`: `debug` for connection attempts, `info` when a connection is made or
+//! lost, and `warn` with the cause when it starts to wait for the daemon. A [`QuorumDevice`] also logs
+//! its actions. Raw data from the daemon is never logged.
 
 #![forbid(unsafe_code)]
 

@@ -20,4 +20,5 @@ mod tracking;
 mod truncation;
 mod undecided;
 mod unhurt;
+mod waiting;
 mod watching;

@@ -20,6 +20,7 @@ use tokio::time::{Instant, Sleep, sleep};
 use tracing::{debug, info};
 
 use crate::builder::Options;
+use crate::connect::Outage;
 use crate::error::{Cause, Error};
 use crate::timer::poll_timer;
 use crate::{ErrorKind, Reconnect};
@@ -49,6 +50,7 @@ pub(crate) struct Driver {
     /// Callers that wait for a new socket.
     reconnects: Vec<oneshot::Sender<Result<(), Error>>>,
     backoff: Option<Backoff>,
+    outage: Outage,
     timer: Option<Pin<Box<Sleep>>>,
 }
 
@@ -84,6 +86,7 @@ impl Driver {
         let (state, link) = Link::new();
         let mut driver = Self {
             backoff: options.reconnect.map(Reconnect::backoff),
+            outage: Outage::default(),
             witness: Witness::open(&options),
             options,
             commands,
@@ -265,13 +268,13 @@ impl Driver {
         match std::task::ready!(opening.attempt.as_mut().poll(cx)) {
             Ok(socket) => {
                 self.phase = Phase::Open(Box::new(socket));
+                self.outage = Outage::default();
                 self.witness = Witness::open(&self.options);
                 self.state.send_replace(LinkState::Open);
                 self.reconnected(&Ok(()));
             }
             Err(error) => {
                 let scheduled = opening.scheduled;
-                debug!(%error, "no HA socket yet");
                 let asked = !self.reconnects.is_empty();
                 self.reconnected(&Err(error.clone()));
                 let pause = match &mut self.backoff {
@@ -279,7 +282,10 @@ impl Driver {
                     _ => None,
                 };
                 match pause {
-                    Some(_) => self.open(pause),
+                    Some(_) => {
+                        self.outage.log(&error);
+                        self.open(pause);
+                    }
                     None => self.close(error, asked),
                 }
             }

@@ -186,7 +186,9 @@ impl<S: Service, T: From<Client<S>>> Builder<S, T> {
     /// - Readers get [`Item::Lost`](super::Item::Lost), then the state of the new connection, then
     ///   [`Item::Restored`](super::Item::Restored).
     ///
-    /// The first connection is attempted once, unless [`Reconnect::including_first`] is set.
+    /// The first connection is attempted once, unless [`Reconnect::including_first`] is set. A client
+    /// that has to wait for the daemon logs the cause as a `tracing` warning, once per outage and kind
+    /// of error.
     #[must_use]
     pub fn reconnect(mut self, reconnect: Reconnect) -> Self {
         self.reconnect = Some(reconnect);

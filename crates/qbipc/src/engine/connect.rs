@@ -3,9 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_codec::qb::service::Service;
 use quorate_codec::{Backoff, Reconnect};
-use tracing::debug;
+use tracing::{debug, warn};
 
+use super::Error;
 use super::error::is_retryable;
 use super::lifecycle::CloseReason;
 use crate::runtime::{self, Connection, Instant, sleep};
@@ -28,13 +30,13 @@ impl Connector {
         Self { options, backoff: reconnect.map(Reconnect::backoff), insists, since: None }
     }
 
-    async fn attempt(&mut self) -> Result<Connection, ConnectError> {
+    async fn attempt(&mut self) -> Result<Connection, Arc<ConnectError>> {
         let outcome = runtime::connect(&self.options).await;
         match &outcome {
             Ok(_) => self.since = Some(Instant::now()),
             Err(error) => debug!(%error, "no connection"),
         }
-        outcome
+        outcome.map_err(Arc::new)
     }
 
     /// Returns the backoff before the next attempt, or `None` to give up.
@@ -43,13 +45,15 @@ impl Connector {
     }
 
     /// Connects, with backoff. Fails once it gives up retrying.
-    pub(super) async fn connect(&mut self) -> Result<Connection, CloseReason> {
+    ///
+    /// It warns when it starts to wait, and when it waits for another kind of error.
+    pub(super) async fn connect<S: Service>(&mut self) -> Result<Connection, CloseReason> {
         let is_first = self.since.is_none();
         let mut last = match self.since.take() {
             None => match self.attempt().await {
                 Ok(connection) => return Ok(connection),
                 Err(error) if self.insists && is_retryable(&error) => Some(error),
-                Err(error) => return Err(CloseReason::NoConnection(Arc::new(error))),
+                Err(error) => return Err(CloseReason::NoConnection(error)),
             },
             Some(since) => {
                 if let Some(backoff) = &mut self.backoff {
@@ -58,17 +62,23 @@ impl Connector {
                 None
             }
         };
+        let mut warned_of = None;
         while let Some(pause) = self.pause() {
+            if let Some(error) = last.clone().map(Error::connect::<S>) {
+                if warned_of.replace(error.kind()) != Some(error.kind()) {
+                    warn!(%error, "waiting for the daemon");
+                }
+            }
             sleep(pause).await;
             match self.attempt().await {
                 Ok(connection) => return Ok(connection),
                 // Every error is retried on a reconnect, because the daemon has been reachable.
                 Err(error) if is_first && !is_retryable(&error) => {
-                    return Err(CloseReason::NoConnection(Arc::new(error)));
+                    return Err(CloseReason::NoConnection(error));
                 }
                 Err(error) => last = Some(error),
             }
         }
-        Err(last.map_or(CloseReason::Server, |error| CloseReason::NoConnection(Arc::new(error))))
+        Err(last.map_or(CloseReason::Server, CloseReason::NoConnection))
     }
 }

@@ -41,7 +41,7 @@ pub(super) async fn drive<S: Service>(guard: Guard<S>, mut connect: Connector) {
     loop {
         let connected = {
             // Boxed, so that a connected client does not keep the memory of the handshake.
-            let mut connecting = Box::pin(connect.connect());
+            let mut connecting = Box::pin(connect.connect::<S>());
             // Calls time out while there is no connection, too.
             poll_fn(|cx| match connecting.as_mut().poll(cx) {
                 Poll::Ready(connected) => Poll::Ready(Some(connected)),
