@@ -47,6 +47,8 @@ fn futures_are_send(
     is_send(votequorum::Client::connect());
     is_send(votes.local_info());
     is_send(votes.watch());
+    let device = votequorum::QuorumDevice::new("example");
+    is_send(device.run(votes, async {}, |_| async { votequorum::Vote::Yes }));
     is_send(map.get::<u32>("totem.token"));
     is_send(map.set("example.key", 1u32));
     is_send(map.nodes());

@@ -4,6 +4,7 @@ mod allocations;
 mod auto_traits;
 mod deprecated;
 mod fuzz_replay;
+mod released_device;
 mod replay;
 mod serde;
 mod watch_contract;

@@ -25,7 +25,7 @@ impl Decided {
     pub(crate) async fn fetch(client: &Client, has_device: bool) -> Result<Option<Self>, Error> {
         let is_custom = client.inner.connect_options().service_name() != Votequorum::NAME;
         let ask = || async {
-            let quorum = sibling::connect::<QuorumV0>(client).await?;
+            let quorum = sibling::builder::<QuorumV0>(client).connect().await?;
             match quorum.subscribe((), Begin::Snapshot).await?.next().await.transpose()? {
                 Some(Item::Event(Event::V0(decided))) => Ok(Self(decided)),
                 _ => Err(Error::unexpected_reply("TRACKSTART")),

@@ -5,21 +5,39 @@ use std::io;
 use std::time::Duration;
 
 use qbipc::{ConnectError, engine};
+use quorate_codec::cmap::get::{Get, Got};
+use quorate_codec::cmap::{Cmap, Key, Reply, Request, Room, Value};
 use quorate_codec::qb::service::Service;
 use quorate_codec::votequorum::sibling_name;
 use tokio::time::sleep;
 
-use crate::{Client, Error};
+use crate::{Client, CsError, Error};
 
 /// How long an answer may take before its connection is presumed to be suspended.
 pub(crate) const SUSPENDED: Duration = Duration::from_millis(250);
 
-/// Connects with the options of `client`. Beside a custom service name `NAME`, cmap is `NAME-cmap`.
-pub(crate) async fn connect<S: Service>(client: &Client) -> Result<engine::Client<S>, Error> {
+/// Returns a builder with the options of `client`. Beside a custom service name `NAME`, cmap is
+/// `NAME-cmap`.
+pub(crate) fn builder<S: Service>(client: &Client) -> engine::Builder<S> {
     let options = client.inner.connect_options();
     let name = sibling_name(options.service_name(), S::NAME);
     let builder = engine::Client::<S>::builder().connect_options(options).service(name);
-    builder.call_timeout(client.inner.timeout()).connect().await
+    builder.call_timeout(client.inner.timeout())
+}
+
+/// Reads a key of cmap, or returns `None` if it does not exist.
+pub(crate) async fn get(
+    cmap: &engine::Client<Cmap>,
+    key: &str,
+    room: Room,
+) -> Result<Option<Value>, Error> {
+    let key = Key::new(key).map_err(Error::invalid_input)?;
+    match cmap.call(Request::Get(Get { key, room })).await {
+        Ok(Reply::Get(Got::Value(value))) => Ok(Some(value)),
+        Ok(_) => Err(Error::unexpected_reply("GET")),
+        Err(error) if error.status() == Some(CsError::NotExist) => Ok(None),
+        Err(error) => Err(error),
+    }
 }
 
 /// Whether nothing listens on the service's socket, as opposed to any other failure to connect.

@@ -5,6 +5,7 @@ mod c_client;
 mod calls;
 mod cmap_example;
 mod concurrency;
+mod device_settings;
 mod extra_info;
 mod faults;
 mod idle;

@@ -2,15 +2,14 @@
 
 use std::time::Duration;
 
-use quorate_codec::cmap::get::{Get, Got};
 use quorate_codec::cmap::set_current_map::SetCurrentMap;
-use quorate_codec::cmap::{Cmap, Key, Map, Reply, Request, Room, Value};
+use quorate_codec::cmap::{Cmap, Map, Request, Room, Value};
 use tokio::time::Instant;
 
 use super::evidence::Timeouts;
 use super::token::Counters;
 use crate::sibling::{self, SUSPENDED};
-use crate::{Client, CsError, Error, NodeId};
+use crate::{Client, Error, NodeId};
 
 /// How often the timeouts are read again, to follow reloads.
 const RELOAD_INTERVAL: Duration = Duration::from_millis(1900);
@@ -43,7 +42,7 @@ impl Totem {
     pub(super) async fn read(&mut self) -> Result<Reading, Error> {
         let (client, local) = (&self.client, self.local);
         let connect = || async {
-            let cmap = sibling::connect(client).await?;
+            let cmap = sibling::builder(client).connect().await?;
             Connection { cmap, has_statistics: false, timeouts: None }.read(local).await
         };
         let (connection, reading) = match self.connection.take() {
@@ -117,13 +116,7 @@ impl Connection {
     }
 
     async fn get(&self, key: &str) -> Result<Option<Value>, Error> {
-        let key = Key::new(key).map_err(Error::invalid_input)?;
-        match self.cmap.call(Request::Get(Get { key, room: Room::SMALL })).await {
-            Ok(Reply::Get(Got::Value(value))) => Ok(Some(value)),
-            Ok(_) => Err(Error::unexpected_reply("GET")),
-            Err(error) if error.status() == Some(CsError::NotExist) => Ok(None),
-            Err(error) => Err(error),
-        }
+        sibling::get(&self.cmap, key, Room::SMALL).await
     }
 }
 

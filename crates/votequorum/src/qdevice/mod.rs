@@ -1,3 +1,5 @@
+mod settings;
+
 use std::future::Future;
 use std::pin::pin;
 use std::time::Duration;
@@ -5,16 +7,14 @@ use std::time::Duration;
 use qbipc::engine::{Begin, Item, Reader};
 use quorate_codec::qb::CsError;
 use quorate_codec::votequorum::{Event, Node, NodeId, RingId, TrackFlags, Vote, Votequorum};
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::sleep;
 use tracing::{debug, info};
 
+use self::settings::Settings;
 use crate::{Client, Error};
 
 /// How long to wait before what the daemon could not do is tried again.
 const TRY_AGAIN_AFTER: Duration = Duration::from_millis(100);
-
-/// The shortest time between two votes.
-const MIN_INTERVAL: Duration = Duration::from_millis(50);
 
 /// How many events wait for a device. It needs only the membership they lead to.
 const CAPACITY: usize = 64;
@@ -25,7 +25,7 @@ const CAPACITY: usize = 64;
 /// use votequorum::{Client, QuorumDevice, Reconnect, Vote};
 ///
 /// # use quorate_fixtures::corosync::{FakeCorosync, engine::{Config, Device}};
-/// # async fn reachable() -> bool { true }
+/// # async fn arbiter_prefers(_: &[votequorum::NodeId]) -> bool { true }
 /// # #[tokio::main(flavor = "current_thread")]
 /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// # let fake = FakeCorosync::builder(Config::new([1, 2]).device(Device::new())).unique_name().start()?;
@@ -35,22 +35,33 @@ const CAPACITY: usize = 64;
 /// // Usually a signal.
 /// let shutdown = tokio::time::sleep(std::time::Duration::from_millis(100));
 /// QuorumDevice::new("Example")
-///     .run(&client, shutdown, |_membership| async {
-///         if reachable().await { Vote::Yes } else { Vote::No }
+///     .run(&client, shutdown, |membership| {
+///         // The future cannot borrow the membership, so copy what it needs.
+///         let members = membership.members.clone();
+///         async move { if arbiter_prefers(&members).await { Vote::Yes } else { Vote::No } }
 ///     })
 ///     .await?;
 /// # Ok(())
 /// # }
 /// ```
 ///
-/// The daemon needs a `quorum.device` section. A vote expires after `quorum.device.timeout`. In a
-/// new membership, the daemon waits up to `quorum.device.sync_timeout` for a vote before it decides
-/// on quorum. So the device votes as soon as the membership changes, and three times per timeout.
+/// A vote expires after `quorum.device.timeout`. In a new membership, the daemon waits up to
+/// `quorum.device.sync_timeout` for a vote before it decides on quorum. So the device votes as soon
+/// as the membership changes, and three times per timeout, at most once every 50 ms.
+///
+/// # The daemon's settings
+///
+/// The device reads the timeout from cmap after each vote, over a second connection, so it follows
+/// reloads and restarts. With a custom service name `NAME`, it connects to `NAME-cmap`. If it cannot
+/// read the timeout, it logs a warning and assumes [`DEFAULT_TIMEOUT`](Self::DEFAULT_TIMEOUT).
+///
+/// A daemon without a `quorum.device` section accepts the device, but gives it no votes. The device
+/// logs a warning then, provided that cmap answers.
 #[derive(Clone, Debug)]
 #[doc(alias = "VOTEQUORUM_QDEVICE_DEFAULT_SYNC_TIMEOUT")]
 pub struct QuorumDevice {
     name: String,
-    timeout: Duration,
+    timeout: Option<Duration>,
 }
 
 /// The membership in which a quorum device is to vote.
@@ -72,15 +83,16 @@ impl QuorumDevice {
 
     /// Creates a device. [`run`](Self::run) validates its name.
     pub fn new(name: impl Into<String>) -> Self {
-        Self { name: name.into(), timeout: Self::DEFAULT_TIMEOUT }
+        Self { name: name.into(), timeout: None }
     }
 
-    /// Sets the daemon's configured `quorum.device.timeout`. Defaults to 10 s.
+    /// Votes three times per `timeout`, instead of per the daemon's `quorum.device.timeout`.
     ///
-    /// The device votes three times per timeout, at most once every 50 ms.
+    /// This does not configure the daemon. The device logs a warning if the daemon's timeout is
+    /// shorter, because the vote may then expire.
     #[must_use]
     pub fn timeout(mut self, timeout: Duration) -> Self {
-        self.timeout = timeout;
+        self.timeout = Some(timeout);
         self
     }
 
@@ -90,7 +102,8 @@ impl QuorumDevice {
     /// `decide` is called on every membership change, and three times per timeout. If the
     /// membership changes while its future is pending, the future is dropped and `decide` is called
     /// again. If it takes longer than the timeout, the daemon stops counting the device's vote
-    /// until it completes.
+    /// until it completes. The future cannot borrow the membership, which rules out an `async`
+    /// closure that reads it; see the [example](Self).
     ///
     /// With [`Builder::reconnect`](crate::Builder::reconnect) the device survives daemon restarts.
     /// Otherwise it stops when the connection is lost.
@@ -98,7 +111,7 @@ impl QuorumDevice {
     /// # Errors
     ///
     /// - [`CsError::Exist`]: a device with a different name is registered.
-    /// - [`CsError::Access`]: the daemon has no valid device configuration.
+    /// - [`CsError::Access`]: a reload has made the daemon's device configuration invalid.
     /// - [`ErrorKind::InvalidInput`](crate::ErrorKind::InvalidInput): the name is invalid.
     /// - [`ErrorKind::Closed`](crate::ErrorKind::Closed): the client is closed.
     ///
@@ -117,8 +130,8 @@ impl QuorumDevice {
         F: Future<Output = Vote>,
     {
         let mut shutdown = pin!(shutdown);
-        let device = Device { settings: self, client };
-        let voting = pin!(device.vote(decide));
+        let voter = Voter { device: self, client };
+        let voting = pin!(voter.vote(decide));
         tokio::select! {
             outcome = voting => outcome?,
             () = shutdown.as_mut() => {}
@@ -129,20 +142,16 @@ impl QuorumDevice {
             outcome => outcome,
         }
     }
-
-    /// How often to vote.
-    fn interval(&self) -> Duration {
-        (self.timeout / 3).max(MIN_INTERVAL)
-    }
 }
 
 /// A device at work.
-struct Device<'a> {
-    settings: &'a QuorumDevice,
+struct Voter<'a> {
+    device: &'a QuorumDevice,
     client: &'a Client,
 }
 
 /// The answer to a vote.
+#[derive(Clone, Copy)]
 enum Voted {
     /// It counts.
     Counted,
@@ -162,32 +171,36 @@ enum Happened {
     NewDaemon,
 }
 
-impl Device<'_> {
+impl Voter<'_> {
     async fn vote<F: Future<Output = Vote>>(
         &self,
         mut decide: impl FnMut(&Membership) -> F,
     ) -> Result<(), Error> {
         let mut reader = self.subscribe().await?;
         let mut membership = Membership::default();
+        let mut settings = Settings::new(self.device, self.client);
         let mut registered = false;
-        let mut next_vote = Instant::now();
+        // The answer to the last vote in this membership.
+        let mut last = None;
         loop {
             if !registered {
                 self.register().await?;
                 registered = true;
             }
             let current = membership.clone();
-            let vote_at = next_vote;
-            let voting = async {
+            let mut voting = Box::pin(async {
                 if current.ring_id == RingId::default() {
                     // No membership is known yet.
                     return std::future::pending().await;
                 }
-                sleep_until(vote_at).await;
+                match last {
+                    Some(Voted::Counted) => settings.wait_for_renewal().await,
+                    Some(Voted::NotNow | Voted::NotRegistered) => sleep(TRY_AGAIN_AFTER).await,
+                    None => {}
+                }
                 let vote = decide(&current).await;
                 self.poll(vote, current.ring_id).await
-            };
-            let mut voting = pin!(voting);
+            });
             let happened = loop {
                 tokio::select! {
                     // A new membership comes before a vote in the old one.
@@ -202,16 +215,11 @@ impl Device<'_> {
                     voted = voting.as_mut() => break Ok(voted?),
                 }
             };
-            next_vote = Instant::now();
-            match happened {
-                Ok(Voted::Counted) => next_vote += self.settings.interval(),
-                Ok(Voted::NotNow) => next_vote += TRY_AGAIN_AFTER,
-                Ok(Voted::NotRegistered) => {
-                    next_vote += TRY_AGAIN_AFTER;
-                    registered = false;
-                }
-                Err(Happened::NewDaemon) => registered = false,
-                Err(Happened::NewMembership | Happened::Nothing) => {}
+            drop(voting);
+            last = happened.ok();
+            if let Ok(Voted::NotRegistered) | Err(Happened::NewDaemon) = happened {
+                registered = false;
+                settings = Settings::new(self.device, self.client);
             }
         }
     }
@@ -230,9 +238,9 @@ impl Device<'_> {
 
     async fn register(&self) -> Result<(), Error> {
         loop {
-            match self.client.qdevice_register(&self.settings.name).await {
+            match self.client.qdevice_register(&self.device.name).await {
                 Ok(()) => {
-                    info!(device = self.settings.name, "registered");
+                    info!(device = self.device.name, "registered");
                     return Ok(());
                 }
                 Err(error) if error.is_retryable() => debug!(%error, "not registered yet"),
@@ -243,7 +251,7 @@ impl Device<'_> {
     }
 
     async fn poll(&self, vote: Vote, ring_id: RingId) -> Result<Voted, Error> {
-        let polled = self.client.qdevice_poll(&self.settings.name, vote, ring_id).await;
+        let polled = self.client.qdevice_poll(&self.device.name, vote, ring_id).await;
         debug!(?vote, %ring_id, ?polled, "voted");
         match polled {
             Ok(()) => Ok(Voted::Counted),

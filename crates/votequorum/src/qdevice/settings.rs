@@ -1,0 +1,125 @@
+//! Reads a quorum device's settings from the daemon, between its votes.
+
+use std::time::Duration;
+
+use qbipc::engine;
+use quorate_codec::cmap::{Cmap, Room, Value};
+use quorate_codec::qb::service::Service;
+use tokio::time::{Instant, sleep, timeout};
+use tracing::{debug, warn};
+
+use super::QuorumDevice;
+use crate::{Client, Error, sibling};
+
+/// The shortest time between two votes.
+const MIN_INTERVAL: Duration = Duration::from_millis(50);
+
+/// What a device knows about its settings in one run of the daemon.
+pub(super) struct Settings<'a> {
+    device: &'a QuorumDevice,
+    client: &'a Client,
+    cmap: Option<engine::Client<Cmap>>,
+    /// The daemon's `quorum.device.timeout`, once it has been read.
+    configured: Option<Duration>,
+    is_checked: bool,
+    has_warned_unreadable: bool,
+}
+
+impl<'a> Settings<'a> {
+    pub(super) fn new(device: &'a QuorumDevice, client: &'a Client) -> Self {
+        Self {
+            device,
+            client,
+            cmap: None,
+            configured: None,
+            is_checked: false,
+            has_warned_unreadable: false,
+        }
+    }
+
+    /// Waits until the vote that was just counted has to be renewed.
+    ///
+    /// The daemon applies a reloaded timeout from the next vote on, so it is read after each vote.
+    /// Reading never delays a vote: corosync can suspend cmap until the device has voted.
+    pub(super) async fn wait_for_renewal(&mut self) {
+        let voted = Instant::now();
+        let interval = self.interval();
+        let read = timeout(interval, self.read()).await;
+        if let Err(error) = read.unwrap_or_else(|_| Err(Error::not_answered("GET", Some(interval))))
+        {
+            self.report_unreadable(&error);
+        }
+        sleep(self.interval().saturating_sub(voted.elapsed())).await;
+    }
+
+    fn interval(&self) -> Duration {
+        let timeout = self.device.timeout.or(self.configured);
+        (timeout.unwrap_or(QuorumDevice::DEFAULT_TIMEOUT) / 3).max(MIN_INTERVAL)
+    }
+
+    async fn read(&mut self) -> Result<(), Error> {
+        if self.is_checked && self.device.timeout.is_some() {
+            self.cmap = None;
+            return Ok(());
+        }
+        let configured = self.read_timeout().await?;
+        self.configured = Some(configured);
+        // Only once cmap has answered. In the replay of a device of 0.1.2 it does not, and a request
+        // to votequorum that the capture lacks would fail the replay.
+        if !self.is_checked {
+            self.check(configured).await?;
+            self.is_checked = true;
+        }
+        Ok(())
+    }
+
+    /// Keeps the connection only if it has answered.
+    async fn read_timeout(&mut self) -> Result<Duration, Error> {
+        let cmap = match self.cmap.take() {
+            Some(cmap) => cmap,
+            None => {
+                sibling::builder(self.client).max_msg_size(Cmap::MAX_MSG_SIZE).connect().await?
+            }
+        };
+        // By this size a replay tells the request from a program's own read of the key.
+        let value = sibling::get(&cmap, "quorum.device.timeout", Room::LARGE).await?;
+        self.cmap = Some(cmap);
+        Ok(match value {
+            Some(Value::U32(millis)) => Duration::from_millis(millis.into()),
+            // corosync ignores a value of another type.
+            _ => QuorumDevice::DEFAULT_TIMEOUT,
+        })
+    }
+
+    /// Warns of settings with which the device's vote does not count.
+    async fn check(&self, configured: Duration) -> Result<(), Error> {
+        let device = &self.device.name;
+        if self.client.local_info().await?.qdevice_votes == 0 {
+            warn!(
+                device,
+                "corosync has no votes for a quorum device; in corosync.conf of every node, the \
+                 section `quorum` needs a `device` with `model: net` and `votes: 1`, and no `two_node`"
+            );
+        } else if let Some(timeout) = self.device.timeout.filter(|timeout| *timeout > configured) {
+            warn!(
+                device,
+                ?timeout,
+                ?configured,
+                "the vote may expire: corosync's timeout is shorter"
+            );
+        }
+        Ok(())
+    }
+
+    fn report_unreadable(&mut self, error: &Error) {
+        let device = &self.device.name;
+        let is_assumed = self.device.timeout.or(self.configured).is_none();
+        if is_assumed && !self.has_warned_unreadable {
+            self.has_warned_unreadable = true;
+            let assumed = QuorumDevice::DEFAULT_TIMEOUT;
+            warn!(device, %error, ?assumed, "cannot read quorum.device.timeout, or check the votes");
+        } else {
+            debug!(device, %error, "cannot read the device's settings");
+        }
+    }
+}
