@@ -5,6 +5,7 @@ use std::time::Duration;
 use confd_ha::{CdbInitialized, ErrorCode, ErrorKind, HaEvent, HaState, Node, Reconnect, Wait};
 use quorate_codec::confd_ha::{OrderNumber, Refusal};
 use quorate_fixtures::confd::{FakeConfd, Reaction};
+use quorate_tests::warnings::Warnings;
 
 use crate::common::{Daemon, LONG, node0};
 
@@ -108,4 +109,17 @@ async fn join_has_an_unknown_outcome_if_the_daemon_dies() {
         assert_eq!(error.kind(), kind, "{error}");
         assert!(!error.is_retryable() && error.to_string().contains("not known"), "{error}");
     }
+}
+
+/// The result is an event then, which cannot carry the hint that a refusal has.
+#[tokio::test]
+async fn primary_address_with_a_port_is_warned_of_if_the_result_is_not_awaited() {
+    let warnings = Warnings::collect();
+    let daemon = Daemon::start(FakeConfd::builder().peer(node0())).await;
+    let client = daemon.client().await;
+    client.be_secondary("node1", node0(), Wait::No).await.unwrap();
+    assert_eq!(warnings.containing(""), [""; 0]);
+    client.be_secondary("node1", Node::new("node0", "127.0.0.1:4569"), Wait::No).await.unwrap();
+    let warned = warnings.containing("127.0.0.1:4569");
+    assert!(warned.iter().any(|warning| warning.contains("with no port")), "{warned:?}");
 }

@@ -26,6 +26,7 @@ fn clients_and_streams_are_send_and_sync() {
     is_send_sync::<confd_ha::Client>();
     is_send_sync::<confd_ha::Events>();
     is_send_sync::<confd_ha::Watch>();
+    is_send_sync::<confd_ha::Monitor>();
 }
 
 #[test]

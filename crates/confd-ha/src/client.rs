@@ -9,15 +9,15 @@ use quorate_codec::confd_ha::{
 };
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
-use tracing::{Instrument, debug_span};
+use tracing::{Instrument, debug_span, warn};
 
-use crate::Error;
 use crate::builder::{Builder, Options};
 use crate::connect::connect_first;
 use crate::error::Cause;
 use crate::events::{Event, Events, EventsBuilder};
 use crate::ha::{Command, Driver, HaSocket, Link, Pending};
 use crate::watch::Watch;
+use crate::{Address, Error, Hint};
 
 /// A client that controls the HA role of one daemon.
 ///
@@ -25,6 +25,8 @@ use crate::watch::Watch;
 /// request ids, so concurrent commands are sent one at a time: a long
 /// [`be_secondary`](Self::be_secondary) delays the others. Dropping the last clone closes the
 /// socket and leaves the role unchanged.
+///
+/// Read-only mode needs no HA socket, so it is set with [`Builder::set_read_only`].
 ///
 /// # Examples
 ///
@@ -172,6 +174,9 @@ impl Client {
     /// `BeSecondaryResult` event. [`be_secondary_joined`](Self::be_secondary_joined) sends the
     /// command and waits for that event.
     ///
+    /// The primary needs an [IP address](Node::new), unless the daemon has an external IPC driver. For
+    /// any other address the error has a hint, or with [`Wait::No`] a warning is logged.
+    ///
     /// Allowed in every role. This is order 2 of the HA protocol.
     ///
     /// # Errors
@@ -196,6 +201,10 @@ impl Client {
         wait: Wait,
     ) -> Result<(), Error> {
         let address = primary.address.clone();
+        if wait == Wait::No && matches!(address, Address::Text(_)) {
+            // No error will carry this hint.
+            warn!(%address, "{}", Hint::USE_IP_ADDRESS);
+        }
         let order = Order::BeSecondary(BeSecondary { node: node.into(), primary, wait });
         self.expect_ok(order).await.map_err(|error| error.with_primary(&address))
     }
@@ -423,6 +432,9 @@ impl Client {
     /// client's HA socket like any other command. With
     /// [`Builder::reconnect`] it survives daemon restarts, during which
     /// the state is [`WatchState::Unknown`](crate::WatchState::Unknown).
+    ///
+    /// A watch has to be polled. To only read the role, pass it to
+    /// [`Monitor::spawn`](crate::Monitor::spawn).
     ///
     /// # Errors
     ///

@@ -4,7 +4,8 @@
 //! the primary. This crate provides the controller's side:
 //!
 //! - [`Client`] sets and queries a daemon's role. Start here.
-//! - [`Watch`] tracks the current role and the connected secondaries.
+//! - [`Watch`] tracks the current role and the connected secondaries. [`Monitor`] keeps a watch
+//!   current in the background, for a health endpoint.
 //! - [`Events`] is a stream of HA events and heartbeats. It needs no token, and does not disturb
 //!   the controller.
 //!
@@ -123,7 +124,7 @@ pub use quorate_codec::confd_ha::{
 pub use quorate_codec::confd_ha::{node_id, term};
 pub use secret::TrailingNewline;
 pub use token::Token;
-pub use watch::{HaView, Secondary, Synchronised, Watch, WatchState};
+pub use watch::{HaView, Monitor, Secondary, Synchronised, Watch, WatchState};
 
 /// The example of the README.
 #[cfg(doctest)]

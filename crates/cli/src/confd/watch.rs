@@ -114,38 +114,18 @@ async fn play_demo(daemon: &Daemon) -> Result<(), Error> {
     }
 }
 
+/// Formats an event with node ids that are safe for a terminal, and hints that name options.
 fn event_text(event: &Result<Event, Error>) -> String {
     match event {
-        Ok(Event::Ha { event, .. }) => ha_event_text(event),
-        Ok(Event::HealthCheck) => "health check".into(),
-        Ok(Event::Missed { silent_for }) => format!("no heartbeat for {silent_for:.1?}"),
+        Ok(Event::Ha { event: HaEvent::SecondaryDied(node), .. }) => {
+            format!("secondary {} died", node_text(node))
+        }
+        Ok(Event::Ha { event: HaEvent::SecondaryArrived(node), .. }) => {
+            format!("secondary {} arrived", node_text(node))
+        }
         Ok(Event::Lost { reason }) => format!("connection lost: {}", failure::text(reason)),
-        Ok(Event::Restored) => "connection restored".into(),
-        Ok(Event::SystemGoingDown(_)) => "the daemon is about to stop".into(),
-        Ok(Event::Compaction(_)) => "the database was compacted".into(),
-        Ok(Event::Other(other)) => format!("notification with flag {}: {}", other.flag, other.term),
-        Ok(_) => "unknown event".into(),
+        Ok(event) => event.to_string(),
         Err(error) => failure::text(error),
-    }
-}
-
-fn ha_event_text(event: &HaEvent) -> String {
-    match event {
-        HaEvent::NoPrimary { reason } => format!("the primary is lost: {reason}; the node is none"),
-        HaEvent::SecondaryDied(node) => format!("secondary {} died", node_text(node)),
-        HaEvent::SecondaryArrived(node) => format!("secondary {} arrived", node_text(node)),
-        HaEvent::SecondaryInitialized(CdbInitialized::ByCopy) => {
-            "the node is a secondary, with a new copy of the database".into()
-        }
-        HaEvent::SecondaryInitialized(_) => "the node is a secondary, and kept its database".into(),
-        HaEvent::IsPrimary => "the node is primary".into(),
-        HaEvent::IsNone => "the node is none".into(),
-        HaEvent::BeSecondaryResult(Ok(())) => "be-secondary succeeded".into(),
-        HaEvent::BeSecondaryResult(Err(error)) => {
-            format!("be-secondary failed: {error}")
-        }
-        HaEvent::Unknown { kind, info } => format!("HA event of unknown type {kind}: {info}"),
-        _ => "unknown HA event".into(),
     }
 }
 
@@ -215,9 +195,7 @@ mod tests {
     #[test]
     fn ha_event_without_a_name_shows_its_type_and_term() {
         let info = Term::Atom("data".into()).to_raw(Dialect::Erlang).unwrap();
-        assert_eq!(
-            ha_event_text(&HaEvent::Unknown { kind: 8, info }),
-            "HA event of unknown type 8: data"
-        );
+        let event = Event::Ha { event: HaEvent::Unknown { kind: 8, info }, ack: None };
+        assert_eq!(event_text(&Ok(event)), "HA event of unknown type 8: data");
     }
 }

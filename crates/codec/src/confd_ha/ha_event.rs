@@ -1,5 +1,7 @@
 //! `HA_INFO`: a change of the HA state, `{64, {Type, Data}}`.
 
+use std::fmt;
+
 use super::term::{Head, RawTerm, TermReader, TermWriter};
 use super::{ErrorCode, Node};
 use crate::DecodeError;
@@ -147,6 +149,29 @@ impl HaEvent {
         };
         reader.skip_elements("ha info", more, 2)?;
         Ok(event)
+    }
+}
+
+impl fmt::Display for HaEvent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::NoPrimary { reason } => {
+                write!(f, "the primary is lost: {reason}; the node is none")
+            }
+            Self::SecondaryDied(node) => write!(f, "secondary {node} died"),
+            Self::SecondaryArrived(node) => write!(f, "secondary {node} arrived"),
+            Self::SecondaryInitialized(CdbInitialized::ByCopy) => {
+                f.write_str("the node is a secondary, with a new copy of the database")
+            }
+            Self::SecondaryInitialized(CdbInitialized::WithoutCopy) => {
+                f.write_str("the node is a secondary, and kept its database")
+            }
+            Self::IsPrimary => f.write_str("the node is primary"),
+            Self::IsNone => f.write_str("the node is none"),
+            Self::BeSecondaryResult(Ok(())) => f.write_str("be-secondary succeeded"),
+            Self::BeSecondaryResult(Err(error)) => write!(f, "be-secondary failed: {error}"),
+            Self::Unknown { kind, info } => write!(f, "HA event of unknown type {kind}: {info}"),
+        }
     }
 }
 

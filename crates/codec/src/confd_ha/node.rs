@@ -57,6 +57,13 @@ impl Node {
     }
 }
 
+/// Formats the id and the address, as in `node1 at 10.0.0.1`.
+impl fmt::Display for Node {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} at {}", self.id, self.address)
+    }
+}
+
 /// The address of an HA node. There is no port: nodes use the HA port their daemons are configured
 /// with.
 ///

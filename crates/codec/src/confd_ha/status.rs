@@ -51,6 +51,15 @@ pub struct Status {
     pub nodes: Vec<Node>,
 }
 
+/// Formats the role and the connected nodes, as in `primary, connected to node2 at 10.0.0.2`.
+impl fmt::Display for Status {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}", self.state)?;
+        let separators = iter::once(", connected to ").chain(iter::repeat(", "));
+        separators.zip(&self.nodes).try_for_each(|(separator, node)| write!(f, "{separator}{node}"))
+    }
+}
+
 /// The answer to a status order.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]

@@ -41,7 +41,7 @@ pub enum Setting {
 impl Hint {
     pub(super) const RECONNECT: Self = Self::new("connect again");
     pub(super) const CHECK_STATUS: Self = Self::new("check the status");
-    pub(super) const USE_IP_ADDRESS: Self = Self::new(
+    pub(crate) const USE_IP_ADDRESS: Self = Self::new(
         "the primary's address was sent as text for an external IPC driver; unless the daemon has \
          one, give an IP address, with no port and no host name",
     );

@@ -1,25 +1,29 @@
 //! The role of a daemon and its secondaries, kept up to date.
 
 mod model;
+mod monitor;
 mod source;
 
+use std::fmt;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
 use futures_core::Stream;
-use quorate_codec::confd_ha::{HaState, Node, NodeId};
+use quorate_codec::confd_ha::{HaState, Node, NodeId, Status};
 use quorate_support::watch::Watcher;
 
 use self::source::RoleSource;
 use crate::events::Events;
 use crate::{Client, Error};
 
+pub use self::monitor::Monitor;
+
 /// Tracks a node's role and its connected secondaries.
 ///
 /// A `Watch` starts from one status query and then applies the daemon's events. It is also a
 /// [`Stream`] of states. It has no background task, so keep polling [`changed`](Self::changed) or
-/// the stream.
+/// the stream. To read the role without polling, as a health endpoint does, use a [`Monitor`].
 ///
 /// # Examples
 ///
@@ -40,7 +44,7 @@ use crate::{Client, Error};
 /// # }
 /// ```
 ///
-/// Wait until a secondary is ready to take over:
+/// Wait until a secondary has copied the database:
 ///
 /// ```no_run
 /// # async fn example(client: confd_ha::Client) -> Result<(), confd_ha::Error> {
@@ -51,7 +55,7 @@ use crate::{Client, Error};
 /// let state = watch
 ///     .wait_for(|state| state.known().is_some_and(|view| view.ready().count() > 0))
 ///     .await?;
-/// println!("there is a secondary to fall back to: {state:?}");
+/// println!("there is a secondary to fall back to: {state}");
 /// # Ok(())
 /// # }
 /// ```
@@ -118,7 +122,8 @@ impl Watch {
     /// Returns the current state, after reading the events that have arrived.
     ///
     /// This neither blocks nor sends requests. A state that needs a status or a reconnection stays
-    /// [`WatchState::Unknown`] until one of the asynchronous methods is polled.
+    /// [`WatchState::Unknown`] until one of the asynchronous methods is polled. A [`Monitor`] does
+    /// that in the background.
     pub fn now(&self) -> WatchState {
         self.inner.source().now()
     }
@@ -274,9 +279,10 @@ impl HaView {
         Self { role, primary: None, synchronised: Synchronised::Unknown, secondaries: Vec::new() }
     }
 
-    /// Returns the connected secondaries that are known to have the primary's database.
+    /// Returns the connected secondaries that are known to have completed their copy of the database.
     ///
-    /// These can be promoted without losing data.
+    /// Promoting one can still lose data: whether it has the latest commits depends on synchronous
+    /// replication.
     pub fn ready(&self) -> impl Iterator<Item = &Node> {
         let ready = |secondary: &&Secondary| secondary.synchronised == Synchronised::Yes;
         self.secondaries.iter().filter(ready).map(|secondary| &secondary.node)
@@ -285,5 +291,33 @@ impl HaView {
     /// Returns the connected secondary with the given id.
     pub fn secondary(&self, id: &NodeId) -> Option<&Secondary> {
         self.secondaries.iter().find(|secondary| secondary.node.id == *id)
+    }
+}
+
+/// Formats the view, or `unknown`.
+impl fmt::Display for WatchState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Unknown => f.write_str("unknown"),
+            Self::Known(view) => view.fmt(f),
+        }
+    }
+}
+
+/// Formats the role and the connected nodes, like a [`Status`].
+impl fmt::Display for HaView {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let secondaries = self.secondaries.iter().map(|secondary| &secondary.node);
+        Status::new(self.role, self.primary.iter().chain(secondaries).cloned().collect()).fmt(f)
+    }
+}
+
+impl fmt::Display for Synchronised {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Unknown => "unknown",
+            Self::No => "not synchronised",
+            Self::Yes => "synchronised",
+        })
     }
 }
