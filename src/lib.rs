@@ -1,7 +1,7 @@
 //! Async, pure-Rust clients for corosync, and for the high-availability API of ConfD and Cisco NSO.
 //!
-//! This crate re-exports the clients below, each of which is also a standalone crate. To find out
-//! whether a node is quorate, start with [`votequorum::Monitor`].
+//! This crate re-exports the clients below and their codec, each of which is also a standalone crate.
+//! To find out whether a node is quorate, start with [`votequorum::Monitor`].
 //!
 //! | module | crate | purpose |
 //! |---|---|---|
@@ -11,6 +11,7 @@
 //! | [`cmap`] | `corosync-cmap` | a node's configuration, state and statistics |
 //! | [`mod@cfg`] | `corosync-cfg` | link status and graceful shutdown |
 //! | [`confd_ha`] | `confd-ha` | the HA role of a ConfD or NSO node |
+//! | [`codec`] | `quorate-codec` | the messages of both protocols, without I/O |
 //!
 //! # Examples
 //!
@@ -49,6 +50,7 @@ pub use corosync_cfg as cfg;
 pub use corosync_cmap as cmap;
 pub use corosync_cpg as cpg;
 pub use corosync_quorum as quorum;
+pub use quorate_codec as codec;
 pub use votequorum;
 
 /// The examples of the README and of the guide.

@@ -7,5 +7,6 @@ mod cfg;
 mod cmap;
 mod connection_contract;
 mod cpg;
+mod quickstart;
 mod quorum;
 mod votequorum;

@@ -63,6 +63,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "corosync-cmap",
             "corosync-cpg",
             "corosync-quorum",
+            "quorate-codec",
             "votequorum",
         ],
     ),

@@ -12,8 +12,10 @@
 //!   sockets.
 //! - [`Reconnect`] is the backoff policy of the clients.
 //!
-//! corosync's messages are encoded into [`bytes::BytesMut`] and decoded from slices. Decoded data is cheap
-//! to clone: payloads are [`bytes::Bytes`], lists of nodes are `Arc<[_]>`.
+//! ConfD's sessions are `tokio_util` codecs; `confd_ha::session` has an example with `Framed`.
+//! corosync's messages have no `Decoder`, because they arrive whole, in a ring or a datagram. They
+//! are encoded into [`bytes::BytesMut`] and decoded from slices. Decoded data is cheap to clone:
+//! payloads are [`bytes::Bytes`], lists of nodes are `Arc<[_]>`.
 //!
 //! # Examples
 //!

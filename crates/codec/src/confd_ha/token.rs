@@ -4,9 +4,9 @@ use bytes::BufMut;
 
 /// Appends the token as a frame to `out`.
 ///
-/// A token can be any bytes, or empty. The daemon does not reply, so a rejection shows only at the
-/// first command. A token is a secret: `out` may be any buffer, such as one that is wiped when it
-/// is dropped.
+/// A token can be any bytes, or empty. The daemon neither replies nor checks it, so a wrong one shows
+/// only when a secondary joins. A token is a secret: `out` may be any buffer, such as one that is
+/// wiped when it is dropped.
 pub fn encode(token: &[u8], out: &mut impl BufMut) {
     out.put_u32(u32::try_from(token.len()).unwrap_or(u32::MAX));
     out.put_slice(token);

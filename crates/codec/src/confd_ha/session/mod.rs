@@ -5,6 +5,59 @@
 //! [`Encoder`](tokio_util::codec::Encoder) of what is sent, to be used with
 //! [`Framed`](tokio_util::codec::Framed): `Framed::map_codec` switches from the handshake to a
 //! session without losing buffered bytes. Time is an argument.
+//!
+//! An HA socket needs its token between the two. That has no `Encoder`, so that no buffer keeps the
+//! secret: write the output of [`token::encode`](super::token::encode) to the socket.
+//!
+//! # Examples
+//!
+//! Subscribe to HA events:
+//!
+//! ```
+//! use futures::{SinkExt, StreamExt};
+//! use quorate_codec::confd_ha::handshake::{
+//!     ClientKind, HandshakeRequest, LibraryVersion, ProtocolVersion, Sizes,
+//! };
+//! use quorate_codec::confd_ha::session::{EventItem, EventSession, Handshake};
+//! use quorate_codec::confd_ha::{EventMask, Notification, Subscription};
+//! use tokio::net::TcpStream;
+//! use tokio_util::codec::Framed;
+//!
+//! # #[tokio::main(flavor = "current_thread")]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! # use quorate_codec::confd_ha::{HaEvent, Reply};
+//! # let mut script = bytes::BytesMut::from(&[0, 0, 78, 7, 8, 2, 0, 0, 0][..]);
+//! # Reply::Ok.encode(&mut script);
+//! # Notification::HaInfo(HaEvent::IsPrimary).encode(&mut script);
+//! # let listener = std::net::TcpListener::bind("127.0.0.1:0")?;
+//! # let address = listener.local_addr()?;
+//! # let _daemon = std::thread::spawn(move || {
+//! #     let (mut socket, _) = listener.accept()?;
+//! #     std::io::Write::write_all(&mut socket, &script).map(|()| socket)
+//! # });
+//! let mut framed = Framed::new(TcpStream::connect(address).await?, Handshake::new());
+//! let request = HandshakeRequest {
+//!     kind: ClientKind::EventManager,
+//!     access: None,
+//!     protocol: ProtocolVersion::DEFAULT,
+//!     library: LibraryVersion::DEFAULT,
+//!     sizes: Sizes::UNCHECKED,
+//! };
+//! framed.send(&request).await?;
+//! // Without an access check, the only item is `Progress::Accepted`.
+//! framed.next().await.ok_or("the daemon closed the connection")??;
+//!
+//! let mut framed = framed.map_codec(|_| EventSession::new(None, std::time::Instant::now()));
+//! framed.send(&Subscription::new(EventMask::HA_INFO)).await?;
+//! while let Some(item) = framed.next().await {
+//!     if let EventItem::Notification(Notification::HaInfo(event)) = item? {
+//!         println!("{event}");
+//! #       return Ok(());
+//!     }
+//! }
+//! # Err("no event".into())
+//! # }
+//! ```
 
 mod events;
 mod ha;
