@@ -107,7 +107,8 @@ impl Member {
     ///
     /// On a multi-threaded runtime, wake-ups of a busy daemon are batched: one per 256 KiB or 32
     /// messages, or when the member's task runs. A `current_thread` runtime makes one system call per
-    /// message, because it may not run again.
+    /// message. If the daemon is some hundred messages behind, further ones wait until the runtime
+    /// runs again.
     ///
     /// Queued does not mean delivered: see [`send_confirmed`](Self::send_confirmed). If the
     /// [`Events`](crate::Events) are dropped right after, the connection lingers for up to a second

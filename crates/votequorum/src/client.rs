@@ -239,8 +239,10 @@ impl Client {
     /// Sets the expected votes, at least 1, on every node.
     ///
     /// Returns before the change has propagated to all nodes; an
-    /// [`Event::ExpectedVotes`](crate::Event::ExpectedVotes) reports when it has. If more votes are
-    /// present, the daemon raises the value to match.
+    /// [`Event::ExpectedVotes`](crate::Event::ExpectedVotes) reports when it has.
+    ///
+    /// **With fewer than the configured votes, two partitions can be quorate at once.** First make
+    /// sure that the missing nodes are off, and stay off.
     ///
     /// SETEXPECTED, request id 1.
     ///

@@ -101,6 +101,9 @@ impl Track {
     /// Like `votequorum_dispatch` with `CS_DISPATCH_ONE_NONBLOCKING`. It polls the connection
     /// itself, so it works whether or not the runtime runs.
     ///
+    /// This hides `TryStreamExt::try_next`, and `None` does not mean that the stream has ended. To
+    /// wait for an event, use [`next`](Self::next).
+    ///
     /// # Errors
     ///
     /// See [`next`](Self::next).
