@@ -111,12 +111,13 @@ impl Args {
             },
         };
         let voter = Voter { check, last: Cell::new(None), timestamps: self.timestamps, json };
-        Ok(QuorumDevice::new(name).run(&client, shutdown, |_| voter.vote()).await?)
+        let device = QuorumDevice::new(name).timeout(timeout);
+        Ok(device.run(&client, shutdown, |_| voter.vote()).await?)
     }
 }
 
 /// Connects to a corosync that is configured for a quorum device. Also returns the device's
-/// timeout, for the default of `--exec-timeout`.
+/// timeout.
 async fn connect(cluster: &Cluster) -> Result<(Client, Duration), Failure> {
     let client = cluster.votequorum().connect().await?;
     if client.local_info().await?.qdevice_votes == 0 {
