@@ -1,8 +1,8 @@
-//! Keeps the local ConfD or NSO read-only unless this node is known to be quorate.
+//! Sets the local ConfD or NSO read-only once this node is no longer known to be quorate.
 //!
 //! It elects nobody, needs no HA token, and leaves the HA socket to whoever assigns the roles.
-//! ConfD is found as its own tools find it, by `CONFD_IPC_ADDR` and the like. `guard.rs` has the
-//! logic, and `cargo test --example read_only` replays a recorded incident against it.
+//! `CONFD_IPC_ADDR` and `CONFD_IPC_PORT` locate ConfD. For NSO, set `NCS_IPC_PORT` or `NCS_IPC_PATH`.
+//! `guard.rs` has the logic and **its limits**. `cargo test --example read_only` replays an incident.
 
 mod guard;
 #[cfg(test)]
@@ -19,12 +19,12 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let confd = Client::builder().from_env();
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
-    // The first verdict can take as long as the connect timeout. If ConfD is down, the guard retries.
-    let _unreachable = confd.set_read_only(true).await;
+    let mut hangup = signal(SignalKind::hangup())?;
     let result = tokio::select! {
         result = guard::run(Monitor::builder(), confd.clone()) => result,
         _ = terminate.recv() => Ok(()),
         _ = interrupt.recv() => Ok(()),
+        _ = hangup.recv() => Ok(()),
     };
     // From here on, nobody watches the quorum.
     let blocked = confd.set_read_only(true).await;

@@ -1,15 +1,15 @@
-//! Replays a recording of node 1 of a real cluster, and of the fake ConfD. The node is partitioned,
-//! ConfD restarts, the partition heals, and corosync crashes and returns.
+//! Replays a recording of node 1 of a real cluster, and of the fake ConfD. ConfD restarts during a
+//! partition. Then corosync hangs, loses the token and crashes, and recovers from each.
 
 use quorate::confd_ha::{Builder, Client};
-use quorate::votequorum::{Monitor, MonitorBuilder};
+use quorate::votequorum::{Monitor, MonitorBuilder, Verdict};
 use quorate_fixtures::captures::{Recording, programs};
 use quorate_fixtures::replay::{Playback, ReplayError};
 
 use crate::guard;
 
 fn replay() -> (Playback, MonitorBuilder, Builder) {
-    let recording = Recording::load(programs().join("read_only.json")).unwrap();
+    let recording = Recording::load(programs().join("read_only_faults.json")).unwrap();
     let playback = Playback::start(recording).unwrap();
     let corosync = Monitor::builder().service(playback.service()).server_uids([playback.uid()]);
     let confd = Client::builder().unix(playback.confd(1).unwrap());
@@ -28,9 +28,9 @@ async fn confd_is_read_only_unless_the_node_is_quorate() {
 async fn the_replay_fails_without_the_guard() {
     let (playback, corosync, confd) = replay();
     let unguarded = async {
-        let mut quorum = corosync.start().await;
+        confd.set_read_only(true).await.unwrap();
+        corosync.start().await.wait_for(Verdict::is_quorate).await.unwrap();
         confd.set_read_only(false).await.unwrap();
-        while quorum.changed().await.is_ok() {}
     };
     let error = playback.verify(unguarded).await.unwrap_err();
     assert!(matches!(error, ReplayError::Omitted { .. }), "{error}");

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use confd_ha::{Builder, Client};
 use qbipc::ConnectOptions;
-use quorate_fixtures::captures::Recording;
+use quorate_fixtures::captures::{Recording, programs};
 use quorate_fixtures::confd::FakeConfd;
 use quorate_fixtures::corosync::FakeCorosync;
 use quorate_fixtures::live::{Config, QbIpcType, Signal};
@@ -171,6 +171,12 @@ async fn guard_fails_with_each_bug() {
         let error = verify(&recording, edit).await.expect_err(&format!("{edit:?}")).to_string();
         assert!(error.contains(expected) && error.contains("read-only"), "{edit:?}: {error}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn capture_of_the_released_example_still_replays() {
+    let recording = Recording::load(programs().join("read_only.json")).unwrap();
+    assert_eq!(verify(&recording, Edit::Repeats).await.unwrap(), None);
 }
 
 /// Records the guard on the real clock, while a real corosync and the fake ConfD restart.

@@ -26,6 +26,9 @@ const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// How long each phase of the incident lasts, once the program has reported it.
 const PHASE: Duration = Duration::from_millis(1500);
 
+pub(super) const DROP_TOKEN: &str =
+    "add table inet f { chain c { type filter hook input priority 0; udp dport 5405 drop; }; }";
+
 /// What each part of the program has reported, and when.
 #[derive(Default)]
 struct Report(Mutex<Vec<(&'static str, String, Instant)>>);
@@ -190,7 +193,7 @@ async fn the_shipped_incident_is_verified_with_other_settings_and_late_parts() {
 }
 
 /// Three nodes over udpu, where a node behind a firewall cannot even form a ring of its own.
-fn start_cluster(network: &Network) -> Vec<Node> {
+pub(super) fn start_cluster(network: &Network) -> Vec<Node> {
     let config = Config::cluster(QbIpcType::Shm, 3).token(TOKEN);
     let nodes: Vec<_> =
         (1..=3).map(|id| Node::new(&config, Arc::clone(network.namespace(id)))).collect();
@@ -204,14 +207,15 @@ fn start_cluster(network: &Network) -> Vec<Node> {
     nodes
 }
 
+pub(super) fn firewall(node: &Node, rules: &str) {
+    assert!(node.namespace().command("nft").arg(rules).status().unwrap().success());
+}
+
 fn cause_incident(network: &Network, node: &Node, report: &Report) {
     let reaches = |wanted: &str| {
         let is_reported = || report.lines("monitor").last().is_some_and(|now| now.contains(wanted));
         wait_until(wanted, is_reported);
         std::thread::sleep(PHASE);
-    };
-    let firewall = |rules: &str| {
-        assert!(node.namespace().command("nft").arg(rules).status().unwrap().success());
     };
     let whole = "members [1, 2, 3], quorate: true";
     let alone = "members [1], quorate: false";
@@ -222,12 +226,10 @@ fn cause_incident(network: &Network, node: &Node, report: &Report) {
     network.heal(1);
     reaches(whole);
 
-    firewall(
-        "add table inet f { chain c { type filter hook input priority 0; udp dport 5405 drop; }; }",
-    );
+    firewall(node, DROP_TOKEN);
     reaches("does not receive the token");
     network.cut(1);
-    firewall("flush ruleset");
+    firewall(node, "flush ruleset");
     reaches(alone);
 
     node.end(Signal::KILL);
