@@ -103,6 +103,43 @@ async fn cmap_values_come_back_in_replies_and_notifications() {
     }
 }
 
+fn heartbeat_body(payload: &[u8]) -> Option<&[u8]> {
+    payload.strip_prefix(b"beat")?.get(8..)
+}
+
+#[tokio::test(start_paused = true)]
+async fn matcher_of_the_manual_accepts_only_another_timestamp() {
+    for page in ["docs/captures.md", "crates/fixtures/src/replay/playback/mod.rs"] {
+        let text = std::fs::read_to_string(quorate_tests::root().join(page)).unwrap();
+        assert!(text.contains(r#"payload.strip_prefix(b"beat")?.get(8..)"#), "{page}");
+        let comparison =
+            "heartbeat_body(recorded).is_some_and(|body| heartbeat_body(live) == Some(body))";
+        assert!(text.contains(comparison), "{page}");
+    }
+    let program = async |service: &str, heartbeat: &str, role: &str| {
+        let client = cmap_client(service).await;
+        client.set("site.heartbeat", heartbeat).await?;
+        client.set("site.role", role).await
+    };
+    let recording = recording_of(async |_, service| {
+        program(service, "beat00000001 up", "standby").await.unwrap()
+    })
+    .await;
+    for (heartbeat, role, passes) in [
+        ("beat00000002 up", "standby", true),
+        ("beat00000002 up", "active", false),
+        ("beat00000002 down", "standby", false),
+        ("beat2", "standby", false),
+    ] {
+        let playback =
+            Playback::start(recording.clone()).unwrap().match_payloads(|recorded, live| {
+                heartbeat_body(recorded).is_some_and(|body| heartbeat_body(live) == Some(body))
+            });
+        let verified = playback.verify(program(playback.service(), heartbeat, role)).await;
+        assert_eq!(verified.is_ok(), passes, "{heartbeat}, {role}: {verified:?}");
+    }
+}
+
 struct Stateless;
 
 impl StateMachine for Stateless {

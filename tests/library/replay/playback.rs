@@ -243,6 +243,59 @@ async fn a_program_that_is_slower_than_recorded_reads_its_own_writes() {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_slow_sender_does_not_hold_back_a_restart() {
+    let program = async |service: &str, interval: Duration, verdicts: &mut Vec<Option<bool>>| {
+        let send = async {
+            let (member, _events) = cpg_client(service, 100).await.join("jobs").await.unwrap();
+            for job in 0.. {
+                sleep(interval).await;
+                if member.send(format!("job {job}")).await.is_err() {
+                    break;
+                }
+            }
+        };
+        let watch = async {
+            let builder = Monitor::builder().service(service).server_uids(our_uid());
+            let mut monitor = builder.start().await;
+            loop {
+                verdicts.push(monitor.now().known().map(|view| view.quorate));
+                verdicts.dedup();
+                monitor.changed().await.unwrap();
+            }
+        };
+        tokio::join!(send, watch);
+    };
+    let mut live = Vec::new();
+    let playback = replay_of(async |fake, service| {
+        let incident = async {
+            sleep(17 * SECOND + SECOND / 2).await;
+            fake.crash(1).unwrap();
+            sleep(3 * SECOND).await;
+            fake.join(1).unwrap();
+            sleep(2 * SECOND).await;
+            fake.partition(&[vec![1], vec![2, 3]]).unwrap();
+            sleep(2 * SECOND).await;
+            fake.merge();
+            sleep(2 * SECOND).await;
+        };
+        tokio::select! {
+            () = Box::pin(program(service, SECOND, &mut live)) => unreachable!("it runs for ever"),
+            () = incident => {}
+        }
+    })
+    .await;
+    assert!(live.ends_with(&[Some(true), Some(false), Some(true)]), "{live:?}");
+
+    let mut replayed = Vec::new();
+    let slow = Box::pin(program(playback.service(), 2 * SECOND, &mut replayed));
+    tokio::select! {
+        () = slow => unreachable!("it runs for ever"),
+        finished = playback.finished() => finished.unwrap(),
+    }
+    assert_eq!(replayed, live);
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_replay_works_on_the_real_clock_and_several_threads() {
     let playback = replay_of(async |_, service| count_up(service).await).await;

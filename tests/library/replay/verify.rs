@@ -7,13 +7,15 @@ use std::time::Duration;
 use confd_ha::{Client, Event};
 use quorate::cpg;
 use quorate_fixtures::captures::Recording;
+use quorate_fixtures::captures::corosync::Channel;
 use quorate_fixtures::confd::FakeConfd;
+use quorate_fixtures::corosync::FakeCorosync;
 use quorate_fixtures::record::Proxy;
 use quorate_fixtures::replay::{Place, Playback, ReplayError};
 use tokio::time::{Instant, sleep, timeout};
-use votequorum::Monitor;
+use votequorum::{Monitor, TrackFlags, Verdict};
 
-use super::playback::{cmap_client, count_up, cpg_client, recording_of, saved};
+use super::playback::{cmap_client, count_up, cpg_client, proxy_for, recording_of, saved};
 use super::{connect, our_uid};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -176,6 +178,72 @@ async fn message_that_races_with_a_crash_is_no_failure() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn write_that_waits_for_the_return_of_corosync_fails() {
+    let program = async |service: &str, confd: confd_ha::Builder, is_late: bool| {
+        let mut monitor = Monitor::builder().service(service).server_uids(our_uid()).start().await;
+        monitor.wait_for(|now| !now.is_quorate()).await.unwrap();
+        if is_late {
+            monitor.wait_for(Verdict::is_quorate).await.unwrap();
+        }
+        let _closed = confd.set_read_only(true).await;
+        pending::<()>().await;
+    };
+    for is_crash in [true, false] {
+        let directory = tempfile::tempdir().unwrap();
+        let [daemon, listen] = ["daemon", "proxy"].map(|name| directory.path().join(name));
+        let _confd = FakeConfd::builder().unix(&daemon).start().await.unwrap();
+        let fake = FakeCorosync::start([1]).unwrap();
+        let (mut proxy, name) = proxy_for(&fake).await;
+        proxy.confd(Place::Unix(daemon), Place::Unix(listen.clone())).await.unwrap();
+        let incident = async {
+            sleep(millis(1250)).await;
+            if is_crash { fake.crash(1) } else { fake.pause(1) }.unwrap();
+            sleep(6 * SECOND).await;
+            if is_crash { fake.join(1) } else { fake.resume(1) }.unwrap();
+        };
+        let recorded = program(&name, Client::builder().unix(listen), false);
+        let _ = timeout(12 * SECOND, Box::pin(async { tokio::join!(recorded, incident) })).await;
+        let recording = saved(proxy.finish());
+
+        for is_late in [false, true] {
+            let playback = replay(&recording);
+            let confd = Client::builder().unix(playback.confd(1).unwrap());
+            match playback.verify(Box::pin(program(playback.service(), confd, is_late))).await {
+                Ok(None) if !is_late => {}
+                Err(ReplayError::Omitted { .. }) if is_late => {}
+                other => panic!("crash: {is_crash}, late: {is_late}: {other:?}"),
+            }
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn snapshot_of_a_slow_subscription_is_no_change_of_quorum() {
+    let program = async |service: &str, start_up: Duration| {
+        let track = async { connect(service).await.track(TrackFlags::CHANGES, 0).await.unwrap() };
+        let write = async {
+            sleep(start_up).await;
+            cmap_client(service).await.set("app.a", 1_u32).await.unwrap();
+        };
+        let _track = tokio::join!(track, write);
+    };
+    let mut recording = recording_of(async |_, service| program(service, millis(300)).await).await;
+
+    // A busy corosync sends the snapshot, and then its reply, 170 ms after the request.
+    let Recording::Corosync(capture) = &mut recording else { unreachable!() };
+    let request = capture.messages.iter().position(|message| message.channel == Channel::Request);
+    let later = &mut capture.messages[request.unwrap() + 1..];
+    later[..3].sort_by_key(|message| message.channel == Channel::Response);
+    let channels: Vec<_> = later[..3].iter().map(|message| message.channel).collect();
+    assert_eq!(channels, [Channel::Event, Channel::Event, Channel::Response]);
+    later.iter_mut().for_each(|message| message.at += 0.17);
+
+    let playback = replay(&recording);
+    let verified = playback.verify(Box::pin(program(playback.service(), Duration::ZERO))).await;
+    assert_eq!(verified.unwrap(), Some(()));
+}
+
+#[tokio::test(start_paused = true)]
 async fn writes_on_one_connection_keep_their_order_and_number() {
     let program = async |service: &str, keys: &[&str]| {
         let client = cmap_client(service).await;
@@ -283,7 +351,10 @@ async fn program_that_never_connects_fails() {
     let recording = recording_of(async |_, service| count_up(service).await).await;
     let ended = replay(&recording).verify(async {}).await.unwrap_err();
     let endless = replay(&recording).verify(pending::<()>()).await.unwrap_err();
-    for error in [ended, endless] {
+    let of_command = replay(&recording);
+    of_command.start_verifying();
+    let abandoned = timeout(60 * SECOND, of_command.abandoned()).await.unwrap().unwrap_err();
+    for error in [ended, endless, abandoned] {
         assert!(error.to_string().contains("connection"), "{error}");
     }
 }
