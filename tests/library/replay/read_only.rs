@@ -152,6 +152,9 @@ fn record_incident(network: &Network, node: &Node) -> Recording {
 
     node.signal(Signal::STOP);
     reaches(&confd, "read-only: unknown: corosync does not answer");
+    // A hang that ends just before the token's age limit of 3.7 s can be followed by a moment
+    // without a verdict. That depends on the times of the polls, which a replay does not repeat.
+    sleep(PHASE);
     node.signal(Signal::CONT);
     reaches(&confd, "writable: quorate");
 
