@@ -132,7 +132,8 @@ pub(super) fn after_a_reload(trial: &Trial<'_>) -> Vec<Hit> {
     // `crm_resource --wait` would wait for the promotion that Pacemaker now wants.
     primary.sh(&format!("crm_attribute -N {primary} -n maintenance -v on"));
     wait_until("the monitor is cancelled", || {
-        let monitor = format!("//node_state[@uname='{primary}']//lrm_rsc_op[@id='app_monitor_10000']");
+        let monitor =
+            format!("//node_state[@uname='{primary}']//lrm_rsc_op[@id='app_monitor_10000']");
         primary.run(&["cibadmin", "--query", "--xpath", &monitor]).is_none()
     });
     primary.sh("quorate-confd-ocf pause app");
