@@ -13,7 +13,7 @@ use crate::ledger::Names;
 use crate::log::Log;
 use crate::notification::Duty;
 use crate::outcome::{Code, Outcome};
-use crate::pacemaker::{self, ClusterStatus, Pacemaker};
+use crate::pacemaker::{self, ClusterStatus, Pacemaker, Score};
 use crate::report::{Position, Report};
 use crate::store::{Store, Stored};
 use crate::supervisor::{Request, SupervisorClient, topology};
@@ -273,7 +273,11 @@ impl Agent {
             };
             let report = if may_take_writes { Stored::unchecked_report } else { Stored::report };
             self.warn(self.publish(report).await);
-            if self.store.load().is_ok_and(|stored| stored.ledger.is_some()) {
+            if let Some(ledger) = self.store.load().ok().and_then(|stored| stored.ledger) {
+                if is_paused && state.is_primary() && ledger.is_led_by(&self.environment.node) {
+                    // Without its score, the primary would be demoted when the maintenance ends.
+                    self.warn(self.pacemaker.set_score(Score::InSync).await);
+                }
                 // A probe follows a restart of Pacemaker, after which the CIB may lack the report.
                 self.warn(pacemaker::refresh().await);
             }

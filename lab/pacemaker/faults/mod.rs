@@ -145,6 +145,10 @@ const SEQUENCES: &[Fault] = &[
     fault("secondary paused, then a crash", pause::crash),
     fault("secondary paused, then a switchover", pause::switchover).lossless(),
     fault("secondary paused, then power loss", pause::power_loss),
+    fault(
+        "secondary paused in maintenance mode, then power loss",
+        pause::power_loss_in_maintenance,
+    ),
     fault("primary paused, then a switchover", pause::primary_paused).lossless(),
     fault("primary paused, then power loss", pause::primary_loses_power),
     PAUSE_AFTER_A_RELOAD,

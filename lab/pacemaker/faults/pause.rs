@@ -138,6 +138,9 @@ pub(super) fn after_a_reload(trial: &Trial<'_>) -> Vec<Hit> {
     });
     primary.sh("quorate-confd-ocf pause app");
     assert_primary_stays(trial, primary);
+    let secondary = trial.secondary();
+    let forced = secondary.sh(&format!("! quorate-confd-ocf force-primary app {secondary} 2>&1"));
+    assert!(forced.contains("may still be primary"), "{forced}");
     end_maintenance(primary);
     trial.wait_until_healthy();
     primary.sh("crm_resource -r app -d join_wait; crm_resource --wait; crm_resource --refresh");
@@ -169,6 +172,23 @@ pub(super) fn primary_loses_power(trial: &Trial<'_>) -> Vec<Hit> {
     drop(stays_off);
     primary.power_on();
     secondary.sh(&format!("crm_attribute -N {primary} -n maintenance -D"));
+    machines::fenced(trial, primary)
+}
+
+/// The primary had its supervisor until it was lost, so the pause of a secondary leaves no doubt.
+pub(super) fn power_loss_in_maintenance(trial: &Trial<'_>) -> Vec<Hit> {
+    let primary = trial.primary();
+    let [successor, paused] = trial.secondaries();
+    primary.sh("crm_attribute --name maintenance-mode --update true; crm_resource --wait");
+    paused.sh(&format!("quorate-confd-ocf pause app; {CLOSE}"));
+    let is_strict = trial.cluster.application == Application::Strict;
+    let stays_off = (!is_strict).then(|| Switch::on("bmc/stay-off"));
+    primary.power_off();
+    wait_until("the node has left", || !trial.cluster.is_whole(successor));
+    successor.sh("crm_attribute --name maintenance-mode --delete");
+    trial.wait_for_another_primary(primary);
+    drop(stays_off);
+    primary.power_on();
     machines::fenced(trial, primary)
 }
 

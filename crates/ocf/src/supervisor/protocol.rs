@@ -27,6 +27,8 @@ pub(super) enum Event {
     Topology(Topology),
     /// The other members of the supervisors' group; `None` if this one is not a member.
     Members(Option<Vec<Address>>),
+    /// A member has left because its node has left the ring. [`Event::Members`] follows.
+    NodeDown(Address),
     Report(Address, Box<Report>),
     Request(RequestId, Request),
     /// Nobody waits for the answer any more.

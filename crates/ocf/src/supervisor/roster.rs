@@ -37,6 +37,12 @@ impl Roster {
         self.listed.iter().copied().filter(is_alive).collect()
     }
 
+    /// Whether a former member has left with its node, and not because its process has ended.
+    pub(super) fn is_node_down(&self, member: &Address) -> bool {
+        let has_ended = self.departed.contains(member) || self.ghosts.contains(member);
+        !has_ended && !self.others().contains(member)
+    }
+
     pub(super) fn on_configuration(&mut self, now: &Configuration) {
         self.listed = now.members.to_vec();
         let ended = now.left.iter().filter(|it| matches!(it.1, Reason::ProcDown | Reason::Leave));
@@ -65,6 +71,20 @@ impl Roster {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_member_that_left_with_its_node_is_down() {
+        let [own, other] = [1, 2].map(|node| Address::new(NodeId::new(node), 10));
+        for (reason, is_down) in [(Reason::NodeDown, true), (Reason::ProcDown, false)] {
+            let mut roster = Roster::new(own);
+            roster.on_configuration(&Configuration::new([own, other]));
+            assert!(!roster.is_node_down(&other));
+            let mut left = Configuration::new([own]);
+            left.left = [(other, reason)].into();
+            roster.on_configuration(&left);
+            assert_eq!(roster.is_node_down(&other), is_down);
+        }
+    }
 
     #[test]
     fn ghosts_are_left_out() {

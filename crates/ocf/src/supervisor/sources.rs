@@ -173,6 +173,9 @@ impl Sources {
                     GroupEvent::Message(message) => roster.on_message(message.from),
                     _ => {}
                 }
+                for member in before.iter().filter(|member| roster.is_node_down(member)) {
+                    self.send(Event::NodeDown(*member)).await;
+                }
                 if roster.others() != before || matches!(event, GroupEvent::Configuration(_)) {
                     self.send(Event::Members(Some(roster.others()))).await;
                 }

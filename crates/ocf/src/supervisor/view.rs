@@ -42,6 +42,8 @@ pub(super) struct View {
     pub(super) epoch_seen_at: Duration,
     /// The epoch of a primary whose supervisor has last reported that it takes no writes.
     pub(super) closed_epoch: Option<u64>,
+    /// The epoch of a primary that had a supervisor until its node left the ring.
+    pub(super) lost_epoch: Option<u64>,
     /// The promotion score that was last set.
     pub(super) score: Option<Score>,
     pub(super) readback: Readback,

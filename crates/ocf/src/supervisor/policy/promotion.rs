@@ -110,11 +110,9 @@ pub(in crate::supervisor) fn possibly_open_primary(view: &View) -> Option<&Strin
     // Its supervisor has said so, to this supervisor or in a handover that the position records.
     let has_closed =
         view.closed_epoch == Some(ledger.epoch) || view.position == Position::end_of(ledger.epoch);
-    // A stop or a probe has said so. A report of another epoch may date from a pause as a secondary.
-    let is_of_epoch = |theirs: &Ledger| theirs.epoch == ledger.epoch && theirs.is_led_by(node);
-    let mut reports = status.published.iter().filter(|report| report.node == *node);
+    // A stop or a probe has said so. A node withdraws its report whenever its supervisor starts.
     let has_stopped = cluster.stopped.contains(node)
-        || reports.any(|report| report.ledger.as_ref().is_some_and(is_of_epoch));
+        || status.published.iter().any(|report| report.node == *node);
     // Pacemaker lets a node go only once it is fenced or `stop` has succeeded. The exception is a
     // node on which it does not manage the resource.
     let is_fenced = status.fenced.get(node).is_some_and(|time| *time > view.epoch_seen_at);
@@ -195,7 +193,10 @@ fn is_incomparable(view: &View, peer: &Report, ledger: &Ledger) -> bool {
     let pair = [Standing::own(view), Standing::of(peer)];
     let mut known = pair.into_iter().chain(view.reports().map(Standing::of));
     let primary = known.find(|any| ledger.is_led_by(any.node) && any.followed.is_of(Some(ledger)));
-    let was_supervised = primary.is_some_and(|primary| !primary.followed.is_unknown());
+    let was_supervised = match primary {
+        Some(primary) => !primary.followed.is_unknown(),
+        None => view.lost_epoch == Some(ledger.epoch),
+    };
     !was_supervised && pair.iter().any(|standing| standing.has_no_position(ledger))
 }
 

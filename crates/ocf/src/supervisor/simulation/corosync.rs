@@ -138,7 +138,13 @@ impl World {
         let Some(process) = &mut self.hosts[node].process else { return };
         let before = std::mem::replace(&mut process.quorum, quorum);
         if process.group != group && (group.is_some() || corosync.is_none()) {
-            process.group.clone_from(&group);
+            let former = std::mem::replace(&mut process.group, group.clone()).unwrap_or_default();
+            if let Some(ring) = self.ring(node) {
+                let is_outside = |member: &Address| ring & (1 << (member.node.get() - 1)) == 0;
+                for member in former.into_iter().filter(is_outside) {
+                    self.send(node, Event::NodeDown(member));
+                }
+            }
             self.send(node, Event::Members(group));
         }
         if before != quorum {

@@ -8,8 +8,11 @@ use super::corosync::Corosync;
 use super::faults::Kind::*;
 use super::faults::Setup;
 use super::maintenance::setups;
-use super::world::{Time, World, members};
+use super::world::{Time, World, members, name};
 use crate::daemon::Mark;
+use crate::outcome::Code;
+use crate::pacemaker::Score;
+use crate::supervisor::protocol::Request;
 
 /// The cluster's services that an operator has stopped on a node.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -141,6 +144,10 @@ impl World {
         host.resource.started = is_active && (host.daemon.is_some() || is_starting);
         host.resource.promoted = is_primary;
         let is_paused = host.marks.contains(&Mark::Paused) && host.process.is_none();
+        let ledger = host.disk.stored.ledger.as_ref();
+        if is_paused && is_primary && ledger.is_some_and(|ledger| ledger.is_led_by(&name(node))) {
+            (host.resource.attrd, host.resource.score) = (Some(Score::InSync), Some(Score::InSync));
+        }
         if is_paused && host.daemon.is_some() {
             self.publish_unchecked(node);
         } else if is_paused || !is_active {
@@ -229,4 +236,40 @@ fn a_primary_that_was_shut_down_in_order_needs_no_operator() {
             assert!(time <= Setup::NORMAL.detection + PROMOTION, "{time} ms, {faults:?}");
         }
     }
+}
+
+#[test]
+fn no_node_can_be_forced_beside_a_paused_primary() {
+    let mut world = after(Setup::NORMAL, &[(Pause(0), 0, 3000), (ForgetRole, 0, 10_000)]);
+    for (asked, forced) in [(1, "n1"), (1, "n2")] {
+        let force = Request::Force(forced.into());
+        world.expect(asked, force, Code::Failed, "n0 may still be primary");
+    }
+    world.run(10_000);
+    world.expect_primary_to_stay();
+}
+
+#[test]
+fn a_paused_primary_keeps_its_score_when_its_pacemaker_restarts() {
+    let stop = StopServices(Services::Pacemaker);
+    let faults = [(Pause(0), 0, 1000), (stop, 0, 18_000), (StartServices, 0, 30_000)];
+    assert_eq!(after(Setup::NORMAL, &faults).hosts[0].resource.score, Some(Score::InSync));
+}
+
+#[test]
+fn a_primary_that_was_restored_from_a_snapshot_can_stay_in_standby() {
+    let faults = [
+        (Snapshot, 1, 0),
+        (Move, 1, 10_000),
+        (Blackout, 0, 0),
+        (RollBack, 1, 0),
+        (Standby, 1, 0),
+        (PowerOn, 1, 0),
+        (PowerOn, 0, 0),
+        (PowerOn, 2, 40_000),
+    ];
+    let world = after(Setup::NORMAL, &faults);
+    let epoch = |node: usize| world.hosts[node].disk.stored.ledger.as_ref().unwrap().epoch;
+    assert_eq!([epoch(2), epoch(1)], [3, 1]);
+    assert!(world.takes_writes());
 }

@@ -207,6 +207,31 @@ fn an_operator_chooses_between_paused_secondaries_if_their_primary_is_lost() {
 }
 
 #[test]
+fn a_secondary_that_was_not_paused_replaces_a_primary_that_was_supervised_to_its_end() {
+    let mut world = after(Setup::NORMAL, &[(Maintain(ALL), 0, 0), (Pause(0), 2, 3000)]);
+    world.inject((Unplug, 0));
+    world.run(30_000);
+    world.inject((Manage(ALL), 0));
+    world.run(10_000);
+    assert_eq!(world.primary(), Some(1));
+    world.expect_no_replicated_write_lost();
+}
+
+#[test]
+fn an_operator_chooses_if_the_primary_was_paused_before_it_was_lost() {
+    let faults = [
+        (Maintain(ALL), 0, 0),
+        (Pause(0b100), 0, 3000),
+        (Detach, 1, 0),
+        (Unplug, 0, 30_000),
+        (Manage(ALL), 0, 30_000),
+    ];
+    let mut world = after(Setup::NORMAL, &faults);
+    assert_eq!(world.primary(), None);
+    world.expect(1, Request::Probe, Code::Degraded, "choose with force-primary");
+}
+
+#[test]
 fn a_pause_that_changes_nothing_leaves_the_primary_in_place() {
     for setup in setups() {
         let faults = [(Ban, 1, 0), (Ban, 2, 0), (Pause(0b110), 1, 5000), (Pause(0), 0, 5000)];

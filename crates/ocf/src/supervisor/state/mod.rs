@@ -124,6 +124,7 @@ impl Supervisor {
                 }
             }
             Event::Members(members) => self.on_members(members),
+            Event::NodeDown(member) => self.on_node_down(member),
             Event::Report(member, report) => self.on_report(member, *report),
             Event::Request(id, request) => self.on_request(id, request),
             Event::Cancelled(id) => drop(self.requests.remove(&id)),
@@ -148,12 +149,23 @@ impl Supervisor {
         self.invalidate_cib();
     }
 
+    fn on_node_down(&mut self, member: Address) {
+        let members = self.view.cluster.members.as_ref();
+        let report = members.and_then(|members| members.get(&member)?.as_ref());
+        if let Some(ledger) = report.and_then(Report::leads) {
+            self.view.lost_epoch = Some(ledger.epoch);
+        }
+    }
+
     fn on_report(&mut self, member: Address, report: Report) {
         let view = &mut self.view;
         let members = view.cluster.members.as_mut();
         let Some(slot) = members.and_then(|members| members.get_mut(&member)) else { return };
         let before = slot.replace(report.clone());
         view.cluster.stopped.remove(&report.node);
+        if view.ledger().is_some_and(|ledger| ledger.is_led_by(&report.node)) {
+            view.lost_epoch = None;
+        }
         if view.daemon.is_primary() {
             // A secondary that has lost this primary may be the first sign that it hangs.
             if before.as_ref().is_none_or(|before| before.role != report.role) {

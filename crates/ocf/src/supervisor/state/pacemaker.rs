@@ -49,6 +49,7 @@ impl Supervisor {
                 timers.stop(Timer::Relaunch);
                 self.invalidate_cib();
             }
+            Request::Force(_) => self.invalidate_cib(),
             Request::Demote => timers.start(Timer::Handover),
             Request::Leave => {
                 timers.start(Timer::Stop);
@@ -193,6 +194,9 @@ impl Supervisor {
             || (is_local && !(view.is_checked() && view.daemon.is_running()))
         {
             return None;
+        }
+        if let Some(primary) = promotion::possibly_open_primary(view).filter(|it| *it != node) {
+            return Some(Code::Failed.because(Refusal::PossiblyOpen(primary)));
         }
         let forced = Ledger::forced(view.ledger(), node, self.wall);
         self.log(format!("an operator has forced {node}: {forced}"));
