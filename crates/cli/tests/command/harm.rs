@@ -61,7 +61,16 @@ fn forcing_quorum_on_a_minority_warns_of_split_brain() {
             assert_eq!(metrics.value("quorate_quorum_too_low", &[]), Some(1.0));
         }
         fake.merge();
-        wait_until("the nodes have joined", || Report::of_fake(&service).exit == Some(0));
+        if name == "votes" {
+            wait_until("the nodes have joined", || {
+                Report::of_fake(&service).with_verdict("problem") == ["expected_votes"]
+            });
+            assert!(Report::of_fake(&service).has_problem("expected_votes", "has 3 votes"));
+            for words in ["votes set n1 1", "votes set-expected 3"] {
+                wait_until(words, || fake.output(words).status.success());
+            }
+        }
+        wait_until("nothing is wrong", || Report::of_fake(&service).exit == Some(0));
     }
 }
 

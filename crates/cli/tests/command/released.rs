@@ -118,7 +118,13 @@ fn json_keys_and_exit_statuses_match_030d3ec5() {
 
 #[test]
 fn json_keys_and_exit_statuses_match_674811b3() {
-    replay("674811b3", include_str!("released/session-674811b3.txt"));
+    let session = include_str!("released/session-674811b3.txt")
+        // That release called a file safe that `corosync -t` had not seen, as with this fake.
+        .replace(r#""verdict":"safe""#, r#""verdict":"unknown""#)
+        // It did not know that a reload applies `logging.to_stderr` and `logging.to_syslog`.
+        .replace(r#"running: yes)","needs":"unknown""#, r#"running: yes)","needs":"reload""#)
+        .replace(r#"running: no)","needs":"unknown""#, r#"running: no)","needs":"reload""#);
+    replay("674811b3", &session);
 }
 
 /// Runs the commands of a session. SERVICE is a fake corosync with a quorum device, DIR the directory
