@@ -28,7 +28,7 @@ fn check(bytes: &[u8]) {
     if lines.iter().all(|line| line.len() < 510 && !line.ends_with(b"\r") && !line.contains(&0)) {
         match Conf::parse(&lines.join(&b"\r\n#{\n"[..])) {
             Ok(other) => assert_eq!(values(&other), values(&conf)),
-            // It has grown beyond the limit.
+            // The file now exceeds the size limit.
             Err(error) => assert_eq!(error.line, None, "{error}"),
         }
     }

@@ -1,8 +1,8 @@
-//! What holds for more than one kind of message.
+//! Assertions that apply to several kinds of message.
 
 use quorate_codec::DecodeError;
 
-/// The error can be shown, and names a place inside the message.
+/// Asserts that the error can be displayed, and that its offset is within the message.
 pub(crate) fn names_a_place(error: &DecodeError, message: &[u8]) {
     let shown = error.to_string();
     assert!(error.offset() <= message.len(), "{shown}");
@@ -10,10 +10,10 @@ pub(crate) fn names_a_place(error: &DecodeError, message: &[u8]) {
     assert!(shown.starts_with(message) && shown.contains(field), "{shown}");
 }
 
-/// Writing a message again keeps every byte, but for those that mean nothing: they are cleared. A
-/// truth value may have become a 1.
+/// Asserts that encoding a message again only clears its padding. A boolean may also be normalized
+/// to 1.
 ///
-/// This is for messages whose fields have fixed places.
+/// This is for messages whose fields have fixed offsets.
 pub(crate) fn only_padding_differs(message: &[u8], again: &[u8]) {
     assert_eq!(message.len(), again.len(), "the length differs");
     for (offset, (before, after)) in message.iter().zip(again).enumerate() {
@@ -22,9 +22,9 @@ pub(crate) fn only_padding_differs(message: &[u8], again: &[u8]) {
     }
 }
 
-/// The same of a request, of which what follows the last field is not looked at and not written again.
+/// The same for a request, whose trailing bytes are ignored and not encoded again.
 pub(crate) fn only_padding_and_the_rest_differ(request: &[u8], again: &[u8]) {
-    /// Where the header says how long the message is.
+    /// The header's length field.
     const SIZE: std::ops::Range<usize> = 8..12;
     let mut known = request.get(..again.len()).expect("it is no longer than before").to_vec();
     known[SIZE].copy_from_slice(&again[SIZE]);

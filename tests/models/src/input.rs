@@ -1,7 +1,7 @@
-/// Takes operations and their arguments from bytes. It never fails: what is missing is zero.
+/// Reads operations and their arguments from bytes. It never fails: missing bytes are zero.
 ///
-/// What bytes mean here does not change with the version of any library, so a corpus of operation
-/// lists can be written by hand and keeps its meaning.
+/// The encoding does not depend on any library's version, so a corpus of operations can be written
+/// by hand and stays valid.
 #[derive(Clone, Debug)]
 pub struct Input<'a> {
     rest: &'a [u8],
@@ -30,7 +30,7 @@ impl<'a> Input<'a> {
         usize::from(self.byte()) % n.max(1)
     }
 
-    /// Whether a byte says so: one in `n` does.
+    /// Returns `true` for one in `n` byte values.
     pub fn one_in(&mut self, n: usize) -> bool {
         self.below(n) == n - 1
     }
@@ -45,7 +45,7 @@ impl<'a> Input<'a> {
         u32::from_le_bytes(self.array())
     }
 
-    /// A length in one byte, and as many bytes, or as many as there are.
+    /// A one-byte length, and then up to that many bytes.
     pub fn bytes(&mut self) -> &'a [u8] {
         let len = self.byte().into();
         self.take(len)

@@ -1,6 +1,6 @@
 //! The messages of quorum, cmap and cfg.
 //!
-//! The first byte of an input says on which channel a message is; the rest is the message.
+//! The first byte of an input selects the channel, and the rest is the message.
 
 use std::hint::black_box;
 
@@ -10,7 +10,7 @@ use quorate_codec::{cfg, cmap, quorum};
 
 use crate::{Memory, Target, expect};
 
-/// What the first byte of an input says, modulo their number.
+/// The channels. The first byte of an input is taken modulo their count.
 pub mod channel {
     /// A request.
     pub const REQUEST: u8 = 0;
@@ -18,7 +18,7 @@ pub mod channel {
     pub const RESPONSE: u8 = 1;
     /// An event.
     pub const EVENT: u8 = 2;
-    /// How many there are.
+    /// The number of channels.
     pub const COUNT: u8 = 3;
 }
 
@@ -46,7 +46,7 @@ pub const CFG: Target = Target {
     memory: MEMORY,
 };
 
-/// A message, what it is encoded to again, and what is allocated for the longest error response.
+/// Covers a message, its new encoding, and the allocation for the longest error response.
 const MEMORY: Memory = Memory { per_byte: 4, beside: 24 * 1024 };
 
 /// Decodes a message of a channel, and encodes it again.
@@ -62,7 +62,7 @@ fn decode(bytes: &[u8], again: Again) {
     drop(black_box(again(channel, message)));
 }
 
-/// What is encoded again is decoded to the same.
+/// Checks that a decoded message round-trips.
 fn check(bytes: &[u8], again: Again) {
     let (channel, message) = split(bytes);
     let first = match again(channel, message) {
@@ -90,7 +90,7 @@ macro_rules! again {
                     let response = $service::Response::decode(bytes)?;
                     encoded(|out| match response.result {
                         Ok(reply) => reply.encode(out),
-                        // Its body is not looked at and not written again.
+                        // The body of an error is ignored, and not encoded again.
                         Err(error) => $service::Reply::encode_error(response.id, error, out),
                     })
                 }

@@ -1,37 +1,37 @@
-/// One thing to fuzz.
+/// A fuzz target.
 #[derive(Clone, Copy, Debug)]
 pub struct Target {
     /// Its name: that of its binary in `fuzz/fuzz_targets` and of its directory in `fuzz/corpus`.
     pub name: &'static str,
-    /// Panics if something that always has to hold does not hold for these bytes.
+    /// Panics if the input violates an invariant.
     pub check: fn(&[u8]),
-    /// Does with these bytes what is done with those of a peer, and drops what comes of it; or all
-    /// there is to do, where that needs no more memory than the model of a session.
+    /// Decodes the input as a peer's bytes, and drops the result. A session model runs in full
+    /// here, since that needs no more memory.
     pub decode: fn(&[u8]),
-    /// How much memory that may take.
+    /// The memory limit of `decode`.
     pub memory: Memory,
 }
 
-/// Memory that is in use at a time, at most.
+/// A limit on peak memory.
 #[derive(Clone, Copy, Debug)]
 pub struct Memory {
     /// Bytes for each byte of the input.
     pub per_byte: u64,
-    /// Bytes whatever the input.
+    /// Bytes regardless of the input.
     pub beside: u64,
 }
 
-/// Memory that was in use.
+/// Measured memory use.
 #[derive(Clone, Copy, Debug)]
 pub struct Allocated {
-    /// Bytes at a time, at most.
+    /// The peak, in bytes.
     pub most: u64,
-    /// Bytes that were not given back.
+    /// The bytes that were not freed.
     pub left: i64,
 }
 
 impl Target {
-    /// Checks everything for `bytes`; `measure` runs what it is given and says what that allocated.
+    /// Runs all checks on `bytes`. `measure` runs a closure, and returns what it allocated.
     ///
     /// # Panics
     ///

@@ -12,9 +12,9 @@ use quorate_codec::confd_ha::{
     ErrorCode, EventMask, HaEvent, Notification, Refusal, Reply, Subscription, SyncAnswer,
 };
 
-/// A subscription, its answer, notifications in pieces, silence, and the end of the connection,
-/// against a model. The first bytes say what is subscribed to and how long a silence may be; then
-/// each operation is a byte and its arguments.
+/// Checks an event session against a model: the subscription and its reply, fragmented
+/// notifications, silence and EOF. The first bytes select the subscription and the silence timeout.
+/// Each operation is then a byte and its arguments.
 pub const EVENT_SESSION: Target = Target {
     name: "confd_event_session",
     check: |_| {},
@@ -22,25 +22,25 @@ pub const EVENT_SESSION: Target = Target {
     memory: Memory { per_byte: 256, beside: 64 * 1024 },
 };
 
-/// What the first byte of an operation says, modulo their number.
+/// The opcodes. The first byte of an operation is taken modulo their count.
 pub mod operation {
     /// The daemon answers the subscription: 0 accepts, 1 refuses.
     pub const REPLY: u8 = 0;
     /// The daemon sends a notification, of a kind.
     pub const NOTIFY: u8 = 1;
-    /// The daemon sends bytes: their number, and they.
+    /// The daemon sends raw bytes. Arguments: the length and the bytes.
     pub const SEND: u8 = 2;
-    /// Some of what the daemon has sent arrives: how many bytes.
+    /// Delivers some of the bytes in flight. Argument: how many.
     pub const DELIVER: u8 = 3;
-    /// All that the daemon has sent arrives.
+    /// Delivers all bytes in flight.
     pub const DELIVER_ALL: u8 = 4;
     /// Hundredths of a second pass.
     pub const ADVANCE: u8 = 5;
-    /// The client looks what has happened.
+    /// The client polls the session.
     pub const POLL: u8 = 6;
     /// The daemon closes the connection.
     pub const EOF: u8 = 7;
-    /// How many there are.
+    /// The number of opcodes.
     pub const COUNT: u8 = 8;
 }
 
@@ -52,7 +52,7 @@ fn run(bytes: &[u8]) {
     }
 }
 
-/// A session, its daemon, and what is known of both without asking either.
+/// A session, its daemon, and the model of both.
 struct World {
     session: EventSession,
     received: BytesMut,
@@ -60,11 +60,11 @@ struct World {
     wire: Wire,
     state: State,
     silence: Option<Duration>,
-    /// When bytes last arrived, as the session was told.
+    /// The last arrival time that was reported to the session.
     heard: Instant,
-    /// Bytes were delivered at this time, and not looked at since.
+    /// When bytes were delivered that have not been polled yet.
     delivered: Option<Instant>,
-    /// When silence is worth the next report.
+    /// When the next report of silence is due.
     report_at: Option<Instant>,
     notifications: i32,
 }
@@ -163,8 +163,7 @@ impl World {
         }
     }
 
-    /// The client decodes, says when that arrived, and, if it was nothing, looks how long it has
-    /// been silent.
+    /// Decodes, and reports the arrival time. Without a complete frame, checks for silence.
     fn poll(&mut self) {
         let got = self.session.decode(&mut self.received);
         let when = self.delivered.unwrap_or(self.now);
@@ -224,7 +223,7 @@ impl World {
         self.state = State::Closed(closed);
     }
 
-    /// The connection ends: what has arrived is read first.
+    /// Ends the connection, after reading what has arrived.
     fn eof(&mut self) {
         while !matches!(self.state, State::Closed(_)) {
             let before = self.received.len();
@@ -247,7 +246,7 @@ impl World {
     }
 }
 
-/// Why a session is over, from what it says of it.
+/// Extracts the reason for the close from a session's error.
 fn reason<T: std::fmt::Debug>(result: Result<T, SessionError>) -> Closed {
     match result {
         Err(SessionError::Closed(closed)) => closed,

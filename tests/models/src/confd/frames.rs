@@ -7,8 +7,8 @@ use crate::{Input, Memory, Target, expect};
 use quorate_codec::confd_ha::frame::{FrameCodec, FrameError};
 use quorate_codec::limits::MAX_FRAME;
 
-/// A stream of frames that arrives in pieces: the first byte says of which sizes, the others are
-/// the stream.
+/// Decodes a fragmented stream of frames. The first byte selects the fragment sizes, and the rest
+/// is the stream.
 pub const FRAMES: Target = Target {
     name: "confd_frames",
     check,
@@ -24,7 +24,7 @@ pub const FRAMES: Target = Target {
             }
         }
     },
-    // A buffer that is moved into one twice as large is there twice for a moment.
+    // While a buffer doubles, the old and the new allocation both exist.
     memory: Memory { per_byte: 4, beside: 4 * 4096 },
 };
 
@@ -82,7 +82,7 @@ enum Outcome {
     TooLong,
 }
 
-/// The frames of a whole stream, found the simple way.
+/// Splits a whole stream into frames, as the reference implementation.
 fn split(mut stream: &[u8]) -> (Vec<&[u8]>, Outcome) {
     let mut frames = Vec::new();
     while let Some((prefix, rest)) = stream.split_first_chunk::<4>() {
@@ -107,7 +107,7 @@ impl Pieces {
         Self { state: seed.into() }
     }
 
-    /// Takes the next piece: all there is, a few bytes, or some thousand.
+    /// Takes the next piece: everything, a few bytes, or a few thousand.
     fn next_of<'a>(&mut self, rest: &mut &'a [u8]) -> &'a [u8] {
         let size = match self.state % 4 {
             0 => rest.len(),

@@ -12,8 +12,8 @@ use quorate_codec::confd_ha::{
     StatusReply, Wait,
 };
 
-/// Orders, answers in pieces, wrong answers, deadlines, and the end of the connection, against a
-/// model. Each operation is a byte and its arguments.
+/// Checks an HA session against a model: orders, fragmented and wrong replies, deadlines and EOF.
+/// Each operation is a byte and its arguments.
 pub const HA_SESSION: Target = Target {
     name: "confd_ha_session",
     check: |_| {},
@@ -21,27 +21,27 @@ pub const HA_SESSION: Target = Target {
     memory: Memory { per_byte: 256, beside: 64 * 1024 },
 };
 
-/// What the first byte of an operation says, modulo their number.
+/// The opcodes. The first byte of an operation is taken modulo their count.
 pub mod operation {
     /// An order: its kind, and a byte that is not used.
     pub const ORDER: u8 = 0;
-    /// The daemon answers what it was asked, in a style.
+    /// The daemon replies to the pending order. Argument: the style of the reply.
     pub const ANSWER: u8 = 1;
-    /// The daemon sends bytes: their number, and they.
+    /// The daemon sends raw bytes. Arguments: the length and the bytes.
     pub const SEND: u8 = 2;
-    /// Some of what the daemon has sent arrives: how many bytes.
+    /// Delivers some of the bytes in flight. Argument: how many.
     pub const DELIVER: u8 = 3;
-    /// All that the daemon has sent arrives.
+    /// Delivers all bytes in flight.
     pub const DELIVER_ALL: u8 = 4;
     /// A byte that is not used.
     pub const ADVANCE: u8 = 5;
-    /// The client looks for the answer.
+    /// The client polls for the reply.
     pub const POLL: u8 = 6;
     /// The daemon closes the connection.
     pub const EOF: u8 = 7;
     /// The client gives up waiting, which the session does not notice.
     pub const ABANDON: u8 = 8;
-    /// How many there are.
+    /// The number of opcodes.
     pub const COUNT: u8 = 9;
 }
 
@@ -53,7 +53,7 @@ fn run(bytes: &[u8]) {
     }
 }
 
-/// A session, its daemon, and what is known of both without asking either.
+/// A session, its daemon, and the model of both.
 struct World {
     session: HaSession,
     received: BytesMut,
@@ -65,7 +65,7 @@ struct World {
     honest: bool,
 }
 
-/// What the session has to be in.
+/// The expected state of the session.
 #[derive(Clone, Debug)]
 enum State {
     Ready,
@@ -106,7 +106,7 @@ impl World {
             operation::ADVANCE => drop(input.byte()),
             operation::POLL => self.poll(),
             operation::EOF => self.eof(),
-            // An order cannot be cancelled: its answer stays owed.
+            // An order cannot be cancelled, so its reply is still pending.
             _ => {}
         }
         let closed = match &self.state {
@@ -118,7 +118,7 @@ impl World {
         assert_eq!(self.session.owes_answer(), waiting);
     }
 
-    /// The client looks whether something has arrived, and then sends an order.
+    /// Polls the session if it is idle, and then sends an order.
     fn order(&mut self, kind: u8) {
         if matches!(self.state, State::Ready) {
             self.poll();
@@ -146,8 +146,8 @@ impl World {
         }
     }
 
-    /// The daemon answers the order it was given, in one of several ways; if it has answered it
-    /// already, or owes nothing, that is not honest.
+    /// Sends the daemon's reply in one of several styles. A second or unsolicited reply violates
+    /// the protocol.
     fn answer(&mut self, style: u8) {
         let asked = match &self.state {
             State::Waiting { answer, sent: None, .. } => *answer,
@@ -243,7 +243,7 @@ impl World {
         self.state = State::Closed(closed);
     }
 
-    /// The connection ends: what has arrived is read first.
+    /// Ends the connection, after reading what has arrived.
     fn eof(&mut self) {
         while matches!(self.state, State::Waiting { .. }) {
             let before = self.received.len();
@@ -268,7 +268,7 @@ impl World {
     }
 }
 
-/// Why a session is over, from what it says of it.
+/// Extracts the reason for the close from a session's error.
 fn reason<T: std::fmt::Debug>(result: Result<T, SessionError>) -> Closed {
     match result {
         Err(SessionError::Closed(closed)) => closed,

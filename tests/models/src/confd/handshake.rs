@@ -11,8 +11,8 @@ use quorate_codec::confd_ha::handshake::{
 use quorate_codec::confd_ha::session::{Handshake, HandshakeError, HandshakeFailure, Progress};
 use quorate_codec::limits::MAX_SECRET;
 
-/// The bytes as each message of a handshake, as a secret file, and, behind a first byte that says
-/// which check is wanted and of which sizes the pieces are, as all that a daemon sends.
+/// Decodes the input as each handshake message, as a secret file, and as a daemon's whole stream.
+/// For the stream, the first byte selects the access check and the fragment size.
 pub const HANDSHAKE: Target = Target {
     name: "confd_handshake",
     check,
@@ -44,7 +44,7 @@ fn check(bytes: &[u8]) {
     assert_eq!(shake(access, stream, piece), whole);
 }
 
-/// Each message is written with the bytes it was read from.
+/// Checks that each message encodes to the bytes that it was decoded from.
 fn check_messages(bytes: &[u8]) {
     let mut again = BytesMut::new();
     match HandshakeRequest::decode(bytes) {
@@ -68,7 +68,7 @@ fn check_messages(bytes: &[u8]) {
     }
 }
 
-/// How a handshake went.
+/// The outcome of a handshake.
 #[derive(Debug, PartialEq)]
 struct Shaken {
     challenges: Vec<AccessChallenge>,
@@ -77,7 +77,7 @@ struct Shaken {
     taken: Option<usize>,
 }
 
-/// Has a client read `stream` in pieces of at most `size`.
+/// Feeds `stream` to a client in pieces of at most `size` bytes.
 fn shake(access: Option<AccessCheck>, stream: &[u8], size: usize) -> Shaken {
     let mut handshake = Handshake::new();
     let request = HandshakeRequest {
@@ -130,7 +130,7 @@ fn shake(access: Option<AccessCheck>, stream: &[u8], size: usize) -> Shaken {
     shaken
 }
 
-/// An answer of the challenge's version; which digest it holds does not matter.
+/// Returns a response in the challenge's version, with an arbitrary digest.
 fn answer(challenge: AccessChallenge) -> AccessResponse {
     match challenge {
         AccessChallenge::Md5(bytes) => AccessResponse::Md5(bytes),

@@ -10,7 +10,7 @@ use quorate_codec::confd_ha::frame::FrameCodec;
 use quorate_codec::confd_ha::term::{Dialect, TermReader, VersionByte};
 use quorate_codec::confd_ha::{Notification, Order, Reply, StatusReply, Subscription, SyncAnswer};
 
-/// The content of a frame, taken for each of the messages there are.
+/// Decodes the content of a frame as each type of message.
 pub const MESSAGES: Target = Target {
     name: "confd_messages",
     check,
@@ -49,7 +49,7 @@ fn check(frame: &[u8]) {
     check_message(frame, SyncAnswer::decode, SyncAnswer::encode);
 }
 
-/// A message is one term, whatever follows; and it is the same when it is written and read again.
+/// Checks that a message is one term, ignoring trailing bytes, and that it round-trips.
 fn check_message<M: Debug + PartialEq>(
     frame: &Bytes,
     decode: impl Fn(&Bytes) -> Result<M, DecodeError>,

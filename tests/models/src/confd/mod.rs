@@ -19,7 +19,7 @@ pub use node_ids::NODE_IDS;
 pub use read_only::READ_ONLY;
 pub use terms::TERMS;
 
-/// The operations of the models of sessions, for lists of them.
+/// The opcodes of the session models, for writing inputs.
 pub mod operations {
     pub use super::events::operation as event_session;
     pub use super::ha::operation as ha_session;

@@ -35,7 +35,7 @@ fn check(bytes: &[u8]) {
     check_part(bytes, Node::read, Node::write);
 }
 
-/// What is read is one term, and is the same when it is written and read again.
+/// Checks that the decoded value is one term, and that it round-trips.
 fn check_part<T: Debug + PartialEq>(
     bytes: &Bytes,
     read: impl Fn(&mut TermReader<'_>, usize) -> Result<T, DecodeError>,

@@ -1,4 +1,4 @@
-//! Terms: the tree, the raw bytes, and passing over them.
+//! Decoding terms as a tree or as raw bytes, and skipping them.
 
 use std::hint::black_box;
 
@@ -19,7 +19,7 @@ pub const TERMS: Target = Target {
     memory: Memory { per_byte: 96, beside: 512 },
 };
 
-/// What a term starts with, unless it is bare.
+/// The first byte of a term, unless it is bare.
 const VERSION: u8 = 131;
 
 fn check(frame: &[u8]) {

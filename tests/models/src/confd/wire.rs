@@ -10,23 +10,23 @@ use quorate_codec::limits::MAX_FRAME;
 pub(super) struct Wire {
     /// Sent and not delivered.
     under_way: VecDeque<u8>,
-    /// Delivered, and not in a frame that was taken.
+    /// Delivered, and not yet consumed as a frame.
     delivered: Vec<u8>,
 }
 
-/// What stands at the start of what was delivered.
+/// What the delivered bytes start with.
 #[derive(Debug)]
 pub(super) enum Next {
-    /// Not all of a frame.
+    /// An incomplete frame.
     Incomplete,
-    /// A frame no session takes.
+    /// A frame that exceeds the size limit.
     TooLong,
     /// The content of a frame.
     Frame(Bytes),
 }
 
 impl Wire {
-    /// The daemon sends.
+    /// Queues bytes from the daemon.
     pub(super) fn send(&mut self, bytes: &[u8]) {
         self.under_way.extend(bytes);
     }
@@ -40,12 +40,12 @@ impl Wire {
         len
     }
 
-    /// Whether every byte that was delivered is part of a frame that was taken.
+    /// Whether all delivered bytes have been consumed as frames.
     pub(super) fn is_silent(&self) -> bool {
         self.delivered.is_empty()
     }
 
-    /// Takes the next frame, found the simple way.
+    /// Takes the next frame, as the reference implementation.
     pub(super) fn next_frame(&mut self) -> Next {
         let Some((prefix, rest)) = self.delivered.split_first_chunk::<4>() else {
             return Next::Incomplete;
@@ -61,7 +61,7 @@ impl Wire {
         Next::Frame(frame)
     }
 
-    /// Why a session is over if the connection ends now, between two frames or inside one.
+    /// Returns the reason for the close if the connection ended now, between frames or within one.
     pub(super) fn end(&self) -> Closed {
         if self.is_silent() { Closed::Eof } else { Closed::EofInFrame }
     }

@@ -6,10 +6,10 @@ use quorate_codec::cpg::{Address, Assembler, Bounds, Dropped, FragmentType, Part
 
 use crate::{Input, Memory, Target};
 
-/// The first byte of an operation, and what follows it.
+/// The opcodes and their arguments.
 pub mod operation {
-    /// A process: the first part of a message, its total length in two bytes, the part's length, the
-    /// part.
+    /// The first part of a message. Arguments: the process, the total length in two bytes, the
+    /// part's length and the part.
     pub const FIRST: u8 = 0;
     /// As [`FIRST`]: a part in the middle.
     pub const CONTINUED: u8 = 1;
@@ -17,7 +17,7 @@ pub mod operation {
     pub const LAST: u8 = 2;
     /// As [`FIRST`]: a part of an unknown kind.
     pub const STRANGE: u8 = 3;
-    /// A process: it leaves.
+    /// A process leaves. Argument: the process.
     pub const LEFT: u8 = 4;
 }
 
@@ -25,7 +25,7 @@ const PROCESSES: usize = 5;
 
 const BOUNDS: Bounds = Bounds { message: 600, assemblies: 3, memory: 1000 };
 
-/// The assembler beside one that keeps all parts and looks at them at the end.
+/// Checks the assembler against a model that keeps all parts and joins them at the end.
 pub const ASSEMBLER: Target = Target {
     name: "cpg_assembler",
     check: run,
@@ -34,7 +34,7 @@ pub const ASSEMBLER: Target = Target {
     memory: Memory { per_byte: 4, beside: 16 * 1024 },
 };
 
-/// A message that is under way.
+/// A partly received message.
 struct Parts {
     total: usize,
     parts: Vec<Bytes>,
@@ -42,17 +42,17 @@ struct Parts {
     last: usize,
 }
 
-/// What is known of processes.
+/// The model's state for all processes.
 #[derive(Default)]
 struct Model {
     messages: BTreeMap<Address, Parts>,
-    /// Whose messages had to make room.
+    /// The processes whose messages were evicted.
     forgotten: BTreeSet<Address>,
     now: usize,
 }
 
 impl Model {
-    /// How many bytes have come.
+    /// Returns the number of buffered bytes.
     fn held(&self) -> usize {
         self.messages.values().flat_map(|parts| &parts.parts).map(Bytes::len).sum()
     }

@@ -7,7 +7,7 @@ use quorate_codec::cpg::{Event, Request, Response};
 
 use crate::{Memory, Target, expect};
 
-/// The first byte of an input: where the message, which is the rest, goes.
+/// The first byte of an input, which selects the channel. The rest is the message.
 pub mod channel {
     /// To the daemon.
     pub const REQUEST: u8 = 0;

@@ -9,8 +9,8 @@ use quorate_codec::limits::PATH_LEN;
 use quorate_codec::qb::auth::{AUTH_RESPONSE_LEN, AuthRequest, AuthResponse};
 use quorate_codec::qb::errno;
 
-/// Requests and responses. A response is long and mostly zeros, so the input is also taken for a
-/// short form of one: its first 40 bytes, and its three paths, each with its length in two bytes.
+/// Decodes requests and responses. A response is long and mostly zeros, so the input is also read
+/// as a short form: its first 40 bytes, and its three paths, each with a two-byte length.
 pub const SETUP: Target = Target {
     name: "qb_setup",
     check,
@@ -60,8 +60,8 @@ fn check_response(bytes: &[u8]) {
     assert_eq!(AuthResponse::decode(&again), Ok(response));
 }
 
-/// A response from its first 40 bytes and its three paths, each with its length in two bytes. What
-/// is missing of a path is slashes, so that a path of any length is short.
+/// Expands the short form of a response. Truncated paths are padded with slashes, so that a short
+/// input can give a path of any length.
 fn expand(short: &[u8]) -> Vec<u8> {
     let mut input = Input::new(short);
     let mut bytes = input.array::<40>().to_vec();

@@ -34,7 +34,7 @@ pub(super) struct Process<A> {
     pub(super) protocol: Protocol,
     pub(super) app: A,
     pub(super) link: Link,
-    /// Since when it is stopped, as by SIGSTOP.
+    /// When it was stopped, as by SIGSTOP.
     pub(super) stopped: Option<Instant>,
     inbox: VecDeque<Input>,
     /// How many lost connections it has yet to notice. Its frames go nowhere meanwhile.
@@ -85,7 +85,7 @@ pub(super) struct Bus<A: App> {
     pub(super) now: Instant,
     pub(super) world: A::World,
     pub(super) processes: Vec<Process<A>>,
-    /// Of node 1 and up.
+    /// Index 0 is node 1.
     pub(super) daemons: Vec<Daemon>,
     /// How many of a thousand frames each other node loses.
     pub(super) loss: u32,
@@ -134,7 +134,7 @@ impl<A: App> Bus<A> {
         }
     }
 
-    /// The process loses its connection, and lives on.
+    /// Disconnects a process without killing it.
     pub(super) fn disconnect(&mut self, process: usize) {
         let process = &mut self.processes[process];
         if let Link::Joined(_) = process.link {

@@ -32,9 +32,9 @@ pub type Outcome = Result<(u64, usize), SubmitError>;
 pub struct Call {
     /// What was asked.
     pub operation: Operation,
-    /// When.
+    /// When it was invoked.
     pub invoked: u64,
-    /// When it returned, and what. `None` if its process died first.
+    /// When it returned, and its outcome. `None` if its process died first.
     pub returned: Option<(u64, Outcome)>,
 }
 

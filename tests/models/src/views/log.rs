@@ -15,7 +15,7 @@ use fastrand::Rng;
 
 use super::bus::{App, Bus, Link, index};
 
-/// What a schedule has come across.
+/// The cases that a schedule has reached.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Coverage {
     /// Two members of a view got different messages at one position, beyond the stable ones.

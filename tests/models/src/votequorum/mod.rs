@@ -1,4 +1,4 @@
-//! votequorum's messages, and the state they tell.
+//! votequorum's messages, and the state that they report.
 
 mod notifications;
 mod requests;

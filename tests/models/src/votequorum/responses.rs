@@ -24,7 +24,7 @@ fn check(bytes: &[u8]) {
             reply.encode(&mut again);
             expect::only_padding_differs(bytes, &again);
         }
-        // Its body is not looked at and not written again.
+        // The body of an error is ignored, and not encoded again.
         Err(error) => Reply::encode_error(response.id, *error, &mut again),
     }
     assert_eq!(Response::decode(&again), Ok(response));

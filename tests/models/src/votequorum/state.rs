@@ -10,7 +10,7 @@ use quorate_codec::votequorum::{
 
 use crate::{Input, Memory, Target};
 
-/// Replies and notifications, as a session decodes them, and the state that notifications tell.
+/// Checks how a session decodes replies and notifications, and the state that it derives from them.
 pub const STATE: Target = Target {
     name: "votequorum_state",
     check,
@@ -27,7 +27,7 @@ pub const STATE: Target = Target {
     memory: Memory { per_byte: 64, beside: 4096 },
 };
 
-/// What the first byte of an operation says, modulo their number.
+/// The opcodes. The first byte of an operation is taken modulo their count.
 pub mod operation {
     /// The membership has changed: its sequence number in two bytes, its nodes.
     pub const NODELIST: u8 = 0;
@@ -39,11 +39,11 @@ pub mod operation {
     pub const EVENT: u8 = 3;
     /// A message of the response channel: its length in two bytes, and its bytes.
     pub const RESPONSE: u8 = 4;
-    /// How many there are.
+    /// The number of opcodes.
     pub const COUNT: u8 = 5;
 }
 
-/// Does the next operation; returns the notification, if it is one.
+/// Runs the next operation, and returns its notification, if any.
 fn next(input: &mut Input<'_>) -> Option<Event> {
     let context = 7;
     Some(match input.byte() % operation::COUNT {
@@ -70,7 +70,7 @@ fn next(input: &mut Input<'_>) -> Option<Event> {
     })
 }
 
-/// A length in two bytes, and as many bytes, or as many as there are.
+/// Reads a two-byte length, and then up to that many bytes.
 fn message<'a>(input: &mut Input<'a>) -> &'a [u8] {
     let len = input.u16().into();
     input.take(len)
@@ -80,7 +80,7 @@ fn nodes(input: &mut Input<'_>) -> impl Iterator<Item = NodeId> {
     input.bytes().iter().map(|&id| NodeId::new(id.into()))
 }
 
-/// A session and a caller of the codec read the same notification.
+/// Checks that a session and the codec decode the same notification.
 fn event(bytes: &[u8]) -> Option<Event> {
     let event = Votequorum::decode_event(&mut BytesMut::from(bytes));
     assert_eq!(event, Event::decode(bytes));
@@ -93,7 +93,7 @@ fn event(bytes: &[u8]) -> Option<Event> {
     Some(event)
 }
 
-/// A session and a caller of the codec read the same reply.
+/// Checks that a session and the codec decode the same reply.
 fn reply(bytes: &[u8]) {
     match Response::decode(bytes) {
         Ok(Response { id, result: Ok(reply) }) => {
@@ -130,7 +130,8 @@ fn check(bytes: &[u8]) {
     assert!(replayed.iter().all(|event| told.contains(event)), "nothing is made up");
 }
 
-/// The last of each kind stands; a membership is being formed until its quorum is told.
+/// Checks that the view has the last event of each kind. A membership is forming until its quorum
+/// arrives.
 fn is_what_was_told(view: &StateView, told: &[Event]) {
     let decided = told.iter().rposition(|event| matches!(event, Event::Quorum(_)));
     let (before, after) = told.split_at(decided.map_or(0, |index| index + 1));

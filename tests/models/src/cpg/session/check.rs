@@ -1,4 +1,4 @@
-//! What has to hold: always, in calm, and in the end.
+//! The invariants: after each operation, when the session is idle, and at the end.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use super::world::{Waiting, What, World};
 const PAUSE: Duration = Duration::from_millis(20);
 
 impl World {
-    /// What has to hold after every operation.
+    /// Checks the invariants that hold after every operation.
     pub(super) fn check(&mut self) {
         let mut leaves = false;
         while let Some(output) = self.session.poll_output() {
@@ -38,7 +38,7 @@ impl World {
             assert!(is_over, "a reader has gone, or was too slow");
             return self.lose(LossReason::Disconnected);
         }
-        // A call that was given up can have been announced before.
+        // A cancelled call may already have been reported as complete.
         self.completed.clear();
         drop(self.session.garbage());
         let owed = self.daemon.as_ref().map_or(0, Daemon::owed);
@@ -113,7 +113,7 @@ impl World {
         }
     }
 
-    /// Time goes by.
+    /// Advances the clock.
     pub(super) fn pass(&mut self, milliseconds: u64) {
         self.now += Duration::from_millis(milliseconds);
         self.session.handle_timeout(self.now);
@@ -125,7 +125,7 @@ impl World {
         assert!(self.session.poll_timeout().is_none_or(|at| at > now), "nothing is due any more");
     }
 
-    /// The connection is lost: the membership is over, and the next one has a session of its own.
+    /// Drops the connection. This ends the membership, and the next one gets a new session.
     pub(super) fn lose(&mut self, reason: LossReason) {
         if self.daemon.is_none() {
             return;
@@ -134,7 +134,7 @@ impl World {
         self.set_stopped(false);
         self.session.connection_lost(reason);
         self.session.close();
-        // What was delivered is known still.
+        // Collect the outcomes of the calls that the loss has ended.
         self.check();
         assert!(self.calls.is_empty(), "every call is over: {:?}", self.calls);
         if self.member.is_some() {
@@ -150,7 +150,7 @@ impl World {
         drop(daemon);
     }
 
-    /// Everything ends by itself, if the daemon is honest.
+    /// Runs until the session is idle, which it must become if the daemon follows the protocol.
     pub(super) fn settle(&mut self) {
         self.set_stopped(false);
         for _ in 0..10_000 {
@@ -170,7 +170,7 @@ impl World {
             }
             self.pass(1);
         }
-        // Not the session: it holds long messages.
+        // Do not print the session, which holds long messages.
         panic!("it never ends: {} requests are under way", self.session.under_way());
     }
 }

@@ -26,13 +26,13 @@ pub(super) struct Daemon {
     phase: Phase,
     others: BTreeSet<Address>,
     views: u64,
-    /// [`views`](Self::views) when the message began of which parts come.
+    /// The value of [`views`](Self::views) at the first part of the current message.
     began: u64,
-    /// The message of which parts have come, and how much of it.
+    /// The message that is being received in parts, and its length so far.
     parts: Option<(u64, usize)>,
     /// The messages of this process in the order in which all members get them.
     pub(super) delivered: Vec<u64>,
-    /// Whether the client can rely on what it is told.
+    /// Whether the daemon has followed the protocol.
     pub(super) is_honest: bool,
 }
 
@@ -50,7 +50,7 @@ pub(super) enum Asked {
     Mcast(u64),
     /// A part of one.
     Part { number: u64, kind: FragmentType, len: usize, total: usize },
-    /// What is no message.
+    /// Any other request.
     Other(RequestId),
 }
 
@@ -58,7 +58,7 @@ pub(super) enum Asked {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Mood {
     Willing,
-    /// "Try again", before the daemon looks at it.
+    /// With "try again", without processing the request.
     Busy,
 }
 
@@ -78,7 +78,7 @@ impl Daemon {
         }
     }
 
-    /// A request has come. It is well-formed.
+    /// Queues a request, and asserts that it is well-formed.
     pub(super) fn receive(&mut self, head: &[u8], body: &[u8]) -> Asked {
         let id = RequestId::from(i32::from_ne_bytes(word(head, 0).to_ne_bytes()));
         assert_eq!(word(head, 8) as usize, head.len() + body.len(), "the size of {id:?}");
@@ -91,7 +91,7 @@ impl Daemon {
             RequestId::PartialMcast => {
                 assert_eq!((head.len(), word(head, 40) as usize), (56, body.len()));
                 let (total, kind) = (word(head, 32) as usize, FragmentType::from(word(head, 48)));
-                // Every long message of the world has a last part of another length.
+                // The length of its last part identifies a long message.
                 let number = (total % MAX_PAYLOAD) as u64;
                 Asked::Part { number, kind, len: body.len(), total }
             }
@@ -233,7 +233,7 @@ impl Daemon {
         self.inbox.is_empty() && self.responses.is_empty() && self.events.is_empty()
     }
 
-    /// A response that this daemon did not mean was taken for the one that is owed next.
+    /// The client took an injected response for the next real one.
     pub(super) fn forget_owed(&mut self) {
         self.is_honest = false;
         if self.responses.pop_front().is_none() {
@@ -244,7 +244,7 @@ impl Daemon {
     }
 }
 
-/// A word of a message, which is long enough.
+/// Reads a word of a message, which must be long enough.
 pub(super) fn word(message: &[u8], at: usize) -> u32 {
     let bytes = message.get(at..at + 4).and_then(|bytes| bytes.try_into().ok());
     u32::from_ne_bytes(bytes.expect("the message is long enough"))

@@ -1,4 +1,4 @@
-//! The reader of a membership, beside a model of what it gets.
+//! The reader of a membership, and a model of the events that it receives.
 
 use std::collections::VecDeque;
 use std::time::Instant;
@@ -11,13 +11,13 @@ const BOUNDS: Bounds = Bounds { message: 200, assemblies: 2, memory: 300 };
 #[derive(Debug)]
 pub(super) struct Member {
     pub(super) id: ReaderId,
-    /// The call that waits until it is a member.
+    /// The pending join.
     pub(super) call: Option<Ticket>,
     pub(super) deadline: Option<Instant>,
     pub(super) readable: bool,
     pub(super) end: Option<End>,
-    /// Events that the session has taken in since the process joined, and that were not read; `None` if
-    /// the daemon had lied before: it may have sent them for a membership that it had refused.
+    /// The events since the join that have not been read. `None` if the daemon had already violated
+    /// the protocol, because it may then send events for a join that it refused.
     due: Option<VecDeque<Event>>,
     assembler: Assembler,
 }
@@ -33,7 +33,7 @@ impl Member {
         Self { id, call: Some(call), deadline, readable: false, end: None, due, assembler }
     }
 
-    /// The session has taken an event in. A member knows its group: a message does not say it again.
+    /// Records an event that the session has accepted. A member's messages omit the group name.
     pub(super) fn expects(&mut self, mut event: Event) {
         if let Event::Deliver(message) = &mut event {
             message.group.clear();
@@ -54,12 +54,12 @@ impl Member {
         }
     }
 
-    /// Whether it was told everything, unless it was too slow.
+    /// Whether it has read every event, or has overflowed.
     pub(super) fn is_up_to_date(&self) -> bool {
         self.due.as_ref().is_none_or(VecDeque::is_empty) || self.end == Some(End::Overflowed)
     }
 
-    /// What the session makes of the events is what the last of them says.
+    /// Checks that the session's view has the members of the last configuration change.
     pub(super) fn check_view(&self, view: &GroupView) {
         let last = self.due.iter().flatten().rev().find_map(|event| match event {
             Event::Confchg(confchg) => Some(&confchg.members),

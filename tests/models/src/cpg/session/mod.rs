@@ -1,6 +1,6 @@
-//! A model of the session of a member of a cpg group: a world of sends that are given up, time out
-//! and wait for flow control, a daemon that answers, interrupts and delivers as corosync does, or
-//! sends whatever the input says, and one reader with its assembler.
+//! A model of a cpg member's session. Sends are cancelled, time out and wait for flow control. The
+//! daemon replies, interrupts and delivers as corosync does, or sends arbitrary messages. One
+//! reader assembles what it receives.
 
 mod check;
 mod daemon;

@@ -1,44 +1,44 @@
-//! The first byte of an operation, and what follows it.
+//! The opcodes and their arguments.
 
-/// A length, a deadline: a message in one piece.
+/// Sends a message in one piece. Arguments: the length and a deadline.
 pub const SEND: u8 = 0;
-/// How many whole parts come before the last, a deadline: a message in parts.
+/// Sends a message in parts. Arguments: the number of full parts before the last, and a deadline.
 pub const SEND_LONG: u8 = 1;
-/// Which, a deadline: a call that is no message.
+/// Makes a call other than a send. Arguments: which, and a deadline.
 pub const CALL: u8 = 2;
-/// Which: a call is given up.
+/// Cancels a call. Argument: which.
 pub const ABANDON: u8 = 3;
-/// A capacity, a deadline: the process joins, if it has not.
+/// Joins the group, unless already joined. Arguments: a capacity and a deadline.
 pub const SUBSCRIBE: u8 = 4;
-/// The reader goes, and with it the membership.
+/// Drops the reader, which ends the membership.
 pub const UNSUBSCRIBE: u8 = 5;
-/// How many requests go out.
+/// Transmits requests. Argument: how many.
 pub const TRANSMIT: u8 = 6;
-/// A mood, and how many requests the daemon reads.
+/// The daemon serves requests. Arguments: a mood, and how many.
 pub const SERVE: u8 = 7;
-/// How many events are taken in, after all responses.
+/// Receives all responses, and then events. Argument: how many events.
 pub const TAKE_IN: u8 = 8;
-/// A process: it joins the group, or leaves it.
+/// Another process joins or leaves the group. Argument: the process.
 pub const VIEW: u8 = 9;
-/// A process, a payload: it sends a message.
+/// A process sends a message. Arguments: the process and a payload.
 pub const MESSAGE: u8 = 10;
-/// A process, a kind, a total length, a payload: it sends a part.
+/// A process sends a part. Arguments: the process, a kind, a total length and a payload.
 pub const PART: u8 = 11;
-/// Whether the daemon asks for flow control.
+/// Turns flow control on or off.
 pub const STOP: u8 = 12;
-/// How many milliseconds pass.
+/// Advances the clock. Argument: milliseconds.
 pub const PASS: u8 = 13;
-/// The connection is lost, for one value in four; or there is one, if there is none.
+/// Drops the connection, for one value in four. Connects if there is none.
 pub const LOSE: u8 = 14;
-/// An id, a body: the daemon sends this event.
+/// The daemon sends an arbitrary event. Arguments: an id and a body.
 pub const STRANGE_EVENT: u8 = 15;
-/// An id, an error, a body: the daemon sends this response.
+/// The daemon sends an arbitrary response. Arguments: an id, an error and a body.
 pub const STRANGE_RESPONSE: u8 = 16;
-/// A deadline: the process leaves.
+/// Leaves the group. Argument: a deadline.
 pub const LEAVE: u8 = 17;
-/// The reader takes what there is.
+/// The reader takes all pending items.
 pub const TAKE_ITEMS: u8 = 18;
-/// Everything that can happen by itself does.
+/// Runs one round of requests, responses and events.
 pub const TURN: u8 = 19;
 
 pub(super) const COUNT: u8 = 20;

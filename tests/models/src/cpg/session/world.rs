@@ -24,10 +24,10 @@ const LIMITS: Limits = Limits {
     largest_request: 1 << 20,
 };
 
-/// Most whole parts of a message.
+/// The maximum number of full parts in a message.
 const MOST_PARTS: usize = 3;
 
-/// What messages are made of. Long ones are told apart by their length.
+/// The content of all messages. Long ones are identified by their length.
 static BYTES: [u8; (MOST_PARTS + 1) * MAX_PAYLOAD] = [0; (MOST_PARTS + 1) * MAX_PAYLOAD];
 
 /// The cases that random inputs have to reach, by name.
@@ -38,7 +38,7 @@ pub const CASES: [&str; 4] = [
     "calls are pending during flow control",
 ];
 
-/// A session, and all that is around it.
+/// A session and its environment.
 #[derive(Debug)]
 pub(super) struct World {
     pub(super) session: Session<Cpg>,
@@ -51,21 +51,21 @@ pub(super) struct World {
     /// Calls that were completed and not taken.
     pub(super) completed: Vec<Ticket>,
     last_number: u64,
-    /// The last message that went out, or of which the first part did.
+    /// The last message that was transmitted, or whose first part was.
     last_sent: u64,
-    /// Messages of which something went out.
+    /// The messages that were transmitted, at least in part.
     pub(super) sent: BTreeSet<u64>,
-    /// Messages that were given up, or whose time is over.
+    /// The messages that were cancelled or timed out.
     pub(super) gone: BTreeSet<u64>,
-    /// The message between whose parts nothing may go.
+    /// The message that is being sent in parts. Nothing may be sent between them.
     pub(super) in_parts: Option<u64>,
     pub(super) stopped: bool,
     marks: Arc<Marks>,
-    /// What [`marks`](Self::marks) has to be.
+    /// The expected content of [`marks`](Self::marks).
     marked: Vec<u64>,
 }
 
-/// A call that was made and is not over.
+/// A pending call.
 #[derive(Debug)]
 pub(super) struct Waiting {
     pub(super) ticket: Ticket,
@@ -125,8 +125,8 @@ impl World {
         world
     }
 
-    /// Runs all operations there are, then sees to it that all ends well. Returns the [`CASES`]
-    /// that the operations have reached.
+    /// Runs all operations, and then checks that the session settles. Returns the [`CASES`] that
+    /// were reached.
     pub(super) fn run(mut self, mut input: Input<'_>) -> BTreeSet<&'static str> {
         let mut reached = BTreeSet::new();
         while !input.is_empty() {
@@ -252,7 +252,7 @@ impl World {
         }
     }
 
-    /// Nothing of a message may go out any more.
+    /// Records that no more of a message may be transmitted.
     pub(super) fn over(&mut self, what: What) {
         if let What::Message(number) | What::Parts(number) = what {
             self.gone.insert(number);
@@ -299,7 +299,7 @@ impl World {
         batch.into_iter().for_each(|item| member.told(item));
     }
 
-    /// Lets up to `most` requests go out.
+    /// Transmits up to `most` requests.
     pub(super) fn transmit(&mut self, most: usize) {
         for _ in 0..most {
             let mut asked = None;
@@ -349,7 +349,7 @@ impl World {
         assert!(!self.gone.contains(&number), "what was given up is not sent");
     }
 
-    /// Takes in all responses there are, and up to `most` events.
+    /// Receives all responses, and up to `most` events.
     pub(super) fn take_in(&mut self, most: usize) {
         let Some(daemon) = &mut self.daemon else { return };
         while let Some(mut response) = daemon.response() {
@@ -362,7 +362,7 @@ impl World {
         }
     }
 
-    /// Returns whether the session has taken the event in.
+    /// Returns whether the session accepted the event.
     fn event(&mut self, message: &[u8]) -> bool {
         let is_fine = self.session.handle_event(&mut message.into(), self.now).is_ok();
         if let Some(member) = self.member.as_mut().filter(|_| is_fine) {
@@ -417,7 +417,7 @@ fn process(input: &mut Input<'_>) -> Address {
     Address::new(NodeId::new(2), u32::from(input.byte() % 4))
 }
 
-/// A message with a header that fits it.
+/// Builds a message with a valid header and an arbitrary body.
 fn strange(id: i32, error: CsError, body: &[u8]) -> BytesMut {
     let mut message = BytesMut::new();
     message.put_slice(&ResponseHeader { id, error }.to_bytes(RESPONSE_LEN + body.len()));

@@ -1,9 +1,8 @@
-//! Both sides of a ring, and a process that writes into it what it likes.
+//! Both sides of a ring, and a hostile process that writes to its memory.
 //!
-//! The reader and the writer are ours, the memory is everybody's. What either side has to do next
-//! follows from what stands in the memory and from what only that side knows; `Model` says what,
-//! from the description of the protocol alone. And a side touches nothing but what is its own to
-//! touch: that is seen by comparing the memory before and after.
+//! `Model` predicts each side's next step from the shared memory and that side's private state,
+//! using only the protocol's description. Comparing the memory before and after a step shows that
+//! each side writes only to its own fields.
 
 mod model;
 pub mod operation;
@@ -24,7 +23,7 @@ pub const RING: Target = Target {
     memory: Memory { per_byte: 1024, beside: 64 * 1024 },
 };
 
-/// A ring of libqb's smallest size, and some that are full, and wrap, sooner.
+/// libqb's smallest ring, and smaller ones that fill and wrap sooner.
 const SIZES: [RingSize; 4] =
     [RingSize::model(12), RingSize::model(33), RingSize::model(64), RingSize::model(1024)];
 
@@ -52,7 +51,7 @@ fn run(bytes: &[u8]) {
     }
 }
 
-/// Somebody else writes into the ring.
+/// Writes to the ring as the hostile process.
 fn scribble(ring: &HeapRing, model: &Model<'_>, hostile: u8, input: &mut Input<'_>) {
     match hostile {
         operation::WORD => store(ring, input.u16().into(), input.u32()),
@@ -67,7 +66,7 @@ fn scribble(ring: &HeapRing, model: &Model<'_>, hostile: u8, input: &mut Input<'
             ring.ref_count().store(input.u32(), Ordering::Relaxed);
             ring.flow_control().store(input.u32(), Ordering::Relaxed);
         }
-        // Something that looks like a message where the reader looks for one.
+        // Forge a message at the reader's position.
         _ => {
             let at = model.reader_at();
             store(ring, at, input.u16().into());
@@ -94,7 +93,7 @@ fn store(ring: &HeapRing, word: usize, value: u32) {
 }
 
 fn a_message(len: u8, seed: u8) -> Vec<u8> {
-    // Sometimes one that fills all of a ring that size.
+    // Some messages are long enough to fill a small ring.
     let len = if seed == u8::MAX { 16 * usize::from(len) } else { len.into() };
     (0..len).map(|index| seed.wrapping_add(u8::try_from(index % 256).unwrap_or(0))).collect()
 }

@@ -8,26 +8,26 @@ use qbipc::ring::{HeapRing, PushError, RingError, RingMemory, RingReader, RingWr
 const COMMITTED: u32 = 0xA1A1_A1A1;
 const DEAD: u32 = 0xD0D0_D0D0;
 
-/// What both sides have to do, said another way than they do it: numbers are wide enough not to
-/// overflow, words are copied one by one.
+/// An independent implementation of both sides. Its numbers are too wide to overflow, and it copies
+/// one word at a time.
 pub(super) struct Model<'a> {
     ring: &'a HeapRing,
     words: u64,
     max_len: u64,
-    /// Where the reader is, which it alone knows.
+    /// The reader's private position.
     read: u64,
     /// The tokens it has taken and not used.
     tokens: u64,
-    /// Where the writer is, which it alone knows.
+    /// The writer's private position.
     write: u64,
     staged: VecDeque<Vec<u8>>,
     visible: VecDeque<Vec<u8>>,
-    /// Whether the memory is what the two sides have made it.
+    /// The memory as the two sides last left it.
     expected: Memory,
     honest: bool,
 }
 
-/// Everything in a ring.
+/// A snapshot of a ring's memory.
 #[derive(Clone, Debug, Eq, PartialEq)]
 struct Memory {
     write_pt: u32,
@@ -123,7 +123,7 @@ impl<'a> Model<'a> {
         self.expect(memory);
     }
 
-    /// Whether there is room: for the message, its header, and one word more.
+    /// Checks that there is room for the message, its header and one more word.
     fn may_stage(&self, memory: &Memory, len: u64) -> Result<(), PushError> {
         if len > self.max_len {
             let most = u32::try_from(self.max_len).unwrap_or(u32::MAX);
@@ -180,7 +180,7 @@ impl<'a> Model<'a> {
         self.expect(memory);
     }
 
-    /// The message at the reader's place, if one can be there.
+    /// Returns the message at the reader's position, if it is valid.
     fn next_message(&self, memory: &Memory) -> Result<Vec<u8>, RingError> {
         let word = u32::try_from(self.read).unwrap_or(u32::MAX);
         let found = memory.word(self.read + 1);
@@ -210,14 +210,14 @@ impl<'a> Model<'a> {
         Err(RingError::Pointer { pointer, found, words })
     }
 
-    /// The memory as it is before an operation; whether somebody else wrote shows here.
+    /// Returns the memory before an operation, and detects writes by the hostile process.
     fn look(&mut self) -> Memory {
         let memory = Memory::of(self.ring);
         self.honest &= memory == self.expected;
         memory
     }
 
-    /// The memory after an operation.
+    /// Asserts the content of the memory after an operation.
     fn expect(&mut self, memory: Memory) {
         assert_eq!(Memory::of(self.ring), memory, "a side wrote where it must not");
         self.expected = memory;

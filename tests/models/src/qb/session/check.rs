@@ -1,4 +1,4 @@
-//! What has to hold: always, in calm, and in the end.
+//! The invariants: after each operation, when the session is idle, and at the end.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use super::world::{Call, GRACE, World, number_of};
 const PAUSE: Duration = Duration::from_millis(20);
 
 impl<V: Variant> World<V> {
-    /// What has to hold after every operation.
+    /// Checks the invariants that hold after every operation.
     pub(super) fn check(&mut self) {
         while let Some(output) = self.session.poll_output() {
             match output {
@@ -129,7 +129,7 @@ impl<V: Variant> World<V> {
         }
     }
 
-    /// Time goes by until all is calm.
+    /// Runs until the session is idle.
     pub(super) fn settle(&mut self) {
         if self.daemon.is_none() {
             self.connect();
@@ -160,7 +160,7 @@ impl<V: Variant> World<V> {
         panic!("it never ends: {:?}", self.session);
     }
 
-    /// What has to hold when nothing is under way.
+    /// Checks the invariants that hold when nothing is in flight.
     fn calm(&mut self) {
         assert!(self.calls.is_empty(), "every call is over: {:?}", self.calls);
         assert!(!self.session.is_silent(), "the daemon has answered all");
@@ -182,7 +182,7 @@ impl<V: Variant> World<V> {
         }
     }
 
-    /// Everybody goes; nothing is kept.
+    /// Drops all readers, and checks that nothing is leaked.
     pub(super) fn finish(&mut self) {
         while !self.readers.is_empty() {
             let how = u8::from(self.readers.len() % 2 == 0);

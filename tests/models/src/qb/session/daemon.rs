@@ -1,4 +1,4 @@
-//! A daemon that serves the made-up service on one connection, and checks what it is asked.
+//! A daemon that serves the test service on one connection, and checks the requests.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::marker::PhantomData;
@@ -12,24 +12,23 @@ use super::service::id;
 use super::variant::Variant;
 use super::wire::{self, RESPONSE};
 
-/// What the daemon's connections allow. Replies of the usual length fill the window by their number,
-/// large ones by their size.
+/// The limits of a connection. Ordinary replies fill the window by count, and large ones by size.
 pub const LIMITS: Limits = Limits {
     window: Window { requests: 4, reply_space: 400, first: Some(2) },
     largest_request: 200,
 };
 
-/// So many events find room in the channel.
+/// The capacity of the event channel.
 const RING: usize = 3;
 
 /// How a request is answered.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Mood {
-    /// As it should be.
+    /// Normally.
     Willing,
-    /// "Try again", before the daemon looks at it.
+    /// With "try again", without processing the request.
     Busy,
-    /// With an error, before the daemon looks at it.
+    /// With an error, without processing the request.
     Refusing,
     /// With "interrupted".
     Interrupting,
@@ -39,14 +38,14 @@ pub enum Mood {
 #[derive(Debug)]
 pub struct Daemon<V> {
     inbox: VecDeque<(i32, [u64; 2])>,
-    /// The replies it owes, by what they take at most; those in `responses` too.
+    /// The maximum size of each outstanding reply, including those in `responses`.
     owed: VecDeque<u32>,
     answered_any: bool,
     late: Option<u64>,
     responses: VecDeque<BytesMut>,
-    /// Events in the channel, and events that find no room in it.
+    /// The events in the channel, and those that wait for room.
     events: (VecDeque<BytesMut>, VecDeque<BytesMut>),
-    /// Subscriptions: instances by handles.
+    /// The instance of each subscription, by handle.
     tracks: BTreeMap<u64, u64>,
     last_handle: u64,
     variant: PhantomData<V>,
@@ -94,12 +93,12 @@ impl<V: Variant> Daemon<V> {
         (id, numbers)
     }
 
-    /// How many replies are owed, those on their way among them.
+    /// Returns the number of outstanding replies, including those in flight.
     pub fn owed(&self) -> usize {
         self.owed.len()
     }
 
-    /// Whether a late reply is owed and not on its way.
+    /// Whether a late reply has yet to be sent.
     pub fn owes_late(&self) -> bool {
         self.late.is_some() || self.inbox.iter().any(|&(id, _)| id == id::LATE)
     }
@@ -109,12 +108,12 @@ impl<V: Variant> Daemon<V> {
         self.owed.is_empty() && self.inbox.is_empty() && self.has_sent_events()
     }
 
-    /// Whether every event was taken in.
+    /// Whether the client has received every event.
     pub fn has_sent_events(&self) -> bool {
         self.events.0.is_empty() && self.events.1.is_empty()
     }
 
-    /// Serves the oldest request. `state` is what the daemon tells.
+    /// Serves the oldest request. `state` is the state that the daemon reports.
     ///
     /// # Panics
     ///
@@ -123,15 +122,15 @@ impl<V: Variant> Daemon<V> {
         self.flush();
         let Some(&(id, numbers)) = self.inbox.front() else { return };
         if id == id::UNTRACK && !V::HAS_INSTANCES && !self.events.1.is_empty() {
-            // Otherwise no client could tell what comes after the answer from what the next
-            // subscription tells.
+            // Otherwise a client could not tell the events after the reply from those of its next
+            // subscription.
             return;
         }
         self.inbox.pop_front();
         let mood = match id {
             id::SAY => return,
             id::LATE => return self.late = Some(numbers[0]),
-            // To be told that it cannot be ended would leave it open.
+            // Refusing it would leave the subscription open.
             id::UNTRACK if mood != Mood::Busy => Mood::Willing,
             _ => mood,
         };

@@ -1,6 +1,6 @@
-//! A model of [`Session`](quorate_codec::qb::session::Session): a made-up [`service`] that has
-//! everything a libqb service can have, a [`daemon`] that serves it and breaks off at any moment,
-//! and a [`world`] of callers and readers who check what they get.
+//! A model of [`Session`](quorate_codec::qb::session::Session): a test [`service`] with every
+//! feature of a libqb service, a [`daemon`] that may disconnect at any time, and a [`world`] of
+//! callers and readers that check what they receive.
 
 mod check;
 pub mod daemon;
@@ -17,8 +17,8 @@ use self::variant::{Group, Keyed, Plain, Stepped, Strict, Tracked};
 use self::world::World;
 use crate::{Input, Memory, Target};
 
-/// Calls, readers, and whatever a daemon does or leaves undone. The first byte chooses the kind of
-/// service; then each operation is a byte and its arguments.
+/// Checks calls and readers against any behaviour of the daemon. The first byte selects the kind of
+/// service. Each operation is then a byte and its arguments.
 pub const SESSION: Target = Target {
     name: "qb_session",
     check: |_| {},

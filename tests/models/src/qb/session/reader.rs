@@ -1,4 +1,4 @@
-//! What a reader knows, and what it may be told next.
+//! A model of a reader, which checks each item that it receives.
 
 use std::time::Instant;
 
@@ -8,7 +8,7 @@ use quorate_codec::qb::session::{Begin, End, Item, ReaderId, Ticket};
 use super::service::{Event, Topic, What};
 use super::variant::Variant;
 
-/// A reader whose first state was told, or is waited for.
+/// A reader that has received its first state, or waits for it.
 #[derive(Debug)]
 pub(super) struct Reader {
     pub(super) id: ReaderId,
@@ -18,19 +18,19 @@ pub(super) struct Reader {
     pub(super) topic: Topic,
     pub(super) begin: Begin,
     pub(super) end: Option<End>,
-    /// Whether its owner was told that there is something to take.
+    /// Whether its owner was notified of pending items.
     pub(super) readable: bool,
     /// Whether its full queue may pause receiving.
     pub(super) has_grace: bool,
     /// Whether it has caught up, and no pause has cost time or been ignored since.
     pub(super) keeps_up: bool,
-    /// Whether it was told `Lost` and not yet `Restored`.
+    /// Whether it has received `Lost`, and not yet `Restored`.
     pub(super) is_lost: bool,
-    /// The state, as it was told.
+    /// The state according to its items.
     pub(super) value: Option<u64>,
     parts: [Option<u64>; 2],
     instance: Option<u64>,
-    /// How many events it was told it missed, if that was the last thing it was told.
+    /// The number of missed events, if its last item reported a lag.
     missed: Option<u64>,
     told_since_loss: bool,
     told_any: bool,
@@ -127,8 +127,8 @@ impl Reader {
                     }
                 }
                 self.value = Some(to);
-                // A late reader's first event tells all that has happened before.
-                // This event stands for one of those that were dropped.
+                // A late reader's first event covers all earlier changes. This event replaces one
+                // of the dropped ones.
                 let exact = missed.is_none_or(|missed| missed + 1 == by || !self.told_any);
                 assert!(exact, "{missed:?} were missed, {by} are told");
             }

@@ -1,5 +1,5 @@
-//! A made-up service. Its state is a number that grows by one at a time, which the daemon tells in two
-//! parts; so whatever is missed, told twice, or out of date is seen.
+//! A service for tests. Its state is a counter, which the daemon reports in two parts, so that any
+//! missed, duplicate or stale event is detected.
 
 use std::marker::PhantomData;
 
@@ -22,7 +22,7 @@ pub struct Made<V>(PhantomData<V>);
 pub enum Request {
     /// Is answered with its number.
     Get(u64),
-    /// As `Get`; is sent again until the answer is another than "try again".
+    /// Like `Get`, but retried while the reply is "try again".
     Insist(u64),
     /// Is answered with its number and so many bytes.
     Large(u64, u32),
@@ -61,7 +61,7 @@ pub enum Request {
     Ping,
 }
 
-/// The number of a [`Get`](Request::Get) of which the daemon keeps something: `Get(0)` undoes it.
+/// The number of a [`Get`](Request::Get) that leaves state in the daemon. `Get(0)` undoes it.
 pub const KEPT: u64 = u64::MAX;
 
 /// The ids of requests. A reply has its request's id.
@@ -113,11 +113,11 @@ pub enum Topic {
 pub struct Event {
     /// The subscription's, if the service's events name it.
     pub instance: u64,
-    /// What it tells.
+    /// Its content.
     pub what: What,
 }
 
-/// What an event tells.
+/// The content of an event.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum What {
     /// One of two parts of the state, which is their sum.
@@ -131,7 +131,7 @@ pub enum What {
     },
 }
 
-/// The state, as events told it.
+/// The state according to the events.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct View {
     instance: u64,
@@ -141,7 +141,7 @@ pub struct View {
 }
 
 impl View {
-    /// The state, if both parts were told.
+    /// The state, if both parts have arrived.
     pub fn value(&self) -> Option<u64> {
         let [Some(first), Some(second)] = self.parts else { return None };
         Some(first + second + self.added.0)
@@ -216,7 +216,7 @@ impl<V: Variant> Service for Made<V> {
         let track = Request::Track { instance, once: *topic == Topic::Once };
         let answers = match answers {
             [] if V::PREPARES => return Open::Send(Request::Prepare),
-            // An older daemon does not know it.
+            // An older daemon does not support this request.
             [Ok(_) | Err(CsError::InvalidParam), after @ ..] if V::PREPARES => after,
             answers => answers,
         };

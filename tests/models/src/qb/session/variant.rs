@@ -1,4 +1,4 @@
-//! What a made-up service can be.
+//! The variants of the test service.
 
 use std::fmt::Debug;
 
@@ -14,11 +14,11 @@ pub trait Variant: Clone + Debug + Send + 'static {
     const OVERFLOW: Overflow;
     /// Whether events name the instance they belong to.
     const HAS_INSTANCES: bool;
-    /// Whether a subscription starts with a request before the one that starts it.
+    /// Whether a subscription needs a preparatory request.
     const PREPARES: bool;
     /// Whether a request ends a subscription; otherwise the end of the connection does.
     const CLOSES: bool;
-    /// Whether there is a request for a sign of life.
+    /// Whether the service has a keep-alive request.
     const PINGS: bool;
 }
 
@@ -44,16 +44,16 @@ macro_rules! variants {
 }
 
 variants! {
-    /// As votequorum is.
+    /// Like votequorum.
     Tracked: One, BeforeReply, Lag, instances true, prepares false, closes true, pings true;
-    /// As cpg is.
+    /// Like cpg.
     Group: One, AfterReply, End, instances false, prepares true, closes false, pings false;
-    /// As cmap is.
+    /// Like cmap.
     Keyed: Many, None, Lag, instances true, prepares false, closes true, pings true;
-    /// As quorum is.
+    /// Like quorum.
     Stepped: One, BeforeReply, Lag, instances false, prepares true, closes true, pings true;
-    /// As cfg is.
+    /// Like cfg.
     Plain: One, None, Lag, instances false, prepares false, closes true, pings false;
-    /// As no service is.
+    /// A combination that no real service has.
     Strict: Many, AfterReply, End, instances true, prepares true, closes true, pings true;
 }

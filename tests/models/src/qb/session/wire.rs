@@ -1,4 +1,4 @@
-//! What the made-up service's messages look like: a header and two numbers.
+//! The test service's messages: a header and two numbers.
 
 use bytes::{BufMut, BytesMut};
 use quorate_codec::qb::CsError;

@@ -25,20 +25,20 @@ const LOSS: &str = "calls are pending when the connection is lost";
 const LAG: &str = "a reader misses events";
 const REFUSAL: &str = "a subscription is refused";
 
-/// A session, and all that is around it.
+/// A session and its environment.
 #[derive(Debug)]
 pub struct World<V: Variant> {
     pub(super) session: Session<Made<V>>,
     pub(super) daemon: Option<Daemon<V>>,
     pub(super) now: Instant,
-    /// The daemon's.
+    /// The daemon's state.
     pub(super) state: u64,
     pub(super) calls: Vec<Call>,
     pub(super) readers: Vec<Reader>,
     /// Calls that were completed and not taken; each is announced once.
     pub(super) completed: Vec<Ticket>,
     pub(super) last_number: u64,
-    /// The numbers of requests that were sent and are sent once.
+    /// The numbers of the transmitted requests that must not be sent again.
     pub(super) sent: BTreeSet<u64>,
     pub(super) last_gated: u64,
     /// Whether the daemon asks for flow control.
@@ -80,8 +80,8 @@ impl<V: Variant> World<V> {
         }
     }
 
-    /// Runs all operations there are, then sees to it that all ends well. Returns the [`CASES`]
-    /// that the operations have reached.
+    /// Runs all operations, and then checks that the session settles. Returns the [`CASES`] that
+    /// were reached.
     ///
     /// # Panics
     ///
@@ -256,7 +256,7 @@ impl<V: Variant> World<V> {
         self.reach(REFUSAL, is_refused);
     }
 
-    /// Lets up to `most` requests go, if they may.
+    /// Transmits up to `most` requests, if the session allows it.
     pub(super) fn transmit(&mut self, most: usize) {
         for _ in 0..most {
             let mut received = None;
@@ -295,7 +295,7 @@ impl<V: Variant> World<V> {
         (0..=input.below(4)).for_each(|_| daemon.serve(mood, self.state));
     }
 
-    /// Takes in all responses there are, and up to `most` events. Only `usize::MAX` ignores a pause.
+    /// Receives all responses, and up to `most` events. Only `usize::MAX` ignores a pause.
     pub(super) fn take_in(&mut self, most: usize) {
         let Some(daemon) = &mut self.daemon else { return };
         while let Some(mut response) = daemon.response() {
@@ -330,7 +330,7 @@ impl<V: Variant> World<V> {
         }
     }
 
-    /// Deadlines pass.
+    /// Expires the deadlines that are due.
     pub(super) fn pass(&mut self) {
         if self.session.is_paused() {
             self.readers.iter_mut().for_each(|reader| reader.keeps_up &= !reader.readable);
