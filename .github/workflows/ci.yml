@@ -19,9 +19,10 @@ jobs:
   ci:
     name: ${{ matrix.step }}
     runs-on: ubuntu-24.04
+    # Rust is pinned, so that a new lint fails no unrelated change. scheduled.yml tries the newest.
     # .ci/run expects Debian. Live tests make network namespaces, for which root needs the privilege.
     container:
-      image: rust:1-bookworm
+      image: rust:1.95.0-bookworm
       options: --privileged --shm-size=1g
     timeout-minutes: 60
     strategy:
@@ -63,7 +64,7 @@ jobs:
     name: ${{ matrix.target }}
     runs-on: ${{ matrix.runner }}
     container:
-      image: rust:1-bookworm
+      image: rust:1.95.0-bookworm
       options: --privileged --shm-size=1g
     timeout-minutes: 60
     strategy:
@@ -76,6 +77,9 @@ jobs:
       CARGO_BUILD_TARGET: ${{ matrix.target }}
     steps:
       - uses: actions/checkout@v4
+        with:
+          # Mixed-release tests build earlier releases.
+          fetch-depth: 0
       - run: |
           git config --global --add safe.directory "$PWD"
           # `quorate fake exec` is tested without root, for which Ubuntu restricts user namespaces.

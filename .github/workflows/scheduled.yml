@@ -19,7 +19,7 @@ jobs:
     name: ${{ matrix.name }}
     runs-on: ubuntu-24.04
     container:
-      image: rust:1-bookworm
+      image: ${{ matrix.image || 'rust:1.95.0-bookworm' }}
       options: --privileged --shm-size=1g
     timeout-minutes: 240
     strategy:
@@ -43,11 +43,28 @@ jobs:
           - name: every Pacemaker scenario
             command: lab/pacemaker/run --trials 1 --seed "$FRESH_SEED"
           - name: other architectures
-            command: lab/architectures/run
-          - name: the package under systemd
-            command: lab/systemd/run --suite bookworm && lab/systemd/run --suite trixie
+            command: |
+              status=0
+              for arch in aarch64 ppc64le s390x armhf i386; do lab/architectures/run "$arch" || status=1; done
+              exit "$status"
+          - name: the package under systemd on bookworm
+            command: lab/systemd/run --suite bookworm
+          - name: the package under systemd on trixie
+            command: lab/systemd/run --suite trixie
           - name: thread sanitizer
             command: rustup toolchain install nightly --profile minimal --component rust-src && .ci/tsan
+          - name: soak test
+            command: |
+              GLIBC_TUNABLES=glibc.malloc.tcache_count=0:glibc.malloc.mxfast=0 \
+                  cargo run --release -p quorate-lab --features lab --example soak -- --minutes 15 --clients 1000
+          # A failure here shows what to fix before raising the pinned version, in this file and in ci.yml.
+          - name: newest Rust
+            image: rust:1-bookworm
+            command: |
+              rustup component add clippy rustfmt
+              status=0
+              for step in format lints api documentation quick-tests; do .ci/run "$step" || status=1; done
+              exit "$status"
     steps:
       - uses: actions/checkout@v4
         with:
