@@ -75,6 +75,6 @@ fuzzing:
 coverage:
     .ci/coverage
 
-# Our clients beside the C libraries: docs/benchmarks.md
+# Our clients beside the C libraries: docs/library/performance.md
 benchmarks:
-    benches/peers/run --update docs/benchmarks.md
+    benches/peers/run --update docs/library/performance.md

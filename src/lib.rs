@@ -64,16 +64,16 @@ mod documents {
 
     documents! {
         Readme: "../README.md",
-        FirstSteps: "../docs/guide/first-steps.md",
-        Quorum: "../docs/guide/quorum.md",
-        Groups: "../docs/guide/groups.md",
-        ReplicatedState: "../docs/guide/replicated-state.md",
-        Configuration: "../docs/guide/configuration.md",
-        Testing: "../docs/guide/testing.md",
-        Runtimes: "../docs/guide/runtimes.md",
-        Sandboxes: "../docs/guide/sandboxes.md",
-        LibqbService: "../docs/guide/libqb-service.md",
-        Captures: "../docs/captures.md",
-        Migration: "../docs/migration.md",
+        FirstSteps: "../docs/library/getting-started.md",
+        Quorum: "../docs/library/quorum.md",
+        Groups: "../docs/library/groups.md",
+        ReplicatedState: "../docs/library/replicated-state.md",
+        Configuration: "../docs/library/configuration.md",
+        Testing: "../docs/library/testing.md",
+        Runtimes: "../docs/library/runtimes.md",
+        Sandboxes: "../docs/operations/sandboxes.md",
+        LibqbService: "../docs/library/libqb-service.md",
+        Captures: "../docs/library/replay.md",
+        Migration: "../docs/library/migration.md",
     }
 }

@@ -249,7 +249,7 @@ mod service_while_quorate {
 
     use super::{Config, Direction, MINUTE, ServiceName, sleep};
 
-    from_page! { "docs/guide/quorum.md",
+    from_page! { "docs/library/quorum.md",
         use votequorum::{Error, Monitor, Verdict};
 
         async fn while_quorate(mut quorum: Monitor, serve: impl AsyncFn()) -> Result<(), Error> {
@@ -308,7 +308,7 @@ mod reconnecting_client {
 
     use super::{Arc, MINUTE, Namespace, Node, Signal, has_corosync, single_node, timeout};
 
-    from_page! { "docs/guide/quorum.md",
+    from_page! { "docs/library/quorum.md",
         use std::time::Duration;
         use votequorum::{Client, Error, Reconnect};
 
@@ -354,7 +354,7 @@ mod step_down_before_shutdown {
 
     use super::{Config, ConnectionType, Duration, ServiceName, fake, sleep};
 
-    from_page! { "docs/guide/configuration.md",
+    from_page! { "docs/library/configuration.md",
         use corosync_cfg::{Client, Error, Event};
 
         async fn until_shutdown(client: &Client, step_down: impl AsyncFn()) -> Result<(), Error> {
@@ -394,7 +394,7 @@ mod sender_of_a_large_state {
 
     use super::{Node, has_corosync, single_node};
 
-    from_page! { "docs/migration.md",
+    from_page! { "docs/library/migration.md",
         use corosync_cpg::{Client, Error};
 
         async fn connect() -> Result<Client, Error> {

@@ -58,7 +58,7 @@ fn validated(node: Node) {
 
 /// The commands of the documentation, in a configuration of their own.
 fn documented(node: Node) {
-    let page = include_str!("../../docs/pacemaker.md");
+    let page = include_str!("../../docs/operations/pacemaker.md");
     let blocks = page.split("```sh\n").filter_map(|text| text.split_once("```"));
     let commands: String = blocks
         .map(|(block, _)| block)
@@ -69,7 +69,10 @@ fn documented(node: Node) {
         "set -e; cibadmin --query >/run/page.xml; export CIB_file=/run/page.xml; {commands}
          grep 'rsc_order.*first=\"confd-clone\"' $CIB_file"
     );
-    assert!(node.run(&["sh", "-c", &script]).is_some(), "a command of docs/pacemaker.md fails");
+    assert!(
+        node.run(&["sh", "-c", &script]).is_some(),
+        "a command of docs/operations/pacemaker.md fails"
+    );
 }
 
 /// All actions in all orders. Only the meta-data are not as the tester wants them: it knows OCF 1.0, and

@@ -226,7 +226,7 @@ async fn client_reproduces_the_confd_captures() {
         }
     }
     assert_eq!(played, 181);
-    // docs/captures.md lists the same captures.
+    // docs/library/replay.md lists the same captures.
     let not_of_a_client = [
         // Subscriptions with masks, streams and verbosities that are not HA's.
         "econfd_notif_verbosity",

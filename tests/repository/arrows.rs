@@ -1,4 +1,4 @@
-//! The arrows between the crates are those of docs/architecture.md.
+//! The arrows between the crates are those of docs/development/architecture.md.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;

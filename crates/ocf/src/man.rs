@@ -61,13 +61,16 @@ mod tests {
             let meaning = format!("{}{rest}. {}", first.to_uppercase(), it.long);
             table += &format!("| `{}` | {default} | {reloadable} | {meaning} |\n", it.name);
         }
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/agent.md");
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/operations/agent.md");
         let page = std::fs::read_to_string(path).unwrap();
         let (before, rest) = page.split_at(page.find("| parameter |").unwrap());
         let expected = format!("{before}{table}\n{}", rest.split_once("\n\n").unwrap().1);
         if std::env::var_os("QUORATE_UPDATE").is_some() {
             std::fs::write(path, &expected).unwrap();
         }
-        assert!(page == expected, "docs/agent.md is out of date: run this with QUORATE_UPDATE=1");
+        assert!(
+            page == expected,
+            "docs/operations/agent.md is out of date: run this with QUORATE_UPDATE=1"
+        );
     }
 }

@@ -39,7 +39,7 @@ Usage: quorate-confd-ocf COMMAND
   meta-data                    Print parameters and actions as XML
   man                          Print the manual page: | man -l -
 
-See docs/pacemaker.md.";
+See docs/operations/pacemaker.md.";
 
 const LIMIT: Duration = Duration::from_secs(10);
 

@@ -1,4 +1,4 @@
-//! The cluster waits for an operator, who follows `docs/pacemaker-recovery.md`.
+//! The cluster waits for an operator, who follows `docs/operations/pacemaker-recovery.md`.
 
 use super::operator;
 use crate::cib;

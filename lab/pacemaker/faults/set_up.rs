@@ -9,7 +9,7 @@ use crate::history::Hit;
 use crate::node::Node;
 use crate::trial::Trial;
 
-const GUIDE: &str = "docs/pacemaker.md";
+const GUIDE: &str = "docs/operations/pacemaker.md";
 
 /// The virtual address in the guide.
 const ADDRESS: &str = "192.0.2.10/";

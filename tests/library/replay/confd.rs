@@ -112,7 +112,7 @@ async fn a_controller_replays_with_any_token_and_any_secret_or_none() {
     assert!(error.contains("ConfD be-primary") && error.contains("node9"), "{error}");
 }
 
-/// `QUORATE_UPDATE=1` replaces the shipped capture, which docs/captures.md replays.
+/// `QUORATE_UPDATE=1` replaces the shipped capture, which docs/library/replay.md replays.
 #[tokio::test(start_paused = true)]
 async fn a_watch_sees_a_failover_at_its_recorded_time() {
     let primary = Node::new("node1", Ipv4Addr::new(10, 0, 0, 1));

@@ -1,4 +1,4 @@
-//! The examples of docs/captures.md pass, and fail if one of their writes is removed or moved.
+//! The examples of docs/library/replay.md pass, and fail if one of their writes is removed or moved.
 
 use std::net::Ipv4Addr;
 use std::time::Duration;
@@ -32,7 +32,7 @@ fn shipped(name: &str) -> Playback {
 }
 
 fn manual() -> String {
-    std::fs::read_to_string(quorate_tests::root().join("docs/captures.md")).unwrap()
+    std::fs::read_to_string(quorate_tests::root().join("docs/library/replay.md")).unwrap()
 }
 
 /// Returns the roles that the program was shown.

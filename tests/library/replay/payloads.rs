@@ -109,7 +109,7 @@ fn heartbeat_body(payload: &[u8]) -> Option<&[u8]> {
 
 #[tokio::test(start_paused = true)]
 async fn matcher_of_the_manual_accepts_only_another_timestamp() {
-    for page in ["docs/captures.md", "crates/fixtures/src/replay/playback/mod.rs"] {
+    for page in ["docs/library/replay.md", "crates/fixtures/src/replay/playback/mod.rs"] {
         let text = std::fs::read_to_string(quorate_tests::root().join(page)).unwrap();
         assert!(text.contains(r#"payload.strip_prefix(b"beat")?.get(8..)"#), "{page}");
         let comparison =

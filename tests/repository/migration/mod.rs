@@ -10,7 +10,7 @@ use quorate_tests::root;
 /// The names of C in the manual's tables, and the start of those that end in a star.
 fn c_names() -> BTreeSet<String> {
     let read = |page| fs::read_to_string(root().join(page)).unwrap();
-    let text = ["docs/migration.md", "docs/confd.md"].map(read).concat();
+    let text = ["docs/library/migration.md", "docs/library/confd.md"].map(read).concat();
     let rows = text.lines().filter(|line| line.starts_with('|'));
     let words = rows.flat_map(|row| row.split('`').skip(1).step_by(2)).filter_map(|code| {
         let code = code.strip_prefix("struct ").unwrap_or(code);
@@ -87,7 +87,7 @@ fn declared(header: &str, of_library: &[&str]) -> BTreeSet<String> {
 
 #[test]
 fn the_tables_are_complete() {
-    let table = fs::read_to_string(root().join("docs/migration.md")).unwrap();
+    let table = fs::read_to_string(root().join("docs/library/migration.md")).unwrap();
     let groups: Vec<_> = table
         .split('`')
         .filter_map(|code| code.strip_suffix('*'))

@@ -20,7 +20,7 @@ fn text(name: &str) -> String {
 
 /// Returns the type and the labels of each metric in the documentation's table.
 fn documented() -> BTreeMap<String, (String, BTreeSet<String>)> {
-    let text = text("docs/monitoring.md");
+    let text = text("docs/operations/monitoring.md");
     let section = text.split("\n## ").find(|section| section.starts_with("Metrics\n")).unwrap();
     let table = section.lines().skip_while(|line| !line.starts_with("| metric |"));
     let rows = table.filter_map(|line| line.strip_prefix("| `"));

@@ -159,7 +159,7 @@ fn corosyncs_tools_run_on_each_node_without_root() {
 
 /// Returns the guide's code block number `index` in `language`.
 fn guide_block(language: &str, index: usize) -> String {
-    let page = fs::read_to_string(root().join("docs/guide/other-languages.md")).unwrap();
+    let page = fs::read_to_string(root().join("docs/library/other-languages.md")).unwrap();
     let rest = page.split(&format!("```{language}\n")).nth(index + 1).unwrap();
     rest.split_once("```").unwrap().0.to_owned()
 }

@@ -455,7 +455,7 @@ mod tests {
         assert_eq!((options.service_name(), options.requested_msg_size()), ("fake", 1 << 16));
     }
 
-    /// `docs/wire/libqb-ipc.md` describes both layouts.
+    /// `docs/development/formats/libqb-ipc.md` describes both layouts.
     #[test]
     fn detects_response_from_server_of_other_width() {
         let accepted = Accepted {

@@ -4,7 +4,7 @@
 //! connecting and reconnecting, pipelining, deadlines, cancellation, backpressure and shared
 //! subscriptions.
 //!
-//! `docs/guide/libqb-service.md` in the repository has a complete example.
+//! `docs/library/libqb-service.md` in the repository has a complete example.
 
 mod builder;
 mod call;

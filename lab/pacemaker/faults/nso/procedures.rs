@@ -1,4 +1,4 @@
-//! The procedures of `docs/pacemaker-recovery.md`, step by step.
+//! The procedures of `docs/operations/pacemaker-recovery.md`, step by step.
 
 use super::{
     assert_no_failures, bring_back, has_variable, operator, sh, standby, stop_resource, tell,

@@ -35,7 +35,7 @@ async fn start_all(bed: &Testbed, nodes: u32) -> Vec<Replica<Text>> {
 
 #[test]
 fn the_guide_prints_the_tested_watchdog() {
-    let guide = include_str!("../../../../docs/guide/replicated-state.md");
+    let guide = include_str!("../../../../docs/library/replicated-state.md");
     let (_, code) = include_str!("watchdog.rs").split_once("\n\n").unwrap();
     assert!(guide.contains(&code.replace("pub(super) ", "")));
 }
