@@ -64,16 +64,14 @@ mod documents {
 
     documents! {
         Readme: "../README.md",
-        FirstSteps: "../docs/library/getting-started.md",
+        GettingStarted: "../docs/library/getting-started.md",
         Quorum: "../docs/library/quorum.md",
         Groups: "../docs/library/groups.md",
         ReplicatedState: "../docs/library/replicated-state.md",
         Configuration: "../docs/library/configuration.md",
         Testing: "../docs/library/testing.md",
-        Runtimes: "../docs/library/runtimes.md",
-        Sandboxes: "../docs/operations/sandboxes.md",
-        LibqbService: "../docs/library/libqb-service.md",
-        Captures: "../docs/library/replay.md",
+        Confd: "../docs/library/confd.md",
+        Replay: "../docs/library/replay.md",
         Migration: "../docs/library/migration.md",
     }
 }

@@ -394,7 +394,7 @@ mod sender_of_a_large_state {
 
     use super::{Node, has_corosync, single_node};
 
-    from_page! { "docs/library/migration.md",
+    from_page! { "docs/library/groups.md",
         use corosync_cpg::{Client, Error};
 
         async fn connect() -> Result<Client, Error> {

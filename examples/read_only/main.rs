@@ -3,6 +3,13 @@
 //! It elects nobody, needs no HA token, and leaves the HA socket to whoever assigns the roles.
 //! `CONFD_IPC_ADDR` and `CONFD_IPC_PORT` locate ConfD. For NSO, set `NCS_IPC_PORT` or `NCS_IPC_PATH`.
 //! `guard.rs` has the logic and **its limits**. `cargo test --example read_only` replays an incident.
+//!
+//! - Do not run it beside the Pacemaker agent.
+//! - Under systemd, add `ExecStopPost=quorate confd read-only on`, which also covers SIGKILL.
+//! - To keep a restarted ConfD from taking writes, start it in phases. Enter phase 2 only after this
+//!   program has printed `read-only` or `writable`.
+//! - A copy needs `quorate` and `tokio`. Its test also needs `quorate-fixtures`, and tokio's feature
+//!   `test-util`.
 
 mod guard;
 #[cfg(test)]

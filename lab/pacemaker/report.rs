@@ -233,7 +233,7 @@ below
 
     #[test]
     fn the_document_is_read_and_written_alike() {
-        let document = include_str!("../../docs/operations/pacemaker.md");
+        let document = include_str!("../../docs/operations/pacemaker-guarantees.md");
         assert_eq!(measured(&[]).put_into(document).unwrap(), document);
     }
 }

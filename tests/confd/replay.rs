@@ -226,7 +226,6 @@ async fn client_reproduces_the_confd_captures() {
         }
     }
     assert_eq!(played, 181);
-    // docs/library/replay.md lists the same captures.
     let not_of_a_client = [
         // Subscriptions with masks, streams and verbosities that are not HA's.
         "econfd_notif_verbosity",

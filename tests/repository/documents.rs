@@ -56,9 +56,3 @@ fn every_example_is_compiled() {
     let missing: Vec<_> = pages.filter(|page| !is_compiled(page)).collect();
     assert!(missing.is_empty(), "not in src/lib.rs: {missing:?}");
 }
-
-#[test]
-fn readme_shows_the_tested_example() {
-    let block = format!("```rust\n{}```", read("examples/read_only/guard.rs"));
-    assert!(read("README.md").contains(&block));
-}

@@ -1,4 +1,29 @@
 //! The harness that the integration tests share.
+//!
+//! | To | Use |
+//! |---|---|
+//! | Run a scenario on the fake and on corosync | `testbed`: `THREE.on_both(async \|bed\| ..)` |
+//! | Use only the fake, or only corosync | `fake::Fake`, which has a thread of its own; `live::Cluster` |
+//! | Run a test with many seeds | `seeds::Seeds`: `Seeds::new(100).require(["failover"]).run(\|seed, tally\| ..)` |
+//! | Do less in a default run | `thorough`: `repetitions`, `scaled`, `sample`, or `runs_slow_test` for a whole test |
+//! | Start a process and read its output | `process::Running` |
+//! | Run async code in a synchronous test | `runtime` |
+//!
+//! A test that runs commands and compares their output is a transcript in
+//! `crates/cli/tests/command/transcripts`, whose `mod.rs` gives the format.
+//!
+//! - A test that cannot run calls `quorate_fixtures::live::skip`, which prints `SKIPPED`.
+//!   `live::available` and `runs_slow_test` call it for you.
+//! - A generated test takes its seeds from `seeds::Seeds`, and requires the cases that it exists
+//!   for.
+//! - A test that is only the body of a child process has `#[ignore = "the body of a child
+//!   process"]`. The nightly workflow must run any other ignored test.
+//! - Start no process in `codec`, `confd`, `fakes`, `ipc_server` or `library`. Between fork and
+//!   exec, a child holds every socket of its parent, so a fake that restarts at that moment would
+//!   find its address in use.
+//!
+//! The live tests that use `udp`, `udpu` or no encryption need a corosync up to 3.1.10, or one
+//! built with `--enable-unencrypted --enable-udpu`.
 #![expect(
     missing_docs,
     missing_debug_implementations,

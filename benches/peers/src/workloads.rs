@@ -1,4 +1,40 @@
 //! The workloads. `client`, `group` and `map` are the C programs.
+//!
+//! # What saves time
+//!
+//! - **Sustained events** are read from shared memory without system calls. The reader busy-polls
+//!   for 4 µs instead of parking. This spares the daemon a wake-up, but keeps a core busy for as
+//!   long as the stream is that fast.
+//! - **Busy-polling** for a reply saves one of the two wake-ups of a round trip. It needs a free
+//!   core for the daemon. When fewer than two polls in three succeed, only one call in 64
+//!   busy-polls.
+//! - **Pipelined calls** share wake-ups, and over shared memory also system calls.
+//! - **Short messages** share one notification while the daemon is behind. On `current_thread` each
+//!   send makes its own system call, because the runtime may not run again. **Views** also pack
+//!   queued messages into frames of 4 KiB.
+//! - **Connecting** over shared memory maps less, because the default rings are smaller than C's 1
+//!   MiB.
+//!
+//! # What costs time
+//!
+//! - **A call that does not busy-poll.** C sleeps on the response ring's semaphore, which a task
+//!   cannot do. The task is woken later, through epoll, when the daemon reads the request's
+//!   notification byte.
+//! - **Long messages, and any messages over sockets,** on the multi-threaded runtime. A long
+//!   datagram's buffer is zeroed first. Events wake a second worker, which competes with the daemon
+//!   for a core and with the sender for the client's lock. cmap listings contend for the same lock.
+//! - **Each connection** has a driver task, a session and queues on the heap.
+//! - **Instructions** pay for validation, deadlines, locks, queues and tasks.
+//! - **A ConfD command** waits in `epoll_wait` and wakes a task, where a blocking call waits in
+//!   `read`.
+//!
+//! Over sockets every message is a datagram. `sendmmsg` and `recvmmsg` are not used, because most
+//! of the kernel's work is per datagram. A sender yields after every 256 KiB or 32 messages so that
+//! events are read: corosync waits 50 ms before retrying a full event ring.
+//!
+//! The third system call over sockets is a receive that finds the socket empty. The driver needs it
+//! because its wake-ups are edge-triggered. The daemon counts an event only after sending it, so
+//! its counter cannot prove that none is left. Skipping the receive anyway does not close the gap.
 
 use std::thread::available_parallelism;
 

@@ -58,7 +58,7 @@ mod tests {
             };
             let reloadable = if it.is_reloadable { "yes" } else { "" };
             let (first, rest) = it.short.split_at(1);
-            let meaning = format!("{}{rest}. {}", first.to_uppercase(), it.long);
+            let meaning = format!("{}{rest}", first.to_uppercase());
             table += &format!("| `{}` | {default} | {reloadable} | {meaning} |\n", it.name);
         }
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/operations/agent.md");

@@ -72,7 +72,7 @@ fn the_manual_has_no_other_writes_than_those_mutated_here() {
         let (receiver, call) = line.trim().split_once('.')?;
         ["client", "member", "confd"].contains(&receiver).then(|| call.split('(').next())?
     });
-    assert_eq!(calls.collect::<Vec<_>>(), ["send", "be_secondary", "be_primary", "status"]);
+    assert_eq!(calls.collect::<Vec<_>>(), ["be_secondary", "be_primary", "status"]);
     assert!(!manual.contains("playback.run(") && !manual.contains("playback.finished("));
 }
 

@@ -17,7 +17,7 @@ use votequorum::{Client, Error, Event, Track};
 
 use super::{connect, service_name};
 
-/// The captures that no public client can produce. docs/library/replay.md lists the same.
+/// The captures that no public client can produce.
 const NOT_OF_A_CLIENT: [(&str, &str); 10] = [
     ("votequorum/single-shm", "unknown request ids"),
     ("votequorum/single-shm-pipelined", "unknown request ids"),

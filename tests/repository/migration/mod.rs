@@ -7,10 +7,23 @@ mod aliases;
 
 use quorate_tests::root;
 
+use crate::documents::read;
+
+/// The pages with the tables for those who port a program.
+fn tables() -> String {
+    let pages = [
+        "docs/library/migration.md",
+        "crates/cfg/README.md",
+        "crates/cmap/README.md",
+        "crates/cpg/README.md",
+        "crates/quorum/README.md",
+    ];
+    pages.map(read).concat()
+}
+
 /// The names of C in the manual's tables, and the start of those that end in a star.
 fn c_names() -> BTreeSet<String> {
-    let read = |page| fs::read_to_string(root().join(page)).unwrap();
-    let text = ["docs/library/migration.md", "docs/library/confd.md"].map(read).concat();
+    let text = [tables(), read("docs/library/confd.md")].concat();
     let rows = text.lines().filter(|line| line.starts_with('|'));
     let words = rows.flat_map(|row| row.split('`').skip(1).step_by(2)).filter_map(|code| {
         let code = code.strip_prefix("struct ").unwrap_or(code);
@@ -87,7 +100,7 @@ fn declared(header: &str, of_library: &[&str]) -> BTreeSet<String> {
 
 #[test]
 fn the_tables_are_complete() {
-    let table = fs::read_to_string(root().join("docs/library/migration.md")).unwrap();
+    let table = tables();
     let groups: Vec<_> = table
         .split('`')
         .filter_map(|code| code.strip_suffix('*'))

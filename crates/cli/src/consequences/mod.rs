@@ -1,6 +1,20 @@
 //! Predicts the consequences of a reload, a restart or a change of votes.
 //!
 //! [`predict`] is the only place that decides this. `doctor`, `reload` and `votes` present its answer.
+//!
+//! It simulates votequorum's messages, starting from the state that one node can read. The
+//! simulation runs several times: with each of up to 16 members as the first sender, and with each
+//! possible value of the state that corosync does not expose. `predict` gives an answer only if all
+//! runs agree.
+//!
+//! `predict` does not use the fake's engine, so tests can compare the two.
+//!
+//! The dry run also inspects the host. Besides the file, it looks at the key file's size and times,
+//! and resolves host names. It warns of two nodes with one address, a name that resolves to
+//! loopback, a new address of this node that no interface has, exchanged names, a `config_version`
+//! that was not raised, and votes with which corosync-qdevice's ffsplit exits. As root, it also
+//! runs `corosync -t`, and asks corosync-qdevice for its qnetd, algorithm, tie breaker, TLS and
+//! timeouts.
 
 mod daemon;
 mod refusal;

@@ -177,7 +177,8 @@ fn relay_of_the_guide_connects_nodes_to_qnetd() {
     let tools = ["corosync-qdevice", "corosync-qnetd", "corosync-quorumtool", "socat"];
     let Some(sandbox) = Sandbox::unprivileged(&tools) else { return };
     // A network of its own keeps qnetd's port free.
-    let script = format!("ip link set lo up\n{}", guide_block("sh", 1));
+    let example = fs::read_to_string(root().join("examples/qnetd.sh")).unwrap();
+    let script = format!("ip link set lo up\n{example}");
     let mut private = sandbox.command("timeout");
     let output =
         private.args(["120", "unshare", "-r", "--net", "sh", "-c", &script]).output().unwrap();

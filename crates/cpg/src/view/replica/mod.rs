@@ -112,6 +112,113 @@ pub trait StateMachine: Send + 'static {
 /// expected votes, or removing nodes from corosync.conf, makes fewer nodes count as all, and can lose
 /// commands in the same way.
 /// [`ReplicaState::resets`] grows whenever that may have happened.
+///
+/// # How nodes are counted
+///
+/// A side serves if it is quorate, and has either a *majority* of the nodes in sync, or a replica
+/// on *all* nodes.
+///
+/// The cluster's nodes are those in corosync's node list. Each node counts once, regardless of its
+/// votes and of how many replicas it runs.
+///
+/// | Case | Rule |
+/// |---|---|
+/// | A side has exactly half of the nodes | The half with the lowest node id is the majority. With two nodes and a quorum device, only the node with the lower id can serve alone |
+/// | You add a node | The node counts towards a majority once its replica has served. If the state has no commands yet, the node counts at once |
+/// | A node has no votes | To have all nodes, the node must be in the ring, but needs no replica |
+/// | Only some nodes run a replica, or corosync has no quorum provider | Set `Builder::nodes` to the number of nodes that run a replica |
+/// | cmap has no node list, or denies access | The replicas compare their nodes' votes with the expected votes instead. With a quorum device, you must then set `Builder::nodes` |
+/// | cmap returns any other error | The replica logs the error, and reads the list again |
+///
+/// Lowered votes make fewer nodes count as all, whether an operator lowers them, or
+/// `last_man_standing`, `allow_downscale` or a node whose corosync.conf lists fewer nodes. Lowering
+/// the votes works only if the new value is below the value that corosync expects when it starts.
+/// In these cases the value cannot be low enough, and you have to remove the nodes instead:
+///
+/// - One of two nodes is left, with `device { votes: 1 }`. The node and the device have two votes,
+///   and corosync also expects two votes after a reboot.
+/// - `quorum.expected_votes` in corosync.conf is already at or below the new value.
+/// - `expected_votes_tracking` is on, which makes corosync keep the higher value.
+///
+/// # The wait for rejoining replicas
+///
+/// After corosync restarts, the replica on that node reconnects with a backoff. For a few seconds
+/// the node is in the ring, but its replica is not yet in the group. That replica may have the
+/// latest commands.
+///
+/// A side that is about to resume serving therefore waits for each node that has just entered the
+/// ring without a replica. The status is `WaitingForRejoin`, and calls wait instead of failing.
+///
+/// The wait ends when the missing replica joins, or when its node has been in the ring for 10 s. If
+/// all replicas have just started, the 10 s count from the start of the first one. For a replica to
+/// rejoin in time, the longest backoff of `Builder::rejoin` must not exceed its default of 5 s.
+///
+/// There are two exceptions:
+///
+/// - A side that has kept serving never waits.
+/// - A side that has both a majority and all nodes waits only for nodes that have had a replica
+///   before.
+///
+/// # When two histories meet
+///
+/// If two sides have served independently, they have different histories. When the sides merge, one
+/// history replaces the other, and the replicas that lose commands report `Replaced`. The first of
+/// these rules that tells the histories apart picks the winner:
+///
+/// 1. A history with commands beats a history without commands.
+/// 2. A side that was still serving at the merge beats a side that was not. If both were serving,
+///    the side with more nodes wins. A side can win by this rule only if a majority of its own
+///    nodes take part in the merge.
+/// 3. The history that last served in the ring with the higher sequence number wins. If the numbers
+///    are equal, the history whose last view began later wins, according to the nodes' clocks.
+///
+/// Rule 3 does not always pick the history that served last. Each node stores its ring number in
+/// corosync's `ringid_*` files, and each start of corosync raises the number. The numbers of two
+/// rings show their order only if the rings had a node in common, and that node has kept its files.
+/// A new container or a reinstallation loses the files.
+///
+/// # Ghosts
+///
+/// corosync sometimes keeps listing a member whose process has exited. The replicas normally
+/// exclude such a ghost. A ghost stalls the group only if no member saw the process exit, and no
+/// member runs on the ghost's node. The stall ends when you start a member on that node, or when a
+/// new ring forms.
+///
+/// # Retrying a command
+///
+/// After [`SubmitError::OutcomeUnknown`], a retry is safe if each command has an id, and the state
+/// remembers the ids.
+///
+/// ```
+/// use std::collections::BTreeMap;
+/// use std::time::Duration;
+///
+/// use corosync_cpg::view::{Replica, StateMachine, SubmitError};
+///
+/// /// Part of the state: the number of each client's last command. `apply` skips a command unless it is new.
+/// struct Clients(BTreeMap<u64, u64>);
+///
+/// impl Clients {
+///     fn is_new(&mut self, client: u64, number: u64) -> bool {
+///         self.0.insert(client, number) != Some(number)
+///     }
+/// }
+///
+/// /// A client has a random id, and submits one command at a time.
+/// async fn submit_once<M: StateMachine>(replica: &Replica<M>, client: u64, number: u64, body: &[u8]) -> Result<M::Output, SubmitError> {
+///     let command = [&client.to_be_bytes()[..], &number.to_be_bytes(), body].concat();
+///     for _ in 0..10 {
+///         if let Ok(output) = replica.submit(&command).await {
+///             return Ok(output);
+///         }
+///         tokio::time::sleep(Duration::from_millis(200)).await;
+///     }
+///     replica.submit(&command).await
+/// }
+/// ```
+///
+/// If the client needs the output of a skipped command, store the output beside the command's
+/// number.
 pub struct Replica<M: StateMachine> {
     orders: mpsc::UnboundedSender<Order<M>>,
     shared: Arc<Shared>,

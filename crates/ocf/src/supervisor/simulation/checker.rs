@@ -1,4 +1,4 @@
-//! The guarantees of docs/operations/pacemaker.md. Every acknowledged write has to survive, unless it is one
+//! The guarantees of docs/operations/pacemaker-guarantees.md. Every acknowledged write has to survive, unless it is one
 //! of those that the page lists as at risk.
 
 use std::collections::{BTreeMap, BTreeSet};
