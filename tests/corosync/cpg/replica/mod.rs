@@ -29,6 +29,8 @@ struct Text {
     text: Vec<u8>,
     transfers: Arc<Mutex<Vec<&'static str>>>,
     rejects: bool,
+    /// Panics in a snapshot that has a command.
+    is_bad_donor: bool,
 }
 
 impl StateMachine for Text {
@@ -41,6 +43,7 @@ impl StateMachine for Text {
     }
 
     fn snapshot(&self) -> Vec<u8> {
+        assert!(!self.is_bad_donor || self.text.is_empty());
         self.transfers.lock().unwrap().push("snapshot");
         self.text.clone()
     }

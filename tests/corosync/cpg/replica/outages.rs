@@ -172,6 +172,29 @@ fn a_call_outlasts_the_wait_for_a_node_while_another_replica_keeps_restarting() 
     });
 }
 
+/// A snapshot can take long, so the donor may well fail during one.
+#[test]
+fn a_second_copy_takes_over_from_a_donor_that_fails_in_its_snapshot() {
+    FIVE.on_both(async |bed| {
+        let mut all = Vec::new();
+        for node in 1..=5 {
+            let text = Text { is_bad_donor: node == 1, ..Text::default() };
+            all.push(start(bed, node, text, |builder| builder).await);
+        }
+        serving(&all[0], 5).await;
+        all[0].submit("a").await.unwrap();
+        for replica in all.drain(2..) {
+            replica.leave().await;
+        }
+        for node in 3..=5 {
+            all.push(start(bed, node, Text::default(), |builder| builder).await);
+        }
+        until(&all[0], |status| matches!(status, Status::Stopped(_))).await;
+        serving(&all[4], 4).await;
+        assert_eq!(text(&all[4]).await, b"a");
+    });
+}
+
 /// The paused replicas were never told that they stopped serving.
 #[test]
 fn a_paused_majority_does_not_replace_the_node_that_went_on_without_it() {

@@ -59,7 +59,7 @@ struct Syncing {
     incoming: Vec<u8>,
     /// The checkpoints of the incoming snapshot.
     checkpoints: Vec<u64>,
-    /// The reset that the plan or another member has announced.
+    /// The reset that this replica carries, or that the plan or another member has announced.
     reset: Option<Reset>,
     must_announce: bool,
     /// The members that have not said that they are in sync.
@@ -426,14 +426,15 @@ impl<M: StateMachine> Core<M> {
 
     fn begin_sync(&mut self, plan: Plan, protocol: &mut Protocol) {
         let us = protocol.address();
-        let transfers = !plan.behind.is_empty();
         let is_donor = plan.donor == us;
+        // The reset of a state that is about to be replaced says nothing about the group's.
+        let carried = self.lineage.unreported().filter(|_| !plan.behind.contains(&us));
         protocol.expect(vec![plan.donor]);
         self.sync = Some(Syncing {
-            outgoing: (transfers && is_donor).then(|| self.machine.snapshot().into()),
+            outgoing: None,
             incoming: Vec::new(),
             checkpoints: Vec::new(),
-            reset: plan.reset_for(us, &self.report.voters),
+            reset: carried.or_else(|| plan.reset_for(us, &self.report.voters)),
             must_announce: false,
             pending: self.members.to_vec(),
             plan,
@@ -488,6 +489,10 @@ impl<M: StateMachine> Core<M> {
                 sync.reset = sync.reset.or(reset);
                 if from == sync.plan.donor {
                     sync.checkpoints = checkpoints;
+                    // Only now, so that the other copies have the new voters if this one fails meanwhile.
+                    if from == us && !sync.plan.behind.is_empty() {
+                        sync.outgoing = Some(self.machine.snapshot().into());
+                    }
                     if !is_behind && self.report.epoch != sync.plan.target.epoch {
                         self.adopt();
                     }
@@ -528,11 +533,11 @@ impl Syncing {
         let round = protocol.round().filter(|round| round.has_room(1 + PIECE_LEN))?;
         // A donor announces first, so that its checkpoints are known when its snapshot is restored.
         if mem::take(&mut self.must_announce) {
-            let checkpoints = match self.outgoing {
-                Some(_) => lineage.checkpoints(Payload::checkpoints_within(round.max_payload())),
-                None => Vec::new(),
-            };
-            return Some(Payload::InSync { reset: lineage.unreported(), checkpoints }.encode());
+            let transfers = self.plan.donor == protocol.address() && !self.plan.behind.is_empty();
+            let limit =
+                if transfers { Payload::checkpoints_within(round.max_payload()) } else { 0 };
+            let checkpoints = lineage.checkpoints(limit);
+            return Some(Payload::InSync { reset: self.reset, checkpoints }.encode());
         }
         let rest = self.outgoing.as_mut()?;
         let len = rest.len().min(PIECE_LEN).min(round.max_payload().saturating_sub(1));

@@ -62,6 +62,10 @@ impl Lineage {
     /// Records that the state is now a snapshot of `applied` commands, with this digest and these
     /// checkpoints.
     pub(super) fn restored(&mut self, applied: u64, digest: u64, checkpoints: Vec<u64>) {
+        // Without an anchor, the program has been shown nothing since its start or its last reset.
+        if self.anchor.is_none() {
+            self.unreported = None;
+        }
         // A history that has passed the anchor has every command that this replica has shown as confirmed.
         let is_continued = |anchor: u64| anchor == digest || checkpoints.contains(&anchor);
         let is_other_history = self.anchor.take_if(|anchor| !is_continued(*anchor)).is_some();
@@ -155,6 +159,15 @@ mod tests {
         lineage.restored(5, 15, vec![10, 11]);
         lineage.serving(5, 15);
         assert_eq!(lineage.last_reset(), Some(Reset::Recovered));
+    }
+
+    #[test]
+    fn a_replica_that_has_never_served_forgets_the_reset_of_its_former_state() {
+        let mut lineage = Lineage::default();
+        lineage.note(Some(Reset::Initial));
+        lineage.restored(5, 15, Vec::new());
+        lineage.serving(5, 15);
+        assert_eq!(lineage.resets(), 0);
     }
 
     #[test]
