@@ -102,7 +102,8 @@ async fn supervise(
         };
         let standing_by = stand_by(settings, confd, error.to_string());
         let (new_state, report) = controller.exchange.during(standing_by).await?;
-        controller.announce(new_state, report);
+        show(state, new_state);
+        controller.exchange.publish(report);
         controller.exchange.during(sleep(INTERVAL)).await?;
     }
 }
@@ -133,8 +134,6 @@ struct Controller<'a> {
     /// At the last observation: ConfD's secondaries, and the other members that took part.
     secondaries: BTreeSet<u32>,
     participants: BTreeSet<u32>,
-    /// The node has reported a hang since the last pass.
-    has_hung: bool,
     /// See [`Facts::outlasted`]. It is `None` once the node may have fewer writes than another:
     /// after an error, a pause, a missed ring or a step down, or if another node has outlasted it.
     outlasted: Option<BTreeSet<u32>>,
@@ -160,7 +159,6 @@ impl<'a> Controller<'a> {
             began_in: None,
             secondaries: BTreeSet::new(),
             participants: BTreeSet::new(),
-            has_hung: false,
             outlasted: None,
             observed: Instant::now(),
             missed_rings: 0,
@@ -186,24 +184,12 @@ impl<'a> Controller<'a> {
         self.began_in = None;
         self.outlasted = None;
         let (state, report) = out_of_control(&error);
-        self.announce(state, report);
+        show(self.state, state);
+        self.exchange.publish(report);
         error
     }
 
-    /// Tells the operator and the other nodes why this node takes no part.
-    fn announce(&mut self, state: State, report: Report) {
-        self.has_hung |= report == Report::Hung;
-        show(self.state, state);
-        self.exchange.publish(report);
-    }
-
     async fn reconcile(&mut self, confd: &mut Session) -> Result<(), Error> {
-        // A hung secondary is dropped, but may not notice. A primary of 0.1.2 begins no term for it.
-        if self.has_hung && self.settings.record.load()?.synced.primary != self.id {
-            confd.leave().await?;
-        }
-        self.has_hung = false;
-
         let (own, verdict) = self.observe(confd).await?;
         self.note_dropouts(&own, &verdict);
         let situation = Situation {

@@ -306,6 +306,20 @@ fn a_secondary_that_confd_drops_is_not_promoted_whatever_its_controller_reports(
     }
 }
 
+/// A primary without a controller drops nobody, and cannot be joined again.
+#[test]
+fn secondaries_that_have_hung_go_on_following_a_primary_without_a_controller() {
+    on_three_nodes(async |cluster| {
+        cluster.kill_controller(1).await;
+        [2, 3].into_iter().for_each(|id| cluster.set_hung(id, true));
+        cluster.pass(8 * SECOND).await;
+        [2, 3].into_iter().for_each(|id| cluster.set_hung(id, false));
+        cluster.pass(4 * SECOND).await;
+        cluster.power_off(1).await;
+        assert_eq!(cluster.settle().await, Some(2));
+    });
+}
+
 /// The guide lists this limit.
 #[test]
 fn a_write_is_lost_if_the_primary_fails_before_a_cut_link_is_reported() {

@@ -241,16 +241,14 @@ fn three_versions_share_a_cluster_and_each_takes_over() {
 }
 
 #[test]
-fn a_hung_secondary_is_not_promoted_if_it_or_its_primary_is_upgraded() {
+fn a_hung_secondary_is_not_promoted_once_its_primary_is_upgraded() {
     if !has_0_1_2() {
         return;
     }
-    for released in [[1, 3], [2, 3]] {
-        with_paused_clock(async {
-            let released = released.map(|id| (id, V0_1_2));
-            Trial::HungSecondary.run(&mut Cluster::in_sync("nodes 1 2 3", &released).await).await;
-        });
-    }
+    with_paused_clock(async {
+        let released = [(2, V0_1_2), (3, V0_1_2)];
+        Trial::HungSecondary.run(&mut Cluster::in_sync("nodes 1 2 3", &released).await).await;
+    });
 }
 
 #[test]
