@@ -12,8 +12,8 @@ use quorate_codec::cmap::conf::{Conf, Node, parse_ip};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout_at};
 
-use super::device;
 use super::file::{self, File};
+use super::{device, users};
 
 /// The directory is an option of corosync's build, so this is only a guess.
 pub(super) const DEFAULT_KEY_FILE: &str = "/etc/corosync/authkey";
@@ -35,6 +35,8 @@ pub(crate) struct Host {
     /// The UDP ports that are bound in the daemon's network namespace.
     pub(crate) ports: Option<BTreeSet<u16>>,
     pub(crate) key: Key,
+    /// See [`users::authorized`]. `None` unless corosync belongs to this host.
+    pub(super) users: Option<BTreeSet<String>>,
     /// `None` unless corosync-qdevice has answered.
     pub(crate) device: Option<device::Settings>,
     /// `None` unless this host runs Proxmox VE.
@@ -85,6 +87,7 @@ impl Host {
             let names = addresses().filter(|address| parse_ip(address).is_none());
             host.names = look_up(names.map(Into::into).collect(), timeout).await;
             host.proxmox = proxmox(file);
+            host.users = Some(users::authorized(file, conf));
         }
         if file.is_native || file.daemon.is_some() {
             let all =

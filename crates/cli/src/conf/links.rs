@@ -1,5 +1,6 @@
 //! What one node cannot tell about a change of the links.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use quorate_codec::cmap::conf::Conf;
@@ -7,7 +8,8 @@ use quorate_codec::cmap::conf::Conf;
 use crate::output::join;
 use crate::state::Running;
 
-/// Says what to check before a link is removed, or has to carry packets of a fixed size.
+/// Says what to check before a link is removed, takes traffic at once, or has to carry packets of a
+/// fixed size.
 pub(super) fn doubts(conf: &Conf, running: Running<'_>) -> Vec<String> {
     let old = running.config.nodes.iter().flat_map(|node| node.addresses.keys().copied());
     let old: BTreeSet<_> = old.collect();
@@ -18,6 +20,19 @@ pub(super) fn doubts(conf: &Conf, running: Running<'_>) -> Vec<String> {
             "whether all nodes reach each other without link {}: this node sees only its own links, \
              so check `quorate nodes` on every other node first",
             join(old.difference(&new), " and ")
+        ));
+    }
+    // In passive mode, knet uses only the link of the highest priority, and among those the lowest.
+    let is_passive = running.map.text("totem.link_mode").is_none_or(|mode| mode == "passive");
+    let priority = |link| conf.number(&format!("totem.interface.{link}.knet_link_priority"));
+    let first = new.iter().max_by_key(|link| (priority(**link).unwrap_or(1), Reverse(**link)));
+    let used =
+        Vec::from_iter(new.difference(&old).filter(|link| !is_passive || first == Some(link)));
+    if !used.is_empty() {
+        doubts.push(format!(
+            "whether link {} carries packets of full size: it takes traffic at once, so check the \
+             path MTU between all nodes first",
+            join(used, " and ")
         ));
     }
     let mtu = conf.number("totem.knet_mtu").filter(|mtu| *mtu != 0);

@@ -9,6 +9,7 @@ mod links;
 mod mistakes;
 mod table;
 mod timers;
+mod users;
 
 use std::io;
 
@@ -172,6 +173,7 @@ impl Checked {
                  the key files of all nodes first"
             ));
         }
+        doubts.extend(self.host.users.as_ref().and_then(|users| users::doubt(users, running)));
         if self.host.key == Key::Unseen && conf.uses_key() {
             doubts.push("whether the key changes: its file is not visible from here".into());
         }

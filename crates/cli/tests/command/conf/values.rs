@@ -136,6 +136,41 @@ fn few_other_edits_are_safe() {
     assert!(pair.doctor(1).has_problem("config", "check `quorate nodes` on every other node"));
 }
 
+#[test]
+fn added_link_that_takes_traffic_at_once_is_unknown() {
+    if !has_corosync() {
+        return;
+    }
+    let cases = [(SECOND_LINK, "unknown", "link 1 carries packets of full size")];
+    for setting in ["totem.link_mode=active", "totem.interface.0.knet_link_priority=0"] {
+        assert_verdicts(&mut lone_node(&format!("{STOCK}; {setting}")), &cases);
+    }
+    let only_link_1 = "nodelist.node.0.ring0_addr=; nodelist.node.1.ring0_addr=";
+    let link_0 = "nodelist.node.0.ring0_addr=10.9.8.1; nodelist.node.1.ring0_addr=10.9.8.2";
+    let mut pair = lone_node(&format!("{STOCK}; {SECOND_LINK}; {only_link_1}"));
+    assert_verdicts(&mut pair, &[(link_0, "unknown", "link 0 carries packets of full size")]);
+}
+
+#[test]
+fn removed_user_is_unknown() {
+    if !has_corosync() {
+        return;
+    }
+    let mut pair = lone_node(&format!("{STOCK}; uidgid.uid=nobody"));
+    let cases = [
+        ("uidgid.gid=1234", "safe", ""),
+        ("uidgid.uid=65534", "safe", ""),
+        ("uidgid.uid=", "unknown", "needs `uidgid` for uid 65534"),
+        ("uidgid.uid=daemon", "unknown", "needs `uidgid` for uid 65534"),
+    ];
+    assert_verdicts(&mut pair, &cases);
+    pair.run(
+        1,
+        "mkdir $NODE/uidgid.d && printf 'uidgid {\nuid: nobody\n}\n' >$NODE/uidgid.d/moved",
+    );
+    assert_verdicts(&mut pair, &[("uidgid.uid=", "safe", "")]);
+}
+
 /// Runs with node 1, which holds an idle token, and with node 2.
 #[test]
 fn safe_edits_at_the_ends_of_their_ranges_keep_the_ring_on_one_node_alone() {
