@@ -126,9 +126,13 @@ fn assert_primary_stays(trial: &Trial<'_>, primary: Node) {
 
 /// After a reload, a monitor's result is Pacemaker's only record of the role. Maintenance cancels it.
 pub(super) fn after_a_reload(trial: &Trial<'_>) -> Vec<Hit> {
+    // The first reload clears the failures of earlier scenarios, and Pacemaker may then move the role.
+    trial.primary().sh("crm_resource -r app -p join_wait -v 7s; crm_resource --wait");
+    trial.wait_until_healthy();
     let primary = trial.primary();
     primary.sh("crm_resource -r app -p join_wait -v 6s; crm_resource --wait");
     trial.wait_until_healthy();
+    assert_eq!(trial.primary(), primary, "the reload has moved the role");
     // `crm_resource --wait` would wait for the promotion that Pacemaker now wants.
     primary.sh(&format!("crm_attribute -N {primary} -n maintenance -v on"));
     wait_until("the monitor is cancelled", || {

@@ -105,7 +105,7 @@ impl World {
             _ if resource.probe_at.take_if(|at| *at <= self.now).is_some() => self.probe(node),
             None if resource.is_offline => {
                 resource.is_offline = false;
-                host.corosync.get_or_insert(Corosync::new(self.setup.nodes));
+                host.corosync.get_or_insert_with(|| Corosync::new(self.setup.nodes));
                 self.forget_history(node);
             }
             None => {}
