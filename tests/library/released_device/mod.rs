@@ -36,6 +36,22 @@ async fn capture_of_votequorum_passes_verify() {
     assert_verifies("votequorum.json").await;
 }
 
+/// The replay serves cmap, but the capture has no traffic with it.
+#[tokio::test(start_paused = true)]
+async fn capture_of_all_services_passes_verify() {
+    assert_verifies("all.json").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn programs_own_unrecorded_read_of_the_timeout_fails() {
+    let playback = Playback::start(load("all.json")).unwrap();
+    let service = format!("{}-cmap", playback.service());
+    let cmap = corosync_cmap::Client::builder().service(service).server_uids([playback.uid()]);
+    let program = async { cmap.connect().await?.get::<u32>("quorum.device.timeout").await };
+    let error = playback.verify(program).await.unwrap_err();
+    assert!(error.to_string().contains("quorum.device.timeout"), "{error}");
+}
+
 #[tokio::test(start_paused = true)]
 async fn capture_of_votequorum_passes_the_strict_replay() {
     let Recording::Corosync(capture) = load("votequorum.json") else { panic!("not of corosync") };
