@@ -35,6 +35,10 @@ documentation:
 book:
     .ci/run book
 
+# The manual's first programs, in a crate of their own
+samples:
+    .ci/run samples
+
 # All tests, with a real corosync
 tests:
     .ci/run tests

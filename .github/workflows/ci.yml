@@ -37,6 +37,7 @@ jobs:
           - api
           - documentation
           - book
+          - samples
           - tests
           - conformance-script
           - resource-agent
