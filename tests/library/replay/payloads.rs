@@ -122,7 +122,7 @@ async fn matcher_of_the_manual_accepts_only_another_timestamp() {
         client.set("site.role", role).await
     };
     let recording = recording_of(async |_, service| {
-        program(service, "beat00000001 up", "standby").await.unwrap()
+        program(service, "beat00000001 up", "standby").await.unwrap();
     })
     .await;
     for (heartbeat, role, passes) in [
