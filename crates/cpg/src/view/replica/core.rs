@@ -426,9 +426,10 @@ impl<M: StateMachine> Core<M> {
 
     fn begin_sync(&mut self, plan: Plan, protocol: &mut Protocol) {
         let us = protocol.address();
-        let is_donor = plan.donor == us;
+        let is_behind = plan.behind.contains(&us);
+        let adopts_now = plan.donor == us || (!is_behind && plan.is_reset_known_to(&self.report));
         // The reset of a state that is about to be replaced says nothing about the group's.
-        let carried = self.lineage.unreported().filter(|_| !plan.behind.contains(&us));
+        let carried = self.lineage.unreported().filter(|_| !is_behind);
         protocol.expect(vec![plan.donor]);
         self.sync = Some(Syncing {
             outgoing: None,
@@ -439,7 +440,7 @@ impl<M: StateMachine> Core<M> {
             pending: self.members.to_vec(),
             plan,
         });
-        if is_donor {
+        if adopts_now {
             self.adopt();
         }
         self.status = Status::Syncing;
@@ -489,7 +490,7 @@ impl<M: StateMachine> Core<M> {
                 sync.reset = sync.reset.or(reset);
                 if from == sync.plan.donor {
                     sync.checkpoints = checkpoints;
-                    // Only now, so that the other copies have the new voters if this one fails meanwhile.
+                    // Only now, so that all other copies have the new voters if this one fails meanwhile.
                     if from == us && !sync.plan.behind.is_empty() {
                         sync.outgoing = Some(self.machine.snapshot().into());
                     }

@@ -37,6 +37,8 @@ pub(super) struct Plan {
     pub(super) behind: Vec<Address>,
     /// The node and id of each member.
     pub(super) present: Voters,
+    /// The epoch in the donor's report.
+    donor_epoch: u64,
     /// The reset that follows from the reports.
     reset: Option<Reset>,
     /// See [`accounted_for`].
@@ -47,8 +49,16 @@ impl Plan {
     /// Returns the reset that member `us` announces. `sets` are its voters, with any removed nodes.
     pub(super) fn reset_for(&self, us: Address, sets: &[Voters]) -> Option<Reset> {
         // If the donor has a majority only since nodes were removed, they may have gone on without it.
-        // The others need not check, because none takes its history before it has heard the result.
+        // The others wait for the result, unless they can tell it.
         self.reset.or_else(|| reset_of(sets, &self.accounted).filter(|_| self.donor == us))
+    }
+
+    /// Returns whether a member that has the donor's history can tell if the donor will announce a reset.
+    pub(super) fn is_reset_known_to(&self, member: &Report) -> bool {
+        // Members of one epoch have the same voters, including those on removed nodes.
+        let has_donors_voters = member.epoch == self.donor_epoch;
+        self.reset.is_some()
+            || (has_donors_voters && reset_of(&member.voters, &self.accounted).is_none())
     }
 }
 
@@ -75,6 +85,7 @@ pub(super) fn decide(view: &View, reports: &Reports) -> Result<Plan, Status> {
         target: Report { epoch: view.id.number, voters, ..best.clone() },
         behind: members_behind(reports, best),
         present,
+        donor_epoch: best.epoch,
         reset: reset_of(&best.voters, &accounted),
         accounted,
     })
@@ -273,6 +284,30 @@ fn members_behind(reports: &Reports, best: &Report) -> Vec<Address> {
 mod tests {
     use super::*;
     use crate::view::ViewId;
+
+    /// A donor of 0.1.2 announces only after its snapshot, and may fail before that.
+    #[test]
+    fn a_second_copy_waits_for_the_donor_only_if_it_cannot_tell_of_a_reset() {
+        let address = |node| Address::new(NodeId::new(node), 7);
+        let voters = |last| vec![Voters::from_iter((1..=last).map(|n| (NodeId::new(n), n.into())))];
+        let votes = Votes { own: 1, expected: 2 };
+        let report = |id, epoch, last| Report {
+            id,
+            epoch,
+            votes,
+            voters: voters(last),
+            ..Report::default()
+        };
+        let plan = |last| {
+            let reports = [1, 2].map(|node| (address(node), report(node.into(), 9, last)));
+            let view = View::new(ViewId::default(), [1, 2].map(address), true);
+            decide(&view, &Reports::from(reports)).unwrap()
+        };
+        assert!(plan(2).is_reset_known_to(&report(2, 9, 2)));
+        assert!(plan(5).is_reset_known_to(&report(2, 8, 5)), "the reports show the reset");
+        assert!(!plan(2).is_reset_known_to(&report(2, 9, 5)), "most voters were removed");
+        assert!(!plan(2).is_reset_known_to(&report(2, 8, 2)), "the donor has later voters");
+    }
 
     /// Node 4 has run alone, and nodes 2 and 3 have rebooted. Only node 1 may have the cluster's state.
     #[test]
