@@ -22,12 +22,9 @@ pub(super) fn doubts(conf: &Conf, running: Running<'_>) -> Vec<String> {
             join(old.difference(&new), " and ")
         ));
     }
-    // In passive mode, knet uses only the link of the highest priority, and among those the lowest.
-    let is_passive = running.map.text("totem.link_mode").is_none_or(|mode| mode == "passive");
-    let priority = |link| conf.number(&format!("totem.interface.{link}.knet_link_priority"));
-    let first = new.iter().max_by_key(|link| (priority(**link).unwrap_or(1), Reverse(**link)));
-    let used =
-        Vec::from_iter(new.difference(&old).filter(|link| !is_passive || first == Some(link)));
+    let is_standby =
+        |link: u8| old.intersection(&new).any(|other| is_preferred(conf, running, *other, link));
+    let used = Vec::from_iter(new.difference(&old).filter(|link| !is_standby(**link)));
     if !used.is_empty() {
         doubts.push(format!(
             "whether link {} carries packets of full size: it takes traffic at once, so check the \
@@ -44,4 +41,20 @@ pub(super) fn doubts(conf: &Conf, running: Running<'_>) -> Vec<String> {
         ));
     }
     doubts
+}
+
+/// Returns `true` if `link` works, and knet would keep using it instead of `added`.
+///
+/// In passive mode, knet uses only the working link of the highest priority, and among those the lowest.
+fn is_preferred(conf: &Conf, running: Running<'_>, link: u8, added: u8) -> bool {
+    let is_passive = running.map.text("totem.link_mode").is_none_or(|mode| mode == "passive");
+    let rank = |link: u8| {
+        let priority = conf.number(&format!("totem.interface.{link}.knet_link_priority"));
+        (priority.unwrap_or(1), Reverse(link))
+    };
+    let works = running.links.is_some_and(|links| {
+        let mut down = links.remote().filter(|(_, number, at)| *number == link && !at.is_connected);
+        !down.any(|(node, ..)| links.reaches(node))
+    });
+    is_passive && works && rank(link) > rank(added)
 }

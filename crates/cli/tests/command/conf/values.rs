@@ -152,6 +152,21 @@ fn added_link_that_takes_traffic_at_once_is_unknown() {
 }
 
 #[test]
+fn link_that_is_added_behind_a_broken_one_is_unknown() {
+    if !has_corosync() {
+        return;
+    }
+    let pair =
+        &mut Pair::start("nodelist.node.0.ring2_addr=fd97::1; nodelist.node.1.ring2_addr=fd97::2");
+    pair.node(1).wait_until("link 2 is up", || pair.node(1).stderr().contains("link: 2 is up"));
+    assert_verdicts(pair, &[(SECOND_LINK, "safe", "")]);
+    pair.run(1, "ip route add blackhole 10.9.8.2");
+    pair.node(1).wait_until("link 0 is down", || pair.node(1).stderr().contains("link: 0 is down"));
+    pair.wait_until_joined();
+    assert_verdicts(pair, &[(SECOND_LINK, "unknown", "link 1 carries packets of full size")]);
+}
+
+#[test]
 fn removed_user_is_unknown() {
     if !has_corosync() {
         return;
