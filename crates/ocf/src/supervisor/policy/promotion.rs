@@ -194,7 +194,11 @@ fn is_incomparable(view: &View, peer: &Report, ledger: &Ledger) -> bool {
     let mut known = pair.into_iter().chain(view.reports().map(Standing::of));
     let primary = known.find(|any| ledger.is_led_by(any.node) && any.followed.is_of(Some(ledger)));
     let was_supervised = match primary {
-        Some(primary) => !primary.followed.is_unknown(),
+        Some(primary) => {
+            // A restored disk has an old position, and no trace of a later pause.
+            let is_outdated = pair.iter().any(|any| any.has_followed_beyond(primary, ledger));
+            !primary.followed.is_unknown() && !is_outdated
+        }
         None => view.lost_epoch == Some(ledger.epoch),
     };
     !was_supervised && pair.iter().any(|standing| standing.has_no_position(ledger))
@@ -242,6 +246,13 @@ impl<'a> Standing<'a> {
     fn has_no_position(self, ledger: &Ledger) -> bool {
         self.followed == Position::unknown(ledger.epoch)
             || (self.was_paused && self.followed != Position::end_of(ledger.epoch))
+    }
+
+    /// Whether the node has seen `primary` at work after the last position of `primary`.
+    fn has_followed_beyond(self, primary: Self, ledger: &Ledger) -> bool {
+        !self.has_no_position(ledger)
+            && self.followed != Position::end_of(ledger.epoch)
+            && self.followed.is_past_by(primary.followed, PRIMARY_LAG)
     }
 
     fn may_have_gone_back(self, ledger: &Ledger) -> bool {

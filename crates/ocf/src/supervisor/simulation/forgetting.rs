@@ -273,3 +273,23 @@ fn a_primary_that_was_restored_from_a_snapshot_can_stay_in_standby() {
     assert_eq!([epoch(2), epoch(1)], [3, 1]);
     assert!(world.takes_writes());
 }
+
+/// n2 misses writes while the others are paused. The snapshot makes n0 forget that it was paused.
+#[test]
+fn a_primary_from_before_its_pause_does_not_vouch_for_a_detached_secondary() {
+    let pause = [(Snapshot, 0, 3000), (Pause(0b10), 0, 10_000), (Detach, 2, 10_000)];
+    let ends = [
+        &[(Detach, 0, 1000), (Manage(!0), 0, 15_000), (RollBack, 0, 40_000)][..],
+        &[(RollBack, 0, 10_000), (Manage(!0), 0, 40_000)],
+    ];
+    for end in ends {
+        let world = after(Setup::NORMAL, &[&pause, end].concat());
+        assert!(!world.log.iter().any(|line| line.ends_with("n2: become primary")));
+    }
+}
+
+#[test]
+fn a_primary_that_hangs_beside_a_paused_secondary_needs_no_operator() {
+    let world = after(Setup::NORMAL, &[(Pause(0), 2, 10_000), (Hang, 0, 60_000)]);
+    assert!(world.takes_writes());
+}
