@@ -18,6 +18,8 @@ const STOCK: Edits<'_> = "totem.token=; totem.token_coefficient=; \
     totem.interface.0.knet_ping_interval=; totem.interface.0.knet_ping_timeout=; \
     totem.interface.0.knet_pong_count=";
 
+const LINK_2: Edits<'_> = "nodelist.node.0.ring2_addr=fd97::1; nodelist.node.1.ring2_addr=fd97::2";
+
 /// Longer than the timeouts below, so a link that goes down or a token that is lost shows by then.
 const OBSERVATION: Duration = Duration::from_millis(2500);
 
@@ -145,10 +147,9 @@ fn added_link_that_takes_traffic_at_once_is_unknown() {
     for setting in ["totem.link_mode=active", "totem.interface.0.knet_link_priority=0"] {
         assert_verdicts(&mut lone_node(&format!("{STOCK}; {setting}")), &cases);
     }
-    let only_link_1 = "nodelist.node.0.ring0_addr=; nodelist.node.1.ring0_addr=";
-    let link_0 = "nodelist.node.0.ring0_addr=10.9.8.1; nodelist.node.1.ring0_addr=10.9.8.2";
-    let mut pair = lone_node(&format!("{STOCK}; {SECOND_LINK}; {only_link_1}"));
-    assert_verdicts(&mut pair, &[(link_0, "unknown", "link 0 carries packets of full size")]);
+    // Among links of one priority, the lowest number wins.
+    let only_link_2 = format!("{STOCK}; totem.interface.0.knet_link_priority=0; {LINK_2}");
+    assert_verdicts(&mut lone_node(&only_link_2), &cases);
 }
 
 #[test]
@@ -156,8 +157,7 @@ fn link_that_is_added_behind_a_broken_one_is_unknown() {
     if !has_corosync() {
         return;
     }
-    let pair =
-        &mut Pair::start("nodelist.node.0.ring2_addr=fd97::1; nodelist.node.1.ring2_addr=fd97::2");
+    let pair = &mut Pair::start(&format!("{STOCK}; {LINK_2}"));
     pair.node(1).wait_until("link 2 is up", || pair.node(1).stderr().contains("link: 2 is up"));
     assert_verdicts(pair, &[(SECOND_LINK, "safe", "")]);
     pair.run(1, "ip route add blackhole 10.9.8.2");
