@@ -119,9 +119,8 @@ pub(super) fn supervisors_killed(trial: &Trial<'_>) -> Vec<Hit> {
 
 /// Pacemaker prefers a node whose `north_up` fails.
 pub(super) fn cannot_open(trial: &Trial<'_>) -> Vec<Hit> {
-    trial
-        .primary()
-        .sh("crm_resource -r app -p north_up -v 'test ! -e /run/broken'; crm_resource --wait
+    let primary = trial.primary();
+    primary.sh("crm_resource -r app -p north_up -v 'test ! -e /run/broken'; crm_resource --wait
         crm_resource -r app -p north_down -v true; crm_resource --wait");
     trial.wait_until_healthy();
     // A reload can move the role.

@@ -53,7 +53,8 @@ fn is_preferred(conf: &Conf, running: Running<'_>, link: u8, added: u8) -> bool 
         (priority.unwrap_or(1), Reverse(link))
     };
     let works = running.links.is_some_and(|links| {
-        let mut down = links.remote().filter(|(_, number, at)| *number == link && !at.is_connected);
+        let mut down =
+            links.remote().filter(|(_, number, state)| *number == link && !state.is_connected);
         !down.any(|(node, ..)| links.reaches(node))
     });
     is_passive && works && rank(link) > rank(added)

@@ -196,8 +196,8 @@ fn is_incomparable(view: &View, peer: &Report, ledger: &Ledger) -> bool {
     let was_supervised = match primary {
         Some(primary) => {
             // A restored disk has an old position, and no trace of a later pause.
-            let is_outdated = pair.iter().any(|any| any.has_followed_beyond(primary, ledger));
-            !primary.followed.is_unknown() && !is_outdated
+            let went_back = pair.iter().any(|node| node.has_followed_beyond(primary, ledger));
+            !primary.followed.is_unknown() && !went_back
         }
         None => view.lost_epoch == Some(ledger.epoch),
     };
