@@ -14,7 +14,6 @@ use crate::log::Log;
 use crate::notification::Duty;
 use crate::outcome::{Code, Outcome};
 use crate::pacemaker::{self, ClusterStatus, Pacemaker, Score};
-use crate::report::{Position, Report};
 use crate::store::{Store, Stored};
 use crate::supervisor::{Request, SupervisorClient, topology};
 
@@ -158,7 +157,9 @@ impl Agent {
         if has_kept_running {
             self.warn(self.record_final_position());
         }
-        let (published, cleared) = tokio::join!(self.publish(Stored::report), self.clear_warning());
+        let report = self.stored().report(&self.environment.node, self.store.position());
+        let (published, cleared) =
+            tokio::join!(self.pacemaker.publish(Some(report)), self.clear_warning());
         self.warn(published.and(cleared));
         let _missing = fs::remove_dir_all(&self.environment.run_directory);
         Ok(())
@@ -271,16 +272,21 @@ impl Agent {
                 // Nothing closes a paused node.
                 _ => is_paused,
             };
-            let report = if may_take_writes { Stored::unchecked_report } else { Stored::report };
-            self.warn(self.publish(report).await);
-            if let Some(ledger) = self.store.load().ok().and_then(|stored| stored.ledger) {
-                if is_paused && state.is_primary() && ledger.is_led_by(&self.environment.node) {
-                    // Without its score, the primary would be demoted when the maintenance ends.
-                    self.warn(self.pacemaker.set_score(Score::InSync).await);
-                }
-                // A probe follows a restart of Pacemaker, after which the CIB may lack the report.
-                self.warn(pacemaker::refresh().await);
+            let node = &self.environment.node;
+            let stored = self.stored();
+            let is_named = stored.ledger.as_ref().is_some_and(|ledger| ledger.is_led_by(node));
+            let report = if may_take_writes {
+                stored.unchecked_report(node, self.store.position())
+            } else {
+                Some(stored.report(node, self.store.position()))
+            };
+            self.warn(self.pacemaker.publish(report).await);
+            if is_paused && is_named && state.is_primary() {
+                // Without its score, the primary would be demoted when the maintenance ends.
+                self.warn(self.pacemaker.set_score(Score::InSync).await);
             }
+            // A probe follows a restart of Pacemaker, after which the CIB may lack the report.
+            self.warn(pacemaker::refresh().await);
         }
         self.outcome_of(state)
     }
@@ -377,16 +383,10 @@ impl Agent {
         self.supervisor.start(self.daemon.parameters.flavour)
     }
 
-    /// Tells the other nodes what this one has stored, while it has no supervisor to do so.
-    async fn publish(
-        &self,
-        report: fn(Stored, &str, Position) -> Option<Report>,
-    ) -> Result<(), Error> {
-        let stored = self.store.load()?;
-        if stored.ledger.is_none() {
-            return Ok(());
-        }
-        self.pacemaker.publish(report(stored, &self.environment.node, self.store.position())).await
+    /// What to report while there is no supervisor. A damaged ledger counts as none, since the
+    /// other nodes still have to learn that this one takes no writes.
+    fn stored(&self) -> Stored {
+        self.store.load().inspect_err(|error| self.log.error(error)).unwrap_or_default()
     }
 
     async fn poll(&self) -> DaemonState {

@@ -43,6 +43,12 @@ impl fmt::Display for Score {
     }
 }
 
+/// What a node publishes in place of its report if its ledger is missing or damaged.
+///
+/// It must not parse as a report. Agents count reports to rule out a newer ledger, and a damaged one
+/// may be newer.
+const NO_LEDGER: &str = "no-ledger";
+
 /// What `crm_mon` says about the resource and the nodes.
 ///
 /// Pacemaker forgets where the resource runs, and in which role. `active` and `unattended` can
@@ -55,6 +61,8 @@ pub(crate) struct ClusterStatus {
     pub(crate) unattended: Names,
     /// The reports that probes, stops and pauses have left in node attributes.
     pub(crate) published: Vec<Report>,
+    /// The nodes that have left [`NO_LEDGER`] in place of a report.
+    pub(crate) without_ledger: Names,
     /// The nodes that are in the cluster, or have left it and await fencing.
     pub(crate) present: Names,
     /// The nodes on which Pacemaker does not manage it, unless they await fencing.
@@ -123,7 +131,11 @@ impl Pacemaker {
 
     /// Leaves a report for the time in which this node has no supervisor, or withdraws it.
     pub(crate) async fn publish(&self, report: Option<Report>) -> Result<(), Error> {
-        let change = report.map_or_else(|| "--delete".to_owned(), |it| format!("--update={it}"));
+        let change = match report {
+            Some(Report { ledger: None, .. }) => format!("--update={NO_LEDGER}"),
+            Some(report) => format!("--update={report}"),
+            None => "--delete".to_owned(),
+        };
         let words = ["attrd_updater", "-N", &self.node, "-n", &self.attribute(), &change];
         run(&words, SHORT_LIMIT).await.map(drop)
     }
@@ -187,8 +199,12 @@ impl Pacemaker {
             let latest = status.fenced.entry(node).or_default();
             *latest = time.max(*latest);
         }
-        let ours = all("attribute").filter(|it| name(*it) == Some(self.attribute()));
-        status.published = ours.filter_map(|it| Report::parse(it.attribute("value")?)).collect();
+        for attribute in all("attribute").filter(|it| name(*it) == Some(self.attribute())) {
+            match attribute.attribute("value") {
+                Some(NO_LEDGER) => status.without_ledger.extend(attribute.parent().and_then(name)),
+                value => status.published.extend(value.and_then(Report::parse)),
+            }
+        }
         Some(status)
     }
 }
@@ -285,6 +301,17 @@ mod tests {
         assert!(status.active.iter().eq(["n1", "n2"]) && status.unmanaged.iter().eq(["n1"]));
         assert_eq!(status.published[0].node, "n3");
         assert!(pacemaker.parse_status("<pacemaker-result/>").is_none());
+    }
+
+    #[test]
+    fn a_node_without_a_ledger_has_left_no_report() {
+        let xml = r#"<pacemaker-result><nodes/><node_attributes>
+            <node name="n2"><attribute name="quorate-app" value="no-ledger"/></node>
+            <node name="n3"><attribute name="quorate-other" value="no-ledger"/></node>
+        </node_attributes></pacemaker-result>"#;
+        let status = Pacemaker::on_node("app", "n1").parse_status(xml).unwrap();
+        assert!(status.without_ledger.iter().eq(["n2"]) && status.published.is_empty());
+        assert_eq!(Report::parse(NO_LEDGER), None);
     }
 
     #[test]

@@ -82,19 +82,19 @@ impl Stored {
     /// is the evidence that allows another node's promotion.
     pub(crate) fn unchecked_report(self, node: &str, followed: Position) -> Option<Report> {
         let is_primary = self.ledger.as_ref()?.is_led_by(node);
-        self.report(node, followed).filter(|_| !is_primary)
+        (!is_primary).then(|| self.report(node, followed))
     }
 
     /// The report of a node without a supervisor, whose daemon was seen to take no writes.
-    pub(crate) fn report(self, node: &str, followed: Position) -> Option<Report> {
+    pub(crate) fn report(self, node: &str, followed: Position) -> Report {
         let Self { ledger, outdated, learner, .. } = self;
-        Some(Report {
+        Report {
             node: node.to_owned(),
             address: "-".to_owned(),
             role: Role::None,
-            ledger: Some(ledger?),
+            ledger,
             details: Some(Details { outdated, learner, followed, ..Details::default() }),
-        })
+        }
     }
 }
 

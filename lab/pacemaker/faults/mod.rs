@@ -188,6 +188,7 @@ const REMEDIES: &[Fault] = &[
         .lossless(),
     fault("another history discarded", remedies::another_history).lossless(),
     fault("damaged state file discarded", remedies::damaged_state_file).lossless(),
+    fault("primary's state file damaged in a power cut", remedies::damaged_in_a_power_cut),
 ];
 
 const STRICT_REMEDIES: &[Fault] = &[

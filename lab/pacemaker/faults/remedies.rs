@@ -115,6 +115,32 @@ pub(super) fn damaged_state_file(trial: &Trial<'_>) -> Vec<Hit> {
     vec![Hit::Service(node)]
 }
 
+/// The other in-sync node boots too late to be notified of the stop that follows the failed start.
+pub(super) fn damaged_in_a_power_cut(trial: &Trial<'_>) -> Vec<Hit> {
+    let damaged = trial.primary();
+    let [in_sync, stale] = trial.secondaries();
+    set_standby(trial, stale, "on");
+    let stays_off = Switch::on("bmc/stay-off");
+    damaged.sh(&format!("echo damaged >{LEDGER}"));
+    for node in [damaged, in_sync, stale] {
+        node.power_off();
+    }
+    damaged.power_on();
+    stale.power_on();
+    wait_until("the start has failed", || {
+        damaged.run(&["crm_mon", "--one-shot"]).is_some_and(|status| status.contains(LEDGER))
+    });
+    damaged.sh("crm_resource --wait");
+    drop(stays_off);
+    in_sync.power_on();
+    // With strict durability, the primary needs a second node.
+    stale.sh(&format!("crm_standby -N {stale} -v off"));
+    trial.wait_for_a_write();
+    assert_eq!(trial.primary(), in_sync);
+    damaged.sh("quorate-confd-ocf discard app; crm_resource --cleanup");
+    vec![Hit::Machine(damaged), Hit::Machine(in_sync), Hit::Machine(stale)]
+}
+
 pub(super) fn stale_node_restores_the_majority(trial: &Trial<'_>) -> Vec<Hit> {
     without_a_majority(trial, |_, stale| {
         set_standby(trial, stale, "off");

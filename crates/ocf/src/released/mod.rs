@@ -94,7 +94,7 @@ fn the_state_opens_whole() {
         assert_eq!(stored.to_string(), released(release, "state/ledger"));
         assert_eq!(json!(store.position()), parse(&released(release, "state/position")));
         let published = Report::parse(released(release, "attribute").trim()).unwrap();
-        assert_eq!(stored.report(&published.node, store.position()), Some(published));
+        assert_eq!(stored.report(&published.node, store.position()), published);
     }
 }
 

@@ -112,6 +112,7 @@ pub(in crate::supervisor) fn possibly_open_primary(view: &View) -> Option<&Strin
         view.closed_epoch == Some(ledger.epoch) || view.position == Position::end_of(ledger.epoch);
     // A stop or a probe has said so. A node withdraws its report whenever its supervisor starts.
     let has_stopped = cluster.stopped.contains(node)
+        || status.without_ledger.contains(node)
         || status.published.iter().any(|report| report.node == *node);
     // Pacemaker lets a node go only once it is fenced or `stop` has succeeded. The exception is a
     // node on which it does not manage the resource.

@@ -293,3 +293,30 @@ fn a_primary_that_hangs_beside_a_paused_secondary_needs_no_operator() {
     let world = after(Setup::NORMAL, &[(Pause(0), 2, 10_000), (Hang, 0, 60_000)]);
     assert!(world.takes_writes());
 }
+
+#[test]
+fn a_primary_that_was_reinstalled_can_stay_in_standby() {
+    let faults = [
+        (Blackout, 0, 0),
+        (Reinstall, 0, 0),
+        (Standby, 0, 0),
+        (PowerOn, 0, 0),
+        (PowerOn, 1, 0),
+        (PowerOn, 2, 40_000),
+    ];
+    assert!(after(Setup::NORMAL, &faults).takes_writes());
+}
+
+/// Only n0 has the last writes, and the ledger that says so. n0 may yet be repaired.
+#[test]
+fn a_node_without_a_ledger_does_not_confirm_an_old_one() {
+    let faults = [
+        (Unplug, 1, 30_000),
+        (Blackout, 0, 0),
+        (Reinstall, 0, 0),
+        (Standby, 0, 0),
+        (PowerOn, 0, 0),
+        (PowerOn, 1, 60_000),
+    ];
+    assert!(!after(Setup { nodes: 2, ..Setup::NORMAL }, &faults).takes_writes());
+}

@@ -52,8 +52,8 @@ impl Resource {
 
 impl World {
     pub(super) fn publish(&mut self, node: usize) {
-        let host = &mut self.hosts[node];
-        host.resource.published = host.disk.stored.clone().report(&name(node), host.disk.position);
+        let Host { disk, resource, .. } = &mut self.hosts[node];
+        resource.published = Some(disk.stored.clone().report(&name(node), disk.position));
     }
 
     /// Leaves the report of a node whose daemon may take writes.
@@ -70,8 +70,9 @@ impl World {
         let is_active = |member: &usize| instances[*member].started || self.ring(node).is_none();
         let listed = self.listed_nodes(corosync.ring);
         let active = members(listed).filter(is_active).chain(members(corosync.unclean));
-        let published = members(corosync.ring)
-            .filter_map(|member| self.hosts[member].resource.published.clone());
+        let (published, without_ledger): (Vec<_>, Vec<_>) = members(corosync.ring)
+            .filter_map(|member| self.hosts[member].resource.published.clone())
+            .partition(|report| report.ledger.is_some());
         let is_unattended = |member: &usize| {
             let instance = instances[*member];
             instance.started && !instance.promoted && !self.is_managed(*member)
@@ -82,7 +83,8 @@ impl World {
         Some(ClusterStatus {
             active: active.map(name).collect(),
             unattended: members(listed).filter(is_unattended).map(name).collect(),
-            published: published.collect(),
+            published,
+            without_ledger: without_ledger.into_iter().map(|report| report.node).collect(),
             present: members(corosync.ring | corosync.unclean).map(name).collect(),
             unmanaged: self.nodes().filter(is_unmanaged).map(name).collect(),
             fenced: self.nodes().filter_map(fencing).collect(),
