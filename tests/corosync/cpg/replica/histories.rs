@@ -280,31 +280,50 @@ fn known_histories_pass_in_the_simulation() {
     });
 }
 
-/// Real replicas on a cluster with sockets. A program that crashes is restarted once in each step.
-struct Run {
-    site: Site,
-    replicas: BTreeMap<u32, Replica<Store>>,
-    judge: Judge,
-    calls: Arc<Mutex<(History, Rng)>>,
-    /// The calls that were in flight when a step began.
-    background: JoinSet<()>,
+/// The calls that were made to all replicas.
+pub(super) struct Calls {
+    pub(super) history: History,
+    random: Rng,
+    /// The highest position in the log that a result has shown, and the node that returned it.
+    pub(super) latest: (usize, u32),
 }
 
-/// Makes a random call, and records it. Returns the operation if it succeeded.
-async fn call(
+impl Default for Calls {
+    fn default() -> Self {
+        Self { history: History::default(), random: Rng::with_seed(0), latest: (0, 0) }
+    }
+}
+
+/// Makes a random call on `node`, and records it. Returns the operation if it succeeded.
+pub(super) async fn call(
+    node: u32,
     replica: Replica<Store>,
-    calls: Arc<Mutex<(History, Rng)>>,
+    calls: Arc<Mutex<Calls>>,
 ) -> Result<Operation, SubmitError> {
     let (number, operation) = {
-        let (history, random) = &mut *calls.lock().unwrap();
-        history.invoke(random)
+        let calls = &mut *calls.lock().unwrap();
+        calls.history.invoke(&mut calls.random)
     };
     let outcome = match operation.command() {
         Some(command) => replica.submit(command).await,
         None => replica.read(move |store| store.get(operation.key())).await,
     };
-    calls.lock().unwrap().0.complete(number, outcome.clone());
-    outcome.map(|_| operation)
+    let mut calls = calls.lock().unwrap();
+    calls.history.complete(number, outcome.clone());
+    let (_, commands_before) = outcome?;
+    let position = commands_before + usize::from(operation.command().is_some());
+    calls.latest = calls.latest.max((position, node));
+    Ok(operation)
+}
+
+/// Real replicas on a cluster with sockets. A program that crashes is restarted once in each step.
+struct Run {
+    site: Site,
+    replicas: BTreeMap<u32, Replica<Store>>,
+    judge: Judge,
+    calls: Arc<Mutex<Calls>>,
+    /// The calls that were in flight when a step began.
+    background: JoinSet<()>,
 }
 
 impl Run {
@@ -314,7 +333,7 @@ impl Run {
             site,
             replicas: BTreeMap::new(),
             judge: Judge::new(&script.conf),
-            calls: Arc::new(Mutex::new((History::default(), Rng::with_seed(0)))),
+            calls: Arc::default(),
             background: JoinSet::new(),
         };
         let mut seen = Coverage::default();
@@ -328,7 +347,7 @@ impl Run {
     async fn apply(&mut self, action: &Action) {
         for (node, replica) in &self.replicas {
             if self.judge.program(*node) != Program::Idle {
-                let call = call(replica.clone(), Arc::clone(&self.calls));
+                let call = call(*node, replica.clone(), Arc::clone(&self.calls));
                 self.background.spawn(async { drop(call.await) });
             }
         }
@@ -377,7 +396,7 @@ impl Run {
         }
         self.judge.check(&sides, &observed, seen);
         if let Some(last) = stores.iter().find(|store| self.judge.is_only_history(&store.log)) {
-            self.calls.lock().unwrap().0.check(last).unwrap();
+            self.calls.lock().unwrap().history.check(last).unwrap();
             seen.linearized += 1;
         }
     }
@@ -400,7 +419,8 @@ impl Run {
         if self.judge.program(node) == Program::Idle {
             return replica.read(|_| ()).await;
         }
-        while let Operation::Get { .. } = call(replica.clone(), Arc::clone(&self.calls)).await? {}
+        let call = || call(node, replica.clone(), Arc::clone(&self.calls));
+        while let Operation::Get { .. } = call().await? {}
         Ok(())
     }
 

@@ -10,7 +10,7 @@ use fastrand::Rng;
 use quorate_codec::qb::auth::ConnectionType;
 use quorate_fixtures::corosync::engine::Config;
 use quorate_fixtures::live::{QbIpcType, Signal};
-use quorate_models::views::{History, Operation, Store};
+use quorate_models::views::{Operation, Store};
 use quorate_tests::seeds::{Seeds, Tally};
 use quorate_tests::testbed::{Setup, THREE, Testbed, simulate};
 use quorate_tests::thorough::{sample, scaled};
@@ -18,6 +18,7 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 use votequorum::Vote;
 
+use super::histories::{Calls, call};
 use super::start;
 use crate::cpg::voter::Voter;
 
@@ -44,30 +45,10 @@ struct Client {
     calls: Arc<Mutex<Calls>>,
 }
 
-struct Calls {
-    history: History,
-    random: Rng,
-    /// The highest position in the log that a result has shown, and the node that returned it.
-    latest: (usize, u32),
-}
-
 impl Client {
     /// Returns the operation if it succeeded.
     async fn call(&self) -> Result<Operation, SubmitError> {
-        let (number, operation) = {
-            let calls = &mut *self.calls.lock().unwrap();
-            calls.history.invoke(&mut calls.random)
-        };
-        let outcome = match operation.command() {
-            Some(command) => self.replica.submit(command).await,
-            None => self.replica.read(move |store| store.get(operation.key())).await,
-        };
-        let mut calls = self.calls.lock().unwrap();
-        calls.history.complete(number, outcome.clone());
-        let (_, commands_before) = outcome?;
-        let position = commands_before + usize::from(operation.command().is_some());
-        calls.latest = calls.latest.max((position, self.node));
-        Ok(operation)
+        call(self.node, self.replica.clone(), Arc::clone(&self.calls)).await
     }
 
     async fn read_store(&self) -> Store {
@@ -83,9 +64,7 @@ impl Client {
 impl<'a> Stores<'a> {
     /// Starts a replica on each node, and waits until all serve.
     async fn start(bed: &'a Testbed, nodes: u32) -> Self {
-        let calls =
-            Calls { history: History::default(), random: Rng::with_seed(0), latest: (0, nodes) };
-        let mut stores = Self { bed, members: BTreeMap::new(), calls: Arc::new(Mutex::new(calls)) };
+        let mut stores = Self { bed, members: BTreeMap::new(), calls: Arc::default() };
         for node in 1..=nodes {
             stores.start_replica(node).await;
         }
