@@ -158,9 +158,13 @@ pub(super) fn pacemaker_restarted(trial: &Trial<'_>) -> Vec<Hit> {
     primary.sh("touch /run/pacemaker-stopped; kill $(pidof pacemakerd)");
     wait_until("Pacemaker has stopped", || primary.run(&["pidof", "pacemakerd"]).is_none());
     assert_primary_stays(trial, primary);
-    primary.sh("rm /run/pacemaker-stopped");
+    // As on a busy node, the probe returns well after it has published its report.
+    primary.sh(r#"cd /usr/sbin; mv attrd_updater attrd_updater.real
+        printf '#!/bin/sh\nattrd_updater.real "$@" && sleep 1\n' >attrd_updater
+        chmod +x attrd_updater; rm /run/pacemaker-stopped"#);
     wait_until("the node has rejoined", || trial.cluster.is_whole(primary));
     assert_primary_stays(trial, primary);
+    primary.sh("mv /usr/sbin/attrd_updater.real /usr/sbin/attrd_updater");
     end_maintenance(primary);
     Vec::new()
 }
