@@ -10,7 +10,7 @@ use quorate_fixtures::live::{Config, Corosync, Namespace, Network, Pid, QbIpcTyp
 use votequorum::{Event, SocketNamespace, TrackFlags};
 
 use crate::runtime;
-use crate::thorough::is_thorough;
+use crate::thorough::includes;
 
 /// A test that takes longer hangs. The largest take half a minute on an idle machine.
 const TIMEOUT: Duration = Duration::from_secs(900);
@@ -244,7 +244,7 @@ pub fn over_each_transport(case: impl Fn(QbIpcType) + Sync) {
     if !has_corosync() {
         return;
     }
-    if is_thorough() { for_both_transports(case) } else { case(QbIpcType::Shm) }
+    if includes("sockets") { for_both_transports(case) } else { case(QbIpcType::Shm) }
 }
 
 /// Runs a case over both transports at the same time.

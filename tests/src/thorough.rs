@@ -23,6 +23,18 @@ pub fn sample<T>(nth: usize, cases: impl IntoIterator<Item = T>) -> impl Iterato
     cases.into_iter().step_by(scaled(nth, 1))
 }
 
+/// Returns whether this run includes the optional `transports`, and prints `SKIPPED` if not.
+///
+/// `QUORATE_LIVE=required` allows no skipping, so it includes them too.
+pub fn includes(transports: &str) -> bool {
+    let is_included =
+        is_thorough() || std::env::var_os("QUORATE_LIVE").is_some_and(|live| live == "required");
+    if !is_included {
+        skip(&format!("its cases over {transports} need QUORATE_THOROUGH=1"));
+    }
+    is_included
+}
+
 /// Returns whether a slow test is to run, and prints `SKIPPED` if not.
 ///
 /// `QUORATE_LIVE=required` allows no skipping, so it runs these tests too.

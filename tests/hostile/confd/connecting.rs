@@ -5,9 +5,8 @@ use std::path::PathBuf;
 use confd_ha::{Error, ErrorCode, ErrorKind};
 use quorate_codec::confd_ha::Refusal;
 use quorate_fixtures::confd::{Greeting, Reaction};
-use quorate_tests::thorough::runs_slow_test;
 
-use super::{Daemon, LONG, SHORT, Transport, expect, patiently, run};
+use super::{Daemon, LONG, SHORT, Transport, expect, over_each_transport, patiently, run};
 
 /// What the client connects.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -84,24 +83,8 @@ fn subscriptions() -> Vec<(Reaction, ErrorKind, bool)> {
 }
 
 #[test]
-fn every_fault_while_connecting_over_tcp() {
-    run(cases(Transport::Tcp), meet);
-}
-
-#[test]
-fn every_fault_while_connecting_over_tcp6() {
-    if !runs_slow_test() {
-        return;
-    }
-    run(cases(Transport::Tcp6), meet);
-}
-
-#[test]
-fn every_fault_while_connecting_over_unix_sockets() {
-    if !runs_slow_test() {
-        return;
-    }
-    run(cases(Transport::Unix), meet);
+fn every_fault_while_connecting() {
+    over_each_transport(|transport| run(cases(transport), meet));
 }
 
 fn cases(transport: Transport) -> Vec<Case> {

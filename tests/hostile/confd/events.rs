@@ -6,9 +6,8 @@ use std::time::Duration;
 use confd_ha::{Error, ErrorKind, Event, Events, HaEvent, Reconnect};
 use quorate_codec::confd_ha::Notification;
 use quorate_fixtures::confd::EventFault;
-use quorate_tests::thorough::runs_slow_test;
 
-use super::{Daemon, Transport, expect, patiently, run};
+use super::{Daemon, Transport, expect, over_each_transport, patiently, run};
 
 /// What the stream is doing when the daemon goes wrong.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -51,24 +50,8 @@ const FAULTS: [(EventFault, Outcome); 9] = [
 ];
 
 #[test]
-fn every_event_fault_in_every_state_over_tcp() {
-    run(cases(Transport::Tcp), meet);
-}
-
-#[test]
-fn every_event_fault_in_every_state_over_tcp6() {
-    if !runs_slow_test() {
-        return;
-    }
-    run(cases(Transport::Tcp6), meet);
-}
-
-#[test]
-fn every_event_fault_in_every_state_over_unix_sockets() {
-    if !runs_slow_test() {
-        return;
-    }
-    run(cases(Transport::Unix), meet);
+fn every_event_fault_in_every_state() {
+    over_each_transport(|transport| run(cases(transport), meet));
 }
 
 type Case = (Transport, State, EventFault, Outcome);

@@ -15,6 +15,7 @@ use confd_ha::{Builder, Client, Error, ErrorKind, Event, Events};
 use quorate_codec::confd_ha::Notification;
 use quorate_fixtures::confd::FakeConfd;
 use quorate_tests::runtime;
+use quorate_tests::thorough::includes;
 use tempfile::TempDir;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -37,6 +38,17 @@ enum Transport {
     Tcp,
     Tcp6,
     Unix,
+}
+
+/// Runs a test over IPv4. A thorough run adds IPv6 and Unix sockets.
+fn over_each_transport(test: impl Fn(Transport)) {
+    test(Transport::Tcp);
+    if includes("IPv6 and Unix sockets") {
+        for transport in [Transport::Tcp6, Transport::Unix] {
+            println!("over {transport:?}");
+            test(transport);
+        }
+    }
 }
 
 /// Runs all cases concurrently, and then checks for leaks.

@@ -8,10 +8,9 @@ use confd_ha::ErrorKind::{Closed, Evicted, Protocol, Refused, Timeout};
 use confd_ha::{Client, Error, ErrorCode, ErrorKind, Node, Wait};
 use quorate_codec::confd_ha::{OrderNumber, Refusal};
 use quorate_fixtures::confd::{FakeConfd, Reaction};
-use quorate_tests::thorough::runs_slow_test;
 
 use self::Outcome::{Answered, Ends, EndsAfterwards, Fails};
-use super::{Daemon, LONG, SHORT, Transport, expect, patiently, run};
+use super::{Daemon, LONG, SHORT, Transport, expect, over_each_transport, patiently, run};
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Order {
@@ -121,24 +120,8 @@ fn send(bytes: &[u8]) -> Reaction {
 }
 
 #[test]
-fn every_reaction_has_its_outcome_over_ipv4() {
-    run(cases(Transport::Tcp), check);
-}
-
-#[test]
-fn every_reaction_has_its_outcome_over_ipv6() {
-    if !runs_slow_test() {
-        return;
-    }
-    run(cases(Transport::Tcp6), check);
-}
-
-#[test]
-fn every_reaction_has_its_outcome_over_unix_sockets() {
-    if !runs_slow_test() {
-        return;
-    }
-    run(cases(Transport::Unix), check);
+fn every_reaction_has_its_outcome() {
+    over_each_transport(|transport| run(cases(transport), check));
 }
 
 #[test]

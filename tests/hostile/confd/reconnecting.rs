@@ -6,10 +6,9 @@ use std::time::Duration;
 use confd_ha::{ErrorCode, ErrorKind, Event, Reconnect};
 use quorate_codec::confd_ha::{Notification, Refusal};
 use quorate_fixtures::confd::{EventFault, Greeting, Reaction};
-use quorate_tests::thorough::runs_slow_test;
 use tokio::time::{Instant, timeout};
 
-use super::{Daemon, LONG, SHORT, Transport, patiently, run};
+use super::{Daemon, LONG, SHORT, Transport, over_each_transport, patiently, run};
 
 /// Faults that a subscriber meets when it comes back, and whether it goes on trying.
 fn faults() -> Vec<(Greeting, Option<Reaction>, Result<(), ErrorKind>)> {
@@ -43,24 +42,8 @@ fn cases(transport: Transport) -> Vec<Case> {
 }
 
 #[test]
-fn every_fault_while_coming_back_over_tcp() {
-    run(cases(Transport::Tcp), meet);
-}
-
-#[test]
-fn every_fault_while_coming_back_over_tcp6() {
-    if !runs_slow_test() {
-        return;
-    }
-    run(cases(Transport::Tcp6), meet);
-}
-
-#[test]
-fn every_fault_while_coming_back_over_unix_sockets() {
-    if !runs_slow_test() {
-        return;
-    }
-    run(cases(Transport::Unix), meet);
+fn every_fault_while_coming_back() {
+    over_each_transport(|transport| run(cases(transport), meet));
 }
 
 async fn meet((transport, greeting, reaction, outcome): Case, root: PathBuf) {
