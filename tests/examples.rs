@@ -11,7 +11,7 @@ use quorate_codec::qb::auth::ConnectionType;
 use quorate_fixtures::confd::FakeConfd;
 use quorate_fixtures::corosync::engine::{Config, Direction, ServiceName};
 use quorate_fixtures::live::{self, Namespace, QbIpcType, Signal};
-use quorate_tests::live::{Cluster, Node, has_corosync};
+use quorate_tests::live::{Cluster, Node, has_corosync, skip_unless};
 use quorate_tests::process::{Running, stderr};
 use quorate_tests::{fake, root, runtime};
 use tokio::time::{sleep, timeout};
@@ -120,9 +120,7 @@ fn the_controller_names_a_wrong_option() {
 
 #[test]
 fn the_controller_fails_at_sigterm_if_it_has_never_reached_its_daemon() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     let directory = tempfile::tempdir().unwrap();
     write_token(directory.path());
     let namespace = Namespace::new();
@@ -137,9 +135,7 @@ fn the_controller_fails_at_sigterm_if_it_has_never_reached_its_daemon() {
 
 #[test]
 fn controller_makes_a_node_read_only_when_corosync_or_itself_stops() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     let directory = tempfile::tempdir().unwrap();
     let token = write_token(directory.path());
     let socket = directory.path().join("ipc");
@@ -171,9 +167,7 @@ fn controller_makes_a_node_read_only_when_corosync_or_itself_stops() {
 
 #[test]
 fn read_only_blocks_writes_until_corosync_starts_and_when_it_exits() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     let directory = tempfile::tempdir().unwrap();
     let socket = directory.path().join("ipc");
     let runtime = runtime::multi_thread(1);
@@ -195,9 +189,7 @@ fn read_only_blocks_writes_until_corosync_starts_and_when_it_exits() {
 
 #[test]
 fn while_quorate_ends_its_service_in_a_minority_and_while_corosync_hangs() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     let cluster = Cluster::start(3, QbIpcType::Shm);
     let node = cluster.node(1);
     let mut service =
@@ -215,9 +207,7 @@ fn while_quorate_ends_its_service_in_a_minority_and_while_corosync_hangs() {
 
 #[test]
 fn follow_waits_for_corosync_and_reports_its_restart() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     let node = Node::new(&single_node(), Arc::new(Namespace::new()));
     let mut follow = Running::start(&mut node.namespace().command(env!("CARGO_BIN_EXE_follow")));
     node.restart();
@@ -230,9 +220,7 @@ fn follow_waits_for_corosync_and_reports_its_restart() {
 
 #[test]
 fn step_down_runs_before_corosync_shuts_down() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     let node = Node::start(&single_node());
     let mut service =
         Running::start(&mut node.namespace().command(env!("CARGO_BIN_EXE_step_down")));
@@ -306,7 +294,9 @@ mod service_while_quorate {
 mod reconnecting_client {
     use votequorum::QuorumState;
 
-    use super::{Arc, MINUTE, Namespace, Node, Signal, has_corosync, single_node, timeout};
+    use super::{
+        Arc, MINUTE, Namespace, Node, Signal, has_corosync, single_node, skip_unless, timeout,
+    };
 
     from_page! { "docs/library/quorum.md",
         use std::time::Duration;
@@ -323,9 +313,7 @@ mod reconnecting_client {
 
     #[test]
     fn client_is_quorate_only_while_corosync_answers() {
-        if !has_corosync() {
-            return;
-        }
+        skip_unless!(has_corosync());
         let node = Node::new(&single_node(), Arc::new(Namespace::new()));
         node.run(async || {
             let (client, ()) = tokio::join!(biased; connect(), async { node.spawn() });
@@ -392,7 +380,7 @@ mod step_down_before_shutdown {
 mod sender_of_a_large_state {
     use corosync_cpg::{Bytes, Event};
 
-    use super::{Node, has_corosync, single_node};
+    use super::{Node, has_corosync, single_node, skip_unless};
 
     from_page! { "docs/library/groups.md",
         use corosync_cpg::{Client, Error};
@@ -406,9 +394,7 @@ mod sender_of_a_large_state {
     fn sender_stays_a_member_while_it_does_not_read() {
         /// Together they exceed the default limit of 64 MiB.
         const PARTS: usize = 160;
-        if !has_corosync() {
-            return;
-        }
+        skip_unless!(has_corosync());
         Node::start(&single_node()).run(async || {
             let (member, mut events) = connect().await.unwrap().join("state").await.unwrap();
             let part = Bytes::from(vec![0; 512 << 10]);

@@ -26,7 +26,7 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          # The step `tests` sets QUORATE_THOROUGH=1 and QUORATE_LIVE=required, and installs what the ignored tests need.
+          # The step `tests` sets QUORATE_THOROUGH=1 and QUORATE_LIVE=required, and installs what the nightly tests need.
           - name: fresh seeds, and the slowest tests
             command: |
               export QUORATE_SEED="$FRESH_SEED"
@@ -34,7 +34,7 @@ jobs:
               .ci/run tests || status=1
               export PATH="$PWD/target/prometheus/usr/bin:$PATH" QUORATE_LIVE=required QUORATE_THOROUGH=1
               cargo test --workspace --features lab --config .ci/optimised.toml --locked --no-fail-fast \
-                  --test command --test controller -- --ignored --test-threads 1
+                  --test command --test controller -- --ignored --test-threads 1 nightly_
               exit "$status"
           - name: mutants of the agent
             command: lab/pacemaker/mutants

@@ -9,9 +9,9 @@ use std::time::Duration;
 use fastrand::Rng;
 use quorate_fixtures::confd::Quirk;
 use quorate_tests::history::{Conf, HOSTS, History, Mix, Site, Step, check_seed};
-use quorate_tests::live::{TOKEN, has_corosync};
+use quorate_tests::live::{TOKEN, has_corosync, skip_unless};
 use quorate_tests::seeds::{Seeds, Tally};
-use quorate_tests::thorough::{is_thorough, runs_slow_test, scaled};
+use quorate_tests::thorough::{is_thorough, scaled};
 
 use super::cluster::{Cluster, SECOND, with_paused_clock, with_real_clock};
 use super::released::{Release, has_0_1_2};
@@ -96,10 +96,10 @@ fn generated_histories_with_controllers_of_0_1_1_lose_no_write_and_end_with_a_pr
 }
 
 #[test]
+#[ignore = "slow"]
 fn generated_histories_with_controllers_of_0_1_2_lose_no_write_and_end_with_a_primary() {
-    if runs_slow_test() && has_0_1_2() {
-        run_on_fake(Seeds::histories(12), Some(Release::V0_1_2));
-    }
+    skip_unless!(has_0_1_2());
+    run_on_fake(Seeds::histories(12), Some(Release::V0_1_2));
 }
 
 /// Most steps of a long history leave no primary, so it seldom has one that could fail.
@@ -124,7 +124,7 @@ fn generated_histories_on_a_sound_corosync_lose_no_write_when_the_primary_fails(
 
 #[test]
 #[ignore = "takes a minute for each history; the nightly workflow runs it"]
-fn generated_histories_on_real_corosync() {
+fn nightly_generated_histories_on_real_corosync() {
     if has_corosync() {
         Seeds::histories(1).require([FAILOVER]).run(|seed, tally| {
             let history = History::generate(seed, Mix::Live);

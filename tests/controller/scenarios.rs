@@ -8,7 +8,7 @@ use quorate_codec::confd_ha::{Order, OrderNumber};
 use quorate_fixtures::confd::{Greeting, Reaction};
 use quorate_fixtures::live::Signal;
 use quorate_tests::history::{Conf, Site, Step};
-use quorate_tests::live::{TOKEN, has_corosync};
+use quorate_tests::live::{TOKEN, has_corosync, skip_unless};
 use quorate_tests::thorough::sample;
 use tokio::sync::watch;
 
@@ -728,9 +728,7 @@ fn the_recipe_for_changing_nodes_keeps_every_write() {
 
 #[test]
 fn on_real_corosync_failovers_and_a_power_failure_lose_no_write() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     let conf = Conf::parse("nodes 1 2 3");
     let mut cluster = Cluster::new(Site::live(&conf, TOKEN), &conf);
     with_real_clock(async move {
@@ -759,10 +757,8 @@ fn on_real_corosync_failovers_and_a_power_failure_lose_no_write() {
 
 #[test]
 #[ignore = "needs an idle machine to delay the ring by just enough; the nightly workflow runs it"]
-fn on_real_corosync_a_late_ring_fails_over_and_an_unreachable_primary_does_not() {
-    if !has_corosync() {
-        return;
-    }
+fn nightly_on_real_corosync_a_late_ring_fails_over_and_an_unreachable_primary_does_not() {
+    skip_unless!(has_corosync());
     let conf = Conf::parse("nodes 1 2 3");
     // The token is lost after 3.65 s, and the new ring is due after 8 s.
     let mut cluster = Cluster::new(Site::live(&conf, 3 * SECOND), &conf);

@@ -1,7 +1,5 @@
 //! Faults whose right outcome is known, if they strike a cluster in which every node is in sync.
 
-use quorate_tests::thorough::runs_slow_test;
-
 use super::cluster::{Cluster, SECOND, with_paused_clock};
 use super::example::State;
 
@@ -100,10 +98,8 @@ async fn expect_successor(cluster: &mut Cluster, former: u32) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_trial_passes_on_three_and_on_five_nodes() {
-    if !runs_slow_test() {
-        return;
-    }
     for conf in ["nodes 1 2 3", "nodes 1 2 3 4 5"] {
         for trial in Trial::ALL {
             with_paused_clock(async {

@@ -8,7 +8,6 @@ use std::time::Duration;
 use quorate_codec::qb::auth::ConnectionType;
 use quorate_fixtures::corosync::engine::Config;
 use quorate_fixtures::corosync::{FakeCorosync, Fault};
-use quorate_tests::thorough::runs_slow_test;
 use tempfile::TempDir;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
@@ -104,10 +103,8 @@ fn no_fault_hangs_or_leaks_in_any_state_over_shm() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_fault_hangs_or_leaks_in_any_state_over_sockets() {
-    if !runs_slow_test() {
-        return;
-    }
     every_fault_in_every_state(ConnectionType::Socket);
 }
 

@@ -11,6 +11,7 @@ use qbipc::server::ListenOptions;
 use qbipc::{ConnectError, ConnectOptions};
 use quorate_codec::qb::auth::{AUTH_REQUEST_LEN, Accepted, AuthResponse, ConnectionType};
 use quorate_codec::qb::ring::file::MIN_LEN;
+use quorate_tests::live::skip_unless;
 use rustix::fs::{CWD, FileType, Mode, mknodat};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
@@ -128,9 +129,7 @@ async fn fifos_and_directories_are_rejected() {
 /// Only root can change the owner of a file.
 #[tokio::test]
 async fn files_of_another_user_are_rejected() {
-    if !is_root() {
-        return;
-    }
+    skip_unless!(is_root());
     all_unusable(each_file(|file| chown(file, Some(12345), None).unwrap()).await);
 }
 

@@ -247,7 +247,7 @@ const SERVE: &str = "QUORATE_LIBQB_SERVE";
 /// The server of the two tests below, which start this program again to run it.
 #[tokio::test]
 #[ignore = "the body of a child process"]
-async fn serve_one_client() {
+async fn child_body_serves_one_client() {
     let Some(serve_as) = std::env::var_os(SERVE) else { return };
     let serve_as = serve_as.into_string().unwrap();
     let (connection_type, service) = match serve_as.split_once(':').unwrap() {
@@ -264,7 +264,8 @@ async fn serve_one_client() {
 fn run_until_server_exits(request: &str, transport: &str) {
     let service = format!("quorate-libqb-{}-outlived-{request}-{transport}", std::process::id());
     let mut command = Command::new(std::env::current_exe().unwrap());
-    run_only(&mut command, "serve_one_client").env(SERVE, format!("{transport}:{service}"));
+    run_only(&mut command, "child_body_serves_one_client")
+        .env(SERVE, format!("{transport}:{service}"));
     let mut server = Running::start(&mut command);
     server.skip_to("serving");
 

@@ -10,7 +10,7 @@ use quorate_fixtures::corosync::FakeCorosync;
 use quorate_fixtures::corosync::engine::Config;
 use quorate_tests::process::{Running, run_only};
 use quorate_tests::runtime::{block_on, current_thread, multi_thread};
-use quorate_tests::thorough::{is_thorough, repetitions, runs_slow_test};
+use quorate_tests::thorough::{is_thorough, repetitions};
 use votequorum::{Builder, TrackFlags};
 
 use crate::memory::Memory;
@@ -46,10 +46,8 @@ fn unread_events_do_not_grow_memory_over_shm() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn unread_events_do_not_grow_memory_over_sockets() {
-    if !runs_slow_test() {
-        return;
-    }
     events_unread("socket");
 }
 
@@ -90,10 +88,8 @@ fn events_unread(transport: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_reader_that_keeps_up_misses_nothing() {
-    if !runs_slow_test() {
-        return;
-    }
     let _alone = alone();
     for transport in ["shm", "socket"] {
         for runtime in [current_thread(), multi_thread(2)] {
@@ -119,7 +115,7 @@ fn a_reader_that_keeps_up_misses_nothing() {
 fn start_daemon(root: &Path, transport: &str) -> (Running, Builder) {
     let service = root.file_name().unwrap().to_str().unwrap();
     let mut command = Command::new(std::env::current_exe().unwrap());
-    run_only(&mut command, "fake::daemon_sends_events_on_request");
+    run_only(&mut command, "fake::child_body_sends_events_on_request");
     command.env(DAEMON, format!("{service} {} {transport}", root.display()));
     let mut daemon = Running::start(command.stdin(Stdio::piped()));
     daemon.skip_to("ready");
@@ -129,7 +125,7 @@ fn start_daemon(root: &Path, transport: &str) -> (Running, Builder) {
 
 #[test]
 #[ignore = "the body of a child process"]
-fn daemon_sends_events_on_request() {
+fn child_body_sends_events_on_request() {
     let Ok(description) = std::env::var(DAEMON) else { return };
     let [service, root, transport] = description.split(' ').collect::<Vec<_>>()[..] else {
         panic!("{description}")

@@ -1,7 +1,7 @@
 //! The events of a real corosync.
 
 use quorate_fixtures::live::{Config, QbIpcType};
-use quorate_tests::live::{Node, has_corosync};
+use quorate_tests::live::{Node, has_corosync, skip_unless};
 use tokio::task::JoinSet;
 use votequorum::{Builder, Client, Event, Track, TrackFlags};
 
@@ -30,9 +30,7 @@ fn unread_events_do_not_grow_memory_over_sockets() {
 }
 
 fn events_unread(qb_ipc_type: QbIpcType) {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     let _alone = alone();
     let node = Node::start(&Config::single(qb_ipc_type));
     node.with_options(async |options: Builder| {

@@ -5,7 +5,7 @@
 //! | Run a scenario on the fake and on corosync | `testbed`: `THREE.on_both(async \|bed\| ..)` |
 //! | Use only the fake, or only corosync | `fake::Fake`, which has a thread of its own; `live::Cluster` |
 //! | Run a test with many seeds | `seeds::Seeds`: `Seeds::new(100).require(["failover"]).run(\|seed, tally\| ..)` |
-//! | Do less in a default run | `thorough`: `repetitions`, `scaled`, `sample`, or `runs_slow_test` for a whole test |
+//! | Do less in a default run | `thorough`: `repetitions`, `scaled`, `sample`, `includes` |
 //! | Start a process and read its output | `process::Running` |
 //! | Run async code in a synchronous test | `runtime` |
 //!
@@ -13,11 +13,12 @@
 //! `crates/cli/tests/command/transcripts`, whose `mod.rs` gives the format.
 //!
 //! - A test that cannot run calls `quorate_fixtures::live::skip`, which prints `SKIPPED`.
-//!   `live::available` and `runs_slow_test` call it for you.
+//!   `live::available` calls it for you: begin with `skip_unless!(available(&["corosync"]))`.
 //! - A generated test takes its seeds from `seeds::Seeds`, and requires the cases that it exists
 //!   for.
-//! - A test that is only the body of a child process has `#[ignore = "the body of a child
-//!   process"]`. The nightly workflow must run any other ignored test.
+//! - A slow test has `#[ignore = "slow"]`. CI runs it, with `--include-ignored --skip child_body_
+//!   --skip nightly_`. So the name of any other ignored test begins with `child_body_`, if it is
+//!   only the body of a child process, or with `nightly_`, if the nightly workflow runs it.
 //! - Start no process in `codec`, `confd`, `fakes`, `ipc_server` or `library`. Between fork and
 //!   exec, a child holds every socket of its parent, so a fake that restarts at that moment would
 //!   find its address in use.

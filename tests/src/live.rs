@@ -234,6 +234,17 @@ pub fn shm_dirs(daemon: Pid) -> Vec<PathBuf> {
     ours.map(|entry| entry.path()).collect()
 }
 
+/// Returns from the test unless a check such as [`has_corosync`] holds. The check prints `SKIPPED`.
+#[macro_export]
+macro_rules! skip_unless {
+    ($check:expr) => {
+        if !$check {
+            return;
+        }
+    };
+}
+pub use skip_unless;
+
 /// Returns whether real daemons can be started. Prints `SKIPPED` if not, or fails if they are required.
 pub fn has_corosync() -> bool {
     available(&["corosync", "corosync-quorumtool", "corosync-cmapctl", "corosync-cfgtool"])
@@ -241,9 +252,7 @@ pub fn has_corosync() -> bool {
 
 /// Runs a case over shared memory, if real daemons can be started here. A thorough run adds sockets.
 pub fn over_each_transport(case: impl Fn(QbIpcType) + Sync) {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     if includes("sockets") { for_both_transports(case) } else { case(QbIpcType::Shm) }
 }
 

@@ -189,7 +189,7 @@ impl Lines {
 /// Makes `command`, which starts the current test program, run only `test` and not capture its output.
 ///
 /// Tests use this to get a child process that runs their own code. A test that is nothing but
-/// such a child has `#[ignore = "the body of a child process"]`, so that it is not counted as passed.
+/// such a child is named `child_body_..` and ignored, so that it is not counted as passed.
 pub fn run_only<'a>(command: &'a mut Command, test: &str) -> &'a mut Command {
     command.args([
         "--exact",

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_fixtures::live::{Config, Corosync, Namespace, QbIpcType, available};
+use quorate_tests::live::skip_unless;
 use votequorum::RingId;
 
 pub(crate) const NODE: u32 = 1;
@@ -32,9 +33,7 @@ impl Daemon {
 
 /// Runs a scenario in the network namespace of a quorate daemon, once for each transport.
 pub(crate) fn on_both_transports(scenario: impl AsyncFn(&Daemon) + Sync) {
-    if !available(&["corosync", "corosync-quorumtool"]) {
-        return;
-    }
+    skip_unless!(available(&["corosync", "corosync-quorumtool"]));
     for transport in [QbIpcType::Shm, QbIpcType::Socket] {
         println!("over {transport:?}");
         let namespace = Arc::new(Namespace::new());

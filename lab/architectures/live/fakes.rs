@@ -6,14 +6,13 @@ use quorate_fixtures::confd::{Cluster, FakeConfd};
 use quorate_fixtures::corosync::FakeCorosync;
 use quorate_fixtures::corosync::engine::{Config, ServiceName};
 use quorate_fixtures::live::{Namespace, available};
+use quorate_tests::live::skip_unless;
 
 use crate::daemon::{block_on, field, run};
 
 #[test]
 fn the_tools_read_the_fake_corosync() {
-    if !available(&["corosync-quorumtool"]) {
-        return;
-    }
+    skip_unless!(available(&["corosync-quorumtool"]));
     let scenario = async |connection_type| {
         let builder = FakeCorosync::builder(Config::new([1, 2, 3])).services(ServiceName::ALL);
         let fake = builder.connection_type(connection_type).start().unwrap();

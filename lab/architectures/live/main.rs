@@ -15,7 +15,7 @@ use self::daemon::{NODE, on_both_transports, run};
 
 #[test]
 #[ignore = "needs a corosync of the other width"]
-fn a_daemon_of_the_other_width_is_refused() {
+fn nightly_a_daemon_of_the_other_width_is_refused() {
     let expected = match usize::BITS {
         64 => "it was built for 32 bits, and this program for 64",
         _ => "it was built for 64 bits, and this program for 32",
@@ -33,7 +33,7 @@ fn a_daemon_of_the_other_width_is_refused() {
 
 #[test]
 #[ignore = "needs the command"]
-fn the_command_agrees_with_the_tools() {
+fn nightly_the_command_agrees_with_the_tools() {
     let status = |arguments: &[&str]| {
         let output = run("quorate", &[&["status", "--json"], arguments].concat());
         serde_json::from_str::<Value>(&output).unwrap()

@@ -20,7 +20,7 @@ use std::path::Path;
 
 use futures::future::BoxFuture;
 use quorate_fixtures::live::skip;
-use quorate_tests::thorough::runs_slow_test;
+use quorate_tests::live::skip_unless;
 use tokio::sync::watch;
 
 use self::Release::{V0_1_1, V0_1_2};
@@ -164,9 +164,7 @@ fn a_record_of_0_1_2_opens_whole_and_is_written_back_unchanged() {
 
 #[test]
 fn reports_are_the_same_as_in_0_1_2() {
-    if !has_0_1_2() {
-        return;
-    }
+    skip_unless!(has_0_1_2());
     let facts = Facts {
         record: Record { has_data: true, ..record() },
         is_primary: true,
@@ -186,17 +184,16 @@ fn reports_are_the_same_as_in_0_1_2() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_rolling_upgrade_from_0_1_1_and_its_reversal_fail_over_at_every_stage() {
-    if runs_slow_test() {
-        upgrade_and_downgrade(V0_1_1);
-    }
+    upgrade_and_downgrade(V0_1_1);
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_rolling_upgrade_from_0_1_2_and_its_reversal_fail_over_at_every_stage() {
-    if runs_slow_test() && has_0_1_2() {
-        upgrade_and_downgrade(V0_1_2);
-    }
+    skip_unless!(has_0_1_2());
+    upgrade_and_downgrade(V0_1_2);
 }
 
 fn upgrade_and_downgrade(release: Release) {
@@ -220,10 +217,9 @@ fn upgrade_and_downgrade(release: Release) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn three_versions_share_a_cluster_and_each_takes_over() {
-    if !runs_slow_test() || !has_0_1_2() {
-        return;
-    }
+    skip_unless!(has_0_1_2());
     with_paused_clock(async {
         let mut cluster = Cluster::in_sync("nodes 1 2 3", &[(1, V0_1_1), (2, V0_1_2)]).await;
         for (primary, successor) in [(1, 2), (2, 3), (3, 1)] {
@@ -242,9 +238,7 @@ fn three_versions_share_a_cluster_and_each_takes_over() {
 
 #[test]
 fn a_hung_secondary_is_not_promoted_once_its_primary_is_upgraded() {
-    if !has_0_1_2() {
-        return;
-    }
+    skip_unless!(has_0_1_2());
     with_paused_clock(async {
         let released = [(2, V0_1_2), (3, V0_1_2)];
         Trial::HungSecondary.run(&mut Cluster::in_sync("nodes 1 2 3", &released).await).await;
@@ -263,10 +257,9 @@ fn a_released_controller_does_not_replace_a_primary_that_reports_a_hang() {
 
 /// Shows that the trials can fail.
 #[test]
+#[ignore = "slow"]
 fn a_released_controller_fails_each_trial() {
-    if !runs_slow_test() || !has_0_1_2() {
-        return;
-    }
+    skip_unless!(has_0_1_2());
     for (release, trial, symptom) in [
         (V0_1_1, Trial::UnreachablePrimary, "two nodes take writes"),
         (V0_1_1, Trial::LateRing, "no secondary takes over"),

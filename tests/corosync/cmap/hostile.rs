@@ -10,7 +10,6 @@ use quorate::cmap::{
 use quorate_fixtures::corosync::Fault;
 use quorate_fixtures::corosync::engine::{Config, ServiceName};
 use quorate_fixtures::live::Signal;
-use quorate_tests::thorough::runs_slow_test;
 use tokio::time::{sleep, timeout};
 
 use crate::cmap::LONG;
@@ -182,10 +181,8 @@ fn a_watch_knows_what_is_there_after_every_kill() {
 
 /// Whatever a daemon does while values are read again, a watch ends only with its client.
 #[tokio::test]
+#[ignore = "slow"]
 async fn what_goes_wrong_while_values_are_read_again() {
-    if !runs_slow_test() {
-        return;
-    }
     on_fakes(Config::new([1, 2, 3]), async |fake| {
         for fault in [
             Fault::DropReplies(3),

@@ -10,7 +10,6 @@ use quorate_fixtures::corosync::engine::{self, Device};
 use quorate_fixtures::live::{Config, QbIpcType, Signal};
 use quorate_tests::live::time_shared;
 use quorate_tests::testbed::{Testbed, simulate};
-use quorate_tests::thorough::runs_slow_test;
 use quorate_tests::warnings::Warnings;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::time::{Instant, timeout};
@@ -89,10 +88,8 @@ fn vote_is_renewed_within_a_short_timeout_of_the_daemon() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn device_follows_a_timeout_that_is_lowered_at_runtime() {
-    if !runs_slow_test() {
-        return;
-    }
     on_both(fake_config(6000), &live_config(6000), async |bed| {
         let observer = connect(bed.votequorum(1)).await;
         let cmap = bed.cmap(1).connect().await.unwrap();
@@ -106,10 +103,8 @@ fn device_follows_a_timeout_that_is_lowered_at_runtime() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn device_follows_the_timeout_of_a_restarted_daemon() {
-    if !runs_slow_test() {
-        return;
-    }
     let Some(bed) = live(&live_config(9000)) else { return };
     run(&bed, &async |bed: &Testbed| {
         voting(QuorumDevice::new("D"), bed.votequorum(1), async |votes| {

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use quorate_fixtures::live::{Config, QbIpcType, Signal, available};
-use quorate_tests::live::{Cluster, Node};
+use quorate_tests::live::{Cluster, Node, skip_unless};
 use tokio::time::timeout;
 use votequorum::{Client, Monitor, Reason, Verdict};
 
@@ -13,9 +13,7 @@ const DETECTION: Duration = Duration::from_millis(4400);
 
 /// Runs a case with a monitor on node 1 of three. The case learns whether the transport is udpu.
 fn over_knet_and_udpu(case: impl AsyncFn(&Cluster, Monitor, bool) + Sync) {
-    if !available(&["corosync", "corosync-cfgtool", "nft"]) {
-        return;
-    }
+    skip_unless!(available(&["corosync", "corosync-cfgtool", "nft"]));
     for is_udpu in [false, true] {
         let cluster = Cluster::new(3, &Config::cluster(QbIpcType::Shm, 3).token(TOKEN));
         if is_udpu {

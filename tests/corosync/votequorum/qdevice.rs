@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_fixtures::live::QbIpcType;
-use quorate_tests::live::{Cluster, has_corosync};
+use quorate_tests::live::{Cluster, has_corosync, skip_unless};
 use tokio::time::timeout;
 use votequorum::{
     Client, CsError, Event, MasterWins, NodeId, NodeInfoFlags, NodeState, RingId, Track,
@@ -161,9 +161,7 @@ async fn wait_for_name(client: &Client, name: &str) {
 /// After a membership change the daemon waits for the device's vote in the new ring.
 #[test]
 fn quorum_waits_for_the_device() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     let cluster = Cluster::start_with(3, QbIpcType::Shm, |config| {
         config.qdevice(NEVER_EXPIRES, NEVER_EXPIRES)
     });

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use quorate_fixtures::live::{Config, QbIpcType};
-use quorate_tests::live::{Cluster, Node, has_corosync};
+use quorate_tests::live::{Cluster, Node, has_corosync, skip_unless};
 use rustix::process::Signal;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
@@ -82,9 +82,7 @@ fn quorum_is_lost_without_the_devices_vote() {
 /// A daemon that is restarted knows nothing of the device until it registers again.
 #[test]
 fn the_device_registers_again_after_a_daemon_restart() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     let config = Config::single(QbIpcType::Shm).qdevice(TIMEOUT_MS, 30_000);
     let node = Node::start(&config);
     node.with_options(async |options| {

@@ -6,9 +6,8 @@ use std::time::Duration;
 use quorate_codec::qb::auth::ConnectionType;
 use quorate_fixtures::corosync::engine;
 use quorate_fixtures::live::{Config, QbIpcType, Signal, wait_until};
-use quorate_tests::live::{Node, for_both_transports, has_corosync, time_shared};
+use quorate_tests::live::{Node, for_both_transports, has_corosync, skip_unless, time_shared};
 use quorate_tests::testbed::simulate;
-use quorate_tests::thorough::runs_slow_test;
 use quorate_tests::warnings::Warnings;
 use tokio::task::yield_now;
 use tokio::time::{sleep, timeout};
@@ -44,9 +43,7 @@ fn each_outage_is_warned_of_once_with_its_cause() {
 /// corosync has accepted the clients, and is gone before they open its files and sockets.
 #[test]
 fn daemon_that_stops_during_the_handshake_is_unavailable() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     // A killed daemon leaves its shared memory behind, so that a client still connects.
     for (transport, signal) in [
         (QbIpcType::Shm, Signal::TERM),
@@ -86,10 +83,9 @@ fn daemon_that_stops_during_the_handshake_is_unavailable() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn connecting_never_fails_through_many_restarts() {
-    if !has_corosync() || !runs_slow_test() {
-        return;
-    }
+    skip_unless!(has_corosync());
     for_both_transports(|transport| {
         let node = Node::start(&time_shared(Config::single(transport)));
         let builder = node.options().reconnect(patient());

@@ -1,6 +1,7 @@
 //! `reload`, `reopen-logs`, `kill` and `shutdown`, on real daemons.
 
 use quorate_fixtures::live::{Signal, available};
+use quorate_tests::live::skip_unless;
 use quorate_tests::process::{Running, stderr};
 
 use crate::broken_clusters::{wait_for_metric, wait_for_problem};
@@ -10,9 +11,7 @@ use crate::support::quorate;
 
 #[test]
 fn reload_kill_and_shutdown_take_effect_on_corosync() {
-    if !available(&["corosync", "corosync-quorumtool"]) {
-        return;
-    }
+    skip_unless!(available(&["corosync", "corosync-quorumtool"]));
     let cluster = stable_cluster(2);
     let node = cluster.node(1);
     let [first, second] = [1, 2].map(|id| cluster.node(id).corosync());
@@ -48,9 +47,7 @@ fn reload_kill_and_shutdown_take_effect_on_corosync() {
 
 #[test]
 fn commands_follow_renamed_removed_and_added_nodes() {
-    if !available(&["corosync", "corosync-quorumtool"]) {
-        return;
-    }
+    skip_unless!(available(&["corosync", "corosync-quorumtool"]));
     let cluster = stable_cluster(2);
     let node = cluster.node(1);
     let [first, second] = [1, 2].map(|id| cluster.node(id).corosync());

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_fixtures::live::{Config, Corosync, Namespace, Network, QbIpcType, Signal, available};
-use quorate_tests::live::Node;
+use quorate_tests::live::{Node, skip_unless};
 use quorate_tests::process::{Running, json_lines};
 use serde_json::json;
 
@@ -169,9 +169,7 @@ fn doctor_reports_a_dead_qnetd_and_a_dead_qdevice() {
 
 #[test]
 fn doctor_reports_a_small_mtu_and_a_disabled_interface() {
-    if !available(&["corosync", "ping"]) {
-        return;
-    }
+    skip_unless!(available(&["corosync", "ping"]));
     let network = Network::new(2);
     let [sender, receiver] = &udpu(&network);
     wait_until_healthy(sender);
@@ -201,9 +199,7 @@ fn doctor_reports_a_small_mtu_and_a_disabled_interface() {
 
 #[test]
 fn doctor_reports_a_name_that_resolves_to_loopback() {
-    if !available(&["corosync"]) {
-        return;
-    }
+    skip_unless!(available(&["corosync"]));
     let node = Corosync::new(&Config::cluster(QbIpcType::Shm, 2), Arc::new(Namespace::new()));
     node.edit_config("10.9.8.1", "localhost");
     node.edit_config("totem {", "totem {\nip_version: ipv4");
@@ -226,9 +222,7 @@ fn doctor_reports_a_name_that_resolves_to_loopback() {
 
 #[test]
 fn exporter_accepts_a_client_name_with_invalid_utf8() {
-    if !available(&["corosync", "corosync-quorumtool"]) {
-        return;
-    }
+    skip_unless!(available(&["corosync", "corosync-quorumtool"]));
     let node = Node::start(&Config::single(QbIpcType::Shm));
     let dir = tempfile::tempdir().unwrap();
     let program = dir.path().join("clusterwache-täglich");

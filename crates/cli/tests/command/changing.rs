@@ -8,7 +8,6 @@ use quorate_fixtures::corosync::engine::{Config, Device, Version};
 use quorate_fixtures::live::wait_until;
 use quorate_tests::fake::Fake;
 use quorate_tests::process::{Running, json_lines};
-use quorate_tests::thorough::runs_slow_test;
 use serde_json::json;
 
 use crate::doctor::Report;
@@ -27,9 +26,6 @@ fn with_voting_device(service: &str, config: Config) -> Fake {
 
 #[test]
 fn an_undecided_quorum_is_never_reported_as_quorate() {
-    if !runs_slow_test() {
-        return;
-    }
     for version in [Version::V3_0_3, Version::Head] {
         let service = service(&format!("undecided-{version:?}"));
         let fake = with_voting_device(&service, Config::new([1, 2]).version(version));

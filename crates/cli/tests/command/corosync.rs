@@ -1,7 +1,7 @@
 //! `status`, `nodes` and `watch` on real daemons, compared with corosync's own tools.
 
 use quorate_fixtures::live::{Config, QbIpcType, available};
-use quorate_tests::live::{Cluster, Node, over_each_transport};
+use quorate_tests::live::{Cluster, Node, over_each_transport, skip_unless};
 use quorate_tests::process::{json_lines, stderr};
 use serde_json::{Value, json};
 
@@ -72,9 +72,7 @@ fn assert_status_matches_quorumtool(node: &Node) {
 
 #[test]
 fn status_matches_quorumtool_in_every_device_state() {
-    if !available(&TOOLS) {
-        return;
-    }
+    skip_unless!(available(&TOOLS));
     let node = Node::start(&Config::single(QbIpcType::Shm).qdevice(600_000, 30_000));
     assert_status_matches_quorumtool(&node);
     node.corosync().wait_until("both print the same in the same second", || {
@@ -100,9 +98,7 @@ fn status_matches_quorumtool_in_every_device_state() {
 
 #[test]
 fn status_watch_and_bench_work_over_sockets() {
-    if !available(&TOOLS) {
-        return;
-    }
+    skip_unless!(available(&TOOLS));
     let node = Node::start(&Config::single(QbIpcType::Socket));
     assert_status_matches_quorumtool(&node);
     let output = output(&node, "watch --json --count 2");

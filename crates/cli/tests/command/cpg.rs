@@ -5,7 +5,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::thread;
 
 use quorate_fixtures::live::{QbIpcType, available, wait_until};
-use quorate_tests::live::{Cluster, Node};
+use quorate_tests::live::{Cluster, Node, skip_unless};
 use quorate_tests::process::{Running, json_lines, stderr};
 use quorate_tests::testbed::Testbed;
 use serde_json::{Value, json};
@@ -39,9 +39,7 @@ fn groups_are_listed_and_messages_delivered_on_corosync() {
 
 #[test]
 fn three_nodes_agree_on_order_and_report_a_lost_member() {
-    if !available(&["corosync", "corosync-quorumtool", "corosync-cpgtool"]) {
-        return;
-    }
+    skip_unless!(available(&["corosync", "corosync-quorumtool", "corosync-cpgtool"]));
     let bed = Testbed::from(Cluster::start(3, QbIpcType::Shm));
     let cluster = bed.cluster();
     let nodes = [1, 2, 3].map(|id| cluster.node(id));

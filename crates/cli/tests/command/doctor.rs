@@ -9,7 +9,7 @@ use quorate_fixtures::corosync::engine;
 use quorate_fixtures::live::{
     Config, Corosync, Namespace, Network, QbIpcType, Signal, available, wait_until,
 };
-use quorate_tests::live::Node;
+use quorate_tests::live::{Node, skip_unless};
 use quorate_tests::process::{Running, json_lines};
 use serde_json::Value;
 
@@ -145,9 +145,7 @@ fn isolated_node_reports_quorum_and_missing_nodes() {
 
 #[test]
 fn terminal_report_is_coloured_wrapped_and_summarised() {
-    if !available(&["script"]) {
-        return;
-    }
+    skip_unless!(available(&["script"]));
     let service = service("doctor-terminal");
     let fake = start_fake_with(&service, engine::Config::new(1..=32));
     (18..=32).for_each(|node| fake.crash(node).unwrap());
@@ -273,9 +271,7 @@ fn missing_daemon_exits_with_3() {
 
 #[test]
 fn unreachable_corosync_is_diagnosed_by_cause() {
-    if !available(&["corosync", "corosync-quorumtool"]) {
-        return;
-    }
+    skip_unless!(available(&["corosync", "corosync-quorumtool"]));
     let node = Node::start(&Config::single(QbIpcType::Shm));
     let node = node.corosync();
     let pid = node.pid().as_raw_nonzero().to_string();
@@ -353,9 +349,7 @@ fn as_another_user(node: &Corosync) -> Report {
 
 #[test]
 fn missing_provider_is_fixed_as_advised() {
-    if !available(&["corosync"]) {
-        return;
-    }
+    skip_unless!(available(&["corosync"]));
     let config = Config::single(QbIpcType::Shm).without_provider();
     let node = Corosync::new(&config, Arc::new(Namespace::new()));
     node.start();
@@ -374,9 +368,7 @@ fn missing_provider_is_fixed_as_advised() {
 
 #[test]
 fn partition_of_two_nodes_reports_the_missing_peer() {
-    if !available(&["corosync"]) {
-        return;
-    }
+    skip_unless!(available(&["corosync"]));
     let network = Network::new(2);
     let config = Config::cluster(QbIpcType::Shm, 2).quorum("  two_node: 1");
     let nodes = [1, 2].map(|node| Corosync::new(&config, Arc::clone(network.namespace(node))));

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use quorate_fixtures::live::wait_until;
 use quorate_tests::process::Running;
-use quorate_tests::thorough::runs_slow_test;
 
 use crate::exporter_process::{Exporter, Metrics};
 use crate::support::{quorate, service};
@@ -80,10 +79,8 @@ fn a_quorum_device_is_node_0() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn counters_follow_a_node_that_leaves_repeatedly() {
-    if !runs_slow_test() {
-        return;
-    }
     let directory = tempfile::tempdir().unwrap();
     let script = directory.path().join("script");
     std::fs::write(&script, "wait 1s\nleave 3\nwait 100ms\njoin 3\nrepeat").unwrap();

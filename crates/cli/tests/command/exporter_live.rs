@@ -4,7 +4,7 @@ use quorate_fixtures::live::{Config, QbIpcType, Signal, available, wait_until};
 
 use crate::corosync::stable_cluster;
 use crate::exporter_process::{Exporter, Metrics};
-use quorate_tests::live::Node;
+use quorate_tests::live::{Node, skip_unless};
 
 const TOOLS: [&str; 4] =
     ["corosync", "corosync-quorumtool", "corosync-cfgtool", "corosync-cmapctl"];
@@ -143,9 +143,7 @@ fn is_complete(metrics: &Metrics) -> bool {
 
 #[test]
 fn a_node_that_is_stopped_killed_and_restarted() {
-    if !available(&TOOLS) {
-        return;
-    }
+    skip_unless!(available(&TOOLS));
     let node = Node::start(&Config::single(QbIpcType::Socket));
     // So long that only the limit of Prometheus ends a scrape.
     let exporter = Exporter::start_in(node.corosync().namespace(), "--timeout 600");
@@ -174,9 +172,7 @@ fn a_node_that_is_stopped_killed_and_restarted() {
 
 #[test]
 fn three_nodes_of_which_one_dies() {
-    if !available(&TOOLS) {
-        return;
-    }
+    skip_unless!(available(&TOOLS));
     let cluster = stable_cluster(3);
     let node = cluster.node(1);
     let exporter = Exporter::start_in(node.corosync().namespace(), "");

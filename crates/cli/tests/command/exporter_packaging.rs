@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use quorate_fixtures::live::available;
+use quorate_tests::live::skip_unless;
 use quorate_tests::process::{Running, output_with_input};
 
 use crate::exporter_process::Exporter;
@@ -84,9 +85,7 @@ fn stat_panels_show_only_current_values() {
 
 #[test]
 fn promtool_accepts_the_metrics_and_the_rules() {
-    if !available(&["promtool"]) {
-        return;
-    }
+    skip_unless!(available(&["promtool"]));
     let promtool = |arguments: &[&str], input: &str| {
         let mut promtool = Command::new("promtool");
         promtool.args(arguments).current_dir(path("packaging/prometheus"));

@@ -6,10 +6,9 @@ use std::os::unix::process::CommandExt;
 use std::process::{Command, Output};
 
 use quorate_fixtures::live::{Config, QbIpcType, available, skip};
-use quorate_tests::live::Node;
+use quorate_tests::live::{Node, skip_unless};
 use quorate_tests::process::{Running, json_lines, stderr};
 use quorate_tests::root;
-use quorate_tests::thorough::runs_slow_test;
 use rustix::process::{Signal, geteuid};
 use tempfile::TempDir;
 
@@ -188,9 +187,7 @@ fn relay_of_the_guide_connects_nodes_to_qnetd() {
 
 #[test]
 fn exec_passes_on_the_pid_signals_and_exit_status() {
-    if !available(&[]) {
-        return;
-    }
+    skip_unless!(available(&[]));
     let sandbox = Sandbox::new();
     let _fake = Running::serving(&mut sandbox.fake("corosync"));
     assert_eq!(sandbox.exec("2", "exit 42").status().unwrap().code(), Some(42));
@@ -214,9 +211,7 @@ fn exec_passes_on_the_pid_signals_and_exit_status() {
 
 #[test]
 fn a_node_that_is_down_does_not_fall_back_to_the_real_corosync() {
-    if !available(&["corosync", "corosync-quorumtool"]) {
-        return;
-    }
+    skip_unless!(available(&["corosync", "corosync-quorumtool"]));
     let sandbox = Sandbox::new();
     let real = Node::start(&Config::single(QbIpcType::Shm));
     real.corosync().namespace().run(|| {
@@ -237,9 +232,7 @@ fn a_node_that_is_down_does_not_fall_back_to_the_real_corosync() {
 
 #[test]
 fn exec_refuses_if_filesystem_sockets_exist() {
-    if !available(&["python3"]) {
-        return;
-    }
+    skip_unless!(available(&["python3"]));
     let sandbox = Sandbox::new();
     let _fake = Running::serving(&mut sandbox.fake("corosync"));
     let socket = r#"python3 -c 'from socket import *; socket(AF_UNIX).bind("/run/cpg")'"#;
@@ -294,10 +287,8 @@ fn a_step_waits_for_the_fake_to_start() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_step_waits_until_the_failure_is_detected() {
-    if !runs_slow_test() {
-        return;
-    }
     let sandbox = Sandbox::new();
     let file = sandbox.dir.path().join("corosync.conf");
     fs::write(&file, corosync_conf(3)).unwrap();
@@ -310,9 +301,7 @@ fn a_step_waits_until_the_failure_is_detected() {
 
 #[test]
 fn a_program_runs_on_a_node_that_a_reload_added() {
-    if !available(&["corosync-cfgtool", "corosync-quorumtool"]) {
-        return;
-    }
+    skip_unless!(available(&["corosync-cfgtool", "corosync-quorumtool"]));
     let sandbox = Sandbox::new();
     let file = sandbox.dir.path().join("corosync.conf");
     fs::write(&file, corosync_conf(3)).unwrap();
@@ -326,9 +315,7 @@ fn a_program_runs_on_a_node_that_a_reload_added() {
 
 #[test]
 fn lasting_faults_reach_a_later_program() {
-    if !available(&["corosync-cmapctl"]) {
-        return;
-    }
+    skip_unless!(available(&["corosync-cmapctl"]));
     let sandbox = Sandbox::new();
     let _fake = Running::serving(&mut sandbox.fake("corosync"));
     let ask = "corosync-cmapctl -g totem.version";
@@ -348,9 +335,7 @@ fn read_as(uid: u32, gid: u32) -> String {
 
 #[test]
 fn uidgid_admits_only_listed_users_and_groups() {
-    if !available(&["corosync-cmapctl", "setpriv"]) {
-        return;
-    }
+    skip_unless!(available(&["corosync-cmapctl", "setpriv"]));
     const DENIED: &str = "CS_ERR_ACCESS";
     const ADMITTED: &str = "totem.version (u32) = 2";
     let sandbox = Sandbox::new();
@@ -384,9 +369,7 @@ fn uidgid_admits_only_listed_users_and_groups() {
 
 #[test]
 fn root_without_net_admin_is_warned_of_the_user_namespace() {
-    if !available(&["setpriv"]) || Sandbox::unprivileged(&[]).is_none() {
-        return;
-    }
+    skip_unless!(available(&["setpriv"]) || Sandbox::unprivileged(&[]).is_none());
     let sandbox = Sandbox::new();
     let mut limited = sandbox.command("setpriv");
     limited.args(["--bounding-set=-net_admin", "quorate", "fake", "corosync", "--socket-dir"]);
@@ -398,9 +381,7 @@ fn root_without_net_admin_is_warned_of_the_user_namespace() {
 
 #[test]
 fn full_shared_memory_is_logged() {
-    if !available(&["unshare"]) {
-        return;
-    }
+    skip_unless!(available(&["unshare"]));
     let sandbox = Sandbox::new();
     let script = r#"mount -t tmpfs -o size=64k none /dev/shm &&
         exec quorate fake corosync --socket-dir "$0""#;

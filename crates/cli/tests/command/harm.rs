@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use quorate_fixtures::corosync::engine::{Config, TieBreaker, WaitForAll};
 use quorate_fixtures::live::{available, wait_until};
+use quorate_tests::live::skip_unless;
 use quorate_tests::process::{Running, stderr};
 
 use crate::doctor::Report;
@@ -27,9 +28,7 @@ pub(crate) fn on_terminal(words: &str, typed: &str) -> (Option<i32>, String) {
 
 #[test]
 fn joining_a_cluster_group_on_a_terminal_needs_confirmation() {
-    if !available(&["script"]) {
-        return;
-    }
+    skip_unless!(available(&["script"]));
     let service = service("harm-terminal");
     let _fake = start_fake(&service);
     for (words, typed, status, asks) in [

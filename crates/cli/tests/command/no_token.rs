@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use quorate_fixtures::corosync::engine::Direction;
 use quorate_fixtures::live::{Config, Corosync, Network, QbIpcType, available, wait_until};
+use quorate_tests::live::skip_unless;
 use quorate_tests::process::{Running, json_lines};
-use quorate_tests::thorough::runs_slow_test;
 use serde_json::json;
 
 use crate::doctor::Report;
@@ -50,9 +50,6 @@ fn notify() -> Command {
 
 #[test]
 fn lost_token_is_undecided_on_the_fake() {
-    if !runs_slow_test() {
-        return;
-    }
     let service = service("no-token");
     let fake = start_fake(&service);
     assert_all_commands_report_undecided(
@@ -67,9 +64,7 @@ fn lost_token_is_undecided_on_the_fake() {
 
 #[test]
 fn lost_token_is_undecided_behind_a_real_firewall() {
-    if !available(&["corosync", "nft"]) {
-        return;
-    }
+    skip_unless!(available(&["corosync", "nft"]));
     let network = Network::new(3);
     let config = Config::cluster(QbIpcType::Shm, 3).token(Duration::from_secs(2));
     let nodes = [1, 2, 3].map(|id| {

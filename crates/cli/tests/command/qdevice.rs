@@ -4,9 +4,8 @@ use std::fs;
 use std::process::Command;
 
 use quorate_fixtures::live::{Config, QbIpcType, Signal, available, wait_until};
-use quorate_tests::live::Node;
+use quorate_tests::live::{Node, skip_unless};
 use quorate_tests::process::{Running, json_lines, stdout};
-use quorate_tests::thorough::runs_slow_test;
 use serde_json::{Value, json};
 use tempfile::tempdir;
 
@@ -97,10 +96,8 @@ fn vote_follows_the_existence_of_a_file() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn hung_command_votes_no_and_is_killed() {
-    if !runs_slow_test() {
-        return;
-    }
     let service = service("device-hangs");
     let _cluster = cluster(&service);
     for signal in [Signal::INT, Signal::KILL] {
@@ -142,9 +139,7 @@ fn device_waits_for_corosync_to_start() {
 /// The node has one vote of two, so it is quorate exactly when its device votes yes.
 #[test]
 fn device_restores_quorum_after_every_outage_of_corosync() {
-    if !available(&["corosync", "corosync-quorumtool"]) {
-        return;
-    }
+    skip_unless!(available(&["corosync", "corosync-quorumtool"]));
     let dir = tempdir().unwrap();
     let file = dir.path().join("file");
     let node = Node::start(&Config::single(QbIpcType::Shm).qdevice(3_000, 10_000));

@@ -8,7 +8,6 @@ use std::collections::BTreeSet;
 
 use quorate_fixtures::live::wait_until;
 use quorate_tests::process::{Running, json_lines, stderr};
-use quorate_tests::thorough::runs_slow_test;
 use serde_json::Value;
 
 use crate::exporter_process::{Exporter, Metrics};
@@ -104,10 +103,8 @@ fn json_keys_and_exit_statuses_match_232b1cbe() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn json_keys_and_exit_statuses_match_ee8ed0c9() {
-    if !runs_slow_test() {
-        return;
-    }
     replay("ee8ed0c9", include_str!("released/session-ee8ed0c9.txt"));
 }
 

@@ -7,6 +7,7 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use quorate_fixtures::live::{Config, Corosync, Namespace, Network, QbIpcType, Signal, available};
+use quorate_tests::live::skip_unless;
 use quorate_tests::process::{Running, stderr};
 
 use crate::broken_clusters::{two_nodes, udpu, wait_for_problem, wait_until_healthy};
@@ -44,9 +45,7 @@ fn wait_for_no_finding(node: &Corosync, check: &str, words: &str) {
 
 #[test]
 fn remedies_fix_a_partition_a_forced_quorum_and_a_pause() {
-    if !available(&["corosync", "nft", "ping"]) {
-        return;
-    }
+    skip_unless!(available(&["corosync", "nft", "ping"]));
     let network = Network::new(2);
     let config = Config::cluster(QbIpcType::Shm, 2).token(Duration::from_secs(1));
     let nodes = two_nodes(&network, &config, &[]);
@@ -127,9 +126,7 @@ fn remedies_fix_a_partition_a_forced_quorum_and_a_pause() {
 
 #[test]
 fn doctor_reports_a_failed_spare_link_and_an_outdated_node() {
-    if !available(&["corosync", "nft"]) {
-        return;
-    }
+    skip_unless!(available(&["corosync", "nft"]));
     let network = Network::new(2);
     for id in [1, 2] {
         let add = ["address", "add", &format!("10.9.9.{id}/24"), "dev", "eth0"];
@@ -167,9 +164,7 @@ fn doctor_reports_a_failed_spare_link_and_an_outdated_node() {
 
 #[test]
 fn remedies_remove_a_misplaced_two_node() {
-    if !available(&["corosync"]) {
-        return;
-    }
+    skip_unless!(available(&["corosync"]));
     let start = |count, line| {
         let config = Config::cluster(QbIpcType::Shm, count).quorum("two_node: 1").quorum(line);
         let node = Corosync::new(&config, Arc::new(Namespace::new()));
@@ -196,9 +191,7 @@ fn remedies_remove_a_misplaced_two_node() {
 
 #[test]
 fn recovered_packet_loss_is_a_warning() {
-    if !available(&["corosync", "nft"]) {
-        return;
-    }
+    skip_unless!(available(&["corosync", "nft"]));
     let network = Network::new(2);
     let [sender, receiver] = &udpu(&network);
     wait_until_healthy(sender);

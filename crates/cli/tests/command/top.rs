@@ -6,8 +6,7 @@ use std::process::Command;
 
 use quorate_fixtures::corosync::engine::Config;
 use quorate_fixtures::live::{self, QbIpcType, available, skip, wait_until};
-use quorate_tests::live::Node;
-use quorate_tests::thorough::runs_slow_test;
+use quorate_tests::live::{Node, skip_unless};
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::{TempDir, tempdir};
 
@@ -197,10 +196,8 @@ fn the_terminal_is_restored() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn state_becomes_unknown_while_corosync_hangs() {
-    if !runs_slow_test() {
-        return;
-    }
     let Some(tmux) = Tmux::start() else { return };
     let service = service("top-stale");
     let fake = start_fake(&service);
@@ -238,9 +235,7 @@ fn count_json_and_pipes_disable_the_full_screen() {
 
 #[test]
 fn top_follows_a_real_corosync_through_a_restart() {
-    if !available(&["corosync", "corosync-quorumtool", "tmux"]) {
-        return;
-    }
+    skip_unless!(available(&["corosync", "corosync-quorumtool", "tmux"]));
     let node = Node::start(&live::Config::single(QbIpcType::Shm));
     let corosync = node.corosync();
     let tmux = corosync.namespace().run(Tmux::start).unwrap();

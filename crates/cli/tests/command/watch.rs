@@ -1,7 +1,6 @@
 //! `quorate watch`, while the cluster changes and while its daemon restarts.
 
 use quorate_tests::process::{Running, json_lines};
-use quorate_tests::thorough::runs_slow_test;
 use serde_json::{Value, json};
 
 use crate::support::{quorate, service};
@@ -17,9 +16,6 @@ fn watch(service: &str, options: &str) -> Running {
 
 #[test]
 fn embedded_cluster_loses_nodes_and_regains_quorum() {
-    if !runs_slow_test() {
-        return;
-    }
     let output = quorate("watch --embedded --json --context 7 --count 20").output().unwrap();
     assert!(output.status.success() && output.stderr.is_empty(), "{output:?}");
     let events = json_lines(&output);

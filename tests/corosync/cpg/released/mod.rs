@@ -57,6 +57,7 @@ async fn talk(group: &mut Group) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn old_and_new_members_work_in_one_group() {
     let Some(path) = build("232b1cbe", "member") else { return };
     let fake = quorate_tests::fake::start(Config::new([1, 2, 3]), ConnectionType::Shm);

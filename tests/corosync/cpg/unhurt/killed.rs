@@ -20,7 +20,7 @@ const SEED: u64 = 20_261_126;
 /// How many processes thorough tests kill.
 const KILLS: u32 = 200;
 
-const VICTIM: &str = "cpg::unhurt::killed::victim_floods_until_killed";
+const VICTIM: &str = "cpg::unhurt::killed::child_body_floods_until_killed";
 
 /// How many sends a victim has in flight.
 const IN_FLIGHT: usize = 32;
@@ -100,7 +100,7 @@ async fn observe(over: &AtomicBool) -> (u32, u32) {
 
 #[test]
 #[ignore = "the body of a child process"]
-fn victim_floods_until_killed() {
+fn child_body_floods_until_killed() {
     if !is_victim() {
         return;
     }

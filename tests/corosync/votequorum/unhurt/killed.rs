@@ -22,7 +22,7 @@ const SEED: u64 = 20_261_123;
 /// How many processes thorough tests kill.
 const KILLS: u32 = 200;
 
-const VICTIM: &str = "votequorum::unhurt::killed::victim_calls_until_killed";
+const VICTIM: &str = "votequorum::unhurt::killed::child_body_calls_until_killed";
 
 /// How many calls a victim has in flight.
 const IN_FLIGHT: u32 = 64;
@@ -99,7 +99,7 @@ fn spin_for(pause: Duration) {
 
 #[test]
 #[ignore = "the body of a child process"]
-fn victim_calls_until_killed() {
+fn child_body_calls_until_killed() {
     if !is_victim() {
         return;
     }

@@ -7,6 +7,7 @@ use std::process::{Command, Stdio};
 
 use quorate_fixtures::live::{available, wait_until};
 use quorate_tests::history::{Conf, HOSTS, History, Mix, PLANNED_OPERATIONS, check};
+use quorate_tests::live::skip_unless;
 use quorate_tests::process::Running;
 use quorate_tests::seeds::Seeds;
 use quorate_tests::thorough::scaled;
@@ -48,7 +49,7 @@ fn planned_histories_fire_no_alert_on_the_fake() {
 
 #[test]
 #[ignore = "too slow for CI; the nightly workflow runs it"]
-fn planned_histories_fire_no_alert_on_corosync() {
+fn nightly_planned_histories_fire_no_alert_on_corosync() {
     if available(&["promtool", "corosync"]) {
         check_planned(2, |history| assert_no_alert(Operator::live, history));
     }
@@ -63,9 +64,7 @@ fn planned_restarts_fire_no_alert_on_corosync() {
 
 #[test]
 fn a_crash_and_a_pause_fire_their_alerts() {
-    if !available(&["promtool"]) {
-        return;
-    }
+    skip_unless!(available(&["promtool"]));
     let history = History::parse("nodes 1 2 3; start 1 2 3; crash 3; start 3; pause 2; resume 2");
     let alerts = unexpected_alerts(Operator::fake, &history).unwrap_err();
     for alert in ["CorosyncTokenLost", "CorosyncNodeRejoined", "CorosyncNodeWasOut"] {

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_tests::history::{HOSTS, History, Mix, Outcome, Step, check, node_list};
-use quorate_tests::live::has_corosync;
+use quorate_tests::live::{has_corosync, skip_unless};
 use quorate_tests::process::stderr;
 use quorate_tests::seeds::{Seeds, Tally};
 use quorate_tests::thorough::{is_thorough, scaled};
@@ -30,9 +30,7 @@ fn remedies_are_safe_and_predictions_true_on_the_fake() {
 
 #[test]
 fn remedies_are_safe_and_predictions_true_on_corosync() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     let tally = Tally::default();
     // A generated history may need no remedy.
     let removal = History::parse("nodes 1 2 3; start 1 2 3; write 1,2,3: nodes 1 2 two_node");

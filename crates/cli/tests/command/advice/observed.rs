@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use quorate_fixtures::corosync::engine;
 use quorate_fixtures::live::{Config, Corosync, Namespace, Network, QbIpcType, Signal, available};
-use quorate_tests::live::{Node, has_corosync};
+use quorate_tests::live::{Node, has_corosync, skip_unless};
 use quorate_tests::process::{Running, json_lines};
 use serde_json::{Value, json};
 
@@ -28,9 +28,7 @@ fn dry_run(node: &Corosync) -> Value {
 
 #[test]
 fn a_node_that_is_cut_off_during_the_check_is_not_ok() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     let network = Network::new(2);
     let config = Config::cluster(QbIpcType::Shm, 2).token(Duration::from_secs(2));
     let [node, _peer] = &two_nodes(&network, &config, &[]);
@@ -48,9 +46,7 @@ fn a_node_that_is_cut_off_during_the_check_is_not_ok() {
 
 #[test]
 fn cleared_statistics_on_an_idle_ring_are_no_problem() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     // A single idle node holds the token for about 12 s.
     let node = Node::start(&Config::single(QbIpcType::Shm));
     for _ in 0..2 {
@@ -64,9 +60,7 @@ fn cleared_statistics_on_an_idle_ring_are_no_problem() {
 
 #[test]
 fn first_token_after_clearing_is_not_as_old_as_the_host() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     let node = Node::start(&Config::single(QbIpcType::Shm));
     let counter = |name: &str| {
         let output = shell(&node, &format!("quorate cmap get --stats --quiet stats.srp.{name}"));
@@ -86,9 +80,7 @@ fn first_token_after_clearing_is_not_as_old_as_the_host() {
 
 #[test]
 fn an_address_that_this_host_lacks_is_named() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     let network = Network::new(2);
     let node = Corosync::new(&Config::cluster(QbIpcType::Shm, 2), Arc::clone(network.namespace(1)));
     // corosync finds its entry by the host's name.
@@ -117,9 +109,7 @@ fn an_address_that_this_host_lacks_is_named() {
 
 #[test]
 fn an_address_changes_without_a_restart_as_advised() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     let network = Network::new(2);
     let config = Config::cluster(QbIpcType::Shm, 2).token(Duration::from_secs(2));
     let edits = [
@@ -163,9 +153,7 @@ fn an_address_changes_without_a_restart_as_advised() {
 
 #[test]
 fn invalid_setting_is_named_and_hides_no_other_finding() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     let node = Corosync::new(&Config::cluster(QbIpcType::Shm, 3), Arc::new(Namespace::new()));
     node.edit_config("10.9.8.", "127.0.0.");
     node.edit_config("ring0_addr: 127.0.0.3", "ring_addr: 127.0.0.3");
@@ -194,9 +182,7 @@ fn invalid_setting_is_named_and_hides_no_other_finding() {
 
 #[test]
 fn a_daemon_whose_id_was_reloaded_away_is_told_to_restart() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     let node = Node::start(&Config::single(QbIpcType::Shm));
     node.edit_config("nodeid: 1", "nodeid: 11");
     succeeds(&node, "quorate reload --timeout 1min");
@@ -249,9 +235,7 @@ fn two_node_on_three_nodes_is_too_low_before_any_split() {
 
 #[test]
 fn status_fits_a_small_terminal_and_ends_with_the_verdict() {
-    if !available(&["script"]) {
-        return;
-    }
+    skip_unless!(available(&["script"]));
     let node = |id| {
         format!(
             "node {{\nnodeid: {id}\nname: database-host-0{id}\nring0_addr: 192.168.100.10{id}\nring1_addr: 192.168.200.10{id}\n}}\n"

@@ -7,6 +7,7 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use quorate_fixtures::live::{Signal, available};
+use quorate_tests::live::skip_unless;
 use quorate_tests::process::Running;
 use rustix::process::getpriority_process;
 use serde_json::json;
@@ -378,9 +379,7 @@ fn every_setting_of_the_table_has_a_case() {
 
 #[test]
 fn settings_that_nodes_can_change_one_by_one() {
-    if !has_tools() {
-        return;
-    }
+    skip_unless!(has_tools());
     let base = format!(
         "{THIRD_NODE}; {SECOND_LINK}; nodelist.node.2.ring1_addr=10.9.9.3; system.sched_rr=no; \
          totem.secauth=on; totem.keyfile=/run/node/authkey"
@@ -400,9 +399,7 @@ fn settings_that_nodes_can_change_one_by_one() {
 
 #[test]
 fn last_man_standing_keeps_the_window_that_it_started_with() {
-    if !has_tools() {
-        return;
-    }
+    skip_unless!(has_tools());
     assert_eq!(effect(WINDOW).0, Takes::Restart);
     let base = format!("quorum.last_man_standing=1; quorum.auto_tie_breaker=1; {WINDOW}=100");
     let mut bench = Bench::start(&base);
@@ -438,9 +435,7 @@ fn link_in_use_does_not_change_by_a_reload() {
 
 #[test]
 fn quorum_device_reads_most_settings_when_it_starts() {
-    if !available(&["corosync", "corosync-qdevice", "corosync-qnetd", "certutil"]) {
-        return;
-    }
+    skip_unless!(available(&["corosync", "corosync-qdevice", "corosync-qnetd", "certutil"]));
     let mut bench = Bench::start(
         "quorum.device.votes=1; quorum.device.net.host=10.9.8.2; quorum.device.net.tls=off; \
          quorum.device.heuristics.interval=1000",

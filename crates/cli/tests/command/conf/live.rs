@@ -3,7 +3,7 @@
 use std::fs;
 
 use quorate_fixtures::live::{Config, Namespace, QbIpcType, Signal, available};
-use quorate_tests::live::Node;
+use quorate_tests::live::{Node, skip_unless};
 use quorate_tests::process::stderr;
 
 use super::{edited, sample};
@@ -24,9 +24,7 @@ fn assert_file_matches(node: &Node) {
 
 #[test]
 fn doctor_compares_the_file_with_a_running_daemon() {
-    if !available(&["corosync", "corosync-quorumtool"]) {
-        return;
-    }
+    skip_unless!(available(&["corosync", "corosync-quorumtool"]));
     let node = Node::start(&Config::single(QbIpcType::Shm));
     assert_file_matches(&node);
     for (good, bad, expected) in [
@@ -77,9 +75,7 @@ fn doctor_compares_the_file_with_a_running_daemon() {
 
 #[test]
 fn doctor_checks_the_file_without_a_daemon() {
-    if !available(&["corosync"]) {
-        return;
-    }
+    skip_unless!(available(&["corosync"]));
     let namespace = Namespace::new();
     let file = tempfile::NamedTempFile::new().unwrap();
     let good = edited(&sample("two-nodes"), "10.9.8.1", "127.0.0.1");

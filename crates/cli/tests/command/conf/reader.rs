@@ -3,6 +3,7 @@
 use quorate_codec::cmap::Value;
 use quorate_codec::cmap::conf::{Conf, MAX_LEN, Release, dscp};
 use quorate_fixtures::live::{Namespace, available};
+use quorate_tests::live::skip_unless;
 
 use super::edited;
 
@@ -290,9 +291,7 @@ fn dscp_converts_classes_and_numbers() {
 
 #[test]
 fn corosync_agrees() {
-    if !available(&["corosync"]) {
-        return;
-    }
+    skip_unless!(available(&["corosync"]));
     let (namespace, file) = (Namespace::new(), tempfile::NamedTempFile::new().unwrap());
     let mut texts = equivalent();
     texts.extend(rejected().into_iter().map(|(text, _)| text));

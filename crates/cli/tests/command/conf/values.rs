@@ -5,7 +5,7 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use quorate_fixtures::live::available;
-use quorate_tests::live::has_corosync;
+use quorate_tests::live::{has_corosync, skip_unless};
 use quorate_tests::process::{json_lines, stdout};
 use serde_json::Value;
 
@@ -44,9 +44,7 @@ fn assert_verdicts(pair: &mut Pair, cases: &[(Edits<'_>, &str, &str)]) {
 
 #[test]
 fn timers_are_safe_only_in_order_and_in_small_steps() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     let cases = [
         ("totem.token=0", "safe", ""),
         ("totem.token=5000", "safe", ""),
@@ -83,9 +81,7 @@ fn timers_are_safe_only_in_order_and_in_small_steps() {
 
 #[test]
 fn timers_that_an_edit_leaves_alone_count_too() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     for (setting, words) in [
         ("totem.hold=2000", "hold (2000 ms) exceeds token_retransmit"),
         ("totem.token_retransmits_before_loss_const=1", "4 times token_retransmit"),
@@ -109,9 +105,7 @@ fn timers_that_an_edit_leaves_alone_count_too() {
 
 #[test]
 fn few_other_edits_are_safe() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     let with_link = |edits| format!("{SECOND_LINK}; totem.interface.1.{edits}");
     let cases = [
         ("logging.to_syslog=yes; logging.syslog_priority=error", "safe", ""),
@@ -140,9 +134,7 @@ fn few_other_edits_are_safe() {
 
 #[test]
 fn added_link_that_takes_traffic_at_once_is_unknown() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     let cases = [(SECOND_LINK, "unknown", "link 1 carries packets of full size")];
     for setting in ["totem.link_mode=active", "totem.interface.0.knet_link_priority=0"] {
         assert_verdicts(&mut lone_node(&format!("{STOCK}; {setting}")), &cases);
@@ -154,9 +146,7 @@ fn added_link_that_takes_traffic_at_once_is_unknown() {
 
 #[test]
 fn link_that_is_added_behind_a_broken_one_is_unknown() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     let pair = &mut Pair::start(&format!("{STOCK}; {LINK_2}"));
     pair.node(1).wait_until("link 2 is up", || pair.node(1).stderr().contains("link: 2 is up"));
     assert_verdicts(pair, &[(SECOND_LINK, "safe", "")]);
@@ -168,9 +158,7 @@ fn link_that_is_added_behind_a_broken_one_is_unknown() {
 
 #[test]
 fn removed_user_is_unknown() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     let mut pair = lone_node(&format!("{STOCK}; uidgid.uid=nobody"));
     let cases = [
         ("uidgid.gid=1234", "safe", ""),
@@ -189,9 +177,7 @@ fn removed_user_is_unknown() {
 /// Runs with node 1, which holds an idle token, and with node 2.
 #[test]
 fn safe_edits_at_the_ends_of_their_ranges_keep_the_ring_on_one_node_alone() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     let pings = |interval, timeout| {
         format!(
             "totem.interface.0.knet_ping_interval={interval}; \
@@ -222,9 +208,7 @@ fn safe_edits_at_the_ends_of_their_ranges_keep_the_ring_on_one_node_alone() {
 
 #[test]
 fn derived_pings_at_the_ends_of_their_range_keep_the_link() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     let mut pair = Pair::start(&format!("{STOCK}; totem.token=2000"));
     // The pings follow the token timeout in the next reload.
     for (node, edits) in [(1, "totem.token=3000"), (1, ""), (1, "totem.token=2000"), (1, "")] {
@@ -248,9 +232,7 @@ fn has_fault(pair: &Pair, node: usize) -> bool {
 
 #[test]
 fn file_that_corosync_has_not_tested_is_unknown() {
-    if !available(&["corosync", "setpriv"]) {
-        return;
-    }
+    skip_unless!(available(&["corosync", "setpriv"]));
     let mut pair = lone_node(&format!("{STOCK}; uidgid.uid=65534"));
     pair.edit(1, "logging.to_logfile=yes; logging.logfile=/run/node/lost/log");
     assert_verdict(&pair.dry_run(1), "risky", "would not start");
@@ -262,9 +244,7 @@ fn file_that_corosync_has_not_tested_is_unknown() {
 
 #[test]
 fn new_mode_of_the_key_is_only_a_note() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     let pair = lone_node(ENCRYPTED);
     pair.run(1, "chmod 400 $NODE/authkey");
     let report = pair.doctor(1);
@@ -275,9 +255,7 @@ fn new_mode_of_the_key_is_only_a_note() {
 
 #[test]
 fn proxmox_copies_only_a_file_with_a_new_version_and_no_key() {
-    if !available(&["corosync", "unshare"]) {
-        return;
-    }
+    skip_unless!(available(&["corosync", "unshare"]));
     let mut pair = lone_node(&format!("{STOCK}; {ENCRYPTED}; totem.config_version=1"));
     let install = "mkdir -p $NODE/etc/pve && cp $NODE/corosync.conf $NODE/etc/pve";
     let run = |pair: &Pair, words: &str| {
@@ -309,9 +287,7 @@ fn proxmox_copies_only_a_file_with_a_new_version_and_no_key() {
 
 #[test]
 fn advice_names_addresses_and_follows_the_order_of_the_report() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     with_own_hosts(|set_hosts| {
         set_hosts("10.9.8.2 a2\n");
         let mut pair = lone_node("nodelist.node.1.ring0_addr=a2");

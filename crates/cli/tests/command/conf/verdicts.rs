@@ -3,7 +3,7 @@
 use std::fs;
 
 use quorate_fixtures::live::{Config, Corosync, Namespace, QbIpcType, Signal, available};
-use quorate_tests::live::has_corosync;
+use quorate_tests::live::{has_corosync, skip_unless};
 use quorate_tests::process::{json_lines, stderr, stdout};
 use serde_json::{Value, json};
 
@@ -23,9 +23,7 @@ pub(super) fn assert_verdict(report: &Value, verdict: &str, words: &str) {
 
 #[test]
 fn caveats_appear_only_where_the_change_depends_on_them() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     let mut pair = Pair::start(ENCRYPTED);
     pair.edit_both("totem.token=900");
     let text = pair.run(1, "quorate reload --dry-run --timeout 1min");
@@ -73,9 +71,7 @@ fn caveats_appear_only_where_the_change_depends_on_them() {
 
 #[test]
 fn predicted_refusals_are_those_of_corosync() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     with_own_hosts(|_| {
         let mut pair = Pair::start(ENCRYPTED);
         fs::write(pair.directory(1).join("short"), [7; 64]).unwrap();
@@ -114,9 +110,7 @@ fn predicted_refusals_are_those_of_corosync() {
 
 #[test]
 fn new_key_is_a_change() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     let mut pair = Pair::start(&format!("{ENCRYPTED}; quorum.two_node=1"));
     let write_key =
         |pair: &Pair, id| fs::write(pair.directory(id).join("authkey"), [9; 256]).unwrap();
@@ -142,9 +136,7 @@ fn new_key_is_a_change() {
 
 #[test]
 fn host_names_are_compared_by_their_addresses() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     with_own_hosts(|set_hosts| {
         set_hosts("10.9.8.1 a1\n10.9.8.2 a2\n");
         let mut pair = Pair::start("nodelist.node.0.ring0_addr=a1; nodelist.node.1.ring0_addr=a2");
@@ -167,9 +159,7 @@ fn host_names_are_compared_by_their_addresses() {
 
 #[test]
 fn exchanged_names_are_found_on_their_hosts_after_the_reload() {
-    if !available(&["corosync", "hostname"]) {
-        return;
-    }
+    skip_unless!(available(&["corosync", "hostname"]));
     let mut pair = Pair::start("");
     pair.edit_both("nodelist.node.0.name=n2; nodelist.node.1.name=n1");
     assert!(pair.reload(1));
@@ -182,9 +172,7 @@ fn exchanged_names_are_found_on_their_hosts_after_the_reload() {
 
 #[test]
 fn moved_qnetd_is_reported_until_the_device_restarts() {
-    if !available(&["corosync", "corosync-qdevice", "corosync-qnetd"]) {
-        return;
-    }
+    skip_unless!(available(&["corosync", "corosync-qdevice", "corosync-qnetd"]));
     let mut pair = Pair::start("");
     pair.edit_both(
         "quorum.device.model=net; quorum.device.votes=1; quorum.device.net.host=10.9.8.2; \
@@ -217,9 +205,7 @@ fn moved_qnetd_is_reported_until_the_device_restarts() {
 
 #[test]
 fn port_that_a_reload_has_hidden_is_reported() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     let mut pair = Pair::start("");
     pair.edit_both("totem.interface.0.mcastport=5500");
     assert!(pair.reload(1));
@@ -228,9 +214,7 @@ fn port_that_a_reload_has_hidden_is_reported() {
 
 #[test]
 fn member_that_a_refused_reload_deleted_from_cmap_only_needs_a_reload() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     // Node 3 never runs, and comes before node 2 in the list.
     let list = "nodelist.node.1.nodeid=3; nodelist.node.1.name=n3; nodelist.node.1.ring0_addr=10.9.8.3; \
         nodelist.node.2.nodeid=2; nodelist.node.2.name=n2; nodelist.node.2.ring0_addr=10.9.8.2";
@@ -251,9 +235,7 @@ fn member_that_a_refused_reload_deleted_from_cmap_only_needs_a_reload() {
 
 #[test]
 fn daemon_with_a_placeholder_file_restarts_alone() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     let mut pair = Pair::new("");
     let placeholder = "totem.cluster_name=debian; nodelist.node.0.ring0_addr=127.0.0.1; \
         nodelist.node.1.nodeid=; nodelist.node.1.name=; nodelist.node.1.ring0_addr=";
@@ -270,9 +252,7 @@ fn daemon_with_a_placeholder_file_restarts_alone() {
 
 #[test]
 fn ipv6_links_are_understood() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     let mut pair =
         Pair::start("nodelist.node.0.ring0_addr=fd97::1; nodelist.node.1.ring0_addr=fd97::2");
     let nodes = pair.run(1, "quorate nodes");
@@ -288,9 +268,7 @@ fn ipv6_links_are_understood() {
 
 #[test]
 fn link_that_is_added_right_after_clearing_has_not_gone_down() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     let mut pair = Pair::start("totem.token=5000; totem.interface.0.knet_ping_timeout=5000");
     // Both links then send the same number of pings.
     pair.edit_both(&format!(
@@ -305,9 +283,7 @@ fn link_that_is_added_right_after_clearing_has_not_gone_down() {
 
 #[test]
 fn sockets_in_a_private_directory_are_found() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     let config = Config::single(QbIpcType::Shm).filesystem_sockets();
     let node = Corosync::new(&config, Namespace::new().into());
     node.start();

@@ -15,7 +15,6 @@ use quorate_fixtures::confd::{FakeConfd, Quirk, Reaction, StartPhase};
 use quorate_tests::loopback::own_address;
 use quorate_tests::process::{Running, json_lines, stderr};
 use quorate_tests::runtime;
-use quorate_tests::thorough::runs_slow_test;
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
@@ -180,9 +179,6 @@ fn totals(command: &mut Command) -> Value {
 
 #[test]
 fn the_fake_passes_and_checks_without_their_commands_are_skipped() {
-    if !runs_slow_test() {
-        return;
-    }
     let pair = Pair::new(None, LONG_TICK);
     let output = pair.bare("--overwrite-databases").output().unwrap();
     let expected = json!({
@@ -227,10 +223,8 @@ fn decisive_check_is_required_unless_excluded() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn start_phase_checks_pass_and_detect_a_broken_restart() {
-    if !runs_slow_test() {
-        return;
-    }
     let pair = Pair::new(None, LONG_TICK);
     assert_eq!(totals(&mut pair.command("--only start-roles,start-read-only"))["passed"], 2);
     pair.assert_clean();
@@ -253,10 +247,8 @@ fn start_phase_checks_pass_and_detect_a_broken_restart() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn silence_checks_pass_and_detect_quirks() {
-    if !runs_slow_test() {
-        return;
-    }
     let passes = |check| {
         let pair = Pair::new(None, SHORT_TICK);
         assert_eq!(totals(&mut pair.command(&format!("--only {check}")))["passed"], 1);
@@ -281,10 +273,8 @@ fn silence_checks_pass_and_detect_quirks() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn without_ticks_a_commit_waits_for_secondary_dead() {
-    if !runs_slow_test() {
-        return;
-    }
     let check = "silent-secondary";
     thread::scope(|scope| {
         scope.spawn(|| {
@@ -314,10 +304,8 @@ fn without_effect() -> Reaction {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_quirk_fails_its_check() {
-    if !runs_slow_test() {
-        return;
-    }
     let omits = Quirk::OmitsEvent;
     let cases = [
         (omits(HaEventType::IsPrimary), "be-primary", "IS_PRIMARY"),
@@ -350,10 +338,8 @@ fn every_quirk_fails_its_check() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn join_result_is_compared_with_the_end_of_the_copy() {
-    if !runs_slow_test() {
-        return;
-    }
     let detail =
         |command: &mut Command| json_lines(&command.output().unwrap())[2]["detail"].clone();
     let pair = Pair::new(None, LONG_TICK);
@@ -368,10 +354,8 @@ fn join_result_is_compared_with_the_end_of_the_copy() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn requests_without_effect_fail_their_checks() {
-    if !runs_slow_test() {
-        return;
-    }
     let cases = [
         (0, Some(OrderNumber::BePrimary), "be-primary", "not primary"),
         (1, Some(OrderNumber::BeSecondary), "be-secondary", "not secondary"),
@@ -391,10 +375,8 @@ fn requests_without_effect_fail_their_checks() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn join_lost_with_its_socket_fails_only_the_reconnect_check() {
-    if !runs_slow_test() {
-        return;
-    }
     let pair = Pair::new(None, LONG_TICK);
     let slow = Reaction::Delay(Duration::from_secs(1));
     pair.daemons[1].fake.react_always(OrderNumber::BeSecondary, Some(slow));

@@ -8,7 +8,6 @@ use quorate_fixtures::confd::{Cluster, FakeConfd};
 use quorate_fixtures::replay::{Place, Playback};
 use quorate_tests::process::{json_lines, stderr, stdout};
 use quorate_tests::runtime;
-use quorate_tests::thorough::runs_slow_test;
 
 use crate::support::{quorate, service};
 
@@ -23,10 +22,8 @@ fn conformance(directory: &Path) -> Command {
 }
 
 #[test]
+#[ignore = "slow"]
 fn conformance_run_replays_to_the_same_report_20_times() {
-    if !runs_slow_test() {
-        return;
-    }
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("run.json");
     let runtime = runtime::multi_thread(1);

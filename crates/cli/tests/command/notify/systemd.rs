@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use quorate_fixtures::live::{Signal, wait_until};
 use quorate_tests::process::Running;
-use quorate_tests::thorough::runs_slow_test;
 use tempfile::tempdir;
 
 use super::notify_with_defaults;
@@ -51,10 +50,8 @@ fn systemd_service(corosync: &str) -> Command {
 }
 
 #[test]
+#[ignore = "slow"]
 fn watchdog_pings_stop_while_corosync_is_silent() {
-    if !runs_slow_test() {
-        return;
-    }
     let corosync = service("notify-systemd");
     let dir = tempdir().unwrap();
     let fake = Running::serving(quorate("fake corosync").args(["--service", &corosync]));
