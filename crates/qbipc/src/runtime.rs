@@ -9,9 +9,9 @@ pub(crate) use std::sync::{Arc, Mutex, MutexGuard};
 pub(crate) use tokio::spawn;
 pub(crate) use tokio::time::{Instant, Sleep, sleep, timeout};
 
-#[cfg(test)]
+#[cfg(all(test, in_workspace))]
 pub(crate) use crate::tests::script::{Connection, connect};
-#[cfg(not(test))]
+#[cfg(not(all(test, in_workspace)))]
 pub(crate) use crate::{Connection, connect::connect};
 
 /// Starts a thread that no runtime knows of.

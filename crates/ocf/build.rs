@@ -1,0 +1,1 @@
+../qbipc/build.rs
