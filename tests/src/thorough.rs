@@ -34,15 +34,3 @@ pub fn includes(transports: &str) -> bool {
     }
     is_included
 }
-
-/// Returns whether a slow test is to run, and prints `SKIPPED` if not.
-///
-/// `QUORATE_LIVE=required` allows no skipping, so it runs these tests too.
-pub fn runs_slow_test() -> bool {
-    let runs =
-        is_thorough() || std::env::var_os("QUORATE_LIVE").is_some_and(|live| live == "required");
-    if !runs {
-        skip("it is slow, and needs QUORATE_THOROUGH=1");
-    }
-    runs
-}

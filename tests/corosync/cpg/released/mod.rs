@@ -10,23 +10,19 @@ use quorate_codec::qb::auth::ConnectionType;
 use quorate_fixtures::corosync::FakeCorosync;
 use quorate_fixtures::corosync::engine::{Config, ServiceName};
 use quorate_tests::process::Running;
-use quorate_tests::thorough::runs_slow_test;
 use tokio::time::timeout;
 
 use crate::cpg::views::{settle, step};
 
 const DIR: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/released-cpg");
 
-/// Builds a program of this directory against a released commit, and returns its path.
-pub(super) fn build(commit: &str, program: &str) -> Option<String> {
+/// Builds a program of this directory against a released commit, and returns its path. This is slow.
+pub(super) fn build(commit: &str, program: &str) -> String {
     static BUILDING: Mutex<()> = Mutex::new(());
-    if !runs_slow_test() {
-        return None;
-    }
     let _building = BUILDING.lock().unwrap();
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/corosync/cpg/released/build");
     assert!(Command::new(script).args([DIR, commit, program]).status().unwrap().success());
-    Some(format!("{DIR}/target/debug/{program}-{commit}"))
+    format!("{DIR}/target/debug/{program}-{commit}")
 }
 
 fn start_old_member(path: &str, fake: &FakeCorosync, node: u32, state_len: usize) -> Running {
@@ -59,7 +55,7 @@ async fn talk(group: &mut Group) {
 #[tokio::test]
 #[ignore = "slow"]
 async fn old_and_new_members_work_in_one_group() {
-    let Some(path) = build("232b1cbe", "member") else { return };
+    let path = build("232b1cbe", "member");
     let fake = quorate_tests::fake::start(Config::new([1, 2, 3]), ConnectionType::Shm);
     let scenario = async {
         let builder = Group::builder().connect_options(fake.node(2).connect_options());
