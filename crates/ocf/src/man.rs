@@ -43,6 +43,7 @@ pub(crate) fn man(flavour: Flavour) -> String {
 }
 
 #[cfg(test)]
+#[cfg(in_workspace)]
 mod tests {
     use super::*;
 

@@ -63,6 +63,7 @@ mod expected;
 mod file;
 mod finding;
 #[cfg(test)]
+#[cfg(in_workspace)]
 mod generated;
 mod ghosts;
 mod history;

@@ -454,4 +454,5 @@ pub(crate) fn is_starting(error: &Error) -> bool {
 }
 
 #[cfg(test)]
+#[cfg(in_workspace)]
 mod tests;

@@ -189,6 +189,7 @@ fn first_tick(directory: &Path) -> Option<u64> {
 }
 
 #[cfg(test)]
+#[cfg(in_workspace)]
 mod tests {
     use super::*;
     use crate::command;
