@@ -32,6 +32,7 @@
     reason = "it fails a test by panicking, and is not published"
 )]
 
+pub mod cancel;
 pub mod event_loop;
 pub mod fake;
 pub mod history;

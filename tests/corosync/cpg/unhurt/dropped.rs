@@ -1,18 +1,15 @@
 //! Sends that are given up at any point, by any means.
 
 use std::collections::HashSet;
-use std::future::{Future, poll_fn};
-use std::pin::Pin;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
-use std::task::Poll;
 use std::time::Duration;
 
 use corosync_cpg::{Events, Member};
-use tokio::task::{JoinSet, yield_now};
 
 use super::message::{message, number, patient};
 use crate::cpg::support::{client, next_message, on_clusters};
+use quorate_tests::cancel::{Call, cancel};
 use quorate_tests::random::Random;
 use quorate_tests::thorough::repetitions;
 use quorate_tests::watched::{Seconds, while_watched};
@@ -21,9 +18,6 @@ const SEED: u64 = 20_261_125;
 
 /// How many sends thorough tests give up, or have done before that.
 const SENDS: u32 = 100_000;
-
-/// A send, as a user makes it.
-type Sending = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 #[test]
 fn sends_dropped_and_aborted() {
@@ -77,7 +71,7 @@ struct Sender {
 }
 
 impl Sender {
-    fn a_send(&self, random: &mut Random) -> Sending {
+    fn a_send(&self, random: &mut Random) -> Call {
         let member = match random.below(8) {
             0 => self.member.with_timeout(Duration::ZERO),
             1 => self.member.with_timeout(Duration::from_micros(random.below(200).into())),
@@ -103,57 +97,8 @@ impl Sender {
     /// Makes some sends at once and cancels them. Returns how many they were.
     async fn give_up(&mut self, random: &mut Random) -> u32 {
         let count = 1 + random.below(16);
-        let mut sends: Vec<Sending> = (0..count).map(|_| self.a_send(random)).collect();
-        match random.below(4) {
-            // Before they are polled, or after having been polled a few times in their task.
-            0 => {
-                for _ in 0..random.below(4) {
-                    poll_once(&mut sends).await;
-                }
-            }
-            // Not in the order in which they were made.
-            1 => {
-                for _ in 0..random.below(4) {
-                    poll_once(&mut sends).await;
-                    yield_now().await;
-                }
-                while !sends.is_empty() {
-                    let index = random.below(u32::try_from(sends.len()).unwrap());
-                    drop(sends.swap_remove(index as usize));
-                }
-            }
-            // With the tasks that make them.
-            2 => {
-                let mut tasks = JoinSet::new();
-                sends.drain(..).for_each(|send| drop(tasks.spawn(send)));
-                for _ in 0..random.below(4) {
-                    yield_now().await;
-                }
-                tasks.abort_all();
-                while let Some(ended) = tasks.join_next().await {
-                    assert!(ended.is_ok() || ended.is_err_and(|error| error.is_cancelled()));
-                }
-            }
-            // After no time at all.
-            _ => {
-                let mut tasks = JoinSet::new();
-                for send in sends.drain(..) {
-                    tasks.spawn(
-                        async move { drop(tokio::time::timeout(Duration::ZERO, send).await) },
-                    );
-                }
-                tasks.join_all().await;
-            }
-        }
+        let sends = (0..count).map(|_| self.a_send(random)).collect();
+        cancel(sends, random).await;
         count
     }
-}
-
-/// Polls each future once, whatever comes of it; those that are ready are done with.
-async fn poll_once(sends: &mut Vec<Sending>) {
-    poll_fn(|cx| {
-        sends.retain_mut(|send| send.as_mut().poll(cx).is_pending());
-        Poll::Ready(())
-    })
-    .await;
 }

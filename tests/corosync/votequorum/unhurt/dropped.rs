@@ -1,17 +1,16 @@
 //! Calls that are cancelled at any point, by any means.
 
-use std::future::{Future, poll_fn};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll, Wake, Waker};
+use std::task::{Context, Wake, Waker};
 use std::time::Duration;
 
+use quorate_tests::cancel::{Call, cancel, poll_once};
 use quorate_tests::live::on_live_nodes;
 use quorate_tests::random::Random;
 use quorate_tests::thorough::repetitions;
 use quorate_tests::watched::{Seconds, while_watched};
-use tokio::task::{JoinSet, yield_now};
+use tokio::task::yield_now;
 use votequorum::{Builder, Client, NodeId, TrackFlags};
 
 use crate::votequorum::support::connect;
@@ -20,8 +19,6 @@ const SEED: u64 = 20_261_122;
 
 /// How many calls thorough tests cancel.
 const CALLS: u32 = 100_000;
-
-type Call = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 #[test]
 fn cancelled_calls_never_block_the_daemon() {
@@ -65,35 +62,8 @@ async fn cancel_calls(client: &Client, random: &mut Random) -> u32 {
     let count = 1 + random.below(16);
     let mut calls: Vec<Call> = (0..count).map(|_| random_call(client, random)).collect();
     match random.below(6) {
-        // Before they are polled, or after having been polled a few times in their task.
-        0 => {
-            for _ in 0..random.below(4) {
-                poll_once(&mut calls).await;
-            }
-        }
-        1 => {
-            for _ in 0..random.below(4) {
-                poll_once(&mut calls).await;
-                yield_now().await;
-            }
-            // Not in the order in which they were made.
-            while !calls.is_empty() {
-                let index = random.below(u32::try_from(calls.len()).unwrap());
-                drop(calls.swap_remove(usize::try_from(index).unwrap()));
-            }
-        }
-        // By aborting their tasks.
-        2 => {
-            let mut tasks = JoinSet::new();
-            calls.drain(..).for_each(|call| drop(tasks.spawn(call)));
-            for _ in 0..random.below(4) {
-                yield_now().await;
-            }
-            tasks.abort_all();
-            while tasks.join_next().await.is_some() {}
-        }
         // In a task that panics with them half done.
-        3 => {
+        0 => {
             let polls = random.below(4);
             let task = tokio::spawn(async move {
                 for _ in 0..polls {
@@ -104,7 +74,7 @@ async fn cancel_calls(client: &Client, random: &mut Random) -> u32 {
             assert!(task.await.unwrap_err().is_panic());
         }
         // By a waker that panics, which must not affect others on the connection.
-        4 if random.below(16) == 0 => {
+        1 if random.below(16) == 0 => {
             let waker = Waker::from(Arc::new(PanickingWaker));
             for call in &mut calls {
                 // A call that yields wakes its own waker, so the panic can surface here.
@@ -113,14 +83,7 @@ async fn cancel_calls(client: &Client, random: &mut Random) -> u32 {
             }
             client.ping().await.expect("the connection goes on");
         }
-        // By a timeout of zero.
-        _ => {
-            let mut tasks = JoinSet::new();
-            for call in calls.drain(..) {
-                tasks.spawn(async move { drop(tokio::time::timeout(Duration::ZERO, call).await) });
-            }
-            while tasks.join_next().await.is_some() {}
-        }
+        _ => cancel(calls, random).await,
     }
     count
 }
@@ -158,15 +121,6 @@ fn random_call(client: &Client, random: &mut Random) -> Call {
         4 => Box::pin(async move { drop(client.set_votes(99, 1).await) }),
         number => Box::pin(async move { drop(client.get_info(number / 5).await) }),
     }
-}
-
-/// Polls each future once, and removes those that are ready.
-async fn poll_once(calls: &mut Vec<Call>) {
-    poll_fn(|cx| {
-        calls.retain_mut(|call| call.as_mut().poll(cx).is_pending());
-        Poll::Ready(())
-    })
-    .await;
 }
 
 struct PanickingWaker;
