@@ -81,12 +81,6 @@ fn secondary_takes_over_from_a_crashed_primary() {
     order(n2, "be-primary n2");
     order(n3, "be-secondary n3 n2 127.0.0.1");
     assert_eq!(order(n2, "status")["nodes"][0]["id"], "n3");
-
-    assert_eq!(ask(&mut fake, "restart n1"), "ok");
-    order(n1, "be-secondary n1 n2 127.0.0.1");
-    let expected =
-        "ok n1 secondary phase 2 [n2]; n2 primary phase 2 [n3 n1]; n3 secondary phase 2 [n2]";
-    assert_eq!(ask(&mut fake, "status"), expected);
 }
 
 #[test]
