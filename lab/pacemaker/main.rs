@@ -24,7 +24,6 @@ mod lab;
 mod ledger;
 mod node;
 mod plan;
-mod report;
 mod results;
 mod trial;
 mod writers;
@@ -95,17 +94,13 @@ fn try_all(plan: &Plan) {
                 }
             }
         }
-        // What there is, in case the next cluster does not start.
-        if let Some(file) = &plan.update {
-            results.report(&setting).update(file);
-        }
     }
-    println!("\n{}", results.report(&setting));
-    assert!(
-        failures.is_empty(),
-        "without these, whose figures stay as they were:\n{}",
-        failures.join("\n")
-    );
+    let report = format!("{setting}\n\n{}", results.table());
+    println!("\n{report}");
+    assert!(failures.is_empty(), "the table lacks these:\n{}", failures.join("\n"));
+    if let Some(file) = &plan.update {
+        results::update(file, &report);
+    }
 }
 
 /// Returns what clients saw, or what went wrong.

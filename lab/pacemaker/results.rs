@@ -1,19 +1,23 @@
 //! What a run has measured: for how long clients had no primary, and what they lost.
 
-use std::collections::BTreeMap;
+use std::fmt::Write;
+use std::fs;
+use std::path::Path;
 use std::time::Duration;
 
 use crate::cluster::Kind;
 use crate::history::History;
-use crate::report::{Place, Report};
 
-/// All trials, by the cell of the report that they are for.
+/// All trials, in the order in which they first ran.
 #[derive(Debug, Default)]
-pub(crate) struct Results(BTreeMap<Place, Trials>);
+pub(crate) struct Results(Vec<Trials>);
 
 /// One fault in one kind of cluster.
 #[derive(Debug, Default)]
 struct Trials {
+    token: Duration,
+    cluster: String,
+    fault: String,
     outages: Vec<Duration>,
     /// How many acknowledged writes are gone.
     lost: usize,
@@ -24,25 +28,42 @@ struct Trials {
 
 impl Results {
     pub(crate) fn succeeded(&mut self, kind: Kind, fault: &str, history: &History) {
-        let trials = self.0.entry(Place::of(kind, fault)).or_default();
+        let trials = self.trials(kind, fault);
         trials.outages.push(history.outage());
         trials.lost += history.lost().len();
         trials.open_without_role = trials.open_without_role.max(history.open_without_role());
     }
 
     pub(crate) fn failed(&mut self, kind: Kind, fault: &str) {
-        self.0.entry(Place::of(kind, fault)).or_default().has_failed = true;
+        self.trials(kind, fault).has_failed = true;
     }
 
-    /// Those of which no trial has failed. `setting` is a line about what they depend on.
-    pub(crate) fn report(&self, setting: &str) -> Report {
-        let complete = || self.0.iter().filter(|(_, trials)| !trials.has_failed);
-        let open = complete().map(|(_, trials)| trials.open_without_role).max();
-        Report {
-            settings: vec![setting.to_owned()],
-            cells: complete().map(|(place, trials)| (place.clone(), trials.cell())).collect(),
-            open_without_role: open.unwrap_or_default(),
+    /// Returns a Markdown table of the scenarios in which no trial has failed.
+    pub(crate) fn table(&self) -> String {
+        let mut table = "| token | cluster | fault | no primary |\n|---|---|---|---|\n".to_owned();
+        let mut open = Duration::ZERO;
+        for trials in self.0.iter().filter(|trials| !trials.has_failed) {
+            let Trials { token, cluster, fault, .. } = trials;
+            let token = token.as_millis();
+            writeln!(table, "| {token} ms | {cluster} | {fault} | {} |", trials.cell()).unwrap();
+            open = open.max(trials.open_without_role);
         }
+        format!(
+            "{table}\nNodes that had lost their primary took writes, which are lost, for at most {} ms.\n",
+            open.as_millis()
+        )
+    }
+
+    fn trials(&mut self, kind: Kind, fault: &str) -> &mut Trials {
+        let (token, cluster) = (kind.token, kind.name());
+        let index = self.0.iter().position(|trials| {
+            trials.token == token && trials.cluster == cluster && trials.fault == fault
+        });
+        let index = index.unwrap_or_else(|| {
+            self.0.push(Trials { token, cluster, fault: fault.to_owned(), ..Trials::default() });
+            self.0.len() - 1
+        });
+        &mut self.0[index]
     }
 }
 
@@ -55,6 +76,17 @@ impl Trials {
         let lost = if self.lost > 0 { format!(", {} lost", self.lost) } else { String::new() };
         format!("{median:.2} / {worst:.2}{lost}")
     }
+}
+
+/// Replaces the text between the markers in a file.
+pub(crate) fn update(file: &Path, report: &str) {
+    const BEGIN: &str = "<!-- pacemaker-times: begin -->";
+    const END: &str = "<!-- pacemaker-times: end -->";
+    let text = fs::read_to_string(file).expect("the file is there");
+    let (before, rest) = text.split_once(BEGIN).expect("the file has the first marker");
+    let (_, after) = rest.split_once(END).expect("the file has the second marker");
+    let updated = format!("{before}{BEGIN}\n\n{report}\n{END}{after}");
+    fs::write(file, updated).expect("the file is writable");
 }
 
 #[cfg(test)]
@@ -71,7 +103,8 @@ mod tests {
         results.succeeded(kind, "standby", &History::default());
         results.failed(kind, "standby");
         results.succeeded(kind, "standby", &History::default());
-        let cells: Vec<_> = results.report("").cells.into_iter().collect();
-        assert_eq!(cells, [(Place::of(kind, "frozen"), "0.00 / 0.00".to_owned())]);
+        let table = results.table();
+        assert!(table.contains("| 1000 ms | ConfD, 3 nodes | frozen | 0.00 / 0.00 |"), "{table}");
+        assert!(!table.contains("standby"), "{table}");
     }
 }
