@@ -1,7 +1,8 @@
 //! The inputs that fuzzing starts with. `seed-corpora` writes them, and `tests/library/fuzz_replay.rs` runs them.
 //!
-//! Seeds are generated from the captures and from lists of operations. What fuzzers have found is in
-//! `fuzz/packed/TARGET.hex`, one input a line.
+//! Seeds are generated from the captures. The other inputs are in `fuzz/packed/TARGET.hex`, one a line.
+//! A line with a name before its bytes is a written case, which `fuzz/minimise` keeps; fuzzers found the rest.
+//! The `operation` modules of `tests/models` say what the bytes mean.
 
 mod conf;
 mod confd;
@@ -9,17 +10,18 @@ mod confd_content;
 mod confd_read_only;
 mod confd_sessions;
 mod corosync;
-mod operations;
 mod services;
 
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::path::Path;
 
+use quorate_models::TARGETS;
+
 /// Inputs by target and name.
 pub(crate) type Corpus = BTreeMap<&'static str, BTreeMap<String, Vec<u8>>>;
 
-/// Returns the seeds, and the inputs in the directory `packed`, which are named `packed-LINE`.
+/// Returns the seeds, and the inputs in the directory `packed`. One without a name is `packed-LINE`.
 pub(crate) fn corpus(packed: &Path) -> Result<Corpus, Box<dyn Error>> {
     let mut seeds = Seeds::default();
     corosync::add(&mut seeds)?;
@@ -27,14 +29,15 @@ pub(crate) fn corpus(packed: &Path) -> Result<Corpus, Box<dyn Error>> {
     conf::add(&mut seeds);
     confd::add(&mut seeds)?;
     confd_read_only::add(&mut seeds);
-    operations::add(&mut seeds);
-    for (target, inputs) in &mut seeds.targets {
+    for target in TARGETS.iter().map(|target| target.name) {
         let file = packed.join(target).with_extension("hex");
         let name = file.display();
         let text = std::fs::read_to_string(&file).map_err(|error| format!("{name}: {error}"))?;
         for (number, line) in (1..).zip(text.lines()) {
-            let bytes = hex::decode(line).map_err(|error| format!("{name}:{number}: {error}"))?;
-            inputs.insert(format!("packed-{number}"), bytes);
+            let unnamed = format!("packed-{number}");
+            let (input, digits) = line.split_once(' ').unwrap_or((&unnamed, line));
+            let bytes = hex::decode(digits).map_err(|error| format!("{name}:{number}: {error}"))?;
+            seeds.add(target, input, &bytes);
         }
     }
     Ok(seeds.targets)
