@@ -19,6 +19,7 @@ pub(super) const WINDOW: Duration = Duration::from_millis(300);
 /// auto_tie_breaker=lowest allow_downscale tracking device=1`, where `3=2` gives node 3 two votes.
 ///
 /// Only [`Mix::Edited`](super::Mix::Edited) varies the rest: `key=1 moved=2 by_name name=2:3 qnetd=1`.
+/// No generated history has `slow`.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 #[expect(clippy::exhaustive_structs, reason = "tests build configurations")]
 pub struct Conf {
@@ -44,6 +45,8 @@ pub struct Conf {
     pub names: BTreeMap<u32, u32>,
     /// Selects `quorum.device.net.host`, or 0 for none.
     pub qnetd: u8,
+    /// Whether the file has so many comments that the token goes round while corosync reads it.
+    pub slow: bool,
 }
 
 /// The value of `auto_tie_breaker_node`.
@@ -96,6 +99,7 @@ impl Conf {
                     conf.names.insert(number(node), number(name));
                 }
                 ("qnetd", Some(host)) => conf.qnetd = number(host),
+                ("slow", None) => conf.slow = true,
                 (node, votes) => {
                     conf.nodes.insert(number(node), votes.map_or(1, number));
                 }
@@ -223,6 +227,7 @@ impl fmt::Display for Conf {
             (self.key != 0).then(|| format!("key={}", self.key)),
             word(self.by_name, "by_name"),
             (self.qnetd != 0).then(|| format!("qnetd={}", self.qnetd)),
+            word(self.slow, "slow"),
         ];
         words.into_iter().flatten().try_for_each(|word| write!(f, " {word}"))?;
         self.moved.iter().try_for_each(|node| write!(f, " moved={node}"))?;
@@ -295,8 +300,9 @@ fn render(conf: &Conf, token: Duration, directory: &Path, key: &Path) -> String 
     };
     let nodelist = conf.nodelist_section();
     let quorum = conf.quorum_section();
+    let comments = "#\n".repeat(if conf.slow { 200_000 } else { 0 });
     format!(
-        "totem {{
+        "{comments}totem {{
   version: 2
   cluster_name: history
 {version}  keyfile: {key}
