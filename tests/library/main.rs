@@ -6,5 +6,6 @@ mod deprecated;
 mod fuzz_replay;
 mod released_device;
 mod replay;
+mod seeds;
 mod serde;
 mod watch_contract;

@@ -14,6 +14,12 @@ const EXTRA_FACTOR: u64 = 50;
 
 const MAX_EXTRA_SEEDS: u64 = 2000;
 
+/// From this many seeds on, a share has to be met exactly.
+const LARGE_SAMPLE: u64 = 200;
+
+/// By how many standard errors a smaller sample may miss a share.
+const STANDARD_ERRORS: f64 = 4.0;
+
 /// Returns `QUORATE_SEED`, or 0.
 pub fn first_seed() -> u64 {
     std::env::var("QUORATE_SEED").map_or(0, |text| number(&text))
@@ -35,6 +41,14 @@ struct Requirement {
     case: String,
     times: usize,
     percent: usize,
+}
+
+impl Requirement {
+    /// Returns the lowest percentage that chance explains in a sample of `size`.
+    fn tolerated_percent(&self, size: u64) -> f64 {
+        let percent = self.percent as f64;
+        percent - STANDARD_ERRORS * (percent * (100.0 - percent) / size as f64).sqrt()
+    }
 }
 
 impl Seeds {
@@ -76,6 +90,10 @@ impl Seeds {
     }
 
     /// Requires that a case occurs, and in at least this share of its opportunities.
+    ///
+    /// No seeds are added to meet the share, because stopping once it is met would let a lower one
+    /// pass. It has to be met exactly by 200 seeds or more, and by a thorough run that starts at
+    /// seed 0. Any other run may miss it by four standard errors. Those of 100% are zero.
     pub fn require_percent(mut self, percent: usize, case: impl ToString) -> Self {
         self.requirements.push(Requirement { case: case.to_string(), times: 1, percent });
         self
@@ -105,25 +123,31 @@ impl Seeds {
         let is_fixed = is_thorough() && start == 0;
         let extra = if is_fixed { 0 } else { ((end - start) * EXTRA_FACTOR).min(MAX_EXTRA_SEEDS) };
         let limit = end + extra;
-        while let Some(missed) = self.first_missed(&tally) {
-            let Requirement { case, times, percent } = missed;
+        let requirements = if self.is_reduced { &[] } else { &self.requirements[..] };
+        for Requirement { case, times, .. } in requirements {
+            while tally.get(case).occurred < *times {
+                assert!(
+                    end < limit,
+                    "seeds {start}..{end} must reach \"{case}\" {times} times, but reached: {tally}"
+                );
+                test(end..end + 1, &tally);
+                end += 1;
+            }
+        }
+        for requirement @ Requirement { case, percent, .. } in requirements {
+            let Count { occurred, opportunities } = tally.get(case);
+            // The opportunities of one seed are not independent, so they count as one.
+            let size = (end - start).min(opportunities as u64);
+            let is_exact = is_fixed || size >= LARGE_SAMPLE;
+            let least =
+                if is_exact { *percent as f64 } else { requirement.tolerated_percent(size) };
             assert!(
-                end < limit,
-                "seeds {start}..{end} must reach \"{case}\" at least {times} times, and in \
-                 {percent}% of its opportunities, but reached: {tally}"
+                occurred as f64 * 100.0 >= opportunities as f64 * least,
+                "seeds {start}..{end} must reach \"{case}\" in {least:.0}% of its opportunities, \
+                 but reached: {tally}"
             );
-            test(end..end + 1, &tally);
-            end += 1;
         }
         println!("seeds {start}..{end} reached: {tally}");
-    }
-
-    fn first_missed(&self, tally: &Tally) -> Option<&Requirement> {
-        let is_missed = |requirement: &&Requirement| {
-            let Count { occurred, opportunities } = tally.get(&requirement.case);
-            occurred < requirement.times || occurred * 100 < opportunities * requirement.percent
-        };
-        self.requirements.iter().find(is_missed).filter(|_| !self.is_reduced)
     }
 }
 
