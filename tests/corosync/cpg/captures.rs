@@ -3,33 +3,23 @@
 use bytes::{Bytes, BytesMut};
 use quorate_codec::DecodeError;
 use quorate_codec::cpg::{Event, Reason, Reply, Request, Response};
+use quorate_fixtures::captures::corosync::{Channel, of_service};
 
-/// A message: where it was recorded, its channel, and its bytes.
+/// A message, and where it was recorded.
 struct Recorded {
     label: String,
-    channel: String,
     bytes: Bytes,
 }
 
-fn messages() -> Vec<Recorded> {
-    let dir = quorate_tests::root().join("crates/fixtures/captures/cpg");
+fn messages(channel: Channel) -> Vec<Recorded> {
     let mut all = Vec::new();
-    for entry in std::fs::read_dir(dir).unwrap() {
-        let path = entry.unwrap().path();
-        let text = std::fs::read_to_string(&path).unwrap();
-        let capture: serde_json::Value = serde_json::from_str(&text).unwrap();
-        for message in capture["messages"].as_array().unwrap() {
-            let channel = message["channel"].as_str().unwrap().to_owned();
-            let hex = message["hex"].as_str().unwrap_or_default();
-            if channel == "setup" || hex.is_empty() {
-                continue;
-            }
-            let label = format!("{} {}: {}", path.display(), message["n"], message["label"]);
-            let bytes = hex::decode(hex).unwrap().into();
-            all.push(Recorded { label, channel, bytes });
+    for capture in of_service("cpg").unwrap() {
+        for message in capture.messages.into_iter().filter(|message| message.channel == channel) {
+            let label = format!("{} {}: {}", capture.name, message.number, message.label);
+            all.push(Recorded { label, bytes: message.bytes.into() });
         }
     }
-    assert!(all.len() > 200, "{} messages", all.len());
+    assert!(all.len() > 50, "{} messages", all.len());
     all
 }
 
@@ -54,7 +44,7 @@ fn survives<T: PartialEq + std::fmt::Debug>(
 #[test]
 fn requests() {
     let mut refused = 0;
-    for recorded in messages().iter().filter(|message| message.channel == "request") {
+    for recorded in &messages(Channel::Request) {
         match Request::decode(&recorded.bytes) {
             Err(error) => {
                 // The recorder also sent what a daemon refuses.
@@ -76,7 +66,7 @@ fn requests() {
 
 #[test]
 fn responses() {
-    for recorded in messages().iter().filter(|message| message.channel == "response") {
+    for recorded in &messages(Channel::Response) {
         let response = Response::decode(&recorded.bytes);
         let response = response.unwrap_or_else(|error| panic!("{}: {error}", recorded.label));
         if response.result.is_ok() {
@@ -90,7 +80,7 @@ fn responses() {
 
 #[test]
 fn events() {
-    for recorded in messages().iter().filter(|message| message.channel == "event") {
+    for recorded in &messages(Channel::Event) {
         let event = survives(recorded, Event::decode, Event::encode);
         assert!(!matches!(event, Event::Unknown(_)), "{}: {event:?}", recorded.label);
     }
@@ -99,18 +89,14 @@ fn events() {
 /// What a client in C saw, in the order of its calls.
 #[test]
 fn a_client_in_c() {
-    let of_c: Vec<_> =
-        messages().into_iter().filter(|message| message.label.contains("c-client")).collect();
-    let responses: Vec<_> = of_c
-        .iter()
-        .filter(|message| message.channel == "response")
+    let of_c = |channel| {
+        messages(channel).into_iter().filter(|message| message.label.contains("c-client"))
+    };
+    let responses: Vec<_> = of_c(Channel::Response)
         .map(|message| Response::decode(&message.bytes).unwrap().result)
         .collect();
-    let events: Vec<_> = of_c
-        .iter()
-        .filter(|message| message.channel == "event")
-        .map(|message| Event::decode(&message.bytes).unwrap())
-        .collect();
+    let events: Vec<_> =
+        of_c(Channel::Event).map(|message| Event::decode(&message.bytes).unwrap()).collect();
     assert!(matches!(&responses[0], Ok(Reply::LocalGet(node)) if node.get() == 1));
     let members = responses.iter().find_map(|reply| match reply {
         Ok(Reply::Membership(reply)) => Some(reply.members.len()),
