@@ -14,7 +14,7 @@ use quorate_tests::seeds::{Seeds, Tally};
 use quorate_tests::thorough::{is_thorough, scaled};
 
 use super::cluster::{Cluster, SECOND, with_paused_clock, with_real_clock};
-use super::released::{Release, has_0_1_2};
+use super::released::{Release, has_history};
 use super::trials::Trial;
 
 #[derive(Clone, Copy, Debug)]
@@ -92,13 +92,14 @@ fn generated_histories_lose_no_write_and_end_with_a_primary() {
 
 #[test]
 fn generated_histories_with_controllers_of_0_1_1_lose_no_write_and_end_with_a_primary() {
+    skip_unless!(has_history());
     run_on_fake(Seeds::histories(scaled(1, 12)), Some(Release::V0_1_1));
 }
 
 #[test]
 #[ignore = "slow"]
 fn generated_histories_with_controllers_of_0_1_2_lose_no_write_and_end_with_a_primary() {
-    skip_unless!(has_0_1_2());
+    skip_unless!(has_history());
     run_on_fake(Seeds::histories(12), Some(Release::V0_1_2));
 }
 

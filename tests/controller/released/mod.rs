@@ -1,15 +1,17 @@
 //! The released controllers: their files, their reports, and clusters that mix them with today's.
 //!
-//! `controller.rs` and `reports.rs` are the files of 0.1.1, unchanged. `tests/build.rs` extracts
-//! those of 0.1.2 from git.
+//! `tests/build.rs` extracts them from git.
 
-mod controller;
-mod reports;
+#[cfg(has_history)]
+mod v0_1_1 {
+    include!(concat!(env!("OUT_DIR"), "/030d3ec5.rs"));
+    pub(super) use self::reports as record;
+}
 
 mod v0_1_2 {
     use super::Error;
 
-    include!(concat!(env!("OUT_DIR"), "/controller_0_1_2.rs"));
+    include!(concat!(env!("OUT_DIR"), "/674811b3.rs"));
 }
 
 use std::collections::BTreeSet;
@@ -24,6 +26,9 @@ use quorate_tests::live::skip_unless;
 use tokio::sync::watch;
 
 use self::Release::{V0_1_1, V0_1_2};
+// The tests that use these are skipped, but have to compile.
+#[cfg(not(has_history))]
+use self::{controller_0_1_2 as controller_0_1_1, v0_1_2 as v0_1_1};
 use super::Error;
 use super::cluster::{Cluster, SECOND, with_paused_clock};
 use super::example::{Settings, State};
@@ -53,17 +58,20 @@ impl Release {
     }
 }
 
-/// Returns whether the controller of 0.1.2 is available, and prints `SKIPPED` if not.
-pub(super) fn has_0_1_2() -> bool {
-    if !v0_1_2::IS_EXTRACTED {
+/// Returns whether the released controllers are available, and prints `SKIPPED` if not.
+pub(super) fn has_history() -> bool {
+    if !cfg!(has_history) {
         skip("it needs git's history; fetch that, and run `cargo clean -p quorate-tests`");
     }
-    v0_1_2::IS_EXTRACTED
+    cfg!(has_history)
 }
 
+#[cfg(has_history)]
 fn controller_0_1_1(settings: Settings, directory: &Path) -> Released {
+    use v0_1_1::controller;
+
     let Settings { nodes, first, accept_term, corosync, confd, .. } = settings;
-    let record = reports::RecordFile::in_directory(directory);
+    let record = v0_1_1::record::RecordFile::in_directory(directory);
     let settings = controller::Settings { nodes, first, accept_term, record, corosync, confd };
     let (sender, state) = watch::channel(controller::State::Blocked("starting".to_owned()));
     let read_state = move || match state.borrow().clone() {
@@ -100,8 +108,9 @@ fn record() -> Record {
 
 #[test]
 fn a_released_record_opens_whole_and_can_be_read_back() {
+    skip_unless!(has_history());
     let directory = tempfile::tempdir().unwrap();
-    let old = reports::RecordFile::in_directory(directory.path());
+    let old = v0_1_1::record::RecordFile::in_directory(directory.path());
     let new = RecordFile::in_directory(directory.path());
     let written = serde_json::from_str(RECORD).unwrap();
     old.update(|record| *record = written).unwrap();
@@ -140,9 +149,11 @@ fn reports_are_understood_in_both_directions() {
         (r#""Unknown""#, Report::Unknown),
     ] {
         assert_eq!(serde_json::from_str::<Report>(json).unwrap(), report);
-        let sent = serde_json::to_vec(&report).unwrap();
-        let received: reports::Report = serde_json::from_slice(&sent).unwrap();
-        assert_eq!(serde_json::to_string(&received).unwrap(), json);
+        if has_history() {
+            let sent = serde_json::to_vec(&report).unwrap();
+            let received: v0_1_1::reports::Report = serde_json::from_slice(&sent).unwrap();
+            assert_eq!(serde_json::to_string(&received).unwrap(), json);
+        }
     }
 }
 
@@ -156,7 +167,7 @@ fn a_record_of_0_1_2_opens_whole_and_is_written_back_unchanged() {
     file.update(|_| {}).unwrap();
     assert_eq!(fs::read_to_string(file.path()).unwrap(), json);
 
-    if has_0_1_2() {
+    if has_history() {
         v0_1_2::record::RecordFile::in_directory(directory.path()).update(|_| {}).unwrap();
         assert_eq!(fs::read_to_string(file.path()).unwrap(), json);
     }
@@ -164,7 +175,7 @@ fn a_record_of_0_1_2_opens_whole_and_is_written_back_unchanged() {
 
 #[test]
 fn reports_are_the_same_as_in_0_1_2() {
-    skip_unless!(has_0_1_2());
+    skip_unless!(has_history());
     let facts = Facts {
         record: Record { has_data: true, ..record() },
         is_primary: true,
@@ -186,13 +197,14 @@ fn reports_are_the_same_as_in_0_1_2() {
 #[test]
 #[ignore = "slow"]
 fn a_rolling_upgrade_from_0_1_1_and_its_reversal_fail_over_at_every_stage() {
+    skip_unless!(has_history());
     upgrade_and_downgrade(V0_1_1);
 }
 
 #[test]
 #[ignore = "slow"]
 fn a_rolling_upgrade_from_0_1_2_and_its_reversal_fail_over_at_every_stage() {
-    skip_unless!(has_0_1_2());
+    skip_unless!(has_history());
     upgrade_and_downgrade(V0_1_2);
 }
 
@@ -219,7 +231,7 @@ fn upgrade_and_downgrade(release: Release) {
 #[test]
 #[ignore = "slow"]
 fn three_versions_share_a_cluster_and_each_takes_over() {
-    skip_unless!(has_0_1_2());
+    skip_unless!(has_history());
     with_paused_clock(async {
         let mut cluster = Cluster::in_sync("nodes 1 2 3", &[(1, V0_1_1), (2, V0_1_2)]).await;
         for (primary, successor) in [(1, 2), (2, 3), (3, 1)] {
@@ -238,7 +250,7 @@ fn three_versions_share_a_cluster_and_each_takes_over() {
 
 #[test]
 fn a_hung_secondary_is_not_promoted_once_its_primary_is_upgraded() {
-    skip_unless!(has_0_1_2());
+    skip_unless!(has_history());
     with_paused_clock(async {
         let released = [(2, V0_1_2), (3, V0_1_2)];
         Trial::HungSecondary.run(&mut Cluster::in_sync("nodes 1 2 3", &released).await).await;
@@ -247,6 +259,7 @@ fn a_hung_secondary_is_not_promoted_once_its_primary_is_upgraded() {
 
 #[test]
 fn a_released_controller_does_not_replace_a_primary_that_reports_a_hang() {
+    skip_unless!(has_history());
     with_paused_clock(async {
         let mut cluster = Cluster::in_sync("nodes 1 2 3", &[(2, V0_1_1), (3, V0_1_1)]).await;
         cluster.set_hung(1, true);
@@ -259,7 +272,7 @@ fn a_released_controller_does_not_replace_a_primary_that_reports_a_hang() {
 #[test]
 #[ignore = "slow"]
 fn a_released_controller_fails_each_trial() {
-    skip_unless!(has_0_1_2());
+    skip_unless!(has_history());
     for (release, trial, symptom) in [
         (V0_1_1, Trial::UnreachablePrimary, "two nodes take writes"),
         (V0_1_1, Trial::LateRing, "no secondary takes over"),
