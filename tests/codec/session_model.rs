@@ -6,15 +6,8 @@ use quorate_tests::thorough::repetitions;
 
 /// Returns deterministic pseudorandom bytes.
 fn bytes(seed: u64, len: usize) -> Vec<u8> {
-    let mut random = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1;
-    let next = || {
-        random ^= random << 13;
-        random ^= random >> 7;
-        random ^= random << 17;
-        let [byte, ..] = random.to_be_bytes();
-        byte
-    };
-    std::iter::repeat_with(next).take(len).collect()
+    let mut random = fastrand::Rng::with_seed(seed);
+    std::iter::repeat_with(|| random.u8(..)).take(len).collect()
 }
 
 #[test]
