@@ -11,9 +11,8 @@ use quorate_fixtures::corosync::FakeCorosync;
 use quorate_fixtures::live::{Config, QbIpcType, Signal};
 use quorate_fixtures::record::Proxy;
 use quorate_fixtures::replay::{Place, Playback, ReplayError};
-use quorate_tests::live::{Node, has_corosync};
+use quorate_tests::live::{Node, has_corosync, skip_unless};
 use quorate_tests::runtime;
-use quorate_tests::thorough::runs_slow_test;
 use tokio::time::{sleep, timeout};
 use votequorum::{Monitor, Verdict};
 
@@ -143,10 +142,8 @@ async fn verify(recording: &Recording, edit: Edit) -> Result<Option<()>, ReplayE
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn guard_passes_with_harmless_edits() {
-    if !runs_slow_test() {
-        return;
-    }
     for recorded in [Edit::None, Edit::Repeats, Edit::HoldsDown] {
         let recording = record(recorded).await;
         for edit in [Edit::None, Edit::Repeats, Edit::HoldsDown] {
@@ -218,9 +215,7 @@ async fn record_live(node: &Node) -> Recording {
 
 #[test]
 fn guard_that_was_recorded_on_real_corosync_passes_only_unchanged() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     let node = Node::start(&Config::single(QbIpcType::Shm));
     let recording = node.run(async || Box::pin(record_live(&node)).await);
     runtime::paused().block_on(async {

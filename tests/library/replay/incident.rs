@@ -13,7 +13,7 @@ use quorate_fixtures::corosync::engine::ServiceName;
 use quorate_fixtures::live::{Config, Network, QbIpcType, Signal, available, wait_until};
 use quorate_fixtures::record::Proxy;
 use quorate_fixtures::replay::Playback;
-use quorate_tests::live::{Node, TOKEN};
+use quorate_tests::live::{Node, TOKEN, skip_unless};
 use quorate_tests::thorough::repetitions;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
@@ -274,9 +274,7 @@ fn is_subsequence(part: &[String], whole: &[String]) -> bool {
 
 #[test]
 fn a_new_recording_of_a_real_incident_replays_as_it_happened() {
-    if !available(&["corosync", "nft"]) {
-        return;
-    }
+    skip_unless!(available(&["corosync", "nft"]));
     let live = Report::default();
     let mut recording = record_incident(&live);
     let replayed = replay(recording.clone());

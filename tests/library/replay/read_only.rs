@@ -21,10 +21,9 @@ use quorate_fixtures::live::{
 };
 use quorate_fixtures::record::Proxy;
 use quorate_fixtures::replay::{Place, Playback, ReplayError};
-use quorate_tests::live::{Node, has_corosync};
+use quorate_tests::live::{Node, has_corosync, skip_unless};
 use quorate_tests::process::Running;
 use quorate_tests::runtime;
-use quorate_tests::thorough::runs_slow_test;
 use tokio::runtime::Runtime;
 use tokio::time::timeout;
 use votequorum::{Monitor, MonitorBuilder, Reason, Verdict};
@@ -99,10 +98,8 @@ fn assert_only_right_guards_pass(recording: &Recording) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn shipped_capture_passes_only_right_guards() {
-    if !runs_slow_test() {
-        return;
-    }
     assert_only_right_guards_pass(
         &Recording::load(programs().join("read_only_faults.json")).unwrap(),
     );
@@ -172,9 +169,7 @@ fn record_incident(network: &Network, node: &Node) -> Recording {
 
 #[test]
 fn new_recording_of_the_built_example_passes_only_right_guards() {
-    if !available(&["corosync", "nft"]) {
-        return;
-    }
+    skip_unless!(available(&["corosync", "nft"]));
     let network = Network::new(3);
     let nodes = start_cluster(&network);
     let mut recording = nodes[0].namespace().run(|| record_incident(&network, &nodes[0]));
@@ -193,9 +188,7 @@ fn new_recording_of_the_built_example_passes_only_right_guards() {
 
 #[test]
 fn example_reports_a_missing_confd_and_owns_its_mode_while_corosync_hangs() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     let directory = tempfile::tempdir().unwrap();
     let socket = directory.path().join("ipc");
     let runtime = runtime::multi_thread(1);
@@ -219,9 +212,7 @@ fn example_reports_a_missing_confd_and_owns_its_mode_while_corosync_hangs() {
 
 #[test]
 fn example_blocks_writes_after_a_hangup_and_after_its_output_is_closed() {
-    if !has_corosync() {
-        return;
-    }
+    skip_unless!(has_corosync());
     let directory = tempfile::tempdir().unwrap();
     let socket = directory.path().join("ipc");
     let runtime = runtime::multi_thread(1);

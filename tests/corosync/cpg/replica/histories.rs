@@ -15,7 +15,7 @@ use quorate_fixtures::live::available;
 use quorate_models::views::cluster::{Daemon, Program, Replicas};
 use quorate_models::views::{History, Operation, Store};
 use quorate_tests::history::{HOSTS, Mix, Outcome, Simulation, Site, node_list};
-use quorate_tests::live::TOKEN;
+use quorate_tests::live::{TOKEN, skip_unless};
 use quorate_tests::runtime;
 use quorate_tests::seeds::{Seeds, Tally};
 use quorate_tests::thorough::{is_thorough, scaled};
@@ -498,9 +498,7 @@ fn an_orderly_shutdown_hides_no_loss_of_a_forced_node() {
 
 #[test]
 fn histories_pass_on_real_clusters() {
-    if !available(&["corosync"]) {
-        return;
-    }
+    skip_unless!(available(&["corosync"]));
     let check = |script: &Script, tally: &Tally| {
         runtime::block_on(Box::pin(async {
             add_history(tally, &Run::check(Site::live(&script.conf, TOKEN), script).await);

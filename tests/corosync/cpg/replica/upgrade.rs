@@ -84,10 +84,7 @@ impl Program {
 
 /// Runs a scenario with the program of each release, at the same time.
 fn with_each_release(scenario: impl AsyncFn(&str, &str) + Sync) {
-    let Some(paths) = Option::<Vec<_>>::from_iter(RELEASES.map(|commit| build(commit, "replica")))
-    else {
-        return;
-    };
+    let paths = RELEASES.map(|commit| build(commit, "replica"));
     std::thread::scope(|scope| {
         for (commit, path) in RELEASES.into_iter().zip(&paths) {
             let scenario = &scenario;
@@ -114,6 +111,7 @@ async fn write_on(programs: &mut [Program], expected: &mut String) {
 
 /// Node 1 sends the snapshots, so the two orders send them from each version to the other.
 #[test]
+#[ignore = "slow"]
 fn an_upgrade_node_by_node_keeps_the_state() {
     with_each_release(async |commit, path| {
         for order in [[1, 2, 3], [3, 2, 1]] {
@@ -147,6 +145,7 @@ fn an_upgrade_node_by_node_keeps_the_state() {
 
 /// The lower node goes last, since only it can serve alone.
 #[test]
+#[ignore = "slow"]
 fn an_upgrade_of_two_nodes_keeps_the_state_without_a_reset() {
     with_each_release(async |_, path| {
         let bed = Testbed::from(Fake::start(fake::builder(Config::new([1, 2]))));
@@ -167,6 +166,7 @@ fn an_upgrade_of_two_nodes_keeps_the_state_without_a_reset() {
 
 /// A replica of 0.1.2 vouches for one that has left in order, even after the ring has changed.
 #[test]
+#[ignore = "slow"]
 fn a_new_replica_reports_a_loss_that_an_old_one_overlooks() {
     with_each_release(async |_, path| {
         let bed = Testbed::from(Fake::start(fake::builder(Config::new([1, 2]))));
@@ -195,6 +195,7 @@ fn a_new_replica_reports_a_loss_that_an_old_one_overlooks() {
 
 /// By their votes, three of these four nodes look like all to a replica of ee8ed0c9.
 #[test]
+#[ignore = "slow"]
 fn one_new_replica_makes_old_ones_wait_for_all_nodes() {
     with_each_release(async |_, path| {
         let config = Config::new([1, 2, 3, 4]).device(Device::new().votes(1));
@@ -214,6 +215,7 @@ fn one_new_replica_makes_old_ones_wait_for_all_nodes() {
 /// A replica of ee8ed0c9 obeys the new one's wait for node 3, while the new one would serve because the old one
 /// never lost sight of that node. They agree again when the wait has expired.
 #[test]
+#[ignore = "slow"]
 fn a_mixed_group_serves_after_waiting_for_a_replica_that_does_not_rejoin() {
     with_each_release(async |_, path| {
         let bed = Testbed::from(Fake::start(fake::builder(Config::new([1, 2, 3]))));
