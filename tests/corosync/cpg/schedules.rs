@@ -39,6 +39,16 @@ fn the_store_is_linearizable_and_its_replicas_end_equal() {
 }
 
 #[test]
+fn the_store_is_linearizable_when_a_split_interrupts_a_restart() {
+    let count = scaled(2, 100);
+    let seeds = Seeds::schedules(count).require_times(15 * count as usize, "call succeeds");
+    seeds.run(|seed, tally| {
+        let served = store::run_hand_overs(seed);
+        tally.add("call succeeds", served, served);
+    });
+}
+
+#[test]
 fn the_checker_rejects_wrong_histories() {
     let set = |value| Operation::Set { key: 0, expected: None, value };
     let call =

@@ -219,6 +219,13 @@ fn overlap(bus: &mut Bus<Member>) {
 /// changes sides, and its old replica comes back.
 fn hand_over(bus: &mut Bus<Member>) {
     const MOMENT: Duration = Duration::from_millis(100);
+    // The first call often fails with the view that the split has ended.
+    let call_twice = |bus: &mut Bus<Member>, process| {
+        for _ in 0..2 {
+            call(bus, process, None);
+            bus.run_for(MOMENT, |_| {});
+        }
+    };
     let node = bus.daemons.len() - 1;
     on_node(bus, node).into_iter().rev().for_each(|process| bus.kill(process));
     let (old, new) = (bus.processes.len(), bus.processes.len() + 1);
@@ -229,17 +236,16 @@ fn hand_over(bus: &mut Bus<Member>) {
         bus.disconnect(old);
     }
     start(bus, node);
-    (0..bus.random.usize(..200)).for_each(|_| _ = bus.step());
+    // The new replica has joined after 125 to 300 steps.
+    (0..bus.random.usize(..300)).for_each(|_| _ = bus.step());
     bus.disconnect(old);
     let (first, second): (Vec<_>, Vec<_>) = (0..node).partition(|_| bus.random.bool());
     bus.split(&first, None);
-    call(bus, new, None);
-    bus.run_for(MOMENT, |_| {});
+    call_twice(bus, new);
     bus.disconnect(new);
     bus.split(&second, None);
     bus.rejoin(old);
-    call(bus, old, None);
-    bus.run_for(MOMENT, |_| {});
+    call_twice(bus, old);
 }
 
 /// Runs one schedule. Returns how many calls succeeded.
@@ -248,15 +254,10 @@ fn hand_over(bus: &mut Bus<Member>) {
 ///
 /// If a property is violated.
 pub fn run(seed: u64) -> usize {
-    const LONG: Duration = Duration::from_secs(200);
     let mut random = Rng::with_seed(seed);
     let overlaps = random.bool();
     let nodes = random.choice([3, 3, 3, 3, if overlaps { 3 } else { 2 }, 4, 5]).unwrap();
-    let census = Census { replicas: NonZeroU32::new(nodes), ..Census::default() };
-    let world =
-        World { has_legacy_node: seed % 4 == 0, ..World::new(vec![census; nodes as usize]) };
-    let mut bus = Bus::new(random, nodes as usize, world);
-    (0..bus.daemons.len()).for_each(|node| start(&mut bus, node));
+    let mut bus = start_all(random, nodes, seed % 4 == 0);
     for _ in 0..40 {
         for process in 0..bus.processes.len() {
             let timeout = bus.random.choice([None, Some(Duration::from_secs(1))]).unwrap();
@@ -277,7 +278,31 @@ pub fn run(seed: u64) -> usize {
         }
         bus.run_briefly(|_| {});
     }
+    heal_and_check(bus)
+}
 
+/// Like [`run`], but the only fault is a replica that is replaced just as the cluster splits. Few
+/// moments of that are critical, so it is repeated often.
+///
+/// # Panics
+///
+/// If a property is violated.
+pub fn run_hand_overs(seed: u64) -> usize {
+    let mut bus = start_all(Rng::with_seed(seed), 3, false);
+    (0..50).for_each(|_| hand_over(&mut bus));
+    heal_and_check(bus)
+}
+
+fn start_all(random: Rng, nodes: u32, has_legacy_node: bool) -> Bus<Member> {
+    let census = Census { replicas: NonZeroU32::new(nodes), ..Census::default() };
+    let world = World { has_legacy_node, ..World::new(vec![census; nodes as usize]) };
+    let mut bus = Bus::new(random, nodes as usize, world);
+    (0..bus.daemons.len()).for_each(|node| start(&mut bus, node));
+    bus
+}
+
+fn heal_and_check(mut bus: Bus<Member>) -> usize {
+    const LONG: Duration = Duration::from_secs(200);
     bus.heal();
     for node in 0..bus.daemons.len() {
         if on_node(&bus, node).is_empty() {
