@@ -45,7 +45,7 @@ const LOSSES_AFTER_AN_EXIT: [&str; 2] = [
 ];
 
 /// More regressions, and histories that need one rule each. They run only on the fake.
-const MORE_REGRESSIONS: [&str; 26] = [
+const MORE_REGRESSIONS: [&str; 28] = [
     // The votes of some nodes added up to those of all.
     "nodes 1 2 3 device=1; start 3 1 2; partition 3 / 1,2; restart 1; stop 1; device 4; start 1",
     "nodes 1 2 3 4 device=1; start 1 2 3 4; partition 1,2,3 / 4; crash 1 2 3; start 1 2 3; merge",
@@ -56,6 +56,10 @@ const MORE_REGRESSIONS: [&str; 26] = [
     "nodes 1 2=0; start 1 2; stop 2; crash 1; start 1; start 2",
     // The earlier history won.
     "nodes 1 2; start 2 1; partition 1 / 2; restart 1; expected 1 1; merge",
+    // A forked replica sends its snapshot just before it crashes.
+    "nodes 1=2 2 device=1; crashloop 2; start 2 1; device 1; partition 1 / 2; device 2; expected 2 2; merge",
+    // A node that was removed does not serve alone, whatever its votes.
+    "nodes 1 2 two_node; start 2 1; write 1,2: nodes 2; reload 2; restart 1; expected 1 1",
     // Removed nodes counted.
     "nodes 1 2 3 4; start 2 4 3 1; write 1,2,3,4,5: nodes 2 3 4; stop 2 4; start 4 2",
     "nodes 1 2 3 4 5; start 1 2 3 4 5; stop 4 5; write 1,2,3: nodes 1 2 3; reload 1; crash 1",

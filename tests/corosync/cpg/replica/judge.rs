@@ -120,6 +120,8 @@ pub(super) struct Judge {
     step: usize,
     has_slow_steps: bool,
     services: BTreeMap<u32, Service>,
+    /// Those of the replicas that have crashed in this step, perhaps after they sent a snapshot.
+    crashed: Vec<Service>,
     /// The commands confirmed so far.
     latest: Vec<u64>,
     /// The step and the commands of each side that has confirmed one, in any history.
@@ -219,13 +221,15 @@ impl Judge {
             Action::ForgetRing(_) => self.has_lost_ring_files = true,
             Action::Cluster(_) | Action::Restart(_) => {}
         }
+        self.crashed.clear();
         for node in HOSTS {
             let is_killed = action.victim() == Some(node);
             let program = self.program(node);
             self.has_killed |= is_killed;
             self.is_disorderly |= program == Program::Crashing;
             if is_killed || matches!(program, Program::Crashing | Program::Stopped) {
-                self.services.remove(&node);
+                let last = self.services.remove(&node);
+                self.crashed.extend(last.filter(|_| program == Program::Crashing));
             }
         }
     }
@@ -246,9 +250,11 @@ impl Judge {
         side.is_quorate && (side.has_all_nodes() || self.is_forced(side) || has_majority)
     }
 
-    /// Returns whether an operator has made this side count as all nodes.
+    /// Returns whether an operator has made this side count as all nodes. A removed node does not count.
     fn is_forced(&self, side: &Side) -> bool {
+        let is_listed = |node: &u32| side.lists.iter().any(|list| list.contains_key(node));
         self.may_be_forced
+            && side.daemons.iter().all(is_listed)
             && !self.has_unusual_votes
             && side.does_without_nodes()
             && side.nodes == side.daemons
@@ -465,15 +471,18 @@ impl Judge {
         let mut services = Vec::from_iter(self.services_on(side).map(|(_, last)| last));
         let all = services.len();
         services.retain(|last| !last.log.is_empty());
+        let was_passed_on = |last: &&Service| !last.log.is_empty() && log.starts_with(&last.log);
+        let passed_on = self.crashed.iter().filter(was_passed_on);
+        let histories = Vec::from_iter(services.iter().copied().chain(passed_on));
         if !services.is_empty() {
-            let is_kept = services.iter().any(|last| log.starts_with(&last.log));
+            let is_kept = histories.iter().any(|last| log.starts_with(&last.log));
             assert!(is_kept, "a history without commands has won: {side:?}");
             seen.met_empty += usize::from(services.len() < all);
         }
         let serving_nodes =
             |last: &Service| if last.until + 1 == self.step { last.side.len() } else { 0 };
         for last in &services {
-            let rivals = || services.iter().filter(|other| other.log != last.log);
+            let rivals = || histories.iter().filter(|other| other.log != last.log);
             let is_intact = last
                 .side
                 .iter()
