@@ -13,7 +13,7 @@ use quorate_fixtures::live::{QbIpcType, Signal};
 use quorate_models::views::{Operation, Store};
 use quorate_tests::seeds::{Seeds, Tally};
 use quorate_tests::testbed::{Setup, THREE, Testbed, simulate};
-use quorate_tests::thorough::{sample, scaled};
+use quorate_tests::thorough::{includes, scaled};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 use votequorum::Vote;
@@ -169,8 +169,11 @@ impl<'a> Stores<'a> {
 
 #[test]
 fn the_store_is_linearizable_under_partitions_pauses_and_restarts() {
-    let clusters = [(3, QbIpcType::Shm), (3, QbIpcType::Socket), (5, QbIpcType::Shm)];
-    for (nodes, transport) in sample(3, clusters) {
+    let mut clusters = vec![(3, QbIpcType::Shm)];
+    if includes("sockets and five nodes") {
+        clusters.extend([(3, QbIpcType::Socket), (5, QbIpcType::Shm)]);
+    }
+    for (nodes, transport) in clusters {
         Setup { nodes, transport, ..THREE }.on_both(async |bed| {
             let mut stores = Stores::start(bed, nodes).await;
             (1..=nodes).for_each(|node| stores.spawn_load(node));
