@@ -190,6 +190,7 @@ pub(super) enum Task {
 
 /// The result of a task that succeeded.
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "each is handled at once, and none is stored")]
 pub(super) enum Output {
     Done,
     Daemon(DaemonState),
