@@ -250,6 +250,17 @@ fn no_node_can_be_forced_beside_a_paused_primary() {
 }
 
 #[test]
+fn no_node_can_be_forced_while_a_paused_primary_is_reported_as_stopped() {
+    let mut world = after(Setup::NORMAL, &[(Pause(0), 0, 3000)]);
+    for _ in 0..10 {
+        world.inject((WrongReport(Misreport::Stopped), 0));
+        world.run(3000);
+        world.expect(1, Request::Force("n1".into()), Code::Failed, "n0 may still be primary");
+    }
+    world.expect_primary_to_stay();
+}
+
+#[test]
 fn a_paused_primary_keeps_its_score_when_its_pacemaker_restarts() {
     let stop = StopServices(Services::Pacemaker);
     let faults = [(Pause(0), 0, 1000), (stop, 0, 18_000), (StartServices, 0, 30_000)];
