@@ -121,7 +121,7 @@ pub(super) struct Judge {
     has_slow_steps: bool,
     services: BTreeMap<u32, Service>,
     /// Those of the replicas that have crashed in this step, perhaps after they sent a snapshot.
-    crashed: Vec<Service>,
+    crashed: BTreeMap<u32, Service>,
     /// The commands confirmed so far.
     latest: Vec<u64>,
     /// The step and the commands of each side that has confirmed one, in any history.
@@ -229,7 +229,8 @@ impl Judge {
             self.is_disorderly |= program == Program::Crashing;
             if is_killed || matches!(program, Program::Crashing | Program::Stopped) {
                 let last = self.services.remove(&node);
-                self.crashed.extend(last.filter(|_| program == Program::Crashing));
+                let last = last.filter(|_| program == Program::Crashing);
+                self.crashed.extend(last.map(|last| (node, last)));
             }
         }
     }
@@ -472,7 +473,8 @@ impl Judge {
         let all = services.len();
         services.retain(|last| !last.log.is_empty());
         let was_passed_on = |last: &&Service| !last.log.is_empty() && log.starts_with(&last.log);
-        let passed_on = self.crashed.iter().filter(was_passed_on);
+        let passed_on =
+            side.nodes.iter().filter_map(|node| self.crashed.get(node)).filter(was_passed_on);
         let histories = Vec::from_iter(services.iter().copied().chain(passed_on));
         if !services.is_empty() {
             let is_kept = histories.iter().any(|last| log.starts_with(&last.log));
