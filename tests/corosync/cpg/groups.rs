@@ -125,7 +125,7 @@ fn a_trailing_nul_is_part_of_the_name() {
 fn a_killed_process_leaves_the_group() {
     on_clusters(1, |cluster| {
         let node = &cluster.nodes[0];
-        let Some(mut other) = start_c_member(node.namespace(), "g", "hash") else { return };
+        let Some(mut other) = start_c_member(node.namespace(), "g", "read") else { return };
         let pid = other.id();
         node.run(async || {
             let client = client(1001, |builder| builder).await;

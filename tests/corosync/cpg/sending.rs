@@ -228,7 +228,7 @@ fn fragmented_messages_are_exchanged_with_libcpg() {
             assert_eq!(error.kind(), ErrorKind::InvalidInput);
             member.send("bye").await.unwrap();
         });
-        assert!(other.line().unwrap().starts_with("12 "));
+        assert_eq!(other.line().as_deref(), Some("12"));
         assert_eq!(other.wait(), Some(0));
     });
 }

@@ -10,7 +10,7 @@ use crate::cpg::support::{client, on_clusters, start_c_member, until_members};
 #[test]
 fn the_members_of_a_crashed_node_leave_with_node_down() {
     on_clusters(3, |cluster| {
-        let Some(other) = start_c_member(cluster.nodes[2].namespace(), "g", "hash") else { return };
+        let Some(other) = start_c_member(cluster.nodes[2].namespace(), "g", "read") else { return };
         cluster.nodes[0].run(async || {
             let client = client(1001, |builder| builder).await;
             let (member, mut events) = client.join("g").await.unwrap();

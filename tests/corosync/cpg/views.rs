@@ -261,7 +261,7 @@ fn a_real_ghost_is_excluded_with_no_member_on_its_node() {
         let two = bed.spawn(2, async move { cpg.connect().await }).await.unwrap().unwrap();
         let rings = || cluster.node(1).stderr().matches("A new membership").count();
         for attempt in 0..20 {
-            let start = |_| start_c_member(cluster.node(1).namespace(), "g", "hash");
+            let start = |_| start_c_member(cluster.node(1).namespace(), "g", "read");
             let Some(extras) = (0..10).map(start).collect::<Option<Vec<_>>>() else { return };
             // They take no part, so every view from now on is one without them.
             for member in &mut all {

@@ -1,10 +1,10 @@
 /* A member of a group, with libcpg.
  *
  * member GROUP echo   answers every message of another process with the same bytes, each plus one
- * member GROUP hash   reads
+ * member GROUP read   reads
  *
  * It says "joined" when it is a member. When another process sends "bye", it says how many messages it
- * has seen and a hash of them, leaves, and exits.
+ * has seen, leaves, and exits.
  */
 #include <stdint.h>
 #include <stdio.h>
@@ -14,13 +14,7 @@
 #include <corosync/cpg.h>
 
 static int echoes, joined, over;
-static uint64_t hash = 0xcbf29ce484222325u, count;
-
-static void add(const unsigned char *bytes, size_t len)
-{
-	for (size_t i = 0; i < len; i++)
-		hash = (hash ^ bytes[i]) * 0x100000001b3u;
-}
+static uint64_t count;
 
 static void send_all(cpg_handle_t handle, void *bytes, size_t len)
 {
@@ -46,8 +40,6 @@ static void deliver(cpg_handle_t handle, const struct cpg_name *group, uint32_t 
 		return;
 	}
 	count++;
-	add((unsigned char *)&node, sizeof node);
-	add(bytes, len);
 	if (echoes && !(node == own && pid == (uint32_t)getpid())) {
 		unsigned char *answer = malloc(len ? len : 1);
 		for (size_t i = 0; i < len; i++)
@@ -86,7 +78,7 @@ int main(int argc, char **argv)
 	while (!over)
 		if (cpg_dispatch(handle, CS_DISPATCH_ONE) != CS_OK)
 			return 1;
-	printf("%llu %llx\n", (unsigned long long)count, (unsigned long long)hash);
+	printf("%llu\n", (unsigned long long)count);
 	fflush(stdout);
 	return cpg_leave(handle, &name) == CS_OK ? 0 : 1;
 }
