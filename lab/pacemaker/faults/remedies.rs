@@ -133,10 +133,9 @@ pub(super) fn damaged_in_a_power_cut(trial: &Trial<'_>) -> Vec<Hit> {
     damaged.sh("crm_resource --wait");
     drop(stays_off);
     in_sync.power_on();
-    // With strict durability, the primary needs a second node.
-    stale.sh(&format!("crm_standby -N {stale} -v off"));
     trial.wait_for_a_write();
     assert_eq!(trial.primary(), in_sync);
+    set_standby(trial, stale, "off");
     damaged.sh("quorate-confd-ocf discard app; crm_resource --cleanup");
     vec![Hit::Machine(damaged), Hit::Machine(in_sync), Hit::Machine(stale)]
 }
