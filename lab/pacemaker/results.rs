@@ -55,7 +55,8 @@ impl Results {
     }
 
     fn trials(&mut self, kind: Kind, fault: &str) -> &mut Trials {
-        let (token, cluster) = (kind.token, kind.name());
+        let token = kind.token;
+        let cluster = kind.name();
         let index = self.0.iter().position(|trials| {
             trials.token == token && trials.cluster == cluster && trials.fault == fault
         });

@@ -199,7 +199,8 @@ impl Pacemaker {
             let latest = status.fenced.entry(node).or_default();
             *latest = time.max(*latest);
         }
-        for attribute in all("attribute").filter(|it| name(*it) == Some(self.attribute())) {
+        let is_report = |attribute: &Node<'_, '_>| name(*attribute) == Some(self.attribute());
+        for attribute in all("attribute").filter(is_report) {
             match attribute.attribute("value") {
                 Some(NO_LEDGER) => status.without_ledger.extend(attribute.parent().and_then(name)),
                 value => status.published.extend(value.and_then(Report::parse)),

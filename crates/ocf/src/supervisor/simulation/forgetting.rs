@@ -318,7 +318,7 @@ fn a_primary_that_was_reinstalled_can_stay_in_standby() {
     assert!(after(Setup::NORMAL, &faults).takes_writes());
 }
 
-/// Only n0 has the last writes, and the ledger that says so. n0 may yet be repaired.
+/// Only n0 knew that n1 is out of sync. The other node cannot tell a missing ledger from a damaged one.
 #[test]
 fn a_node_without_a_ledger_does_not_confirm_an_old_one() {
     let faults = [
