@@ -24,6 +24,7 @@ pub(super) struct Daemon {
     waits_with_two_node: bool,
     is_waiting: bool,
     last_man_standing: bool,
+    allow_downscale: bool,
     /// `last_man_standing` or `allow_downscale` is on.
     lowers_votes: bool,
     master_wins: bool,
@@ -118,7 +119,7 @@ impl Daemon {
             None => None,
         };
         let barrier = map.get("runtime.votequorum.ev_tracking_barrier");
-        let downscales = has(NodeInfoFlags::ALLOW_DOWNSCALE);
+        let allow_downscale = has(NodeInfoFlags::ALLOW_DOWNSCALE);
         let waiting = map.number("runtime.votequorum.wait_for_all_status");
         Self {
             local: local.node_id,
@@ -132,9 +133,10 @@ impl Daemon {
                 && wait_for_all == map.is_set("quorum.two_node"),
             is_waiting: wait_for_all && !is_quorate && waiting != Some(0),
             last_man_standing: has(NodeInfoFlags::LAST_MAN_STANDING),
+            allow_downscale,
             lowers_votes: quorum.lowered_by().is_some(),
             master_wins: has_master && has(NodeInfoFlags::QDEVICE_MASTER_WINS),
-            barrier: barrier.or_else(|| downscales.then(|| local.expected_votes.into())),
+            barrier: barrier.or_else(|| allow_downscale.then(|| local.expected_votes.into())),
             tie_breaker,
             breaks_ties,
             tie_winner,
@@ -337,11 +339,18 @@ impl Daemon {
     }
 
     /// Whether the other members stay quorate while `nodes` are down, and the device does not vote.
+    ///
+    /// This counts on nothing that corosync hides: the `two_node` and the tie breaker of another
+    /// member, or the votes that `allow_downscale` expects after a node has left.
     pub(super) fn survives_without(&self, nodes: &[NodeId]) -> bool {
         let Some(other) = self.members.keys().find(|other| !nodes.contains(other)) else {
             return false;
         };
-        let mut survivor = Self { local: *other, ..self.clone() };
+        if self.allow_downscale && !nodes.is_empty() {
+            return false;
+        }
+        let mut survivor = Self { local: *other, breaks_ties: false, ..self.clone() };
+        survivor.two_node &= *other == self.local;
         // The quorum device votes anew on each membership.
         survivor.own_mut().has_device_vote = false;
         survivor.lose(nodes, &[]);

@@ -116,6 +116,18 @@ fn restart_may_lose_a_quorum_that_a_reload_would_keep() {
 }
 
 #[test]
+fn restart_does_not_count_on_hidden_state() {
+    for text in [
+        "nodes 1 2 two_node; start 1 2; write 1: nodes 1 2; reload 1",
+        "nodes 1 2 3 expected=1 allow_downscale; start 3 2 1; \
+         write 2,3: nodes 1 2 3 4 expected=1 allow_downscale; reload 2",
+    ] {
+        let history = History::parse(text);
+        assert!(!check_restart(replay(&history, history.steps.len()), 2), "{text}");
+    }
+}
+
+#[test]
 fn votes_change_as_predicted() {
     let seeds =
         Seeds::histories(repetitions(40)).require_percent(90, KNOWN).require(["refused change"]);
@@ -313,7 +325,12 @@ fn check_restart(mut simulation: Simulation, node: u32) -> bool {
     simulation.apply(&Step::Write(HOSTS.into(), simulation.file(node).clone()));
     let (observed, file) = observe_with_file(&simulation, node);
     let predicted = predict((&observed).into(), Change::Restart(Some(&file)));
-    if predicted.endangers_missing_nodes() || !predicted.unlisted.is_empty() {
+    if predicted.endangers_missing_nodes() || !predicted.obstacles((&observed).into()).is_empty() {
+        return false;
+    }
+    // `doctor` lets added nodes join by a reload first, and the prediction is for the time until then.
+    if running(simulation.cluster()).into_iter().any(|node| predicted.added.contains(&node.into()))
+    {
         return false;
     }
     if predicted.endangers_removed_nodes() {
