@@ -247,7 +247,7 @@ impl Consequences {
                  replaces them with those of the file"
             ));
         }
-        unknown.extend(other_files(running, file));
+        unknown.extend(other_files(running, file, self.expected_votes));
         if !self.added.is_empty() {
             unknown
                 .push("whether the added nodes run: this prediction holds until they join".into());
@@ -261,11 +261,15 @@ impl Consequences {
     }
 }
 
-/// Says how the outcome depends on files other than this one.
-fn other_files(running: Running<'_>, file: &Checked) -> Option<String> {
+/// Says how the outcome depends on files other than this one, which leads to `expected` votes.
+fn other_files(running: Running<'_>, file: &Checked, expected: Option<u64>) -> Option<String> {
     let has_foreign_votes =
         running.foreign_votes().is_some_and(|votes| !matches!(votes, ForeignVotes::Own { .. }));
-    let is_shared = file.differences.iter().any(Difference::is_shared);
+    // Votes that were set by hand are reported by themselves.
+    let changes_votes = running.foreign_votes().is_none()
+        && (running.quorum.zip(expected))
+            .is_some_and(|(quorum, expected)| expected != u64::from(quorum.local.expected_votes));
+    let is_shared = changes_votes || file.differences.iter().any(Difference::is_shared);
     match file.host.proxmox {
         _ if has_foreign_votes || running.has_several_versions() => Some(
             "the files of the other members: their votes or versions differ from this node's \

@@ -93,6 +93,18 @@ fn reload_that_is_safe_on_every_member_changes_no_membership_or_quorum() {
 }
 
 #[test]
+fn reload_that_changes_the_expected_votes_depends_on_the_other_files() {
+    let history = History::parse(
+        "nodes 1 2 auto_tie_breaker=1; start 1 2; write 2: nodes 1 2 expected=5 auto_tie_breaker=1; \
+         stop 2; start 2",
+    );
+    let mut simulation = replay(&history, history.steps.len());
+    assert_eq!(verdict(&simulation, 2), consequences::Verdict::Unknown);
+    run(&mut simulation, &Step::Reload(1));
+    assert!(!is_quorate(&simulation, 1));
+}
+
+#[test]
 fn restarts_cost_no_more_than_predicted() {
     let seeds =
         Seeds::histories(repetitions(40)).require_percent(scaled(1, 5), "quorum predicted to last");
