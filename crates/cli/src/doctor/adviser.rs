@@ -9,7 +9,7 @@ use super::finding::{Check, Finding};
 use super::remedy::{Action, Remedy};
 use crate::conf::{Checked, Difference, PROXMOX_FILE};
 use crate::consequences::{Change, Consequences, Edit, Refusal, leaves_version, predict};
-use crate::state::Running;
+use crate::state::{Running, Split};
 
 /// Turns an action into a remedy that is safe to follow.
 #[derive(Clone, Copy)]
@@ -178,9 +178,14 @@ impl Adviser<'_> {
         costs.extend(consequences.left_behind_text(self.running, file));
         costs.extend(file.moved_name.clone());
         if matches!(change, Change::Restart(_)) && file.key_doubt(self.running).is_some() {
-            costs.push(
-                "a node that restarts is cut off if its key file is not the one in use".into(),
-            );
+            let split = match consequences.split {
+                Split::Impossible => "",
+                Split::Later | Split::Now => ", or leave both sides quorate (split brain)",
+            };
+            costs.push(format!(
+                "a node that restarts is cut off if its key file is not the one in use, which can \
+                 cost this partition its quorum{split}"
+            ));
         }
         costs
     }

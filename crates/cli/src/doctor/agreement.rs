@@ -32,11 +32,14 @@ pub(super) fn check(adviser: Adviser<'_>) -> Vec<Finding> {
     if adviser.running.has_several_versions() {
         let versions =
             versions.iter().map(|(version, names)| format!("{version} on {}", names.join(", ")));
-        findings.push(Finding::problem(
-            Check::Config,
-            format!("config_version differs: {}", join(versions, "; ")),
-            adviser.reload(Edit::None, "a node that restarts with an older version exits: "),
-        ));
+        let what = format!("config_version differs: {}", join(versions, "; "));
+        let mut remedy =
+            adviser.reload(Edit::None, "a node that restarts with an older version exits: ");
+        if remedy.changes_cluster() {
+            remedy.text += ". A member that keeps its version has refused the file: run \
+                `quorate doctor` there";
+        }
+        findings.push(Finding::problem(Check::Config, what, remedy));
     } else if let (Some(version), true) = (config.version, findings.is_empty()) {
         findings
             .push(Finding::ok(Check::Config, format!("all members have config_version {version}")));
