@@ -299,6 +299,12 @@ impl Consequences {
             Change::DeviceRestart(_) => self.restart_device(&outcomes),
             _ => {}
         }
+        // A new quorum device may vote for a minority, while the other nodes are quorate without it.
+        let adds_device = !is_refused && new.has_device && !old.has_device;
+        if adds_device && !daemon.is_quorate && new.lets_be_quorate(&daemon.members(), true) {
+            self.is_quorate = self.is_quorate.filter(|is_quorate| *is_quorate);
+            self.may_join_quorum = false;
+        }
         // A reload that is refused after all adds no split.
         let after = outcomes.iter().take(changed).filter(|outcome| !outcome.has_quorate_peers);
         let after = after.map(Daemon::partition);
