@@ -1,7 +1,8 @@
 //! Follows `doctor`'s remedies, in the order in which it prints them, until none is left.
 
 use quorate_tests::history::{
-    Conf, HOSTS, History, Mix, Outcome, PLANNED_OPERATIONS, Simulation, Step, check,
+    Conf, HOSTS, History, Mix, Outcome, PLANNED_OPERATIONS, Simulation, Step, check, node_list,
+    running,
 };
 use quorate_tests::seeds::Seeds;
 use quorate_tests::thorough::{repetitions, scaled};
@@ -27,6 +28,7 @@ fn every_plan_ends_in_health_or_in_a_decision() {
         // Many histories end with a node down or cut off, which no plan repairs.
         .require_percent(10, "no problem is left")
         .require_percent(70, "no problem is left in the configuration")
+        .require_percent(99, "every step is checked")
         // The last three are rare.
         .require(&ACTIONS[..scaled(3, ACTIONS.len())]);
     check(seeds, Mix::Edited, |history, tally| {
@@ -38,6 +40,7 @@ fn every_plan_ends_in_health_or_in_a_decision() {
             let left = operator.follow_until_the_end();
             tally.count("no problem is left", left.is_empty());
             tally.count("no problem is left in the configuration", !left.contains(&Check::Config));
+            tally.count("every step is checked", !operator.has_met_hidden_state);
             tally.reach(operator.taken);
         });
     });
@@ -71,6 +74,49 @@ fn known_traps_end_in_health() {
         let mut operator = Operator::new(replay(&parsed, parsed.steps.len()), node);
         assert_eq!(operator.follow_until_the_end(), [], "{history}");
         assert_eq!(operator.taken.join(" "), actions, "{history}");
+    }
+}
+
+#[test]
+fn plan_moves_to_a_member_that_refuses_the_file() {
+    let history = History::parse(
+        "nodes 1 2 3 version=1; start 1 2 3; stop 2; write 1,2,3: nodes 1 2 3 version=2 moved=2; \
+         stop 1; start 1",
+    );
+    let mut operator = Operator::new(replay(&history, history.steps.len()), 1);
+    assert_eq!(operator.follow_until_the_end(), [Check::Nodes]);
+    assert_eq!((operator.node, operator.taken), (3, vec!["reload", "relink"]));
+}
+
+#[test]
+fn remedy_warns_of_a_loss_of_quorum_that_depends_on_hidden_state() {
+    for history in [
+        // A node that leaves lowers the expected votes, so that there is no tie to break.
+        "nodes 1 2 3 4 auto_tie_breaker=lowest allow_downscale; start 4 1 2; \
+         write 1: nodes 1 2 4 auto_tie_breaker=lowest allow_downscale moved=4",
+        // The daemons have reloaded a key that the file no longer has.
+        "nodes 1 2 3 last_man_standing; start 1 2 3; write 1,2,3: nodes 1 2 3 last_man_standing key=1; \
+         reload 1; write 1: nodes 1 2 3",
+    ] {
+        let parsed = History::parse(history);
+        let mut operator = Operator::new(replay(&parsed, parsed.steps.len()), 1);
+        let remedy = plan(&diagnose(&operator.simulation, 1)).remove(0);
+        assert!(remedy.text.contains("its quorum"), "{}", remedy.text);
+        operator.follow(&remedy);
+    }
+}
+
+#[test]
+fn minority_is_not_told_to_add_a_quorum_device() {
+    for text in [
+        "nodes 1 2 3; start 1 2 3; partition 1 / 2,3; write 1: nodes 1 2 3 device",
+        "nodes 1 2; start 1 2; partition 1 / 2; expected 2 1; write 1: nodes 1 2 device",
+    ] {
+        let history = History::parse(text);
+        let mut simulation = replay(&history, history.steps.len());
+        assert_eq!(plan(&diagnose(&simulation, 1)), [], "{text}");
+        run(&mut simulation, &Step::Reload(1));
+        assert_eq!(quorate_sides(&simulation), 2, "{text}");
     }
 }
 
@@ -113,7 +159,7 @@ fn planned_operations_leave_no_problem() {
     check(seeds, Mix::Planned, |history, tally| {
         tally.reach(history.planned_operations());
         let simulation = replay(history, history.steps.len());
-        for node in quorate_tests::history::running(simulation.cluster()) {
+        for node in running(simulation.cluster()) {
             let findings = diagnose(&simulation, node);
             assert!(!findings.iter().any(Finding::is_problem), "node {node}: {findings:?}");
         }
@@ -167,11 +213,13 @@ struct Operator {
     node: u32,
     /// The names of the actions so far.
     taken: Vec<&'static str>,
+    /// From then on, the effects of the remedies are not checked.
+    has_met_hidden_state: bool,
 }
 
 impl Operator {
     fn new(simulation: Simulation, node: u32) -> Self {
-        Self { simulation, node, taken: Vec::new() }
+        Self { simulation, node, taken: Vec::new(), has_met_hidden_state: false }
     }
 
     /// Returns the checks of the problems that are left for the operator to decide.
@@ -194,6 +242,8 @@ impl Operator {
                 };
                 self.simulation.apply(&Step::Write(vec![other], file));
                 self.node = other;
+            } else if plan.iter().any(|remedy| remedy.text.contains("has refused the file")) {
+                self.node = self.outdated_member().unwrap_or(self.node);
             }
         }
         let problems = join(findings.iter().filter(|finding| finding.is_problem()), "\n");
@@ -204,6 +254,14 @@ impl Operator {
         members(&self.simulation, self.node)
     }
 
+    /// A member that runs a lower `config_version` than this node.
+    fn outdated_member(&self) -> Option<u32> {
+        let version = |node: u32| {
+            self.simulation.cluster().cmap_value(node, "totem.config_version")?.to_integer()
+        };
+        self.members().into_iter().find(|member| version(*member) < version(self.node))
+    }
+
     /// A remedy must not split the cluster, lose a member, or cost the quorum without saying so.
     fn follow(&mut self, remedy: &Remedy) {
         let action = remedy.action.as_ref().unwrap();
@@ -212,9 +270,11 @@ impl Operator {
         let mut members = self.members();
         let may_lose_quorum =
             !is_quorate(&self.simulation, self.node) || remedy.text.contains("its quorum");
+        let may_split = remedy.text.contains("leave both sides quorate");
         let sides = quorate_sides(&self.simulation).max(1);
         let check = |simulation: &Simulation, members: &[u32]| {
-            assert!(quorate_sides(simulation) <= sides, "two sides are quorate {context}");
+            let is_split = quorate_sides(simulation) > sides && !is_reunited(simulation, members);
+            assert!(!is_split || may_split, "two sides are quorate {context}");
             let has_quorum = members.iter().any(|member| is_quorate(simulation, *member));
             assert!(has_quorum || may_lose_quorum, "the quorum is lost {context}");
         };
@@ -227,7 +287,13 @@ impl Operator {
             let outcome = run(&mut self.simulation, &step);
             let is_refused = matches!(outcome, Outcome::Refused(_) | Outcome::Unanswered);
             assert!(!is_refused, "`{step}` is {outcome:?} {context}");
-            check(&self.simulation, &members);
+            self.has_met_hidden_state |= self.shows_hidden_state(&step, &members);
+            if !self.has_met_hidden_state {
+                check(&self.simulation, &members);
+            }
+        }
+        if self.has_met_hidden_state {
+            return;
         }
         if *action == Action::DeviceRestart {
             members.iter().for_each(|member| self.simulation.stop_device(*member));
@@ -238,6 +304,23 @@ impl Operator {
         let after = members.first().map(|first| super::members(&self.simulation, *first));
         let is_whole = after.is_none_or(|after| members.iter().all(|node| after.contains(node)));
         assert!(is_whole || remedy.text.contains("is cut off"), "a member is lost {context}");
+    }
+
+    /// Whether the result of `step` depends on a file that only another daemon has seen.
+    ///
+    /// A node outside may reach only some of the `members`, or one of them may refuse a file that
+    /// this node accepts, and so keep its key.
+    fn shows_hidden_state(&self, step: &Step, members: &[u32]) -> bool {
+        let cluster = self.simulation.cluster();
+        let has_outsider = running(cluster).iter().any(|node| !members.contains(node));
+        let is_cut_off_by_refusal = |member: &u32| {
+            let status = cluster.cmap_value(*member, "config.reload_status");
+            // 1 is `CS_OK`.
+            status.is_some_and(|status| status.to_integer() != Some(1))
+                && !self.members().contains(member)
+        };
+        (has_outsider && !self.simulation.is_transitive())
+            || (matches!(step, Step::Reload(_)) && members.iter().any(is_cut_off_by_refusal))
     }
 
     fn steps(&self, action: &Action, members: &[u32]) -> Vec<Step> {
@@ -281,6 +364,21 @@ impl Operator {
         }
         conf
     }
+}
+
+/// Whether other nodes have joined `former`, and together are a majority of a member's node list.
+///
+/// That is the aim of a repair, even if someone has forced a quorum elsewhere.
+fn is_reunited(simulation: &Simulation, former: &[u32]) -> bool {
+    former.iter().any(|&node| {
+        let members = members(simulation, node);
+        let sees_majority = |at: &u32| {
+            let votes = node_list(simulation.cluster(), *at);
+            let present: u32 = members.iter().filter_map(|member| votes.get(member)).sum();
+            2 * present > votes.values().sum()
+        };
+        members.iter().any(|member| !former.contains(member)) && members.iter().any(sees_majority)
+    })
 }
 
 /// A file without a `config_version` gets none.
