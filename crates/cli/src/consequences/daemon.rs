@@ -24,9 +24,8 @@ pub(super) struct Daemon {
     waits_with_two_node: bool,
     is_waiting: bool,
     last_man_standing: bool,
-    allow_downscale: bool,
     /// `last_man_standing` or `allow_downscale` is on.
-    lowers_votes: bool,
+    pub(super) lowers_votes: bool,
     master_wins: bool,
     /// The highest expected votes so far, if the daemon tracks them.
     barrier: Option<u64>,
@@ -119,7 +118,7 @@ impl Daemon {
             None => None,
         };
         let barrier = map.get("runtime.votequorum.ev_tracking_barrier");
-        let allow_downscale = has(NodeInfoFlags::ALLOW_DOWNSCALE);
+        let downscales = has(NodeInfoFlags::ALLOW_DOWNSCALE);
         let waiting = map.number("runtime.votequorum.wait_for_all_status");
         Self {
             local: local.node_id,
@@ -133,10 +132,9 @@ impl Daemon {
                 && wait_for_all == map.is_set("quorum.two_node"),
             is_waiting: wait_for_all && !is_quorate && waiting != Some(0),
             last_man_standing: has(NodeInfoFlags::LAST_MAN_STANDING),
-            allow_downscale,
             lowers_votes: quorum.lowered_by().is_some(),
             master_wins: has_master && has(NodeInfoFlags::QDEVICE_MASTER_WINS),
-            barrier: barrier.or_else(|| allow_downscale.then(|| local.expected_votes.into())),
+            barrier: barrier.or_else(|| downscales.then(|| local.expected_votes.into())),
             tie_breaker,
             breaks_ties,
             tie_winner,
@@ -330,7 +328,7 @@ impl Daemon {
     /// Unlike a reload, a restart raises tracked expected votes, and does not lower the quorum.
     pub(super) fn restarted(&self, before: &Self, rules: &Rules) -> Self {
         let mut daemon = self.clone();
-        let expected = rules.expected_votes_with(false);
+        let expected = rules.expected_votes();
         if expected > self.highest_expected() {
             daemon.receive(Message::ExpectedVotes(expected));
         }
@@ -340,15 +338,11 @@ impl Daemon {
 
     /// Whether the other members stay quorate while `nodes` are down, and the device does not vote.
     ///
-    /// This counts on nothing that corosync hides: the `two_node` and the tie breaker of another
-    /// member, or the votes that `allow_downscale` expects after a node has left.
+    /// This does not count on the `two_node` or the tie breaker of another member, which are hidden.
     pub(super) fn survives_without(&self, nodes: &[NodeId]) -> bool {
         let Some(other) = self.members.keys().find(|other| !nodes.contains(other)) else {
             return false;
         };
-        if self.allow_downscale && !nodes.is_empty() {
-            return false;
-        }
         let mut survivor = Self { local: *other, breaks_ties: false, ..self.clone() };
         survivor.two_node &= *other == self.local;
         // The quorum device votes anew on each membership.

@@ -104,6 +104,8 @@ pub(crate) struct Consequences {
     pub(crate) expected_votes: Option<u64>,
     /// Whether this node becomes quorate only if another member already is, which adds no quorate side.
     may_join_quorum: bool,
+    /// Whether a new quorum device can give this partition a quorum, once it is started.
+    may_gain_by_device: bool,
     /// Whether this node loses its quorum only if the other members' files lack the change.
     needs_same_file: bool,
     /// When the quorum may be lost during the change; `None` if it is not.
@@ -299,12 +301,9 @@ impl Consequences {
             Change::DeviceRestart(_) => self.restart_device(&outcomes),
             _ => {}
         }
-        // A new quorum device may vote for a minority, while the other nodes are quorate without it.
         let adds_device = !is_refused && new.has_device && !old.has_device;
-        if adds_device && !daemon.is_quorate && new.lets_be_quorate(&daemon.members(), true) {
-            self.is_quorate = self.is_quorate.filter(|is_quorate| *is_quorate);
-            self.may_join_quorum = false;
-        }
+        self.may_gain_by_device =
+            adds_device && !daemon.is_quorate && new.lets_be_quorate(&daemon.members(), true);
         // A reload that is refused after all adds no split.
         let after = outcomes.iter().take(changed).filter(|outcome| !outcome.has_quorate_peers);
         let after = after.map(Daemon::partition);
@@ -329,9 +328,8 @@ impl Consequences {
     fn restart(&mut self, daemons: &[Daemon], reloaded: &[Daemon], new: &Rules) {
         const WHEN: &str = "while a node is down";
         let is_fragile = |daemon: &Daemon| {
-            daemon.members().into_iter().any(|member| !daemon.survives_without(&[member]))
+            daemon.members().into_iter().any(|member| !self.survives(daemon, &[member]))
         };
-        self.expected_votes = None;
         if self.was_quorate == Some(true) {
             let restarted = reloaded.first().map(|daemon| daemon.restarted(&daemons[0], new));
             let is_interrupted = daemons.iter().chain(&restarted).any(is_fragile);
@@ -351,6 +349,7 @@ impl Consequences {
             let is_alone = daemons.iter().all(|daemon| daemon.members().len() == 1);
             self.is_quorate = (is_alone && (waits || !could_start_quorate)).then_some(false);
         }
+        self.expected_votes = None;
     }
 
     fn restart_device(&mut self, reloaded: &[Daemon]) {
@@ -382,8 +381,19 @@ impl Consequences {
     }
 
     fn stop(&mut self, daemons: &[Daemon], nodes: &[NodeId]) {
-        let survives = daemons.iter().all(|daemon| daemon.survives_without(nodes));
+        let survives = daemons.iter().all(|daemon| self.survives(daemon, nodes));
         self.is_quorate = self.was_quorate.filter(|was_quorate| survives || !was_quorate);
+    }
+
+    /// Whether the other members are sure to stay quorate while `nodes` are down.
+    fn survives(&self, daemon: &Daemon, nodes: &[NodeId]) -> bool {
+        // Each member lowers its own quorum as nodes leave, and this node sees only its own.
+        let is_hidden = daemon.lowers_votes && !self.absent().is_empty();
+        !is_hidden && daemon.survives_without(nodes)
+    }
+
+    fn absent(&self) -> Vec<NodeId> {
+        [&self.missing[..], &self.removed].concat()
     }
 
     fn compare_splits(

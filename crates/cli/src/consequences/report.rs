@@ -97,7 +97,19 @@ impl Consequences {
             self.interruption.map(|when| format!("this partition may lose its quorum {when}"));
         let is_final = self.is_quorate == Some(false) || interruption.is_none();
         let loss = loss.filter(|_| is_final).map(String::from).or(interruption);
-        loss.into_iter().chain(self.split_text(running)).collect()
+        loss.into_iter().chain(self.split_text(running)).chain(self.device_text(running)).collect()
+    }
+
+    /// The absent nodes may be quorate without the device.
+    fn device_text(&self, running: Running<'_>) -> Option<String> {
+        let absent = self.absent();
+        (self.may_gain_by_device && !absent.is_empty()).then(|| {
+            format!(
+                "the quorum device's vote can leave both sides quorate (split brain), so keep \
+                 corosync-qdevice stopped in this partition while corosync runs on {} without joining",
+                running.names(&absent)
+            )
+        })
     }
 
     fn split_text(&self, running: Running<'_>) -> Option<String> {
@@ -107,7 +119,7 @@ impl Consequences {
             Some(true) => "this partition gains quorum",
             _ => "this partition may gain quorum",
         };
-        let absent = [&self.missing[..], &self.removed].concat();
+        let absent = self.absent();
         let risk = match self.split {
             Split::Now if self.adds_split => {
                 "two partitions may be quorate at once (split brain)".to_owned()
@@ -269,7 +281,7 @@ fn other_files(running: Running<'_>, file: &Checked, expected: Option<u64>) -> O
     let changes_votes = running.foreign_votes().is_none()
         && (running.quorum.zip(expected))
             .is_some_and(|(quorum, expected)| expected != u64::from(quorum.local.expected_votes));
-    let is_shared = changes_votes || file.differences.iter().any(Difference::is_shared);
+    let is_shared = file.differences.iter().any(Difference::is_shared);
     match file.host.proxmox {
         _ if has_foreign_votes || running.has_several_versions() => Some(
             "the files of the other members: their votes or versions differ from this node's \
@@ -287,6 +299,11 @@ fn other_files(running: Running<'_>, file: &Checked, expected: Option<u64>) -> O
         }
         _ if is_shared && running.members().len() > 1 => Some(
             "the files of the other members: each reloads its own, and all of them need this change"
+                .into(),
+        ),
+        _ if changes_votes && running.members().len() > 1 => Some(
+            "the files of the other members: the reload changes the expected votes, and each member \
+             takes them from its own file"
                 .into(),
         ),
         _ => None,

@@ -171,7 +171,10 @@ impl Adviser<'_> {
         // The second step of a relink applies the whole file, with the votes of these nodes.
         if matches!(change, Change::Reload(_, Edit::RemoveNodes(_))) {
             let second_step = predict(self.running, Change::Reload(Some(file), &Edit::None));
-            if second_step.may_lose_quorum_if_accepted() {
+            // If corosync lowers the votes itself, the second step starts from an unknown state.
+            let quorum = self.running.quorum.filter(|_| consequences.was_quorate == Some(true));
+            let lowers_votes = quorum.is_some_and(|quorum| quorum.lowered_by().is_some());
+            if second_step.may_lose_quorum_if_accepted() || lowers_votes {
                 costs.push("this partition may lose its quorum in the second reload".into());
             }
         }

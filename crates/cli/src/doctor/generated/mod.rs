@@ -121,6 +121,7 @@ fn restart_may_lose_a_quorum_that_a_reload_would_keep() {
         "nodes 1 2 3 allow_downscale; start 1 2 3; write 3: nodes 1 2 3 4 allow_downscale",
         "nodes 1 2 3 tracking; start 1 2 3; write 3: nodes 1 2 3 4 tracking",
         "nodes 1 2 3 4 expected=3 auto_tie_breaker=highest; start 3 2 4; votes 4 2 2",
+        "nodes 1 2=2 3 4 5 expected=5; start 1 2 3 4; write 3: nodes 1 2=2 3 4 5 expected=5 tracking",
     ] {
         let history = History::parse(text);
         assert!(!check_restart(replay(&history, history.steps.len()), 3), "{text}");
@@ -136,6 +137,17 @@ fn restart_does_not_count_on_hidden_state() {
     ] {
         let history = History::parse(text);
         assert!(!check_restart(replay(&history, history.steps.len()), 2), "{text}");
+    }
+}
+
+#[test]
+fn complete_cluster_keeps_its_quorum_in_a_restart() {
+    for text in [
+        "nodes 1 2 3 4 allow_downscale; start 1 2 3 4",
+        "nodes 1 2 3 last_man_standing; start 1 2 3",
+    ] {
+        let history = History::parse(text);
+        assert!(check_restart(replay(&history, history.steps.len()), 1), "{text}");
     }
 }
 

@@ -90,32 +90,55 @@ fn plan_moves_to_a_member_that_refuses_the_file() {
 
 #[test]
 fn remedy_warns_of_a_loss_of_quorum_that_depends_on_hidden_state() {
-    for history in [
+    for (node, history) in [
         // A node that leaves lowers the expected votes, so that there is no tie to break.
-        "nodes 1 2 3 4 auto_tie_breaker=lowest allow_downscale; start 4 1 2; \
-         write 1: nodes 1 2 4 auto_tie_breaker=lowest allow_downscale moved=4",
+        (
+            1,
+            "nodes 1 2 3 4 auto_tie_breaker=lowest allow_downscale; start 4 1 2; \
+             write 1: nodes 1 2 4 auto_tie_breaker=lowest allow_downscale moved=4",
+        ),
         // The daemons have reloaded a key that the file no longer has.
-        "nodes 1 2 3 last_man_standing; start 1 2 3; write 1,2,3: nodes 1 2 3 last_man_standing key=1; \
-         reload 1; write 1: nodes 1 2 3",
+        (
+            1,
+            "nodes 1 2 3 last_man_standing; start 1 2 3; \
+             write 1,2,3: nodes 1 2 3 last_man_standing key=1; reload 1; write 1: nodes 1 2 3",
+        ),
+        // Only some of the members have lowered their quorum.
+        (
+            3,
+            "nodes 1 2 3 4 last_man_standing; start 2 1 4 3; partition 1 / 2,3,4; stop 3; start 3; \
+             reload 4; partition 1,3,4 / 2; write 3: nodes 1 2 3 4 last_man_standing moved=3",
+        ),
+        (
+            2,
+            "nodes 1 2 3 4 allow_downscale; start 2 3; write 2,3: nodes 2 3 4 allow_downscale; \
+             stop 2; start 2; write 2,3: nodes 2 3 4 allow_downscale moved=4; reload 3",
+        ),
     ] {
         let parsed = History::parse(history);
-        let mut operator = Operator::new(replay(&parsed, parsed.steps.len()), 1);
-        let remedy = plan(&diagnose(&operator.simulation, 1)).remove(0);
+        let mut operator = Operator::new(replay(&parsed, parsed.steps.len()), node);
+        let remedy = plan(&diagnose(&operator.simulation, node)).remove(0);
         assert!(remedy.text.contains("its quorum"), "{}", remedy.text);
         operator.follow(&remedy);
     }
 }
 
 #[test]
-fn minority_is_not_told_to_add_a_quorum_device() {
+fn minority_reloads_a_new_quorum_device_but_is_told_not_to_start_it() {
     for text in [
         "nodes 1 2 3; start 1 2 3; partition 1 / 2,3; write 1: nodes 1 2 3 device",
         "nodes 1 2; start 1 2; partition 1 / 2; expected 2 1; write 1: nodes 1 2 device",
     ] {
         let history = History::parse(text);
         let mut simulation = replay(&history, history.steps.len());
-        assert_eq!(plan(&diagnose(&simulation, 1)), [], "{text}");
-        run(&mut simulation, &Step::Reload(1));
+        // The reload may be the only way to join the other nodes.
+        let remedy = plan(&diagnose(&simulation, 1)).remove(0);
+        assert_eq!(remedy.action, Some(Action::Reload(Edit::None)), "{text}");
+        assert!(remedy.text.contains("keep corosync-qdevice stopped"), "{}", remedy.text);
+        simulation.apply(&Step::Reload(1));
+        assert_eq!(quorate_sides(&simulation), 1, "{text}");
+        // This starts the device.
+        simulation.settle();
         assert_eq!(quorate_sides(&simulation), 2, "{text}");
     }
 }
@@ -308,8 +331,8 @@ impl Operator {
 
     /// Whether the result of `step` depends on a file that only another daemon has seen.
     ///
-    /// A node outside may reach only some of the `members`, or one of them may refuse a file that
-    /// this node accepts, and so keep its key.
+    /// A node outside may reach only some of the `members`, or join them with another node list.
+    /// One of them may refuse a file that this node accepts, and so keep its key.
     fn shows_hidden_state(&self, step: &Step, members: &[u32]) -> bool {
         let cluster = self.simulation.cluster();
         let has_outsider = running(cluster).iter().any(|node| !members.contains(node));
@@ -319,7 +342,11 @@ impl Operator {
             status.is_some_and(|status| status.to_integer() != Some(1))
                 && !self.members().contains(member)
         };
+        let has_joined_with_other_list = |node: &u32| {
+            !members.contains(node) && node_list(cluster, *node) != node_list(cluster, self.node)
+        };
         (has_outsider && !self.simulation.is_transitive())
+            || self.members().iter().any(has_joined_with_other_list)
             || (matches!(step, Step::Reload(_)) && members.iter().any(is_cut_off_by_refusal))
     }
 
