@@ -221,6 +221,12 @@ fn is_quorate(simulation: &Simulation, node: u32) -> bool {
     simulation.cluster().is_quorate(node) == Some(true)
 }
 
+/// Whether a member needs more votes than `node` does, which corosync does not tell `node`.
+fn has_stricter_member(simulation: &Simulation, node: u32) -> bool {
+    let quorum = |node: u32| simulation.cluster().local_info(node).map(|info| info.quorum);
+    members(simulation, node).into_iter().any(|member| quorum(member) > quorum(node))
+}
+
 fn quorate_sides(simulation: &Simulation) -> usize {
     let quorate =
         running(simulation.cluster()).into_iter().filter(|node| is_quorate(simulation, *node));
@@ -290,8 +296,10 @@ fn check_reload(mut simulation: Simulation, node: u32, file: Conf) -> Consequenc
 
 /// Each member reloads its own file and key. A restart afterwards holds no surprise either.
 fn check_safe_reload(mut simulation: Simulation, node: u32) {
+    // A file that removes the quorum device leaves no qnetd to compare.
+    let has_device = simulation.file(node).device.is_some();
     let state = |simulation: &Simulation| {
-        (members(simulation, node), simulation.qnetd(node).map(str::to_owned))
+        (members(simulation, node), simulation.qnetd(node).filter(|_| has_device).map(String::from))
     };
     let before = state(&simulation);
     let was_quorate = is_quorate(&simulation, node);
@@ -363,6 +371,7 @@ fn check_restart(mut simulation: Simulation, node: u32) -> bool {
         }
     }
     let keeps_quorum = predicted.was_quorate == Some(true) && predicted.is_quorate == Some(true);
+    let is_hidden = has_stricter_member(&simulation, node);
     let sides = quorate_sides(&simulation);
     let members = members(&simulation, node);
     for step in members.iter().flat_map(|member| [Step::Stop(*member), Step::Start(*member)]) {
@@ -370,7 +379,7 @@ fn check_restart(mut simulation: Simulation, node: u32) -> bool {
         let context = format!("after `{step}`, advised on node {node}: {predicted:?}");
         assert!(quorate_sides(&simulation) <= sides.max(1), "{context}");
         let has_quorum = members.iter().any(|member| is_quorate(&simulation, *member));
-        assert!(has_quorum || !keeps_quorum, "{context}");
+        assert!(has_quorum || !keeps_quorum || is_hidden, "{context}");
     }
     keeps_quorum
 }

@@ -8,7 +8,9 @@ use quorate_tests::seeds::Seeds;
 use quorate_tests::thorough::{repetitions, scaled};
 
 use super::observe::observe_with_file;
-use super::{for_each_partition, is_quorate, members, quorate_sides, replay, run};
+use super::{
+    for_each_partition, has_stricter_member, is_quorate, members, quorate_sides, replay, run,
+};
 use crate::consequences::{Edit, leaves_version};
 use crate::doctor::adviser::Adviser;
 use crate::doctor::finding::{Check, Finding};
@@ -291,8 +293,9 @@ impl Operator {
         self.taken.push(action.name());
         let context = format!("on node {}, after {:?}: {}", self.node, self.taken, remedy.text);
         let mut members = self.members();
-        let may_lose_quorum =
-            !is_quorate(&self.simulation, self.node) || remedy.text.contains("its quorum");
+        let may_lose_quorum = !is_quorate(&self.simulation, self.node)
+            || remedy.text.contains("its quorum")
+            || has_stricter_member(&self.simulation, self.node);
         let may_split = remedy.text.contains("leave both sides quorate");
         let sides = quorate_sides(&self.simulation).max(1);
         let check = |simulation: &Simulation, members: &[u32]| {
