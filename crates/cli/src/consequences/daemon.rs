@@ -37,7 +37,7 @@ pub(super) struct Daemon {
     tie_winner: Option<NodeId>,
     /// Whether the previous membership lets the tie breaker act. corosync does not reveal it.
     history_allows_tie: bool,
-    /// Whether the other members are quorate while this node waits for all. corosync does not reveal it.
+    /// Whether the other members are quorate while this node is not. corosync does not reveal it.
     pub(super) has_quorate_peers: bool,
 }
 
@@ -59,7 +59,12 @@ pub(super) enum Message {
 
 impl Daemon {
     /// Returns every state that agrees with what corosync reveals. There is at least one.
-    pub(super) fn candidates(quorum: &Quorum, map: &Map, is_quorate: bool) -> Vec<Self> {
+    pub(super) fn candidates(
+        quorum: &Quorum,
+        map: &Map,
+        rules: &Rules,
+        is_quorate: bool,
+    ) -> Vec<Self> {
         let daemon = Self::observed(quorum, map, is_quorate);
         // A reload overwrites the options in cmap that the daemon reads only when it starts.
         let is_overwritten = map.was_reloaded();
@@ -70,7 +75,10 @@ impl Daemon {
         let doubts_history = daemon.tie_breaker.is_some()
             && quorum.exception().is_none()
             && !daemon.wins_tie_with_any_history(quorum);
-        let doubts_peers = daemon.is_waiting && daemon.members.len() > 1;
+        // A member that has restarted needs only what the rules ask for.
+        let lacks_due_quorum =
+            !is_quorate && rules.lets_be_quorate(&daemon.members(), daemon.own().has_device_vote);
+        let doubts_peers = (daemon.is_waiting || lacks_due_quorum) && daemon.members.len() > 1;
 
         let mut candidates = vec![daemon];
         let mut fork = |is_in_doubt: bool, change: fn(&mut Self)| {

@@ -154,7 +154,7 @@ fn simulate(running: Running<'_>, change: Change<'_>, refusal: Refusal) -> Conse
     };
     consequences.find_absent_nodes(running, &new);
     if let Some((quorum, was_quorate)) = running.quorum.zip(consequences.was_quorate) {
-        let daemons = Daemon::candidates(quorum, running.map, was_quorate);
+        let daemons = Daemon::candidates(quorum, running.map, &old, was_quorate);
         match change {
             Change::FullRestart(_) => consequences.restart_all(quorum, &old, &new),
             Change::Stop(nodes) => consequences.stop(&daemons, nodes),
@@ -304,6 +304,11 @@ impl Consequences {
         let adds_device = !is_refused && new.has_device && !old.has_device;
         self.may_gain_by_device =
             adds_device && !daemon.is_quorate && new.lets_be_quorate(&daemon.members(), true);
+        // An expelled node reloads the file too, and with `two_node` it needs only its own vote.
+        if new.two_node && !self.expelled.is_empty() {
+            self.split = Split::Now;
+            self.adds_split = true;
+        }
         // A reload that is refused after all adds no split.
         let after = outcomes.iter().take(changed).filter(|outcome| !outcome.has_quorate_peers);
         let after = after.map(Daemon::partition);

@@ -246,7 +246,7 @@ impl Consequences {
         if running.quorum.is_none() {
             unknown.push("the quorum: votequorum does not answer".into());
         } else if self.may_join_quorum {
-            let text = "the quorum: this node waits for all, but joins the quorum of a member that \
+            let text = "the quorum: this node has none, but joins the quorum of a member that \
                 has one. `quorate status` on each member shows whether any does";
             unknown.push(text.into());
         } else if self.was_quorate.is_some() && self.is_quorate.is_none() {

@@ -78,6 +78,24 @@ fn waiting_node_may_join_the_quorum_of_a_member() {
 }
 
 #[test]
+fn majority_without_quorum_may_join_the_quorum_of_a_member() {
+    let history =
+        History::parse("nodes 1 2 3 4; start 4 2 1 3; expected 4 6; crash 4; stop 1; start 1");
+    let simulation = replay(&history, history.steps.len());
+    assert!(!is_quorate(&simulation, 2) && is_quorate(&simulation, 1));
+    let file = Conf { two_node: true, ..simulation.file(2).clone() };
+    assert_eq!(check_reload(simulation, 2, file).is_quorate, None);
+}
+
+#[test]
+fn expelled_node_keeps_a_quorum_with_two_node() {
+    let history = History::parse("nodes 1 2; start 1 2; write 1: nodes 1 two_node");
+    let simulation = replay(&history, history.steps.len());
+    let file = simulation.file(1).clone();
+    assert_eq!(check_reload(simulation, 1, file).split, Split::Now);
+}
+
+#[test]
 fn reload_that_is_safe_on_every_member_changes_no_membership_or_quorum() {
     let seeds = Seeds::histories(repetitions(40)).require_percent(40, "safe reload");
     check(seeds, Mix::Edited, |history, tally| {
