@@ -75,10 +75,8 @@ impl Daemon {
         let doubts_history = daemon.tie_breaker.is_some()
             && quorum.exception().is_none()
             && !daemon.wins_tie_with_any_history(quorum);
-        // A member that has restarted needs only what the rules ask for.
-        let lacks_due_quorum =
-            !is_quorate && rules.lets_be_quorate(&daemon.members(), daemon.own().has_device_vote);
-        let doubts_peers = (daemon.is_waiting || lacks_due_quorum) && daemon.members.len() > 1;
+        let doubts_peers = (daemon.is_waiting && daemon.members.len() > 1)
+            || daemon.may_need_more_than_peers(rules);
 
         let mut candidates = vec![daemon];
         let mut fork = |is_in_doubt: bool, change: fn(&mut Self)| {
@@ -159,6 +157,12 @@ impl Daemon {
             _ => true,
         };
         is_first && (departed as u64) < self.quorum
+    }
+
+    /// Whether this node lacks a quorum that a member has if it has started afresh with `rules`.
+    pub(super) fn may_need_more_than_peers(&self, rules: &Rules) -> bool {
+        let lacks_votes = !self.is_quorate && !self.is_waiting && self.members.len() > 1;
+        lacks_votes && rules.lets_be_quorate(&self.members(), self.own().has_device_vote)
     }
 
     pub(super) fn members(&self) -> Vec<NodeId> {

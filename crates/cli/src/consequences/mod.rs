@@ -279,7 +279,7 @@ impl Consequences {
         if matches!(self.refusal, Refusal::Possible(_)) {
             outcomes.extend_from_slice(daemons);
         }
-        if is_refused || self.is_predictable(quorum, daemon) {
+        if is_refused || self.is_predictable(quorum, daemon, old) {
             self.is_quorate = unanimous(&outcomes, |outcome| outcome.is_quorate);
             self.expected_votes = unanimous(&outcomes, Daemon::expected);
             self.may_join_quorum = matches!(change, Change::Reload(..))
@@ -320,13 +320,15 @@ impl Consequences {
     }
 
     /// Whether the simulation models this case.
-    fn is_predictable(&self, quorum: &Quorum, daemon: &Daemon) -> bool {
+    fn is_predictable(&self, quorum: &Quorum, daemon: &Daemon, old: &Rules) -> bool {
         // corosync finds its entry by name or address, and may take that of another id.
         let has_other_entry = self.unlisted.contains(&quorum.local.node_id)
             || self.unlisted.len() != self.expelled.len();
         // Options that conflict with a quorum device make corosync ignore its next votes.
         let may_lose_device = self.start_error.is_some() && daemon.partition().has_device_vote;
-        !has_other_entry && !may_lose_device && self.stranded.is_empty()
+        // Each member tracks its own expected votes, which may be lower than this node's.
+        let hides_votes = old.is_tracking && daemon.may_need_more_than_peers(old);
+        !has_other_entry && !may_lose_device && !hides_votes && self.stranded.is_empty()
     }
 
     /// A restart differs from a reload in that each member is absent for a while, and forgets its past.

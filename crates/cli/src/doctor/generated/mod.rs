@@ -88,6 +88,17 @@ fn majority_without_quorum_may_join_the_quorum_of_a_member() {
 }
 
 #[test]
+fn majority_without_quorum_may_gain_it_by_tracked_votes() {
+    let history = History::parse(
+        "nodes 1 2 3 allow_downscale; start 1 2 3; crash 2; write 3: nodes 1 2=2 3 allow_downscale; \
+         stop 3; start 3",
+    );
+    let simulation = replay(&history, history.steps.len());
+    let file = simulation.file(1).clone();
+    assert_eq!(check_reload(simulation, 1, file).is_quorate, None);
+}
+
+#[test]
 fn expelled_node_keeps_a_quorum_with_two_node() {
     let history = History::parse("nodes 1 2; start 1 2; write 1: nodes 1 two_node");
     let simulation = replay(&history, history.steps.len());
