@@ -244,9 +244,10 @@ impl Daemon {
         messages.collect()
     }
 
-    /// Members agree on the quorum, unless the device votes on only some of them.
+    /// Members agree on the quorum, unless the device votes on only some of them. While this node
+    /// waits for all, they may wait too.
     fn is_quorate_on(&self, member: &Member) -> bool {
-        if member.has_device_vote == self.own().has_device_vote {
+        if self.is_waiting || member.has_device_vote == self.own().has_device_vote {
             return self.is_quorate;
         }
         Tally { has_device_vote: member.has_device_vote, ..self.tally() }.reaches(self.quorum)

@@ -99,6 +99,17 @@ fn majority_without_quorum_may_gain_it_by_tracked_votes() {
 }
 
 #[test]
+fn member_with_the_vote_of_the_device_may_wait_for_all() {
+    let history = History::parse(
+        "nodes 1 2 4 wait_for_all=1 device; start 1; device 4; write 1,4: nodes 1 2 4 wait_for_all=1; \
+         start 4",
+    );
+    let simulation = replay(&history, history.steps.len());
+    let file = simulation.file(4).clone();
+    assert_eq!(check_reload(simulation, 4, file).is_quorate, None);
+}
+
+#[test]
 fn expelled_node_keeps_a_quorum_with_two_node() {
     let history = History::parse("nodes 1 2; start 1 2; write 1: nodes 1 two_node");
     let simulation = replay(&history, history.steps.len());
@@ -250,6 +261,13 @@ fn is_quorate(simulation: &Simulation, node: u32) -> bool {
     simulation.cluster().is_quorate(node) == Some(true)
 }
 
+/// Whether `node` has accepted its last reload, if it has had one.
+fn has_reloaded(simulation: &Simulation, node: u32) -> Option<bool> {
+    const CS_OK: i128 = 1;
+    let status = simulation.cluster().cmap_value(node, "config.reload_status")?;
+    Some(status.to_integer() == Some(CS_OK))
+}
+
 /// Whether a member needs more votes than `node` does, which corosync does not tell `node`.
 fn has_stricter_member(simulation: &Simulation, node: u32) -> bool {
     let quorum = |node: u32| simulation.cluster().local_info(node).map(|info| info.quorum);
@@ -303,6 +321,11 @@ fn check_reload(mut simulation: Simulation, node: u32, file: Conf) -> Consequenc
 
     let is_refused = matches!(predicted.refusal, Refusal::Certain(_));
     assert_eq!(simulation.apply(&Step::Reload(node)) != Outcome::Done, is_refused, "{context}");
+    // A member that runs another node list may accept what this node refuses.
+    if is_refused && departed.iter().any(|member| has_reloaded(&simulation, *member) == Some(true))
+    {
+        return predicted;
+    }
     // Settling would also start a quorum device that the file has added.
     if !predicted.expelled.is_empty() {
         simulation.settle();

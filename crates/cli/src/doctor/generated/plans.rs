@@ -9,7 +9,8 @@ use quorate_tests::thorough::{repetitions, scaled};
 
 use super::observe::observe_with_file;
 use super::{
-    for_each_partition, has_stricter_member, is_quorate, members, quorate_sides, replay, run,
+    for_each_partition, has_reloaded, has_stricter_member, is_quorate, members, quorate_sides,
+    replay, run,
 };
 use crate::consequences::{Edit, leaves_version};
 use crate::doctor::adviser::Adviser;
@@ -340,9 +341,7 @@ impl Operator {
         let cluster = self.simulation.cluster();
         let has_outsider = running(cluster).iter().any(|node| !members.contains(node));
         let is_cut_off_by_refusal = |member: &u32| {
-            let status = cluster.cmap_value(*member, "config.reload_status");
-            // 1 is `CS_OK`.
-            status.is_some_and(|status| status.to_integer() != Some(1))
+            has_reloaded(&self.simulation, *member) == Some(false)
                 && !self.members().contains(member)
         };
         let has_joined_with_other_list = |node: &u32| {
