@@ -39,6 +39,8 @@ pub(super) struct Daemon {
     history_allows_tie: bool,
     /// Whether the other members are quorate while this node is not. corosync does not reveal it.
     pub(super) has_quorate_peers: bool,
+    /// Whether the other members wait for all like this node, even with the device's vote.
+    has_waiting_peers: bool,
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -77,6 +79,7 @@ impl Daemon {
             && !daemon.wins_tie_with_any_history(quorum);
         let doubts_peers = (daemon.is_waiting && daemon.members.len() > 1)
             || daemon.may_need_more_than_peers(rules);
+        let doubts_waiting_peers = daemon.is_waiting && daemon.device_votes > 0;
 
         let mut candidates = vec![daemon];
         let mut fork = |is_in_doubt: bool, change: fn(&mut Self)| {
@@ -89,6 +92,7 @@ impl Daemon {
         fork(doubts_wait, |daemon| daemon.waits_with_two_node = !daemon.waits_with_two_node);
         fork(doubts_tie_breaker, |daemon| daemon.tie_breaker = None);
         fork(doubts_history, |daemon| daemon.history_allows_tie = false);
+        fork(doubts_waiting_peers, |daemon| daemon.has_waiting_peers = true);
         fork(doubts_peers, |daemon| daemon.has_quorate_peers = true);
         candidates
     }
@@ -108,7 +112,7 @@ impl Daemon {
         });
         let wait_for_all = has(NodeInfoFlags::WAIT_FOR_ALL);
         let breaks_ties = has(NodeInfoFlags::AUTO_TIE_BREAKER);
-        let may_be_suspended = map.is_set("quorum.auto_tie_breaker")
+        let may_be_suspended = (map.is_set("quorum.auto_tie_breaker") || map.was_reloaded())
             && map.number("runtime.votequorum.atb_type").is_some();
         let tie_breaker = (breaks_ties || may_be_suspended).then(|| TieBreaker::running(map));
         let tie_winner = match &tie_breaker {
@@ -146,6 +150,7 @@ impl Daemon {
             tie_winner,
             history_allows_tie: true,
             has_quorate_peers: false,
+            has_waiting_peers: false,
         }
     }
 
@@ -244,10 +249,9 @@ impl Daemon {
         messages.collect()
     }
 
-    /// Members agree on the quorum, unless the device votes on only some of them. While this node
-    /// waits for all, they may wait too.
+    /// Members agree on the quorum, unless the device votes on only some of them.
     fn is_quorate_on(&self, member: &Member) -> bool {
-        if self.is_waiting || member.has_device_vote == self.own().has_device_vote {
+        if self.has_waiting_peers || member.has_device_vote == self.own().has_device_vote {
             return self.is_quorate;
         }
         Tally { has_device_vote: member.has_device_vote, ..self.tally() }.reaches(self.quorum)

@@ -104,7 +104,7 @@ pub(crate) struct Consequences {
     pub(crate) expected_votes: Option<u64>,
     /// Whether this node becomes quorate only if another member already is, which adds no quorate side.
     may_join_quorum: bool,
-    /// Whether a new quorum device can give this partition a quorum, once it is started.
+    /// Whether the quorum device can give this partition a quorum, whatever the absent nodes have.
     may_gain_by_device: bool,
     /// Whether this node loses its quorum only if the other members' files lack the change.
     needs_same_file: bool,
@@ -301,9 +301,13 @@ impl Consequences {
             Change::DeviceRestart(_) => self.restart_device(&outcomes),
             _ => {}
         }
-        let adds_device = !is_refused && new.has_device && !old.has_device;
-        self.may_gain_by_device =
-            adds_device && !daemon.is_quorate && new.lets_be_quorate(&daemon.members(), true);
+        // The absent nodes do not know of the device, or it no longer knows of them.
+        let is_shared = old.has_device && self.removed.is_empty();
+        self.may_gain_by_device = new.has_device
+            && !is_shared
+            && !is_refused
+            && !daemon.is_quorate
+            && new.lets_be_quorate(&daemon.members(), true);
         // An expelled node reloads the file too, and with `two_node` it needs only its own vote.
         if new.two_node && !self.expelled.is_empty() {
             self.split = Split::Now;

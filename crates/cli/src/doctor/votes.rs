@@ -119,6 +119,7 @@ fn rival_condition(quorum: &Quorum, rules: &Rules) -> Option<&'static str> {
 /// Whether the quorum device, if one is configured, votes on every member.
 pub(crate) fn device(quorum: &Quorum, config: &Config) -> Vec<Finding> {
     const CHECK: Check = Check::QuorumDevice;
+    const START: &str = "start it there, as with `systemctl start corosync-qdevice`";
     if quorum.undecided().is_some() && quorum.devices().next().is_some() {
         let finding = match quorum.is_synchronizing() {
             true => Finding::note(CHECK, "the quorum device has not voted on this membership yet"),
@@ -138,7 +139,13 @@ pub(crate) fn device(quorum: &Quorum, config: &Config) -> Vec<Finding> {
             Device::Unregistered => Finding::problem(
                 CHECK,
                 what("is configured but not registered"),
-                "start it there, as with `systemctl start corosync-qdevice`",
+                match should_vote {
+                    true => START.to_owned(),
+                    false => format!(
+                        "{START}. If the missing nodes run without the device, first let them join: \
+                         its vote can leave both sides quorate (split brain)"
+                    ),
+                },
             ),
             Device::NotAlive => Finding::problem(
                 CHECK,
