@@ -12,7 +12,7 @@ use std::time::Duration;
 use quorate_tests::history::{
     Conf, HOSTS, History, Mix, Outcome, Simulation, Step, check, check_seed, node_list, running,
 };
-use quorate_tests::seeds::{Seeds, Tally};
+use quorate_tests::seeds::{Seeds, Tally, first_seed};
 use quorate_tests::thorough::{repetitions, scaled};
 use votequorum::{NodeId, NodeInfoFlags};
 
@@ -25,6 +25,9 @@ use crate::state::{Observed, Split};
 
 /// The prediction has both the quorum and the expected votes.
 const KNOWN: &str = "known prediction";
+
+/// A prediction is right although a member has read other files than this node, which hides its state.
+const RIGHT_DESPITE_FILES: &str = "right despite other files";
 
 #[test]
 fn at_most_one_partition_has_an_ok_quorum() {
@@ -44,6 +47,8 @@ fn at_most_one_partition_has_an_ok_quorum() {
 fn reloads_happen_as_predicted() {
     let seeds = Seeds::histories(scaled(2, 30))
         .require_percent(90, KNOWN)
+        // Nothing promises this, but it holds for all of the default seeds.
+        .require_percent(if first_seed() == 0 { 100 } else { 99 }, RIGHT_DESPITE_FILES)
         .require_percent(1, "refused reload");
     seeds.run(|seed, tally| {
         for mix in [Mix::Live, Mix::Edited] {
@@ -55,7 +60,12 @@ fn reloads_happen_as_predicted() {
 fn check_reloads(history: &History, tally: &Tally) {
     for_each_partition(history, |steps, node, simulation| {
         for file in proposals(simulation.file(node)) {
-            let predicted = check_reload(replay(history, steps), node, file);
+            let (predicted, error) = try_reload(replay(history, steps), node, file);
+            let is_alike = |member: &u32| simulation.have_read_same_files(node, *member);
+            match members(simulation, node).iter().all(is_alike) {
+                true => assert_eq!(error, None),
+                false => tally.count(RIGHT_DESPITE_FILES, error.is_none()),
+            }
             tally.count(KNOWN, is_known(&predicted));
             tally.count("refused reload", matches!(predicted.refusal, Refusal::Certain(_)));
         }
@@ -107,6 +117,45 @@ fn member_with_the_vote_of_the_device_may_wait_for_all() {
     let simulation = replay(&history, history.steps.len());
     let file = simulation.file(4).clone();
     assert_eq!(check_reload(simulation, 4, file).is_quorate, None);
+}
+
+#[test]
+fn waiting_node_warns_of_a_member_that_gains_quorum_by_the_device() {
+    let history = History::parse(
+        "nodes 1 2 3 4 5 wait_for_all=1; start 1 2 3 4 5; partition 1,2 / 3,4,5; stop 1; stop 2; \
+         write 1,2: nodes 1 2 3 4 5 wait_for_all=1 device=1; start 1 2; \
+         write 1,2: nodes 1 2 wait_for_all=1 device=1",
+    );
+    let mut simulation = replay(&history, history.steps.len());
+    simulation.stop_device(1);
+    let (observed, file) = observe_with_file(&simulation, 1);
+    let predicted = predict((&observed).into(), Change::Reload(Some(&file), &Edit::None));
+    assert!(predicted.endangers_removed_nodes(), "{predicted:?}");
+    simulation.apply(&Step::Reload(1));
+    assert_eq!(quorate_sides(&simulation), 2);
+}
+
+#[test]
+fn device_may_vote_for_a_minority_that_has_removed_the_other_nodes() {
+    let history = History::parse(
+        "nodes 1 2 3 4 5 wait_for_all=1; start 1 2 3 4 5; partition 1,2 / 3,4,5; stop 1; stop 2; \
+         device none; write 1,2: nodes 1 2 3 4 5 wait_for_all=1 device=1; start 1 2; \
+         write 1,2: nodes 1 2 wait_for_all=1 device=1",
+    );
+    let mut simulation = replay(&history, history.steps.len());
+    assert_eq!(verdict(&simulation, 1), consequences::Verdict::Risky);
+    run(&mut simulation, &Step::Reload(1));
+    run(&mut simulation, &Step::Device(Some(1)));
+    assert_eq!(quorate_sides(&simulation), 2);
+}
+
+#[test]
+fn tie_breaker_outlasts_its_line_in_the_file() {
+    let history =
+        History::parse("nodes 1 2 3 auto_tie_breaker=2; start 3; write 3: nodes 1 2 3; reload 3");
+    let simulation = replay(&history, history.steps.len());
+    let file = Conf { two_node: true, ..simulation.file(3).clone() };
+    assert_ne!(check_reload(simulation, 3, file).is_quorate, Some(true));
 }
 
 #[test]
@@ -261,13 +310,6 @@ fn is_quorate(simulation: &Simulation, node: u32) -> bool {
     simulation.cluster().is_quorate(node) == Some(true)
 }
 
-/// Whether `node` has accepted its last reload, if it has had one.
-fn has_reloaded(simulation: &Simulation, node: u32) -> Option<bool> {
-    const CS_OK: i128 = 1;
-    let status = simulation.cluster().cmap_value(node, "config.reload_status")?;
-    Some(status.to_integer() == Some(CS_OK))
-}
-
 /// Whether a member needs more votes than `node` does, which corosync does not tell `node`.
 fn has_stricter_member(simulation: &Simulation, node: u32) -> bool {
     let quorum = |node: u32| simulation.cluster().local_info(node).map(|info| info.quorum);
@@ -311,7 +353,14 @@ fn assert_one_ok_partition(simulation: &Simulation, tally: &Tally) {
     }
 }
 
-fn check_reload(mut simulation: Simulation, node: u32, file: Conf) -> Consequences {
+fn check_reload(simulation: Simulation, node: u32, file: Conf) -> Consequences {
+    let (predicted, error) = try_reload(simulation, node, file);
+    assert_eq!(error, None);
+    predicted
+}
+
+/// Returns the prediction, and how it is wrong. Panics if it misses a refusal, an expulsion or a split.
+fn try_reload(mut simulation: Simulation, node: u32, file: Conf) -> (Consequences, Option<String>) {
     let context = format!("on node {node}, reloading `{file}`");
     simulation.apply(&Step::Write(HOSTS.into(), file));
     let (observed, file) = observe_with_file(&simulation, node);
@@ -321,29 +370,26 @@ fn check_reload(mut simulation: Simulation, node: u32, file: Conf) -> Consequenc
 
     let is_refused = matches!(predicted.refusal, Refusal::Certain(_));
     assert_eq!(simulation.apply(&Step::Reload(node)) != Outcome::Done, is_refused, "{context}");
-    // A member that runs another node list may accept what this node refuses.
-    if is_refused && departed.iter().any(|member| has_reloaded(&simulation, *member) == Some(true))
-    {
-        return predicted;
-    }
     // Settling would also start a quorum device that the file has added.
     if !predicted.expelled.is_empty() {
         simulation.settle();
     }
-    if predicted.expelled.contains(&node.into()) {
+    let error = if predicted.expelled.contains(&node.into()) {
         assert_eq!(members(&simulation, node), [node], "{context}");
+        None
     } else if members(&simulation, node).iter().any(|member| !departed.contains(member)) {
         // The prediction is for the time until then.
         let may_change_key = file.differences.iter().any(Difference::cuts_off)
             || file.key_doubt((&observed).into()).is_some();
-        assert!(may_change_key || !predicted.added.is_empty(), "a node has joined {context}");
+        (!may_change_key && predicted.added.is_empty()).then(|| "a node has joined".to_owned())
     } else {
         departed.retain(|member| !members(&simulation, node).contains(member));
         let departed = Vec::from_iter(departed.into_iter().map(NodeId::new));
         assert_eq!(predicted.expelled, departed, "{context}");
-        assert_came_true(&predicted, &simulation, node, sides, &context);
-    }
-    predicted
+        assert_no_unforeseen_split(&predicted, &simulation, sides, &context);
+        misprediction(&predicted, &simulation, node)
+    };
+    (predicted, error.map(|error| format!("{context}: {error}")))
 }
 
 /// Each member reloads its own file and key. A restart afterwards holds no surprise either.
@@ -379,28 +425,32 @@ fn check_votes(
         is_refused,
         "{step}: {predicted:?}"
     );
-    assert_came_true(&predicted, &simulation, node, sides, &step.to_string());
+    assert_eq!(misprediction(&predicted, &simulation, node), None, "{step}");
+    assert_no_unforeseen_split(&predicted, &simulation, sides, &step.to_string());
     predicted
 }
 
+/// Describes the quorum or the expected votes of `node`, if either is not as predicted.
+fn misprediction(predicted: &Consequences, simulation: &Simulation, node: u32) -> Option<String> {
+    let info = simulation.cluster().local_info(node).unwrap();
+    let is_quorate = info.flags.contains(NodeInfoFlags::QUORATE);
+    let expected = u64::from(info.expected_votes);
+    let is_wrong = predicted.is_quorate.is_some_and(|predicted| predicted != is_quorate)
+        || predicted.expected_votes.is_some_and(|predicted| predicted != expected);
+    is_wrong.then(|| format!("predicted {predicted:?}, but got {info:?}"))
+}
+
 /// `sides` were quorate before the change.
-fn assert_came_true(
+fn assert_no_unforeseen_split(
     predicted: &Consequences,
     simulation: &Simulation,
-    node: u32,
     sides: usize,
     context: &str,
 ) {
-    let info = simulation.cluster().local_info(node).unwrap();
-    let context = format!("{context}\npredicted: {predicted:?}\nhappened: {info:?}");
-    let is_quorate = info.flags.contains(NodeInfoFlags::QUORATE);
-    assert!(predicted.is_quorate.is_none_or(|predicted| predicted == is_quorate), "{context}");
-    let expected = u64::from(info.expected_votes);
-    assert!(predicted.expected_votes.is_none_or(|predicted| predicted == expected), "{context}");
     let is_foreseen = predicted.split == Split::Now
         || predicted.endangers_missing_nodes()
         || predicted.endangers_removed_nodes();
-    assert!(is_foreseen || quorate_sides(simulation) <= sides.max(1), "{context}");
+    assert!(is_foreseen || quorate_sides(simulation) <= sides.max(1), "{context}: {predicted:?}");
 }
 
 /// Restarts the members in turn, unless a remedy would not advise that. Returns whether the

@@ -9,8 +9,7 @@ use quorate_tests::thorough::{repetitions, scaled};
 
 use super::observe::observe_with_file;
 use super::{
-    for_each_partition, has_reloaded, has_stricter_member, is_quorate, members, quorate_sides,
-    replay, run,
+    for_each_partition, has_stricter_member, is_quorate, members, quorate_sides, replay, run,
 };
 use crate::consequences::{Edit, leaves_version};
 use crate::doctor::adviser::Adviser;
@@ -140,6 +139,9 @@ fn minority_reloads_a_new_quorum_device_but_is_told_not_to_start_it() {
         assert!(remedy.text.contains("keep corosync-qdevice stopped"), "{}", remedy.text);
         simulation.apply(&Step::Reload(1));
         assert_eq!(quorate_sides(&simulation), 1, "{text}");
+        let (observed, _) = observe_with_file(&simulation, 1);
+        let findings = join(votes::device(&observed.quorum.unwrap(), &observed.config), "\n");
+        assert!(findings.contains("first let them join"), "{findings}");
         // This starts the device.
         simulation.settle();
         assert_eq!(quorate_sides(&simulation), 2, "{text}");
@@ -341,7 +343,9 @@ impl Operator {
         let cluster = self.simulation.cluster();
         let has_outsider = running(cluster).iter().any(|node| !members.contains(node));
         let is_cut_off_by_refusal = |member: &u32| {
-            has_reloaded(&self.simulation, *member) == Some(false)
+            let status = cluster.cmap_value(*member, "config.reload_status");
+            // 1 is `CS_OK`.
+            status.is_some_and(|status| status.to_integer() != Some(1))
                 && !self.members().contains(member)
         };
         let has_joined_with_other_list = |node: &u32| {
