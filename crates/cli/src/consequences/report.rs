@@ -105,8 +105,9 @@ impl Consequences {
         let absent = self.absent();
         (self.may_gain_by_device && !absent.is_empty()).then(|| {
             format!(
-                "the quorum device's vote can leave both sides quorate (split brain), so keep \
-                 corosync-qdevice stopped in this partition while corosync runs on {} without joining",
+                "the quorum device's vote can leave both sides quorate (split brain), so first stop \
+                 corosync-qdevice in this partition, and keep it stopped while corosync runs on {} \
+                 without joining",
                 running.names(&absent)
             )
         })

@@ -136,7 +136,7 @@ fn minority_reloads_a_new_quorum_device_but_is_told_not_to_start_it() {
         // The reload may be the only way to join the other nodes.
         let remedy = plan(&diagnose(&simulation, 1)).remove(0);
         assert_eq!(remedy.action, Some(Action::Reload(Edit::None)), "{text}");
-        assert!(remedy.text.contains("keep corosync-qdevice stopped"), "{}", remedy.text);
+        assert!(remedy.text.contains("first stop corosync-qdevice"), "{}", remedy.text);
         simulation.apply(&Step::Reload(1));
         assert_eq!(quorate_sides(&simulation), 1, "{text}");
         let (observed, _) = observe_with_file(&simulation, 1);
