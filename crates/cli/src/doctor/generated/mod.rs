@@ -45,10 +45,11 @@ fn at_most_one_partition_has_an_ok_quorum() {
 
 #[test]
 fn reloads_happen_as_predicted() {
+    let is_default = first_seed() == 0 && std::env::var_os("QUORATE_HISTORIES").is_none();
     let seeds = Seeds::histories(scaled(2, 30))
         .require_percent(90, KNOWN)
         // Nothing promises this, but it holds for all of the default seeds.
-        .require_percent(if first_seed() == 0 { 100 } else { 99 }, RIGHT_DESPITE_FILES)
+        .require_percent(if is_default { 100 } else { 99 }, RIGHT_DESPITE_FILES)
         .require_percent(1, "refused reload");
     seeds.run(|seed, tally| {
         for mix in [Mix::Live, Mix::Edited] {
