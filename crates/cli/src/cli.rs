@@ -17,6 +17,9 @@ use crate::{
 /// unresponsive, 4 not quorate (`status --check`, `wait`).
 ///
 /// A DURATION is a number of seconds, or a number with a unit: 5, 1.5s, 500ms, 2min.
+///
+/// A NODE is an id (16, 0x10), a name as printed or in another case, or an address. The decimal id
+/// of a configured node takes precedence over a name, and an ambiguous name is an error.
 #[derive(Debug, Parser)]
 #[command(name = "quorate", version, propagate_version = true)]
 pub(crate) struct Cli {

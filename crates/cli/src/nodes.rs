@@ -22,6 +22,9 @@ use crate::state::{Link, Missing, Node, State};
 use crate::top::narrow_table;
 
 /// Shows every node with its name, votes and state, and the links to it.
+///
+/// A node's name is its `name` in corosync.conf, else its first address, else its id. `-` means
+/// unknown. MTU is the largest payload, without headers. Latency needs knet.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(flatten)]

@@ -39,7 +39,8 @@ pub struct QuorumView {
     ///
     /// A node that was paused or cut off can rejoin without corosync ever reporting the loss of
     /// quorum. This counter reveals that. It never decreases during a connection, so skipping
-    /// states cannot hide a change.
+    /// states cannot hide a change. It grows too late to prevent damage, so use it to resynchronize
+    /// or to raise an alert.
     pub missed_rings: u64,
     /// The local node's votes, expected votes and flags. The daemon does not
     /// announce a change of votes by `set_votes`, the registration of a device, or the end of a

@@ -13,7 +13,8 @@ use crate::failure::Failure;
 
 /// Sets the HA role of a ConfD or NSO daemon, and shows its HA events.
 ///
-/// Ids of nodes are text, or typed: ipv4:10.0.0.2, ipv6:::1, int:7, hex:6e6f.
+/// Ids of nodes are text, or typed: ipv4:10.0.0.2, ipv6:::1, int:7, hex:6e6f. term: takes an
+/// Erlang term in hexadecimal, and text:int:7 is the text int:7.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(flatten)]
