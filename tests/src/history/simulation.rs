@@ -97,9 +97,9 @@ impl Simulation {
         self.new_keys.contains(&host)
     }
 
-    /// Returns `true` if two daemons have started with the same file, and run the same one now.
-    pub fn have_read_same_files(&self, one: u32, other: u32) -> bool {
-        [&self.started, &self.loaded].iter().all(|files| files.get(&one) == files.get(&other))
+    /// Returns the file that the daemon of `node` has started with, and the one that it runs.
+    pub fn files_read(&self, node: u32) -> (&Conf, &Conf) {
+        (&self.started[&node], &self.loaded[&node])
     }
 
     /// Returns the address that the daemon of `at` uses for `node`.

@@ -112,7 +112,7 @@ impl Daemon {
         });
         let wait_for_all = has(NodeInfoFlags::WAIT_FOR_ALL);
         let breaks_ties = has(NodeInfoFlags::AUTO_TIE_BREAKER);
-        let may_be_suspended = (map.is_set("quorum.auto_tie_breaker") || map.was_reloaded())
+        let may_be_suspended = map.is_set("quorum.auto_tie_breaker")
             && map.number("runtime.votequorum.atb_type").is_some();
         let tie_breaker = (breaks_ties || may_be_suspended).then(|| TieBreaker::running(map));
         let tie_winner = match &tie_breaker {
