@@ -308,15 +308,19 @@ impl Consequences {
             && !is_refused
             && !daemon.is_quorate
             && new.lets_be_quorate(&daemon.members(), true);
-        // An expelled node reloads the file too, and with `two_node` it needs only its own vote.
-        if new.two_node && !self.expelled.is_empty() {
+        // An expelled node keeps its votes. It reloads the file too, so `two_node` applies to it.
+        let before = daemon.partition();
+        let is_quorate_alone = |node: &NodeId| {
+            new.two_node || before.votes.get(node).is_some_and(|votes| *votes >= before.quorum)
+        };
+        if self.expelled.iter().any(is_quorate_alone) {
             self.split = Split::Now;
             self.adds_split = true;
         }
         // A reload that is refused after all adds no split.
         let after = outcomes.iter().take(changed).filter(|outcome| !outcome.has_quorate_peers);
         let after = after.map(Daemon::partition);
-        self.compare_splits(&daemon.partition(), after, old, if is_refused { old } else { new });
+        self.compare_splits(&before, after, old, if is_refused { old } else { new });
     }
 
     fn keeps_quorum(&self) -> bool {
@@ -347,9 +351,9 @@ impl Consequences {
             self.interruption = is_interrupted.then_some(WHEN);
             self.is_quorate = self.is_quorate.filter(|_| !is_interrupted);
         } else {
-            // A reload that comes first may give the partition a quorum to lose.
+            // A reload that comes first may give the partition a quorum to lose, or let nodes join.
             let mut quorate = reloaded.iter().filter(|daemon| daemon.is_quorate);
-            self.interruption = quorate.any(is_fragile).then_some(WHEN);
+            self.interruption = (quorate.any(is_fragile) || !self.added.is_empty()).then_some(WHEN);
             let could_start_quorate = daemons.iter().any(|daemon| {
                 let has_device_vote = daemon.partition().has_device_vote;
                 new.lets_be_quorate(&daemon.members(), has_device_vote)

@@ -150,11 +150,16 @@ fn device_may_vote_for_a_minority_that_has_removed_the_other_nodes() {
 }
 
 #[test]
-fn expelled_node_keeps_a_quorum_with_two_node() {
-    let history = History::parse("nodes 1 2; start 1 2; write 1: nodes 1 two_node");
-    let simulation = replay(&history, history.steps.len());
-    let file = simulation.file(1).clone();
-    assert_eq!(check_reload(simulation, 1, file).split, Split::Now);
+fn expelled_node_keeps_a_quorum_that_it_has_alone() {
+    for text in [
+        "nodes 1 2; start 1 2; write 1: nodes 1 two_node",
+        "nodes 1 2; start 1 2; votes 2 2 3; write 1: nodes 1",
+    ] {
+        let history = History::parse(text);
+        let simulation = replay(&history, history.steps.len());
+        let file = simulation.file(1).clone();
+        assert_eq!(check_reload(simulation, 1, file).split, Split::Now, "{text}");
+    }
 }
 
 #[test]

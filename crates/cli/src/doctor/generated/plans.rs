@@ -126,6 +126,18 @@ fn remedy_warns_of_a_loss_of_quorum_that_depends_on_hidden_state() {
 }
 
 #[test]
+fn restart_warns_of_losing_the_quorum_that_added_nodes_bring() {
+    let history = History::parse(
+        "nodes 1 2 3 two_node auto_tie_breaker=highest; start 1; \
+         write 1: nodes 1 3 two_node auto_tie_breaker=highest; reload 1; \
+         write 1,2,3: nodes 1 2 3 auto_tie_breaker=highest; start 2",
+    );
+    let mut operator = Operator::new(replay(&history, history.steps.len()), 1);
+    operator.follow_until_the_end();
+    assert_eq!(operator.taken, ["reload", "restart"]);
+}
+
+#[test]
 fn minority_reloads_a_new_quorum_device_but_is_told_not_to_start_it() {
     for text in [
         "nodes 1 2 3; start 1 2 3; partition 1 / 2,3; write 1: nodes 1 2 3 device",
