@@ -33,8 +33,8 @@ pub(super) struct Checker {
     pub(super) had_fault: bool,
     /// Whether a fault was injected after which the cluster may wait for an operator.
     pub(super) may_need_operator: bool,
-    /// Whether a primary was paused.
-    pub(super) had_paused_primary: bool,
+    /// Whether a primary was paused, or a secondary whose primary was gone.
+    pub(super) had_doubtful_pause: bool,
     pub(super) cib_went_back: bool,
     /// Whether a rollback has reverted the state that a node had stored.
     pub(super) ledger_went_back: bool,

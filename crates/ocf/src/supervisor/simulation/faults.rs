@@ -524,7 +524,7 @@ impl World {
             .hosts
             .iter()
             .any(|host| host.resource.warning.contains("choose with force-primary"));
-        if !(self.checker.may_need_operator || (is_asked && self.checker.had_paused_primary)) {
+        if !(self.checker.may_need_operator || (is_asked && self.checker.had_doubtful_pause)) {
             return false;
         }
         if self.primary().is_none() {

@@ -9,7 +9,7 @@ use super::cases::after;
 use super::checker::Situation;
 use super::confd::Role;
 use super::faults::Kind::{self, *};
-use super::faults::{Schedule, Setup};
+use super::faults::{NoQuorum, Schedule, Setup};
 use super::on_fail::OnFail;
 use super::search;
 use super::world::{Mask, Time, World, members, name};
@@ -41,13 +41,14 @@ impl World {
 
     /// Models the command `pause`, which the operator runs once no action is in flight.
     fn pause(&mut self, node: usize) {
+        let has_no_primary = self.primary().is_none();
         let host = &mut self.hosts[node];
         if host.marks.contains(&Mark::Active) && host.resource.action.is_none() {
             host.marks.insert(Mark::Paused);
             host.process = None;
             host.disk.unsupervised_at = Some(self.now);
             host.disk.position = host.disk.stored.paused_position(&name(node), host.disk.position);
-            self.checker.had_paused_primary |= host.disk.position.is_unknown();
+            self.checker.had_doubtful_pause |= host.disk.position.is_unknown() || has_no_primary;
             self.publish_unchecked(node);
         }
     }
@@ -229,6 +230,19 @@ fn an_operator_chooses_if_the_primary_was_paused_before_it_was_lost() {
     let mut world = after(Setup::NORMAL, &faults);
     assert_eq!(world.primary(), None);
     world.expect(1, Request::Probe, Code::Degraded, "choose with force-primary");
+}
+
+#[test]
+fn an_operator_chooses_if_a_secondary_is_paused_after_an_unsupervised_primary_has_failed() {
+    let faults =
+        [(KillSupervisor, 0, 5000), (PowerLoss, 0, 1200), (Unplug, 2, 10), (Pause(0), 1, 15_000)];
+    let mut world =
+        after(Setup { no_quorum: NoQuorum::Freeze, launch: 12_000, ..Setup::NORMAL }, &faults);
+    world.repair();
+    world.run(60_000);
+    world.expect(1, Request::Probe, Code::Degraded, "choose with force-primary");
+    world.finish();
+    assert_eq!(world.violation, None);
 }
 
 #[test]
