@@ -338,7 +338,15 @@ async fn repair_corosync(cluster: &mut Cluster) {
     }
     cluster.run(&Step::Device(Some(1))).await;
     let has_same_file = |id: u32| cluster.site.file(id) == cluster.site.file(cluster.ids()[0]);
-    if is_whole(cluster) && cluster.ids().into_iter().all(has_same_file) {
+    // Otherwise a node that a trial restarts would expect other votes than the rest.
+    let runs_device_of_file = |id: u32| {
+        let has_device = cluster
+            .site
+            .inspect(|corosync| corosync.cmap_value(id, "quorum.device.model").is_some());
+        has_device == cluster.site.file(id).device.is_some()
+    };
+    let is_sound = |id: u32| has_same_file(id) && runs_device_of_file(id);
+    if is_whole(cluster) && cluster.ids().into_iter().all(is_sound) {
         return;
     }
     let nodes = cluster.ids().into_iter().map(|id| (id, 1)).collect();
