@@ -42,8 +42,6 @@ pub struct Simulation {
     devices: BTreeMap<u32, ConnectionId>,
     /// The `quorum.device.net.host` that each of those processes has read when it started.
     qnetds: BTreeMap<u32, Option<Value>>,
-    /// The file that each daemon has started with.
-    started: BTreeMap<u32, Conf>,
     /// The file that each daemon has last started with, or reloaded.
     loaded: BTreeMap<u32, Conf>,
     /// The hosts whose key file has changed since their daemon was started.
@@ -66,7 +64,6 @@ impl Simulation {
             favoured: Some(1),
             devices: BTreeMap::new(),
             qnetds: BTreeMap::new(),
-            started: BTreeMap::new(),
             loaded: BTreeMap::new(),
             new_keys: BTreeSet::new(),
             outputs: VecDeque::new(),
@@ -95,11 +92,6 @@ impl Simulation {
     /// Returns `true` if the key file of `host` has changed since its daemon was started.
     pub fn has_new_key(&self, host: u32) -> bool {
         self.new_keys.contains(&host)
-    }
-
-    /// Returns the file that the daemon of `node` has started with, and the one that it runs.
-    pub fn files_read(&self, node: u32) -> (&Conf, &Conf) {
-        (&self.started[&node], &self.loaded[&node])
     }
 
     /// Returns the address that the daemon of `at` uses for `node`.
@@ -137,7 +129,6 @@ impl Simulation {
         }
         if let Step::Start(node) = step {
             self.new_keys.remove(node);
-            self.started.insert(*node, self.file(*node).clone());
             self.loaded.insert(*node, self.file(*node).clone());
         }
         let outcome = match *step {

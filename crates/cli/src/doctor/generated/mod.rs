@@ -12,7 +12,7 @@ use std::time::Duration;
 use quorate_tests::history::{
     Conf, HOSTS, History, Mix, Outcome, Simulation, Step, check, check_seed, node_list, running,
 };
-use quorate_tests::seeds::{Seeds, Tally, first_seed};
+use quorate_tests::seeds::{Seeds, Tally};
 use quorate_tests::thorough::{repetitions, scaled};
 use votequorum::{NodeId, NodeInfoFlags};
 
@@ -25,9 +25,6 @@ use crate::state::{Observed, Split};
 
 /// The prediction has both the quorum and the expected votes.
 const KNOWN: &str = "known prediction";
-
-/// A prediction is right although it depends on a file that this node cannot see.
-const RIGHT_DESPITE_FILES: &str = "right despite other files";
 
 #[test]
 fn at_most_one_partition_has_an_ok_quorum() {
@@ -45,11 +42,8 @@ fn at_most_one_partition_has_an_ok_quorum() {
 
 #[test]
 fn reloads_happen_as_predicted() {
-    let is_default = first_seed() == 0 && std::env::var_os("QUORATE_HISTORIES").is_none();
     let seeds = Seeds::histories(scaled(2, 30))
         .require_percent(90, KNOWN)
-        // Nothing promises this, but it holds for all of the default seeds.
-        .require_percent(if is_default { 100 } else { 99 }, RIGHT_DESPITE_FILES)
         .require_percent(1, "refused reload");
     seeds.run(|seed, tally| {
         for mix in [Mix::Live, Mix::Edited] {
@@ -61,11 +55,7 @@ fn reloads_happen_as_predicted() {
 fn check_reloads(history: &History, tally: &Tally) {
     for_each_partition(history, |steps, node, simulation| {
         for file in proposals(simulation.file(node)) {
-            let (predicted, error) = try_reload(replay(history, steps), node, file);
-            match has_hidden_file(simulation, node) {
-                true => tally.count(RIGHT_DESPITE_FILES, error.is_none()),
-                false => assert_eq!(error, None),
-            }
+            let predicted = check_reload(replay(history, steps), node, file);
             tally.count(KNOWN, is_known(&predicted));
             tally.count("refused reload", matches!(predicted.refusal, Refusal::Certain(_)));
         }
@@ -306,20 +296,6 @@ fn is_quorate(simulation: &Simulation, node: u32) -> bool {
     simulation.cluster().is_quorate(node) == Some(true)
 }
 
-/// Whether a member has read other files than `node`, or a reload has hidden the tie breaker.
-fn has_hidden_file(simulation: &Simulation, node: u32) -> bool {
-    let (started, loaded) = simulation.files_read(node);
-    let differs = |member: u32| simulation.files_read(member) != (started, loaded);
-    (started.auto_tie_breaker.is_some() && loaded.auto_tie_breaker.is_none())
-        || members(simulation, node).into_iter().any(differs)
-}
-
-/// Whether a member needs more votes than `node` does, which corosync does not tell `node`.
-fn has_stricter_member(simulation: &Simulation, node: u32) -> bool {
-    let quorum = |node: u32| simulation.cluster().local_info(node).map(|info| info.quorum);
-    members(simulation, node).into_iter().any(|member| quorum(member) > quorum(node))
-}
-
 fn quorate_sides(simulation: &Simulation) -> usize {
     let quorate =
         running(simulation.cluster()).into_iter().filter(|node| is_quorate(simulation, *node));
@@ -357,14 +333,7 @@ fn assert_one_ok_partition(simulation: &Simulation, tally: &Tally) {
     }
 }
 
-fn check_reload(simulation: Simulation, node: u32, file: Conf) -> Consequences {
-    let (predicted, error) = try_reload(simulation, node, file);
-    assert_eq!(error, None);
-    predicted
-}
-
-/// Returns the prediction, and how it is wrong. Panics if it misses a refusal, an expulsion or a split.
-fn try_reload(mut simulation: Simulation, node: u32, file: Conf) -> (Consequences, Option<String>) {
+fn check_reload(mut simulation: Simulation, node: u32, file: Conf) -> Consequences {
     let context = format!("on node {node}, reloading `{file}`");
     simulation.apply(&Step::Write(HOSTS.into(), file));
     let (observed, file) = observe_with_file(&simulation, node);
@@ -378,22 +347,20 @@ fn try_reload(mut simulation: Simulation, node: u32, file: Conf) -> (Consequence
     if !predicted.expelled.is_empty() {
         simulation.settle();
     }
-    let error = if predicted.expelled.contains(&node.into()) {
+    if predicted.expelled.contains(&node.into()) {
         assert_eq!(members(&simulation, node), [node], "{context}");
-        None
     } else if members(&simulation, node).iter().any(|member| !departed.contains(member)) {
         // The prediction is for the time until then.
         let may_change_key = file.differences.iter().any(Difference::cuts_off)
             || file.key_doubt((&observed).into()).is_some();
-        (!may_change_key && predicted.added.is_empty()).then(|| "a node has joined".to_owned())
+        assert!(may_change_key || !predicted.added.is_empty(), "a node has joined {context}");
     } else {
         departed.retain(|member| !members(&simulation, node).contains(member));
         let departed = Vec::from_iter(departed.into_iter().map(NodeId::new));
         assert_eq!(predicted.expelled, departed, "{context}");
-        assert_no_unforeseen_split(&predicted, &simulation, sides, &context);
-        misprediction(&predicted, &simulation, node)
-    };
-    (predicted, error.map(|error| format!("{context}: {error}")))
+        assert_came_true(&predicted, &simulation, node, sides, &context);
+    }
+    predicted
 }
 
 /// Each member reloads its own file and key. A restart afterwards holds no surprise either.
@@ -429,32 +396,28 @@ fn check_votes(
         is_refused,
         "{step}: {predicted:?}"
     );
-    assert_eq!(misprediction(&predicted, &simulation, node), None, "{step}");
-    assert_no_unforeseen_split(&predicted, &simulation, sides, &step.to_string());
+    assert_came_true(&predicted, &simulation, node, sides, &step.to_string());
     predicted
 }
 
-/// Describes the quorum or the expected votes of `node`, if either is not as predicted.
-fn misprediction(predicted: &Consequences, simulation: &Simulation, node: u32) -> Option<String> {
-    let info = simulation.cluster().local_info(node).unwrap();
-    let is_quorate = info.flags.contains(NodeInfoFlags::QUORATE);
-    let expected = u64::from(info.expected_votes);
-    let is_wrong = predicted.is_quorate.is_some_and(|predicted| predicted != is_quorate)
-        || predicted.expected_votes.is_some_and(|predicted| predicted != expected);
-    is_wrong.then(|| format!("predicted {predicted:?}, but got {info:?}"))
-}
-
 /// `sides` were quorate before the change.
-fn assert_no_unforeseen_split(
+fn assert_came_true(
     predicted: &Consequences,
     simulation: &Simulation,
+    node: u32,
     sides: usize,
     context: &str,
 ) {
+    let info = simulation.cluster().local_info(node).unwrap();
+    let context = format!("{context}\npredicted: {predicted:?}\nhappened: {info:?}");
+    let is_quorate = info.flags.contains(NodeInfoFlags::QUORATE);
+    assert!(predicted.is_quorate.is_none_or(|predicted| predicted == is_quorate), "{context}");
+    let expected = u64::from(info.expected_votes);
+    assert!(predicted.expected_votes.is_none_or(|predicted| predicted == expected), "{context}");
     let is_foreseen = predicted.split == Split::Now
         || predicted.endangers_missing_nodes()
         || predicted.endangers_removed_nodes();
-    assert!(is_foreseen || quorate_sides(simulation) <= sides.max(1), "{context}: {predicted:?}");
+    assert!(is_foreseen || quorate_sides(simulation) <= sides.max(1), "{context}");
 }
 
 /// Restarts the members in turn, unless a remedy would not advise that. Returns whether the
@@ -477,7 +440,6 @@ fn check_restart(mut simulation: Simulation, node: u32) -> bool {
         }
     }
     let keeps_quorum = predicted.was_quorate == Some(true) && predicted.is_quorate == Some(true);
-    let is_hidden = has_stricter_member(&simulation, node);
     let sides = quorate_sides(&simulation);
     let members = members(&simulation, node);
     for step in members.iter().flat_map(|member| [Step::Stop(*member), Step::Start(*member)]) {
@@ -485,7 +447,7 @@ fn check_restart(mut simulation: Simulation, node: u32) -> bool {
         let context = format!("after `{step}`, advised on node {node}: {predicted:?}");
         assert!(quorate_sides(&simulation) <= sides.max(1), "{context}");
         let has_quorum = members.iter().any(|member| is_quorate(&simulation, *member));
-        assert!(has_quorum || !keeps_quorum || is_hidden, "{context}");
+        assert!(has_quorum || !keeps_quorum, "{context}");
     }
     keeps_quorum
 }

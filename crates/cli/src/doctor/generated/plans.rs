@@ -1,16 +1,13 @@
 //! Follows `doctor`'s remedies, in the order in which it prints them, until none is left.
 
 use quorate_tests::history::{
-    Conf, HOSTS, History, Mix, Outcome, PLANNED_OPERATIONS, Simulation, Step, check, node_list,
-    running,
+    Conf, HOSTS, History, Mix, Outcome, PLANNED_OPERATIONS, Simulation, Step, check, running,
 };
 use quorate_tests::seeds::Seeds;
 use quorate_tests::thorough::{repetitions, scaled};
 
 use super::observe::observe_with_file;
-use super::{
-    for_each_partition, has_stricter_member, is_quorate, members, quorate_sides, replay, run,
-};
+use super::{for_each_partition, is_quorate, members, quorate_sides, replay, run};
 use crate::consequences::{Edit, leaves_version};
 use crate::doctor::adviser::Adviser;
 use crate::doctor::finding::{Check, Finding};
@@ -30,7 +27,6 @@ fn every_plan_ends_in_health_or_in_a_decision() {
         // Many histories end with a node down or cut off, which no plan repairs.
         .require_percent(10, "no problem is left")
         .require_percent(70, "no problem is left in the configuration")
-        .require_percent(99, "every step is checked")
         // The last three are rare.
         .require(&ACTIONS[..scaled(3, ACTIONS.len())]);
     check(seeds, Mix::Edited, |history, tally| {
@@ -42,7 +38,6 @@ fn every_plan_ends_in_health_or_in_a_decision() {
             let left = operator.follow_until_the_end();
             tally.count("no problem is left", left.is_empty());
             tally.count("no problem is left in the configuration", !left.contains(&Check::Config));
-            tally.count("every step is checked", !operator.has_met_hidden_state);
             tally.reach(operator.taken);
         });
     });
@@ -253,13 +248,11 @@ struct Operator {
     node: u32,
     /// The names of the actions so far.
     taken: Vec<&'static str>,
-    /// From then on, the effects of the remedies are not checked.
-    has_met_hidden_state: bool,
 }
 
 impl Operator {
     fn new(simulation: Simulation, node: u32) -> Self {
-        Self { simulation, node, taken: Vec::new(), has_met_hidden_state: false }
+        Self { simulation, node, taken: Vec::new() }
     }
 
     /// Returns the checks of the problems that are left for the operator to decide.
@@ -308,14 +301,11 @@ impl Operator {
         self.taken.push(action.name());
         let context = format!("on node {}, after {:?}: {}", self.node, self.taken, remedy.text);
         let mut members = self.members();
-        let may_lose_quorum = !is_quorate(&self.simulation, self.node)
-            || remedy.text.contains("its quorum")
-            || has_stricter_member(&self.simulation, self.node);
-        let may_split = remedy.text.contains("leave both sides quorate");
+        let may_lose_quorum =
+            !is_quorate(&self.simulation, self.node) || remedy.text.contains("its quorum");
         let sides = quorate_sides(&self.simulation).max(1);
         let check = |simulation: &Simulation, members: &[u32]| {
-            let is_split = quorate_sides(simulation) > sides && !is_reunited(simulation, members);
-            assert!(!is_split || may_split, "two sides are quorate {context}");
+            assert!(quorate_sides(simulation) <= sides, "two sides are quorate {context}");
             let has_quorum = members.iter().any(|member| is_quorate(simulation, *member));
             assert!(has_quorum || may_lose_quorum, "the quorum is lost {context}");
         };
@@ -328,13 +318,7 @@ impl Operator {
             let outcome = run(&mut self.simulation, &step);
             let is_refused = matches!(outcome, Outcome::Refused(_) | Outcome::Unanswered);
             assert!(!is_refused, "`{step}` is {outcome:?} {context}");
-            self.has_met_hidden_state |= self.shows_hidden_state(&step, &members);
-            if !self.has_met_hidden_state {
-                check(&self.simulation, &members);
-            }
-        }
-        if self.has_met_hidden_state {
-            return;
+            check(&self.simulation, &members);
         }
         if *action == Action::DeviceRestart {
             members.iter().for_each(|member| self.simulation.stop_device(*member));
@@ -345,27 +329,6 @@ impl Operator {
         let after = members.first().map(|first| super::members(&self.simulation, *first));
         let is_whole = after.is_none_or(|after| members.iter().all(|node| after.contains(node)));
         assert!(is_whole || remedy.text.contains("is cut off"), "a member is lost {context}");
-    }
-
-    /// Whether the result of `step` depends on a file that only another daemon has seen.
-    ///
-    /// A node outside may reach only some of the `members`, or join them with another node list.
-    /// One of them may refuse a file that this node accepts, and so keep its key.
-    fn shows_hidden_state(&self, step: &Step, members: &[u32]) -> bool {
-        let cluster = self.simulation.cluster();
-        let has_outsider = running(cluster).iter().any(|node| !members.contains(node));
-        let is_cut_off_by_refusal = |member: &u32| {
-            let status = cluster.cmap_value(*member, "config.reload_status");
-            // 1 is `CS_OK`.
-            status.is_some_and(|status| status.to_integer() != Some(1))
-                && !self.members().contains(member)
-        };
-        let has_joined_with_other_list = |node: &u32| {
-            !members.contains(node) && node_list(cluster, *node) != node_list(cluster, self.node)
-        };
-        (has_outsider && !self.simulation.is_transitive())
-            || self.members().iter().any(has_joined_with_other_list)
-            || (matches!(step, Step::Reload(_)) && members.iter().any(is_cut_off_by_refusal))
     }
 
     fn steps(&self, action: &Action, members: &[u32]) -> Vec<Step> {
@@ -409,21 +372,6 @@ impl Operator {
         }
         conf
     }
-}
-
-/// Whether other nodes have joined `former`, and together are a majority of a member's node list.
-///
-/// That is the aim of a repair, even if someone has forced a quorum elsewhere.
-fn is_reunited(simulation: &Simulation, former: &[u32]) -> bool {
-    former.iter().any(|&node| {
-        let members = members(simulation, node);
-        let sees_majority = |at: &u32| {
-            let votes = node_list(simulation.cluster(), *at);
-            let present: u32 = members.iter().filter_map(|member| votes.get(member)).sum();
-            2 * present > votes.values().sum()
-        };
-        members.iter().any(|member| !former.contains(member)) && members.iter().any(sees_majority)
-    })
 }
 
 /// A file without a `config_version` gets none.
