@@ -31,10 +31,11 @@ impl Deref for Node {
 }
 
 impl Node {
-    /// Starts a daemon in a namespace of its own, and waits until it is up.
+    /// Starts a daemon in a namespace of its own, and waits until it is up and has no clients.
     pub fn start(config: &Config) -> Self {
         let node = Self::new(config, Arc::new(Namespace::new()));
         node.restart();
+        node.wait_until("the probe's files are removed", || node.shm_dirs().is_empty());
         node
     }
 
