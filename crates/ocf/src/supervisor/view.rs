@@ -27,6 +27,8 @@ pub(super) struct View {
     /// The newest ledger that this node has stored, and may therefore tell others.
     pub(super) acknowledged: Option<Ledger>,
     pub(super) position: Position,
+    /// See [`Details::timed_out`].
+    pub(super) timed_out: Option<Position>,
     pub(super) daemon: DaemonState,
     pub(super) process: Process,
     /// The daemon was the leader, and has ceased to be primary without a demotion.
@@ -417,6 +419,7 @@ impl View {
             refused: failure.is_some() || is_mute,
             closed: (self.is_closed() || self.rules.stays_open) && !awaits_handover,
             followed: self.followed(),
+            timed_out: self.timed_out,
             ticket: join.as_ref().map(|join| join.ticket),
             copying: matches!(link, Link::Ordered { .. }),
             yielding: self.is_yielding() && self.is_closed(),

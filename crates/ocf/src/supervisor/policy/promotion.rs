@@ -218,6 +218,8 @@ fn only_other_copy<'a>(view: &'a View, ledger: &'a Ledger) -> Option<&'a String>
 struct Standing<'a> {
     node: &'a str,
     followed: Position,
+    /// See [`Details::timed_out`](crate::report::Details::timed_out).
+    timed_out: Option<Position>,
     /// See [`Mark::Current`].
     is_current: bool,
     /// See [`Mark::Paused`].
@@ -229,6 +231,7 @@ impl<'a> Standing<'a> {
         Self {
             node: &view.me,
             followed: view.followed(),
+            timed_out: view.timed_out,
             is_current: view.has(Mark::Current),
             was_paused: view.has(Mark::Paused),
         }
@@ -238,6 +241,7 @@ impl<'a> Standing<'a> {
         Self {
             node: &peer.node,
             followed: peer.followed(),
+            timed_out: peer.details.as_ref().and_then(|details| details.timed_out),
             is_current: peer.says(|details| details.current),
             was_paused: peer.says(|details| details.paused),
         }
@@ -261,13 +265,16 @@ impl<'a> Standing<'a> {
     }
 
     /// Whether this node has kept running and `other` has not, and a later position of `other` would
-    /// prove nothing. That is so if `other` was this node's primary, or if a pause has kept this
-    /// node from recording its position.
+    /// prove nothing. That is so if `other` was this node's primary, if a pause has kept this node
+    /// from recording its position, or if `other` ended while commits were waiting for this node.
     fn outlasts(self, other: Self, ledger: &Ledger) -> bool {
+        let was_awaited = self.timed_out.is_some_and(|until| {
+            other.followed.is_past(self.followed) && !other.followed.is_past(until)
+        });
         self.is_current
             && self.followed.is_of(Some(ledger))
             && other.may_have_gone_back(ledger)
-            && (self.was_paused || ledger.is_led_by(other.node))
+            && (self.was_paused || ledger.is_led_by(other.node) || was_awaited)
     }
 }
 

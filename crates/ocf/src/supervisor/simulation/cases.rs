@@ -376,6 +376,37 @@ fn a_rolled_back_disk_does_not_overwrite_newer_data() {
     }
 }
 
+/// Until its tick timeout, n1 cannot know that the primary is gone, and its position advances.
+#[test]
+fn a_restarted_node_does_not_win_by_the_time_that_the_primary_was_silent() {
+    for delay in sample(3, (1000..15_000).step_by(1000)) {
+        let faults = [(Unplug, 0, delay), (Unplug, 1, 0), (Move, 1, 20_000)];
+        let mut world = after(Setup { no_quorum: NoQuorum::Demote, ..Setup::NORMAL }, &faults);
+        let data = &mut world.hosts[1].disk.data;
+        *data = data.iter().copied().take(data.len() - 10).collect();
+        world.inject((PowerOn, 1));
+        world.run(30_000);
+        assert!(world.takes_writes(), "after {delay} ms");
+        world.expect_no_loss();
+    }
+}
+
+#[test]
+fn a_restarted_node_wins_if_the_primary_went_on_without_the_running_one() {
+    for (cut, time) in [(Reset, 3000), (CutReplication(!0, !0), 18_000)] {
+        let mut world = after(Setup { no_quorum: NoQuorum::Demote, ..Setup::NORMAL }, &[]);
+        // No supervisor removes n2 from the in-sync set.
+        world.is_held = true;
+        world.inject_all(&[(0, (KillSupervisor, 0)), (10, (cut, 2))]);
+        world.inject_all(&[(time, (Unplug, 0)), (time, (Unplug, 1)), (time, (Heal, 0))]);
+        world.is_held = false;
+        world.inject_all(&[(0, (Move, 2)), (20_000, (PowerOn, 1))]);
+        world.run(30_000);
+        assert!(world.lost().all(|write| !write.by_primary), "{cut:?}");
+        assert!(world.takes_writes() && world.violation.is_none(), "{cut:?}");
+    }
+}
+
 #[test]
 fn an_order_that_the_daemon_has_missed_is_repeated() {
     for setup in [Setup::NORMAL, Setup::STRICT] {

@@ -350,6 +350,7 @@ impl Supervisor {
             HaEvent::NoPrimary { reason } => {
                 self.log(format!("the primary is lost: {reason}"));
                 let tick = self.view.rules.tick.filter(|_| reason == ErrorCode::HaNoTick);
+                self.view.timed_out = tick.and(self.position_before(Duration::ZERO));
                 self.record_position(tick.unwrap_or_default().saturating_mul(3));
                 match self.view.secondary.link {
                     Link::Following { .. } => self.set_link(Link::Idle),
@@ -512,17 +513,24 @@ impl Supervisor {
 
     /// Records that this node had every write of the primary until `ago`.
     pub(super) fn record_position(&mut self, ago: Duration) {
+        if let Some(position) = self.position_before(ago) {
+            self.view.position = position;
+            self.actions.push_back(Action::RecordPosition(position));
+        }
+    }
+
+    /// Returns this node's position of `ago`, unless it is in no state to advance its position.
+    fn position_before(&self, ago: Duration) -> Option<Position> {
         let at = |epoch: u64, ago: Duration| Position::at(epoch, self.wall.saturating_sub(ago));
         let is_unknown = self.view.position.is_unknown();
-        self.view.position = match (&self.view.secondary.link, &self.view.primary.committed) {
+        match (&self.view.secondary.link, &self.view.primary.committed) {
             // The ledger may still list a secondary that has left during the pause.
-            (_, Some(_)) if is_unknown && !primary::is_up_to_date(&self.view) => return,
-            (_, Some(ledger)) => at(ledger.epoch, PRIMARY_HANDICAP),
-            (Link::Following { epoch, handover: true, .. }, _) => Position::end_of(*epoch),
-            _ if self.view.timers.is_running(Timer::Backlog) => return,
-            (Link::Following { epoch, .. }, _) if *epoch > 0 => at(*epoch, ago),
-            _ => return,
-        };
-        self.actions.push_back(Action::RecordPosition(self.view.position));
+            (_, Some(_)) if is_unknown && !primary::is_up_to_date(&self.view) => None,
+            (_, Some(ledger)) => Some(at(ledger.epoch, PRIMARY_HANDICAP)),
+            (Link::Following { epoch, handover: true, .. }, _) => Some(Position::end_of(*epoch)),
+            _ if self.view.timers.is_running(Timer::Backlog) => None,
+            (Link::Following { epoch, .. }, _) if *epoch > 0 => Some(at(*epoch, ago)),
+            _ => None,
+        }
     }
 }
