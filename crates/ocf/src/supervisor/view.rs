@@ -226,6 +226,11 @@ impl Cluster {
             && self.members.as_ref().is_some_and(|members| members.values().all(Option::is_some))
     }
 
+    /// Whether a supervisor is in the group, and has never reported to this one.
+    pub(super) fn has_silent_member(&self) -> bool {
+        self.members.iter().flat_map(BTreeMap::values).any(Option::is_none)
+    }
+
     pub(super) fn is_quorate(&self) -> bool {
         self.quorum.is_some_and(|quorum| quorum.quorate)
     }
@@ -408,6 +413,7 @@ impl View {
         let topology = self.cluster.topology.as_ref()?;
         let Secondary { link, join, failure, .. } = &self.secondary;
         let is_mute = self.is_subscribed() && self.timers.has_expired(Timer::Heartbeat);
+        let cannot_subscribe = matches!(self.subscription, Subscription::Failed(_));
         let awaits_handover = matches!(self.role(), Role::Secondary(_))
             && matches!(link, Link::Following { handover: false, .. });
         let details = Details {
@@ -416,7 +422,7 @@ impl View {
             current: self.has(Mark::Current),
             paused: self.has(Mark::Paused),
             ready: (self.daemon.is_running() || self.is_restarting()) && !self.is_leaving(),
-            refused: failure.is_some() || is_mute,
+            refused: failure.is_some() || is_mute || cannot_subscribe,
             closed: (self.is_closed() || self.rules.stays_open) && !awaits_handover,
             followed: self.followed(),
             timed_out: self.timed_out,

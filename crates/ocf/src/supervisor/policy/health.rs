@@ -212,6 +212,10 @@ fn of_follower(view: &View) -> Option<String> {
             let remedy = "check that node, and end its maintenance";
             return Some(format!("cannot promote: {node} has no supervisor: {remedy}"));
         }
+        if view.cluster.has_silent_member() && view.timers.has_expired(Timer::Redundancy) {
+            let remedy = "check the other nodes, and end their maintenance";
+            return Some(format!("cannot promote: a supervisor does not report: {remedy}"));
+        }
         if view.timers.has_expired(Timer::Vacancy) {
             let remedy = "check target-role, constraints and is-managed";
             return Some(format!("no node is promoted, although this one can be: {remedy}"));

@@ -3,6 +3,7 @@
 use confd_ha::{ErrorCode, HaEvent};
 use quorate_tests::thorough::sample;
 
+use super::administration::PROMOTION;
 use super::confd::Role;
 use super::faults::Kind::{self, *};
 use super::faults::{NoQuorum, Schedule, Setup};
@@ -206,6 +207,18 @@ fn a_promotion_waits_for_the_report_of_every_member() {
     world.inject((Crash, 0));
     world.revive(1);
     world.expect(1, Request::Promote, Code::Failed, "report has not been read");
+}
+
+#[test]
+fn a_supervisor_that_hangs_in_maintenance_and_blocks_a_promotion_is_reported() {
+    let faults =
+        [(Maintain(0), 1, 0), (StopSupervisor, 1, 0), (Standby, 2, 10_000), (Unplug, 0, 0)];
+    let mut world = after(Setup::NORMAL, &faults);
+    world.inject_all(&[(0, (Online, 2)), (0, (PowerOn, 0))]);
+    world.run(60_000);
+    assert_eq!(world.primary(), None);
+    let warning = &world.hosts[0].resource.warning;
+    assert!(warning.contains("a supervisor does not report"), "{warning}");
 }
 
 #[test]
@@ -482,6 +495,17 @@ fn a_subscription_that_fails_is_reported() {
     let mut world = after(Setup::NORMAL, &[(RefuseEvents, 1, 0), (Crash, 1, 15_000)]);
     world.expect(1, Request::Probe, Code::Degraded, "cannot subscribe");
     world.expect_no_loss();
+}
+
+#[test]
+fn a_new_primary_does_not_wait_for_a_node_that_cannot_subscribe() {
+    for delay in sample(4, (0..40).step_by(2)) {
+        let faults = [(RefuseEvents, 1, 0), (Crash, 1, delay), (Unplug, 0, 0)];
+        let mut world = after(Setup { fencing: 200, ..Setup::STRICT }, &faults);
+        let time = world.time_to_replace(0);
+        assert!(time < Setup::STRICT.detection + PROMOTION, "{time} ms, after {delay} ms");
+        world.expect_no_loss();
+    }
 }
 
 #[test]
