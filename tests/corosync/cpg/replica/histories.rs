@@ -45,7 +45,7 @@ const LOSSES_AFTER_AN_EXIT: [&str; 2] = [
 ];
 
 /// More regressions, and histories that need one rule each. They run only on the fake.
-const MORE_REGRESSIONS: [&str; 28] = [
+const MORE_REGRESSIONS: [&str; 29] = [
     // The votes of some nodes added up to those of all.
     "nodes 1 2 3 device=1; start 3 1 2; partition 3 / 1,2; restart 1; stop 1; device 4; start 1",
     "nodes 1 2 3 4 device=1; start 1 2 3 4; partition 1,2,3 / 4; crash 1 2 3; start 1 2 3; merge",
@@ -82,6 +82,9 @@ const MORE_REGRESSIONS: [&str; 28] = [
     // Votes that were lowered while the group served had no effect.
     "nodes 1 2 3 4 5; start 1 2 3 4 5; stop 4 5; expected 1 3; crash 1",
     "nodes 1 2 3 4 5 last_man_standing; start 1 2 3 4 5; stop 4 5; crash 1",
+    // Node 4 expects all the votes of its own list, so it cannot tell that they were lowered.
+    "nodes 1 2 3 4 auto_tie_breaker=lowest; start 1 3; write 4: nodes 1=0 2 3 4 auto_tie_breaker=lowest; \
+     start 4; crashloop 3; partition 3,4 / 1,2; expected 3 2; partition 2 / 1,3,4",
     // Orderly steps were reported as resets.
     "nodes 1 2 two_node; start 1 2; quit 2; run 2; quit 1; run 1; quit 1; stop 1; start 1; run 1; restart 1",
     "nodes 1 2 3; start 1 2 3; quit 1; stop 1; quit 2; stop 2; write 3: nodes 3; reload 3",

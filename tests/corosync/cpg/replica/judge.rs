@@ -41,9 +41,16 @@ impl Side {
     }
 
     /// Returns whether every daemon has the votes that it expects, although it lists absent nodes with votes.
+    ///
+    /// Each daemon has the votes of its own list. If those add up to another's whole list, that daemon
+    /// expects what it would after a start. The guide says that such votes do not count as lowered.
     fn does_without_nodes(&self) -> bool {
+        let own_votes =
+            self.daemons.iter().zip(&self.lists).filter_map(|(node, list)| list.get(node));
+        let present: u32 = own_votes.sum();
         let lacks_votes = |list: &BTreeMap<u32, u32>| {
             list.iter().any(|(node, votes)| *votes > 0 && !self.daemons.contains(node))
+                && list.values().sum::<u32>() > present
         };
         self.satisfied == self.daemons.len() && self.lists.iter().all(lacks_votes)
     }
