@@ -249,6 +249,7 @@ impl fmt::Display for TieBreaker {
 pub(super) struct Files {
     directory: TempDir,
     token: Duration,
+    is_real_time: bool,
     confs: BTreeMap<u32, Conf>,
 }
 
@@ -256,9 +257,17 @@ impl Files {
     /// Gives every host the same file. A zero `token` selects corosync's default.
     pub(super) fn new(conf: &Conf, token: Duration) -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory can be made");
-        let mut files = Self { directory, token, confs: BTreeMap::new() };
+        let mut files = Self { directory, token, is_real_time: true, confs: BTreeMap::new() };
         files.write(&HOSTS, conf);
         files
+    }
+
+    /// Sets `sched_rr: no` in every file, from now on.
+    pub(super) fn share_time(&mut self) {
+        self.is_real_time = false;
+        for (host, conf) in self.confs.clone() {
+            self.write(&[host], &conf);
+        }
     }
 
     pub(super) fn path(&self, host: u32) -> PathBuf {
@@ -281,7 +290,10 @@ impl Files {
             if self.confs.get(host).is_none_or(|old| old.key != conf.key) {
                 std::fs::write(&key, [conf.key; 256]).expect("the directory is writable");
             }
-            let text = render(conf, self.token, self.directory.path(), &key);
+            let mut text = render(conf, self.token, self.directory.path(), &key);
+            if !self.is_real_time {
+                text += "system {\n  sched_rr: no\n}\n";
+            }
             std::fs::write(self.path(*host), &text).expect("the directory is writable");
             self.confs.insert(*host, conf.clone());
         }

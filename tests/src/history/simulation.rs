@@ -35,7 +35,7 @@ pub(super) const DEVICE_NAME: &str = "Qdevice";
 /// messages from [`next_output`](Self::next_output).
 pub struct Simulation {
     cluster: Cluster,
-    files: Files,
+    pub(super) files: Files,
     /// The node for whose ring the quorum device votes.
     favoured: Option<u32>,
     /// The connection of the quorum device's process on each node where it runs.

@@ -87,6 +87,15 @@ impl Site {
         Self::new(Backend::Live(Box::new(live)))
     }
 
+    /// Makes real daemons start [without real-time scheduling](crate::live::time_shared).
+    #[must_use]
+    pub fn time_shared(mut self) -> Self {
+        if let Backend::Live(live) = &mut self.backend {
+            live.model.files.share_time();
+        }
+        self
+    }
+
     fn new(backend: Backend) -> Self {
         Self { devices: BTreeMap::new(), favoured: Arc::new(Mutex::new(Some(1))), backend }
     }

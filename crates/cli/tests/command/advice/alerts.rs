@@ -51,7 +51,7 @@ fn planned_histories_fire_no_alert_on_the_fake() {
 #[ignore = "too slow for CI; the nightly workflow runs it"]
 fn nightly_planned_histories_fire_no_alert_on_corosync() {
     if available(&["promtool", "corosync"]) {
-        check_planned(2, |history| assert_no_alert(Operator::live, history));
+        check_planned(2, |history| assert_no_alert(Operator::time_shared, history));
     }
 }
 

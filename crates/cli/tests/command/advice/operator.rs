@@ -60,6 +60,11 @@ impl Operator {
         Self::new(|| Site::live(conf, TOKEN))
     }
 
+    /// Like [`live`](Self::live), for daemons that would otherwise starve the quorum device.
+    pub(super) fn time_shared(conf: &Conf) -> Self {
+        Self::new(|| Site::live(conf, TOKEN).time_shared())
+    }
+
     fn new(create: impl FnOnce() -> Site) -> Self {
         let runtime = runtime::multi_thread(1);
         let site = runtime.block_on(async { create() });
