@@ -72,13 +72,14 @@ impl Daemon {
         let is_overwritten = map.was_reloaded();
         let could_follow = daemon.wait_for_all == map.is_set("quorum.two_node");
         let doubts_wait = is_overwritten && could_follow;
-        let doubts_tie_breaker =
-            is_overwritten && daemon.tie_breaker.is_some() && !daemon.breaks_ties;
+        let has_odd_votes = rules.node_votes() % 2 == 1;
+        let doubts_tie_breaker = is_overwritten
+            && !daemon.breaks_ties
+            && (daemon.tie_breaker.is_some() || (has_odd_votes && !daemon.wait_for_all));
         let doubts_history = daemon.tie_breaker.is_some()
             && quorum.exception().is_none()
             && !daemon.wins_tie_with_any_history(quorum);
-        let doubts_peers = (daemon.is_waiting && daemon.members.len() > 1)
-            || daemon.may_need_more_than_peers(rules);
+        let doubts_peers = daemon.is_waiting && daemon.members.len() > 1;
         let doubts_waiting_peers = daemon.is_waiting && daemon.device_votes > 0;
 
         let mut candidates = vec![daemon];
@@ -90,7 +91,9 @@ impl Daemon {
             }
         };
         fork(doubts_wait, |daemon| daemon.waits_with_two_node = !daemon.waits_with_two_node);
-        fork(doubts_tie_breaker, |daemon| daemon.tie_breaker = None);
+        fork(doubts_tie_breaker, |daemon| {
+            daemon.tie_breaker = daemon.tie_breaker.take().xor(Some(TieBreaker::Lowest));
+        });
         fork(doubts_history, |daemon| daemon.history_allows_tie = false);
         fork(doubts_waiting_peers, |daemon| daemon.has_waiting_peers = true);
         fork(doubts_peers, |daemon| daemon.has_quorate_peers = true);
@@ -164,10 +167,15 @@ impl Daemon {
         is_first && (departed as u64) < self.quorum
     }
 
-    /// Whether this node lacks a quorum that a member has if it has started afresh with `rules`.
-    pub(super) fn may_need_more_than_peers(&self, rules: &Rules) -> bool {
-        let lacks_votes = !self.is_quorate && !self.is_waiting && self.members.len() > 1;
-        lacks_votes && rules.lets_be_quorate(&self.members(), self.own().has_device_vote)
+    /// Whether the other members may expect other votes than this node has recorded for them.
+    ///
+    /// Only a quorum keeps the members in agreement. Without one, there are two signs of a difference:
+    /// the records differ, or the members would be quorate if they had started afresh with `rules`.
+    pub(super) fn hides_expected_votes(&self, rules: &Rules) -> bool {
+        let differ = self.members.values().any(|member| member.expected != self.expected());
+        let needs_more =
+            !self.is_waiting && rules.lets_be_quorate(&self.members(), self.own().has_device_vote);
+        !self.is_quorate && self.members.len() > 1 && (differ || needs_more)
     }
 
     pub(super) fn members(&self) -> Vec<NodeId> {
@@ -317,11 +325,13 @@ impl Daemon {
         let expected = if is_trusted { expected } else { self.expected() };
         let new = Member { votes, expected, ..old };
         self.members.insert(node, new);
+        let was_waiting = self.is_waiting;
         if node == self.local || new != old {
             self.recalculate(defers);
         }
-        // A quorate node has waited for all.
-        self.is_waiting &= node == self.local || !is_quorate;
+        // A quorate node has waited for all. This node's own message says so too, unless it has just
+        // made the node wait.
+        self.is_waiting &= !is_quorate || (node == self.local && !was_waiting);
     }
 
     /// Forms a ring without `departed`, in which the members first send `infos`.

@@ -28,7 +28,7 @@ use votequorum::{NodeId, NodeInfoFlags};
 use self::daemon::{Daemon, Message};
 pub(crate) use self::refusal::Refusal;
 pub(crate) use self::report::{Report, Verdict, leaves_version};
-use crate::conf::{Checked, Difference};
+use crate::conf::{Checked, Difference, Takes};
 use crate::state::{Partition, Quorum, Rules, Running, Split};
 
 /// The members send in the order of the ring, and any of them may be first. This many are tried.
@@ -279,7 +279,7 @@ impl Consequences {
         if matches!(self.refusal, Refusal::Possible(_)) {
             outcomes.extend_from_slice(daemons);
         }
-        if is_refused || self.is_predictable(quorum, daemon, old) {
+        if self.is_predictable(quorum, daemon, change, old) {
             self.is_quorate = unanimous(&outcomes, |outcome| outcome.is_quorate);
             self.expected_votes = unanimous(&outcomes, Daemon::expected);
             self.may_join_quorum = matches!(change, Change::Reload(..))
@@ -328,14 +328,27 @@ impl Consequences {
     }
 
     /// Whether the simulation models this case.
-    fn is_predictable(&self, quorum: &Quorum, daemon: &Daemon, old: &Rules) -> bool {
+    fn is_predictable(
+        &self,
+        quorum: &Quorum,
+        daemon: &Daemon,
+        change: Change<'_>,
+        old: &Rules,
+    ) -> bool {
+        if matches!(self.refusal, Refusal::Certain(_)) {
+            // Another member accepts the file if it already has the new address of an absent node.
+            let mut moved = change.file().into_iter().flat_map(|file| file.taking(Takes::Relink));
+            return quorum.members.len() == 1
+                || !moved.any(|link| link.node.is_some_and(|node| self.missing.contains(&node)));
+        }
         // corosync finds its entry by name or address, and may take that of another id.
         let has_other_entry = self.unlisted.contains(&quorum.local.node_id)
             || self.unlisted.len() != self.expelled.len();
         // Options that conflict with a quorum device make corosync ignore its next votes.
         let may_lose_device = self.start_error.is_some() && daemon.partition().has_device_vote;
-        // Each member tracks its own expected votes, which may be lower than this node's.
-        let hides_votes = old.is_tracking && daemon.may_need_more_than_peers(old);
+        // In a reload, each member announces its own expected votes. With tracking, it keeps them.
+        let sets_votes = matches!(change, Change::ExpectedVotes(_) | Change::Votes(..));
+        let hides_votes = (old.is_tracking || !sets_votes) && daemon.hides_expected_votes(old);
         !has_other_entry && !may_lose_device && !hides_votes && self.stranded.is_empty()
     }
 

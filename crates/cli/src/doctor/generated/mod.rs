@@ -140,6 +140,47 @@ fn device_may_vote_for_a_minority_that_has_removed_the_other_nodes() {
 }
 
 #[test]
+fn reload_that_depends_on_hidden_state_is_not_predicted() {
+    for (node, text) in [
+        // Without quorum, a node does not record the expected votes of the others.
+        (5, "nodes 1 3 4 5; start 1 5 3; write 3: nodes 1 3 4=3 5; reload 5"),
+        (
+            1,
+            "nodes 1 2 3 4 5 device; start 1 4 3 2; write 1,2,3,4: nodes 1 2 3 4 5; reload 3; \
+             write 2: nodes 1 2 3 4 5 device; reload 4",
+        ),
+        (
+            1,
+            "nodes 1 2 3 allow_downscale; start 1 2; write 1,2: nodes 1 2 3 5 allow_downscale; \
+             reload 1; stop 2; start 2",
+        ),
+        // Node 3 has started with the new address, and accepts the file that node 1 refuses.
+        (
+            1,
+            "nodes 1 2 3 5; start 1; write 3: nodes 1 2 3 5 moved=5; start 3; \
+             write 1: nodes 1 3 5 moved=5",
+        ),
+        // `two_node` revives a tie breaker that an earlier reload has deleted from cmap.
+        (
+            3,
+            "nodes 1 2 3 auto_tie_breaker=2; start 3; write 3: nodes 1 2 3; reload 3; \
+             write 3: nodes 1 2 3 two_node",
+        ),
+        // The node's own message ends its wait for all, if another has come first.
+        (
+            2,
+            "nodes 1 2 3 4; device 3; start 3; write 2: nodes 1 2 3 4 device=1; start 2; \
+             write 2: nodes 2 3 4 two_node",
+        ),
+    ] {
+        let history = History::parse(text);
+        let simulation = replay(&history, history.steps.len());
+        let file = simulation.file(node).clone();
+        assert_eq!(check_reload(simulation, node, file).is_quorate, None, "{text}");
+    }
+}
+
+#[test]
 fn expelled_node_keeps_a_quorum_that_it_has_alone() {
     for text in [
         "nodes 1 2; start 1 2; write 1: nodes 1 two_node",
@@ -340,6 +381,12 @@ fn check_reload(mut simulation: Simulation, node: u32, file: Conf) -> Consequenc
     let predicted = predict((&observed).into(), Change::Reload(Some(&file), &Edit::None));
     let sides = quorate_sides(&simulation);
     let mut departed = members(&simulation, node);
+    // Another member may run an older node list than this node.
+    let is_new_to_a_member = |listed: &u32| {
+        departed.iter().any(|member| !node_list(simulation.cluster(), *member).contains_key(listed))
+    };
+    let added =
+        Vec::from_iter(simulation.file(node).nodes.keys().copied().filter(is_new_to_a_member));
 
     let is_refused = matches!(predicted.refusal, Refusal::Certain(_));
     assert_eq!(simulation.apply(&Step::Reload(node)) != Outcome::Done, is_refused, "{context}");
@@ -353,7 +400,9 @@ fn check_reload(mut simulation: Simulation, node: u32, file: Conf) -> Consequenc
         // The prediction is for the time until then.
         let may_change_key = file.differences.iter().any(Difference::cuts_off)
             || file.key_doubt((&observed).into()).is_some();
-        assert!(may_change_key || !predicted.added.is_empty(), "a node has joined {context}");
+        let was_added = members(&simulation, node).iter().any(|member| added.contains(member));
+        let is_explained = may_change_key || !predicted.added.is_empty() || was_added;
+        assert!(is_explained, "a node has joined {context}");
     } else {
         departed.retain(|member| !members(&simulation, node).contains(member));
         let departed = Vec::from_iter(departed.into_iter().map(NodeId::new));
