@@ -7,7 +7,7 @@ use votequorum::NodeId;
 
 use super::finding::{Check, Finding};
 use super::remedy::{Action, Remedy};
-use crate::conf::{Checked, Difference, PROXMOX_FILE};
+use crate::conf::{Checked, Difference, PROXMOX_FILE, Takes};
 use crate::consequences::{Change, Consequences, Edit, Refusal, leaves_version, predict};
 use crate::state::{Running, Split};
 
@@ -178,6 +178,7 @@ impl Adviser<'_> {
                 costs.push("this partition may lose its quorum in the second reload".into());
             }
         }
+        costs.extend(self.risk_of_absent_nodes(change, file, consequences));
         costs.extend(consequences.left_behind_text(self.running, file));
         costs.extend(file.moved_name.clone());
         if matches!(change, Change::Restart(_)) && file.key_doubt(self.running).is_some() {
@@ -191,5 +192,38 @@ impl Adviser<'_> {
             ));
         }
         costs
+    }
+
+    /// Says what the nodes that the file lets join can do. The prediction ends when they do.
+    fn risk_of_absent_nodes(
+        &self,
+        change: Change<'_>,
+        file: &Checked,
+        consequences: &Consequences,
+    ) -> Option<String> {
+        let Consequences { missing, added, was_quorate, .. } = consequences;
+        let names = |nodes| self.running.names(nodes);
+        let moves = file.has(Takes::Relink);
+        match (change, was_quorate) {
+            (Change::FullRestart(_), _) if moves && !missing.is_empty() => Some(format!(
+                "if corosync on {} runs with other addresses, it can break the ring",
+                names(missing)
+            )),
+            (Change::Reload(..), Some(true)) if !added.is_empty() => Some(format!(
+                "if corosync on {} already runs with another file, it can raise the votes that \
+                 this partition needs",
+                names(added)
+            )),
+            (Change::Reload(..), Some(false))
+                if (moves || !added.is_empty()) && !missing.is_empty() =>
+            {
+                Some(format!(
+                    "this partition may gain quorum by the nodes that join, so make sure that {} \
+                     was not forced to a quorum of its own",
+                    names(missing)
+                ))
+            }
+            _ => None,
+        }
     }
 }

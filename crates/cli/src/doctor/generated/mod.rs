@@ -257,6 +257,14 @@ fn restart_does_not_count_on_hidden_state() {
 }
 
 #[test]
+fn members_that_need_more_votes_warn_of_a_restart() {
+    let history =
+        History::parse("nodes 1 2 3 4 5; start 1 2 3 4 5; votes 1 2 3; crash 4; stop 2; start 2");
+    let replay = || replay(&history, history.steps.len());
+    assert!(check_restart(replay(), 2) && !check_restart(replay(), 1));
+}
+
+#[test]
 fn complete_cluster_keeps_its_quorum_in_a_restart() {
     for text in [
         "nodes 1 2 3 4 allow_downscale; start 1 2 3 4",
@@ -491,12 +499,19 @@ fn check_restart(mut simulation: Simulation, node: u32) -> bool {
     let keeps_quorum = predicted.was_quorate == Some(true) && predicted.is_quorate == Some(true);
     let sides = quorate_sides(&simulation);
     let members = members(&simulation, node);
+    // A node that has restarted cannot see that the others still need more votes. Those have to warn.
+    let quorum = |node: u32| simulation.cluster().local_info(node).unwrap().quorum;
+    let warns = |member: u32| {
+        let (observed, file) = observe_with_file(&simulation, member);
+        predict((&observed).into(), Change::Restart(Some(&file))).is_quorate != Some(true)
+    };
+    let is_warned = members.iter().any(|member| quorum(*member) > quorum(node) && warns(*member));
     for step in members.iter().flat_map(|member| [Step::Stop(*member), Step::Start(*member)]) {
         run(&mut simulation, &step);
         let context = format!("after `{step}`, advised on node {node}: {predicted:?}");
         assert!(quorate_sides(&simulation) <= sides.max(1), "{context}");
         let has_quorum = members.iter().any(|member| is_quorate(&simulation, *member));
-        assert!(has_quorum || !keeps_quorum, "{context}");
+        assert!(has_quorum || !keeps_quorum || is_warned, "{context}");
     }
     keeps_quorum
 }

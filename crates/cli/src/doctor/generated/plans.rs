@@ -1,7 +1,8 @@
 //! Follows `doctor`'s remedies, in the order in which it prints them, until none is left.
 
 use quorate_tests::history::{
-    Conf, HOSTS, History, Mix, Outcome, PLANNED_OPERATIONS, Simulation, Step, check, running,
+    Conf, HOSTS, History, Mix, Outcome, PLANNED_OPERATIONS, Simulation, Step, check, node_list,
+    running,
 };
 use quorate_tests::seeds::Seeds;
 use quorate_tests::thorough::{repetitions, scaled};
@@ -18,6 +19,11 @@ use crate::state::Running;
 
 /// More runs of `doctor` than any plan needs.
 const MAX_ROUNDS: usize = 8;
+
+// Warnings about nodes that `doctor` cannot see. Each excuses a harm only if its condition holds.
+const MAY_BREAK_RING: &str = "runs with other addresses";
+const MAY_RAISE_VOTES: &str = "already runs with another file";
+const MAY_GAIN_QUORUM: &str = "may gain quorum by the nodes that join";
 
 #[test]
 fn every_plan_ends_in_health_or_in_a_decision() {
@@ -83,6 +89,39 @@ fn plan_moves_to_a_member_that_refuses_the_file() {
     let mut operator = Operator::new(replay(&history, history.steps.len()), 1);
     assert_eq!(operator.follow_until_the_end(), [Check::Nodes]);
     assert_eq!((operator.node, operator.taken), (3, vec!["reload", "relink"]));
+}
+
+#[test]
+fn remedy_warns_of_absent_nodes_that_run_another_file() {
+    for (node, history, text) in [
+        // n3 would reach only one of the two members.
+        (
+            4,
+            "nodes 3 4 5; start 5 4; write 3: nodes 3 4 5 key=2 moved=4; start 3; \
+             write 4: nodes 3 4 5 key=2 moved=4 moved=5",
+            MAY_BREAK_RING,
+        ),
+        // n3 would join at once, beside a node that was forced.
+        (
+            2,
+            "nodes 1 2 3; start 1 2; partition 2,3 / 1; expected 1 1; \
+             write 2,3: nodes 1 2 3 moved=3; start 3",
+            MAY_GAIN_QUORUM,
+        ),
+        // n4 brings the votes of a quorum device that the file removes.
+        (
+            1,
+            "nodes 1 2 3 device; start 1 2; write 4: nodes 1 2 3 4 device; start 4; \
+             write 1: nodes 1 2 4",
+            MAY_RAISE_VOTES,
+        ),
+    ] {
+        let parsed = History::parse(history);
+        let mut operator = Operator::new(replay(&parsed, parsed.steps.len()), node);
+        let remedy = plan(&diagnose(&operator.simulation, node)).remove(0);
+        operator.follow(&remedy);
+        assert!(remedy.text.contains(text), "{}", remedy.text);
+    }
 }
 
 #[test]
@@ -301,9 +340,11 @@ impl Operator {
         self.taken.push(action.name());
         let context = format!("on node {}, after {:?}: {}", self.node, self.taken, remedy.text);
         let mut members = self.members();
-        let may_lose_quorum =
-            !is_quorate(&self.simulation, self.node) || remedy.text.contains("its quorum");
-        let sides = quorate_sides(&self.simulation).max(1);
+        let may_lose_quorum = !is_quorate(&self.simulation, self.node)
+            || remedy.text.contains("its quorum")
+            || (remedy.text.contains(MAY_RAISE_VOTES) && self.adds_node_with_more_votes());
+        let may_add_side = remedy.text.contains(MAY_GAIN_QUORUM) && self.has_forced_rival();
+        let sides = quorate_sides(&self.simulation).max(1) + usize::from(may_add_side);
         let check = |simulation: &Simulation, members: &[u32]| {
             assert!(quorate_sides(simulation) <= sides, "two sides are quorate {context}");
             let has_quorum = members.iter().any(|member| is_quorate(simulation, *member));
@@ -328,7 +369,28 @@ impl Operator {
         }
         let after = members.first().map(|first| super::members(&self.simulation, *first));
         let is_whole = after.is_none_or(|after| members.iter().all(|node| after.contains(node)));
-        assert!(is_whole || remedy.text.contains("is cut off"), "a member is lost {context}");
+        let is_foreseen = remedy.text.contains("is cut off")
+            || (remedy.text.contains(MAY_BREAK_RING) && !self.simulation.is_transitive());
+        assert!(is_whole || is_foreseen, "a member is lost {context}");
+    }
+
+    /// Whether the file adds a running node that expects more votes than the file has nodes.
+    fn adds_node_with_more_votes(&self) -> bool {
+        let cluster = self.simulation.cluster();
+        let listed = &self.simulation.file(self.node).nodes;
+        let added = listed.keys().filter(|node| !node_list(cluster, self.node).contains_key(node));
+        let mut running = added.filter_map(|node| cluster.local_info(*node));
+        running.any(|info| info.expected_votes > listed.values().sum())
+    }
+
+    /// Whether another partition is quorate with no more than half of this file's votes.
+    fn has_forced_rival(&self) -> bool {
+        let listed = &self.simulation.file(self.node).nodes;
+        running(self.simulation.cluster()).into_iter().any(|node| {
+            let side = members(&self.simulation, node);
+            let votes: u32 = side.iter().filter_map(|member| listed.get(member)).sum();
+            is_quorate(&self.simulation, node) && 2 * votes <= listed.values().sum()
+        })
     }
 
     fn steps(&self, action: &Action, members: &[u32]) -> Vec<Step> {
