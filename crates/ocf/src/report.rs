@@ -51,8 +51,8 @@ pub(crate) struct Details {
     /// handover, or else it would rank behind those that do.
     pub(crate) closed: bool,
     pub(crate) followed: Position,
-    /// When its daemon gave up on a silent primary. Commits waited for this node until about then.
-    pub(crate) timed_out: Option<Position>,
+    /// It has lost the primary by a tick timeout, and commits waited for it until at least then.
+    pub(crate) awaited_until: Option<Position>,
     /// It asks the primary for admission.
     pub(crate) ticket: Option<u64>,
     /// Its daemon is connecting to the primary, or copying.

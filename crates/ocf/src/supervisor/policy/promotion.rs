@@ -218,8 +218,8 @@ fn only_other_copy<'a>(view: &'a View, ledger: &'a Ledger) -> Option<&'a String>
 struct Standing<'a> {
     node: &'a str,
     followed: Position,
-    /// See [`Details::timed_out`](crate::report::Details::timed_out).
-    timed_out: Option<Position>,
+    /// See [`Details::awaited_until`](crate::report::Details::awaited_until).
+    awaited_until: Option<Position>,
     /// See [`Mark::Current`].
     is_current: bool,
     /// See [`Mark::Paused`].
@@ -231,7 +231,7 @@ impl<'a> Standing<'a> {
         Self {
             node: &view.me,
             followed: view.followed(),
-            timed_out: view.timed_out,
+            awaited_until: view.awaited_until(),
             is_current: view.has(Mark::Current),
             was_paused: view.has(Mark::Paused),
         }
@@ -241,7 +241,7 @@ impl<'a> Standing<'a> {
         Self {
             node: &peer.node,
             followed: peer.followed(),
-            timed_out: peer.details.as_ref().and_then(|details| details.timed_out),
+            awaited_until: peer.details.as_ref().and_then(|details| details.awaited_until),
             is_current: peer.says(|details| details.current),
             was_paused: peer.says(|details| details.paused),
         }
@@ -268,7 +268,7 @@ impl<'a> Standing<'a> {
     /// prove nothing. That is so if `other` was this node's primary, if a pause has kept this node
     /// from recording its position, or if `other` ended while commits were waiting for this node.
     fn outlasts(self, other: Self, ledger: &Ledger) -> bool {
-        let was_awaited = self.timed_out.is_some_and(|until| {
+        let was_awaited = self.awaited_until.is_some_and(|until| {
             other.followed.is_past(self.followed) && !other.followed.is_past(until)
         });
         self.is_current

@@ -25,6 +25,10 @@ const REFUSED_BACKOFF: Duration = Duration::from_secs(15);
 /// are ahead of it.
 const PRIMARY_HANDICAP: Duration = Duration::from_secs(1);
 
+/// How far a secondary's position trails its last write: it is recorded at each heartbeat, and
+/// compared with a tolerance.
+const POSITION_LAG: Duration = Duration::from_millis(1500);
+
 // The ledger, and the primary.
 impl Supervisor {
     /// Handles the result of a command to the daemon.
@@ -350,7 +354,7 @@ impl Supervisor {
             HaEvent::NoPrimary { reason } => {
                 self.log(format!("the primary is lost: {reason}"));
                 let tick = self.view.rules.tick.filter(|_| reason == ErrorCode::HaNoTick);
-                self.view.timed_out = tick.and(self.position_before(Duration::ZERO));
+                self.view.awaited_until = tick.and_then(|tick| self.awaited_until(tick));
                 self.record_position(tick.unwrap_or_default().saturating_mul(3));
                 match self.view.secondary.link {
                     Link::Following { .. } => self.set_link(Link::Idle),
@@ -517,6 +521,17 @@ impl Supervisor {
             self.view.position = position;
             self.actions.push_back(Action::RecordPosition(position));
         }
+    }
+
+    /// Returns until when commits have waited for this node, whose tick timeout has just fired.
+    ///
+    /// The primary's own timeout fires at most one tick earlier. If it has dropped this node for
+    /// another reason, only its supervisor would have said so.
+    fn awaited_until(&self, tick: Duration) -> Option<Position> {
+        let view = &self.view;
+        let was_supervised =
+            view.leader().is_some() || view.lost_epoch == Some(view.ledger()?.epoch);
+        self.position_before(tick.saturating_add(POSITION_LAG)).filter(|_| was_supervised)
     }
 
     /// Returns this node's position of `ago`, unless it is in no state to advance its position.
