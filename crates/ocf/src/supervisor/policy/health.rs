@@ -137,7 +137,9 @@ fn of_node(view: &View) -> Option<String> {
         Subscription::Failed(error) => {
             Some(format!("cannot subscribe to the daemon's events: {error}"))
         }
-        _ if view.timers.has_expired(Timer::Heartbeat) => Some("the daemon sends no events".into()),
+        _ if view.timers.has_expired(Timer::Heartbeat) && !view.has(Mark::Suspended) => {
+            Some("the daemon sends no events".into())
+        }
         _ if is_score_lost => {
             Some("the CIB does not keep this node's promotion score: check pacemaker-attrd".into())
         }

@@ -10,6 +10,7 @@ use super::checker::Situation;
 use super::confd::Role;
 use super::faults::Kind::{self, *};
 use super::faults::{NoQuorum, Schedule, Setup};
+use super::forgetting::Services;
 use super::on_fail::OnFail;
 use super::search;
 use super::world::{Mask, Time, World, members, name};
@@ -29,11 +30,12 @@ impl World {
     pub(super) fn set_maintenance(&mut self, nodes: Mask, kind: Kind) {
         let count = self.setup.nodes;
         for node in members(nodes).filter(|node| *node < count) {
+            let was_managed = self.is_managed(node);
             self.hosts[node].outside.maintenance = !matches!(kind, Manage(_));
             match kind {
                 Pause(_) => self.pause(node),
                 // Pacemaker starts the monitors again.
-                Manage(_) => self.hosts[node].resource.monitor_at = None,
+                Manage(_) if !was_managed => self.hosts[node].resource.monitor_at = None,
                 _ => {}
             }
         }
@@ -355,4 +357,13 @@ fn the_only_node_in_sync_is_promoted_when_its_maintenance_ends() {
     assert_eq!(world.primary(), Some(0));
     world.finish();
     assert_eq!(world.violation, None);
+}
+
+#[test]
+fn a_suspended_primary_says_that_writes_are_blocked() {
+    let setup = Setup { nodes: 5, gate: Gate::Process, ..Setup::NORMAL };
+    let stop = StopServices(Services::PacemakerAndCorosync);
+    let world = after(setup, &[(Pause(0b1100), 4, 5000), (stop, 4, 5000), (Crash, 4, 30_000)]);
+    let warning = &world.hosts[0].resource.warning;
+    assert!(!world.takes_writes() && warning.starts_with("writes are blocked"), "{warning}");
 }
