@@ -188,6 +188,15 @@ fn a_paused_primary_stays_when_pacemaker_has_forgotten_its_role() {
     }
 }
 
+/// Each failed promotion aborts the transition that would start the primary's monitor.
+#[test]
+fn a_forgotten_primary_yields_when_its_maintenance_ends() {
+    let faults = [(Pause(!0), 0, 1000), (ForgetRole, 0, 0), (Manage(!0), 0, 120_000)];
+    let world = after(Setup::NORMAL, &faults);
+    assert!(world.is_healthy());
+    world.expect_no_replicated_write_lost();
+}
+
 #[test]
 fn a_paused_primary_stays_while_its_pacemaker_restarts() {
     for setup in setups() {

@@ -37,6 +37,8 @@ pub(super) struct Host {
     pub(super) daemon: Option<Daemon>,
     /// The daemon's pid, as recorded in the run directory.
     pub(super) recorded_pid: Option<u64>,
+    /// The daemon that ran when start phase 2 was last ordered.
+    pub(super) phase2_target: Option<u64>,
     /// When the service manager's start of the daemon will have ended.
     pub(super) service_ready_at: Option<Time>,
     pub(super) process: Option<Process>,
@@ -241,9 +243,11 @@ impl World {
 
     fn act(&mut self, node: usize, action: Action) {
         let id = self.id();
-        let Host { process: Some(process), marks, disk, outside, task_counts, .. } =
-            &mut self.hosts[node]
-        else {
+        let host = &mut self.hosts[node];
+        if matches!(action, Action::Run(Task::Phase2)) {
+            host.phase2_target = host.daemon.as_ref().map(|daemon| daemon.pid);
+        }
+        let Host { process: Some(process), marks, disk, outside, task_counts, .. } = host else {
             return;
         };
         match action {
@@ -368,6 +372,10 @@ impl World {
             (_, None) => return Err(Error::NotSent(timeout().into())),
             (Task::Suspend, Some(daemon)) => daemon.suspended = true,
             (Task::Resume, Some(daemon)) => daemon.suspended = false,
+            // The command has gone to a daemon that has ended since.
+            (Task::Phase2, Some(daemon)) if Some(daemon.pid) != host.phase2_target => {
+                return Err(timeout());
+            }
             (Task::Phase2, Some(daemon)) => daemon.phase2 = true,
             (Task::BeNone, _) => self.set_role(node, Role::None),
             (Task::BePrimary, _) => {

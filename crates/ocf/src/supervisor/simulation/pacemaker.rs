@@ -190,6 +190,9 @@ impl World {
         ];
         if let Some((request, nodes)) = stages.into_iter().find(|(_, nodes)| !nodes.is_empty()) {
             members(ring).for_each(|node| self.revive(node));
+            if request == Request::Promote && self.notify_promotion(ring, nodes[0]) {
+                return;
+            }
             nodes.into_iter().for_each(|node| self.begin(node, request.clone()));
         } else {
             for node in members(ring) {
@@ -221,6 +224,23 @@ impl World {
             self.revive(node);
             self.send(node, Event::Request(id, Request::Stopped([name(stopped)].into())));
         }
+    }
+
+    /// Models `Duty::Yield`. Returns whether the promotion waits for a primary to drop its role.
+    fn notify_promotion(&mut self, ring: Mask, promoted: usize) -> bool {
+        let must_yield = |node: &usize| {
+            let Host { marks, disk, resource, .. } = &self.hosts[*node];
+            *node != promoted
+                && self.is_managed(*node)
+                && resource.started
+                && !resource.is_offline
+                && marks.contains(&Mark::Open)
+                && self.role(*node) == Some(Role::Primary)
+                && disk.stored.ledger.as_ref().is_some_and(|ledger| ledger.is_led_by(&name(*node)))
+        };
+        // A promotion must be safe without the notification too.
+        let primary = members(ring).find(must_yield).filter(|_| self.rng.bool());
+        primary.inspect(|node| self.begin(*node, Request::Demote)).is_some()
     }
 
     fn begin(&mut self, node: usize, request: Request) {
