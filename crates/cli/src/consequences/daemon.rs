@@ -41,6 +41,8 @@ pub(super) struct Daemon {
     pub(super) has_quorate_peers: bool,
     /// Whether the other members wait for all like this node, even with the device's vote.
     has_waiting_peers: bool,
+    /// Whether the other members expect this node's votes, and not those that it has recorded for them.
+    has_stale_records: bool,
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -81,6 +83,7 @@ impl Daemon {
             && !daemon.wins_tie_with_any_history(quorum);
         let doubts_peers = daemon.is_waiting && daemon.members.len() > 1;
         let doubts_waiting_peers = daemon.is_waiting && daemon.device_votes > 0;
+        let doubts_records = daemon.members.values().any(|it| it.expected != daemon.expected());
 
         let mut candidates = vec![daemon];
         let mut fork = |is_in_doubt: bool, change: fn(&mut Self)| {
@@ -96,6 +99,7 @@ impl Daemon {
         });
         fork(doubts_history, |daemon| daemon.history_allows_tie = false);
         fork(doubts_waiting_peers, |daemon| daemon.has_waiting_peers = true);
+        fork(doubts_records, |daemon| daemon.has_stale_records = true);
         fork(doubts_peers, |daemon| daemon.has_quorate_peers = true);
         candidates
     }
@@ -154,6 +158,7 @@ impl Daemon {
             history_allows_tie: true,
             has_quorate_peers: false,
             has_waiting_peers: false,
+            has_stale_records: false,
         }
     }
 
@@ -167,15 +172,10 @@ impl Daemon {
         is_first && (departed as u64) < self.quorum
     }
 
-    /// Whether the other members may expect other votes than this node has recorded for them.
-    ///
-    /// Only a quorum keeps the members in agreement. Without one, there are two signs of a difference:
-    /// the records differ, or the members would be quorate if they had started afresh with `rules`.
-    pub(super) fn hides_expected_votes(&self, rules: &Rules) -> bool {
-        let differ = self.members.values().any(|member| member.expected != self.expected());
-        let needs_more =
-            !self.is_waiting && rules.lets_be_quorate(&self.members(), self.own().has_device_vote);
-        !self.is_quorate && self.members.len() > 1 && (differ || needs_more)
+    /// Whether this node lacks a quorum that a member has if it has started afresh with `rules`.
+    pub(super) fn may_need_more_than_peers(&self, rules: &Rules) -> bool {
+        let lacks_votes = !self.is_quorate && !self.is_waiting && self.members.len() > 1;
+        lacks_votes && rules.lets_be_quorate(&self.members(), self.own().has_device_vote)
     }
 
     pub(super) fn members(&self) -> Vec<NodeId> {
@@ -247,8 +247,7 @@ impl Daemon {
             if votes != old.votes {
                 messages.push(Message::Votes { node, votes });
             }
-            // What this node has recorded for another need not be that node's own value.
-            let previous = if self.barrier.is_some() { before.expected() } else { old.expected };
+            let previous = if self.has_stale_records { before.expected() } else { old.expected };
             if expected != previous {
                 messages.push(Message::ExpectedVotes(expected));
             }

@@ -279,7 +279,10 @@ impl Consequences {
         if matches!(self.refusal, Refusal::Possible(_)) {
             outcomes.extend_from_slice(daemons);
         }
-        if self.is_predictable(quorum, daemon, change, old) {
+        if is_refused && quorum.members.len() > 1 && self.may_be_accepted_elsewhere(change) {
+            outcomes.extend(reloaded(daemons, old, new, &[]));
+        }
+        if is_refused || self.is_predictable(quorum, daemon, change, old) {
             self.is_quorate = unanimous(&outcomes, |outcome| outcome.is_quorate);
             self.expected_votes = unanimous(&outcomes, Daemon::expected);
             self.may_join_quorum = matches!(change, Change::Reload(..))
@@ -323,6 +326,12 @@ impl Consequences {
         self.compare_splits(&before, after, old, if is_refused { old } else { new });
     }
 
+    /// Whether the file moves an absent node, whose new address another member may have started with.
+    fn may_be_accepted_elsewhere(&self, change: Change<'_>) -> bool {
+        let mut moved = change.file().into_iter().flat_map(|file| file.taking(Takes::Relink));
+        moved.any(|link| link.node.is_some_and(|node| self.missing.contains(&node)))
+    }
+
     fn keeps_quorum(&self) -> bool {
         self.was_quorate == Some(true) && self.is_quorate == Some(true)
     }
@@ -335,20 +344,16 @@ impl Consequences {
         change: Change<'_>,
         old: &Rules,
     ) -> bool {
-        if matches!(self.refusal, Refusal::Certain(_)) {
-            // Another member accepts the file if it already has the new address of an absent node.
-            let mut moved = change.file().into_iter().flat_map(|file| file.taking(Takes::Relink));
-            return quorum.members.len() == 1
-                || !moved.any(|link| link.node.is_some_and(|node| self.missing.contains(&node)));
-        }
         // corosync finds its entry by name or address, and may take that of another id.
         let has_other_entry = self.unlisted.contains(&quorum.local.node_id)
             || self.unlisted.len() != self.expelled.len();
         // Options that conflict with a quorum device make corosync ignore its next votes.
         let may_lose_device = self.start_error.is_some() && daemon.partition().has_device_vote;
-        // In a reload, each member announces its own expected votes. With tracking, it keeps them.
+        // Each member tracks its own expected votes, and announces its own in a reload.
+        let has_tracking_peers = old.is_tracking && quorum.members.len() > 1;
         let sets_votes = matches!(change, Change::ExpectedVotes(_) | Change::Votes(..));
-        let hides_votes = (old.is_tracking || !sets_votes) && daemon.hides_expected_votes(old);
+        let hides_votes = (has_tracking_peers && !self.missing.is_empty())
+            || (daemon.may_need_more_than_peers(old) && (old.is_tracking || !sets_votes));
         !has_other_entry && !may_lose_device && !hides_votes && self.stranded.is_empty()
     }
 
