@@ -80,10 +80,7 @@ impl Adviser<'_> {
 
     /// Describes how every member comes to reload the file with `edit`.
     pub(super) fn how_to_reload(&self, edit: &Edit) -> String {
-        let has_new_key = self.file.is_some_and(|file| {
-            file.differences.iter().any(Difference::cuts_off)
-                || file.key_doubt(self.running).is_some()
-        });
+        let has_new_key = self.has_new_key();
         if self.file.is_some_and(|file| file.host.proxmox.is_some()) {
             let key = match has_new_key {
                 true => "copy the key to all nodes, which Proxmox VE does not do, and only then ",
@@ -122,6 +119,13 @@ impl Adviser<'_> {
                 finding.remedy = Some(Remedy::later("the problem", check));
             }
         }
+    }
+
+    fn has_new_key(&self) -> bool {
+        self.file.is_some_and(|file| {
+            file.differences.iter().any(Difference::cuts_off)
+                || file.key_doubt(self.running).is_some()
+        })
     }
 
     fn is_file_pending(&self) -> bool {
@@ -204,6 +208,7 @@ impl Adviser<'_> {
         let Consequences { missing, added, was_quorate, .. } = consequences;
         let names = |nodes| self.running.names(nodes);
         let moves = file.has(Takes::Relink);
+        let lets_join = moves || !added.is_empty() || self.has_new_key();
         match (change, was_quorate) {
             (Change::FullRestart(_), _) if moves && !missing.is_empty() => Some(format!(
                 "if corosync on {} runs with other addresses, it can break the ring",
@@ -214,15 +219,11 @@ impl Adviser<'_> {
                  this partition needs",
                 names(added)
             )),
-            (Change::Reload(..), Some(false))
-                if (moves || !added.is_empty()) && !missing.is_empty() =>
-            {
-                Some(format!(
-                    "this partition may gain quorum by the nodes that join, so make sure that {} \
-                     was not forced to a quorum of its own",
-                    names(missing)
-                ))
-            }
+            (Change::Reload(..), Some(false)) if lets_join && !missing.is_empty() => Some(format!(
+                "this partition may gain quorum by the nodes that join, so make sure that no \
+                 quorum was forced on {}",
+                names(missing)
+            )),
             _ => None,
         }
     }

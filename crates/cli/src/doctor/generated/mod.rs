@@ -313,6 +313,13 @@ fn run(simulation: &mut Simulation, step: &Step) -> Outcome {
     outcome
 }
 
+/// Keeps the quorum device from voting, if `advice` says to stop it.
+fn follow_device_warning(simulation: &mut Simulation, advice: &str) {
+    if advice.contains("first stop corosync-qdevice") {
+        run(simulation, &Step::Device(None));
+    }
+}
+
 /// A cluster after the first `steps` of a history.
 fn replay(history: &History, steps: usize) -> Simulation {
     let mut simulation = Simulation::new(&history.conf, Duration::ZERO);
@@ -504,6 +511,7 @@ fn check_restart(mut simulation: Simulation, node: u32) -> bool {
             run(&mut simulation, &Step::Stop(removed.get()));
         }
     }
+    follow_device_warning(&mut simulation, &predicted.costs((&observed).into()).concat());
     let keeps_quorum = predicted.was_quorate == Some(true) && predicted.is_quorate == Some(true);
     let sides = quorate_sides(&simulation);
     let members = members(&simulation, node);

@@ -8,7 +8,9 @@ use quorate_tests::seeds::Seeds;
 use quorate_tests::thorough::{repetitions, scaled};
 
 use super::observe::observe_with_file;
-use super::{for_each_partition, is_quorate, members, quorate_sides, replay, run};
+use super::{
+    follow_device_warning, for_each_partition, is_quorate, members, quorate_sides, replay, run,
+};
 use crate::consequences::{Edit, leaves_version};
 use crate::doctor::adviser::Adviser;
 use crate::doctor::finding::{Check, Finding};
@@ -20,10 +22,11 @@ use crate::state::Running;
 /// More runs of `doctor` than any plan needs.
 const MAX_ROUNDS: usize = 8;
 
-// Warnings about nodes that `doctor` cannot see. Each excuses a harm only if its condition holds.
+// Warnings about what `doctor` cannot see. Each excuses a harm only if its condition holds.
 const MAY_BREAK_RING: &str = "runs with other addresses";
 const MAY_RAISE_VOTES: &str = "already runs with another file";
 const MAY_GAIN_QUORUM: &str = "may gain quorum by the nodes that join";
+const MAY_SPLIT_BY_KEY: &str = "or leave both sides quorate";
 
 #[test]
 fn every_plan_ends_in_health_or_in_a_decision() {
@@ -106,6 +109,13 @@ fn remedy_warns_of_absent_nodes_that_run_another_file() {
             2,
             "nodes 1 2 3; start 1 2; partition 2,3 / 1; expected 1 1; \
              write 2,3: nodes 1 2 3 moved=3; start 3",
+            MAY_GAIN_QUORUM,
+        ),
+        // So would n1, which has the new key.
+        (
+            2,
+            "nodes 1 2 3; start 1 2 3; partition 3 / 1,2; expected 3 1; write 1: nodes 1 2 3 key=1; \
+             reload 2; write 2: nodes 1 2 3 key=1 by_name",
             MAY_GAIN_QUORUM,
         ),
         // n4 brings the votes of a quorum device that the file removes.
@@ -343,7 +353,9 @@ impl Operator {
         let may_lose_quorum = !is_quorate(&self.simulation, self.node)
             || remedy.text.contains("its quorum")
             || (remedy.text.contains(MAY_RAISE_VOTES) && self.adds_node_with_more_votes());
-        let may_add_side = remedy.text.contains(MAY_GAIN_QUORUM) && self.has_forced_rival();
+        let has_new_key = members.iter().any(|member| self.simulation.has_new_key(*member));
+        let may_add_side = (remedy.text.contains(MAY_GAIN_QUORUM) && self.has_forced_rival())
+            || (remedy.text.contains(MAY_SPLIT_BY_KEY) && has_new_key);
         let sides = quorate_sides(&self.simulation).max(1) + usize::from(may_add_side);
         let check = |simulation: &Simulation, members: &[u32]| {
             assert!(quorate_sides(simulation) <= sides, "two sides are quorate {context}");
@@ -351,6 +363,7 @@ impl Operator {
             assert!(has_quorum || may_lose_quorum, "the quorum is lost {context}");
         };
 
+        follow_device_warning(&mut self.simulation, &remedy.text);
         let stopped = Vec::from_iter(remedy.stop.iter().map(|node| node.get()));
         members.retain(|member| !stopped.contains(member));
         // A paused daemon does not stop by itself.
