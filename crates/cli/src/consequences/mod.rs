@@ -350,10 +350,11 @@ impl Consequences {
         // Options that conflict with a quorum device make corosync ignore its next votes.
         let may_lose_device = self.start_error.is_some() && daemon.partition().has_device_vote;
         // Each member tracks its own expected votes, and announces its own in a reload.
-        let has_tracking_peers = old.is_tracking && quorum.members.len() > 1;
+        let is_tracking = old.is_tracking || daemon.is_tracking();
+        let has_tracking_peers = is_tracking && quorum.members.len() > 1;
         let sets_votes = matches!(change, Change::ExpectedVotes(_) | Change::Votes(..));
         let hides_votes = (has_tracking_peers && !self.missing.is_empty())
-            || (daemon.may_need_more_than_peers(old) && (old.is_tracking || !sets_votes));
+            || (daemon.may_need_more_than_peers(old) && (is_tracking || !sets_votes));
         !has_other_entry && !may_lose_device && !hides_votes && self.stranded.is_empty()
     }
 
