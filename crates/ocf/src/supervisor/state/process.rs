@@ -115,6 +115,11 @@ impl Supervisor {
         if daemon == DaemonState::Gone && before != daemon {
             self.on_daemon_ended(&before);
         }
+        if self.view.has(Mark::Suspended) && daemon.is_running() && !daemon.is_primary() {
+            // Only a primary is suspended, so this is another process, and it may be open.
+            self.mark(Mark::Suspended, false);
+            self.view.northbound = Northbound::MaybeOpen;
+        }
         self.update_link();
         self.check_subscription();
     }
