@@ -391,7 +391,7 @@ pub(in crate::supervisor) fn is_vacant(view: &View) -> bool {
     view.daemon.is_running()
         && !view.daemon.is_primary()
         && may_lead(view).is_ok()
-        && view.misses_supervisor() != Some(true)
+        && awaited_nodes(view).next().is_none()
         && !view.cluster.peers().any(|peer| peer.says(|it| !it.ready))
 }
 
@@ -432,7 +432,9 @@ pub(super) fn impasse(view: &View) -> Option<Refusal<'_>> {
 }
 
 fn is_followed(view: &View, primary: &str) -> bool {
-    matches!(view.role(), Role::Secondary(_)) && !view.cluster.is_stopped(primary)
+    // Without ticks, a connection can outlast the primary's role.
+    matches!(view.role(), Role::Secondary(epoch) if view.closed_epoch != Some(epoch))
+        && !view.cluster.is_stopped(primary)
 }
 
 /// The promotion score; `None` leaves it as it is.

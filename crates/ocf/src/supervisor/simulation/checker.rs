@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::confd::Role;
+use super::confd::{Daemon, Role};
 use super::world::{Time, World, members, name};
 use crate::daemon::Mark;
 use crate::ledger::Ledger;
@@ -234,8 +234,22 @@ impl World {
         hosts.clone().all(|host| {
             host.outside.standby || host.outside.maintenance || host.resource.is_offline
         }) || hosts.clone().any(|host| host.outside.maintenance && host.resource.promoted)
+            || self.nodes().any(|node| self.blocks_commits_unseen(node))
             || self.awaits_cleanup()
             || hosts.into_iter().any(|host| has_both(&host.resource.warning))
+    }
+
+    /// Whether `node` is paused, and its daemon is the primary or a hung secondary. No supervisor can
+    /// see then that commits are blocked.
+    fn blocks_commits_unseen(&self, node: usize) -> bool {
+        let host = &self.hosts[node];
+        let is_paused = host.marks.contains(&Mark::Paused) && host.process.is_none();
+        let can_block = |daemon: &Daemon| match daemon.role {
+            Role::Primary => true,
+            Role::Secondary(primary) => daemon.hung && self.primary() == Some(primary),
+            Role::None | Role::Copying => false,
+        };
+        is_paused && host.daemon.as_ref().is_some_and(can_block)
     }
 
     /// While the faults last, a primary takes writes or an operator is told why none does.

@@ -37,8 +37,8 @@ pub(super) struct Host {
     pub(super) daemon: Option<Daemon>,
     /// The daemon's pid, as recorded in the run directory.
     pub(super) recorded_pid: Option<u64>,
-    /// The daemon that ran when start phase 2 was last ordered.
-    pub(super) phase2_target: Option<u64>,
+    /// The daemon that ran when the supervisor last began a step of opening.
+    pub(super) opening_for: Option<u64>,
     /// When the service manager's start of the daemon will have ended.
     pub(super) service_ready_at: Option<Time>,
     pub(super) process: Option<Process>,
@@ -244,8 +244,8 @@ impl World {
     fn act(&mut self, node: usize, action: Action) {
         let id = self.id();
         let host = &mut self.hosts[node];
-        if matches!(action, Action::Run(Task::Phase2)) {
-            host.phase2_target = host.daemon.as_ref().map(|daemon| daemon.pid);
+        if matches!(action, Action::Run(Task::Phase2 | Task::Open { .. })) {
+            host.opening_for = host.daemon.as_ref().map(|daemon| daemon.pid);
         }
         let Host { process: Some(process), marks, disk, outside, task_counts, .. } = host else {
             return;
@@ -326,6 +326,9 @@ impl World {
             (Task::Open { .. } | Task::Phase2, _) if host.outside.cannot_open => {
                 return Err(timeout());
             }
+            // A restart takes no time here. A real one outlasts the step, and undoes it.
+            (Task::Open { .. } | Task::Phase2, Some(daemon))
+                if host.opening_for.is_some_and(|pid| pid != daemon.pid) => {}
             (Task::Open { .. }, _) => host.firewall_closed = false,
             (Task::Close, _) => host.firewall_closed = true,
             (Task::Launch, _) if self.setup.managed => {
@@ -372,10 +375,6 @@ impl World {
             (_, None) => return Err(Error::NotSent(timeout().into())),
             (Task::Suspend, Some(daemon)) => daemon.suspended = true,
             (Task::Resume, Some(daemon)) => daemon.suspended = false,
-            // The command has gone to a daemon that has ended since.
-            (Task::Phase2, Some(daemon)) if Some(daemon.pid) != host.phase2_target => {
-                return Err(timeout());
-            }
             (Task::Phase2, Some(daemon)) => daemon.phase2 = true,
             (Task::BeNone, _) => self.set_role(node, Role::None),
             (Task::BePrimary, _) => {

@@ -367,3 +367,30 @@ fn a_suspended_primary_says_that_writes_are_blocked() {
     let warning = &world.hosts[0].resource.warning;
     assert!(!world.takes_writes() && warning.starts_with("writes are blocked"), "{warning}");
 }
+
+#[test]
+fn a_daemon_that_replaces_a_suspended_one_follows_the_next_primary() {
+    let mut world = after(Setup { gate: Gate::Process, ..Setup::NORMAL }, &[(Move, 1, 0)]);
+    assert!((0..1000).any(|_| {
+        world.run(1);
+        world.hosts[0].daemon.as_ref().is_some_and(|daemon| daemon.suspended)
+    }));
+    world.inject_all(&[(10, (Restart, 0))]);
+    world.expect_no_replicated_write_lost();
+}
+
+#[test]
+fn a_banned_node_warns_although_a_paused_one_has_left() {
+    let stop = StopServices(Services::PacemakerAndCorosync);
+    let faults = [(Ban, 2, 0), (Pause(0), 1, 500), (WipeDatabase, 0, 15_000), (stop, 1, 30_000)];
+    let warning = &after(Setup::NORMAL, &faults).hosts[2].resource.warning;
+    assert!(warning.starts_with("no node is promoted"), "{warning}");
+}
+
+/// Without ticks, nothing ends the connection of n1 to the daemon that has lost power.
+#[test]
+fn a_node_that_only_seems_to_follow_a_paused_primary_warns() {
+    let faults = [(Ban, 1, 0), (Ban, 2, 0), (PowerLoss, 0, 40_000), (Pause(0), 0, 30_000)];
+    let warning = &after(Setup::STRICT, &faults).hosts[1].resource.warning;
+    assert!(warning.contains("n0 may still be primary"), "{warning}");
+}
