@@ -44,8 +44,8 @@ pub(crate) struct Details {
     pub(crate) paused: bool,
     /// Its daemon runs, and is not about to stop.
     pub(crate) ready: bool,
-    /// Its last attempt to follow the primary failed, or its daemon has fallen silent or refuses
-    /// subscriptions. A new primary does not wait for it.
+    /// Its last attempt to follow the primary failed, or its daemon has fallen silent. A new primary
+    /// does not wait for it.
     pub(crate) refused: bool,
     /// It can lose its role without taking writes. A secondary says so only once it knows of the
     /// handover, or else it would rank behind those that do.

@@ -421,7 +421,6 @@ impl View {
         let topology = self.cluster.topology.as_ref()?;
         let Secondary { link, join, failure, .. } = &self.secondary;
         let is_mute = self.is_subscribed() && self.timers.has_expired(Timer::Heartbeat);
-        let cannot_subscribe = matches!(self.subscription, Subscription::Failed(_));
         let awaits_handover = matches!(self.role(), Role::Secondary(_))
             && matches!(link, Link::Following { handover: false, .. });
         let details = Details {
@@ -430,7 +429,7 @@ impl View {
             current: self.has(Mark::Current),
             paused: self.has(Mark::Paused),
             ready: (self.daemon.is_running() || self.is_restarting()) && !self.is_leaving(),
-            refused: failure.is_some() || is_mute || cannot_subscribe,
+            refused: failure.is_some() || is_mute,
             closed: (self.is_closed() || self.rules.stays_open) && !awaits_handover,
             followed: self.followed(),
             awaited_until: self.awaited_until(),

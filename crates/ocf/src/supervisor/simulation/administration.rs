@@ -220,6 +220,11 @@ fn an_earlier_failure_or_a_warning_does_not_delay_a_failover() {
         world.run(schedule.aftermath);
         tally.count("earlier failure", world.hosts[1].resource.fail_count > 0);
         tally.count("warning", world.hosts.iter().any(|host| !host.resource.warning.is_empty()));
+        // The new primary waits for a node that is still listed, and whose daemon may soon answer.
+        let ledger = world.hosts[2].disk.stored.ledger.as_ref().unwrap();
+        let is_awaited = world.hosts[1].outside.refuses_events && ledger.in_sync.contains("n1");
+        let join_wait = Time::try_from(schedule.setup.rules().join_wait.as_millis()).unwrap();
+        let allowance = ALLOWANCE + if is_awaited { join_wait } else { 0 };
         world.inject((Unplug, 0));
         let time = world.time_to_replace(0);
 
@@ -228,7 +233,7 @@ fn an_earlier_failure_or_a_warning_does_not_delay_a_failover() {
         let usual = healthy.time_to_replace(0);
         if usual > schedule.setup.detection + schedule.setup.fencing + PROMOTION {
             world.violate(format_args!("a failover takes {usual} ms"));
-        } else if time > usual + ALLOWANCE {
+        } else if time > usual + allowance {
             world.violate(format_args!("the failover takes {time} ms instead of {usual} ms"));
         }
         world

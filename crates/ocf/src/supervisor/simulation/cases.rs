@@ -523,15 +523,15 @@ fn a_subscription_that_fails_is_reported() {
     world.expect_no_loss();
 }
 
+/// A daemon that is slow to start refuses subscriptions too, and then follows.
 #[test]
-fn a_new_primary_does_not_wait_for_a_node_that_cannot_subscribe() {
-    for delay in sample(4, (0..40).step_by(2)) {
-        let faults = [(RefuseEvents, 1, 0), (Crash, 1, delay), (Unplug, 0, 0)];
-        let mut world = after(Setup { fencing: 200, ..Setup::STRICT }, &faults);
-        let time = world.time_to_replace(0);
-        assert!(time < Setup::STRICT.detection + PROMOTION, "{time} ms, after {delay} ms");
-        world.expect_no_loss();
-    }
+fn a_new_primary_waits_for_an_in_sync_node_that_cannot_subscribe_yet() {
+    let faults = [(RefuseEvents, 1, 0), (Crash, 1, 0), (Unplug, 0, 11_000)];
+    let mut world = after(Setup { fencing: 200, ..Setup::STRICT }, &faults);
+    assert!(world.primary() == Some(2) && !world.takes_writes());
+    world.hosts[1].outside.refuses_events = false;
+    assert!(world.time_to_replace(0) < PROMOTION);
+    assert_eq!(world.role(1), Some(Role::Secondary(2)));
 }
 
 #[test]
