@@ -27,8 +27,6 @@ pub(super) struct View {
     /// The newest ledger that this node has stored, and may therefore tell others.
     pub(super) acknowledged: Option<Ledger>,
     pub(super) position: Position,
-    /// See [`Details::awaited_until`].
-    pub(super) awaited_until: Option<Position>,
     pub(super) daemon: DaemonState,
     pub(super) process: Process,
     /// The daemon was the leader, and has ceased to be primary without a demotion.
@@ -398,14 +396,6 @@ impl View {
         }
     }
 
-    /// Only the running node that followed for longest says for how long commits have waited. Older
-    /// agents ignore that, so it could otherwise close a cycle of nodes that wait for each other.
-    pub(super) fn awaited_until(&self) -> Option<Position> {
-        let is_ahead =
-            |peer: &Report| peer.says(|it| it.current) && peer.followed().is_past(self.position);
-        self.awaited_until.filter(|_| !self.cluster.peers().any(is_ahead))
-    }
-
     pub(super) fn role(&self) -> Role {
         match (&self.daemon, &self.secondary.link) {
             (DaemonState::Primary(_), _) => Role::Primary,
@@ -432,7 +422,6 @@ impl View {
             refused: failure.is_some() || is_mute,
             closed: (self.is_closed() || self.rules.stays_open) && !awaits_handover,
             followed: self.followed(),
-            awaited_until: self.awaited_until(),
             ticket: join.as_ref().map(|join| join.ticket),
             copying: matches!(link, Link::Ordered { .. }),
             yielding: self.is_yielding() && self.is_closed(),

@@ -48,8 +48,7 @@ pub(in crate::supervisor) enum Refusal<'a> {
     )]
     Unattended(&'a str),
     #[error(
-        "after a pause, it is unknown whether {0} has newer data: check both databases, and choose \
-         with force-primary"
+        "it is unknown whether {0} has newer data: check both databases, and choose with force-primary"
     )]
     Incomparable(&'a str),
     #[error("the database of {0} was newer when it was last seen: start it, or run force-primary")]
@@ -182,7 +181,7 @@ fn rank<'a>(view: &'a View, ledger: &'a Ledger) -> Result<(), Refusal<'a>> {
     only_other_copy(view, ledger).map_or(Ok(()), |node| Err(Refusal::Unattended(node)))
 }
 
-/// Whether a pause has left it unknown if this node or `peer` has the newer database.
+/// Whether a pause or a silent primary has left it unknown if this node or `peer` has the newer database.
 ///
 /// A paused node records no position. That does no harm while the primary has a supervisor, which
 /// removes a secondary from the ledger when it stops following.
@@ -192,6 +191,9 @@ fn is_incomparable(view: &View, peer: &Report, ledger: &Ledger) -> bool {
         return false;
     }
     let pair = [Standing::own(view), Standing::of(peer)];
+    if pair[0].doubts(pair[1], ledger) || pair[1].doubts(pair[0], ledger) {
+        return true;
+    }
     let mut known = pair.into_iter().chain(view.reports().map(Standing::of));
     let primary = known.find(|any| ledger.is_led_by(any.node) && any.followed.is_of(Some(ledger)));
     let was_supervised = match primary {
@@ -218,8 +220,6 @@ fn only_other_copy<'a>(view: &'a View, ledger: &'a Ledger) -> Option<&'a String>
 struct Standing<'a> {
     node: &'a str,
     followed: Position,
-    /// See [`Details::awaited_until`](crate::report::Details::awaited_until).
-    awaited_until: Option<Position>,
     /// See [`Mark::Current`].
     is_current: bool,
     /// See [`Mark::Paused`].
@@ -231,7 +231,6 @@ impl<'a> Standing<'a> {
         Self {
             node: &view.me,
             followed: view.followed(),
-            awaited_until: view.awaited_until(),
             is_current: view.has(Mark::Current),
             was_paused: view.has(Mark::Paused),
         }
@@ -241,7 +240,6 @@ impl<'a> Standing<'a> {
         Self {
             node: &peer.node,
             followed: peer.followed(),
-            awaited_until: peer.details.as_ref().and_then(|details| details.awaited_until),
             is_current: peer.says(|details| details.current),
             was_paused: peer.says(|details| details.paused),
         }
@@ -264,17 +262,27 @@ impl<'a> Standing<'a> {
         !self.is_current && self.followed != Position::end_of(ledger.epoch)
     }
 
+    /// Whether `other` is a restarted secondary that is ahead only by time in which this node heard nothing.
+    ///
+    /// If the primary had failed, `other` has no more writes, and its disk may have lost some. If the
+    /// primary had dropped this node, only `other` has the latest ones. No node can tell which it was.
+    /// The doubt has to outlast this node's daemon, which a refused promotion restarts.
+    fn doubts(self, other: Self, ledger: &Ledger) -> bool {
+        self.followed.is_of(Some(ledger))
+            && other.followed.is_in_gap_of(self.followed)
+            && other.may_have_gone_back(ledger)
+            && !ledger.is_led_by(other.node)
+            && !self.outlasts(other, ledger)
+    }
+
     /// Whether this node has kept running and `other` has not, and a later position of `other` would
-    /// prove nothing. That is so if `other` was this node's primary, if a pause has kept this node
-    /// from recording its position, or if `other` ended while commits were waiting for this node.
+    /// prove nothing. That is so if `other` was this node's primary, or if a pause has kept this
+    /// node from recording its position.
     fn outlasts(self, other: Self, ledger: &Ledger) -> bool {
-        let was_awaited = self.awaited_until.is_some_and(|until| {
-            other.followed.is_past(self.followed) && !other.followed.is_past(until)
-        });
         self.is_current
             && self.followed.is_of(Some(ledger))
             && other.may_have_gone_back(ledger)
-            && (self.was_paused || ledger.is_led_by(other.node) || was_awaited)
+            && (self.was_paused || ledger.is_led_by(other.node))
     }
 }
 

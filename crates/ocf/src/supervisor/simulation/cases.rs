@@ -7,7 +7,7 @@ use super::administration::PROMOTION;
 use super::confd::Role;
 use super::faults::Kind::{self, *};
 use super::faults::{NoQuorum, Schedule, Setup};
-use super::world::{Time, World};
+use super::world::{Time, World, name};
 use crate::outcome::{Code, Outcome};
 use crate::parameters::Gate;
 use crate::supervisor::protocol::{Event, Request};
@@ -38,6 +38,20 @@ impl World {
             if self.takes_writes() { 0 } else { 100 }
         };
         (0..time / 100).map(step).sum()
+    }
+
+    /// Expects n1 and n2 to ask for an operator, who chooses `best`.
+    #[track_caller]
+    fn expect_a_choice_of(mut self, best: usize) {
+        self.run(90_000);
+        assert_eq!(self.primary(), None);
+        for host in &self.hosts[1..] {
+            assert!(host.resource.warning.ends_with("choose with force-primary"));
+        }
+        self.expect(best, Request::Force(name(best)), Code::Success, "");
+        self.run(5000);
+        assert!(self.takes_writes() && self.lost().all(|write| !write.by_primary));
+        assert_eq!(self.violation, None);
     }
 
     #[track_caller]
@@ -392,58 +406,46 @@ fn a_rolled_back_disk_does_not_overwrite_newer_data() {
 /// Until its tick timeout, n1 cannot know that the primary is gone, and its position advances.
 #[test]
 fn a_restarted_node_does_not_win_by_the_time_that_the_primary_was_silent() {
-    for delay in sample(3, (1000..=8000).step_by(1000)) {
+    for delay in sample(3, (2000..15_000).step_by(1000)) {
         let faults = [(Unplug, 0, delay), (Unplug, 1, 0), (Move, 1, 20_000)];
-        let mut world = after(Setup { no_quorum: NoQuorum::Demote, ..Setup::NORMAL }, &faults);
+        let setup = Setup { no_quorum: NoQuorum::Demote, fencing: 25_000, ..Setup::NORMAL };
+        let mut world = after(setup, &faults);
         let data = &mut world.hosts[1].disk.data;
         *data = data.iter().copied().take(data.len() - 10).collect();
         world.inject((PowerOn, 1));
-        world.run(30_000);
-        assert!(world.takes_writes(), "after {delay} ms");
-        world.expect_no_loss();
+        world.expect_a_choice_of(2);
     }
+}
+
+/// The same to both secondaries, but the primary has seen a reset that n2 has not.
+#[test]
+fn a_running_node_does_not_win_by_its_tick_timeout() {
+    let mut world = after(Setup { no_quorum: NoQuorum::Demote, ..Setup::NORMAL }, &[]);
+    world.is_held = true;
+    world.inject_all(&[(0, (StopSupervisor, 0)), (10, (CutReplication(!0, !0), 2))]);
+    world.run(1100);
+    world.disconnect(0, 2);
+    world.inject_all(&[(2000, (Unplug, 0)), (2000, (Unplug, 1)), (2000, (Heal, 0))]);
+    assert!(world.hosts[1].disk.data.len() > world.hosts[2].disk.data.len() + 10);
+    world.is_held = false;
+    world.inject_all(&[(0, (Move, 2)), (20_000, (PowerOn, 1))]);
+    world.expect_a_choice_of(1);
 }
 
 #[test]
 fn a_restarted_node_wins_if_the_primary_went_on_without_the_running_one() {
-    let silence = CutReplication(!0, !0);
-    for supervisor in [KillSupervisor, StopSupervisor] {
-        for (cut, time) in [(Reset, 3000), (silence, 15_400), (silence, 15_900), (silence, 18_000)]
-        {
-            for phase in sample(5, (0..1000).step_by(200)) {
-                let setup = Setup { no_quorum: NoQuorum::Demote, ..Setup::NORMAL };
-                let mut world = after(setup, &[(Heal, 0, phase)]);
-                // No supervisor removes n2 from the in-sync set.
-                world.is_held = true;
-                world.inject_all(&[(0, (supervisor, 0)), (10, (cut, 2))]);
-                world.inject_all(&[(time, (Unplug, 0)), (time, (Unplug, 1)), (time, (Heal, 0))]);
-                world.is_held = false;
-                world.inject_all(&[(0, (Move, 2)), (20_000, (PowerOn, 1))]);
-                world.run(30_000);
-                let case = format!("{supervisor:?} {cut:?} {time} {phase}");
-                assert!(world.lost().all(|write| !write.by_primary), "{case}");
-                assert!(world.takes_writes() && world.violation.is_none(), "{case}");
-            }
-        }
+    for (cut, time) in [(Reset, 3000), (CutReplication(!0, !0), 18_000)] {
+        let mut world = after(Setup { no_quorum: NoQuorum::Demote, ..Setup::NORMAL }, &[]);
+        // No supervisor removes n2 from the in-sync set.
+        world.is_held = true;
+        world.inject_all(&[(0, (KillSupervisor, 0)), (10, (cut, 2))]);
+        world.inject_all(&[(time, (Unplug, 0)), (time, (Unplug, 1)), (time, (Heal, 0))]);
+        world.is_held = false;
+        world.inject_all(&[(0, (Move, 2)), (20_000, (PowerOn, 1))]);
+        world.run(30_000);
+        assert!(world.lost().all(|write| !write.by_primary), "{cut:?}");
+        assert!(world.takes_writes() && world.violation.is_none(), "{cut:?}");
     }
-}
-
-/// Older agents on n3 and n4 would wait for n1. If n1 waited for n2, which waits for them, none would lead.
-#[test]
-fn a_restarted_node_gives_way_only_to_the_running_node_that_followed_for_longest() {
-    let mut world = after(Setup { nodes: 5, ..Setup::NORMAL }, &[]);
-    world.is_held = true;
-    world.inject_all(&[(0, (CutReplication(!0, !0), 2)), (1400, (Unplug, 0)), (3900, (Crash, 1))]);
-    world.run(20_000);
-    // A new supervisor, like an older agent, does not know how long commits have waited.
-    for node in [3, 4] {
-        world.inject((KillSupervisor, node));
-        world.revive(node);
-    }
-    world.run(1000);
-    world.launch(1);
-    world.run(5000);
-    assert_eq!(world.hosts[1].disk.stored.behind, None);
 }
 
 #[test]

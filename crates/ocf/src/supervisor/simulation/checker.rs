@@ -2,13 +2,11 @@
 //! of those that the page lists as at risk.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use super::confd::{Daemon, Role};
 use super::world::{Time, World, members, name};
 use crate::daemon::Mark;
 use crate::ledger::Ledger;
-use crate::report::Position;
 use crate::supervisor::protocol::Request;
 
 /// How long a supervisor may take to close its node.
@@ -37,6 +35,8 @@ pub(super) struct Checker {
     pub(super) may_need_operator: bool,
     /// Whether a primary was paused, or a secondary whose primary was gone.
     pub(super) had_doubtful_pause: bool,
+    /// Whether a secondary has lost its primary by a tick timeout.
+    pub(super) had_tick_timeout: bool,
     pub(super) cib_went_back: bool,
     /// Whether a rollback has reverted the state that a node had stored.
     pub(super) ledger_went_back: bool,
@@ -177,8 +177,7 @@ impl World {
                 } else {
                     !self.was_unsupervised(*other, first.at.saturating_sub(STARTUP))
                 };
-            let is_known = |last: &Write| !(first.forgotten && self.seems_ahead_of(node, last));
-            missed.last().is_some_and(|last| last.at > first.at + RESOLUTION && is_known(last))
+            missed.last().is_some_and(|last| last.at > first.at + RESOLUTION)
                 && disk
                     .stored
                     .ledger
@@ -192,22 +191,6 @@ impl World {
                 "n{node} is promoted over n{other}, which followed for longer"
             ));
         }
-    }
-
-    /// Whether `node` has followed a silent primary for so long after its `last` write that the
-    /// primary may have gone on without the other nodes.
-    fn seems_ahead_of(&self, node: usize, last: &Write) -> bool {
-        let age = Duration::from_millis(self.now - last.at);
-        let written = self.clock(node).wall.saturating_sub(age);
-        let position = self.hosts[node].disk.position;
-        let unsupervised_at = self.hosts[last.node].disk.unsupervised_at;
-        let blocked = match unsupervised_at.is_some_and(|at| at >= last.at) {
-            true => 0,
-            false => (2 * self.setup.tick).saturating_sub(1500),
-        };
-        let certain = written + Duration::from_millis(blocked) + Position::TOLERANCE;
-        let latest = written + Duration::from_millis(3 * self.setup.tick + REACTION);
-        node != last.node && (certain..latest).contains(&position.time())
     }
 
     pub(super) fn primary(&self) -> Option<usize> {

@@ -25,10 +25,6 @@ const REFUSED_BACKOFF: Duration = Duration::from_secs(15);
 /// are ahead of it.
 const PRIMARY_HANDICAP: Duration = Duration::from_secs(1);
 
-/// How far a secondary's position trails its last write: it is recorded at each heartbeat, and
-/// compared with a tolerance.
-const POSITION_LAG: Duration = Duration::from_millis(1500);
-
 // The ledger, and the primary.
 impl Supervisor {
     /// Handles the result of a command to the daemon.
@@ -354,7 +350,6 @@ impl Supervisor {
             HaEvent::NoPrimary { reason } => {
                 self.log(format!("the primary is lost: {reason}"));
                 let tick = self.view.rules.tick.filter(|_| reason == ErrorCode::HaNoTick);
-                self.view.awaited_until = tick.and_then(|tick| self.awaited_until(tick));
                 self.record_position(tick.unwrap_or_default().saturating_mul(3));
                 match self.view.secondary.link {
                     Link::Following { .. } => self.set_link(Link::Idle),
@@ -515,37 +510,22 @@ impl Supervisor {
         }
     }
 
-    /// Records that this node had every write of the primary until `ago`.
+    /// Records that this node had every write of the primary until it fell silent, `ago`.
     pub(super) fn record_position(&mut self, ago: Duration) {
-        if let Some(position) = self.position_before(ago) {
-            self.view.position = position;
-            self.actions.push_back(Action::RecordPosition(position));
-        }
-    }
-
-    /// Returns until when commits have waited for this node, whose tick timeout has just fired.
-    ///
-    /// The primary's own timeout fires at most one tick earlier. If it has dropped this node for
-    /// another reason, only its supervisor would have said so.
-    fn awaited_until(&self, tick: Duration) -> Option<Position> {
-        let view = &self.view;
-        let was_supervised =
-            view.leader().is_some() || view.lost_epoch == Some(view.ledger()?.epoch);
-        self.position_before(tick.saturating_add(POSITION_LAG)).filter(|_| was_supervised)
-    }
-
-    /// Returns this node's position of `ago`, unless it is in no state to advance its position.
-    fn position_before(&self, ago: Duration) -> Option<Position> {
-        let at = |epoch: u64, ago: Duration| Position::at(epoch, self.wall.saturating_sub(ago));
         let is_unknown = self.view.position.is_unknown();
-        match (&self.view.secondary.link, &self.view.primary.committed) {
+        self.view.position = match (&self.view.secondary.link, &self.view.primary.committed) {
             // The ledger may still list a secondary that has left during the pause.
-            (_, Some(_)) if is_unknown && !primary::is_up_to_date(&self.view) => None,
-            (_, Some(ledger)) => Some(at(ledger.epoch, PRIMARY_HANDICAP)),
-            (Link::Following { epoch, handover: true, .. }, _) => Some(Position::end_of(*epoch)),
-            _ if self.view.timers.is_running(Timer::Backlog) => None,
-            (Link::Following { epoch, .. }, _) if *epoch > 0 => Some(at(*epoch, ago)),
-            _ => None,
-        }
+            (_, Some(_)) if is_unknown && !primary::is_up_to_date(&self.view) => return,
+            (_, Some(ledger)) => {
+                Position::at(ledger.epoch, self.wall.saturating_sub(PRIMARY_HANDICAP))
+            }
+            (Link::Following { epoch, handover: true, .. }, _) => Position::end_of(*epoch),
+            _ if self.view.timers.is_running(Timer::Backlog) => return,
+            (Link::Following { epoch, .. }, _) if *epoch > 0 => {
+                Position::before_silence(*epoch, self.wall, ago)
+            }
+            _ => return,
+        };
+        self.actions.push_back(Action::RecordPosition(self.view.position));
     }
 }
