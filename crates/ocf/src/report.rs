@@ -73,9 +73,6 @@ pub(crate) struct Position {
     epoch: u64,
     /// Milliseconds since the Unix epoch.
     until: u64,
-    /// For how many milliseconds after that the primary was silent, if a tick timeout has ended it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    gap: Option<u64>,
 }
 
 impl Position {
@@ -83,24 +80,18 @@ impl Position {
     pub(crate) const TOLERANCE: Duration = Duration::from_millis(250);
 
     pub(crate) fn at(epoch: u64, time: Duration) -> Self {
-        Self { epoch, until: Self::milliseconds(time), gap: None }
-    }
-
-    /// Of a node that has heard nothing of the primary for the time `silence` before `now`.
-    pub(crate) fn before_silence(epoch: u64, now: Duration, silence: Duration) -> Self {
-        let gap = Some(Self::milliseconds(silence)).filter(|gap| *gap > 0);
-        Self { gap, ..Self::at(epoch, now.saturating_sub(silence)) }
+        Self { epoch, until: Self::milliseconds(time) }
     }
 
     /// Of a node that still follows, or did so until the primary had closed. It needs no clock.
     pub(crate) fn end_of(epoch: u64) -> Self {
-        Self { epoch, until: u64::MAX, gap: None }
+        Self { epoch, until: u64::MAX }
     }
 
     /// Of a primary that was paused. Nobody has seen until when it took writes, or which secondaries
     /// have them. Older agents take it for a late position.
     pub(crate) fn unknown(epoch: u64) -> Self {
-        Self { epoch, until: u64::MAX - 1, gap: None }
+        Self { epoch, until: u64::MAX - 1 }
     }
 
     pub(crate) fn is_unknown(self) -> bool {
@@ -122,13 +113,6 @@ impl Position {
 
     pub(crate) fn is_past(self, other: Self) -> bool {
         self.is_past_by(other, Self::TOLERANCE)
-    }
-
-    /// Whether this node stopped following while the primary was silent to `other`, and too early
-    /// to learn whether it was silent to this node as well.
-    pub(crate) fn is_in_gap_of(self, other: Self) -> bool {
-        let Some(gap) = other.gap.filter(|_| self.gap.is_none()) else { return false };
-        self.is_past(other) && !self.is_past_by(other, Duration::from_millis(gap) + Self::TOLERANCE)
     }
 
     pub(crate) fn is_past_by(self, other: Self, margin: Duration) -> bool {
@@ -215,7 +199,6 @@ mod tests {
             "n1 10.0.0.1 primary v1 epoch=7 seq=3 primary=n1 isr=n1,n2",
             "n2 10.0.0.2 secondary:7 v1 epoch=7 seq=3 primary=n1 isr=n1,n2 {}",
             r#"n2 - none v1 epoch=7 seq=3 primary=- isr= origin=1f {"ready":true,"ticket":4}"#,
-            r#"n2 - none v1 epoch=7 seq=3 primary=n1 isr=n2 {"followed":{"epoch":7,"until":5,"gap":9}}"#,
         ] {
             assert_eq!(Report::parse(line).unwrap().to_string(), line);
         }

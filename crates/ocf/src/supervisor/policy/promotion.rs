@@ -48,7 +48,8 @@ pub(in crate::supervisor) enum Refusal<'a> {
     )]
     Unattended(&'a str),
     #[error(
-        "it is unknown whether {0} has newer data: check both databases, and choose with force-primary"
+        "after a pause, it is unknown whether {0} has newer data: check both databases, and choose \
+         with force-primary"
     )]
     Incomparable(&'a str),
     #[error("the database of {0} was newer when it was last seen: start it, or run force-primary")]
@@ -181,7 +182,7 @@ fn rank<'a>(view: &'a View, ledger: &'a Ledger) -> Result<(), Refusal<'a>> {
     only_other_copy(view, ledger).map_or(Ok(()), |node| Err(Refusal::Unattended(node)))
 }
 
-/// Whether a pause or a silent primary has left it unknown if this node or `peer` has the newer database.
+/// Whether a pause has left it unknown if this node or `peer` has the newer database.
 ///
 /// A paused node records no position. That does no harm while the primary has a supervisor, which
 /// removes a secondary from the ledger when it stops following.
@@ -191,9 +192,6 @@ fn is_incomparable(view: &View, peer: &Report, ledger: &Ledger) -> bool {
         return false;
     }
     let pair = [Standing::own(view), Standing::of(peer)];
-    if pair[0].doubts(pair[1], ledger) || pair[1].doubts(pair[0], ledger) {
-        return true;
-    }
     let mut known = pair.into_iter().chain(view.reports().map(Standing::of));
     let primary = known.find(|any| ledger.is_led_by(any.node) && any.followed.is_of(Some(ledger)));
     let was_supervised = match primary {
@@ -260,19 +258,6 @@ impl<'a> Standing<'a> {
 
     fn may_have_gone_back(self, ledger: &Ledger) -> bool {
         !self.is_current && self.followed != Position::end_of(ledger.epoch)
-    }
-
-    /// Whether `other` is a restarted secondary that is ahead only by time in which this node heard nothing.
-    ///
-    /// If the primary had failed, `other` has no more writes, and its disk may have lost some. If the
-    /// primary had dropped this node, only `other` has the latest ones. No node can tell which it was.
-    /// The doubt has to outlast this node's daemon, which a refused promotion restarts.
-    fn doubts(self, other: Self, ledger: &Ledger) -> bool {
-        self.followed.is_of(Some(ledger))
-            && other.followed.is_in_gap_of(self.followed)
-            && other.may_have_gone_back(ledger)
-            && !ledger.is_led_by(other.node)
-            && !self.outlasts(other, ledger)
     }
 
     /// Whether this node has kept running and `other` has not, and a later position of `other` would

@@ -7,7 +7,7 @@ use super::administration::PROMOTION;
 use super::confd::Role;
 use super::faults::Kind::{self, *};
 use super::faults::{NoQuorum, Schedule, Setup};
-use super::world::{Time, World, name};
+use super::world::{Time, World};
 use crate::outcome::{Code, Outcome};
 use crate::parameters::Gate;
 use crate::supervisor::protocol::{Event, Request};
@@ -38,20 +38,6 @@ impl World {
             if self.takes_writes() { 0 } else { 100 }
         };
         (0..time / 100).map(step).sum()
-    }
-
-    /// Expects n1 and n2 to ask for an operator, who chooses `best`.
-    #[track_caller]
-    fn expect_a_choice_of(mut self, best: usize) {
-        self.run(90_000);
-        assert_eq!(self.primary(), None);
-        for host in &self.hosts[1..] {
-            assert!(host.resource.warning.ends_with("choose with force-primary"));
-        }
-        self.expect(best, Request::Force(name(best)), Code::Success, "");
-        self.run(5000);
-        assert!(self.takes_writes() && self.lost().all(|write| !write.by_primary));
-        assert_eq!(self.violation, None);
     }
 
     #[track_caller]
@@ -403,48 +389,41 @@ fn a_rolled_back_disk_does_not_overwrite_newer_data() {
     }
 }
 
-/// Until its tick timeout, n1 cannot know that the primary is gone, and its position advances.
+/// The guarantees list this loss. To n1 and n2, it looks like the last case of the next test.
 #[test]
-fn a_restarted_node_does_not_win_by_the_time_that_the_primary_was_silent() {
-    for delay in sample(3, (2000..15_000).step_by(1000)) {
-        let faults = [(Unplug, 0, delay), (Unplug, 1, 0), (Move, 1, 20_000)];
-        let setup = Setup { no_quorum: NoQuorum::Demote, fencing: 25_000, ..Setup::NORMAL };
-        let mut world = after(setup, &faults);
-        let data = &mut world.hosts[1].disk.data;
-        *data = data.iter().copied().take(data.len() - 10).collect();
+fn only_strict_durability_keeps_what_a_disk_loses_while_the_primary_is_silent() {
+    for (setup, loses) in [(Setup::NORMAL, true), (Setup::STRICT, false)] {
+        let faults = [(Snapshot, 1, 3000), (Unplug, 0, 2000), (LoseTail, 1, 11_000)];
+        let mut world = after(Setup { no_quorum: NoQuorum::Demote, ..setup }, &faults);
         world.inject((PowerOn, 1));
-        world.expect_a_choice_of(2);
+        world.run(60_000);
+        assert!(world.takes_writes(), "{setup:?}");
+        assert_eq!(world.lost().any(|write| write.by_primary), loses, "{setup:?}");
     }
-}
-
-/// The same to both secondaries, but the primary has seen a reset that n2 has not.
-#[test]
-fn a_running_node_does_not_win_by_its_tick_timeout() {
-    let mut world = after(Setup { no_quorum: NoQuorum::Demote, ..Setup::NORMAL }, &[]);
-    world.is_held = true;
-    world.inject_all(&[(0, (StopSupervisor, 0)), (10, (CutReplication(!0, !0), 2))]);
-    world.run(1100);
-    world.disconnect(0, 2);
-    world.inject_all(&[(2000, (Unplug, 0)), (2000, (Unplug, 1)), (2000, (Heal, 0))]);
-    assert!(world.hosts[1].disk.data.len() > world.hosts[2].disk.data.len() + 10);
-    world.is_held = false;
-    world.inject_all(&[(0, (Move, 2)), (20_000, (PowerOn, 1))]);
-    world.expect_a_choice_of(1);
 }
 
 #[test]
 fn a_restarted_node_wins_if_the_primary_went_on_without_the_running_one() {
-    for (cut, time) in [(Reset, 3000), (CutReplication(!0, !0), 18_000)] {
+    let silence = CutReplication(!0, !0);
+    // In the last case, the primary sees a reset, and n2 sees only silence.
+    for (cut, is_dropped, time) in
+        [(Reset, false, 2000), (silence, false, 15_000), (silence, true, 2000)]
+    {
         let mut world = after(Setup { no_quorum: NoQuorum::Demote, ..Setup::NORMAL }, &[]);
         // No supervisor removes n2 from the in-sync set.
         world.is_held = true;
-        world.inject_all(&[(0, (KillSupervisor, 0)), (10, (cut, 2))]);
+        world.inject_all(&[(0, (StopSupervisor, 0)), (10, (cut, 2))]);
+        world.run(1100);
+        if is_dropped {
+            world.disconnect(0, 2);
+        }
         world.inject_all(&[(time, (Unplug, 0)), (time, (Unplug, 1)), (time, (Heal, 0))]);
+        assert!(world.hosts[1].disk.data.len() > world.hosts[2].disk.data.len() + 5);
         world.is_held = false;
         world.inject_all(&[(0, (Move, 2)), (20_000, (PowerOn, 1))]);
         world.run(30_000);
-        assert!(world.lost().all(|write| !write.by_primary), "{cut:?}");
-        assert!(world.takes_writes() && world.violation.is_none(), "{cut:?}");
+        assert!(world.lost().all(|write| !write.by_primary), "{cut:?} {time}");
+        assert!(world.takes_writes() && world.violation.is_none(), "{cut:?} {time}");
     }
 }
 

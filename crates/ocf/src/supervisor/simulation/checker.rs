@@ -2,11 +2,13 @@
 //! of those that the page lists as at risk.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use super::confd::{Daemon, Role};
 use super::world::{Time, World, members, name};
 use crate::daemon::Mark;
 use crate::ledger::Ledger;
+use crate::report::Position;
 use crate::supervisor::protocol::Request;
 
 /// How long a supervisor may take to close its node.
@@ -35,8 +37,6 @@ pub(super) struct Checker {
     pub(super) may_need_operator: bool,
     /// Whether a primary was paused, or a secondary whose primary was gone.
     pub(super) had_doubtful_pause: bool,
-    /// Whether a secondary has lost its primary by a tick timeout.
-    pub(super) had_tick_timeout: bool,
     pub(super) cib_went_back: bool,
     /// Whether a rollback has reverted the state that a node had stored.
     pub(super) ledger_went_back: bool,
@@ -177,7 +177,8 @@ impl World {
                 } else {
                     !self.was_unsupervised(*other, first.at.saturating_sub(STARTUP))
                 };
-            missed.last().is_some_and(|last| last.at > first.at + RESOLUTION)
+            let is_known = |last: &Write| !(first.forgotten && self.seems_ahead_of(node, last));
+            missed.last().is_some_and(|last| last.at > first.at + RESOLUTION && is_known(last))
                 && disk
                     .stored
                     .ledger
@@ -191,6 +192,15 @@ impl World {
                 "n{node} is promoted over n{other}, which followed for longer"
             ));
         }
+    }
+
+    /// Whether a secondary went down after the primary's `last` write, and before its own tick timeout.
+    /// Its position is then ahead of the others by the time for which the primary was silent.
+    fn seems_ahead_of(&self, node: usize, last: &Write) -> bool {
+        let written = self.clock(node).wall - Duration::from_millis(self.now - last.at);
+        let timeout = written + Duration::from_millis(3 * self.setup.tick + REACTION);
+        let position = self.hosts[node].disk.position.time();
+        node != last.node && (written + Position::TOLERANCE..timeout).contains(&position)
     }
 
     pub(super) fn primary(&self) -> Option<usize> {

@@ -222,7 +222,6 @@ impl World {
     }
 
     fn lose_primary(&mut self, node: usize, reason: ErrorCode) {
-        self.checker.had_tick_timeout |= reason == ErrorCode::HaNoTick;
         let daemon = self.hosts[node].daemon.as_mut().unwrap();
         daemon.surprised_at = Some(self.now);
         match mem::take(&mut daemon.role) {

@@ -519,13 +519,12 @@ impl World {
 
     /// Does what `crm_mon` asks for. Returns `false` if no fault justifies an operator.
     pub(super) fn call_operator(&mut self) -> bool {
-        // After a pause or a tick timeout, the agent asks if it cannot tell which database is the newest.
+        // After a pause, the agent asks if it cannot tell which database is the newest.
         let is_asked = self
             .hosts
             .iter()
             .any(|host| host.resource.warning.contains("choose with force-primary"));
-        let may_doubt = self.checker.had_doubtful_pause || self.checker.had_tick_timeout;
-        if !(self.checker.may_need_operator || (is_asked && may_doubt)) {
+        if !(self.checker.may_need_operator || (is_asked && self.checker.had_doubtful_pause)) {
             return false;
         }
         if self.primary().is_none() {

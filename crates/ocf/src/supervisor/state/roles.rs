@@ -510,20 +510,17 @@ impl Supervisor {
         }
     }
 
-    /// Records that this node had every write of the primary until it fell silent, `ago`.
+    /// Records that this node had every write of the primary until `ago`.
     pub(super) fn record_position(&mut self, ago: Duration) {
+        let at = |epoch: u64, ago: Duration| Position::at(epoch, self.wall.saturating_sub(ago));
         let is_unknown = self.view.position.is_unknown();
         self.view.position = match (&self.view.secondary.link, &self.view.primary.committed) {
             // The ledger may still list a secondary that has left during the pause.
             (_, Some(_)) if is_unknown && !primary::is_up_to_date(&self.view) => return,
-            (_, Some(ledger)) => {
-                Position::at(ledger.epoch, self.wall.saturating_sub(PRIMARY_HANDICAP))
-            }
+            (_, Some(ledger)) => at(ledger.epoch, PRIMARY_HANDICAP),
             (Link::Following { epoch, handover: true, .. }, _) => Position::end_of(*epoch),
             _ if self.view.timers.is_running(Timer::Backlog) => return,
-            (Link::Following { epoch, .. }, _) if *epoch > 0 => {
-                Position::before_silence(*epoch, self.wall, ago)
-            }
+            (Link::Following { epoch, .. }, _) if *epoch > 0 => at(*epoch, ago),
             _ => return,
         };
         self.actions.push_back(Action::RecordPosition(self.view.position));
