@@ -178,10 +178,6 @@ impl Daemon {
         lacks_votes && rules.lets_be_quorate(&self.members(), self.own().has_device_vote)
     }
 
-    pub(super) fn is_tracking(&self) -> bool {
-        self.barrier.is_some()
-    }
-
     pub(super) fn members(&self) -> Vec<NodeId> {
         self.members.keys().copied().collect()
     }

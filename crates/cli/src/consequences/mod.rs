@@ -349,12 +349,10 @@ impl Consequences {
             || self.unlisted.len() != self.expelled.len();
         // Options that conflict with a quorum device make corosync ignore its next votes.
         let may_lose_device = self.start_error.is_some() && daemon.partition().has_device_vote;
-        // Each member tracks its own expected votes, and announces its own in a reload.
-        let is_tracking = old.is_tracking || daemon.is_tracking();
-        let has_tracking_peers = is_tracking && quorum.members.len() > 1;
+        // Each member tracks its own expected votes, and announces its own in a reload. They may be
+        // lower than this node's.
         let sets_votes = matches!(change, Change::ExpectedVotes(_) | Change::Votes(..));
-        let hides_votes = (has_tracking_peers && !self.missing.is_empty())
-            || (daemon.may_need_more_than_peers(old) && (is_tracking || !sets_votes));
+        let hides_votes = (old.is_tracking || !sets_votes) && daemon.may_need_more_than_peers(old);
         !has_other_entry && !may_lose_device && !hides_votes && self.stranded.is_empty()
     }
 

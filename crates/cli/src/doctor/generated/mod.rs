@@ -156,12 +156,6 @@ fn reload_that_depends_on_hidden_state_is_not_predicted() {
         ),
         // A change of votes raises what each member expects, but not its records of the others.
         (3, "nodes 1 2 3 wait_for_all=1; start 1 2 3; stop 1; votes 3 3 3"),
-        // Node 2 tracks more expected votes than node 1.
-        (
-            1,
-            "nodes 1 2 3 allow_downscale; start 1 3; write 1,2,3: nodes 1 2 3 5 allow_downscale; \
-             reload 1; start 2; stop 3",
-        ),
         // Node 3 has started with the new address, and accepts the file that node 1 refuses.
         (
             1,

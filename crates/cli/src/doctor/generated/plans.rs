@@ -84,6 +84,18 @@ fn known_traps_end_in_health() {
 }
 
 #[test]
+fn half_that_tracks_votes_reloads_the_key_of_the_other_half() {
+    let history = History::parse(
+        "nodes 1 2 3 4 tracking; start 1 2 3 4; write 1,2,3,4: nodes 1 2 3 4 tracking key=1; \
+         crash 3 4; start 3 4",
+    );
+    let mut operator = Operator::new(replay(&history, history.steps.len()), 1);
+    assert!(!is_quorate(&operator.simulation, 1));
+    operator.follow_until_the_end();
+    assert!(operator.members().len() == 4 && is_quorate(&operator.simulation, 1));
+}
+
+#[test]
 fn plan_moves_to_a_member_that_refuses_the_file() {
     let history = History::parse(
         "nodes 1 2 3 version=1; start 1 2 3; stop 2; write 1,2,3: nodes 1 2 3 version=2 moved=2; \
