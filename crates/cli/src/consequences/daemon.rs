@@ -43,6 +43,8 @@ pub(super) struct Daemon {
     has_waiting_peers: bool,
     /// Whether the other members expect this node's votes, and not those that it has recorded for them.
     has_stale_records: bool,
+    /// Whether a reload changes another member's expected votes, which this node has not recorded.
+    has_changing_peer: bool,
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -81,7 +83,8 @@ impl Daemon {
         let doubts_history = daemon.tie_breaker.is_some()
             && quorum.exception().is_none()
             && !daemon.wins_tie_with_any_history(quorum);
-        let doubts_peers = daemon.is_waiting && daemon.members.len() > 1;
+        let needs_more = daemon.may_need_more_than_peers(rules);
+        let doubts_peers = (daemon.is_waiting && daemon.members.len() > 1) || needs_more;
         let doubts_waiting_peers = daemon.is_waiting && daemon.device_votes > 0;
         let doubts_records = daemon.members.values().any(|it| it.expected != daemon.expected());
 
@@ -100,6 +103,7 @@ impl Daemon {
         fork(doubts_history, |daemon| daemon.history_allows_tie = false);
         fork(doubts_waiting_peers, |daemon| daemon.has_waiting_peers = true);
         fork(doubts_records, |daemon| daemon.has_stale_records = true);
+        fork(needs_more, |daemon| daemon.has_changing_peer = true);
         fork(doubts_peers, |daemon| daemon.has_quorate_peers = true);
         candidates
     }
@@ -159,6 +163,7 @@ impl Daemon {
             has_quorate_peers: false,
             has_waiting_peers: false,
             has_stale_records: false,
+            has_changing_peer: false,
         }
     }
 
@@ -248,7 +253,7 @@ impl Daemon {
                 messages.push(Message::Votes { node, votes });
             }
             let previous = if self.has_stale_records { before.expected() } else { old.expected };
-            if expected != previous {
+            if expected != previous || (self.has_changing_peer && !is_local) {
                 messages.push(Message::ExpectedVotes(expected));
             }
             messages

@@ -282,7 +282,7 @@ impl Consequences {
         if is_refused && quorum.members.len() > 1 && self.may_be_accepted_elsewhere(change) {
             outcomes.extend(reloaded(daemons, old, new, &[]));
         }
-        if is_refused || self.is_predictable(quorum, daemon, change, old) {
+        if is_refused || self.is_predictable(quorum, daemon, old) {
             self.is_quorate = unanimous(&outcomes, |outcome| outcome.is_quorate);
             self.expected_votes = unanimous(&outcomes, Daemon::expected);
             self.may_join_quorum = matches!(change, Change::Reload(..))
@@ -337,22 +337,14 @@ impl Consequences {
     }
 
     /// Whether the simulation models this case.
-    fn is_predictable(
-        &self,
-        quorum: &Quorum,
-        daemon: &Daemon,
-        change: Change<'_>,
-        old: &Rules,
-    ) -> bool {
+    fn is_predictable(&self, quorum: &Quorum, daemon: &Daemon, old: &Rules) -> bool {
         // corosync finds its entry by name or address, and may take that of another id.
         let has_other_entry = self.unlisted.contains(&quorum.local.node_id)
             || self.unlisted.len() != self.expelled.len();
         // Options that conflict with a quorum device make corosync ignore its next votes.
         let may_lose_device = self.start_error.is_some() && daemon.partition().has_device_vote;
-        // Each member tracks its own expected votes, and announces its own in a reload. They may be
-        // lower than this node's.
-        let sets_votes = matches!(change, Change::ExpectedVotes(_) | Change::Votes(..));
-        let hides_votes = (old.is_tracking || !sets_votes) && daemon.may_need_more_than_peers(old);
+        // Each member tracks its own expected votes, which may be lower than this node's.
+        let hides_votes = old.is_tracking && daemon.may_need_more_than_peers(old);
         !has_other_entry && !may_lose_device && !hides_votes && self.stranded.is_empty()
     }
 
