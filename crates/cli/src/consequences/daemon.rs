@@ -86,7 +86,8 @@ impl Daemon {
         let needs_more = daemon.may_need_more_than_peers(rules);
         let doubts_peers = (daemon.is_waiting && daemon.members.len() > 1) || needs_more;
         let doubts_waiting_peers = daemon.is_waiting && daemon.device_votes > 0;
-        let doubts_records = daemon.members.values().any(|it| it.expected != daemon.expected());
+        let doubts_records =
+            daemon.members.values().any(|member| member.expected != daemon.expected());
 
         let mut candidates = vec![daemon];
         let mut fork = |is_in_doubt: bool, change: fn(&mut Self)| {
