@@ -43,7 +43,6 @@ pub(crate) fn man(flavour: Flavour) -> String {
 }
 
 #[cfg(test)]
-#[cfg(in_workspace)]
 mod tests {
     use super::*;
 

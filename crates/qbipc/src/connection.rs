@@ -318,7 +318,7 @@ impl Connection {
 }
 
 /// Readiness hints for the engine. They make no system call.
-#[cfg_attr(all(test, in_workspace), expect(dead_code, reason = "the engine runs on a script"))]
+#[cfg_attr(test, expect(dead_code, reason = "the engine runs on a script"))]
 impl Connection {
     /// Whether [`pop_response`](Self::pop_response) may find a response. Over sockets, calling it
     /// costs a system call.

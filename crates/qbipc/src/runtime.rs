@@ -9,9 +9,9 @@ pub(crate) use std::sync::{Arc, Mutex, MutexGuard};
 pub(crate) use tokio::spawn;
 pub(crate) use tokio::time::{Instant, Sleep, sleep, timeout};
 
-#[cfg(all(test, in_workspace))]
+#[cfg(test)]
 pub(crate) use crate::tests::script::{Connection, connect};
-#[cfg(not(all(test, in_workspace)))]
+#[cfg(not(test))]
 pub(crate) use crate::{Connection, connect::connect};
 
 /// Starts a thread that no runtime knows of.

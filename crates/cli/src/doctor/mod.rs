@@ -63,7 +63,6 @@ mod expected;
 mod file;
 mod finding;
 #[cfg(test)]
-#[cfg(in_workspace)]
 mod generated;
 mod ghosts;
 mod history;

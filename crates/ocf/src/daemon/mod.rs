@@ -454,5 +454,4 @@ pub(crate) fn is_starting(error: &Error) -> bool {
 }
 
 #[cfg(test)]
-#[cfg(in_workspace)]
 mod tests;

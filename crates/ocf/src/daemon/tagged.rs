@@ -189,7 +189,6 @@ fn first_tick(directory: &Path) -> Option<u64> {
 }
 
 #[cfg(test)]
-#[cfg(in_workspace)]
 mod tests {
     use super::*;
     use crate::command;

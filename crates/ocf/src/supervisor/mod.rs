@@ -12,7 +12,6 @@ mod protocol;
 mod roster;
 mod rpc;
 #[cfg(test)]
-#[cfg(in_workspace)]
 mod simulation;
 mod sources;
 mod state;
