@@ -22,8 +22,9 @@ use crate::process::Process;
 /// The first word of a request. An action replaces a supervisor of another version.
 const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), "+6");
 
-/// Those of the supervisors that may still run right after an upgrade, newest first.
-const PREVIOUS_VERSIONS: [&str; 5] = ["0.1.2+5", "0.1.1+4", "0.1.0+3", "0.1.0+2", "0.1.0"];
+/// Those of the supervisors that may still run right after an upgrade, oldest first.
+const PREVIOUS_VERSIONS: &[&str] =
+    &["0.1.0", "0.1.0+2", "0.1.0+3", "0.1.1+4", "0.1.2+5", "0.1.3+6"];
 
 const LINE_LIMIT: u64 = 64 << 10;
 
@@ -77,12 +78,12 @@ impl SupervisorClient {
             // Only these can reach a supervisor before an action has replaced it.
             // Each is sent to the versions that know it.
             let previous = match request {
-                Request::Show => &PREVIOUS_VERSIONS[..],
-                Request::Leave | Request::Force(_) | Request::Discard => &PREVIOUS_VERSIONS[..4],
-                Request::Describe => &PREVIOUS_VERSIONS[..3],
+                Request::Show => PREVIOUS_VERSIONS,
+                Request::Leave | Request::Force(_) | Request::Discard => &PREVIOUS_VERSIONS[1..],
+                Request::Describe => &PREVIOUS_VERSIONS[2..],
                 _ => &[],
             };
-            for version in [&[VERSION], previous].concat() {
+            for version in previous.iter().chain([&VERSION]).rev() {
                 let outcome = self.exchange(version, request).await.ok_or(NoAnswer::Missing)?;
                 if outcome.code != Code::Unimplemented {
                     return Ok(outcome);
@@ -200,7 +201,7 @@ mod tests {
     #[tokio::test]
     async fn released_supervisors_get_the_requests_that_precede_their_replacement() {
         let success = Ok(Code::Success.into());
-        for version in ["0.1.2+5", "0.1.1+4", "0.1.0+3", "0.1.0+2"] {
+        for version in ["0.1.3+6", "0.1.2+5", "0.1.1+4", "0.1.0+3", "0.1.0+2"] {
             let force = Request::Force("n1".to_owned());
             for request in [Request::Show, Request::Leave, Request::Discard, force] {
                 assert_eq!(ask(version, request).await, success, "{version}");
@@ -208,6 +209,7 @@ mod tests {
             assert_eq!(ask(version, Request::Monitor).await, Err(NoAnswer::OtherVersion));
         }
         assert_eq!(ask("0.1.0", Request::Show).await, success);
+        assert_eq!(ask("0.1.3+6", Request::Describe).await, success);
         assert_eq!(ask("0.1.2+5", Request::Describe).await, success);
         assert_eq!(ask("0.1.1+4", Request::Describe).await, success);
         assert_eq!(ask("0.1.0+3", Request::Describe).await, success);
