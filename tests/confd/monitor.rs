@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use confd_ha::{HaEvent, HaState, Monitor, Reconnect, Wait, WatchState};
+use confd_ha::{HaEvent, HaState, Monitor, Reconnect, Wait, Watch, WatchState};
 use quorate_fixtures::confd::FakeConfd;
 use quorate_tests::runtime::{Background, current_thread};
 use quorate_tests::warnings::Warnings;
@@ -84,6 +84,79 @@ async fn watch_that_ends_is_warned_of_and_leaves_the_role_unknown() {
     daemon.fake.stop().await;
     warnings.wait_for(1, "no longer monitored").await;
     assert_eq!(monitor.now(), WatchState::Unknown);
+}
+
+#[tokio::test]
+async fn role_is_unknown_after_each_eviction_until_the_client_reconnects() {
+    let warnings = Warnings::collect();
+    let daemon = Daemon::start(FakeConfd::builder()).await;
+    let client = daemon.client().await;
+    let monitor = Monitor::spawn(client.watch().await.unwrap());
+    for evictions in 1..=2 {
+        client.be_primary("node1").await.unwrap();
+        wait_for(&monitor, Some(HaState::Primary)).await;
+        // No event reports that this join has ended the role.
+        let other = daemon.client().await;
+        other.be_secondary("node1", node0(), Wait::ForSync).await.unwrap_err();
+        client.lost().await;
+        assert_eq!(role(&monitor), None);
+        warnings.wait_for(evictions, "another controller has taken over").await;
+
+        client.reconnect().await.unwrap();
+        assert_ne!(role(&monitor), Some(HaState::Primary));
+        wait_for(&monitor, Some(HaState::None)).await;
+        assert_eq!(warnings.containing("").len(), evictions);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn role_is_unknown_before_the_cause_of_a_close_is_known() {
+    let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+    let client = daemon.builder().reconnect(Reconnect::new()).connect().await.unwrap();
+    let monitor = Monitor::spawn(client.watch().await.unwrap());
+    daemon.close_ha_socket();
+    tokio::select! {
+        biased;
+        cause = client.lost() => panic!("the role was known until: {cause}"),
+        () = wait_for(&monitor, None) => {}
+    }
+}
+
+#[tokio::test]
+async fn monitor_of_an_evicted_client_warns_and_ignores_events() {
+    let warnings = Warnings::collect();
+    let daemon = Daemon::start(FakeConfd::builder()).await;
+    let client = daemon.client().await;
+    let mut watch = client.watch().await.unwrap();
+    daemon.client().await.be_primary("node1").await.unwrap();
+    client.lost().await;
+    assert_eq!(watch.changed().await.unwrap().known().unwrap().role, HaState::Primary);
+    let monitor = Monitor::spawn(watch);
+    assert_eq!(role(&monitor), None);
+    warnings.wait_for(1, "another controller has taken over").await;
+}
+
+#[test]
+fn role_is_unknown_once_the_clients_runtime_has_shut_down() {
+    let background = Background::start(None);
+    let fake = FakeConfd::builder().tcp("127.0.0.1:0").start();
+    let runtime = current_thread();
+    let fake = runtime.block_on(background.handle().spawn(fake)).unwrap().unwrap();
+    let monitor = runtime.block_on(async {
+        Monitor::spawn(builder(&fake).connect().await.unwrap().watch().await.unwrap())
+    });
+    assert_eq!(role(&monitor), Some(HaState::None));
+    drop(runtime);
+    assert_eq!(role(&monitor), None);
+}
+
+#[tokio::test]
+async fn monitor_without_a_client_follows_events() {
+    let daemon = Daemon::start(FakeConfd::builder()).await;
+    let monitor = Monitor::spawn(Watch::new(daemon.events().await));
+    assert_eq!(role(&monitor), None);
+    daemon.emit(HaEvent::IsPrimary);
+    wait_for(&monitor, Some(HaState::Primary)).await;
 }
 
 #[tokio::test]

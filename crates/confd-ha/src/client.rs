@@ -177,7 +177,9 @@ impl Client {
     /// The primary needs an [IP address](Node::new), unless the daemon has an external IPC driver. For
     /// any other address the error has a hint, or with [`Wait::No`] a warning is logged.
     ///
-    /// Allowed in every role. This is order 2 of the HA protocol.
+    /// Allowed in every role. Repeating the command with the same arguments has no effect on a
+    /// secondary, but makes a [relay](Self::be_relay) stop relaying. This is order 2 of the HA
+    /// protocol.
     ///
     /// # Errors
     ///
@@ -452,9 +454,8 @@ impl Client {
         Watch::start(self).await
     }
 
-    /// Waits until the role may have changed without an event.
-    pub(crate) fn role_invalidated(&self) -> impl Future<Output = ()> + Send + Sync + use<> {
-        self.shared.link.role_invalidated()
+    pub(crate) fn link(&self) -> &Link {
+        &self.shared.link
     }
 
     fn refused(&self, what: &'static str, refusal: Refusal) -> Error {

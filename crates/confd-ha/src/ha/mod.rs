@@ -9,6 +9,7 @@ mod socket;
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -41,6 +42,8 @@ pub(crate) struct Driver {
     options: Arc<Options>,
     commands: mpsc::UnboundedReceiver<Command>,
     state: watch::Sender<LinkState>,
+    /// See [`Link::is_open`].
+    is_open: Arc<AtomicBool>,
     phase: Phase,
     /// The liveness connection, present while the HA socket is open.
     witness: Witness,
@@ -91,6 +94,7 @@ impl Driver {
             options,
             commands,
             state,
+            is_open: Arc::clone(&link.is_open),
             phase: Phase::Open(Box::new(socket)),
             queue: Queue::default(),
             in_flight: None,
@@ -123,6 +127,7 @@ impl Driver {
                 Phase::Opening(_) => self.poll_opening(cx),
                 Phase::Closed { .. } => self.poll_closed(),
             };
+            self.is_open.store(matches!(self.phase, Phase::Open(_)), Ordering::Release);
             if progress.is_pending() && self.poll_deadlines(cx).is_pending() {
                 return Poll::Pending;
             }
@@ -360,17 +365,38 @@ pub(crate) enum LinkState {
 
 /// The state of the HA socket, as clients see it.
 #[derive(Clone, Debug)]
-pub(crate) struct Link(watch::Receiver<LinkState>);
+pub(crate) struct Link {
+    state: watch::Receiver<LinkState>,
+    is_open: Arc<AtomicBool>,
+}
 
 impl Link {
     fn new() -> (watch::Sender<LinkState>, Self) {
         let (sender, receiver) = watch::channel(LinkState::Open);
-        (sender, Self(receiver))
+        (sender, Self { state: receiver, is_open: Arc::new(AtomicBool::new(true)) })
+    }
+
+    /// Whether the driver is running and holds the HA socket.
+    ///
+    /// Unlike the [`LinkState`], this does not wait until the cause of a close is known.
+    pub(crate) fn is_open(&self) -> bool {
+        self.is_open.load(Ordering::Acquire) && self.state.has_changed().is_ok()
+    }
+
+    /// Calls `report` with the cause whenever the client is closed, until the driver stops.
+    pub(crate) async fn for_each_close(mut self, report: impl Fn(Error)) {
+        self.state.mark_changed();
+        while self.state.changed().await.is_ok() {
+            let state = self.state.borrow_and_update().clone();
+            if let LinkState::Closed(reason) = state {
+                report(reason);
+            }
+        }
     }
 
     /// Waits until there is no HA socket, and returns why.
     pub(crate) async fn lost(&self) -> Error {
-        let mut receiver = self.0.clone();
+        let mut receiver = self.state.clone();
         let lost = receiver.wait_for(|state| !matches!(state, LinkState::Open)).await;
         match lost.as_deref() {
             Ok(LinkState::Lost(reason) | LinkState::Closed(reason)) => reason.clone(),
@@ -383,7 +409,7 @@ impl Link {
     /// The driver publishes [`LinkState::Open`] for each new socket, since another controller may
     /// have been connected meanwhile, and for each order whose outcome no event reports.
     pub(crate) fn role_invalidated(&self) -> impl Future<Output = ()> + Send + Sync + use<> {
-        let mut receiver = self.0.clone();
+        let mut receiver = self.state.clone();
         receiver.mark_unchanged();
         async move {
             while receiver.changed().await.is_ok() {
@@ -398,7 +424,7 @@ impl Link {
 
     /// Waits until the HA socket is open. Fails if it is closed for good.
     pub(crate) async fn restored(&self) -> Result<(), Error> {
-        let mut receiver = self.0.clone();
+        let mut receiver = self.state.clone();
         let restored = receiver.wait_for(|state| !matches!(state, LinkState::Lost(_))).await;
         match restored.as_deref() {
             Ok(LinkState::Open) => Ok(()),

@@ -9,13 +9,27 @@ use tokio::task::JoinSet;
 use tracing::warn;
 
 use super::{Watch, WatchState};
+use crate::ha::Link;
 
 /// A cloneable handle to a node's role, which stays current without being polled.
 ///
 /// A background task drives a [`Watch`], so that it reconnects and queries the status by itself. Use
-/// this where the role is only read, as in a health endpoint.
+/// this where the role is only read, as in a health endpoint. To wait for a change, open a second
+/// [`watch`](crate::Client::watch).
 ///
 /// The task, the watch and its [`Client`](crate::Client) live until the last clone is dropped.
+///
+/// # Eviction
+///
+/// No event reports that a primary has begun to join another node, so only the controller can know
+/// the role. Run the monitor in the program that assigns the roles.
+///
+/// If the watch's client is [evicted](crate::ErrorKind::Evicted) or closed, the monitor logs a
+/// warning with the cause. Its state is then unknown until you call
+/// [`Client::reconnect`](crate::Client::reconnect). Even `quorate confd status` evicts the client.
+///
+/// A watch [without a client](Watch::new) only repeats the last role that an event reported, which
+/// may be stale. Do not base a health endpoint on it.
 ///
 /// # Examples
 ///
@@ -44,8 +58,10 @@ use super::{Watch, WatchState};
 #[must_use = "monitoring stops when this is dropped"]
 pub struct Monitor {
     watch: Arc<Mutex<Watch>>,
-    /// Aborts the task when the last clone is dropped.
-    _task: Arc<JoinSet<()>>,
+    /// The HA socket of the watch's client, if it has one.
+    link: Option<Link>,
+    /// Aborts the tasks when the last clone is dropped.
+    _tasks: Arc<JoinSet<()>>,
 }
 
 impl Monitor {
@@ -57,19 +73,31 @@ impl Monitor {
     /// # Panics
     ///
     /// Panics if called outside a tokio runtime.
-    pub fn spawn(watch: Watch) -> Self {
+    pub fn spawn(mut watch: Watch) -> Self {
+        let link = watch.inner.source_mut().link();
         let watch = Arc::new(Mutex::new(watch));
-        let mut task = JoinSet::new();
-        task.spawn(drive(Arc::clone(&watch)));
-        Self { watch, _task: Arc::new(task) }
+        let mut tasks = JoinSet::new();
+        tasks.spawn(drive(Arc::clone(&watch)));
+        if let Some(link) = link.clone() {
+            tasks.spawn(link.for_each_close(|error| {
+                warn!(%error, "the role is unknown while the client is closed");
+            }));
+        }
+        Self { watch, link, _tasks: Arc::new(tasks) }
     }
 
     /// Returns the current state, without waiting or sending a request.
     ///
     /// It reflects every event that has arrived, even if the task has not run since. It is
-    /// [`WatchState::Unknown`] while the daemon is down or misses heartbeats, and while a status
-    /// query is outstanding.
+    /// [`WatchState::Unknown`] while the daemon is down or misses heartbeats, while the client has
+    /// [no HA socket](Self#eviction), and while a status query is outstanding.
+    ///
+    /// With [`Client::watch`](crate::Client::watch), a hung daemon keeps its last role for up to
+    /// 15 s.
     pub fn now(&self) -> WatchState {
+        if self.link.as_ref().is_some_and(|link| !link.is_open()) {
+            return WatchState::Unknown;
+        }
         lock(&self.watch).now()
     }
 }

@@ -15,6 +15,7 @@ use tracing::debug;
 
 use super::WatchState;
 use super::model::Model;
+use crate::ha::Link;
 use crate::{Client, Error, Event, Events};
 
 const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -59,9 +60,14 @@ impl RoleSource {
     pub(super) fn ask(&mut self, client: &Client) {
         self.inner().controller = Some(Controller {
             client: client.clone(),
-            doubt: Box::pin(unconstrained(client.role_invalidated())),
+            doubt: Box::pin(unconstrained(client.link().role_invalidated())),
             fetch: Refetch::new(RETRY_DELAY),
         });
+    }
+
+    /// Returns the state of the client's HA socket, if there is a client.
+    pub(super) fn link(&mut self) -> Option<Link> {
+        self.inner().controller.as_ref().map(|controller| controller.client.link().clone())
     }
 
     pub(super) fn add_secondary(&mut self, id: NodeId, events: Events) {
@@ -184,7 +190,7 @@ impl Inner {
     fn poll_doubt(&mut self) {
         let Some(Controller { client, doubt, .. }) = &mut self.controller else { return };
         while doubt.as_mut().poll(&mut Context::from_waker(&self.waker)).is_ready() {
-            *doubt = Box::pin(unconstrained(client.role_invalidated()));
+            *doubt = Box::pin(unconstrained(client.link().role_invalidated()));
             self.model.doubt();
         }
     }
