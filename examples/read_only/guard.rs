@@ -6,6 +6,9 @@ use quorate::votequorum::{Monitor, MonitorBuilder, Reason, Verdict};
 use tokio::time::timeout;
 
 /// The mode is set this often, because a restart, a change of role or another client can change it.
+///
+/// Each time opens a connection, about 800,000 a day. What that costs a real daemon, or its logs, is
+/// not known. A longer period costs less, but leaves a restarted ConfD writable for longer.
 const PERIOD: Duration = Duration::from_millis(100);
 
 /// Sets ConfD read-only once this node is no longer known to be quorate. Its limits:
