@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 
 use confd_ha::{
     AccessCheck, BadVersion, Client, Endpoint, ErrorKind, LibraryVersion, ProtocolVersion,
-    Reconnect, Sizes,
+    Reconnect, Sizes, TrailingNewline,
 };
 use quorate_fixtures::confd::{Delivery, FakeConfd, Greeting};
 use tokio::time::timeout;
@@ -177,6 +177,45 @@ async fn access_secret_is_read_only_from_a_private_file() {
     let error = daemon.builder().access_file(dir.path().join("no")).connect().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::InvalidInput);
     assert_eq!(daemon.connections(), 1);
+}
+
+#[tokio::test]
+async fn trailing_newline_is_part_of_the_secret_unless_stripped() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, "s3cret\n").unwrap();
+    let daemon = Daemon::start(FakeConfd::builder().access_secret(b"s3cret")).await;
+    let builder = daemon.builder().access_file(&file);
+    for keeping in [builder.clone(), builder.clone().trailing_newline(TrailingNewline::Keep)] {
+        assert_eq!(keeping.connect().await.unwrap_err().kind(), ErrorKind::AccessDenied);
+    }
+    builder.trailing_newline(TrailingNewline::Strip).connect().await.unwrap();
+}
+
+#[tokio::test]
+async fn handshake_has_the_configured_versions_sizes_and_access_check() {
+    for (check, kind) in [(AccessCheck::Md5, 0x80 | 17), (AccessCheck::Sha256, 0xc0 | 17)] {
+        let script = Script::start().await;
+        let builder = Client::builder()
+            .tcp(script.address())
+            .token("t")
+            .protocol(ProtocolVersion(82))
+            .library(LibraryVersion::new(8, 2, 5))
+            .sizes(Sizes::NSO)
+            .access_secret("s3cret")
+            .access_check(check);
+        let (_not_challenged, peer) = tokio::join!(builder.connect(), script.accept());
+        assert_eq!(peer.request, [kind, 0, 82, 8, 2, 5, 0, 60, 18]);
+    }
+}
+
+#[tokio::test]
+async fn refused_connection_suggests_nso() {
+    let daemon = Daemon::start(FakeConfd::builder()).await;
+    let builder = daemon.builder();
+    daemon.fake.stop().await;
+    let error = builder.connect().await.unwrap_err();
+    assert!(error.to_string().ends_with(".nso()"), "{error}");
+    assert!(!error.hint().unwrap().text().contains("nso()"), "{error}");
 }
 
 #[tokio::test]

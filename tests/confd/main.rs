@@ -10,6 +10,7 @@ mod events;
 mod eviction;
 mod liveness;
 mod monitor;
+mod newer_protocol;
 mod orders;
 mod read_only;
 mod reconnect;

@@ -124,6 +124,16 @@ async fn event_stream_ends_with_an_error_after_the_last_attempt() {
 }
 
 #[tokio::test]
+async fn once_ends_the_event_stream_of_a_reconnecting_builder() {
+    let daemon = Daemon::start(FakeConfd::builder()).await;
+    let plan = daemon.builder().reconnect(quick()).events().unwrap().once();
+    let mut events = plan.subscribe().await.unwrap();
+    daemon.close_event_sockets();
+    assert_eq!(events.next().await.unwrap().unwrap_err().kind(), ErrorKind::Closed);
+    assert!(events.next().await.is_none());
+}
+
+#[tokio::test]
 async fn a_restart_is_noticed_while_the_client_is_idle() {
     let mut daemon = Daemon::start(FakeConfd::builder()).await;
     let client = daemon.builder().reconnect(quick()).connect().await.unwrap();

@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use bytes::Bytes;
-use confd_ha::{Builder, Client, Error, ErrorKind, Event, EventMask, Events};
+use confd_ha::{BadVersion, Builder, Client, Error, ErrorKind, Event, EventMask, Events};
 use quorate_codec::confd_ha::{Notification, Order, Subscription, SyncAnswer};
 use quorate_fixtures::captures::confd::{Capture, all};
 use quorate_fixtures::captures::{Direction, Message};
@@ -89,7 +89,8 @@ async fn act(capture: &Capture, address: &str) -> Result<(), Stop> {
 }
 
 fn builder(capture: &Capture, address: &str) -> Builder {
-    let builder = Client::builder().tcp(address);
+    // The vendor's clients do not retry with another version.
+    let builder = Client::builder().tcp(address).bad_version(BadVersion::Fail);
     match &capture.secret_file {
         Some(file) => builder.access_secret(quorate_codec::confd_ha::access::secret_of_file(file)),
         None => builder,

@@ -244,7 +244,7 @@ impl Builder {
 
     /// Sets the protocol version sent in the handshake.
     ///
-    /// Versions range from 77 (ConfD 7.7, NSO 5.7) to 88 (NSO 6.8). Defaults to 78 (ConfD 7.8). It
+    /// Versions range from 77 (ConfD 7.7, NSO 5.7) to 90. Defaults to 78 (ConfD 7.8). It
     /// is not known which other versions a daemon accepts; see [`bad_version`](Self::bad_version).
     pub fn protocol(mut self, protocol: ProtocolVersion) -> Self {
         self.options.protocol = protocol;
@@ -443,7 +443,8 @@ pub enum BadVersion {
     Fail,
     /// Retry once on a new connection, with the daemon's version.
     ///
-    /// The HA protocol is identical in all known versions.
+    /// If that attempt fails too, its error is returned. The HA protocol is identical in all known
+    /// versions.
     #[default]
     RetryWithDaemons,
 }

@@ -41,12 +41,7 @@ pub(crate) async fn connect(
         {
             let Some(daemon) = error.daemon() else { return Err(error) };
             debug!(protocol = daemon.protocol.0, "retrying with the daemon's version");
-            let retried = handshake(options, kind, daemon.protocol).await;
-            match retried.as_ref().map_err(Error::kind) {
-                // The version mismatch is the more useful error.
-                Err(ErrorKind::Unavailable) => Err(error),
-                _ => retried,
-            }
+            handshake(options, kind, daemon.protocol).await
         }
         result => result,
     }

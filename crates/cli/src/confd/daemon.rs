@@ -7,9 +7,10 @@ use std::{env, io};
 
 use clap::ValueEnum;
 use confd_ha::{
-    AccessCheck, BadVersion, Builder, Client, Error, ErrorKind, ProtocolVersion, Reconnect, Sizes,
-    Token,
+    AccessCheck, BadVersion, Builder, Client, Endpoint, Error, ErrorKind, ProtocolVersion,
+    Reconnect, Sizes, Token,
 };
+use quorate_codec::confd_ha::NSO_PORT;
 
 use super::failure;
 use crate::embedded::EmbeddedConfd;
@@ -31,7 +32,8 @@ pub(crate) struct Target {
     /// The unix socket of the daemon.
     #[arg(long, value_name = "PATH", global = true, conflicts_with_all = ["embedded", "nso"])]
     unix: Option<PathBuf>,
-    /// Connects to the NSO of this machine: to its local socket, or else to its TCP port.
+    /// Connects to NSO: at NCS_IPC_PATH, or else at NCS_IPC_ADDR and NCS_IPC_PORT. Defaults to its
+    /// local socket, or else 127.0.0.1:4569.
     #[arg(long, global = true, conflicts_with = "embedded")]
     nso: bool,
     /// Uses a fake daemon inside this program.
@@ -74,7 +76,7 @@ impl Target {
         };
         builder = builder.connect_timeout(self.timeout).call_timeout(self.timeout);
         if self.nso {
-            builder = builder.nso();
+            builder = builder.nso().endpoint(nso_endpoint()?);
         }
         if let Some(address) = &self.addr {
             builder = builder.tcp(address);
@@ -159,19 +161,35 @@ pub(crate) async fn negotiate<T>(
     let Some(protocol) = refusal.daemon().map(|daemon| daemon.protocol) else {
         return Err(refusal);
     };
-    match connect(builder.protocol(protocol)).await {
-        Ok(connected) => {
-            log::warn(format_args!(
-                "note: the daemon refused the first handshake, and may log that as an error; \
-                 --protocol {} avoids it",
-                protocol.0
-            ));
-            Ok(connected)
-        }
-        // The version mismatch is the more useful error.
-        Err(error) if error.kind() == ErrorKind::Unavailable => Err(refusal),
-        Err(error) => Err(error),
+    let connected = connect(builder.protocol(protocol)).await?;
+    log::warn(format_args!(
+        "note: the daemon refused the first handshake, and may log that as an error; \
+         --protocol {} avoids it",
+        protocol.0
+    ));
+    Ok(connected)
+}
+
+/// Returns the endpoint of `--nso`, which ignores ConfD's variables.
+///
+/// If the environment has a TCP address, no default is tried: another NSO may listen there.
+fn nso_endpoint() -> Result<Endpoint, Failure> {
+    let variable = |name| env::var_os(name).filter(|value| !value.is_empty());
+    let host = variable("NCS_IPC_ADDR");
+    let port = variable("NCS_IPC_PORT");
+    if host.is_none() && port.is_none() {
+        return Ok(Endpoint::nso());
     }
+    let host = host.map_or_else(|| "127.0.0.1".into(), |host| host.to_string_lossy().into_owned());
+    let Ok(port) = port.map_or(Ok(NSO_PORT), |port| port.to_string_lossy().parse()) else {
+        let text = "the environment variable NCS_IPC_PORT is not valid";
+        return Err(failure::of(ErrorKind::InvalidInput, None, text));
+    };
+    let tcp = Endpoint::Tcp { host, port };
+    Ok(match variable("NCS_IPC_PATH") {
+        Some(path) => Endpoint::FirstOf(vec![Endpoint::Unix(path.into()), tcp]),
+        None => tcp,
+    })
 }
 
 fn parse_sizes(text: &str) -> Result<Sizes, &'static str> {

@@ -1,6 +1,8 @@
 //! Failures of ConfD's client.
 
+use std::error::Error as _;
 use std::fmt::Display;
+use std::io;
 
 use confd_ha::{Error, ErrorCode, ErrorKind, Hint, Setting};
 
@@ -15,7 +17,11 @@ impl From<Error> for Failure {
 
 /// An error and its causes, in the words of this command.
 pub(crate) fn text(error: &Error) -> String {
-    advised(error.message(), error.hint().and_then(advice))
+    let text = advised(error.message(), error.hint().and_then(advice));
+    match error.source().and_then(|cause| cause.downcast_ref()).map(io::Error::kind) {
+        Some(io::ErrorKind::ConnectionRefused) => format!("{text}; for a local NSO, use --nso"),
+        _ => text,
+    }
 }
 
 /// The advice of a hint; `None` if it concerns a setting that has no flag.

@@ -7,6 +7,7 @@ use quorate_codec::confd_ha::access::AccessCheck;
 use quorate_codec::confd_ha::session::HandshakeFailure;
 
 use super::{Cause, SecretProblem};
+use crate::Endpoint;
 
 /// Advice on resolving an [`Error`](super::Error).
 ///
@@ -16,6 +17,8 @@ use super::{Cause, SecretProblem};
 pub struct Hint {
     text: &'static str,
     setting: Option<Setting>,
+    /// Whether `Display` also suggests [`Builder::nso`](crate::Builder::nso).
+    suggests_nso: bool,
 }
 
 /// A [`Builder`](crate::Builder) setting that a [`Hint`] suggests changing.
@@ -47,11 +50,11 @@ impl Hint {
     );
 
     const fn new(text: &'static str) -> Self {
-        Self { text, setting: None }
+        Self { text, setting: None, suggests_nso: false }
     }
 
     const fn set(setting: Setting, text: &'static str) -> Self {
-        Self { text, setting: Some(setting) }
+        Self { text, setting: Some(setting), suggests_nso: false }
     }
 
     /// Returns the advice as a complete clause that names no Rust identifier.
@@ -83,6 +86,9 @@ impl Setting {
 impl fmt::Display for Hint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.text)?;
+        if self.suggests_nso {
+            f.write_str("; for a local NSO, use Client::builder().nso()")?;
+        }
         self.setting.map_or(Ok(()), |setting| write!(f, " with Builder::{setting}"))
     }
 }
@@ -103,7 +109,7 @@ pub(super) fn for_cause(cause: &Cause) -> Option<Hint> {
         }
         Cause::TooLong { .. } => RAISE_LIMIT,
         Cause::Malformed(error) if error.is_oversized_frame() => RAISE_LIMIT,
-        Cause::Connect { error, .. } => for_connect(error)?,
+        Cause::Connect { endpoint, error } => for_connect(endpoint, error)?,
         Cause::ConnectTimeout(_) => {
             Hint::new("the daemon is unresponsive, or another program listens there")
         }
@@ -129,8 +135,8 @@ pub(super) fn for_cause(cause: &Cause) -> Option<Hint> {
     })
 }
 
-fn for_connect(error: &io::Error) -> Option<Hint> {
-    Some(Hint::new(match error.kind() {
+fn for_connect(endpoint: &Endpoint, error: &io::Error) -> Option<Hint> {
+    let text = match error.kind() {
         io::ErrorKind::ConnectionRefused => {
             "start it, or give its address (ConfD's default port is 4565, NSO's 4569 up to 6.6; \
              NSO 6.7 listens on /tmp/nso/nso-ipc)"
@@ -140,10 +146,15 @@ fn for_connect(error: &io::Error) -> Option<Hint> {
              NSO up to 6.6 listen on TCP"
         }
         io::ErrorKind::PermissionDenied => {
-            "run as root or as the daemon's user, or grant this user local_ipc_access in NSO's aaa"
+            "run as root or as the daemon's user, or check the permissions of the socket and its \
+             directory"
         }
         _ => return None,
-    }))
+    };
+    // `Builder::nso` selects a list of endpoints.
+    let suggests_nso =
+        error.kind() == io::ErrorKind::ConnectionRefused && endpoint.places().len() == 1;
+    Some(Hint { text, setting: None, suggests_nso })
 }
 
 fn for_handshake(failure: &HandshakeFailure, access: Option<AccessCheck>) -> Option<Hint> {
@@ -171,7 +182,11 @@ fn for_handshake(failure: &HandshakeFailure, access: Option<AccessCheck>) -> Opt
 /// The daemon may expect a different access check than the one requested.
 fn for_access_mismatch(requested: Option<AccessCheck>) -> Hint {
     match requested {
-        None => Hint::set(Setting::AccessFile, "it is stopping, or may want a secret: supply one"),
+        None => Hint::set(
+            Setting::AccessFile,
+            "it is stopping, or is an NSO that grants this user no local_ipc_access, or may want a \
+             secret: supply one",
+        ),
         Some(AccessCheck::Md5) => Hint::set(
             Setting::AccessCheck,
             "if it does not check access, connect without a secret; for a daemon without MD5, \
@@ -199,8 +214,8 @@ fn for_refusal(code: ErrorCode, is_nso: bool) -> Option<Hint> {
              allow this command"
         }
         ErrorCode::HaConnect => {
-            "the primary cannot be reached; check that its daemon is primary, its address, and \
-             the route to its HA port"
+            "the primary cannot be reached; check that its daemon is primary, its address, the \
+             route to its HA port, and on NSO 6.7 or later both nodes' TLS certificates (ha/ssl)"
         }
         ErrorCode::HaClosed => {
             "the primary closed the connection, or did not answer the synchronisation in time; \

@@ -110,6 +110,10 @@ impl Error {
     /// Returns `false` if the command [may have been executed](Self::may_have_executed), if the
     /// client was evicted, or if it lost its connection and does not
     /// [reconnect](crate::Builder::reconnect).
+    ///
+    /// A [refusal](ErrorKind::Refused) is retryable if its [code](Self::status) is `BadState`,
+    /// `InUse`, `Locked`, `HaConnect`, `HaClosed`, `HaNoTick`, `Timeout`, `Unavailable` or
+    /// `UpgradeInProgress`.
     pub fn is_retryable(&self) -> bool {
         self.cause.is_transient() && !self.sent && !self.closed
     }

@@ -112,6 +112,49 @@ fn ipv6_address_is_read_from_the_option_or_the_environment() {
 }
 
 #[test]
+fn nso_option_takes_its_address_from_nsos_variables() {
+    let nso = Daemon::start();
+    assert!(nso.confd("be-primary n1").status().unwrap().success());
+    let other = Daemon::start();
+    let (host, port) = nso.address.split_once(':').unwrap();
+    let (other_host, other_port) = other.address.split_once(':').unwrap();
+    let status = |variables: &[(&str, &str)]| {
+        let mut command = confd("status --nso");
+        command.env("NCS_IPC_ADDR", host).env("NCS_IPC_PORT", port);
+        command.envs(variables.iter().copied()).output().unwrap()
+    };
+    for variables in [
+        &[][..],
+        &[("CONFD_IPC_ADDR", other_host), ("CONFD_IPC_PORT", other_port)],
+        &[("NCS_IPC_PATH", "/nonexistent/nso-ipc")],
+    ] {
+        let output = status(variables);
+        assert!(output.stdout.starts_with(b"primary"), "{variables:?}: {output:?}");
+    }
+    let invalid = status(&[("NCS_IPC_PORT", "x"), ("CONFD_IPC_ADDR", other_host)]);
+    assert_eq!(invalid.status.code(), Some(2), "{invalid:?}");
+}
+
+#[test]
+fn starting_daemon_with_a_newer_protocol_is_unavailable() {
+    const BAD_VERSION: &[u8] = &[1, 0, 90, 9, 0, 0, 0, 60, 18];
+    const STARTING: &[u8] = &[13];
+    let listener = TcpListener::bind(own_address()).unwrap();
+    let mut status = confd(&format!("status --json --addr {}", listener.local_addr().unwrap()));
+    let daemon = std::thread::spawn(move || {
+        for reply in [BAD_VERSION, STARTING] {
+            let (mut stream, _) = listener.accept().unwrap();
+            stream.read_exact(&mut [0; 9]).unwrap();
+            stream.write_all(reply).unwrap();
+        }
+    });
+    let output = status.output().unwrap();
+    assert_eq!(json_lines(&output)[0]["kind"], "Unavailable");
+    assert_eq!(output.status.code(), Some(3));
+    daemon.join().unwrap();
+}
+
+#[test]
 fn check_role_fails_if_the_daemon_never_replies() {
     let listener = TcpListener::bind(own_address()).unwrap();
     let address = listener.local_addr().unwrap();
