@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use quorate_codec::qb::auth::ConnectionType;
 use quorate_fixtures::confd::FakeConfd;
-use quorate_fixtures::corosync::engine::{Config, Direction, ServiceName};
+use quorate_fixtures::corosync::engine::{Config, ServiceName};
 use quorate_fixtures::live::{self, Namespace, QbIpcType, Signal};
 use quorate_tests::live::{Cluster, Node, has_corosync, skip_unless};
 use quorate_tests::process::{Running, stderr};
@@ -25,19 +25,24 @@ macro_rules! from_page {
 
         #[test]
         fn code_matches_the_manual() {
-            super::assert_on_page($page, stringify!($($code)*));
+            crate::assert_on_page($page, stringify!($($code)*));
         }
     };
 }
 
+mod samples;
+
+/// Asserts that `code` is a whole block of a page, or a whole example file.
 fn assert_on_page(page: &str, code: &str) {
     let without_layout = |code: &str| -> String {
         let lines = code.lines().filter(|line| !line.trim_start().starts_with("//"));
         lines.flat_map(str::split_whitespace).collect()
     };
-    let text = fs::read_to_string(root().join(page)).unwrap();
-    let block = format!("```rust{}```", without_layout(code));
-    assert!(without_layout(&text).contains(&block), "{page} no longer has:\n{code}");
+    let text = without_layout(&fs::read_to_string(root().join(page)).unwrap());
+    let text = text.replace("```rust,no_run", "```rust").replace("#[tokio::main]", "");
+    let tested = without_layout(code).replace(".on_fake()", "").replace("_on_fake", "");
+    let is_there = text == tested || text.contains(&format!("```rust{tested}```"));
+    assert!(is_there, "{page} no longer has:\n{code}");
 }
 
 /// Reads up to a line that starts with `wanted`, and returns the lines before it.
@@ -229,66 +234,6 @@ fn step_down_runs_before_corosync_shuts_down() {
     read_until(&mut service, "corosync is to end");
     assert_eq!(service.wait(), Some(0));
     assert!(node.wait().success());
-}
-
-mod service_while_quorate {
-    use quorate_fixtures::corosync::FakeCorosync;
-    use tokio::sync::Mutex;
-
-    use super::{Config, Direction, MINUTE, ServiceName, sleep};
-
-    from_page! { "docs/library/quorum.md",
-        use votequorum::{Error, Monitor, Verdict};
-
-        async fn while_quorate(mut quorum: Monitor, serve: impl AsyncFn()) -> Result<(), Error> {
-            loop {
-                quorum.wait_for(Verdict::is_quorate).await?;
-                tokio::select! {
-                    lost = quorum.wait_for(|now| !now.is_quorate()) => lost?,
-                    () = serve() => return Ok(()),
-                };
-            }
-        }
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn service_stops_during_each_fault_and_restarts() {
-        let builder = FakeCorosync::builder(Config::new([1, 2, 3]).realistic_timing());
-        let fake = builder.unique_name().services(ServiceName::ALL).start().unwrap();
-        let quorum = Monitor::builder().connect_options(fake.node(1).connect_options());
-        let running = Mutex::new(());
-        let service = while_quorate(quorum.connect().await.unwrap(), async || {
-            let _running = running.lock().await;
-            std::future::pending::<()>().await;
-        });
-        let assert_runs = async |expected: bool, after: &str| {
-            sleep(MINUTE).await;
-            assert_eq!(running.try_lock().is_err(), expected, "after {after}");
-        };
-        let faults = async {
-            assert_runs(true, "the start").await;
-            fake.partition(&[vec![1], vec![2, 3]]).unwrap();
-            assert_runs(false, "a partition").await;
-            fake.merge();
-            assert_runs(true, "the merge").await;
-            fake.firewall(1, Direction::Incoming).unwrap();
-            assert_runs(false, "a firewall").await;
-            fake.merge();
-            assert_runs(true, "its removal").await;
-            fake.pause(1).unwrap();
-            assert_runs(false, "a hang").await;
-            fake.resume(1).unwrap();
-            assert_runs(true, "its end").await;
-            fake.crash(1).unwrap();
-            assert_runs(false, "a crash").await;
-            fake.join(1).unwrap();
-            assert_runs(true, "the restart").await;
-        };
-        tokio::select! {
-            () = faults => {}
-            ended = service => panic!("{ended:?}"),
-        }
-    }
 }
 
 mod reconnecting_client {

@@ -1,4 +1,6 @@
 //! Follows the cluster's quorum, also through restarts of corosync.
+//!
+//! It prints what corosync announces, and does not notice a hang. `while_quorate` does.
 
 use votequorum::{Client, Error, QuorumState, Reconnect};
 

@@ -16,8 +16,9 @@ async fn main() -> Result<(), Error> {
     loop {
         quorum.wait_for(Verdict::is_quorate).await?;
         println!("quorate: the service starts");
-        // The future that is not ready first is dropped, so the service ends with the quorum.
         tokio::select! {
+            // Checks the quorum before each step of the service, and drops the service without it.
+            biased;
             lost = quorum.wait_for(|now| !now.is_quorate()) => lost?,
             () = serve() => return Ok(()),
         };
@@ -25,7 +26,8 @@ async fn main() -> Result<(), Error> {
     }
 }
 
-/// Your service.
+/// Your service. Dropping it does not stop the tasks that it has spawned: give each a clone of the
+/// monitor, and check `now().is_quorate()` before each request.
 async fn serve() {
     loop {
         println!("serving");

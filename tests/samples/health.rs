@@ -1,0 +1,165 @@
+//! The health endpoint of "Getting started", with each row of its table of faults.
+
+use std::io::Write;
+use std::net::TcpStream;
+
+use confd_ha::{Node, Wait};
+use quorate_fixtures::confd::Greeting;
+
+use super::harness::{
+    BindOnFake, OnFake, Program, SETTLED, evict, fake_confd, listener_address, three_nodes,
+};
+
+from_page! { "docs/library/getting-started.md",
+    use std::error::Error;
+    use std::sync::{Arc, OnceLock};
+    use std::time::Duration;
+
+    use confd_ha::{Client, HaState, Reconnect};
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpListener;
+
+    type Monitors = Arc<OnceLock<(votequorum::Monitor, confd_ha::Monitor)>>;
+
+    async fn main() -> Result<(), Box<dyn Error>> {
+        let listener = TcpListener::bind_on_fake("127.0.0.1:8080").await?;
+        let monitors = Monitors::default();
+        tokio::try_join!(control(&monitors), serve(listener, &monitors))?;
+        Ok(())
+    }
+
+    async fn control(monitors: &Monitors) -> Result<(), Box<dyn Error>> {
+        let quorum = votequorum::Monitor::builder().on_fake().start().await;
+        let reconnect = Reconnect::new().including_first();
+        let confd = Client::builder().on_fake().token("secret").reconnect(reconnect).connect().await?;
+        let role = confd_ha::Monitor::spawn(confd.watch().await?);
+        monitors.get_or_init(|| (quorum, role));
+
+        while let Err(error) = confd.be_primary("n1").await {
+            if !error.is_retryable() {
+                return Err(error.into());
+            }
+            eprintln!("{error}");
+            tokio::time::sleep(Duration::from_secs(1)).await;
+        }
+        Ok(())
+    }
+
+    async fn serve(listener: TcpListener, monitors: &Monitors) -> Result<(), Box<dyn Error>> {
+        loop {
+            let (mut socket, _) = listener.accept().await?;
+            let monitors = Arc::clone(monitors);
+            tokio::spawn(async move {
+                let _request = socket.read(&mut [0; 1024]).await?;
+                let is_healthy = monitors.get().is_some_and(|(quorum, role)| {
+                    quorum.now().is_quorate()
+                        && role.now().known().is_some_and(|view| view.role == HaState::Primary)
+                });
+                let status = if is_healthy { "200 OK" } else { "503 Service Unavailable" };
+                socket.write_all(format!("HTTP/1.0 {status}\r\n\r\n").as_bytes()).await
+            });
+        }
+    }
+}
+
+const AT_ONCE: Duration = Duration::from_millis(100);
+
+type Endpoint = Program<'static, Result<(), Box<dyn Error>>>;
+
+/// Returns the HTTP status that the endpoint gives after `delay`.
+async fn status_after(endpoint: &mut Endpoint, delay: Duration) -> u16 {
+    endpoint.run_for(delay).await;
+    let address = listener_address();
+    let request = move || {
+        let mut socket = TcpStream::connect(address)?;
+        socket.set_read_timeout(Some(SETTLED))?;
+        socket.write_all(b"GET / HTTP/1.0\r\n\r\n")?;
+        std::io::read_to_string(socket)
+    };
+    let response = endpoint.run_during(request).await.unwrap();
+    response.split(' ').nth(1).unwrap().parse().unwrap()
+}
+
+async fn healthy_endpoint() -> Endpoint {
+    let mut endpoint = Program::new(main());
+    assert_eq!(status_after(&mut endpoint, SETTLED).await, 200);
+    endpoint
+}
+
+#[tokio::test(start_paused = true)]
+async fn answers_503_until_confd_has_started() {
+    let _corosync = three_nodes();
+    let mut endpoint = Program::new(main());
+    assert_eq!(status_after(&mut endpoint, AT_ONCE).await, 503);
+    let confd = fake_confd().phase0().start().await.unwrap();
+    for greeting in [Greeting::Silent, Greeting::Unavailable, Greeting::Accept] {
+        confd.greet(greeting);
+        assert_eq!(status_after(&mut endpoint, SETTLED).await, 503);
+    }
+    confd.leave_phase0();
+    assert_eq!(status_after(&mut endpoint, SETTLED).await, 200);
+}
+
+#[tokio::test(start_paused = true)]
+async fn answers_503_until_corosync_has_started() {
+    let corosync = three_nodes();
+    corosync.crash(1).unwrap();
+    let _confd = fake_confd().start().await.unwrap();
+    let mut endpoint = Program::new(main());
+    assert_eq!(status_after(&mut endpoint, SETTLED).await, 503);
+    corosync.join(1).unwrap();
+    assert_eq!(status_after(&mut endpoint, SETTLED).await, 200);
+}
+
+#[tokio::test(start_paused = true)]
+async fn answers_503_during_each_fault_of_corosync() {
+    let corosync = three_nodes();
+    let _confd = fake_confd().start().await.unwrap();
+    let mut endpoint = healthy_endpoint().await;
+
+    corosync.crash(1).unwrap();
+    assert_eq!(status_after(&mut endpoint, AT_ONCE).await, 503);
+    corosync.join(1).unwrap();
+    assert_eq!(status_after(&mut endpoint, SETTLED).await, 200);
+
+    corosync.pause(1).unwrap();
+    assert_eq!(status_after(&mut endpoint, Duration::from_secs(4)).await, 503);
+    corosync.resume(1).unwrap();
+    assert_eq!(status_after(&mut endpoint, SETTLED).await, 200);
+
+    corosync.partition(&[vec![1], vec![2, 3]]).unwrap();
+    assert_eq!(status_after(&mut endpoint, Duration::from_millis(8500)).await, 503);
+    corosync.merge();
+    assert_eq!(status_after(&mut endpoint, SETTLED).await, 200);
+}
+
+#[tokio::test(start_paused = true)]
+async fn answers_503_while_confd_hangs_and_after_its_restart() {
+    let _corosync = three_nodes();
+    let confd = fake_confd().start().await.unwrap();
+    let mut endpoint = healthy_endpoint().await;
+
+    confd.hang();
+    assert_eq!(status_after(&mut endpoint, Duration::from_secs(15)).await, 503);
+    confd.recover();
+    assert_eq!(status_after(&mut endpoint, SETTLED).await, 200);
+
+    confd.stop().await;
+    assert_eq!(status_after(&mut endpoint, AT_ONCE).await, 503);
+    let confd = fake_confd().start().await.unwrap();
+    assert_eq!(status_after(&mut endpoint, SETTLED).await, 503);
+    assert_eq!(confd.status().state, HaState::None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn answers_503_after_an_eviction_and_a_failed_join() {
+    let _corosync = three_nodes();
+    let confd = fake_confd().start().await.unwrap();
+    let mut endpoint = healthy_endpoint().await;
+
+    let operator = evict().await;
+    assert_eq!(status_after(&mut endpoint, AT_ONCE).await, 503);
+    operator.be_secondary("n1", Node::new("n2", "10.0.0.2"), Wait::ForSync).await.unwrap_err();
+    assert_eq!(status_after(&mut endpoint, SETTLED).await, 503);
+    assert_eq!(confd.status().state, HaState::None);
+}
