@@ -1,13 +1,16 @@
 //! Handshakes, access checks, and the settings of a builder.
 
 use std::fs::{self, Permissions};
+use std::io::Write;
 use std::os::unix::fs::PermissionsExt;
+use std::os::unix::net::UnixListener;
 
 use confd_ha::{
     AccessCheck, BadVersion, Client, Endpoint, ErrorKind, LibraryVersion, ProtocolVersion,
     Reconnect, Sizes, TrailingNewline,
 };
 use quorate_fixtures::confd::{Delivery, FakeConfd, Greeting};
+use tokio::io::AsyncReadExt;
 use tokio::time::timeout;
 
 use crate::common::script::Script;
@@ -134,6 +137,29 @@ async fn handshake_and_connect_failures_have_the_right_error_kind() {
     );
     let missing = Client::builder().token("t").unix("/nonexistent/ipc").connect().await;
     assert_eq!(missing.unwrap_err().kind(), ErrorKind::Unavailable);
+}
+
+#[tokio::test]
+async fn reply_is_read_from_a_daemon_that_closes_before_the_request() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("ipc");
+    let listener = UnixListener::bind(&path).unwrap();
+    let mut connecting = Box::pin(Client::builder().unix(path).token("t").connect());
+    assert!(futures::poll!(&mut connecting).is_pending());
+    listener.accept().unwrap().0.write_all(&[13]).unwrap();
+    let error = connecting.await.unwrap_err();
+    assert!(error.to_string().contains("it is starting"), "{error}");
+}
+
+#[tokio::test]
+async fn reset_during_the_handshake_suggests_a_secret() {
+    let script = Script::start().await;
+    let connecting = Client::builder().tcp(script.address()).token("t").connect();
+    let (result, _first_byte) = tokio::join!(connecting, async {
+        script.listener.accept().await.unwrap().0.read_u8().await.unwrap()
+    });
+    let error = result.unwrap_err();
+    assert!(error.to_string().contains("may want a secret"), "{error}");
 }
 
 #[tokio::test]

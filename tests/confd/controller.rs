@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use confd_ha::{Builder, Client, ErrorKind, Event, HaState, Reconnect};
-use tokio::io::AsyncReadExt;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{advance, timeout};
 
 use crate::common::script::{OK, STATUS_NONE, Script};
@@ -115,7 +115,7 @@ async fn order_is_not_sent_to_a_daemon_that_has_exited() {
     drop((peer, script));
     let error = client.be_none().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Closed);
-    assert!(!error.to_string().contains("whether it obeyed"), "{error}");
+    assert!(!error.may_have_executed(), "{error}");
 }
 
 /// The reader is busy for longer than the heartbeat timeout, while heartbeats arrive.
@@ -239,16 +239,28 @@ async fn the_limit_of_a_frame_can_be_raised() {
             peer.frame().await;
             let len = u32::try_from(status.len()).unwrap().to_be_bytes();
             // The client may close the socket in the middle of the frame.
-            let _closed = tokio::io::AsyncWriteExt::write_all(
-                &mut peer.stream,
-                &[&len[..], &status].concat(),
-            )
-            .await;
+            let _closed = peer.stream.write_all(&[&len[..], &status].concat()).await;
         };
         let (answer, ()) = tokio::join!(asked, daemon);
         match kind {
             None => assert_eq!(answer.unwrap().nodes.len(), nodes),
             Some(kind) => assert_eq!(answer.unwrap_err().kind(), kind),
         }
+    }
+}
+
+/// Closing a socket that has an unread order resets the connection.
+#[tokio::test]
+async fn reset_is_an_eviction_unless_it_interrupts_a_reply() {
+    for (sent, kind) in [(&b""[..], ErrorKind::Evicted), (b"\0\0\0\x06\x83", ErrorKind::Closed)] {
+        let script = Script::start().await;
+        let (client, mut peer) = tokio::join!(builder(&script).connect(), script.accept());
+        let client = client.unwrap();
+        let (result, ()) = tokio::join!(client.be_none(), async move {
+            peer.frame().await;
+            peer.stream.read_u8().await.unwrap();
+            peer.stream.write_all(sent).await.unwrap();
+        });
+        assert_eq!(result.unwrap_err().kind(), kind);
     }
 }

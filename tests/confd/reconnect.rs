@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use confd_ha::{Client, ErrorKind, Event, HaEvent, HaState, Reconnect};
 use quorate_codec::confd_ha::OrderNumber;
-use quorate_fixtures::confd::{FakeConfd, Reaction};
+use quorate_fixtures::confd::{FakeConfd, Greeting, Reaction};
 use quorate_tests::warnings::Warnings;
 use tokio::time::{sleep, timeout};
 
@@ -236,4 +236,44 @@ async fn client_without_a_policy_reconnects_only_on_request() {
     assert!(error.to_string().contains("already closed"), "{error}");
     client.reconnect().await.unwrap();
     client.status().await.unwrap();
+}
+
+#[tokio::test]
+async fn client_is_closed_if_the_restarted_daemon_rejects_it() {
+    let daemon = Daemon::start(FakeConfd::builder().access_secret(b"old")).await;
+    let address = daemon.tcp_addr().unwrap().to_string();
+    let client = daemon.builder().access_secret("old").reconnect(quick()).connect().await.unwrap();
+    daemon.fake.stop().await;
+    client.lost().await;
+    let _daemon = FakeConfd::builder().access_secret(b"new").tcp(address).start().await.unwrap();
+    timeout(LONG, client.restored()).await.unwrap().unwrap_err();
+    // Only the first command gets the cause as its kind.
+    assert_eq!(client.status().await.unwrap_err().kind(), ErrorKind::AccessDenied);
+    assert_eq!(client.status().await.unwrap_err().kind(), ErrorKind::Closed);
+}
+
+/// A later attempt would evict the other controller, although the call has failed.
+#[tokio::test(start_paused = true)]
+async fn failed_reconnect_after_an_eviction_is_not_retried() {
+    let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+    let client = daemon.builder().reconnect(quick()).connect().await.unwrap();
+    client.status().await.unwrap();
+    let other = daemon.client().await;
+    client.lost().await;
+    daemon.greet(Greeting::Unavailable);
+    assert_eq!(client.reconnect().await.unwrap_err().kind(), ErrorKind::Unavailable);
+    daemon.greet(Greeting::Accept);
+    assert_eq!(client.status().await.unwrap_err().kind(), ErrorKind::Closed);
+    other.status().await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn client_pauses_before_it_reconnects_unless_it_is_asked_to() {
+    let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+    let slow = Reconnect::new().first_pause(100 * LONG).longest_pause(100 * LONG);
+    let client = daemon.builder().reconnect(slow).connect().await.unwrap();
+    daemon.react(OrderNumber::Status, Reaction::CloseMidFrame);
+    assert_eq!(client.status().await.unwrap_err().kind(), ErrorKind::Lost);
+    timeout(LONG, client.restored()).await.unwrap_err();
+    timeout(LONG, client.reconnect()).await.unwrap().unwrap();
 }

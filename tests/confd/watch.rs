@@ -3,15 +3,18 @@
 use std::time::Duration;
 
 use confd_ha::{
-    ErrorCode, ErrorKind, HaEvent, HaState, HaView, Node, Reconnect, Status, Synchronised, Wait,
-    Watch, WatchState,
+    CdbInitialized, ErrorCode, ErrorKind, HaEvent, HaState, HaView, Node, Reconnect, Status,
+    Synchronised, Wait, Watch, WatchState,
 };
 use futures::StreamExt;
-use quorate_codec::confd_ha::Order;
-use quorate_fixtures::confd::FakeConfd;
-use tokio::time::{Instant, timeout};
+use quorate_codec::confd_ha::{Order, OrderNumber};
+use quorate_fixtures::confd::{EventFault, FakeConfd, Reaction};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::common::{Daemon, LONG, node0};
+
+const SECOND: Duration = Duration::from_secs(1);
+const INITIALIZED: HaEvent = HaEvent::SecondaryInitialized(CdbInitialized::ByCopy);
 
 async fn wait_for(watch: &mut Watch, wanted: impl Fn(&HaView) -> bool) -> HaView {
     let known = |state: &WatchState| state.known().is_some_and(&wanted);
@@ -55,7 +58,7 @@ async fn a_secondary_is_ready_when_its_own_daemon_says_so() {
     primary.arrive(Node::new("node2", "10.0.0.2"));
     let view = wait_for(&mut watch, |view| view.secondaries.len() == 1).await;
     assert_eq!(view.ready().count(), 0);
-    secondary.emit(HaEvent::SecondaryInitialized(confd_ha::CdbInitialized::WithoutCopy));
+    secondary.emit(HaEvent::SecondaryInitialized(CdbInitialized::WithoutCopy));
     wait_for(&mut watch, |view| view.ready().count() == 1).await;
     // The secondary's daemon stops, but the primary still lists it as connected.
     secondary.fake.stop().await;
@@ -225,7 +228,7 @@ async fn a_demotion_is_seen_without_polling_for_changes() {
     client.be_primary("node1").await.unwrap();
     let (mut waiting, idle) = (client.watch().await.unwrap(), client.watch().await.unwrap());
     client.be_none().await.unwrap();
-    tokio::time::sleep(Duration::from_secs(1)).await;
+    sleep(SECOND).await;
     assert!(has_role(HaState::None)(&waiting.wait_for(|_| true).await.unwrap()));
     assert!(has_role(HaState::None)(&idle.now()));
 }
@@ -239,4 +242,103 @@ async fn wait_for_sees_a_return_to_the_state_before_a_refresh() {
     assert!(has_role(HaState::Primary)(&watch.refresh().await.unwrap()));
     client.be_none().await.unwrap();
     timeout(LONG, watch.wait_for(has_role(HaState::None))).await.unwrap().unwrap();
+}
+
+/// Emits an event, and returns the view a second later, on a paused clock.
+async fn view_after(watch: &Watch, daemon: &Daemon, event: HaEvent) -> HaView {
+    daemon.emit(event);
+    sleep(SECOND).await;
+    watch.now().known().expect("the role is known").clone()
+}
+
+#[tokio::test(start_paused = true)]
+async fn status_is_discarded_if_an_event_overtakes_it() {
+    const STATUS_PRIMARY: &[u8] = b"\0\0\0\x06\x83h\x02a\x03j";
+    for is_malformed in [false, true] {
+        let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+        let mut watch = daemon.client().await.watch().await.unwrap();
+        daemon.hold_orders(true);
+        daemon.react(OrderNumber::Status, Reaction::Send(STATUS_PRIMARY.into()));
+        let (state, ()) = tokio::join!(watch.refresh(), async {
+            sleep(SECOND).await;
+            if is_malformed {
+                daemon.inject_newest_subscriber(EventFault::WrongShape);
+            } else {
+                daemon.emit(HaEvent::IsNone);
+            }
+            sleep(SECOND).await;
+            daemon.hold_orders(false);
+        });
+        assert!(has_role(HaState::None)(&state.unwrap()), "malformed: {is_malformed}");
+    }
+}
+
+#[tokio::test]
+async fn status_is_discarded_if_a_join_follows_it() {
+    let daemon = Daemon::start(FakeConfd::builder()).await;
+    let client = daemon.client().await;
+    client.be_primary("node1").await.unwrap();
+    let mut watch = client.watch().await.unwrap();
+    let mut refresh = Box::pin(watch.refresh());
+    assert!(futures::poll!(&mut refresh).is_pending());
+    client.be_secondary("node1", node0(), Wait::ForSync).await.unwrap_err();
+    assert!(has_role(HaState::None)(&refresh.await.unwrap()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn event_reveals_the_role_if_an_eviction_prevents_the_status() {
+    let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+    let client = daemon.client().await;
+    let mut watch = client.watch().await.unwrap();
+    client.be_secondary("node1", node0(), Wait::ForSync).await.unwrap_err();
+    assert_eq!(watch.now(), WatchState::Unknown);
+    let other = daemon.client().await;
+    client.lost().await;
+    timeout(LONG, watch.wait_for(|state| state.known().is_some())).await.unwrap_err();
+    other.be_primary("node1").await.unwrap();
+    wait_for(&mut watch, |view| view.role == HaState::Primary).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn secondary_stays_synchronised_only_while_its_primary_is_the_same() {
+    let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+    let mut watch = daemon.client().await.watch().await.unwrap();
+    assert_eq!(view_after(&watch, &daemon, INITIALIZED).await.role, HaState::Secondary);
+    for (primary, expected) in
+        [("a", Synchronised::Yes), ("a", Synchronised::Yes), ("b", Synchronised::Unknown)]
+    {
+        daemon.report(Some(Status::new(HaState::Secondary, vec![Node::new(primary, "10.0.0.1")])));
+        assert_eq!(watch.refresh().await.unwrap().known().unwrap().synchronised, expected);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn secondary_is_ready_from_a_recent_copy_until_it_loses_its_role() {
+    let primary = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+    let secondary = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+    let watch = Watch::new(primary.events().await).add_secondary("node0", secondary.events().await);
+    primary.emit(HaEvent::IsPrimary);
+    // The two daemons' reports of one copy may be up to 5 s apart.
+    for (seconds_apart, ready) in [(6, 0), (5, 1)] {
+        view_after(&watch, &secondary, INITIALIZED).await;
+        sleep((seconds_apart - 1) * SECOND).await;
+        let view = view_after(&watch, &primary, HaEvent::SecondaryArrived(node0())).await;
+        assert_eq!(view.ready().count(), ready, "{seconds_apart} s apart");
+    }
+    let view = view_after(&watch, &secondary, HaEvent::IsNone).await;
+    assert_eq!(view.secondaries[0].synchronised, Synchronised::No);
+}
+
+#[tokio::test(start_paused = true)]
+async fn state_is_unknown_while_a_secondarys_events_are_backed_up() {
+    const IS_NONE: &[u8] = b"\0\0\0\x0b\x83h\x02a@h\x02a\x06a\0";
+    let primary = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+    let secondary = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+    let events = secondary.builder().events().unwrap().sync().subscribe().await.unwrap();
+    let watch = primary.client().await.watch().await.unwrap().add_secondary("node2", events);
+    secondary.send_to_subscribers(&IS_NONE.repeat(30_000));
+    sleep(SECOND).await;
+    // Depending on the socket's buffer, the first call reaches its limit, or its acknowledgements
+    // block the second.
+    assert!([watch.now(), watch.now()].contains(&WatchState::Unknown));
 }

@@ -414,7 +414,7 @@ impl Builder {
         result.map_err(|cause| Error::from(cause).sent())
     }
 
-    fn into_options(mut self) -> Result<Arc<Options>, Error> {
+    pub(crate) fn into_options(mut self) -> Result<Arc<Options>, Error> {
         if let Some(invalid) = self.invalid {
             return Err(invalid);
         }

@@ -70,7 +70,9 @@ async fn handshake(
     };
     let socket = socket::open(endpoint).await.map_err(|error| Error::connect(endpoint, error))?;
     let mut framed = Framed::new(socket, Handshake::new());
-    ignore_hangup(socket::send(&mut framed, &request).await).map_err(failed)?;
+    // A daemon that rejects the client may close before a message is written. The next read then
+    // returns its reply, or the failure.
+    let _sent = socket::send(&mut framed, &request).await;
     loop {
         match socket::next(&mut framed).await.transpose().map_err(failed)? {
             Some(Progress::Accepted(reply)) => {
@@ -80,21 +82,12 @@ async fn handshake(
             Some(Progress::Challenge(challenge)) => {
                 let secret = options.secret.as_ref();
                 if let Some(response) = secret.and_then(|secret| secret.answer(challenge)) {
-                    ignore_hangup(socket::send(&mut framed, response).await).map_err(failed)?;
+                    let _sent = socket::send(&mut framed, response).await;
                 }
             }
             Some(_) => {}
             None => return Err(closed()),
         }
-    }
-}
-
-/// Ignores a hangup while sending. A daemon that rejects the client may close before the request is
-/// written, and its reply can still be read.
-fn ignore_hangup(sent: Result<(), HandshakeError>) -> Result<(), HandshakeError> {
-    match sent {
-        Err(HandshakeError::Io(error)) if is_hangup(&error) => Ok(()),
-        sent => sent,
     }
 }
 

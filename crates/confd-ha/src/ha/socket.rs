@@ -150,12 +150,6 @@ impl End {
     }
 }
 
-impl From<io::Error> for End {
-    fn from(error: io::Error) -> Self {
-        Self::Io(error)
-    }
-}
-
 /// Probes whether the daemon is running. Nothing is sent, so no other client is disturbed.
 ///
 /// The kernel still accepts connections for a daemon that is exiting, so the probe waits briefly to
@@ -227,5 +221,21 @@ impl Witness {
         };
         let end = async { while events.next().await.is_some() {} };
         Some(timeout(CLOSE_WINDOW, end).await.is_ok())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Client, ErrorKind};
+
+    /// Only a real network can cause this error.
+    #[tokio::test]
+    async fn network_failure_is_no_eviction_even_if_the_daemon_is_reachable_again() {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let builder = Client::builder().tcp(listener.local_addr().unwrap().to_string());
+        let end = End::Io(io::ErrorKind::TimedOut.into());
+        let reason = end.reason(builder.into_options().unwrap(), Witness::Absent, true).await;
+        assert_eq!(reason.kind(), ErrorKind::Lost, "{reason}");
     }
 }
