@@ -12,6 +12,7 @@ mod confd {
     mod eviction;
     mod liveness;
     mod monitor;
+    mod newer_protocol;
     mod orders;
     mod read_only;
     mod reconnect;
