@@ -15,6 +15,11 @@
 //! In `674811b3`, `state` and `attribute` are those of the paused primary `n1`, which is still open.
 //! `reports` has those of a secondary and of the primary after a pause. Its other files have not changed.
 //!
+//! In `13b850b4`, the primary `n1` was paused, and its daemon restarted. `crm_mon.xml` is from the
+//! pause: `n2` is paused too, and `n3` is stopped with a damaged ledger. `reports` are those of `n1` and
+//! `n2` after the pause, when neither can be promoted. `state` and `attribute` are those of `n1` after
+//! a stop, and `secondary` is the state of `n2`.
+//!
 //! The help and the meta-data only grow, so those of `030d3ec5` stand for the other releases.
 
 use std::fs;
@@ -37,7 +42,7 @@ use crate::store::Store;
 
 const FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/released");
 
-const RELEASES: [&str; 4] = ["232b1cbe", "ee8ed0c9", "030d3ec5", "674811b3"];
+const RELEASES: [&str; 5] = ["232b1cbe", "ee8ed0c9", "030d3ec5", "674811b3", "13b850b4"];
 
 pub(crate) fn released(release: &str, path: &str) -> String {
     fs::read_to_string(Path::new(FILES).join(release).join(path)).unwrap()
@@ -102,6 +107,24 @@ fn the_state_opens_whole() {
 fn a_stored_doubt_names_the_newer_node() {
     let root = copy("030d3ec5", &[("state", "state")]);
     assert_eq!(open(&root).0.load().unwrap().behind.as_deref(), Some("n2"));
+}
+
+#[test]
+fn nodes_that_cannot_be_compared_name_each_other() {
+    for (state, other) in [("state", "n2"), ("secondary", "n1")] {
+        let root = copy("13b850b4", &[(state, "state")]);
+        assert_eq!(open(&root).0.load().unwrap().behind.as_deref(), Some(other));
+    }
+}
+
+#[test]
+fn the_position_of_a_paused_primary_stays_unknown() {
+    let root = copy("13b850b4", &[("state", "state")]);
+    assert!(open(&root).0.position().is_unknown());
+    let text = released("13b850b4", "reports");
+    let reports = text.lines().map(|line| Report::parse(line).unwrap());
+    let unknown = reports.filter(|report| report.followed().is_unknown());
+    assert!(unknown.map(|report| report.node).eq(["n1"]));
 }
 
 #[test]
@@ -291,7 +314,7 @@ fn the_reports_open_whole() {
     assert!(reports.iter().any(|it| it.role == Role::None && it.says(|it| it.ticket.is_some())));
     assert!(reports.iter().any(|report| report.says(|details| details.cannot_open)));
     let paused = reports.iter().filter(|report| report.says(|details| details.paused));
-    assert!(paused.map(|report| report.role).eq([Role::Secondary(1), Role::Primary]));
+    assert!(paused.map(|report| report.role).eq([Role::Secondary(1), Role::Primary, Role::None]));
 }
 
 #[tokio::test]
