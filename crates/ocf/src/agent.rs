@@ -13,7 +13,7 @@ use crate::ledger::Names;
 use crate::log::Log;
 use crate::notification::Duty;
 use crate::outcome::{Code, Outcome};
-use crate::pacemaker::{self, ClusterStatus, Pacemaker, Score};
+use crate::pacemaker::{self, Pacemaker, Score};
 use crate::store::{Store, Stored};
 use crate::supervisor::{Request, SupervisorClient, topology};
 
@@ -347,9 +347,11 @@ impl Agent {
 
     /// A pause lasts for as long as Pacemaker does not manage the resource.
     async fn is_paused(&self) -> bool {
-        let is_unmanaged =
-            |status: ClusterStatus| status.unmanaged.contains(&self.environment.node);
-        self.has(Mark::Paused) && self.pacemaker.status().await.is_some_and(is_unmanaged)
+        if !self.has(Mark::Paused) {
+            return false;
+        }
+        let status = self.pacemaker.status().await.inspect_err(|error| self.log.error(error));
+        status.is_ok_and(|status| status.unmanaged.contains(&self.environment.node))
     }
 
     async fn ask(&self, request: &Request, limit: Duration) -> Result<Outcome, Error> {

@@ -33,6 +33,8 @@ pub(crate) enum Error {
     NoToken,
     #[error("the in-sync record {text:?} is malformed: {problem}")]
     Ledger { text: String, problem: String },
+    #[error("crm_mon gives no status: {0}")]
+    NoStatus(String),
     #[error("corosync: {0}")]
     Corosync(#[from] corosync_cmap::Error),
     #[error("corosync.conf gives no usable address for {0}: set the parameter ha_address")]

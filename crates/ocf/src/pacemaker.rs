@@ -158,16 +158,21 @@ impl Pacemaker {
         format!("quorate-{}", self.resource)
     }
 
-    /// `None` if Pacemaker does not say.
-    pub(crate) async fn status(&self) -> Option<ClusterStatus> {
-        self.parse_status(&run(&["crm_mon", "--one-shot", "--output-as=xml"], LIMIT).await.ok()?)
+    pub(crate) async fn status(&self) -> Result<ClusterStatus, Error> {
+        let xml = run(&["crm_mon", "--one-shot", "--output-as=xml"], LIMIT).await;
+        self.parse_status(&xml.map_err(with_reported_error)?)
     }
 
-    fn parse_status(&self, xml: &str) -> Option<ClusterStatus> {
-        let document = Document::parse(xml).ok()?;
+    fn parse_status(&self, xml: &str) -> Result<ClusterStatus, Error> {
+        let document = Document::parse(xml)
+            .map_err(|error| Error::NoStatus(format!("its XML is malformed: {error}")))?;
         let all = |tag: &'static str| document.descendants().filter(move |it| it.has_tag_name(tag));
         let name = |element: Node<'_, '_>| element.attribute("name").map(str::to_owned);
-        let nodes = all("nodes").next()?.children();
+        let Some(nodes) = all("nodes").next().map(|list| list.children()) else {
+            // `crm_mon` can report an error, and still exit with 0.
+            let cause = reported_error(xml).unwrap_or_else(|| "it lists no nodes".to_owned());
+            return Err(Error::NoStatus(cause));
+        };
         let nodes_with = |flag: &str| -> Names {
             let flagged = nodes.clone().filter(|node| node.attribute(flag) == Some("true"));
             flagged.filter_map(name).collect()
@@ -206,8 +211,25 @@ impl Pacemaker {
                 value => status.published.extend(value.and_then(Report::parse)),
             }
         }
-        Some(status)
+        Ok(status)
     }
+}
+
+/// Replaces the XML output of a failed tool with the error that it reports.
+fn with_reported_error(mut error: Error) -> Error {
+    if let Error::Exit { output, .. } = &mut error {
+        if let Some(reported) = reported_error(output) {
+            *output = reported;
+        }
+    }
+    error
+}
+
+/// The first error in a tool's XML output.
+fn reported_error(xml: &str) -> Option<String> {
+    let document = Document::parse(xml).ok()?;
+    let error = document.descendants().find(|element| element.has_tag_name("error"))?;
+    error.text().map(str::to_owned)
 }
 
 /// The node that an event has fenced, and when.
@@ -264,6 +286,9 @@ async fn run(words: &[&str], limit: Duration) -> Result<String, Error> {
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::process::ExitStatusExt;
+    use std::process::ExitStatus;
+
     use super::*;
     use crate::released::released;
 
@@ -286,6 +311,15 @@ mod tests {
     }
 
     #[test]
+    fn the_released_attribute_of_a_node_without_a_ledger_keeps_its_meaning() {
+        let xml = released("13b850b4", "crm_mon.xml");
+        let status = Pacemaker::on_node("app", "n1").parse_status(&xml).unwrap();
+        assert!(status.without_ledger.iter().eq(["n3"]));
+        let published = status.published.iter().map(|report| &report.node);
+        assert!(published.eq(["n2"]), "the paused primary has no report");
+    }
+
+    #[test]
     fn a_node_that_awaits_fencing_counts_as_active() {
         let xml = r#"<pacemaker-result>
             <nodes><node name="n2" unclean="true"/><node name="n3" unclean="false"/></nodes>
@@ -301,7 +335,37 @@ mod tests {
         let status = pacemaker.parse_status(xml).unwrap();
         assert!(status.active.iter().eq(["n1", "n2"]) && status.unmanaged.iter().eq(["n1"]));
         assert_eq!(status.published[0].node, "n3");
-        assert!(pacemaker.parse_status("<pacemaker-result/>").is_none());
+    }
+
+    const NOT_CONNECTED: &str = r#"<pacemaker-result>
+        <status code="102" message="Not connected">
+          <errors><error>Could not connect to the CIB</error></errors>
+        </status>
+    </pacemaker-result>"#;
+
+    #[test]
+    fn output_without_a_status_is_an_error_that_names_the_cause() {
+        for (xml, cause) in [
+            (NOT_CONNECTED, "Could not connect to the CIB"),
+            ("<pacemaker-result/>", "it lists no nodes"),
+            ("<pacemaker-result", "its XML is malformed"),
+        ] {
+            let error = Pacemaker::on_node("app", "n1").parse_status(xml).unwrap_err();
+            assert!(error.to_string().contains(cause), "{error}");
+        }
+    }
+
+    #[test]
+    fn a_failed_tool_is_quoted_without_its_xml() {
+        for output in [NOT_CONNECTED, "Could not connect to the CIB"] {
+            let error = with_reported_error(Error::Exit {
+                program: "crm_mon".to_owned(),
+                status: ExitStatus::from_raw(102 << 8),
+                output: format!("{output}\n"),
+            });
+            let expected = "crm_mon failed (exit status: 102): Could not connect to the CIB";
+            assert_eq!(error.to_string(), expected);
+        }
     }
 
     #[test]

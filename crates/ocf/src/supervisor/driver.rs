@@ -61,7 +61,7 @@ pub(crate) async fn run(
     tokio::spawn(sources.clone().topology(me.clone(), daemon.parameters.ha_address.clone()));
     tokio::spawn(sources.group(format!("quorate-{}", environment.resource), reports));
 
-    let executor = Executor::new(environment, daemon, store);
+    let executor = Executor::new(environment, daemon, store, log);
     let mut lanes = BTreeMap::<Lane, InFlight<'_>>::new();
     let mut callers = BTreeMap::<RequestId, oneshot::Sender<Outcome>>::new();
     let mut unwritten = BTreeSet::<Mark>::new();

@@ -1,6 +1,6 @@
 //! Carries out the supervisor's tasks.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 
 use confd_ha::Node;
 use tokio::task::spawn_blocking;
@@ -12,6 +12,7 @@ use crate::environment::Environment;
 use crate::error::Error;
 use crate::firewall::OwnedTable;
 use crate::ledger::Names;
+use crate::log::Log;
 use crate::pacemaker::{self, Pacemaker};
 use crate::remark;
 use crate::store::Store;
@@ -25,10 +26,18 @@ pub(super) struct Executor<'a> {
     /// The nodes in the daemon's last status, for their addresses.
     nodes: RefCell<Vec<Node>>,
     owned_table: OwnedTable,
+    log: &'a Log,
+    /// Whether `crm_mon` failed at the last read of the CIB.
+    status_has_failed: Cell<bool>,
 }
 
 impl<'a> Executor<'a> {
-    pub(super) fn new(environment: &'a Environment, daemon: &'a Daemon, store: Store) -> Self {
+    pub(super) fn new(
+        environment: &'a Environment,
+        daemon: &'a Daemon,
+        store: Store,
+        log: &'a Log,
+    ) -> Self {
         let pacemaker = Pacemaker::new(environment);
         Self {
             me: &environment.node,
@@ -38,6 +47,8 @@ impl<'a> Executor<'a> {
             store,
             nodes: RefCell::default(),
             owned_table: OwnedTable::default(),
+            log,
+            status_has_failed: Cell::new(false),
         }
     }
 
@@ -84,14 +95,7 @@ impl<'a> Executor<'a> {
                     .await;
             }
             Task::UpdateIdentity => return self.with_database(Store::update).await,
-            Task::ReadCib { with_status } => {
-                let status = async { if with_status { pacemaker.status().await } else { None } };
-                let (ledger, status) = tokio::join!(pacemaker.ledger(), status);
-                return match ledger {
-                    Ok(_) | Err(Error::Ledger { .. }) => Ok(Output::Cib(ledger, status)),
-                    Err(error) => Err(error),
-                };
-            }
+            Task::ReadCib { with_status } => return self.read_cib(with_status).await,
             Task::WriteCib(ledger) => pacemaker.set_ledger(&ledger).await?,
             Task::SetScore(score) => pacemaker.set_score(score).await?,
             Task::ReadScore => return pacemaker.score().await.map(Output::Score),
@@ -110,6 +114,22 @@ impl<'a> Executor<'a> {
             Task::SetWarning(text) => pacemaker.set_warning(&text).await?,
         }
         Ok(Output::Done)
+    }
+
+    /// A failover can wait for `crm_mon`, so the first of a series of its failures is logged.
+    async fn read_cib(&self, with_status: bool) -> Result<Output, Error> {
+        let status =
+            async { if with_status { self.pacemaker.status().await.map(Some) } else { Ok(None) } };
+        let (ledger, status) = tokio::join!(self.pacemaker.ledger(), status);
+        let ledger = match ledger {
+            Ok(_) | Err(Error::Ledger { .. }) => ledger,
+            Err(error) => return Err(error),
+        };
+        let had_failed = self.status_has_failed.replace(status.is_err());
+        if let Some(error) = status.as_ref().err().filter(|_| !had_failed) {
+            self.log.error(format_args!("cannot tell which nodes have stopped: {error}"));
+        }
+        Ok(Output::Cib(ledger, status.unwrap_or_default()))
     }
 
     /// Runs a check on the database that the running daemon uses.
