@@ -1,5 +1,8 @@
 //! The identity of the daemon's database, which tells a deleted, foreign or restored one from the
 //! one that the ledger means.
+//!
+//! It is checked, and gets a new serial number, at each start and stop. An empty database gets its
+//! identity within a second of its first data.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -92,6 +92,10 @@ pub(in crate::supervisor) fn headcount(view: &View) -> Option<Headcount> {
 }
 
 /// Whether no absent node can hold a newer ledger that has taken effect.
+///
+/// A node that was restarted or paused may have missed a change. Unless it was the only node in sync,
+/// it has to hear from a majority, from a node that kept running without a pause, or from all
+/// in-sync nodes. With strict durability and three or more nodes, only a majority will do.
 pub(in crate::supervisor) fn is_latest(view: &View, ledger: &Ledger) -> bool {
     let cluster = &view.cluster;
     let is_foreign = |other: &Option<Ledger>| other.as_ref().is_some_and(|l| l.is_foreign(ledger));

@@ -359,6 +359,7 @@ impl Supervisor {
     /// Returns the score that was set, if the CIB does not have it although it could.
     fn lost_score(&self) -> Option<Score> {
         // While quorum is unknown, corosync may have no token, and no change reaches the CIB.
+        // Until the loss of the token is noticed, the score may be set repeatedly.
         self.view.cluster.quorum?;
         let Readback::Found(found) = self.view.readback else { return None };
         self.view.score.filter(|score| found != Some(*score))
