@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::{fmt, fs};
 
+use crate::cluster::wait_until;
 use crate::lab;
 
 pub(crate) const CONFIGURATION: &str = "/opt/confd/etc/confd/confd.conf";
@@ -80,6 +81,17 @@ impl Node {
 
     pub(crate) fn signal_supervisor(self, signal: &str) {
         self.sh(&format!("kill -{signal} $(supervisor-pid)"));
+    }
+
+    /// Stops Pacemaker in order, and leaves corosync running.
+    pub(crate) fn stop_pacemaker(self) {
+        self.sh("touch /run/pacemaker-stopped; kill $(pidof pacemakerd)");
+        wait_until("Pacemaker has stopped", || self.run(&["pidof", "pacemakerd"]).is_none());
+    }
+
+    /// How often `text` occurs in Pacemaker's detail log, to which the agent writes too.
+    pub(crate) fn count_in_log(self, text: &str) -> usize {
+        self.sh("cat /var/log/pacemaker/pacemaker.log").matches(text).count()
     }
 
     /// Whether a northbound client can read the database.

@@ -165,6 +165,7 @@ const SEQUENCES: &[Fault] = &[
     fault("parameter changed after a crash", reporting::reload_after_a_crash),
     fault("malformed record", reporting::malformed_record),
     fault("nft missing", reporting::nft_missing).lossless(),
+    fault("crm_mon fails", reporting::crm_mon_fails).lossless(),
     fault("primary cannot open", agent::cannot_open).lossless().spoiling(),
     fault("old CIB restored", maintenance::old_cib_restored),
     fault("random faults", random::rounds).losing(MayLose::UNTIL_PRIMARY_REPAIRED),
@@ -183,6 +184,7 @@ const SERVICE: &[Fault] = &[
 
 const REMEDIES: &[Fault] = &[
     fault("power cut beside a banned node", remedies::power_cut_beside_a_banned_node),
+    fault("last primary is pending", remedies::pending_primary).lossless(),
     fault("malformed record at a start", remedies::malformed_record_forced).lossless(),
     fault("malformed record until all nodes run", remedies::malformed_record_until_all_nodes_run)
         .lossless(),

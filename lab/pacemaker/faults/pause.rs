@@ -155,8 +155,7 @@ pub(super) fn after_a_reload(trial: &Trial<'_>) -> Vec<Hit> {
 pub(super) fn pacemaker_restarted(trial: &Trial<'_>) -> Vec<Hit> {
     let primary = trial.primary();
     pause(primary);
-    primary.sh("touch /run/pacemaker-stopped; kill $(pidof pacemakerd)");
-    wait_until("Pacemaker has stopped", || primary.run(&["pidof", "pacemakerd"]).is_none());
+    primary.stop_pacemaker();
     assert_primary_stays(trial, primary);
     // As on a busy node, the probe returns well after it has published its report.
     primary.sh(r#"cd /usr/sbin; mv attrd_updater attrd_updater.real

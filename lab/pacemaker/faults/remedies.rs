@@ -69,6 +69,35 @@ pub(super) fn power_cut_beside_a_banned_node(trial: &Trial<'_>) -> Vec<Hit> {
     vec![Hit::Forced(other), Hit::Machine(primary), Hit::Machine(other), Hit::Service(banned)]
 }
 
+/// All nodes are in standby, and only corosync runs on the last primary. A stale node is forced.
+pub(super) fn pending_primary(trial: &Trial<'_>) -> Vec<Hit> {
+    let pending = trial.primary();
+    let [chosen, other] = trial.secondaries();
+    trial.without_clients(|| {
+        for node in [other, chosen, pending] {
+            set_standby(trial, node, "on");
+        }
+    });
+    pending.stop_pacemaker();
+    chosen.sh(&format!("crm_standby -N {chosen} -v off"));
+    wait_for_warning(trial, chosen, "force-primary");
+    let refusal = chosen.sh(&format!("! quorate-confd-ocf force-primary app {chosen} 2>&1"));
+    assert!(refusal.contains(&format!("{pending} may still be primary")), "{refusal}");
+    let is_pending = || chosen.sh("crm_mon -1").contains(&format!("{pending}: pending"));
+    assert!(is_pending());
+
+    pending.sh("kill $(pidof corosync)");
+    wait_until("the node is offline", || !is_pending());
+    force(trial, chosen);
+
+    pending.power_off();
+    pending.power_on();
+    for node in [other, pending] {
+        set_standby(trial, node, "off");
+    }
+    [vec![Hit::Forced(chosen)], trial.service_hits()].concat()
+}
+
 pub(super) fn malformed_record_forced(trial: &Trial<'_>) -> Vec<Hit> {
     let primary = trial.primary();
     let absent = start_with_a_malformed_record(trial);

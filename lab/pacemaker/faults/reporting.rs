@@ -170,3 +170,29 @@ pub(super) fn nft_missing(trial: &Trial<'_>) -> Vec<Hit> {
     primary.sh("mv /usr/sbin/nft.gone /usr/sbin/nft");
     Vec::new()
 }
+
+/// The primary stops while `crm_mon` fails on the secondaries. Each logs the cause once.
+pub(super) fn crm_mon_fails(trial: &Trial<'_>) -> Vec<Hit> {
+    const CAUSE: &str = "crm_mon failed (exit status: 1): out of order";
+    let primary = trial.primary();
+    let secondaries = trial.secondaries::<2>();
+    let logged_before = secondaries.map(|node| node.count_in_log(CAUSE));
+    for node in secondaries {
+        node.sh(r"cd /usr/sbin; mv crm_mon crm_mon.real; : >/run/crm_mon-calls
+            printf '#!/bin/sh\necho >>/run/crm_mon-calls; echo out of order >&2; exit 1\n' >crm_mon
+            chmod +x crm_mon");
+    }
+    primary.sh(&format!("crm_standby -N {primary} -v on"));
+    for (node, before) in secondaries.into_iter().zip(logged_before) {
+        wait_until("crm_mon has failed several times", || {
+            node.sh("cat /run/crm_mon-calls").lines().count() >= 5
+        });
+        assert_eq!(node.count_in_log(CAUSE), before + 1, "{node}");
+    }
+    for node in secondaries {
+        node.sh("mv /usr/sbin/crm_mon.real /usr/sbin/crm_mon");
+    }
+    trial.wait_for_another_primary(primary);
+    primary.sh(&format!("crm_standby -N {primary} -v off"));
+    vec![Hit::Service(primary)]
+}

@@ -14,6 +14,9 @@ const GUIDE: &str = "docs/operations/pacemaker.md";
 /// The virtual address in the guide.
 const ADDRESS: &str = "192.0.2.10/";
 
+/// What Pacemaker logs when it has stopped that address.
+const ADDRESS_STOPPED: &str = "Result of stop operation for vip";
+
 /// The commands that the README of 0.1.2 offered, which have to keep working.
 const RELEASED_README: &str = "\
 pcs resource create confd ocf:quorate:confd token_file=/etc/quorate-token bootstrap=n1 promotable --disabled
@@ -80,10 +83,12 @@ fn set_up(trial: &Trial<'_>, script: &str) -> Vec<Hit> {
     trial.wait_until_healthy();
     finish_resource(trial, "confd");
     assert_eq!(trial.primary(), first);
+    assert_eq!(first.count_in_log(ADDRESS_STOPPED), 0, "the set-up has restarted the address");
     first.sh("crm_resource --move --promoted --resource confd-clone --node n2");
     wait_until("n2 is primary", || trial.primary() == Node(2));
     trial.wait_until_healthy();
     if script.contains("IPaddr2") {
+        assert_eq!(first.count_in_log(ADDRESS_STOPPED), 1, "the move stops the address once");
         for node in &trial.cluster.nodes {
             assert_eq!(node.sh("ip address").contains(ADDRESS), *node == Node(2), "{node}");
         }
