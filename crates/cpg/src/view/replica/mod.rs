@@ -111,7 +111,12 @@ pub trait StateMachine: Send + 'static {
 /// them has. So a confirmed command is lost if all replicas that had it are gone by then. Lowering the
 /// expected votes, or removing nodes from corosync.conf, makes fewer nodes count as all, and can lose
 /// commands in the same way.
-/// [`ReplicaState::resets`] grows whenever that may have happened.
+///
+/// [`ReplicaState::resets`] grows whenever that may have happened, with one exception. A majority of
+/// in-sync replicas cannot know that other nodes were made to go on without it. If the replicas on
+/// those nodes restart before the two sides meet, the commands that they confirmed are lost **without
+/// a reset**. The lower of two nodes is such a majority by itself. To avoid a silent loss, restart your
+/// program on the absent nodes before they return.
 ///
 /// # How nodes are counted
 ///

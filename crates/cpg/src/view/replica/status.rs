@@ -50,6 +50,8 @@ pub enum Reset {
     /// replica again, or an operator made fewer nodes count as all.
     Recovered,
     /// This replica's state was replaced by one that is not known to contain its confirmed commands.
+    ///
+    /// A replica that has missed more than 512 views with commands reports this even if nothing was lost.
     Replaced,
 }
 
