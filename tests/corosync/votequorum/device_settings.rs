@@ -5,14 +5,14 @@
 use std::time::Duration;
 
 use quorate_codec::qb::auth::ConnectionType;
-use quorate_fixtures::corosync::FakeCorosync;
 use quorate_fixtures::corosync::engine::{self, Device};
+use quorate_fixtures::corosync::{FakeCorosync, Fault};
 use quorate_fixtures::live::{Config, QbIpcType, Signal};
 use quorate_tests::live::time_shared;
 use quorate_tests::testbed::{Testbed, simulate};
 use quorate_tests::warnings::Warnings;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use votequorum::{Builder, Client, Event, QuorumDevice, QuorumState, Reconnect, TrackFlags, Vote};
 
 use crate::votequorum::support::{NEVER_EXPIRES, TIMEOUT, connect, live, run};
@@ -161,4 +161,91 @@ async fn device_without_cmap_warns_once_and_assumes_the_default() {
     .await;
     let [warning] = &warnings.containing("")[..] else { panic!("{:?}", warnings.containing("")) };
     assert!(warning.contains("quorum.device.timeout") && warning.contains("-cmap"), "{warning}");
+}
+
+#[test]
+fn device_follows_the_timeout_up_to_the_default() {
+    const KEY: &str = "quorum.device.timeout";
+    simulate(fake_config(60_000), ConnectionType::Shm, async |bed| {
+        let cmap = bed.cmap(1).connect().await.unwrap();
+        voting(QuorumDevice::new("D"), bed.votequorum(1), async |votes| {
+            assert_eq!(votes.interval().await.as_secs(), 3);
+            for (timeout_ms, interval_ms) in [(3000_u32, 1000), (6000, 2000), (90, 50)] {
+                cmap.set(KEY, timeout_ms).await.unwrap();
+                assert_eq!(votes.interval().await.as_millis(), interval_ms);
+            }
+            cmap.delete(KEY).await.unwrap();
+            assert_eq!(votes.interval().await.as_secs(), 3);
+        })
+        .await;
+    });
+}
+
+/// corosync stops reading the old connection until every device has voted, and spins on a request.
+#[test]
+fn device_reads_over_a_new_connection_in_a_new_membership() {
+    let config = engine::Config::new([1, 2, 3]).device(Device::new().votes(1)).realistic_timing();
+    simulate(config, ConnectionType::Shm, async |bed| {
+        let slow = connect(bed.votequorum(2)).await;
+        slow.qdevice_register("D").await.unwrap();
+        slow.qdevice_poll("D", Vote::Yes, bed.fake().membership().unwrap().0).await.unwrap();
+        let cmap = bed.cmap(1).connect().await.unwrap();
+        voting(QuorumDevice::new("D"), bed.votequorum(1), async |votes| {
+            votes.wait_for(2).await;
+            sleep(Duration::from_secs(1)).await;
+            cmap.set("quorum.device.timeout", 3000_u32).await.unwrap();
+            bed.fake().leave(3).unwrap();
+            let first = votes.wait_for(1).await;
+            assert_eq!((votes.wait_for(1).await - first).as_secs(), 1);
+            assert!(cmap.get::<u32>("quorum.device.timeout").await.is_err(), "cmap is suspended");
+        })
+        .await;
+    });
+}
+
+#[test]
+fn hung_cmap_delays_no_vote_and_leaves_the_timeout_known() {
+    simulate(fake_config(3000), ConnectionType::Shm, async |bed| {
+        let warnings = Warnings::collect();
+        voting(QuorumDevice::new("D"), bed.votequorum(1), async |votes| {
+            let mut last = votes.wait_for(2).await;
+            bed.fake().inject_newest(Fault::StopReading);
+            for _ in 0..3 {
+                let next = votes.wait_for(1).await;
+                assert_eq!((next - last).as_secs(), 1);
+                last = next;
+            }
+        })
+        .await;
+        assert_eq!(warnings.containing(""), [""; 0]);
+    });
+}
+
+#[test]
+fn device_stays_connected_to_cmap_only_to_follow_the_timeout() {
+    let following = QuorumDevice::new("D");
+    let explicit = following.clone().timeout(Duration::from_secs(3));
+    for (device, connections) in [(following, 2), (explicit, 1)] {
+        simulate(fake_config(6000), ConnectionType::Shm, async |bed| {
+            voting(device, bed.votequorum(1), async |votes| {
+                votes.wait_for(3).await;
+                assert_eq!(bed.fake().clients(), connections);
+            })
+            .await;
+        });
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn device_without_cmap_warns_of_missing_votes_in_each_run_of_the_daemon() {
+    let warnings = Warnings::collect();
+    let fake = FakeCorosync::builder(engine::Config::new([1])).unique_name().start().unwrap();
+    let corosync = Client::builder().service(fake.service()).server_uids([fake.uid()]);
+    voting(QuorumDevice::new("D").timeout(Duration::from_secs(3)), corosync, async |_| {
+        warnings.wait_for(1, NO_VOTES).await;
+        fake.inject(Fault::Die);
+        warnings.wait_for(2, NO_VOTES).await;
+    })
+    .await;
+    assert_eq!(warnings.containing("").len(), 2);
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use qbipc::engine::{Begin, Item, Reader};
 use quorate_codec::qb::CsError;
 use quorate_codec::votequorum::{Event, Node, NodeId, RingId, TrackFlags, Vote, Votequorum};
+use tokio::sync::Mutex;
 use tokio::time::sleep;
 use tracing::{debug, info};
 
@@ -47,7 +48,8 @@ const CAPACITY: usize = 64;
 ///
 /// A vote expires after `quorum.device.timeout`. In a new membership, the daemon waits up to
 /// `quorum.device.sync_timeout` for a vote before it decides on quorum. So the device votes as soon
-/// as the membership changes, and three times per timeout, at most once every 50 ms.
+/// as the membership changes, and three times per timeout, at most once every 50 ms. If the daemon's
+/// timeout is longer than the default, the device still votes every 3.3 s, so that a no is not delayed.
 ///
 /// # The daemon's settings
 ///
@@ -56,7 +58,7 @@ const CAPACITY: usize = 64;
 /// read the timeout, it logs a warning and assumes [`DEFAULT_TIMEOUT`](Self::DEFAULT_TIMEOUT).
 ///
 /// A daemon without a `quorum.device` section accepts the device, but gives it no votes. The device
-/// logs a warning then, provided that cmap answers.
+/// logs a warning then.
 #[derive(Clone, Debug)]
 #[doc(alias = "VOTEQUORUM_QDEVICE_DEFAULT_SYNC_TIMEOUT")]
 pub struct QuorumDevice {
@@ -99,11 +101,13 @@ impl QuorumDevice {
     /// Registers the device, votes with the result of `decide` until `shutdown` resolves, then
     /// unregisters.
     ///
-    /// `decide` is called on every membership change, and three times per timeout. If the
+    /// `decide` is called on every membership change, and for each renewal. If the
     /// membership changes while its future is pending, the future is dropped and `decide` is called
-    /// again. If it takes longer than the timeout, the daemon stops counting the device's vote
-    /// until it completes. The future cannot borrow the membership, which rules out an `async`
-    /// closure that reads it; see the [example](Self).
+    /// again. The future cannot borrow the membership, which rules out an `async` closure that
+    /// reads it; see the [example](Self).
+    ///
+    /// The future has two thirds of the timeout, because the device waits for up to a third first.
+    /// If it takes longer, the previous vote can expire, and no warning is logged.
     ///
     /// With [`Builder::reconnect`](crate::Builder::reconnect) the device survives daemon restarts.
     /// Otherwise it stops when the connection is lost.
@@ -114,6 +118,8 @@ impl QuorumDevice {
     /// - [`CsError::Access`]: a reload has made the daemon's device configuration invalid.
     /// - [`ErrorKind::InvalidInput`](crate::ErrorKind::InvalidInput): the name is invalid.
     /// - [`ErrorKind::Closed`](crate::ErrorKind::Closed): the client is closed.
+    /// - [`ErrorKind::Timeout`](crate::ErrorKind::Timeout): the device could not unregister within the
+    ///   call timeout, for example because a reconnecting client's daemon has stopped.
     ///
     /// # Cancel safety
     /// Dropping the future leaves the device registered, and its vote expires.
@@ -177,7 +183,8 @@ impl Voter<'_> {
         mut decide: impl FnMut(&Membership) -> F,
     ) -> Result<(), Error> {
         let mut reader = self.subscribe().await?;
-        let mut membership = Membership::default();
+        // Events update it while the next vote waits.
+        let membership = Mutex::new(Membership::default());
         let mut settings = Settings::new(self.device, self.client);
         let mut registered = false;
         // The answer to the last vote in this membership.
@@ -187,9 +194,8 @@ impl Voter<'_> {
                 self.register().await?;
                 registered = true;
             }
-            let current = membership.clone();
             let mut voting = Box::pin(async {
-                if current.ring_id == RingId::default() {
+                if membership.lock().await.ring_id == RingId::default() {
                     // No membership is known yet.
                     return std::future::pending().await;
                 }
@@ -198,6 +204,7 @@ impl Voter<'_> {
                     Some(Voted::NotNow | Voted::NotRegistered) => sleep(TRY_AGAIN_AFTER).await,
                     None => {}
                 }
+                let current = membership.lock().await.clone();
                 let vote = decide(&current).await;
                 self.poll(vote, current.ring_id).await
             });
@@ -207,7 +214,7 @@ impl Voter<'_> {
                     biased;
                     item = reader.next() => {
                         let Some(item) = item.transpose()? else { return Ok(()) };
-                        let happened = membership.take(item);
+                        let happened = membership.lock().await.take(item);
                         if happened != Happened::Nothing {
                             break Err(happened);
                         }
@@ -217,9 +224,13 @@ impl Voter<'_> {
             };
             drop(voting);
             last = happened.ok();
-            if let Ok(Voted::NotRegistered) | Err(Happened::NewDaemon) = happened {
-                registered = false;
-                settings = Settings::new(self.device, self.client);
+            match happened {
+                Ok(Voted::NotRegistered) | Err(Happened::NewDaemon) => {
+                    registered = false;
+                    settings = Settings::new(self.device, self.client);
+                }
+                Err(Happened::NewMembership) => settings.membership_changed(),
+                _ => {}
             }
         }
     }

@@ -21,7 +21,7 @@ pub(super) struct Settings<'a> {
     cmap: Option<engine::Client<Cmap>>,
     /// The daemon's `quorum.device.timeout`, once it has been read.
     configured: Option<Duration>,
-    is_checked: bool,
+    has_checked_votes: bool,
     has_warned_unreadable: bool,
 }
 
@@ -32,7 +32,7 @@ impl<'a> Settings<'a> {
             client,
             cmap: None,
             configured: None,
-            is_checked: false,
+            has_checked_votes: false,
             has_warned_unreadable: false,
         }
     }
@@ -52,23 +52,39 @@ impl<'a> Settings<'a> {
         sleep(self.interval().saturating_sub(voted.elapsed())).await;
     }
 
+    /// Closes the connection to cmap, which corosync suspends until every device has voted.
+    ///
+    /// A request on a suspended connection makes the daemon spin. It does serve a new connection.
+    pub(super) fn membership_changed(&mut self) {
+        self.cmap = None;
+    }
+
     fn interval(&self) -> Duration {
-        let timeout = self.device.timeout.or(self.configured);
-        (timeout.unwrap_or(QuorumDevice::DEFAULT_TIMEOUT) / 3).max(MIN_INTERVAL)
+        let default = QuorumDevice::DEFAULT_TIMEOUT;
+        // Following a longer timeout would delay a change of the vote.
+        let followed = self.configured.unwrap_or(default).min(default);
+        (self.device.timeout.unwrap_or(followed) / 3).max(MIN_INTERVAL)
     }
 
     async fn read(&mut self) -> Result<(), Error> {
-        if self.is_checked && self.device.timeout.is_some() {
+        if !self.has_checked_votes {
+            self.check_votes().await;
+        }
+        // An explicit timeout is compared with the daemon's only once.
+        if self.device.timeout.is_some() && self.configured.is_some() {
             self.cmap = None;
             return Ok(());
         }
         let configured = self.read_timeout().await?;
         self.configured = Some(configured);
-        // Only once cmap has answered. In the replay of a device of 0.1.2 it does not, and a request
-        // to votequorum that the capture lacks would fail the replay.
-        if !self.is_checked {
-            self.check(configured).await?;
-            self.is_checked = true;
+        if let Some(timeout) = self.device.timeout.filter(|timeout| *timeout > configured) {
+            let device = &self.device.name;
+            warn!(
+                device,
+                ?timeout,
+                ?configured,
+                "the vote may expire: corosync's timeout is shorter"
+            );
         }
         Ok(())
     }
@@ -81,8 +97,7 @@ impl<'a> Settings<'a> {
                 sibling::builder(self.client).max_msg_size(Cmap::MAX_MSG_SIZE).connect().await?
             }
         };
-        // By this size a replay tells the request from a program's own read of the key.
-        let value = sibling::get(&cmap, "quorum.device.timeout", Room::LARGE).await?;
+        let value = sibling::get(&cmap, "quorum.device.timeout", Room::SMALL).await?;
         self.cmap = Some(cmap);
         Ok(match value {
             Some(Value::U32(millis)) => Duration::from_millis(millis.into()),
@@ -91,24 +106,21 @@ impl<'a> Settings<'a> {
         })
     }
 
-    /// Warns of settings with which the device's vote does not count.
-    async fn check(&self, configured: Duration) -> Result<(), Error> {
+    /// Warns if the device's vote does not count.
+    async fn check_votes(&mut self) {
         let device = &self.device.name;
-        if self.client.local_info().await?.qdevice_votes == 0 {
+        let info = match self.client.local_info().await {
+            Ok(info) => info,
+            Err(error) => return debug!(device, %error, "cannot check the device's votes"),
+        };
+        self.has_checked_votes = true;
+        if info.qdevice_votes == 0 {
             warn!(
                 device,
                 "corosync has no votes for a quorum device; in corosync.conf of every node, the \
                  section `quorum` needs a `device` with `model: net` and `votes: 1`, and no `two_node`"
             );
-        } else if let Some(timeout) = self.device.timeout.filter(|timeout| *timeout > configured) {
-            warn!(
-                device,
-                ?timeout,
-                ?configured,
-                "the vote may expire: corosync's timeout is shorter"
-            );
         }
-        Ok(())
     }
 
     fn report_unreadable(&mut self, error: &Error) {
@@ -117,7 +129,7 @@ impl<'a> Settings<'a> {
         if is_assumed && !self.has_warned_unreadable {
             self.has_warned_unreadable = true;
             let assumed = QuorumDevice::DEFAULT_TIMEOUT;
-            warn!(device, %error, ?assumed, "cannot read quorum.device.timeout, or check the votes");
+            warn!(device, %error, ?assumed, "cannot read quorum.device.timeout");
         } else {
             debug!(device, %error, "cannot read the device's settings");
         }
