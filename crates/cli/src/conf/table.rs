@@ -123,6 +123,7 @@ pub(crate) const TABLE: [(&[&str], Takes, Apart); 11] = [
             "quorum.device.net.port",
             "quorum.device.net.tie_breaker",
             "quorum.device.net.tls",
+            // corosync applies these two at a reload, while corosync-qdevice keeps its intervals.
             "quorum.device.sync_timeout",
             "quorum.device.timeout",
         ],

@@ -44,8 +44,8 @@ and no `two_node`; `quorate reload` loads it";
 
 /// Runs a quorum device whose vote is decided by a command or a file.
 ///
-/// It votes on every membership change, and three times per quorum.device.timeout. It waits for corosync
-/// to start, and unregisters on exit.
+/// It votes on every membership change, and three times per quorum.device.timeout, but at least every
+/// 3.3 s. It follows a reloaded timeout, waits for corosync to start, and unregisters on exit.
 #[derive(Debug, clap::Args)]
 #[command(group = ArgGroup::new("check").args(["exec", "file"]).required(true))]
 pub(super) struct Args {
@@ -56,7 +56,8 @@ pub(super) struct Args {
     #[arg(long, value_names = ["CMD", "ARGS"], num_args = 1.., allow_hyphen_values = true)]
     exec: Vec<OsString>,
     /// Kills CMD and its descendants after this duration, and votes no.
-    /// Defaults to a third of quorum.device.timeout.
+    /// Defaults to a third of quorum.device.timeout, as of connecting to corosync: a reload does not
+    /// change it.
     #[arg(long, value_name = "DURATION", value_parser = seconds::positive)]
     exec_timeout: Option<Duration>,
     /// Votes yes while this file exists.
@@ -111,8 +112,7 @@ impl Args {
             },
         };
         let voter = Voter { check, last: Cell::new(None), timestamps: self.timestamps, json };
-        let device = QuorumDevice::new(name).timeout(timeout);
-        Ok(device.run(&client, shutdown, |_| voter.vote()).await?)
+        Ok(QuorumDevice::new(name).run(&client, shutdown, |_| voter.vote()).await?)
     }
 }
 

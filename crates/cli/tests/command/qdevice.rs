@@ -177,6 +177,35 @@ fn device_restores_quorum_after_every_outage_of_corosync() {
 }
 
 #[test]
+#[ignore = "slow"]
+fn device_and_corosync_follow_a_reloaded_timeout() {
+    skip_unless!(available(&["corosync", "corosync-quorumtool"]));
+    let dir = tempdir().unwrap();
+    let log = dir.path().join("log");
+    let node = Node::start(&Config::single(QbIpcType::Shm).qdevice(900_000, 10_000));
+    let run = |words: &str| node.namespace().run(|| quorate(words).output().unwrap());
+    let is_quorate = || json_lines(&run("status --json"))[0]["quorate"] == true;
+    let checks = || fs::read(&log).unwrap_or_default().len();
+    let mut device = quorate("qdevice run Example --exec sh -c");
+    device.arg(r#"echo >>"$0""#).arg(&log);
+    let mut device = node.namespace().run(|| Running::start(&mut device));
+    wait_until("the vote counts", is_quorate);
+
+    node.edit_config("timeout: 900000", "timeout: 150");
+    let dry_run = run("reload --dry-run --json");
+    assert!(
+        stdout(&dry_run).contains("corosync-qdevice reads quorum.device.timeout"),
+        "{dry_run:?}"
+    );
+    assert!(run("reload").status.success());
+    // At the previous pace, neither wait would end in time.
+    wait_until("the device votes more often", || checks() > 50);
+    device.signal(Signal::KILL);
+    device.wait();
+    wait_until("the vote expires", || !is_quorate());
+}
+
+#[test]
 fn extra_information_is_shown_without_loss() {
     let service = service("device-info");
     let mut fake = quorate("fake corosync --head --device-votes 1 --device-timeout 10min");
