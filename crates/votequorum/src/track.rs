@@ -1,3 +1,4 @@
+use std::fmt;
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
@@ -17,6 +18,9 @@ use crate::{Client, Error};
 ///
 /// - after the current state, if only [`TrackFlags::CURRENT`] is set;
 /// - after yielding an error, when the client closes.
+///
+/// A track does not report that the daemon hangs, even with [`keep_alive`](crate::Builder::keep_alive).
+/// A [`Monitor`](crate::Monitor) does.
 ///
 /// Dropping it stops the tracking. Any number of tracks, watches and quorum devices share one client.
 ///
@@ -208,6 +212,27 @@ impl Event {
             Item::Lagged { missed } => Self::Lagged { missed },
             Item::Lost { reason } => Self::Lost { reason },
             _ => Self::Restored,
+        }
+    }
+}
+
+impl fmt::Display for Event {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Nodelist(nodelist) => {
+                write!(f, "ring {}: members", nodelist.ring_id)?;
+                nodelist.nodes.iter().try_for_each(|node| write!(f, " {node}"))
+            }
+            Self::Quorum(quorum) if quorum.quorate => f.write_str("quorate"),
+            Self::Quorum(_) => f.write_str("not quorate"),
+            Self::ExpectedVotes(votes) => write!(f, "expected votes: {}", votes.expected_votes),
+            Self::QdeviceExtraInfo(extra) => {
+                write!(f, "new quorum device information on node {}", extra.node)
+            }
+            Self::Unknown(unknown) => write!(f, "unknown notification with id {}", unknown.id),
+            Self::Lagged { missed } => write!(f, "missed notifications: {missed}"),
+            Self::Lost { reason } => write!(f, "connection lost: {reason}"),
+            Self::Restored => f.write_str("connection restored"),
         }
     }
 }

@@ -218,6 +218,9 @@ impl Error {
 
     /// Returns `true` if retrying the call on this client, or retrying `connect`, may succeed.
     ///
+    /// Of the daemon's refusals, these are retryable: [`CsError::TryAgain`], [`CsError::Busy`],
+    /// [`CsError::NoResources`] and [`CsError::Interrupt`].
+    ///
     /// Always `false` once the client is closed: connect a new one. Check
     /// [`may_have_executed`](Self::may_have_executed) before retrying a call that is not idempotent.
     pub fn is_retryable(&self) -> bool {

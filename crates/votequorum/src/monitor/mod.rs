@@ -66,7 +66,8 @@ pub use self::builder::MonitorBuilder;
 /// Clones share one task and two connections, which poll corosync twice a second until the last clone
 /// is dropped. Each clone sees every change after the last verdict seen before cloning.
 ///
-/// As a [`Stream`] it yields the verdicts of [`changed`](Self::changed), and ends after its error.
+/// As a [`Stream`] it yields the verdicts of [`changed`](Self::changed), and ends after its error. It does
+/// not start with the current verdict, so call [`now`](Self::now) first.
 ///
 /// # Panics
 ///
