@@ -3,11 +3,14 @@
 #[path = "../../tests/corosync/votequorum"]
 mod votequorum {
     mod device_settings;
+    mod device_voting;
     mod monitor;
+    mod monitor_limits;
     mod patience;
     #[expect(dead_code, reason = "other tests use the rest")]
     mod support;
     mod undecided;
+    mod watch_requests;
     mod watching;
 }
 

@@ -8,28 +8,30 @@ use std::time::Duration;
 use futures_core::Stream;
 use quorate_fixtures::corosync::engine::{Config, Device, Direction, ServiceName};
 use quorate_fixtures::corosync::{FakeCorosync, Fault};
+use quorate_tests::warnings::Warnings;
+use tokio::task::yield_now;
 use tokio::time::{Instant, advance, sleep, timeout};
 use votequorum::{Client, ErrorKind, Monitor, MonitorBuilder, Reason, Verdict, Vote};
 
-const SECOND: Duration = Duration::from_secs(1);
-const MINUTE: Duration = Duration::from_secs(60);
+pub(super) const SECOND: Duration = Duration::from_secs(1);
+pub(super) const MINUTE: Duration = Duration::from_secs(60);
 /// Timers round up to a millisecond, and may be set twice.
-const TICK: Duration = Duration::from_millis(2);
+pub(super) const TICK: Duration = Duration::from_millis(2);
 /// The token timeout of three nodes.
-const TOKEN: Duration = Duration::from_millis(3650);
+pub(super) const TOKEN: Duration = Duration::from_millis(3650);
 /// The token plus the consensus timeout.
-const DETECTION: Duration = Duration::from_millis(8030);
+pub(super) const DETECTION: Duration = Duration::from_millis(8030);
 
 fn start(config: Config) -> FakeCorosync {
     let builder = FakeCorosync::builder(config.realistic_timing());
     builder.unique_name().services(ServiceName::ALL).start().unwrap()
 }
 
-fn three() -> FakeCorosync {
+pub(super) fn three() -> FakeCorosync {
     start(Config::new([1, 2, 3]))
 }
 
-fn builder(fake: &FakeCorosync) -> MonitorBuilder {
+pub(super) fn builder(fake: &FakeCorosync) -> MonitorBuilder {
     Monitor::builder().service(fake.service()).server_uids([fake.uid()])
 }
 
@@ -37,7 +39,7 @@ async fn client(fake: &FakeCorosync) -> Client {
     Client::builder().service(fake.service()).server_uids([fake.uid()]).connect().await.unwrap()
 }
 
-async fn quorate(builder: MonitorBuilder) -> Monitor {
+pub(super) async fn quorate(builder: MonitorBuilder) -> Monitor {
     let mut monitor = builder.connect().await.unwrap();
     until(&mut monitor, Verdict::is_quorate).await;
     sleep(2 * SECOND).await;
@@ -49,18 +51,22 @@ async fn until(monitor: &mut Monitor, wanted: impl Fn(&Verdict) -> bool) -> Verd
 }
 
 /// The next verdict other than yes, and how long it took.
-async fn loss(monitor: &mut Monitor) -> (Verdict, Duration) {
+pub(super) async fn loss(monitor: &mut Monitor) -> (Verdict, Duration) {
     let start = Instant::now();
     (until(monitor, |now| !now.is_quorate()).await, start.elapsed())
 }
 
-async fn holds(monitor: &mut Monitor, time: Duration, wanted: impl Fn(&Verdict) -> bool) {
+pub(super) async fn holds(
+    monitor: &mut Monitor,
+    time: Duration,
+    wanted: impl Fn(&Verdict) -> bool,
+) {
     let other = timeout(time, monitor.wait_for(|now| !wanted(now))).await;
     assert!(other.is_err(), "{other:?}");
 }
 
 /// A cluster whose quorum device has voted yes, and takes up to 30 s to vote again.
-async fn with_device(nodes: u32) -> (FakeCorosync, Client) {
+pub(super) async fn with_device(nodes: u32) -> (FakeCorosync, Client) {
     let device = Device::new().votes(1).timeout(100 * MINUTE).sync_timeout(30 * SECOND);
     let fake = start(Config::new(1..=nodes).device(device));
     let client = client(&fake).await;
@@ -183,8 +189,10 @@ async fn a_monitor_waits_for_corosync_and_reconnects() {
 #[tokio::test(start_paused = true)]
 async fn connect_fails_if_waiting_would_not_help() {
     let fake = three();
+    let warnings = Warnings::collect();
     let error = builder(&fake).server_uids([fake.uid() + 1]).connect().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Untrusted);
+    assert_eq!(warnings.containing(""), [""; 0]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -298,4 +306,67 @@ async fn the_node_id_is_known_from_the_first_answer_on() {
     fake.crash(2).unwrap();
     loss(&mut monitor).await;
     assert_eq!(monitor.node_id(), Some(2.into()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn wait_for_is_not_quorate_just_after_the_connection_closes() {
+    let fake = three();
+    let mut monitor = quorate(builder(&fake)).await;
+    fake.crash(1).unwrap();
+    yield_now().await;
+    assert!(!monitor.wait_for(|_| true).await.unwrap().is_quorate());
+}
+
+#[tokio::test(start_paused = true)]
+async fn daemon_that_hangs_from_the_start_is_silent() {
+    let fake = three();
+    fake.pause(1).unwrap();
+    assert_eq!(builder(&fake).start().await.now(), Verdict::Unknown(Reason::Silent));
+}
+
+#[tokio::test(start_paused = true)]
+async fn start_returns_with_the_verdict_of_a_running_daemon() {
+    let fake = three();
+    assert!(timeout(SECOND, builder(&fake).start()).await.unwrap().now().is_quorate());
+}
+
+/// The shorter hang ends before the first attempt to connect times out.
+#[tokio::test(start_paused = true)]
+async fn daemon_that_hung_while_the_monitor_connected_needs_a_new_token() {
+    for hang in [4 * SECOND, 6 * SECOND] {
+        let fake = three();
+        fake.pause(1).unwrap();
+        let builder = builder(&fake);
+        let mut connecting = pin!(builder.connect());
+        assert!(timeout(hang, &mut connecting).await.is_err());
+        fake.firewall(1, Direction::Incoming).unwrap();
+        fake.resume(1).unwrap();
+        assert_eq!(connecting.await.unwrap().now(), Verdict::Unknown(Reason::NoToken), "{hang:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn renewed_verdict_wakes_no_waiter() {
+    let fake = three();
+    let mut monitor = quorate(builder(&fake)).await;
+    let mut changed = pin!(monitor.changed());
+    let mut polls = 0;
+    let counting = poll_fn(|cx| {
+        polls += 1;
+        changed.as_mut().poll(cx)
+    });
+    assert!(timeout(3 * SECOND, counting).await.is_err());
+    assert_eq!(polls, 2, "once at the start, and once at the timeout");
+}
+
+#[tokio::test(start_paused = true)]
+async fn monitor_prints_its_verdict() {
+    let fake = three();
+    let mut monitor = quorate(builder(&fake)).await;
+    assert!(format!("{monitor:?}").starts_with("Monitor { now: Yes("));
+    assert_eq!(monitor.now().to_string(), "quorate");
+    fake.leave(3).unwrap();
+    fake.leave(2).unwrap();
+    assert_eq!(loss(&mut monitor).await.0.to_string(), "not quorate");
+    assert_eq!(Verdict::Unknown(Reason::Silent).to_string(), "unknown: corosync does not answer");
 }

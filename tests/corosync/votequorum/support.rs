@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use quorate_codec::votequorum::{Event, NodelistNotification, RingId};
 use quorate_fixtures::corosync::FakeCorosync;
 use quorate_fixtures::corosync::engine::{self, Device};
 use quorate_fixtures::live::{Config, QbIpcType, wait_until};
@@ -79,4 +80,11 @@ pub(crate) fn quorumtool_number(node: &Node, field: &str) -> u32 {
     let text = quorumtool_text(node, field);
     let number = text.split_whitespace().next().and_then(|number| number.parse().ok());
     number.unwrap_or_else(|| panic!("{field:?} is {text:?}, not a number"))
+}
+
+/// Announces a later ring of the same members, whose quorum the fake never decides.
+pub(crate) fn announce_ring(fake: &FakeCorosync, rings_ahead: u64) {
+    let (ring, members) = fake.membership().unwrap();
+    let ring = RingId::new(ring.node, ring.seq + 4 * rings_ahead);
+    fake.notify(&Event::Nodelist(NodelistNotification::new(0, ring, members)));
 }

@@ -124,3 +124,64 @@ async fn a_watch_made_on_another_executor_is_checked() {
     });
     assert!(thread.join().unwrap().known().is_some_and(is_previous_membership));
 }
+
+/// Loses the connection, and returns after a reconnection that cannot be checked yet.
+async fn reconnect_unchecked(fake: &FakeCorosync, client: &Client) {
+    fake.inject(Fault::DelayReplies(Duration::from_secs(1)));
+    fake.inject(Fault::Die);
+    sleep(Duration::from_millis(1)).await;
+    while fake.clients() == 0 {
+        tokio::time::advance(Duration::from_millis(1)).await;
+    }
+    fake.inject(Fault::KeepOut);
+    fake.inject(Fault::DelayReplies(Duration::ZERO));
+    client.local_info().await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn state_is_unknown_until_a_new_connection_is_checked() {
+    let (fake, client) = undecided_fake().await;
+    let idle = client.watch().await.unwrap();
+    let mut waiting = idle.clone();
+    reconnect_unchecked(&fake, &client).await;
+    let known =
+        timeout(Duration::from_secs(8), waiting.wait_for(|state| state.known().is_some())).await;
+    assert!(known.is_err(), "{known:?}");
+    assert_eq!(idle.now(), QuorumState::Unknown);
+    fake.inject(Fault::LetIn);
+    assert!(is_previous_membership(&until(&mut waiting, |_| true).await));
+    sleep(Duration::from_secs(1)).await;
+    assert!(idle.now().known().is_some_and(is_previous_membership));
+}
+
+#[tokio::test(start_paused = true)]
+async fn idle_watch_is_checked_in_the_background_after_each_reconnection() {
+    let (fake, client) = undecided_fake().await;
+    let watch = client.watch().await.unwrap();
+    for _ in 0..2 {
+        fake.inject(Fault::Die);
+        sleep(Duration::from_secs(5)).await;
+        assert!(watch.now().known().is_some_and(is_previous_membership));
+    }
+    // The clock stands still if the background task spins.
+    client.close().await.unwrap();
+    sleep(Duration::from_secs(1)).await;
+    assert_eq!(watch.now(), QuorumState::Unknown);
+}
+
+#[tokio::test(start_paused = true)]
+async fn device_that_registers_after_the_watch_makes_it_check() {
+    let config = Config::new([1, 2]).device(Device::new().votes(1));
+    let fake = quorate_tests::fake::builder(config).start().unwrap();
+    let builder = Client::builder().service(fake.service()).server_uids([fake.uid()]);
+    let client = builder.reconnect(Reconnect::new()).connect().await.unwrap();
+    let watch = client.watch().await.unwrap();
+    client.qdevice_register("Q").await.unwrap();
+    client.qdevice_poll("Q", Vote::Yes, fake.membership().unwrap().0).await.unwrap();
+    fake.crash(2).unwrap();
+    fake.inject(Fault::Die);
+    sleep(Duration::from_secs(5)).await;
+    assert_eq!(watch.now(), QuorumState::Unknown);
+    sleep(Duration::from_secs(1)).await;
+    assert!(watch.now().known().is_some_and(is_previous_membership));
+}

@@ -281,3 +281,128 @@ impl Evidence {
 fn latest_ring(view: &QuorumView) -> RingId {
     view.forming.unwrap_or(view.ring_id)
 }
+
+/// Orders of observations that the fake daemon cannot produce at will.
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::monitor::token::Counters;
+
+    fn at(ms: u64) -> Time {
+        Duration::from_millis(100_000 + ms)
+    }
+
+    fn ring(seq: u64) -> RingId {
+        RingId { seq, ..RingId::default() }
+    }
+
+    fn view(forming: Option<RingId>) -> QuorumView {
+        QuorumView {
+            ring_id: ring(4),
+            members: Arc::default(),
+            nodes: Vec::new(),
+            device: None,
+            quorate: true,
+            forming,
+            missed_rings: 0,
+            info: None,
+        }
+    }
+
+    fn sample(evidence: &mut Evidence, ms: u64, gathers: u64) {
+        let counters = Counters { received: 1, gathers, age_ms: 0 };
+        evidence.sampled(Sample { asked: at(ms), ring: evidence.ring(), counters });
+    }
+
+    /// The daemon has answered at 0 ms, and by default its token expires at 6600 ms.
+    fn quorate(limits: Limits) -> Evidence {
+        let mut evidence = Evidence::new(limits);
+        evidence.connected(view(None), at(0), at(0));
+        sample(&mut evidence, 0, 1);
+        evidence
+    }
+
+    #[test]
+    fn polls_get_more_frequent_as_the_token_ages() {
+        let evidence = quorate(Limits::default());
+        let intervals = [0, 5600, 6600].map(|ms| evidence.poll_interval(at(ms)).as_millis());
+        assert_eq!(intervals, [500, 250, 100]);
+        let hasty = quorate(Limits { silence: Some(Duration::ZERO), ..Limits::default() });
+        assert_eq!(hasty.poll_interval(at(0)).as_millis(), 10);
+    }
+
+    #[test]
+    fn token_expires_during_allowed_silence_only_within_two_polls_of_an_answer() {
+        let limits = Limits { silence: Some(Duration::from_secs(60)), ..Limits::default() };
+        for (answered, expiry) in [(5599, 65_599), (5600, 6600)] {
+            let mut evidence = quorate(limits);
+            evidence.answered(at(answered), at(answered));
+            assert_eq!(evidence.verdict(at(answered)).1, Some(at(expiry)));
+        }
+    }
+
+    #[test]
+    fn late_answer_is_dated_by_its_request() {
+        let mut evidence = Evidence::new(Limits::default());
+        evidence.connected(view(None), at(0), at(2000));
+        sample(&mut evidence, 2000, 1);
+        assert_eq!(evidence.verdict(at(2000)).1, Some(at(3000)));
+        evidence.answered(at(2000), at(2900));
+        assert_eq!(evidence.verdict(at(2900)).1, Some(at(5000)));
+    }
+
+    #[test]
+    fn statistics_are_distrusted_after_more_than_a_token_timeout_of_silence() {
+        for (ms, is_trusted) in [(3000, true), (3001, false)] {
+            let mut new = Evidence::new(Limits::default());
+            new.connected(view(None), at(0), at(ms));
+            let mut old = quorate(Limits::default());
+            old.answered(at(ms), at(ms));
+            for mut evidence in [new, old] {
+                sample(&mut evidence, ms, 1);
+                let age = evidence.token_age(at(ms)).map(|age| age.as_millis());
+                assert_eq!(age == Some(1500), is_trusted, "{ms}");
+            }
+        }
+    }
+
+    #[test]
+    fn only_a_new_ring_proves_a_token_and_only_as_of_the_last_answer() {
+        for (forming, age_ms) in [(None, 2500), (Some(ring(8)), 1000)] {
+            let mut evidence = quorate(Limits::default());
+            evidence.announced(view(forming), at(1000));
+            assert_eq!(evidence.token_age(at(1000)).unwrap().as_millis(), age_ms);
+        }
+    }
+
+    #[test]
+    fn gather_that_has_formed_a_ring_does_not_discredit_its_tokens() {
+        let mut evidence = quorate(Limits::default());
+        evidence.announced(view(Some(ring(8))), at(100));
+        sample(&mut evidence, 2000, 2);
+        assert_eq!(evidence.token_age(at(2000)).unwrap().as_millis(), 1500);
+    }
+
+    #[test]
+    fn only_the_forming_ring_loses_its_provisional_yes() {
+        let mut evidence = quorate(Limits::default());
+        assert!(!evidence.is_provisional());
+        evidence.announced(view(Some(ring(12))), at(0));
+        evidence.mark_quorum_unreachable(ring(8));
+        assert!(evidence.is_provisional());
+        evidence.mark_quorum_unreachable(ring(12));
+        assert_eq!(evidence.verdict(at(0)).0, Verdict::Unknown(Reason::Undecided));
+    }
+
+    #[test]
+    fn allow_unknown_age_does_not_cover_statistics_that_fail_or_disappear() {
+        let limits = Limits { allow_unknown_age: true, ..Limits::default() };
+        let mut never_read = Evidence::new(limits);
+        never_read.connected(view(None), at(0), at(0));
+        for (mut evidence, is_absent) in [(never_read, false), (quorate(limits), true)] {
+            evidence.unreadable(Error::unexpected_reply("GET"), is_absent);
+            evidence.answered(at(6600), at(6600));
+            assert_eq!(evidence.verdict(at(6600)).0, Verdict::Unknown(Reason::TokenUnreadable));
+        }
+    }
+}

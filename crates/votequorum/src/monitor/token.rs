@@ -134,6 +134,7 @@ mod tests {
         let token = &mut Token::default();
         assert_eq!(record(token, [3_528_000, 4, 2, 0, 3_527_000]), None);
         assert_eq!(record(token, [3_528_500, 4, 2, 0, 400]), Some(3_526_600));
+        assert_eq!(record(&mut Token::default(), [10_000, 4, 2, 0, 3000]), Some(5500));
         // The token was lost after the statistics were cleared.
         assert_eq!(record(&mut Token::default(), [90_000, 4, 2, 1, 70_000]), Some(18_500));
     }
@@ -144,7 +145,9 @@ mod tests {
         record(token, [10_000, 4, 7, 1, 0]);
         assert_eq!(record(token, [10_500, 4, 8, 2, 0]), Some(8500));
         assert_eq!(record(token, [20_000, 4, 99, 2, 0]), Some(8500));
-        assert_eq!(record(token, [20_500, 8, 120, 3, 0]), Some(20_000));
+        record(token, [20_100, 4, 99, 3, 0]);
+        assert_eq!(token.gathering, Some(Duration::from_secs(10)));
+        assert_eq!(record(token, [20_500, 8, 120, 3, 0]), Some(20_100));
     }
 
     #[test]
@@ -156,5 +159,17 @@ mod tests {
             assert_eq!(record(token, sample), Some(8500));
         }
         assert_eq!(record(token, [60_900, 4, 12, 1, 0]), Some(60_600));
+        assert_eq!(record(token, [63_000, 4, 12, 1, 0]), Some(61_500));
+    }
+
+    #[test]
+    fn new_ring_proves_a_token_and_makes_later_ones_count() {
+        let token = &mut Token::default();
+        record(token, [10_000, 4, 7, 1, 0]);
+        record(token, [10_500, 4, 7, 2, 0]);
+        token.daemon_resumed(Duration::from_secs(60));
+        token.ring_formed(Duration::from_secs(60));
+        assert_eq!((token.seen, token.gathering), (Some(Duration::from_secs(60)), None));
+        assert_eq!(record(token, [62_000, 8, 7, 2, 0]), Some(60_500));
     }
 }

@@ -1,0 +1,94 @@
+//! When a `Watch` asks the daemon, and what it reports meanwhile. The clock is paused.
+
+use std::time::Duration;
+
+use quorate_codec::qb::auth::ConnectionType;
+use quorate_fixtures::corosync::engine::Config;
+use quorate_fixtures::corosync::{FakeCorosync, Fault};
+use tokio::time::{sleep, timeout};
+use votequorum::{Client, QuorumState, Reconnect, Watch};
+
+use super::support::connect;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+async fn start() -> (FakeCorosync, Client, Watch) {
+    let fake = quorate_tests::fake::start(Config::new([1, 2, 3]), ConnectionType::Shm);
+    let builder = Client::builder().service(fake.service()).server_uids([fake.uid()]);
+    let client = connect(builder.reconnect(Reconnect::new())).await;
+    let watch = client.watch().await.unwrap();
+    (fake, client, watch)
+}
+
+fn total_votes(state: &QuorumState) -> Option<u32> {
+    Some(state.known()?.info.as_ref()?.total_votes)
+}
+
+#[tokio::test(start_paused = true)]
+async fn changed_waits_for_the_node_info_unless_quorum_was_lost() {
+    let (fake, _client, mut watch) = start().await;
+    fake.inject(Fault::DelayReplies(SECOND));
+    for (node, votes) in [(3, Some(2)), (2, None)] {
+        fake.leave(node).unwrap();
+        assert_eq!(total_votes(&watch.changed().await.unwrap()), votes);
+    }
+    assert_eq!(total_votes(&watch.changed().await.unwrap()), Some(1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn wait_for_starts_without_the_node_info() {
+    let (fake, _client, mut watch) = start().await;
+    fake.inject(Fault::DelayReplies(2 * SECOND));
+    fake.leave(3).unwrap();
+    sleep(SECOND).await;
+    let state = timeout(SECOND, watch.wait_for(|_| true)).await.unwrap().unwrap();
+    assert_eq!(state.known().unwrap().members.len(), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn refresh_repeats_a_request_that_a_notification_has_overtaken() {
+    let (fake, _client, mut watch) = start().await;
+    fake.inject(Fault::DelayReplies(2 * SECOND));
+    let leave = async {
+        sleep(SECOND).await;
+        fake.leave(3).unwrap();
+    };
+    let (state, ()) = tokio::join!(watch.refresh(), leave);
+    assert_eq!(total_votes(&state.unwrap()), Some(2));
+}
+
+#[tokio::test(start_paused = true)]
+async fn unanswered_refresh_makes_the_state_unknown() {
+    let (fake, _client, mut watch) = start().await;
+    watch.set_refresh_interval(SECOND);
+    fake.inject(Fault::StopReading);
+    assert_eq!(timeout(7 * SECOND, watch.changed()).await.unwrap().unwrap(), QuorumState::Unknown);
+}
+
+#[tokio::test(start_paused = true)]
+async fn watch_without_a_device_needs_no_second_connection() {
+    let (fake, client, watch) = start().await;
+    fake.inject(Fault::Die);
+    sleep(5 * SECOND).await;
+    fake.inject(Fault::KeepOut);
+    assert!(watch.now().is_quorate());
+    assert!(client.watch().await.unwrap().now().is_quorate());
+}
+
+#[tokio::test(start_paused = true)]
+async fn every_waiting_clone_is_woken() {
+    let (fake, _client, watch) = start().await;
+    let tasks =
+        [watch.clone(), watch].map(|mut watch| tokio::spawn(async move { watch.changed().await }));
+    sleep(SECOND).await;
+    fake.leave(3).unwrap();
+    for task in tasks {
+        assert_eq!(total_votes(&timeout(SECOND, task).await.unwrap().unwrap().unwrap()), Some(2));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn watch_prints_its_last_state() {
+    let (_fake, _client, watch) = start().await;
+    assert!(format!("{watch:?}").starts_with("Watch { last: Known("));
+}
