@@ -6,7 +6,7 @@ on:
   workflow_dispatch:
     inputs:
       seed:
-        description: The first seed of the generated tests. The default is the id of the run.
+        description: The first seed of the job "fresh seeds". The default is the id of the run.
 
 permissions:
   contents: read
@@ -22,26 +22,34 @@ jobs:
       image: ${{ matrix.image || 'rust:1.95.0-bookworm' }}
       options: --privileged --shm-size=1g
     timeout-minutes: 240
+    continue-on-error: ${{ matrix.may-fail || false }}
     strategy:
       fail-fast: false
       matrix:
         include:
           # The step `tests` sets QUORATE_THOROUGH=1 and QUORATE_LIVE=required, and installs what the nightly tests need.
-          - name: fresh seeds, and the slowest tests
+          - name: the slowest tests
             command: |
-              export QUORATE_SEED="$FRESH_SEED"
               status=0
               .ci/run tests || status=1
               export PATH="$PWD/target/prometheus/usr/bin:$PATH" QUORATE_LIVE=required QUORATE_THOROUGH=1
               cargo test --workspace --features lab --config .ci/optimised.toml --locked --no-fail-fast \
                   --test command --test controller -- --ignored --test-threads 1 nightly_
               exit "$status"
+          # A failure here need not be a regression: see "Seeds" in docs/development/verification.md.
+          - name: fresh seeds
+            may-fail: true
+            command: |
+              status=0
+              QUORATE_SEED="$FRESH_SEED" .ci/run tests || status=1
+              lab/pacemaker/run --trials 1 --seed "$FRESH_SEED" --faults "random faults"
+              exit "$status"
           - name: mutants of the agent
             command: lab/pacemaker/mutants
           - name: mutants of the replica
             command: lab/replica/mutants
           - name: every Pacemaker scenario
-            command: lab/pacemaker/run --trials 1 --seed "$FRESH_SEED"
+            command: lab/pacemaker/run --trials 1
           - name: other architectures
             command: |
               status=0

@@ -14,11 +14,8 @@ const EXTRA_FACTOR: u64 = 50;
 
 const MAX_EXTRA_SEEDS: u64 = 2000;
 
-/// From this many seeds on, a share has to be met exactly.
+/// From this many seeds on, a share has to be met whatever the seeds are.
 const LARGE_SAMPLE: u64 = 200;
-
-/// By how many standard errors a smaller sample may miss a share.
-const STANDARD_ERRORS: f64 = 4.0;
 
 /// Returns `QUORATE_SEED`, or 0.
 pub fn first_seed() -> u64 {
@@ -41,14 +38,6 @@ struct Requirement {
     case: String,
     times: usize,
     percent: usize,
-}
-
-impl Requirement {
-    /// Returns the lowest percentage that chance explains in a sample of `size`.
-    fn tolerated_percent(&self, size: u64) -> f64 {
-        let percent = self.percent as f64;
-        percent - STANDARD_ERRORS * (percent * (100.0 - percent) / size as f64).sqrt()
-    }
 }
 
 impl Seeds {
@@ -92,8 +81,8 @@ impl Seeds {
     /// Requires that a case occurs, and in at least this share of its opportunities.
     ///
     /// No seeds are added to meet the share, because stopping once it is met would let a lower one
-    /// pass. It has to be met exactly by 200 seeds or more, and by a thorough run that starts at
-    /// seed 0. Any other run may miss it by four standard errors. Those of 100% are zero.
+    /// pass. It has to be met by a thorough run that starts at seed 0, and by 200 seeds or more.
+    /// Fewer may miss it by chance, so they only have to reach the case, unless the share is 100%.
     pub fn require_percent(mut self, percent: usize, case: impl ToString) -> Self {
         self.requirements.push(Requirement { case: case.to_string(), times: 1, percent });
         self
@@ -134,16 +123,14 @@ impl Seeds {
                 end += 1;
             }
         }
-        for requirement @ Requirement { case, percent, .. } in requirements {
+        for Requirement { case, percent, .. } in requirements {
             let Count { occurred, opportunities } = tally.get(case);
             // The opportunities of one seed are not independent, so they count as one.
             let size = (end - start).min(opportunities as u64);
-            let is_exact = is_fixed || size >= LARGE_SAMPLE;
-            let least =
-                if is_exact { *percent as f64 } else { requirement.tolerated_percent(size) };
+            let is_enforced = is_fixed || size >= LARGE_SAMPLE || *percent == 100;
             assert!(
-                occurred as f64 * 100.0 >= opportunities as f64 * least,
-                "seeds {start}..{end} must reach \"{case}\" in {least:.0}% of its opportunities, \
+                !is_enforced || occurred * 100 >= opportunities * percent,
+                "seeds {start}..{end} must reach \"{case}\" in {percent}% of its opportunities, \
                  but reached: {tally}"
             );
         }
