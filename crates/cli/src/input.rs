@@ -1,16 +1,4 @@
 //! Bounded reads of files and standard input.
-//!
-//! Text files may have a UTF-8 byte order mark, CRLF line endings and blank lines. The input of
-//! `cpg send` and `bin` values is data, and is not altered. `cmap load` and `fake corosync
-//! --script` check their whole input before they act. So does `confd run` if standard input is a
-//! regular file; from a pipe it executes each line as it arrives.
-//!
-//! | input | limit |
-//! |---|---|
-//! | a cmap value | 16 KiB |
-//! | a line of `confd run` | 64 KiB |
-//! | a fake's access file | 1 MiB |
-//! | a cpg message, a file for `cmap load` or `confd run`, a fake's script or command | 16 MiB |
 
 use std::fs::File;
 use std::io::{self, BufRead, Read};

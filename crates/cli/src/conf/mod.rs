@@ -144,6 +144,11 @@ impl Checked {
         }
     }
 
+    /// Whether a reload may change the key or the encryption.
+    pub(crate) fn may_change_key(&self, running: Running<'_>) -> bool {
+        self.differences.iter().any(Difference::cuts_off) || self.key_doubt(running).is_some()
+    }
+
     /// What to check about the values that a reload applies, unless they are known to be harmless.
     pub(crate) fn value_doubts(&self, running: Running<'_>) -> Vec<String> {
         let Ok(conf) = &self.conf else { return Vec::new() };

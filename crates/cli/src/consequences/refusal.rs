@@ -47,3 +47,17 @@ impl Refusal {
         }
     }
 }
+
+/// Whether the other members are sure to refuse a file that this node refuses.
+///
+/// They have their own key files and host names, and may use another address for an absent node.
+pub(super) fn is_refused_by_all(running: Running<'_>, file: &Checked) -> bool {
+    let Ok(conf) = &file.conf else { return true };
+    let members = running.members();
+    let moves_member = file
+        .taking(Takes::Relink)
+        .any(|change| change.is_edit && change.node.is_none_or(|node| members.contains(&node)));
+    members.len() == 1
+        || moves_member
+        || conf.check_reload(running.transport(), running.ip_version()).is_err()
+}

@@ -17,7 +17,7 @@ pub(super) fn check(adviser: Adviser<'_>) -> Vec<Finding> {
             None => "the last reload was refused".into(),
         };
         let mut remedy = adviser.reload(Edit::None, "once that is fixed, ");
-        if remedy.action == Some(Action::Later) {
+        if remedy.action == Some(Action::Later(Check::Config)) {
             remedy.text = "the next reload that succeeds clears this, so see to corosync.conf as \
                 described above"
                 .into();

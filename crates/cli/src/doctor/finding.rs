@@ -104,13 +104,15 @@ impl Finding {
 
     pub(crate) fn to_json(&self) -> Value {
         let remedy = self.remedy.as_ref();
-        let stop = remedy.iter().flat_map(|remedy| &remedy.stop).map(|node| node.get());
+        // A script must not act on a decision.
+        let step = remedy.filter(|remedy| !remedy.is_decision);
+        let stop = step.iter().flat_map(|step| &step.stop).map(|node| node.get());
         json!({
             "check": self.check.name(),
             "verdict": self.verdict.name(),
             "what": self.what,
             "remedy": remedy.map(Remedy::to_string),
-            "action": remedy.and_then(|remedy| remedy.action.as_ref()).map(Action::name),
+            "action": step.and_then(|step| step.action.as_ref()).map(Action::name),
             "stop": stop.collect::<Vec<_>>(),
         })
     }

@@ -1,58 +1,6 @@
 //! `quorate doctor`: why corosync does not work, or is not reached.
 //!
-//! `quorum` is `ok` only if this partition holds a majority of the configured votes, or wins their
-//! tie. Two partitions cannot both do that, unless they run different node lists and have not met.
-//! If the membership changes during the checks, they are repeated up to twice.
-//!
-//! To test delivery, it briefly joins a process group named `quorate-doctor-*`. Only the node that
-//! misses messages and the one that retransmits them see a fault.
-//!
-//! With `--nagios` it prints a summary with performance data, and exits as a monitoring plugin
-//! does:
-//!
-//! | status | a problem in |
-//! |---|---|
-//! | 3 UNKNOWN | `user`, `shared_memory`, or the arguments |
-//! | 2 CRITICAL | `process`, `network`, `services`, `quorum`; `delivery` if it has stalled |
-//! | 1 WARNING | any other check |
-//!
-//! | check | problem | note |
-//! |---|---|---|
-//! | `process` | corosync does not run, or is stopped | |
-//! | `network` | it runs in another network namespace, such as that of a container | |
-//! | `shared_memory` | it has another `/dev/shm` | |
-//! | `user` | this user is not authorized | |
-//! | `services` | some do not answer; `quorum.provider` is not votequorum; corosync listens in a private directory | a service is suspended while the quorum is undecided |
-//! | `version` | none; it reports the version | the file selects `udp` or `udpu`, or turns encryption off. A default build of corosync after 3.1.10 rejects that |
-//! | `quorum` | this partition is not quorate, or undecided; the configuration lets the missing nodes be quorate too; the membership keeps changing | they may be, by `two_node`, the device's vote or changed votes; the quorum may be out of date; corosync has turned an option off |
-//! | `quorum_device` | on some member it is unregistered, not alive, or not voting | it does not vote for this inquorate partition |
-//! | `two_nodes` | `two_node` is set for another number of nodes, or conflicts with another option | two nodes, and what happens when they lose each other |
-//! | `expected_votes` | as configured or forced, they allow two quorate partitions; a member's votes differ from this node's list, or more votes are expected than it has: they were set by hand, or the files differ | they are not the sum of the nodes' votes |
-//! | `config` | the members' `config_version` differs; the last reload failed; corosync would not start with corosync.conf, or runs other settings, addresses or another key; it has a mistake that corosync accepts; `secauth` is neither `on` nor `off` | only logging, `uidgid`, `resources` or ignored settings differ; the key may have changed; Proxmox VE has not installed an edit |
-//! | `nodes` | a configured node is not a member, or has no address; this daemon's id is not in the node list; a process group lists a member of a node that is gone | the node has no votes, or is accepted |
-//! | `links` | a link is down, while the node is reachable over another; a local link is disabled, bound to loopback, or has an address that this host lacks | |
-//! | `delivery` | a stall: a test message is not delivered, or retransmits outnumber other messages. Steady packet loss | occasional retransmits |
-//! | `history` | | link downs (knet only), token losses, rejoins and retransmits since corosync started. `cmap clear all` resets all but rejoins |
-//! | `pauses` | | corosync was not scheduled in time: when, and for how long |
-//! | `leftovers` | | daemons that were killed have left shared memory behind; not checked in a container |
-//!
-//! Checks with nothing to report may be omitted. Before corosync 3.1.1, links are not checked, nor
-//! is the absence of pauses and failed reloads. With `--embedded`, `--service` or `--socket-dir`,
-//! the host is not inspected.
-//!
-//! `doctor` reads the daemon's file, else `/etc/corosync/corosync.conf`, or `--config FILE`. It
-//! applies corosync's syntax and start-up rules, and as root runs `corosync -t` on a copy. Its
-//! answer then decides, except on votequorum's rules, which it does not test. The limits are 1 MiB,
-//! 510 bytes per line and 127 nested sections. Each difference from the running configuration is
-//! listed with what it needs, within the limits of the prediction.
-//!
-//! A reload writes some settings to cmap without applying them. `doctor` still finds votequorum's
-//! options and `mcastport`, and as root the main settings of corosync-qdevice. Only `quorate
-//! reload` and its dry run show the others, such as `link_mode`, beforehand.
-//!
-//! A reload that corosync refuses has already deleted the keys that the file lacks from cmap, and
-//! with them the last entries of the node list. `doctor` then takes those nodes from the file.
-//! `status` and the metrics show them without a name until a reload succeeds.
+//! `docs/operations/command.md` lists the checks.
 
 mod adviser;
 mod agreement;
@@ -109,8 +57,8 @@ pub(crate) struct Args {
     /// 3 UNKNOWN (no access).
     #[arg(long, conflicts_with = "json")]
     nagios: bool,
-    /// Accepts that these nodes are not members, and lets fixes assume that they are off. Nodes without
-    /// votes are always accepted.
+    /// Accepts that these nodes are not members, and lets fixes assume that they are off. While any other
+    /// node is missing, each fix is your decision. A missing node without votes is never a problem.
     #[arg(long, value_name = "NODE", value_delimiter = ',')]
     allow_offline: Vec<NodeArg>,
     /// Checks this corosync.conf instead of the one that corosync uses.

@@ -12,8 +12,10 @@ pub(crate) struct Remedy {
     pub(super) text: String,
     /// The possible causes, which `text` introduces.
     pub(super) causes: Vec<String>,
-    /// `None` if the operator has to investigate, or to decide.
+    /// `None` if the operator has to investigate, or to choose between several.
     pub(super) action: Option<Action>,
+    /// Whether the operator has to decide if `action` is safe.
+    pub(super) is_decision: bool,
     /// The nodes on which corosync must be stopped first.
     pub(super) stop: Vec<NodeId>,
 }
@@ -27,25 +29,25 @@ pub(super) enum Action {
     Relink(Edit),
     /// Reloads, stops the quorum device on all nodes, and starts it again.
     DeviceRestart,
-    /// Restarts one node after the other.
+    /// Reloads, and restarts one node after the other.
     Restart,
-    /// Removes `wait_for_all: 0`, and restarts one node after the other.
+    /// Removes `wait_for_all: 0`, reloads, and restarts one node after the other.
     RestartWaitingForAll,
     RestartHere,
     FullRestart,
     SetExpected(u32),
     /// Only stops these nodes.
     Stop(Vec<NodeId>),
-    /// Does nothing, because the remedy of another finding comes first.
-    Later,
+    /// Does nothing, because the remedy of a finding of this check comes first.
+    Later(Check),
 }
 
 impl Remedy {
     /// Defers to `what`, which a finding of `check` has.
     pub(super) fn later(what: &str, check: Check) -> Self {
-        let check = check.name();
-        let text = format!("first see to {what} under `{check}`, then run `quorate doctor` again");
-        Self { action: Some(Action::Later), ..text.into() }
+        let name = check.name();
+        let text = format!("first see to {what} under `{name}`, then run `quorate doctor` again");
+        Self { action: Some(Action::Later(check)), ..text.into() }
     }
 
     /// Lists possible causes after `lead`.
@@ -64,7 +66,7 @@ impl Remedy {
     }
 
     pub(super) fn changes_cluster(&self) -> bool {
-        self.action.as_ref().is_some_and(|action| *action != Action::Later)
+        self.action.as_ref().is_some_and(|action| !matches!(action, Action::Later(_)))
     }
 }
 
@@ -106,7 +108,7 @@ impl Action {
             Self::FullRestart => "full_restart",
             Self::SetExpected(_) => "set_expected",
             Self::Stop(_) => "stop",
-            Self::Later => "later",
+            Self::Later(_) => "later",
         }
     }
 }

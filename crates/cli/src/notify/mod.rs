@@ -1,21 +1,4 @@
 //! `quorate notify`: has a command run, or keeps a file, at each change of quorum or membership.
-//!
-//! - Each run has its own session, which is killed with its descendants when CMD exits or times
-//!   out, or `notify` is killed. Start long-running processes with `systemctl start` or
-//!   `systemd-run`.
-//! - A daemon escapes this: a process that has called `setsid` and whose parent has exited. So does
-//!   a process that `notify` may not signal, and, without `/proc`, one that has left the process
-//!   group.
-//! - CMD's output goes to standard error. Output never delays an action: beyond 1024 queued writes
-//!   it is dropped. The same holds for `qdevice run` and `exporter`.
-//! - SIGINT, SIGQUIT, SIGUSR1, SIGUSR2 and SIGHUP (except under `nohup`) act like SIGTERM.
-//!
-//! The default time limits follow reloads. If `notify` starts while the quorum is undecided, the
-//! first state is `unknown`.
-//!
-//! A partition whose votes and the device's together are below the quorum does not wait: it is
-//! `unknown` 0.1 s after its membership forms. It does wait if `master_wins`, `two_node`,
-//! `last_man_standing` or `allow_downscale` is set, or if `auto_tie_breaker` may decide for it.
 
 mod action;
 mod follow;

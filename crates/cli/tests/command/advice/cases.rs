@@ -1,6 +1,6 @@
 //! Situations in which the obvious advice does harm.
 
-use quorate_tests::history::{HOSTS, History, Step};
+use quorate_tests::history::{Conf, HOSTS, History, Step};
 use quorate_tests::live::has_corosync;
 use quorate_tests::process::stderr;
 use serde_json::json;
@@ -56,7 +56,7 @@ fn two_node_is_not_advised_while_the_other_node_is_missing() {
 
 #[test]
 fn allow_offline_releases_a_fix_that_waits_for_a_node() {
-    let mut operator = fake_after("nodes 1 2; start 1; write 1: nodes 1 2 two_node wait_for_all=0");
+    let mut operator = fake_after("nodes 1 2 3; start 1 3; write 1: nodes 1=3 2 3");
     assert_eq!(operator.doctor(1).plan(), [""; 0]);
     let report = Report::of(&operator.output_with_file(1, "doctor --json --allow-offline n2"));
     assert_eq!(report.fixes().next().unwrap()["stop"], json!([2]), "{report:?}");
@@ -65,9 +65,35 @@ fn allow_offline_releases_a_fix_that_waits_for_a_node() {
 }
 
 #[test]
+fn replacing_an_unreachable_node_is_a_decision() {
+    let history = "nodes 1 2 two_node; start 1 2; partition 1 / 2,3; stop 2; start 2";
+    on_both(history, |operator| {
+        // The first file only adds n3.
+        for file in ["nodes 1 2 3", "nodes 2 3 two_node"] {
+            operator.run(&Step::Write(vec![2, 3], Conf::parse(file)));
+            for report in [operator.doctor(2), operator.doctor_allowing_offline(2)] {
+                assert_eq!(report.fixes().count(), 0, "{report:?}");
+                for words in ["your decision", "split brain", "quorate reload"] {
+                    assert!(report.has_problem("config", words), "{report:?}");
+                }
+            }
+            let prediction = operator.dry_run(2);
+            assert_eq!(prediction["verdict"], "risky", "{prediction}");
+            assert_eq!(prediction["quorate_after"], json!(null), "{prediction}");
+            assert_ne!(prediction["may_split"], false, "{prediction}");
+        }
+        assert!(operator.doctor(2).has_problem("config", "corosync is stopped on n1"));
+
+        operator.run(&Step::Start(3));
+        operator.run(&Step::Reload(2));
+        assert_eq!(operator.views().quorate_sides(), 2);
+    });
+}
+
+#[test]
 fn removing_expected_votes_states_that_the_last_node_loses_its_quorum() {
     on_both("nodes 1 2 3 expected=1; start 1", |operator| {
-        let report = operator.doctor(1);
+        let report = operator.doctor_allowing_offline(1);
         let remedy = report.text("expected_votes");
         assert!(remedy.contains("Cost: this partition loses its quorum"), "{remedy}");
         Plan::all(&report, 1, operator)[0].follow_and_check(operator);
@@ -160,7 +186,7 @@ fn a_node_that_waits_for_all_cannot_tell_whether_it_stays_without_quorum() {
     let history = "nodes 1 2 3; write 2: nodes 1 2 3 wait_for_all=1; start 2; start 3";
     let prediction = fake_after(history).dry_run(2);
     assert_eq!(prediction["quorate_after"], json!(null), "{prediction}");
-    assert_eq!(prediction["verdict"], "unknown", "{prediction}");
+    assert_eq!(prediction["verdict"], "risky", "{prediction}");
 }
 
 #[test]

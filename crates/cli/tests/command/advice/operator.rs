@@ -6,7 +6,7 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use quorate_fixtures::corosync::engine::ServiceName;
-use quorate_tests::history::{Conf, Outcome, Site, Step};
+use quorate_tests::history::{Conf, HOSTS, Outcome, Site, Step};
 use quorate_tests::process::json_lines;
 use quorate_tests::runtime;
 use serde_json::Value;
@@ -135,6 +135,12 @@ impl Operator {
 
     pub(super) fn doctor(&self, node: u32) -> Report {
         Report::of(&self.output_with_file(node, "doctor --json"))
+    }
+
+    /// Runs `doctor` for an operator who is ready to stop every node outside the partition.
+    pub(super) fn doctor_allowing_offline(&self, node: u32) -> Report {
+        let hosts = HOSTS.map(|host| host.to_string()).join(",");
+        Report::of(&self.output_with_file(node, &format!("doctor --json --allow-offline {hosts}")))
     }
 
     pub(super) fn dry_run(&self, node: u32) -> Value {

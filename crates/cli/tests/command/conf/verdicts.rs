@@ -135,6 +135,36 @@ fn new_key_is_a_change() {
 }
 
 #[test]
+fn key_that_was_copied_with_its_time_is_reloaded() {
+    skip_unless!(has_corosync());
+    let mut pair = Pair::new(ENCRYPTED);
+    fs::write(pair.directory(2).join("authkey"), [9; 256]).unwrap();
+    pair.node(1).start();
+    pair.node(2).start();
+    pair.wait_until_apart();
+    pair.run(2, &format!("cp -p '{}/authkey' $NODE", pair.directory(1).display()));
+    follow(pair.node(2), &pair.doctor(2), "config", "quorate reload");
+    pair.wait_until_joined();
+
+    pair.edit_both("totem.link_mode=active");
+    let report = pair.doctor(2);
+    assert_eq!(report.plan(), ["restart"], "{report:?}");
+    let reload = "first copy the file and the key to all nodes and run `quorate reload`";
+    assert!(report.has_problem("config", reload), "{report:?}");
+}
+
+/// kolla-ansible writes these settings.
+#[test]
+fn secauth_yes_beside_a_cipher_is_no_problem() {
+    skip_unless!(has_corosync());
+    let pair = Pair::start(&format!(
+        "{ENCRYPTED}; totem.secauth=yes; totem.crypto_cipher=aes256; totem.crypto_hash=sha384"
+    ));
+    wait_until_healthy(pair.node(1));
+    pair.run(1, "quorate doctor --nagios --timeout 1min");
+}
+
+#[test]
 fn host_names_are_compared_by_their_addresses() {
     skip_unless!(has_corosync());
     with_own_hosts(|set_hosts| {
