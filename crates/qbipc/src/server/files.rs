@@ -62,6 +62,15 @@ impl Access {
     }
 }
 
+/// When a file gets its memory.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Allocation {
+    /// At once, so that no access to it can raise `SIGBUS`.
+    Reserved,
+    /// Page by page, at the first access.
+    Sparse,
+}
+
 /// A directory and the files in it, which are removed when this is dropped.
 #[derive(Debug)]
 pub(super) struct ConnectionDir {
@@ -102,15 +111,32 @@ impl ConnectionDir {
         &self.path
     }
 
+    /// Fails unless the file system has room for `bytes` more.
+    pub(super) fn check_space(&self, bytes: u64) -> io::Result<()> {
+        let space = fs::statvfs(&self.path)?;
+        // A tmpfs without a limit reports no blocks.
+        if space.f_blocks > 0 && space.f_bavail.saturating_mul(space.f_frsize) < bytes {
+            return Err(Errno::NOSPC.into());
+        }
+        Ok(())
+    }
+
     /// Makes a file of a fixed length, full of zeros, and gives it to the client's user.
-    pub(super) fn create_file(&mut self, name: &str, len: usize) -> io::Result<OwnedFd> {
+    pub(super) fn create_file(
+        &mut self,
+        name: &str,
+        len: usize,
+        allocation: Allocation,
+    ) -> io::Result<OwnedFd> {
         let path = self.path.join(name);
         let flags = OFlags::RDWR | OFlags::CREATE | OFlags::EXCL | OFlags::CLOEXEC;
         let mode = Mode::RUSR | Mode::WUSR;
         let fd = fs::open(&path, flags | OFlags::NOFOLLOW, mode)?;
         self.files.push(path);
-        // Memory that was promised and is not there would end a process that touches it.
-        fs::fallocate(&fd, FallocateFlags::empty(), 0, len as u64)?;
+        match allocation {
+            Allocation::Reserved => fs::fallocate(&fd, FallocateFlags::empty(), 0, len as u64)?,
+            Allocation::Sparse => fs::ftruncate(&fd, len as u64)?,
+        }
         // The mode comes first: changing it takes another privilege once the file is given away.
         fs::fchmod(&fd, self.access.mode)?;
         self.access.assign(|uid, gid| fchown(&fd, uid, gid))?;
@@ -118,12 +144,17 @@ impl ConnectionDir {
     }
 
     /// Makes the two files of a ring; `name` is that of both, less what follows it.
-    pub(super) fn create_ring(&mut self, name: &str, size: RingSize) -> io::Result<MappedRing> {
+    pub(super) fn create_ring(
+        &mut self,
+        name: &str,
+        size: RingSize,
+        allocation: Allocation,
+    ) -> io::Result<MappedRing> {
         let header_name = format!("{name}-header");
         let data_name = format!("{name}-data");
-        let header = self.create_file(&header_name, file::LEN)?;
+        let header = self.create_file(&header_name, file::LEN, Allocation::Reserved)?;
         let data_len = usize::try_from(size.bytes()).map_err(|_| io::ErrorKind::InvalidInput)?;
-        let data = self.create_file(&data_name, data_len)?;
+        let data = self.create_file(&data_name, data_len, allocation)?;
         let header = Mapped::<RingHeader>::new(&header)?;
         let path_of = |name: &str| self.path.join(name).as_os_str().as_bytes().to_vec();
         header.initialise(size, &path_of(&header_name), &path_of(&data_name));

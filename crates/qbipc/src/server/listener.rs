@@ -15,6 +15,7 @@ use tokio::time::sleep;
 use tracing::{debug, warn};
 
 use super::Incoming;
+use super::files::Allocation;
 use crate::address::Address;
 use crate::sockets::UnixStream;
 use crate::{ConnectError, PeerCredentials, ServiceName, SocketNamespace};
@@ -31,6 +32,7 @@ pub struct ListenOptions {
     pub(super) shm_root: PathBuf,
     pub(super) min_msg_size: u32,
     pub(super) max_queued_bytes: usize,
+    pub(super) ring_allocation: Allocation,
     source: Option<Arc<dyn SocketSource>>,
 }
 
@@ -56,6 +58,7 @@ impl ListenOptions {
             shm_root: PathBuf::from("/dev/shm"),
             min_msg_size: 0,
             max_queued_bytes: Self::DEFAULT_MAX_QUEUED_BYTES,
+            ring_allocation: Allocation::Reserved,
             source: None,
         }
     }
@@ -142,6 +145,18 @@ impl ListenOptions {
     #[must_use]
     pub fn socket_source(mut self, source: Arc<dyn SocketSource>) -> Self {
         self.source = Some(source);
+        self
+    }
+
+    /// Lets a ring take memory only as messages pass through it. For fakes, which put the
+    /// connections of many hosts on one.
+    ///
+    /// A client is still refused if its rings would not fit. If the file system fills up later, a
+    /// process that writes to a ring gets `SIGBUS`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn sparse_rings(mut self) -> Self {
+        self.ring_allocation = Allocation::Sparse;
         self
     }
 

@@ -7,7 +7,7 @@ use quorate_codec::qb::auth::{Accepted, ConnectionType};
 use quorate_codec::qb::ring::RingSize;
 use rustix::param::page_size;
 
-use super::files::ConnectionDir;
+use super::files::{Allocation, ConnectionDir};
 use crate::ring::{PushError, RingMemory, RingReader, RingWriter, Word};
 use crate::shm::MappedRing;
 use crate::sockets::NotifyBytes;
@@ -29,6 +29,7 @@ impl ServerShm {
         mut dir: ConnectionDir,
         service: &ServiceName,
         max_msg_size: u32,
+        allocation: Allocation,
     ) -> io::Result<(Self, Accepted)> {
         let page_size = u32::try_from(page_size()).map_err(|_| io::ErrorKind::Unsupported)?;
         let size = RingSize::for_message(max_msg_size, page_size);
@@ -43,11 +44,15 @@ impl ServerShm {
             response: dir.path().join(response).as_os_str().as_bytes().to_vec(),
             event: dir.path().join(event).as_os_str().as_bytes().to_vec(),
         };
+        if allocation == Allocation::Sparse {
+            dir.check_space(3 * u64::from(size.bytes()))?;
+        }
+        let mut ring = |name| dir.create_ring(name, size, allocation);
         let shm = Self {
-            request: RingReader::new(dir.create_ring(request, size)?, size, max_msg_size),
-            response: RingWriter::new(dir.create_ring(response, size)?, size, max_msg_size),
+            request: RingReader::new(ring(request)?, size, max_msg_size),
+            response: RingWriter::new(ring(response)?, size, max_msg_size),
             // As libqb's server does: an event can be longer than the request it comes from.
-            event: RingWriter::new(dir.create_ring(event, size)?, size, u32::MAX),
+            event: RingWriter::new(ring(event)?, size, u32::MAX),
             notify_bytes: NotifyBytes::default(),
             dir,
         };
