@@ -12,12 +12,13 @@ use std::thread;
 use qbipc::server::{ListenOptions, Listener};
 use qbipc::{ConnectError, ConnectOptions, SocketNamespace};
 use quorate_codec::qb::auth::ConnectionType;
+use quorate_tests::host::can_switch_users;
 use quorate_tests::live::skip_unless;
 use quorate_tests::runtime::block_on;
 use rustix::process::{Gid, Uid};
 use rustix::thread::{set_thread_groups, set_thread_res_gid, set_thread_res_uid};
 
-use crate::support::{BOTH, is_root, our_uid, service_name};
+use crate::support::{BOTH, our_uid, service_name};
 
 /// A directory that is removed on drop.
 struct Dir(PathBuf);
@@ -183,7 +184,7 @@ async fn errors_in_an_explicit_directory_are_reported() {
 /// SELinux can deny access in the same way, even to root.
 #[test]
 fn a_socket_without_permission_is_reported() {
-    skip_unless!(is_root());
+    skip_unless!(can_switch_users());
     let dir = Dir::new();
     fs::set_permissions(&dir.0, fs::Permissions::from_mode(0o755)).unwrap();
     let name = service_name();
@@ -205,7 +206,7 @@ fn a_socket_without_permission_is_reported() {
 /// owner of the files.
 #[test]
 fn the_files_may_belong_to_the_real_uid() {
-    skip_unless!(is_root());
+    skip_unless!(can_switch_users());
     let as_another = thread::spawn(|| {
         become_user(Uid::from_raw(12345), Uid::ROOT);
         block_on(async {
@@ -257,7 +258,7 @@ fn connect_as_another_user(
 
 #[test]
 fn a_server_that_is_not_root_serves_other_users() {
-    skip_unless!(is_root());
+    skip_unless!(can_switch_users());
     for transport in BOTH {
         connect_as_another_user(transport, |client| client.file_group(2000).file_mode(0o660))
             .unwrap();

@@ -11,12 +11,13 @@ use qbipc::server::ListenOptions;
 use qbipc::{ConnectError, ConnectOptions};
 use quorate_codec::qb::auth::{AUTH_REQUEST_LEN, Accepted, AuthResponse, ConnectionType};
 use quorate_codec::qb::ring::file::MIN_LEN;
+use quorate_tests::host::can_switch_users;
 use quorate_tests::live::skip_unless;
 use rustix::fs::{CWD, FileType, Mode, mknodat};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::rings::file_of;
-use crate::support::{BOTH, is_root, our_uid, overwrite, service_name};
+use crate::support::{BOTH, our_uid, overwrite, service_name};
 
 /// Returns the client's error if `spoil` changes the server's files before the client opens them.
 async fn connect(connection_type: ConnectionType, spoil: impl Fn(&Path)) -> ConnectError {
@@ -129,7 +130,7 @@ async fn fifos_and_directories_are_rejected() {
 /// Only root can change the owner of a file.
 #[tokio::test]
 async fn files_of_another_user_are_rejected() {
-    skip_unless!(is_root());
+    skip_unless!(can_switch_users());
     all_unusable(each_file(|file| chown(file, Some(12345), None).unwrap()).await);
 }
 

@@ -7,7 +7,6 @@ use qbipc::server::{ListenOptions, Listener, ServerConnection};
 use qbipc::{ConnectOptions, Connection};
 use quorate_codec::qb::auth::ConnectionType;
 use quorate_codec::qb::header::{REQUEST_LEN, RESPONSE_LEN};
-use quorate_fixtures::live::skip;
 use tokio::time::timeout;
 
 pub(crate) const BOTH: [ConnectionType; 2] = [ConnectionType::Shm, ConnectionType::Socket];
@@ -21,15 +20,6 @@ pub(crate) fn service_name() -> String {
 
 pub(crate) fn our_uid() -> u32 {
     rustix::process::geteuid().as_raw()
-}
-
-/// Whether this is root. If not, prints that this test does not run, or fails if it is required.
-pub(crate) fn is_root() -> bool {
-    let is_root = our_uid() == 0;
-    if !is_root {
-        skip("it needs root");
-    }
-    is_root
 }
 
 /// Listens on a new service. Returns the listener and the options for connecting to it.

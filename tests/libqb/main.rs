@@ -15,7 +15,8 @@ use std::time::Duration;
 use qbipc::server::{FlowControl, Incoming, ListenOptions, ServerConnection};
 use quorate_codec::qb::auth::ConnectionType;
 use quorate_codec::qb::header::RESPONSE_LEN;
-use quorate_fixtures::live::skip;
+use quorate_tests::host::can_switch_users;
+use quorate_tests::live::skip_unless;
 use quorate_tests::process::{Running, run_only};
 use quorate_tests::runtime;
 
@@ -175,10 +176,7 @@ async fn server_survives_killed_clients_without_leaks() {
 async fn unprivileged_client_is_served() {
     const NOBODY: u32 = 65534;
     let Some(judge) = Judge::get() else { return };
-    if !rustix::process::geteuid().is_root() {
-        skip("only root can run clients of other users");
-        return;
-    }
+    skip_unless!(can_switch_users());
     // Other users may have no access to the build directory.
     let dir = std::env::temp_dir().join(format!("quorate-libqb-{}", std::process::id()));
     std::fs::create_dir(&dir).unwrap();
@@ -200,9 +198,7 @@ async fn unprivileged_client_is_served() {
 #[test]
 fn a_server_that_is_not_root_serves_root() {
     let Some(judge) = Judge::get() else { return };
-    if !rustix::process::geteuid().is_root() {
-        return skip("only root can run servers of other users");
-    }
+    skip_unless!(can_switch_users());
     for connection_type in [ConnectionType::Shm, ConnectionType::Socket] {
         let service = format!("quorate-libqb-{}-user-{connection_type:?}", std::process::id());
         let options = ListenOptions::new(&service).connection_type(connection_type);

@@ -14,6 +14,8 @@
 //!
 //! - A test that cannot run calls `quorate_fixtures::live::skip`, which prints `SKIPPED`.
 //!   `live::available` calls it for you: begin with `skip_unless!(available(&["corosync"]))`.
+//!   That also demands namespaces. A test that needs less uses a check of `host`, and guards only
+//!   the case that needs it.
 //! - A generated test takes its seeds from `seeds::Seeds`, and requires the cases that it exists
 //!   for.
 //! - A slow test has `#[ignore = "slow"]`. CI runs it, with `--include-ignored --skip child_body_
@@ -36,6 +38,7 @@ pub mod cancel;
 pub mod event_loop;
 pub mod fake;
 pub mod history;
+pub mod host;
 pub mod live;
 pub mod loopback;
 pub mod process;

@@ -1,5 +1,6 @@
 //! Child processes, and their output.
 
+use std::ffi::OsStr;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::process::{Child, ChildStdout, Command, ExitStatus, Output, Stdio};
 use std::sync::Mutex;
@@ -228,4 +229,18 @@ pub fn output_with_input(command: &mut Command, input: &[u8]) -> Output {
         scope.spawn(move || stdin.write_all(input).is_ok());
         child.wait_with_output().expect("the process is a child")
     })
+}
+
+/// Returns a command for `program` that does not inherit an ignored SIGHUP, as under `nohup`.
+pub fn with_default_sighup(program: impl AsRef<OsStr>) -> Command {
+    let status = std::fs::read_to_string("/proc/self/status").expect("/proc is mounted");
+    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:")).unwrap();
+    let ignores_sighup = u128::from_str_radix(ignored.trim(), 16).unwrap() & 1 != 0;
+    // Only a recent `env` of GNU has the option, so avoid it if possible.
+    if !ignores_sighup {
+        return Command::new(program);
+    }
+    let mut command = Command::new("env");
+    command.arg("--default-signal=HUP").arg(program);
+    command
 }

@@ -15,6 +15,7 @@ use confd_ha::{Builder, Client, Event, Events, HaEvent, Node};
 use quorate_fixtures::confd::{self, FakeConfd};
 use tempfile::TempDir;
 
+use quorate_tests::host::has_ipv6;
 use quorate_tests::loopback::own_address;
 
 /// A fake, and the directory of its unix socket if it has one.
@@ -80,11 +81,11 @@ pub fn builder(fake: &FakeConfd) -> Builder {
 pub async fn on_every_transport(describe: impl Fn() -> confd::Builder) -> Vec<Daemon> {
     let dir = tempfile::tempdir().unwrap();
     let unix = describe().unix(dir.path().join("ipc")).start().await.unwrap();
-    vec![
-        Daemon::start(describe()).await,
-        Daemon::from(describe().tcp("[::1]:0").start().await.unwrap()),
-        Daemon { fake: unix, _dir: Some(dir) },
-    ]
+    let mut daemons = vec![Daemon::start(describe()).await, Daemon { fake: unix, _dir: Some(dir) }];
+    if has_ipv6() {
+        daemons.push(Daemon::from(describe().tcp("[::1]:0").start().await.unwrap()));
+    }
+    daemons
 }
 
 /// Runs on both kinds of runtime.

@@ -14,6 +14,7 @@ use std::time::Duration;
 use confd_ha::{Builder, Client, Error, ErrorKind, Event, Events};
 use quorate_codec::confd_ha::Notification;
 use quorate_fixtures::confd::FakeConfd;
+use quorate_tests::host::has_ipv6;
 use quorate_tests::runtime;
 use quorate_tests::thorough::includes;
 use tempfile::TempDir;
@@ -44,7 +45,8 @@ enum Transport {
 fn over_each_transport(test: impl Fn(Transport)) {
     test(Transport::Tcp);
     if includes("IPv6 and Unix sockets") {
-        for transport in [Transport::Tcp6, Transport::Unix] {
+        for transport in [Transport::Unix].into_iter().chain(has_ipv6().then_some(Transport::Tcp6))
+        {
             println!("over {transport:?}");
             test(transport);
         }

@@ -9,6 +9,7 @@ use quorate_fixtures::corosync::engine;
 use quorate_fixtures::live::{
     Config, Corosync, Namespace, Network, QbIpcType, Signal, available, wait_until,
 };
+use quorate_tests::host::has_programs;
 use quorate_tests::live::{Node, skip_unless};
 use quorate_tests::process::{Running, json_lines};
 use serde_json::Value;
@@ -145,7 +146,7 @@ fn isolated_node_reports_quorum_and_missing_nodes() {
 
 #[test]
 fn terminal_report_is_coloured_wrapped_and_summarised() {
-    skip_unless!(available(&["script"]));
+    skip_unless!(has_programs(&["script"]));
     let service = service("doctor-terminal");
     let fake = start_fake_with(&service, engine::Config::new(1..=32));
     (18..=32).for_each(|node| fake.crash(node).unwrap());

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::process::Command;
 
-use quorate_fixtures::live::available;
+use quorate_tests::host::has_programs;
 use quorate_tests::live::skip_unless;
 use quorate_tests::process::{Running, output_with_input};
 
@@ -85,7 +85,7 @@ fn stat_panels_show_only_current_values() {
 
 #[test]
 fn promtool_accepts_the_metrics_and_the_rules() {
-    skip_unless!(available(&["promtool"]));
+    skip_unless!(has_programs(&["promtool"]));
     let promtool = |arguments: &[&str], input: &str| {
         let mut promtool = Command::new("promtool");
         promtool.args(arguments).current_dir(path("packaging/prometheus"));

@@ -6,6 +6,7 @@ use std::os::unix::process::CommandExt;
 use std::process::{Command, Output};
 
 use quorate_fixtures::live::{Config, QbIpcType, available, skip};
+use quorate_tests::host::{can_switch_users, has_programs};
 use quorate_tests::live::{Node, skip_unless};
 use quorate_tests::process::{Running, json_lines, stderr};
 use quorate_tests::root;
@@ -32,11 +33,14 @@ impl Sandbox {
 
     /// Returns a sandbox whose commands run without privileges, or skips the test.
     fn unprivileged(tools: &[&str]) -> Option<Self> {
-        if !available(tools) {
+        if !has_programs(tools) || !has_programs(&["ip", "unshare"]) {
             return None;
         }
         let mut sandbox = Self::new();
         if geteuid().is_root() {
+            if !can_switch_users() {
+                return None;
+            }
             let bin = tempfile::tempdir().unwrap();
             // A child writes the copy. If we did, a parallel fork could hold it open and cause ETXTBSY.
             let mut copy = Command::new("install");
@@ -45,11 +49,28 @@ impl Sandbox {
             std::os::unix::fs::chown(&sandbox.dir, Some(NOBODY), Some(NOBODY)).unwrap();
             sandbox.bin = Some(bin);
         }
-        if !sandbox.command("unshare").args(["-r", "--net", "true"]).status().unwrap().success() {
+        if !sandbox.can_unshare(&["-r", "--net"]) {
             skip("unprivileged user namespaces are disabled");
             return None;
         }
         Some(sandbox)
+    }
+
+    /// Returns a sandbox in which `fake exec` works, with or without privileges, or skips the test.
+    fn for_exec(tools: &[&str]) -> Option<Self> {
+        let sandbox = Self::new();
+        if sandbox.can_unshare(&["--net"]) {
+            has_programs(tools).then_some(sandbox)
+        } else {
+            Self::unprivileged(tools)
+        }
+    }
+
+    /// Returns whether `unshare` gives a network namespace that can be configured.
+    fn can_unshare(&self, options: &[&str]) -> bool {
+        let mut unshare = self.command("unshare");
+        let output = unshare.args(options).args(["ip", "link", "set", "lo", "up"]).output();
+        output.is_ok_and(|output| output.status.success())
     }
 
     /// Returns a command that has `quorate` in its PATH.
@@ -187,8 +208,7 @@ fn relay_of_the_guide_connects_nodes_to_qnetd() {
 
 #[test]
 fn exec_passes_on_the_pid_signals_and_exit_status() {
-    skip_unless!(available(&[]));
-    let sandbox = Sandbox::new();
+    let Some(sandbox) = Sandbox::for_exec(&[]) else { return };
     let _fake = Running::serving(&mut sandbox.fake("corosync"));
     assert_eq!(sandbox.exec("2", "exit 42").status().unwrap().code(), Some(42));
     let mut sleeper = Running::start(&mut sandbox.exec("2", "echo $$; exec sleep 600"));
@@ -301,8 +321,9 @@ fn a_step_waits_until_the_failure_is_detected() {
 
 #[test]
 fn a_program_runs_on_a_node_that_a_reload_added() {
-    skip_unless!(available(&["corosync-cfgtool", "corosync-quorumtool"]));
-    let sandbox = Sandbox::new();
+    let Some(sandbox) = Sandbox::for_exec(&["corosync-cfgtool", "corosync-quorumtool"]) else {
+        return;
+    };
     let file = sandbox.dir.path().join("corosync.conf");
     fs::write(&file, corosync_conf(3)).unwrap();
     let _fake = Running::serving(sandbox.fake("corosync").arg("--config").arg(&file));
@@ -315,8 +336,7 @@ fn a_program_runs_on_a_node_that_a_reload_added() {
 
 #[test]
 fn lasting_faults_reach_a_later_program() {
-    skip_unless!(available(&["corosync-cmapctl"]));
-    let sandbox = Sandbox::new();
+    let Some(sandbox) = Sandbox::for_exec(&["corosync-cmapctl"]) else { return };
     let _fake = Running::serving(&mut sandbox.fake("corosync"));
     let ask = "corosync-cmapctl -g totem.version";
     for (fault, end) in [("congest", "relieve"), ("delay-replies 1h", "delay-replies 0")] {
@@ -369,7 +389,7 @@ fn uidgid_admits_only_listed_users_and_groups() {
 
 #[test]
 fn root_without_net_admin_is_warned_of_the_user_namespace() {
-    skip_unless!(available(&["setpriv"]) || Sandbox::unprivileged(&[]).is_none());
+    skip_unless!(available(&["setpriv"]) && Sandbox::unprivileged(&[]).is_some());
     let sandbox = Sandbox::new();
     let mut limited = sandbox.command("setpriv");
     limited.args(["--bounding-set=-net_admin", "quorate", "fake", "corosync", "--socket-dir"]);

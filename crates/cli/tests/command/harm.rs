@@ -4,7 +4,8 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use quorate_fixtures::corosync::engine::{Config, TieBreaker, WaitForAll};
-use quorate_fixtures::live::{available, wait_until};
+use quorate_fixtures::live::wait_until;
+use quorate_tests::host::has_programs;
 use quorate_tests::live::skip_unless;
 use quorate_tests::process::{Running, stderr};
 
@@ -14,7 +15,8 @@ use crate::support::{RunCommand, service, start_fake, start_fake_with};
 
 /// Runs the command on a terminal of 80 columns. Returns its exit status and what the terminal shows.
 pub(crate) fn on_terminal(words: &str, typed: &str) -> (Option<i32>, String) {
-    let line = format!("stty cols 80 rows 24; {} {words}", crate::QUORATE);
+    let line =
+        format!("stty cols 80 rows 24; {} {words}", shlex::try_quote(crate::QUORATE).unwrap());
     let mut script = Command::new("script");
     script.args(["-qec", &line, "/dev/null"]).env("TERM", "xterm").env("SHELL", "/bin/sh");
     let mut script = Running::start(script.env_remove("NO_COLOR").stdin(Stdio::piped()));
@@ -28,7 +30,7 @@ pub(crate) fn on_terminal(words: &str, typed: &str) -> (Option<i32>, String) {
 
 #[test]
 fn joining_a_cluster_group_on_a_terminal_needs_confirmation() {
-    skip_unless!(available(&["script"]));
+    skip_unless!(has_programs(&["script"]));
     let service = service("harm-terminal");
     let _fake = start_fake(&service);
     for (words, typed, status, asks) in [

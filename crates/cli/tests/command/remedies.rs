@@ -19,7 +19,7 @@ use crate::support::quorate;
 pub(crate) fn shell(node: &Corosync, line: &str) -> Output {
     let program = crate::QUORATE;
     let directory = Path::new(&program).parent().unwrap().display();
-    let line = format!("PATH={directory}:$PATH; {}", line.replace("ADDRESS", "10.9.8.2"));
+    let line = format!("PATH='{directory}':$PATH; {}", line.replace("ADDRESS", "10.9.8.2"));
     node.namespace().command("sh").args(["-c", &line]).output().unwrap()
 }
 

@@ -9,6 +9,8 @@ use corosync_cpg::{Address, Bytes, GroupName, NodeId};
 use quorate_codec::qb::auth::ConnectionType;
 use quorate_fixtures::corosync::FakeCorosync;
 use quorate_fixtures::corosync::engine::{Config, ServiceName};
+use quorate_tests::host::has_commit;
+use quorate_tests::live::skip_unless;
 use quorate_tests::process::Running;
 use tokio::time::timeout;
 
@@ -55,6 +57,7 @@ async fn talk(group: &mut Group) {
 #[tokio::test]
 #[ignore = "slow"]
 async fn old_and_new_members_work_in_one_group() {
+    skip_unless!(has_commit("232b1cbe"));
     let path = build("232b1cbe", "member");
     let fake = quorate_tests::fake::start(Config::new([1, 2, 3]), ConnectionType::Shm);
     let scenario = async {

@@ -7,6 +7,8 @@ use corosync_cpg::view::{Replica, Reset};
 use quorate_fixtures::corosync::engine::{Config, Device, ServiceName};
 use quorate_fixtures::live::Signal;
 use quorate_tests::fake::{self, Fake};
+use quorate_tests::host::has_commit;
+use quorate_tests::live::skip_unless;
 use quorate_tests::process::Running;
 use quorate_tests::runtime;
 use quorate_tests::testbed::Testbed;
@@ -17,8 +19,8 @@ use super::{Text, start};
 use crate::cpg::released::build;
 use crate::cpg::voter::Voter;
 
-/// The releases that have `Replica`: the last 0.1.0, 0.1.1 and 0.1.2.
-const RELEASES: [&str; 3] = ["ee8ed0c9", "030d3ec5", "674811b3"];
+/// The releases that have `Replica`: the last 0.1.0, and 0.1.1 to 0.1.3.
+const RELEASES: [&str; 4] = ["ee8ed0c9", "030d3ec5", "674811b3", "13b850b4"];
 
 const PATIENCE: Duration = Duration::from_secs(120);
 
@@ -84,6 +86,7 @@ impl Program {
 
 /// Runs a scenario with the program of each release, at the same time.
 fn with_each_release(scenario: impl AsyncFn(&str, &str) + Sync) {
+    skip_unless!(RELEASES.into_iter().all(has_commit));
     let paths = RELEASES.map(|commit| build(commit, "replica"));
     std::thread::scope(|scope| {
         for (commit, path) in RELEASES.into_iter().zip(&paths) {

@@ -7,6 +7,7 @@ use std::process::{Command, Stdio};
 
 use quorate_fixtures::live::{available, wait_until};
 use quorate_tests::history::{Conf, HOSTS, History, Mix, PLANNED_OPERATIONS, check};
+use quorate_tests::host::has_programs;
 use quorate_tests::live::skip_unless;
 use quorate_tests::process::Running;
 use quorate_tests::seeds::Seeds;
@@ -42,7 +43,7 @@ fn planned_histories_end_without_a_problem() {
 
 #[test]
 fn planned_histories_fire_no_alert_on_the_fake() {
-    if available(&["promtool"]) {
+    if has_programs(&["promtool"]) {
         check_planned(1, |history| assert_no_alert(Operator::fake, history));
     }
 }
@@ -64,7 +65,7 @@ fn planned_restarts_fire_no_alert_on_corosync() {
 
 #[test]
 fn a_crash_and_a_pause_fire_their_alerts() {
-    skip_unless!(available(&["promtool"]));
+    skip_unless!(has_programs(&["promtool"]));
     let history = History::parse("nodes 1 2 3; start 1 2 3; crash 3; start 3; pause 2; resume 2");
     let alerts = unexpected_alerts(Operator::fake, &history).unwrap_err();
     for alert in ["CorosyncTokenLost", "CorosyncNodeRejoined", "CorosyncNodeWasOut"] {

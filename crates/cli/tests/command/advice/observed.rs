@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_fixtures::corosync::engine;
-use quorate_fixtures::live::{Config, Corosync, Namespace, Network, QbIpcType, Signal, available};
+use quorate_fixtures::live::{Config, Corosync, Namespace, Network, QbIpcType, Signal};
+use quorate_tests::host::has_programs;
 use quorate_tests::live::{Node, has_corosync, skip_unless};
 use quorate_tests::process::{Running, json_lines};
 use serde_json::{Value, json};
@@ -235,7 +236,7 @@ fn two_node_on_three_nodes_is_too_low_before_any_split() {
 
 #[test]
 fn status_fits_a_small_terminal_and_ends_with_the_verdict() {
-    skip_unless!(available(&["script"]));
+    skip_unless!(has_programs(&["script"]));
     let node = |id| {
         format!(
             "node {{\nnodeid: {id}\nname: database-host-0{id}\nring0_addr: 192.168.100.10{id}\nring1_addr: 192.168.200.10{id}\n}}\n"

@@ -6,7 +6,7 @@ use std::process::Output;
 use std::time::Duration;
 
 use quorate_fixtures::corosync::engine::{Cluster, Config, Version};
-use quorate_fixtures::live::available;
+use quorate_tests::host::has_programs;
 use quorate_tests::live::skip_unless;
 use quorate_tests::process::{Running, json_lines, stderr};
 use serde_json::{Value, json};
@@ -135,7 +135,7 @@ fn a_reload_applies_the_file() {
 
 #[test]
 fn dry_run_is_wrapped_on_a_terminal() {
-    skip_unless!(available(&["script"]));
+    skip_unless!(has_programs(&["script"]));
     let fake = Configured::start("conf-wrapped", &sample("links"), "");
     fake.edit("secauth: on", "secauth: on\nnetmtu: 1400\ntransport: knet\ntoken: 30000");
     let (service, path) = (&fake.service, fake.path.display());

@@ -9,6 +9,8 @@ use std::process::{Command, Stdio};
 use std::sync::mpsc::{self, TryRecvError};
 use std::thread::JoinHandle;
 
+use quorate_tests::host::has_ipv6;
+use quorate_tests::live::skip_unless;
 use quorate_tests::loopback::own_address;
 use quorate_tests::process::{Running, json_lines, output_with_input};
 use serde_json::{Value, json};
@@ -101,6 +103,7 @@ fn fake_accepts_windows_line_endings_but_no_bare_carriage_return() {
 
 #[test]
 fn ipv6_address_is_read_from_the_option_or_the_environment() {
+    skip_unless!(has_ipv6());
     let daemon = Daemon::start_at("[::1]:0");
     let port = daemon.address.strip_prefix("[::1]:").unwrap();
     assert_eq!(daemon.confd("be-none").status().unwrap().code(), Some(0));

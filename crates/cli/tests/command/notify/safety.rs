@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::Command;
 
 use quorate_fixtures::live::{Signal, wait_until};
-use quorate_tests::process::Running;
+use quorate_tests::process::{Running, with_default_sighup};
 use tempfile::tempdir;
 
 use super::{lines, notify, wait_for, with_enough_time};
@@ -76,12 +76,8 @@ fn every_fatal_signal_withdraws_the_reported_quorum() {
     let file = dir.path().join("file");
     let metrics = dir.path().join("a.prom");
     let _fake = start_fake(&service);
-    // The tests may run under nohup.
     let start = |command: &mut Command| {
-        let mut env = Command::new("env");
-        Running::start(
-            env.arg("--default-signal=HUP").arg(command.get_program()).args(command.get_args()),
-        )
+        Running::start(with_default_sighup(command.get_program()).args(command.get_args()))
     };
     for signal in [Signal::HUP, Signal::QUIT, Signal::USR1, Signal::KILL] {
         let processes = [

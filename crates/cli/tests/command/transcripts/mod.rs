@@ -117,6 +117,16 @@ fn directory() -> PathBuf {
     root().join("crates/cli/tests/command/transcripts")
 }
 
+/// Returns the advice for a server that runs as this user, and is not accepted.
+fn uid_hint() -> &'static str {
+    if rustix::process::geteuid().as_raw() == 65534 {
+        "the server's user is not mapped in this user namespace: run in the namespace of the \
+         daemon, or map its user. Do not accept uid 65534: it stands for every unmapped user"
+    } else {
+        "if this is the right server, accept its user with --server-uid"
+    }
+}
+
 /// A transcript file, and the environment of its commands.
 struct Transcript {
     path: PathBuf,
@@ -131,6 +141,7 @@ impl Transcript {
         let mut redactions = Redactions::new();
         redactions.insert("[SERVICE]", &service).unwrap();
         redactions.insert("[ADDRESS]", &address).unwrap();
+        redactions.insert("[UID_HINT]", uid_hint()).unwrap();
         Self { path: directory().join(format!("{name}.txt")), env: Vec::new(), redactions }
             .env("PATH", format!("{}:/usr/bin:/bin", bin_directory().display()))
             .env("SAMPLES", root().join("crates/fixtures/tests/configurations"))
