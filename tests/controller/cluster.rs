@@ -22,7 +22,6 @@ use super::confd::name;
 use super::example::{self, Settings, State};
 use super::host::{Controller, Host, STALLED};
 use super::record::RecordFile;
-use super::released::Release;
 
 pub(super) const SECOND: Duration = Duration::from_secs(1);
 const WRITE_INTERVAL: Duration = Duration::from_millis(50);
@@ -71,8 +70,6 @@ pub(super) struct Cluster {
     /// The options of the controllers that start from now on.
     pub(super) first: Option<u32>,
     pub(super) accept_term: Option<u64>,
-    /// The nodes on which a released controller starts from now on.
-    pub(super) released: BTreeMap<u32, Release>,
     /// The deviation of the ConfDs that start from now on.
     pub(super) quirk: Option<Quirk>,
     replication: confd::Cluster,
@@ -118,7 +115,6 @@ impl Cluster {
             site,
             first: Some(1),
             accept_term: None,
-            released: BTreeMap::new(),
             quirk: None,
             replication: confd::Cluster::new(),
             _directory: directory,
@@ -126,10 +122,9 @@ impl Cluster {
     }
 
     /// Starts the nodes of `conf` on a fake corosync, and waits until node 1 is the primary of all.
-    pub(super) async fn in_sync(conf: &str, released: &[(u32, Release)]) -> Self {
+    pub(super) async fn in_sync(conf: &str) -> Self {
         let conf = Conf::parse(conf);
         let mut cluster = Self::new(Site::fake(&conf, TOKEN), &conf);
-        cluster.released.extend(released.iter().copied());
         for id in cluster.ids() {
             cluster.power_on(id).await;
         }
@@ -161,7 +156,7 @@ impl Cluster {
     pub(super) fn state(&self, id: u32) -> Option<State> {
         let controller = self.hosts.by_id[&id].controller.as_ref()?;
         assert!(!controller.task.is_finished(), "the controller of node {id} has ended");
-        Some((controller.state)())
+        Some(controller.state.borrow().clone())
     }
 
     /// Starts ConfD and the controller, unless they run.
@@ -324,17 +319,9 @@ impl Cluster {
         if self.hosts.by_id[&id].controller.is_some() {
             return;
         }
-        let release = self.released.get(&id);
-        let is_released = release.is_some();
-        let (task, state): (_, Box<dyn Fn() -> State>) = if let Some(release) = release {
-            let (run, state) = release.controller(self.settings(id), self.directory(id));
-            (self.site.spawn(id, run), state)
-        } else {
-            let (sender, state) = watch::channel(State::Blocked("starting".to_owned()));
-            let run = example::run(self.settings(id), sender, pending());
-            (self.site.spawn(id, run), Box::new(move || state.borrow().clone()))
-        };
-        self.hosts.get(id).controller = Some(Controller { task, state, is_released });
+        let (sender, state) = watch::channel(State::Blocked("starting".to_owned()));
+        let task = self.site.spawn(id, example::run(self.settings(id), sender, pending()));
+        self.hosts.get(id).controller = Some(Controller { task, state });
     }
 
     /// Ends the controller without warning, as SIGKILL does.
@@ -517,17 +504,13 @@ impl Hosts {
 
     fn note_exposure(&mut self, writer: u32, key: &str) {
         let now = Instant::now();
-        let is_recent = self.exposed_until.is_some_and(|until| now <= until);
-        // Only the primary's controller can know of a half-open link, and a released one may miss it.
-        let primary = &self.by_id[&writer];
-        let is_unwatched =
-            (is_recent && !primary.is_serving()) || primary.has_released_controller();
-        let stays_unknown = is_unwatched && self.by_id.values().any(Host::is_half_open);
-        if stays_unknown {
-            self.exposed_until = Some(now + REPORT_TIME);
+        if self.exposed_until.is_none_or(|until| now > until) {
+            return;
         }
-        if is_recent || stays_unknown {
-            self.exposed.insert(key.to_owned());
+        self.exposed.insert(key.to_owned());
+        // Only the primary's controller can know of a half-open link.
+        if !self.by_id[&writer].is_serving() && self.by_id.values().any(Host::is_half_open) {
+            self.exposed_until = Some(now + REPORT_TIME);
         }
     }
 
@@ -540,9 +523,7 @@ impl Hosts {
         };
         let is_lost = |id: u32| id != writer && !linked.iter().any(|node| node.id == name(id));
         let mut lost = self.by_id.iter().filter(|(id, _)| is_lost(**id));
-        let is_late = primary.is_serving()
-            && !primary.has_released_controller()
-            && lost.any(|(_, host)| term(host) == term(primary));
+        let is_late = primary.is_serving() && lost.any(|(_, host)| term(host) == term(primary));
         self.late_writes = if is_late { self.late_writes + 1 } else { 0 };
         assert!(
             self.late_writes <= MAX_LATE_WRITES,

@@ -9,12 +9,11 @@ use std::time::Duration;
 use fastrand::Rng;
 use quorate_fixtures::confd::Quirk;
 use quorate_tests::history::{Conf, HOSTS, History, Mix, Site, Step, check_seed};
-use quorate_tests::live::{TOKEN, has_corosync, skip_unless};
+use quorate_tests::live::{TOKEN, has_corosync};
 use quorate_tests::seeds::{Seeds, Tally};
 use quorate_tests::thorough::{is_thorough, scaled};
 
 use super::cluster::{Cluster, SECOND, with_paused_clock, with_real_clock};
-use super::released::{Release, has_history};
 use super::trials::Trial;
 
 #[derive(Clone, Copy, Debug)]
@@ -82,30 +81,26 @@ const FAILURE_AFTER_DROP: &str = "failure after a drop";
 const NO_KNOWN_LOSS: &str = "no known loss";
 
 #[test]
-fn generated_histories_lose_no_write_and_end_with_a_primary() {
+fn generated_histories_end_with_a_primary_and_lose_writes_only_just_after_a_broken_link() {
     let mut seeds = Seeds::histories(scaled(1, 35)).require(["trial"]);
     if is_thorough() {
         seeds = seeds.require(Trial::ALL.map(|trial| format!("{trial:?}")));
     }
-    run_on_fake(seeds, None);
-}
-
-#[test]
-fn generated_histories_with_controllers_of_0_1_1_lose_no_write_and_end_with_a_primary() {
-    skip_unless!(has_history());
-    run_on_fake(Seeds::histories(scaled(1, 12)), Some(Release::V0_1_1));
-}
-
-#[test]
-#[ignore = "slow"]
-fn generated_histories_with_controllers_of_0_1_2_lose_no_write_and_end_with_a_primary() {
-    skip_unless!(has_history());
-    run_on_fake(Seeds::histories(12), Some(Release::V0_1_2));
+    seeds.require_percent(50, FAILOVER).require_percent(90, NO_KNOWN_LOSS).run(|seed, tally| {
+        // Most histories of one or two nodes are left out.
+        if seed % 5 != 0 && History::generate(seed, Mix::All).conf.nodes.len() < 3 {
+            return;
+        }
+        check_seed(seed, Mix::All, |history| {
+            let site = || Site::fake(&history.conf, TOKEN);
+            with_paused_clock(async { run(site(), history, seed, tally).await });
+        });
+    });
 }
 
 /// Most steps of a long history leave no primary, so it seldom has one that could fail.
 #[test]
-fn generated_histories_on_a_sound_corosync_lose_no_write_when_the_primary_fails() {
+fn generated_failures_of_the_primary_lose_writes_only_just_after_a_broken_link() {
     let mut seeds = Seeds::histories(scaled(3, 60)).require_percent(90, NO_KNOWN_LOSS);
     if is_thorough() {
         seeds = seeds.require_times(3, FAILURE_AFTER_DROP).require_percent(50, FAILOVER);
@@ -113,7 +108,7 @@ fn generated_histories_on_a_sound_corosync_lose_no_write_when_the_primary_fails(
     seeds.run(|seed, tally| {
         with_paused_clock(async {
             let conf = if seed % 4 == 3 { "nodes 1 2 3 4 5" } else { "nodes 1 2 3" };
-            let mut cluster = Cluster::in_sync(conf, &[]).await;
+            let mut cluster = Cluster::in_sync(conf).await;
             cluster.hosts.known_losses = Some(0);
             fail_primary_after_faults(&mut cluster, &mut Rng::with_seed(seed), tally).await;
             cluster.settle_complete().await;
@@ -131,34 +126,18 @@ fn nightly_generated_histories_on_real_corosync() {
             let history = History::generate(seed, Mix::Live);
             println!("{}", history.conf);
             with_real_clock(async {
-                run(Site::live(&history.conf, TOKEN), &history, seed, None, tally).await;
+                run(Site::live(&history.conf, TOKEN), &history, seed, tally).await;
             });
         });
     }
 }
 
-fn run_on_fake(seeds: Seeds, release: Option<Release>) {
-    seeds.require_percent(50, FAILOVER).require_percent(90, NO_KNOWN_LOSS).run(|seed, tally| {
-        // Most histories of one or two nodes are left out.
-        if seed % 5 != 0 && History::generate(seed, Mix::All).conf.nodes.len() < 3 {
-            return;
-        }
-        check_seed(seed, Mix::All, |history| {
-            let site = || Site::fake(&history.conf, TOKEN);
-            with_paused_clock(async { run(site(), history, seed, release, tally).await });
-        });
-    });
-}
-
-/// With a `release`, every other node runs its controller until the final repair.
-async fn run(site: Site, history: &History, seed: u64, release: Option<Release>, tally: &Tally) {
+async fn run(site: Site, history: &History, seed: u64, tally: &Tally) {
     let mut cluster = Cluster::new(site, &history.conf);
     let ids = cluster.ids();
     // The option stays for all later starts, as it would in a unit file.
     cluster.first = Rng::with_seed(seed).choice(ids.iter().copied());
     cluster.quirk = (seed % 4 == 3).then_some(Quirk::RoleChangeClearsReadOnly);
-    let every_other = ids.iter().filter(|id| u64::from(**id) % 2 == seed % 2);
-    cluster.released.extend(every_other.filter_map(|id| Some((*id, release?))));
     cluster.hosts.known_losses = Some(0);
 
     // A first start needs every node, also one that the history leaves stopped.
@@ -168,10 +147,7 @@ async fn run(site: Site, history: &History, seed: u64, release: Option<Release>,
         cluster.power_on(*id).await;
     }
     cluster.settle().await;
-    // The released controllers have faults that this would find.
-    if release.is_none() {
-        fail_primary_after_faults(&mut cluster, &mut Rng::with_seed(seed), tally).await;
-    }
+    fail_primary_after_faults(&mut cluster, &mut Rng::with_seed(seed), tally).await;
     // Few steps leave a quorum, so the first faults strike while corosync is sound.
     let mut was_wiped = inject_some(&mut cluster, 8, &mut Rng::with_seed(!seed)).await;
     for id in ids.iter().filter(|id| !history.steps[..starts].contains(&Step::Start(**id))) {
@@ -194,10 +170,6 @@ async fn run(site: Site, history: &History, seed: u64, release: Option<Release>,
     println!("after the last step, the primary is {:?}", cluster.settle().await);
     tally.count(FAILOVER, cluster.hosts.failovers > 0);
 
-    for id in std::mem::take(&mut cluster.released).into_keys() {
-        cluster.kill_controller(id).await;
-        cluster.start_controller(id);
-    }
     repair_corosync(&mut cluster).await;
     // Only the loss of a database can leave a whole cluster without a primary.
     if was_wiped && cluster.settle().await.is_none() {

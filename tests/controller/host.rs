@@ -8,6 +8,7 @@ use std::sync::Arc;
 use confd_ha::{ErrorCode, HaState, Node};
 use quorate_codec::confd_ha::Order;
 use quorate_fixtures::confd::FakeConfd;
+use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use super::Error;
@@ -35,8 +36,7 @@ pub(super) struct Host {
 
 pub(super) struct Controller {
     pub(super) task: JoinHandle<Result<(), Error>>,
-    pub(super) state: Box<dyn Fn() -> State>,
-    pub(super) is_released: bool,
+    pub(super) state: watch::Receiver<State>,
 }
 
 impl Drop for Controller {
@@ -55,11 +55,9 @@ impl Host {
     }
 
     pub(super) fn is_serving(&self) -> bool {
-        self.controller.as_ref().is_some_and(|controller| (controller.state)() == State::Primary)
-    }
-
-    pub(super) fn has_released_controller(&self) -> bool {
-        self.controller.as_ref().is_some_and(|controller| controller.is_released)
+        self.controller
+            .as_ref()
+            .is_some_and(|controller| *controller.state.borrow() == State::Primary)
     }
 
     /// Returns the nodes that ConfD lists in its status.

@@ -25,7 +25,7 @@ fn three_nodes() -> Cluster {
 
 /// Runs a test on three nodes that are in sync, with node 1 as the primary.
 fn on_three_nodes(test: impl AsyncFnOnce(&mut Cluster)) {
-    with_paused_clock(async { test(&mut Cluster::in_sync("nodes 1 2 3", &[]).await).await });
+    with_paused_clock(async { test(&mut Cluster::in_sync("nodes 1 2 3").await).await });
 }
 
 #[track_caller]

@@ -103,7 +103,7 @@ fn every_trial_passes_on_three_and_on_five_nodes() {
     for conf in ["nodes 1 2 3", "nodes 1 2 3 4 5"] {
         for trial in Trial::ALL {
             with_paused_clock(async {
-                let mut cluster = Cluster::in_sync(conf, &[]).await;
+                let mut cluster = Cluster::in_sync(conf).await;
                 trial.run(&mut cluster).await;
                 let stays = matches!(trial, Trial::UnreachablePrimary | Trial::Status);
                 assert_eq!(cluster.hosts.failovers, usize::from(!stays));

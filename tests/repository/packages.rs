@@ -77,8 +77,7 @@ fn every_test_file_is_in_a_program() {
     assert!(files.len() > 200, "only {} files were found", files.len());
     let manifests =
         ["tests", "lab"].map(|package| read(&root().join(package).join("Cargo.toml"))).concat();
-    let is_root = |file: &Path| file.ends_with("src/lib.rs") || file.ends_with("tests/build.rs");
-    for file in files.iter().filter(|file| !is_root(file)) {
+    for file in files.iter().filter(|file| !file.ends_with("src/lib.rs")) {
         let in_package: PathBuf = file.iter().skip(1).collect();
         // Cargo finds `tests/NAME/main.rs` in a crate by itself.
         let is_found = file.ends_with("main.rs")
