@@ -43,6 +43,10 @@ samples:
 tests:
     .ci/run tests
 
+# The README's two commands, as an unprivileged user on a restricted host
+stranger:
+    .ci/run stranger
+
 # The packaged conformance script, against the fake ConfD
 conformance-script:
     .ci/run conformance-script

@@ -39,6 +39,7 @@ jobs:
           - book
           - samples
           - tests
+          - stranger
           - conformance-script
           - resource-agent
           - debian-package
