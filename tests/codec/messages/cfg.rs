@@ -19,7 +19,7 @@ use super::sample::{MARK, Sample, check_all, text_at, u32_at};
 
 check_all!(
     cfg,
-    Event,
+    Cfg,
     all_requests(),
     all_replies(),
     all_events(),

@@ -17,7 +17,7 @@ use super::sample::{MARK, MARK64, Sample, check_all, text_at, u32_at, u64_at};
 
 check_all!(
     cmap,
-    Event,
+    Cmap,
     all_requests(),
     all_replies(),
     all_events(),

@@ -2,6 +2,7 @@
 
 mod cfg;
 mod cmap;
+mod cpg;
 mod held;
 mod quorum;
 mod sample;

@@ -13,7 +13,7 @@ use super::sample::{MARK, MARK64, Sample, check_all, u32_at, u64_at};
 
 check_all!(
     quorum,
-    Event,
+    Quorum,
     all_requests(),
     all_replies(),
     all_events(),

@@ -1,7 +1,9 @@
 use std::fmt::Debug;
 
 use bytes::BytesMut;
-use quorate_codec::DecodeError;
+use quorate_codec::qb::header::ResponseHeader;
+use quorate_codec::qb::service::Service;
+use quorate_codec::{DecodeError, Fields};
 
 /// A marker value that no field has by accident.
 pub(crate) const MARK: u32 = 0x1234_5678;
@@ -91,10 +93,21 @@ fn check_edges<M: Debug>(
     long
 }
 
+/// Decodes a successful response as a client does.
+pub(crate) fn decode_reply<S: Service>(bytes: &[u8]) -> Result<S::Reply, DecodeError> {
+    let header = ResponseHeader::decode(&mut Fields::new("response", bytes))?;
+    S::decode_reply(header.id, &mut bytes.into())
+}
+
+/// Decodes an event as a client does.
+pub(crate) fn decode_event<S: Service>(bytes: &[u8]) -> Result<S::Event, DecodeError> {
+    S::decode_event(&mut bytes.into())
+}
+
 /// Checks every request, reply and event of a service, and the lengths of its error responses. A
 /// daemon ignores trailing bytes after a request; a client rejects them after replies and events.
 macro_rules! check_all {
-    ($service:ident, $Event:ident, $requests:expr, $replies:expr, $events:expr, $errors:expr) => {
+    ($service:ident, $Service:ident, $requests:expr, $replies:expr, $events:expr, $errors:expr) => {
         #[test]
         fn requests_round_trip() {
             use quorate_codec::$service::Request;
@@ -106,26 +119,25 @@ macro_rules! check_all {
 
         #[test]
         fn replies_round_trip() {
-            use quorate_codec::$service::{Reply, Response};
+            use quorate_codec::$service::{Reply, Response, $Service};
             let decode =
                 |bytes: &[u8]| Ok(Response::decode(bytes)?.result.expect("it announces success"));
             for sample in $replies {
-                let long = sample.check(Reply::encode, decode);
-                assert_eq!(
-                    Response::decode(&long).is_ok(),
-                    sample.has_room,
-                    "{:?}",
-                    sample.message
-                );
+                for decode in [decode, super::sample::decode_reply::<$Service>] {
+                    let long = sample.check(Reply::encode, decode);
+                    assert_eq!(decode(&long).is_ok(), sample.has_room, "{:?}", sample.message);
+                }
             }
         }
 
         #[test]
         fn events_round_trip() {
-            use quorate_codec::$service::$Event;
+            use quorate_codec::$service::{Event, $Service};
             for sample in $events {
-                let long = sample.check($Event::encode, $Event::decode);
-                assert!($Event::decode(&long).is_err(), "{:?}: a byte too many", sample.message);
+                for decode in [Event::decode, super::sample::decode_event::<$Service>] {
+                    let long = sample.check(Event::encode, decode);
+                    assert!(decode(&long).is_err(), "{:?}: a byte too many", sample.message);
+                }
             }
         }
 
@@ -147,16 +159,16 @@ macro_rules! check_all {
         #[test]
         fn unknown_messages_round_trip() {
             use quorate_codec::qb::{CsError, UnknownEvent, UnknownRequest};
-            use quorate_codec::$service::{Request, $Event};
+            use quorate_codec::$service::{Event, Request};
             let body = bytes::Bytes::from_static(b"12345678");
             let mut bytes = bytes::BytesMut::new();
             let request = Request::Unknown(UnknownRequest { id: -7, body: body.clone() });
             request.encode(&mut bytes);
             assert_eq!((request.id().code(), Request::decode(&bytes)), (-7, Ok(request)));
             bytes.clear();
-            let event = $Event::Unknown(UnknownEvent::new(99, CsError::Library, body));
+            let event = Event::Unknown(UnknownEvent::new(99, CsError::Library, body));
             event.encode(&mut bytes);
-            assert_eq!((event.id().code(), $Event::decode(&bytes)), (99, Ok(event)));
+            assert_eq!((event.id().code(), Event::decode(&bytes)), (99, Ok(event)));
         }
     };
 }

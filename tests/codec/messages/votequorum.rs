@@ -23,7 +23,7 @@ use super::sample::{MARK, MARK64, Sample, check_all, text_at, u32_at, u64_at};
 
 check_all!(
     votequorum,
-    Event,
+    Votequorum,
     all_requests(),
     all_replies(),
     all_notifications(),

@@ -1,6 +1,11 @@
 //! Assertions that apply to several kinds of message.
 
-use quorate_codec::DecodeError;
+use std::fmt::Debug;
+
+use quorate_codec::qb::CsError;
+use quorate_codec::qb::header::ResponseHeader;
+use quorate_codec::qb::service::Service;
+use quorate_codec::{DecodeError, Fields};
 
 /// Asserts that the error can be displayed, and that its offset is within the message.
 pub(crate) fn names_a_place(error: &DecodeError, message: &[u8]) {
@@ -29,4 +34,32 @@ pub(crate) fn only_padding_and_the_rest_differ(request: &[u8], again: &[u8]) {
     let mut known = request.get(..again.len()).expect("it is no longer than before").to_vec();
     known[SIZE].copy_from_slice(&again[SIZE]);
     only_padding_differs(&known, again);
+}
+
+/// Asserts that [`Service::decode_reply`], which clients call, gives the same result as the service's
+/// `Response::decode`.
+pub(crate) fn client_reads_reply<S: Service<Reply: PartialEq>>(
+    message: &[u8],
+    expected: Result<Result<S::Reply, CsError>, DecodeError>,
+) {
+    let header = ResponseHeader::decode(&mut Fields::new("response", message));
+    // A session decodes a body only after a valid header that reports success.
+    if let Ok(ResponseHeader { id, error: CsError::Ok }) = header {
+        assert_same(S::decode_reply(id, &mut message.into()).map(Ok), expected);
+    }
+}
+
+/// Asserts that [`Service::decode_event`], which clients call, gives the expected result.
+pub(crate) fn client_reads_event<S: Service<Event: PartialEq>>(
+    message: &[u8],
+    expected: Result<S::Event, DecodeError>,
+) {
+    assert_same(S::decode_event(&mut message.into()), expected);
+}
+
+/// Like `assert_eq!`, but accepts cmap's NaN, which does not equal itself.
+fn assert_same<T: Debug + PartialEq>(found: T, expected: T) {
+    if found != expected {
+        assert_eq!(format!("{found:?}"), format!("{expected:?}"), "a client reads it differently");
+    }
 }

@@ -6,6 +6,8 @@ use std::hint::black_box;
 
 use bytes::BytesMut;
 use quorate_codec::DecodeError;
+use quorate_codec::qb::service::Service;
+use quorate_codec::qb::{ReadReply, Response};
 use quorate_codec::{cfg, cmap, quorum};
 
 use crate::{Memory, Target, expect};
@@ -25,7 +27,10 @@ pub mod channel {
 /// What clients and daemons of the quorum service may send.
 pub const QUORUM: Target = Target {
     name: "quorum_messages",
-    check: |bytes| check(bytes, quorum_again),
+    check: |bytes| {
+        check(bytes, quorum_again);
+        check_client::<quorum::Quorum, quorum::ResponseId>(bytes, quorum::Event::decode);
+    },
     decode: |bytes| decode(bytes, quorum_again),
     memory: MEMORY,
 };
@@ -33,7 +38,10 @@ pub const QUORUM: Target = Target {
 /// What clients and daemons of the cmap service may send.
 pub const CMAP: Target = Target {
     name: "cmap_messages",
-    check: |bytes| check(bytes, cmap_again),
+    check: |bytes| {
+        check(bytes, cmap_again);
+        check_client::<cmap::Cmap, cmap::ResponseId>(bytes, cmap::Event::decode);
+    },
     decode: |bytes| decode(bytes, cmap_again),
     memory: MEMORY,
 };
@@ -41,7 +49,10 @@ pub const CMAP: Target = Target {
 /// What clients and daemons of the cfg service may send.
 pub const CFG: Target = Target {
     name: "cfg_messages",
-    check: |bytes| check(bytes, cfg_again),
+    check: |bytes| {
+        check(bytes, cfg_again);
+        check_client::<cfg::Cfg, cfg::ResponseId>(bytes, cfg::Event::decode);
+    },
     decode: |bytes| decode(bytes, cfg_again),
     memory: MEMORY,
 };
@@ -70,6 +81,24 @@ fn check(bytes: &[u8], again: Again) {
         Err(error) => return expect::names_a_place(&error, message),
     };
     assert_eq!(again(channel, &first), Ok(first));
+}
+
+/// Checks that a client reads the same from a response or an event.
+fn check_client<S, Id>(bytes: &[u8], decode_event: fn(&[u8]) -> Result<S::Event, DecodeError>)
+where
+    S: Service<Reply: ReadReply<Id> + PartialEq, Event: PartialEq>,
+    Id: From<i32> + Copy,
+{
+    match split(bytes) {
+        (channel::RESPONSE, message) => {
+            let result = Response::<Id, S::Reply>::decode(message).map(|response| response.result);
+            expect::client_reads_reply::<S>(message, result);
+        }
+        (channel::EVENT, message) => {
+            expect::client_reads_event::<S>(message, decode_event(message));
+        }
+        _ => {}
+    }
 }
 
 fn encoded(encode: impl FnOnce(&mut BytesMut)) -> BytesMut {

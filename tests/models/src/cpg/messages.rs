@@ -3,7 +3,7 @@ use std::hint::black_box;
 
 use bytes::{Bytes, BytesMut};
 use quorate_codec::DecodeError;
-use quorate_codec::cpg::{Event, Request, Response};
+use quorate_codec::cpg::{Cpg, Deliver, Event, Request, Response};
 
 use crate::{Memory, Target, expect};
 
@@ -49,6 +49,8 @@ fn check(bytes: &[u8]) {
             expect::only_padding_and_the_rest_differ,
         ),
         channel::RESPONSE => {
+            let result = Response::decode(&message).map(|response| response.result);
+            expect::client_reads_reply::<Cpg>(&message, result);
             if Response::decode(&message).is_ok_and(|response| response.result.is_err()) {
                 return;
             }
@@ -60,9 +62,18 @@ fn check(bytes: &[u8]) {
             survives(&message, Response::decode, encode, expect::only_padding_differs);
         }
         _ => {
+            expect::client_reads_event::<Cpg>(&message, Event::decode(&message).map(without_group));
             let encode = |event: &Event, out: &mut BytesMut| event.encode(out);
             survives(&message, Event::decode, encode, expect::only_padding_differs);
         }
+    }
+}
+
+/// A member knows its group, so its client drops that name from each message.
+fn without_group(event: Event) -> Event {
+    match event {
+        Event::Deliver(deliver) => Event::Deliver(Deliver { group: Bytes::new(), ..deliver }),
+        other => other,
     }
 }
 

@@ -3,7 +3,7 @@ use std::hint::black_box;
 use bytes::BytesMut;
 
 use crate::{Memory, Target, expect};
-use quorate_codec::votequorum::Event;
+use quorate_codec::votequorum::{Event, Votequorum};
 
 /// What a daemon may send on the event channel.
 pub const NOTIFICATIONS: Target = Target {
@@ -14,6 +14,7 @@ pub const NOTIFICATIONS: Target = Target {
 };
 
 fn check(bytes: &[u8]) {
+    expect::client_reads_event::<Votequorum>(bytes, Event::decode(bytes));
     let notification = match Event::decode(bytes) {
         Ok(notification) => notification,
         Err(error) => return expect::names_a_place(&error, bytes),

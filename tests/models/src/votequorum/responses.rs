@@ -3,7 +3,7 @@ use std::hint::black_box;
 use bytes::BytesMut;
 
 use crate::{Memory, Target, expect};
-use quorate_codec::votequorum::{Reply, Response};
+use quorate_codec::votequorum::{Reply, Response, Votequorum};
 
 /// What a daemon may send on the response channel.
 pub const RESPONSES: Target = Target {
@@ -14,6 +14,8 @@ pub const RESPONSES: Target = Target {
 };
 
 fn check(bytes: &[u8]) {
+    let result = Response::decode(bytes).map(|response| response.result);
+    expect::client_reads_reply::<Votequorum>(bytes, result);
     let response = match Response::decode(bytes) {
         Ok(response) => response,
         Err(error) => return expect::names_a_place(&error, bytes),
