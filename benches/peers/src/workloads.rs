@@ -48,6 +48,7 @@ const NODES: usize = 3;
 
 const SUSTAINED: &str = "Sustained events";
 const EVERY_MILLISECOND: &str = "One message every millisecond";
+const CONFD: &str = "ConfD";
 
 /// The transports, as corosync and as the tables name them.
 const TRANSPORT_NAMES: [(&str, &str); 2] = [("shm", "shared memory"), ("socket", "sockets")];
@@ -65,7 +66,7 @@ pub(crate) fn is_documented(section: &str, title: &str) -> bool {
         "own message back",
         "1000 connections",
     ];
-    [SUSTAINED, EVERY_MILLISECOND].contains(&section) || TITLES.contains(&title)
+    [SUSTAINED, EVERY_MILLISECOND, CONFD].contains(&section) || TITLES.contains(&title)
 }
 
 /// The time from sending a message to receiving it.
@@ -95,6 +96,9 @@ pub(crate) fn all(bench: &mut Bench<'_>, connections: u32) -> Outcome<()> {
         delivery(bench, &corosync, 0)?;
         many_connections(bench, &corosync, connections)?;
     }
+    bench.section(CONFD);
+    confd_events(bench)?;
+    confd_status(bench)?;
     if bench.is_documenting() {
         return Ok(());
     }
@@ -105,10 +109,37 @@ pub(crate) fn all(bench: &mut Bench<'_>, connections: u32) -> Outcome<()> {
     state_exchange(bench, &cluster)?;
     drop(cluster);
     bench.section("Other conditions");
-    placement(bench)?;
-    let (confd, address) = Host::server(&bench.programs().path("server"), &["confd"])?;
-    let lines = ["blocking-confd", "confd-rtt"].map(|line| format!("{line} 20000 {address}"));
-    bench.versus(&confd, "ConfD status vs a blocking call", [&lines[0], &lines[1]], &[TIME])
+    placement(bench)
+}
+
+/// HA events from a server that sends as fast as they are read.
+fn confd_events(bench: &mut Bench<'_>) -> Outcome<()> {
+    const N: u32 = 1_000_000;
+    const PEAK: Metric = Metric {
+        label: ", peak memory",
+        unit: "KiB",
+        of: |sample| sample.get("peak_kib"),
+        shows_load: false,
+    };
+    let (server, endpoints) = Host::server(&bench.programs().path("server"), &["confd-flood"])?;
+    let (tcp, unix) = endpoints.trim().split_once(' ').ok_or("the server lacks an endpoint")?;
+    for (title, endpoint) in [("events over TCP", tcp), ("events over a Unix socket", unix)] {
+        let theirs = format!("blocking-confd events {N} {endpoint}");
+        let ours = format!("confd-events {N} {endpoint}");
+        bench.versus(&server, title, [&theirs, &ours], &[TIME, CPU])?;
+    }
+    let pair = |runtime: &str| {
+        [N, 10 * N].map(|n| Contender::new(format!("ours {runtime} confd-events {n} {tcp}")))
+    };
+    bench.compare(&server, "10 million events vs 1 million", pair, &[PEAK]).map(drop)
+}
+
+fn confd_status(bench: &mut Bench<'_>) -> Outcome<()> {
+    const N: u32 = 10_000;
+    let (server, address) = Host::server(&bench.programs().path("server"), &["confd"])?;
+    let theirs = format!("blocking-confd status {N} {address}");
+    let ours = format!("confd-status {N} {address}");
+    bench.versus(&server, "status over TCP", [&theirs, &ours], &[TIME, CPU])
 }
 
 /// Messages from a C sender, so far apart that the receiver goes to sleep after each.

@@ -8,6 +8,7 @@ mod groups;
 #[path = "../shared/latencies.rs"]
 mod latencies;
 mod maps;
+mod memory;
 #[path = "../shared/meter.rs"]
 mod meter;
 mod notifications;
@@ -35,7 +36,7 @@ cases: rtt|rtt-parking|rtt-bare|pipeline|connect|connect-1m|stream|latency N
        group-flood N SIZE MEMBERS TOTAL TASKS
        view-flood|view-state N SIZE MEMBERS TOTAL
        changes
-       confd-rtt N ADDRESS";
+       confd-status|confd-events N ADDRESS|PATH";
 
 fn main() -> Outcome<()> {
     let mut arguments = std::env::args().skip(1);
@@ -57,8 +58,10 @@ fn main() -> Outcome<()> {
 }
 
 async fn run(case: String, arguments: Vec<String>) -> Outcome<Value> {
-    if let ("confd-rtt", [n, address]) = (case.as_str(), &arguments[..]) {
-        return confd::rtt(address, n.parse()?).await;
+    match (case.as_str(), &arguments[..]) {
+        ("confd-status", [n, endpoint]) => return confd::status(endpoint, n.parse()?).await,
+        ("confd-events", [n, endpoint]) => return confd::events(endpoint, n.parse()?).await,
+        _ => {}
     }
     let numbers = arguments.iter().map(|text| text.parse()).collect::<Result<Vec<u64>, _>>()?;
     let (votes, map) = (votequorum::Client::builder(), corosync_cmap::Client::builder());

@@ -1,4 +1,3 @@
-use std::fs;
 use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -8,6 +7,7 @@ use tokio::sync::Notify;
 use votequorum::{Builder, Event, Track, TrackFlags};
 
 use crate::Outcome;
+use crate::memory::Memory;
 use crate::meter::Meter;
 
 /// N connections that track, each of which gets every change.
@@ -62,22 +62,4 @@ fn daemon_kib() -> Outcome<u64> {
     let output = Command::new("sh").args(["-c", &script]).output()?;
     let output = String::from_utf8(output.stdout)?;
     Ok(output.split_whitespace().next().ok_or("no answer from du")?.parse()?)
-}
-
-/// Numbers of `/proc/self/status`, in KiB.
-struct Memory {
-    anon: i64,
-    shmem: i64,
-}
-
-impl Memory {
-    fn now() -> Outcome<Self> {
-        let status = fs::read_to_string("/proc/self/status")?;
-        let number = |key: &str| {
-            let line = status.lines().find_map(|line| line.strip_prefix(key));
-            let word = line.and_then(|line| line.split_whitespace().next());
-            word.and_then(|word| word.parse().ok()).ok_or("a line of /proc/self/status is missing")
-        };
-        Ok(Self { anon: number("RssAnon:")?, shmem: number("RssShmem:")? })
-    }
 }

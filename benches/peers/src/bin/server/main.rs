@@ -1,11 +1,14 @@
 //! The daemon's side of what no real daemon can be made to do: `server votequorum|cpg shm|socket`,
-//! services that send as many events as they are asked for, and `server confd`.
+//! services that send as many events as they are asked for, and `server confd|confd-flood`.
 //!
 //! A votequorum is asked by SETEXPECTED(n), and answers when n notifications are queued at each client
 //! that tracks; a cpg by MEMBERSHIP of a group called n, and n messages at each member. The cpg drops
 //! what it is sent.
 
+mod confd;
 mod cpg;
+#[path = "../shared/frame.rs"]
+mod frame;
 mod votequorum;
 
 use std::cell::RefCell;
@@ -40,8 +43,9 @@ async fn serve(arguments: &[&str]) -> Result<(), Box<dyn Error>> {
         [service @ ("votequorum" | "cpg"), "socket"] => {
             listen(service, ConnectionType::Socket).await
         }
-        ["confd"] => confd().await,
-        _ => Err("usage: server votequorum|cpg shm|socket, or server confd".into()),
+        ["confd"] => fake_confd().await,
+        ["confd-flood"] => confd::flood().await,
+        _ => Err("usage: server votequorum|cpg shm|socket, or server confd|confd-flood".into()),
     }
 }
 
@@ -52,7 +56,7 @@ async fn end_of_input() {
 }
 
 /// Prints where it listens.
-async fn confd() -> Result<(), Box<dyn Error>> {
+async fn fake_confd() -> Result<(), Box<dyn Error>> {
     let fake = FakeConfd::builder().tcp("127.0.0.1:0").start().await?;
     println!("{}", fake.tcp_addr().ok_or("it does not listen")?);
     std::future::pending().await
