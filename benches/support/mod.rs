@@ -1,73 +1,70 @@
 //! Fake daemons inside a benchmark.
 
-use std::sync::{Arc, mpsc};
-use std::thread::JoinHandle;
-
 use quorate_codec::qb::auth::ConnectionType;
+use quorate_fixtures::confd::FakeConfd;
+use quorate_fixtures::corosync::FakeCorosync;
 use quorate_fixtures::corosync::engine::Config;
-use quorate_fixtures::corosync::{FakeCorosync, Fault};
-use tokio::sync::oneshot;
-use votequorum::{Builder, Client};
+use tempfile::TempDir;
+use tokio::runtime::{Builder, Runtime};
 
-/// Three fake nodes on a thread of their own; gone when this is dropped.
-pub(crate) struct Fake {
-    fake: Option<Arc<FakeCorosync>>,
-    shm_root: tempfile::TempDir,
-    stop: Option<oneshot::Sender<()>>,
-    thread: Option<JoinHandle<()>>,
+/// A fake that runs on its own thread until it is dropped.
+pub(crate) struct Daemon<F> {
+    pub(crate) fake: F,
+    _runtime: Runtime,
+    directory: TempDir,
 }
 
-impl Fake {
-    /// Starts them under a name of their own; nothing else on the machine is touched.
-    pub(crate) fn start(connection_type: ConnectionType) -> Self {
-        let shm_root = tempfile::tempdir().expect("there is a directory for such things");
-        let service = format!("bench-{}-{}", std::process::id(), connection_type.code());
+/// How a client reaches ConfD.
+#[derive(Clone, Copy)]
+pub(crate) enum Socket {
+    Tcp,
+    Unix,
+}
+
+impl Daemon<FakeCorosync> {
+    /// Starts three nodes under a unique service name.
+    pub(crate) fn corosync(transport: ConnectionType) -> Self {
+        let directory = TempDir::new().expect("cannot create a directory");
         let builder = FakeCorosync::builder(Config::new([1, 2, 3]))
-            .service(service)
-            .shm_root(shm_root.path())
-            .connection_type(connection_type);
-        let (stop, stopped) = oneshot::channel::<()>();
-        let (started, is_started) = mpsc::channel();
-        let thread = std::thread::spawn(move || {
-            runtime().block_on(async {
-                let fake = Arc::new(builder.start().expect("the name is free"));
-                started.send(Arc::clone(&fake)).expect("the other thread waits for it");
-                let _ = stopped.await;
-            });
-        });
-        let fake = Some(is_started.recv().expect("it starts"));
-        Self { fake, shm_root, stop: Some(stop), thread: Some(thread) }
+            .service(format!("bench-{}-{}", std::process::id(), transport.code()))
+            .shm_root(directory.path())
+            .connection_type(transport);
+        Self::start(directory, async { builder.start().expect("the fake failed to start") })
     }
 
-    /// How to connect to it.
-    pub(crate) fn builder(&self) -> Builder {
-        let service = self.fake.as_ref().map(|fake| fake.service()).unwrap_or_default();
-        Client::builder()
-            .service(service)
-            .shm_root(self.shm_root.path())
+    /// Returns the default settings, with this daemon's address.
+    pub(crate) fn client(&self) -> votequorum::Builder {
+        votequorum::Client::builder()
+            .service(self.fake.service())
+            .shm_root(self.directory.path())
             .server_uids([rustix::process::geteuid().as_raw()])
     }
+}
 
-    /// Sends `count` notifications to every client that tracks.
-    pub(crate) fn flood(&self, count: u32) {
-        if let Some(fake) = &self.fake {
-            fake.inject(Fault::Flood(count));
+impl Daemon<FakeConfd> {
+    pub(crate) fn confd(socket: Socket) -> Self {
+        let directory = TempDir::new().expect("cannot create a directory");
+        let builder = match socket {
+            Socket::Tcp => FakeConfd::builder().tcp("127.0.0.1:0"),
+            Socket::Unix => FakeConfd::builder().unix(directory.path().join("ipc")),
+        };
+        Self::start(directory, async { builder.start().await.expect("the fake failed to start") })
+    }
+
+    /// Returns the default settings, with this daemon's address.
+    pub(crate) fn client(&self) -> confd_ha::Builder {
+        let builder = confd_ha::Client::builder().token("token");
+        match self.fake.unix_path() {
+            Some(path) => builder.unix(path),
+            None => builder.tcp(self.fake.tcp_addr().expect("the fake has no address").to_string()),
         }
     }
 }
 
-impl Drop for Fake {
-    fn drop(&mut self) {
-        drop(self.fake.take());
-        drop(self.stop.take());
-        if let Some(thread) = self.thread.take() {
-            let _ = thread.join();
-        }
+impl<F> Daemon<F> {
+    fn start(directory: TempDir, fake: impl Future<Output = F>) -> Self {
+        let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build();
+        let runtime = runtime.expect("cannot build a runtime");
+        Self { fake: runtime.block_on(fake), _runtime: runtime, directory }
     }
-}
-
-/// A single-threaded runtime.
-pub(crate) fn runtime() -> tokio::runtime::Runtime {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    runtime.expect("a runtime can be built")
 }
