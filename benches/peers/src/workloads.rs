@@ -30,7 +30,10 @@
 //!
 //! Over sockets every message is a datagram. `sendmmsg` and `recvmmsg` are not used, because most
 //! of the kernel's work is per datagram. A sender yields after every 256 KiB or 32 messages so that
-//! events are read: corosync waits 50 ms before retrying a full event ring.
+//! events are read: corosync waits 50 ms before retrying a full event ring. Those waits do not slow
+//! our long messages: the ring fills less often than with C. What rises is the number of token
+//! rotations per message (`stats.srp.orf_token_rx`), while our threads wait for a core. Most of the
+//! gap closes with `system.sched_rr: no`. Larger or smaller batches do not close it.
 //!
 //! The third system call over sockets is a receive that finds the socket empty. The driver needs it
 //! because its wake-ups are edge-triggered. The daemon counts an event only after sending it, so
