@@ -6,7 +6,7 @@ mod seeds;
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::path::{Path, PathBuf};
 
 use quorate_models::{Allocated, TARGETS, Target};
@@ -34,7 +34,12 @@ fn names(directory: &Path) -> BTreeSet<String> {
 
 fn run(target: &Target, bytes: &[u8]) {
     target.run(bytes, |run| {
-        let info = allocation_counter::measure(run);
+        // A panic that unwinds through `measure` leaves it open, and many of those abort the process.
+        let mut outcome = Ok(());
+        let info = allocation_counter::measure(|| outcome = catch_unwind(AssertUnwindSafe(run)));
+        if let Err(panic) = outcome {
+            resume_unwind(panic);
+        }
         Allocated { most: info.bytes_max, left: info.bytes_current }
     });
 }
