@@ -53,6 +53,26 @@ async fn capture_of_all_services_passes_verify() {
     assert_verifies("all.json").await;
 }
 
+/// The device of 0.1.3 voted every 6 s here, which is less often than today's.
+#[tokio::test(start_paused = true)]
+async fn capture_with_a_long_timeout_passes_verify() {
+    let playback = Playback::start(load("0.1.3", "long_timeout.json")).unwrap();
+    let output = playback.verify(device(playback.service(), 7, Vote::Yes)).await.unwrap();
+    output.expect("the program ends").unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn device_that_votes_less_often_than_recorded_fails() {
+    let playback = Playback::start(load("0.1.3", "all.json")).unwrap();
+    let program = async {
+        let client = connect(playback.service()).await?;
+        let device = QuorumDevice::new("Witness").timeout(Duration::from_secs(600));
+        device.run(&client, std::future::pending::<()>(), |_| async { Vote::Yes }).await
+    };
+    let error = playback.verify(program).await.unwrap_err();
+    assert!(error.to_string().contains("QDEVICE_POLL"), "{error}");
+}
+
 #[tokio::test(start_paused = true)]
 async fn programs_own_unrecorded_read_of_the_timeout_fails() {
     let playback = Playback::start(load("0.1.2", "all.json")).unwrap();
