@@ -19,7 +19,9 @@ impl From<Error> for Failure {
 pub(crate) fn text(error: &Error) -> String {
     let text = advised(error.message(), error.hint().and_then(advice));
     match error.source().and_then(|cause| cause.downcast_ref()).map(io::Error::kind) {
-        Some(io::ErrorKind::ConnectionRefused) => format!("{text}; for a local NSO, use --nso"),
+        Some(io::ErrorKind::ConnectionRefused) => {
+            format!("{text}; for a local NSO, use --nso, and check NCS_IPC_ADDR and NCS_IPC_PORT")
+        }
         _ => text,
     }
 }
