@@ -13,37 +13,10 @@ use quorate_fixtures::corosync::engine::{Config, ServiceName};
 use quorate_fixtures::live::{self, Namespace, QbIpcType, Signal};
 use quorate_tests::live::{Cluster, Node, has_corosync, skip_unless};
 use quorate_tests::process::{Running, stderr};
-use quorate_tests::{fake, root, runtime};
+use quorate_tests::{fake, runtime};
 use tokio::time::{sleep, timeout};
 
 const MINUTE: Duration = Duration::from_secs(60);
-
-/// Compiles code from a page, and tests that the page still has exactly that code.
-macro_rules! from_page {
-    ($page:literal, $($code:tt)*) => {
-        $($code)*
-
-        #[test]
-        fn code_matches_the_manual() {
-            crate::assert_on_page($page, stringify!($($code)*));
-        }
-    };
-}
-
-mod samples;
-
-/// Asserts that `code` is a whole block of a page, or a whole example file.
-fn assert_on_page(page: &str, code: &str) {
-    let without_layout = |code: &str| -> String {
-        let lines = code.lines().filter(|line| !line.trim_start().starts_with("//"));
-        lines.flat_map(str::split_whitespace).collect()
-    };
-    let text = without_layout(&fs::read_to_string(root().join(page)).unwrap());
-    let text = text.replace("```rust,no_run", "```rust").replace("#[tokio::main]", "");
-    let tested = without_layout(code).replace(".on_fake()", "").replace("_on_fake", "");
-    let is_there = text == tested || text.contains(&format!("```rust{tested}```"));
-    assert!(is_there, "{page} no longer has:\n{code}");
-}
 
 /// Reads up to a line that starts with `wanted`, and returns the lines before it.
 fn read_until(program: &mut Running, wanted: &str) -> Vec<String> {
@@ -243,7 +216,7 @@ mod reconnecting_client {
         Arc, MINUTE, Namespace, Node, Signal, has_corosync, single_node, skip_unless, timeout,
     };
 
-    from_page! { "docs/library/quorum.md",
+    quorate_tests::from_page! { "docs/library/quorum.md",
         use std::time::Duration;
         use votequorum::{Client, Error, Reconnect};
 
@@ -287,7 +260,7 @@ mod step_down_before_shutdown {
 
     use super::{Config, ConnectionType, Duration, ServiceName, fake, sleep};
 
-    from_page! { "docs/library/configuration.md",
+    quorate_tests::from_page! { "docs/library/configuration.md",
         use corosync_cfg::{Client, Error, Event};
 
         async fn until_shutdown(client: &Client, step_down: impl AsyncFn()) -> Result<(), Error> {
@@ -327,7 +300,7 @@ mod sender_of_a_large_state {
 
     use super::{Node, has_corosync, single_node, skip_unless};
 
-    from_page! { "docs/library/groups.md",
+    quorate_tests::from_page! { "docs/library/groups.md",
         use corosync_cpg::{Client, Error};
 
         async fn connect() -> Result<Client, Error> {

@@ -1,4 +1,5 @@
-//! What spans the client crates: shared contracts, replays of whole programs, and the fuzzers' inputs.
+//! What spans the client crates: shared contracts, the manual's samples, replays of whole programs,
+//! and the fuzzers' inputs.
 
 mod allocations;
 mod auto_traits;
@@ -6,6 +7,7 @@ mod deprecated;
 mod fuzz_replay;
 mod released_device;
 mod replay;
+mod samples;
 mod seeds;
 mod serde;
 mod watch_contract;

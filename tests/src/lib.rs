@@ -41,6 +41,7 @@ pub mod history;
 pub mod host;
 pub mod live;
 pub mod loopback;
+pub mod manual;
 pub mod process;
 pub mod random;
 pub mod runtime;

@@ -28,7 +28,7 @@ mod readme {
     use super::isolate;
     use crate::samples::harness::{ConnectOnFake, Program, three_nodes};
 
-    from_page! { "README.md",
+    quorate_tests::from_page! { "README.md",
         use quorate::votequorum::{Client, Error, Event, TrackFlags};
 
         async fn main() -> Result<(), Error> {
@@ -64,7 +64,7 @@ mod crate_readme {
     use super::{FAULTS, last};
     use crate::samples::harness::{ConnectOnFake, Program, three_nodes};
 
-    from_page! { "crates/votequorum/README.md",
+    quorate_tests::from_page! { "crates/votequorum/README.md",
         async fn main() -> Result<(), votequorum::Error> {
             let mut quorum = votequorum::Monitor::connect_on_fake().await?;
             println!("{}", quorum.now());
@@ -94,7 +94,7 @@ mod crate_readme {
 mod first_steps {
     use crate::samples::harness::{Program, take_output};
 
-    from_page! { "docs/library/getting-started.md",
+    quorate_tests::from_page! { "docs/library/getting-started.md",
         use quorate_fixtures::corosync::FakeCorosync;
         use votequorum::Monitor;
 
@@ -115,7 +115,7 @@ mod first_steps {
         Program::new(main()).finish().await.unwrap();
         let output = format!("```text\n{}\n```", take_output().join("\n"));
         assert!(
-            include_str!("../../docs/library/getting-started.md").contains(&output),
+            include_str!("../../../docs/library/getting-started.md").contains(&output),
             "{output}"
         );
     }
@@ -130,7 +130,7 @@ mod service_while_quorate {
     use super::FAULTS;
     use crate::samples::harness::{ConnectOnFake, Program, SETTLED, three_nodes};
 
-    from_page! { "docs/library/quorum.md",
+    quorate_tests::from_page! { "docs/library/quorum.md",
         use votequorum::{Error, Monitor, Verdict};
 
         async fn while_quorate(mut quorum: Monitor, serve: impl AsyncFn()) -> Result<(), Error> {
@@ -192,7 +192,7 @@ mod while_quorate_example {
     use super::{FAULTS, last};
     use crate::samples::harness::{ConnectOnFake, Program, three_nodes};
 
-    from_page! { "crates/votequorum/examples/while_quorate.rs",
+    quorate_tests::from_page! { "crates/votequorum/examples/while_quorate.rs",
         use std::time::Duration;
 
         use tokio::time::sleep;
@@ -238,7 +238,7 @@ mod follow_example {
     use super::{isolate, last};
     use crate::samples::harness::{OnFake, Program, three_nodes};
 
-    from_page! { "crates/votequorum/examples/follow.rs",
+    quorate_tests::from_page! { "crates/votequorum/examples/follow.rs",
         use votequorum::{Client, Error, QuorumState, Reconnect};
 
         async fn main() -> Result<(), Error> {
@@ -277,7 +277,7 @@ mod every_notification {
     use super::{isolate, last, reconnecting_client};
     use crate::samples::harness::{Program, three_nodes};
 
-    from_page! { "docs/library/quorum.md",
+    quorate_tests::from_page! { "docs/library/quorum.md",
         use votequorum::{Client, Error, Event, TrackFlags};
 
         async fn follow(client: &Client) -> Result<(), Error> {
@@ -315,7 +315,7 @@ mod reconnecting_client {
 
     use crate::samples::harness::{OnFake, Program, SETTLED, three_nodes};
 
-    from_page! { "docs/library/quorum.md",
+    quorate_tests::from_page! { "docs/library/quorum.md",
         use std::time::Duration;
         use votequorum::{Client, Error, Reconnect};
 
@@ -367,7 +367,7 @@ mod quorum_device {
     use super::reconnecting_client;
     use crate::samples::harness::{Program, start_corosync};
 
-    from_page! { "docs/library/quorum.md",
+    quorate_tests::from_page! { "docs/library/quorum.md",
         use votequorum::{Client, Error, QuorumDevice, Vote};
 
         async fn vote(

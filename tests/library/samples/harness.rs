@@ -13,6 +13,7 @@ use quorate_fixtures::corosync::FakeCorosync;
 use quorate_fixtures::corosync::engine::Config;
 use quorate_tests::fake;
 use tempfile::TempDir;
+use tokio::io::{AsyncWriteExt, DuplexStream, Stdin, duplex};
 use tokio::net::TcpListener;
 use tokio::time::timeout;
 use votequorum::{Client, ConnectOptions, Error, Monitor, MonitorBuilder};
@@ -24,6 +25,7 @@ thread_local! {
     static COROSYNC: RefCell<Option<ConnectOptions>> = const { RefCell::new(None) };
     static DIRECTORY: TempDir = tempfile::tempdir().unwrap();
     static LISTENER: Cell<Option<SocketAddr>> = const { Cell::new(None) };
+    static INPUT: Cell<Option<DuplexStream>> = const { Cell::new(None) };
     static OUTPUT: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
 }
 
@@ -60,6 +62,13 @@ impl<'a, T: Debug> Program<'a, T> {
     pub(super) async fn finish(self) -> T {
         timeout(SETTLED, self.0).await.expect("the sample ends")
     }
+}
+
+/// Writes a line to the sample's standard input.
+pub(super) async fn type_line(line: &str) {
+    let mut input = INPUT.take().expect("the sample reads its input");
+    input.write_all(format!("{line}\n").as_bytes()).await.unwrap();
+    INPUT.set(Some(input));
 }
 
 pub(super) fn print(line: String) {
@@ -153,5 +162,18 @@ impl BindOnFake for TcpListener {
         let listener = Self::bind("127.0.0.1:0").await?;
         LISTENER.set(Some(listener.local_addr()?));
         Ok(listener)
+    }
+}
+
+pub(super) trait StdinOnFake {
+    fn on_fake(self) -> DuplexStream;
+}
+
+impl StdinOnFake for Stdin {
+    /// Reads from [`type_line`] instead.
+    fn on_fake(self) -> DuplexStream {
+        let (writer, reader) = duplex(1024);
+        INPUT.set(Some(writer));
+        reader
     }
 }

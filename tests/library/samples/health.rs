@@ -2,21 +2,22 @@
 
 use std::io::Write;
 use std::net::TcpStream;
+use std::time::Duration;
 
 use confd_ha::{Node, Wait};
 use quorate_fixtures::confd::Greeting;
 
 use super::harness::{
-    BindOnFake, OnFake, Program, SETTLED, evict, fake_confd, listener_address, three_nodes,
+    BindOnFake, OnFake, Program, SETTLED, StdinOnFake, evict, fake_confd, listener_address,
+    three_nodes, type_line,
 };
 
-from_page! { "docs/library/getting-started.md",
+quorate_tests::from_page! { "docs/library/getting-started.md",
     use std::error::Error;
     use std::sync::{Arc, OnceLock};
-    use std::time::Duration;
 
     use confd_ha::{Client, HaState, Reconnect};
-    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, stdin};
     use tokio::net::TcpListener;
 
     type Monitors = Arc<OnceLock<(votequorum::Monitor, confd_ha::Monitor)>>;
@@ -35,14 +36,18 @@ from_page! { "docs/library/getting-started.md",
         let role = confd_ha::Monitor::spawn(confd.watch().await?);
         monitors.get_or_init(|| (quorum, role));
 
-        while let Err(error) = confd.be_primary("n1").await {
-            if !error.is_retryable() {
-                return Err(error.into());
+        let mut input = BufReader::new(stdin().on_fake()).lines();
+        while let Some(line) = input.next_line().await? {
+            if line == "promote" {
+                promote(&confd).await.unwrap_or_else(|error| eprintln!("{error}"));
             }
-            eprintln!("{error}");
-            tokio::time::sleep(Duration::from_secs(1)).await;
         }
         Ok(())
+    }
+
+    async fn promote(confd: &Client) -> Result<(), confd_ha::Error> {
+        confd.reconnect().await?;
+        confd.be_primary("n1").await
     }
 
     async fn serve(listener: TcpListener, monitors: &Monitors) -> Result<(), Box<dyn Error>> {
@@ -80,9 +85,15 @@ async fn status_after(endpoint: &mut Endpoint, delay: Duration) -> u16 {
     response.split(' ').nth(1).unwrap().parse().unwrap()
 }
 
+async fn status_after_promotion(endpoint: &mut Endpoint) -> u16 {
+    type_line("promote").await;
+    status_after(endpoint, SETTLED).await
+}
+
 async fn healthy_endpoint() -> Endpoint {
     let mut endpoint = Program::new(main());
-    assert_eq!(status_after(&mut endpoint, SETTLED).await, 200);
+    assert_eq!(status_after(&mut endpoint, SETTLED).await, 503);
+    assert_eq!(status_after_promotion(&mut endpoint).await, 200);
     endpoint
 }
 
@@ -96,8 +107,9 @@ async fn answers_503_until_confd_has_started() {
         confd.greet(greeting);
         assert_eq!(status_after(&mut endpoint, SETTLED).await, 503);
     }
+    assert_eq!(status_after_promotion(&mut endpoint).await, 503);
     confd.leave_phase0();
-    assert_eq!(status_after(&mut endpoint, SETTLED).await, 200);
+    assert_eq!(status_after_promotion(&mut endpoint).await, 200);
 }
 
 #[tokio::test(start_paused = true)]
@@ -107,6 +119,7 @@ async fn answers_503_until_corosync_has_started() {
     let _confd = fake_confd().start().await.unwrap();
     let mut endpoint = Program::new(main());
     assert_eq!(status_after(&mut endpoint, SETTLED).await, 503);
+    assert_eq!(status_after_promotion(&mut endpoint).await, 503);
     corosync.join(1).unwrap();
     assert_eq!(status_after(&mut endpoint, SETTLED).await, 200);
 }
@@ -149,6 +162,7 @@ async fn answers_503_while_confd_hangs_and_after_its_restart() {
     let confd = fake_confd().start().await.unwrap();
     assert_eq!(status_after(&mut endpoint, SETTLED).await, 503);
     assert_eq!(confd.status().state, HaState::None);
+    assert_eq!(status_after_promotion(&mut endpoint).await, 200);
 }
 
 #[tokio::test(start_paused = true)]
@@ -162,4 +176,18 @@ async fn answers_503_after_an_eviction_and_a_failed_join() {
     operator.be_secondary("n1", Node::new("n2", "10.0.0.2"), Wait::ForSync).await.unwrap_err();
     assert_eq!(status_after(&mut endpoint, SETTLED).await, 503);
     assert_eq!(confd.status().state, HaState::None);
+    assert_eq!(status_after_promotion(&mut endpoint).await, 200);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restart_of_the_program_keeps_either_role() {
+    let _corosync = three_nodes();
+    let successor = Node::new("n2", "10.0.0.2");
+    let confd = fake_confd().peer(successor.clone()).start().await.unwrap();
+    drop(healthy_endpoint().await);
+    assert_eq!(status_after(&mut Program::new(main()), SETTLED).await, 200);
+
+    evict().await.be_secondary("n1", successor, Wait::ForSync).await.unwrap();
+    assert_eq!(status_after(&mut Program::new(main()), SETTLED).await, 503);
+    assert_eq!(confd.status().state, HaState::Secondary);
 }

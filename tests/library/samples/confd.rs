@@ -5,7 +5,7 @@ mod readme {
 
     use crate::samples::harness::{OnFake, Program, evict, fake_confd};
 
-    from_page! { "README.md",
+    quorate_tests::from_page! { "README.md",
         use quorate::confd_ha::{Client, Error};
 
         async fn main() -> Result<(), Error> {
@@ -38,7 +38,7 @@ mod crate_readme {
 
     use crate::samples::harness::{OnFake, Program, fake_confd};
 
-    from_page! { "crates/confd-ha/README.md",
+    quorate_tests::from_page! { "crates/confd-ha/README.md",
         use confd_ha::{Client, Node, Wait};
 
         async fn main() -> Result<(), confd_ha::Error> {
@@ -96,7 +96,7 @@ mod primary_example {
         }
     }
 
-    from_page! { "crates/confd-ha/examples/primary.rs",
+    quorate_tests::from_page! { "crates/confd-ha/examples/primary.rs",
         use std::env;
         use std::error::Error;
 
@@ -142,7 +142,7 @@ mod secondary {
 
     use crate::samples::harness::{OnFake, Program, SETTLED, evict, fake_confd};
 
-    from_page! { "docs/library/confd.md",
+    quorate_tests::from_page! { "docs/library/confd.md",
         use std::time::Duration;
         use confd_ha::{Builder, Error, Event, HaEvent, Node, Wait};
 
