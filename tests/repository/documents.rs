@@ -30,8 +30,14 @@ pub(crate) fn files(directory: &str, ending: &str) -> Vec<PathBuf> {
 
 /// The pages that people read, but for the READMEs of crates, which have rules of their own.
 pub(crate) fn pages() -> Vec<PathBuf> {
-    let top =
-        ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "packaging/README.md"];
+    let top = [
+        "README.md",
+        "CHANGELOG.md",
+        "CONTRIBUTING.md",
+        "SECURITY.md",
+        "fuzz/README.md",
+        "packaging/README.md",
+    ];
     let github = files(".github", ".md");
     top.map(PathBuf::from).into_iter().chain(github).chain(files("docs", ".md")).collect()
 }
