@@ -14,6 +14,7 @@ mod idle;
 mod monitor;
 mod monitor_limits;
 mod monitor_live;
+mod options;
 mod patience;
 mod qdevice;
 mod quorum_device;

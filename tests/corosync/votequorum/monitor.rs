@@ -2,10 +2,11 @@
 
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
-use std::task::Poll;
+use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use futures_core::Stream;
+use qbipc::server::ListenOptions;
 use quorate_fixtures::corosync::engine::{Config, Device, Direction, ServiceName};
 use quorate_fixtures::corosync::{FakeCorosync, Fault};
 use quorate_tests::warnings::Warnings;
@@ -369,4 +370,42 @@ async fn monitor_prints_its_verdict() {
     fake.leave(2).unwrap();
     assert_eq!(loss(&mut monitor).await.0.to_string(), "not quorate");
     assert_eq!(Verdict::Unknown(Reason::Silent).to_string(), "unknown: corosync does not answer");
+}
+
+#[tokio::test(start_paused = true)]
+async fn wait_for_returns_after_news_that_changes_nothing() {
+    let fake = three();
+    let mut monitor = quorate(builder(&fake)).await;
+    fake.inject(Fault::Flood(1));
+    yield_now().await;
+    let start = Instant::now();
+    until(&mut monitor, Verdict::is_quorate).await;
+    assert!(start.elapsed() <= TICK);
+}
+
+#[tokio::test(start_paused = true)]
+async fn connect_outlasts_a_connection_that_closes_during_the_setup() {
+    let fake = three();
+    fake.inject(Fault::StopReading);
+    let builder = builder(&fake);
+    let mut connecting = pin!(builder.connect());
+    assert!(timeout(SECOND, &mut connecting).await.is_err());
+    fake.inject(Fault::Die);
+    assert!(connecting.await.unwrap().now().is_quorate());
+}
+
+#[tokio::test(start_paused = true)]
+async fn allow_unknown_age_does_not_trust_a_daemon_whose_cmap_hangs() {
+    let fake = FakeCorosync::builder(Config::new([1])).unique_name().start().unwrap();
+    let _cmap = ListenOptions::new(fake.name_of(ServiceName::Cmap)).listen().unwrap();
+    let monitor = builder(&fake).allow_unknown_age(true).start().await;
+    assert_eq!(monitor.now(), Verdict::Unknown(Reason::TokenUnreadable));
+}
+
+#[tokio::test(start_paused = true)]
+async fn monitor_can_be_polled_outside_of_a_runtime() {
+    let fake = three();
+    let mut monitor = quorate(builder(&fake)).await;
+    let poll = move || pin!(monitor.changed()).poll(&mut Context::from_waker(Waker::noop()));
+    assert!(std::thread::spawn(poll).join().unwrap().is_pending());
 }

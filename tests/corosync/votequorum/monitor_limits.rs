@@ -153,3 +153,17 @@ async fn stall_counts_towards_the_undecided_time() {
     advance(3 * SECOND).await;
     assert_expires(&mut monitor, Reason::Undecided, 2 * SECOND).await;
 }
+
+/// Without this key the daemon passes for corosync 2, so the verdict shows when it is read.
+#[tokio::test(start_paused = true)]
+async fn configuration_is_read_every_two_seconds_instead_of_at_each_poll() {
+    const KEY: &str = "runtime.members.1.status";
+    let fake = three();
+    let cmap = cmap(&fake).await;
+    cmap.delete(KEY).await.unwrap();
+    let mut monitor = builder(&fake).start().await;
+    cmap.set(KEY, "joined").await.unwrap();
+    holds(&mut monitor, 7 * SECOND / 4, |now| !now.is_quorate()).await;
+    sleep(SECOND / 2).await;
+    assert!(monitor.now().is_quorate());
+}

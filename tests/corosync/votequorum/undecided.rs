@@ -127,8 +127,8 @@ async fn a_watch_made_on_another_executor_is_checked() {
 
 /// Loses the connection, and returns after a reconnection that cannot be checked yet.
 async fn reconnect_unchecked(fake: &FakeCorosync, client: &Client) {
-    fake.inject(Fault::DelayReplies(Duration::from_secs(1)));
     fake.inject(Fault::Die);
+    fake.inject(Fault::DelayReplies(Duration::from_secs(1)));
     sleep(Duration::from_millis(1)).await;
     while fake.clients() == 0 {
         tokio::time::advance(Duration::from_millis(1)).await;

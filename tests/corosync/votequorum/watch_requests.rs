@@ -63,6 +63,9 @@ async fn unanswered_refresh_makes_the_state_unknown() {
     watch.set_refresh_interval(SECOND);
     fake.inject(Fault::StopReading);
     assert_eq!(timeout(7 * SECOND, watch.changed()).await.unwrap().unwrap(), QuorumState::Unknown);
+    fake.inject(Fault::ResumeReading);
+    sleep(SECOND).await;
+    assert_eq!(watch.now().known().unwrap().info, None);
 }
 
 #[tokio::test(start_paused = true)]
@@ -91,4 +94,24 @@ async fn every_waiting_clone_is_woken() {
 async fn watch_prints_its_last_state() {
     let (_fake, _client, watch) = start().await;
     assert!(format!("{watch:?}").starts_with("Watch { last: Known("));
+}
+
+#[tokio::test(start_paused = true)]
+async fn wait_for_is_not_quorate_just_after_the_connection_closes() {
+    let (fake, _client, mut watch) = start().await;
+    fake.crash(1).unwrap();
+    tokio::task::yield_now().await;
+    assert_eq!(watch.wait_for(|_| true).await.unwrap(), QuorumState::Unknown);
+}
+
+#[tokio::test(start_paused = true)]
+async fn refresh_is_unknown_while_the_daemon_replies_but_sends_no_state() {
+    let (fake, _client, mut watch) = start().await;
+    fake.inject(Fault::Die);
+    fake.inject(Fault::StopReading);
+    sleep(3 * SECOND).await;
+    fake.inject(Fault::OversizeEvent);
+    fake.inject(Fault::DelayReplies(SECOND / 10));
+    fake.inject(Fault::ResumeReading);
+    assert_eq!(timeout(SECOND, watch.refresh()).await.unwrap().unwrap(), QuorumState::Unknown);
 }

@@ -49,7 +49,7 @@ pub(super) struct Evidence {
     connection: Option<Connection>,
     /// Why there is no connection, or why the token cannot be read.
     error: Option<Error>,
-    /// The last attempt to reach the daemon timed out.
+    /// The last failure to reach the daemon was a timeout.
     timed_out: bool,
 }
 
@@ -265,7 +265,6 @@ impl Evidence {
         connection.token.record(sample, timeout);
         connection.statistics = Statistics::Read;
         self.error = None;
-        self.timed_out = false;
     }
 
     /// Reading the statistics failed. `is_absent` says that the daemon seems to have none.
@@ -274,7 +273,6 @@ impl Evidence {
         let is_absent = is_absent && !connection.token.is_sampled();
         connection.statistics = if is_absent { Statistics::Absent } else { Statistics::Failed };
         self.error = Some(error);
-        self.timed_out = false;
     }
 }
 
@@ -381,6 +379,16 @@ mod tests {
         evidence.announced(view(Some(ring(8))), at(100));
         sample(&mut evidence, 2000, 2);
         assert_eq!(evidence.token_age(at(2000)).unwrap().as_millis(), 1500);
+    }
+
+    #[test]
+    fn gather_shortens_only_the_default_limit_on_the_token() {
+        for (age, expiry) in [(None, 5100), (Some(Duration::from_secs(8)), 6500)] {
+            let mut evidence = quorate(Limits { age, ..Limits::default() });
+            sample(&mut evidence, 500, 2);
+            evidence.answered(at(5000), at(5000));
+            assert_eq!(evidence.verdict(at(5000)).1, Some(at(expiry)));
+        }
     }
 
     #[test]

@@ -308,13 +308,9 @@ impl Checker {
 
 async fn run_checker(client: Client, latest: Latest) {
     let untimed = client.inner.with_timeout(None);
-    let mut reader = loop {
-        match untimed.subscribe_with(TrackFlags::CHANGES, Begin::Snapshot, CAPACITY).await {
-            Ok(reader) => break reader,
-            Err(error) if error.is_closed() => return,
-            Err(_) => sleep(RETRY_DELAY).await,
-        }
-    };
+    let subscribed = untimed.subscribe_with(TrackFlags::CHANGES, Begin::Snapshot, CAPACITY).await;
+    // Without a deadline, this fails only for reasons that also end the watch.
+    let Ok(mut reader) = subscribed else { return };
     loop {
         let checked = latest.lock().as_ref().map(|(epoch, _)| *epoch);
         match client.inner.epoch() {
