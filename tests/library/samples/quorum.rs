@@ -286,7 +286,7 @@ mod every_notification {
                 match event? {
                     Event::Nodelist(ring) => println!("members: {:?}", ring.nodes),
                     Event::Quorum(quorum) => println!("quorate: {}", quorum.quorate),
-                    other => println!("{other:?}"),
+                    other => println!("{other}"),
                 }
             }
             Ok(())
@@ -304,9 +304,9 @@ mod every_notification {
         fake.pause(1).unwrap();
         assert_eq!(program.settle().await, [""; 0]);
         fake.crash(1).unwrap();
-        assert!(last(program.settle().await).starts_with("Lost"));
+        assert!(last(program.settle().await).starts_with("connection lost"));
         fake.join(1).unwrap();
-        assert!(program.settle().await.iter().any(|line| line == "Restored"));
+        assert!(program.settle().await.iter().any(|line| line == "connection restored"));
     }
 }
 
