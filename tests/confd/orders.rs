@@ -2,7 +2,7 @@
 
 use std::net::{Ipv4Addr, Ipv6Addr};
 
-use confd_ha::{Address, HaState, Node, NodeId, Status, Wait};
+use confd_ha::{Address, ErrorKind, HaState, Node, NodeId, Status, Wait};
 use quorate_codec::confd_ha::Order;
 use quorate_fixtures::confd::{Delivery, FakeConfd};
 
@@ -108,4 +108,13 @@ fn clients_and_their_futures_are_send() {
     send_and_sync::<confd_ha::Event>();
     let future = |client: confd_ha::Client| async move { client.status().await };
     let _is_send = |client| send(&future(client));
+}
+
+#[tokio::test]
+async fn oversized_order_is_not_sent_and_leaves_the_client_usable() {
+    let daemon = Daemon::start(FakeConfd::builder()).await;
+    let client = daemon.builder().max_frame(64).connect().await.unwrap();
+    let error = client.be_primary("n".repeat(64)).await.unwrap_err();
+    assert_eq!((error.kind(), error.may_have_executed()), (ErrorKind::InvalidInput, false));
+    assert_eq!(client.status().await.unwrap().state, HaState::None);
 }

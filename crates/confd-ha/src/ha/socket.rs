@@ -84,7 +84,7 @@ impl HaSocket {
             Some(Err(SessionError::Io(error)))
                 if is_hangup(&error) && !self.framed.read_buffer().is_empty() =>
             {
-                Err(End::EofInFrame)
+                Err(End::Session(Closed::EofInFrame))
             }
             Some(Err(error)) => Err(End::of(error)),
             None => Err(End::Eof),
@@ -102,10 +102,9 @@ impl HaSocket {
 pub(super) enum End {
     /// The daemon closed it.
     Eof,
-    EofInFrame,
     /// The connection failed.
     Io(io::Error),
-    /// The daemon violated the protocol.
+    /// The daemon violated the protocol, or closed the socket in the middle of a frame.
     Session(Closed),
     /// The order exceeds the frame limit. The socket remains usable.
     TooLong(usize),
@@ -115,8 +114,6 @@ impl End {
     fn of(error: SessionError) -> Self {
         match error {
             SessionError::Io(error) => Self::Io(error),
-            SessionError::Closed(Closed::Eof) => Self::Eof,
-            SessionError::Closed(Closed::EofInFrame) => Self::EofInFrame,
             SessionError::Closed(closed) => Self::Session(closed),
             SessionError::TooLong(len) => Self::TooLong(len),
             // Unreachable, because only one order is in flight at a time.
@@ -135,7 +132,6 @@ impl End {
     ) -> Error {
         let cause = match self {
             Self::Session(closed) => return Error::session(&closed),
-            Self::EofInFrame => return Error::session(&Closed::EofInFrame),
             Self::TooLong(len) => return Error::too_long("a command", len),
             // An eviction closes the socket; it causes no other I/O error.
             Self::Io(cause) if !is_hangup(&cause) => return Cause::Lost(Some(cause)).into(),
