@@ -19,7 +19,7 @@ use tokio::time::timeout;
 use votequorum::{Client, ConnectOptions, Error, Monitor, MonitorBuilder};
 
 /// Longer than any fault takes to be noticed.
-pub(super) const SETTLED: Duration = Duration::from_secs(60);
+pub(super) const SETTLED: Duration = Duration::from_secs(20);
 
 thread_local! {
     static COROSYNC: RefCell<Option<ConnectOptions>> = const { RefCell::new(None) };
