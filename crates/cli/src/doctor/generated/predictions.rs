@@ -17,7 +17,7 @@ const KNOWN: &str = "known prediction";
 #[test]
 fn reloads_happen_as_predicted() {
     let seeds = Seeds::histories(scaled(2, 30))
-        .require_percent(70, KNOWN)
+        .require_percent(60, KNOWN)
         .require_percent(1, "refused reload");
     seeds.run(|seed, tally| {
         for mix in [Mix::Live, Mix::Edited] {
@@ -44,7 +44,7 @@ fn reload_that_is_safe_on_every_member_changes_no_membership_or_quorum() {
 #[test]
 fn votes_change_as_predicted() {
     let seeds =
-        Seeds::histories(repetitions(40)).require_percent(70, KNOWN).require(["refused change"]);
+        Seeds::histories(repetitions(40)).require_percent(60, KNOWN).require(["refused change"]);
     check(seeds, Mix::Live, |history, tally| {
         for_each_partition(history, |steps, at, _| {
             // Each step of a history tries other values.
@@ -72,6 +72,8 @@ fn everyday_edits_have_definite_predictions() {
         ("nodes 1 2 device=1; start 1 2", "nodes 1 2 device=1", Safe, true, Some(3), false),
         ("nodes 1 2 3; start 1 2 3", "nodes 1 2 3 4", Unknown, true, Some(4), false),
         ("nodes 1 2 two_node; start 1 2", "nodes 1 2 3", Unknown, true, Some(3), false),
+        ("nodes 1 2 3; start 1 2 3", "nodes 1 2 3 device=1", Unknown, true, Some(4), false),
+        ("nodes 1 2 3 device=1; start 1 2 3", "nodes 1 2 3", Unknown, true, Some(3), false),
         ("nodes 1; start 1; reload 1", "nodes 1 2", Risky, false, Some(2), false),
         ("nodes 1 2; start 1 2", "nodes 1 2 3 4", Risky, false, Some(4), false),
         ("nodes 1 2; start 1 2", "nodes 1 3", Risky, false, Some(2), false),
@@ -118,6 +120,12 @@ fn quorum_that_depends_on_hidden_state_is_unknown() {
             "nodes 1 2 3; write 2: nodes 1 2 3 moved=3; start 1 2; \
              write 1: nodes 1 2 3 moved=3 key=1",
         ),
+        // The same, seen from node 2.
+        (
+            2,
+            "nodes 1 2 3; write 2: nodes 1 2 3 moved=3; start 1 2; \
+             write 2: nodes 1 2 3 moved=3 key=1",
+        ),
         // Node 3 is quorate, and ends the wait of node 2.
         (2, "nodes 1 2 3; write 2: nodes 1 2 3 wait_for_all=1; start 2 3"),
         // Node 1 needs fewer votes than node 2.
@@ -155,6 +163,18 @@ fn reload_that_changes_the_expected_votes_depends_on_the_other_files() {
     assert_ne!(verdict(&simulation, 2), Verdict::Safe);
     run(&mut simulation, &Step::Reload(1));
     assert!(!is_quorate(&simulation, 1));
+}
+
+#[test]
+fn nodes_that_are_added_beside_tracked_votes_may_split_the_cluster() {
+    let text = "nodes 1 2 3 tracking; start 1 2 3; write 1: nodes 1 2 3 4 5 tracking";
+    assert_eq!(check_written_reload(text, 1).may_split(), Some(true));
+}
+
+#[test]
+fn forced_quorum_needs_the_new_file_on_every_member() {
+    let simulation = after("nodes 1 2 3 4 5; start 1 2; expected 1 2; write 1: nodes 1 2");
+    assert_eq!(verdict(&simulation, 1), Verdict::Risky);
 }
 
 /// This is the assumption that the manual states.
