@@ -150,7 +150,9 @@ fn expelled_node_may_stay_quorate() {
         // Node 2 keeps the vote of the quorum device.
         ("nodes 1 2 device; start 2 1; device 2; write 1: nodes 1 device", None),
     ] {
-        assert_eq!(check_written_reload(text, 1).may_split(), may_split, "{text}");
+        let predicted = check_written_reload(text, 1);
+        assert_eq!(predicted.may_split(), may_split, "{text}");
+        assert!(predicted.split_text((&observe(&after(text), 1)).into()).is_some(), "{text}");
     }
 }
 
