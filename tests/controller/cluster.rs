@@ -13,6 +13,7 @@ use confd_ha::{Client, ErrorCode, HaState, Node};
 use quorate_fixtures::confd::{self, FakeConfd, Quirk};
 use quorate_fixtures::corosync::engine::{Direction, ServiceName};
 use quorate_tests::history::{Conf, HOSTS, History, Site, Step};
+use quorate_tests::host::raise_file_limit;
 use quorate_tests::live::TOKEN;
 use tempfile::TempDir;
 use tokio::sync::watch;
@@ -102,6 +103,7 @@ pub(super) struct Hosts {
 impl Cluster {
     /// Creates a host for every node of `conf`. Nothing runs yet.
     pub(super) fn new(site: Site, conf: &Conf) -> Self {
+        raise_file_limit();
         // In memory, because every change of a record is synced.
         let directory = tempfile::tempdir_in("/dev/shm").unwrap();
         let host = |id: &u32| {

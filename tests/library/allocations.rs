@@ -39,7 +39,7 @@ fn the_steady_state_hardly_allocates_over_shm() {
     let bed = start_fake(ConnectionType::Shm);
     get_info_allocates_nothing(&bed);
     a_notification_allocates_its_nodes(&bed);
-    a_message_allocates_once_at_most(&bed);
+    a_message_allocates_once_at_most(&bed, 60_000);
 }
 
 #[test]
@@ -47,7 +47,9 @@ fn the_steady_state_hardly_allocates_over_sockets() {
     let bed = start_fake(ConnectionType::Socket);
     get_info_allocates_nothing(&bed);
     a_notification_allocates_its_nodes(&bed);
-    a_message_allocates_once_at_most(&bed);
+    // A send that has to wait allocates. Ten of these fit into a socket even if
+    // `net.core.wmem_max` is 208 KiB, as on most hosts.
+    a_message_allocates_once_at_most(&bed, 30_000);
 }
 
 /// A call is a future on the caller's stack, and its reply a value in it.
@@ -91,10 +93,10 @@ async fn take(track: &mut Track, count: u32) {
 
 /// Sending allocates nothing, and receiving only the payload. Short payloads share a buffer, and long ones
 /// reuse the buffers of dropped messages.
-fn a_message_allocates_once_at_most(bed: &Testbed) {
+fn a_message_allocates_once_at_most(bed: &Testbed, long_len: usize) {
     let runtime = current_thread();
     let (member, mut events) = runtime.block_on(bed.join(1, "g", |builder| builder)).unwrap();
-    for (len, count, most) in [(0, 1000, 250u64), (64, 1000, 250), (60_000, 200, 0)] {
+    for (len, count, most) in [(0, 1000, 250u64), (64, 1000, 250), (long_len, 200, 0)] {
         let payload = Bytes::from(vec![7; len]);
         runtime.block_on(send(&member, &mut events, &payload, count / 10));
         let sending = || runtime.block_on(send(&member, &mut events, &payload, count));

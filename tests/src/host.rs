@@ -8,7 +8,7 @@ use std::os::unix::fs::fchown;
 use std::process::Command;
 
 use quorate_fixtures::live::skip;
-use rustix::process::geteuid;
+use rustix::process::{Resource, Rlimit, geteuid, getrlimit, setrlimit};
 
 const NOBODY: u32 = 65534;
 
@@ -42,6 +42,15 @@ pub fn has_commit(commit: &str) -> bool {
     let output = git.args(["cat-file", "-e", commit]).current_dir(crate::root()).output();
     let exists = output.is_ok_and(|output| output.status.success());
     require(exists, &format!("it needs commit {commit} from git's history"))
+}
+
+/// Allows this process as many open files as its host does.
+///
+/// A fake cluster with its clients takes a hundred or more, and the usual soft limit is 1,024.
+pub fn raise_file_limit() {
+    let limit = getrlimit(Resource::Nofile);
+    // If this fails, a test that runs out of files says so.
+    let _kept = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit });
 }
 
 fn require(holds: bool, reason: &str) -> bool {
