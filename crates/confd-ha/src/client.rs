@@ -357,7 +357,8 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// Returns the same errors as [`Builder::connect`].
+    /// Returns the same errors as [`Builder::connect`]. Unless the client was already reconnecting
+    /// by itself, it then stays closed until another call succeeds.
     ///
     /// # Cancel safety
     ///

@@ -13,8 +13,9 @@ use quorate_fixtures::corosync::FakeCorosync;
 use quorate_fixtures::corosync::engine::Config;
 use quorate_tests::fake;
 use tempfile::TempDir;
-use tokio::io::{AsyncWriteExt, DuplexStream, Stdin, duplex};
 use tokio::net::TcpListener;
+use tokio::signal::unix::Signal;
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::time::timeout;
 use votequorum::{Client, ConnectOptions, Error, Monitor, MonitorBuilder};
 
@@ -25,7 +26,7 @@ thread_local! {
     static COROSYNC: RefCell<Option<ConnectOptions>> = const { RefCell::new(None) };
     static DIRECTORY: TempDir = tempfile::tempdir().unwrap();
     static LISTENER: Cell<Option<SocketAddr>> = const { Cell::new(None) };
-    static INPUT: Cell<Option<DuplexStream>> = const { Cell::new(None) };
+    static SIGNAL: RefCell<Option<UnboundedSender<()>>> = const { RefCell::new(None) };
     static OUTPUT: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
 }
 
@@ -64,11 +65,9 @@ impl<'a, T: Debug> Program<'a, T> {
     }
 }
 
-/// Writes a line to the sample's standard input.
-pub(super) async fn type_line(line: &str) {
-    let mut input = INPUT.take().expect("the sample reads its input");
-    input.write_all(format!("{line}\n").as_bytes()).await.unwrap();
-    INPUT.set(Some(input));
+/// Sends the sample the signal that it handles.
+pub(super) fn send_signal() {
+    SIGNAL.with_borrow(Clone::clone).expect("the sample handles a signal").send(()).unwrap();
 }
 
 pub(super) fn print(line: String) {
@@ -165,15 +164,15 @@ impl BindOnFake for TcpListener {
     }
 }
 
-pub(super) trait StdinOnFake {
-    fn on_fake(self) -> DuplexStream;
+pub(super) trait SignalOnFake {
+    fn on_fake(self) -> UnboundedReceiver<()>;
 }
 
-impl StdinOnFake for Stdin {
-    /// Reads from [`type_line`] instead.
-    fn on_fake(self) -> DuplexStream {
-        let (writer, reader) = duplex(1024);
-        INPUT.set(Some(writer));
-        reader
+impl SignalOnFake for Signal {
+    /// Receives from [`send_signal`] instead, since a real signal would reach every test.
+    fn on_fake(self) -> UnboundedReceiver<()> {
+        let (sender, receiver) = unbounded_channel();
+        SIGNAL.set(Some(sender));
+        receiver
     }
 }

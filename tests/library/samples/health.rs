@@ -8,8 +8,8 @@ use confd_ha::{Node, Wait};
 use quorate_fixtures::confd::Greeting;
 
 use super::harness::{
-    BindOnFake, OnFake, Program, SETTLED, StdinOnFake, evict, fake_confd, listener_address,
-    three_nodes, type_line,
+    BindOnFake, OnFake, Program, SETTLED, SignalOnFake, evict, fake_confd, listener_address,
+    send_signal, three_nodes,
 };
 
 quorate_tests::from_page! { "docs/library/getting-started.md",
@@ -17,46 +17,56 @@ quorate_tests::from_page! { "docs/library/getting-started.md",
     use std::sync::{Arc, OnceLock};
 
     use confd_ha::{Client, HaState, Reconnect};
-    use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, stdin};
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::TcpListener;
+    use tokio::signal::unix::{SignalKind, signal};
 
-    type Monitors = Arc<OnceLock<(votequorum::Monitor, confd_ha::Monitor)>>;
+    struct Daemons {
+        quorum: votequorum::Monitor,
+        role: confd_ha::Monitor,
+        confd: Client,
+    }
 
     async fn main() -> Result<(), Box<dyn Error>> {
         let listener = TcpListener::bind_on_fake("127.0.0.1:8080").await?;
-        let monitors = Monitors::default();
-        tokio::try_join!(control(&monitors), serve(listener, &monitors))?;
+        let daemons = Arc::new(OnceLock::new());
+        tokio::try_join!(connect(&daemons), elect(&daemons), serve(listener, &daemons))?;
         Ok(())
     }
 
-    async fn control(monitors: &Monitors) -> Result<(), Box<dyn Error>> {
+    async fn connect(daemons: &OnceLock<Daemons>) -> Result<(), Box<dyn Error>> {
         let quorum = votequorum::Monitor::builder().on_fake().start().await;
+        if let Some(error) = quorum.last_error() {
+            eprintln!("{error}");
+        }
         let reconnect = Reconnect::new().including_first();
         let confd = Client::builder().on_fake().token("secret").reconnect(reconnect).connect().await?;
         let role = confd_ha::Monitor::spawn(confd.watch().await?);
-        monitors.get_or_init(|| (quorum, role));
+        daemons.get_or_init(|| Daemons { quorum, role, confd });
+        Ok(())
+    }
 
-        let mut input = BufReader::new(stdin().on_fake()).lines();
-        while let Some(line) = input.next_line().await? {
-            if line == "promote" {
-                promote(&confd).await.unwrap_or_else(|error| eprintln!("{error}"));
-            }
+    async fn elect(daemons: &OnceLock<Daemons>) -> Result<(), Box<dyn Error>> {
+        let mut requests = signal(SignalKind::user_defined1())?.on_fake();
+        while requests.recv().await.is_some() {
+            promote(daemons).await.unwrap_or_else(|error| eprintln!("{error}"));
         }
         Ok(())
     }
 
-    async fn promote(confd: &Client) -> Result<(), confd_ha::Error> {
+    async fn promote(daemons: &OnceLock<Daemons>) -> Result<(), Box<dyn Error>> {
+        let confd = &daemons.get().ok_or("not connected to ConfD yet")?.confd;
         confd.reconnect().await?;
-        confd.be_primary("n1").await
+        Ok(confd.be_primary("n1").await?)
     }
 
-    async fn serve(listener: TcpListener, monitors: &Monitors) -> Result<(), Box<dyn Error>> {
+    async fn serve(listener: TcpListener, daemons: &Arc<OnceLock<Daemons>>) -> Result<(), Box<dyn Error>> {
         loop {
             let (mut socket, _) = listener.accept().await?;
-            let monitors = Arc::clone(monitors);
+            let daemons = Arc::clone(daemons);
             tokio::spawn(async move {
                 let _request = socket.read(&mut [0; 1024]).await?;
-                let is_healthy = monitors.get().is_some_and(|(quorum, role)| {
+                let is_healthy = daemons.get().is_some_and(|Daemons { quorum, role, .. }| {
                     quorum.now().is_quorate()
                         && role.now().known().is_some_and(|view| view.role == HaState::Primary)
                 });
@@ -86,7 +96,7 @@ async fn status_after(endpoint: &mut Endpoint, delay: Duration) -> u16 {
 }
 
 async fn status_after_promotion(endpoint: &mut Endpoint) -> u16 {
-    type_line("promote").await;
+    send_signal();
     status_after(endpoint, SETTLED).await
 }
 
@@ -112,12 +122,29 @@ async fn answers_503_until_confd_has_started() {
     assert_eq!(status_after_promotion(&mut endpoint).await, 200);
 }
 
+/// By the time that ConfD starts, another node may have been elected.
+#[tokio::test(start_paused = true)]
+async fn promotion_while_confd_is_down_fails_and_is_not_made_later() {
+    let _corosync = three_nodes();
+    let mut endpoint = Program::new(main());
+    for outage in ["before the first start", "during a restart"] {
+        endpoint.settle().await;
+        send_signal();
+        assert_eq!(endpoint.settle().await.len(), 1, "{outage}");
+        let confd = fake_confd().start().await.unwrap();
+        assert_eq!(status_after(&mut endpoint, SETTLED).await, 503, "{outage}");
+        assert_eq!(confd.status().state, HaState::None, "{outage}");
+        confd.stop().await;
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn answers_503_until_corosync_has_started() {
     let corosync = three_nodes();
     corosync.crash(1).unwrap();
     let _confd = fake_confd().start().await.unwrap();
     let mut endpoint = Program::new(main());
+    assert_eq!(endpoint.settle().await.len(), 1, "it prints the cause");
     assert_eq!(status_after(&mut endpoint, SETTLED).await, 503);
     assert_eq!(status_after_promotion(&mut endpoint).await, 503);
     corosync.join(1).unwrap();
