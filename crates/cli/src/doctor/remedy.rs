@@ -29,9 +29,9 @@ pub(super) enum Action {
     Relink(Edit),
     /// Reloads, stops the quorum device on all nodes, and starts it again.
     DeviceRestart,
-    /// Reloads, and restarts one node after the other.
+    /// Restarts one node after the other.
     Restart,
-    /// Removes `wait_for_all: 0`, reloads, and restarts one node after the other.
+    /// Removes `wait_for_all: 0`, and restarts one node after the other.
     RestartWaitingForAll,
     RestartHere,
     FullRestart,

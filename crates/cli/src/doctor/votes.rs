@@ -194,11 +194,7 @@ pub(super) fn two_nodes(quorum: &Quorum, adviser: Adviser<'_>) -> Option<Finding
         )
         .remedy(adviser.advise(
             Action::RestartWaitingForAll,
-            &format!(
-                "remove `wait_for_all: 0`, restart corosync on both nodes, and use fencing. Before the \
-                 restarts, {}",
-                adviser.how_to_reload(&Edit::None)
-            ),
+            "remove `wait_for_all: 0`, restart corosync on both nodes, and use fencing",
         )),
         (true, 2) => {
             Finding::note(CHECK, "`two_node`: two nodes that lose each other both stay quorate")

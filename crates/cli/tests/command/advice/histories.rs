@@ -313,7 +313,7 @@ fn steps(finding: &Value, node: u32, operator: &Operator) -> Vec<Step> {
         }
         "restart" | "remove_wait_for_all" => {
             let members = operator.views().0[&node].members.clone();
-            steps.extend([write, Step::Reload(node)]);
+            steps.push(write);
             steps.extend(members.into_iter().flat_map(|id| [Step::Stop(id), Step::Start(id)]));
         }
         "reload" | "raise_token" | "remove_expected_votes" | "remove_two_node" | "set_two_node" => {

@@ -148,9 +148,26 @@ fn key_that_was_copied_with_its_time_is_reloaded() {
 
     pair.edit_both("totem.link_mode=active");
     let report = pair.doctor(2);
-    assert_eq!(report.plan(), ["restart"], "{report:?}");
+    // Only the operator knows whether the key has been reloaded.
+    assert_eq!(report.plan(), [""; 0], "{report:?}");
     let reload = "first copy the file and the key to all nodes and run `quorate reload`";
     assert!(report.has_problem("config", reload), "{report:?}");
+}
+
+/// A reload would copy these settings to cmap, and so hide that a restart is due.
+#[test]
+fn rolling_restart_needs_no_reload_and_is_due_until_the_last_node() {
+    skip_unless!(has_corosync());
+    let mut pair = Pair::start(&format!("{ENCRYPTED}; quorum.auto_tie_breaker=1"));
+    pair.edit_both("quorum.auto_tie_breaker_node=highest; totem.link_mode=active");
+    for id in [1, 2] {
+        let report = pair.doctor(id);
+        assert_eq!(report.plan(), ["restart"], "{report:?}");
+        assert!(!report.says("config", "quorate reload"), "{report:?}");
+        pair.restart(id);
+        pair.wait_until_joined();
+    }
+    wait_until_healthy(pair.node(2));
 }
 
 /// kolla-ansible writes these settings.
