@@ -152,6 +152,12 @@ fn key_that_was_copied_with_its_time_is_reloaded() {
     assert_eq!(report.plan(), [""; 0], "{report:?}");
     let reload = "first copy the file and the key to all nodes and run `quorate reload`";
     assert!(report.has_problem("config", reload), "{report:?}");
+
+    // The fix of a note reloads the key. A script that then skipped the restart would lose it.
+    pair.edit_both("logging.syslog_priority=warning");
+    let report = pair.doctor(2);
+    assert_eq!(report.plan().last(), Some(&"restart"), "{report:?}");
+    assert!(report.has_problem("config", "only after the steps above"), "{report:?}");
 }
 
 /// A reload would copy these settings to cmap, and so hide that a restart is due.
