@@ -158,6 +158,23 @@ fn key_that_was_copied_with_its_time_is_reloaded() {
     let report = pair.doctor(2);
     assert_eq!(report.plan().last(), Some(&"restart"), "{report:?}");
     assert!(report.has_problem("config", "only after the steps above"), "{report:?}");
+    // An operator may skip the note.
+    assert!(report.has_problem("config", reload), "{report:?}");
+}
+
+#[test]
+fn restart_for_another_check_does_not_rely_on_an_optional_reload_of_the_key() {
+    skip_unless!(has_corosync());
+    let mut pair = Pair::start(&format!("{ENCRYPTED}; quorum.two_node=1; quorum.wait_for_all=0"));
+    assert!(pair.reload(1));
+    for id in [1, 2] {
+        fs::write(pair.directory(id).join("authkey"), [9; 256]).unwrap();
+    }
+    pair.edit_both("logging.syslog_priority=warning");
+    let report = pair.doctor(1);
+    assert!(report.says("two_nodes", "restarts with a new key is cut off"), "{report:?}");
+    let actions: Vec<_> = report.fixes().map(|fix| &fix["action"]).collect();
+    assert_eq!(actions, ["reload"], "{report:?}");
 }
 
 /// A reload would copy these settings to cmap, and so hide that a restart is due.
