@@ -177,6 +177,18 @@ fn restart_for_another_check_does_not_rely_on_an_optional_reload_of_the_key() {
     assert_eq!(actions, ["reload"], "{report:?}");
 }
 
+#[test]
+fn reload_of_a_key_warns_that_forced_votes_lose_the_quorum() {
+    skip_unless!(has_corosync());
+    let mut pair = Pair::start(ENCRYPTED);
+    pair.node(2).end(Signal::TERM);
+    pair.node(1).wait_until("it is alone", || pair.members(1) == json!([1]));
+    pair.run(1, "corosync-quorumtool -e 1 && chmod 400 $NODE/authkey");
+    pair.edit(1, "totem.link_mode=active");
+    let report = pair.doctor(1);
+    assert!(report.has_problem("config", "if you reload, this partition"), "{report:?}");
+}
+
 /// A reload would copy these settings to cmap, and so hide that a restart is due.
 #[test]
 fn rolling_restart_needs_no_reload_and_is_due_until_the_last_node() {
