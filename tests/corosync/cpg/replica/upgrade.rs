@@ -19,8 +19,8 @@ use super::{Text, start};
 use crate::cpg::released::build;
 use crate::cpg::voter::Voter;
 
-/// The releases that have `Replica`: the last 0.1.0, and 0.1.1 to 0.1.3.
-const RELEASES: [&str; 4] = ["ee8ed0c9", "030d3ec5", "674811b3", "13b850b4"];
+/// The releases that have `Replica`: the last 0.1.0, and 0.1.1 to 0.1.4.
+const RELEASES: [&str; 5] = ["ee8ed0c9", "030d3ec5", "674811b3", "13b850b4", "79e64332"];
 
 const PATIENCE: Duration = Duration::from_secs(120);
 
