@@ -168,3 +168,131 @@ async fn dropping_the_last_clone_closes_its_sockets() {
     timeout(LONG, daemon.wait_for_subscribers(0)).await.unwrap();
     timeout(LONG, daemon.wait_for_ha_socket(false)).await.unwrap();
 }
+
+mod waiting {
+    use confd_ha::{Error, ErrorKind};
+    use futures::FutureExt;
+    use tokio::task::JoinHandle;
+
+    use super::*;
+
+    fn is_primary(state: &WatchState) -> bool {
+        state.known().is_some_and(|view| view.role == HaState::Primary)
+    }
+
+    async fn primary(daemon: &Daemon) -> (confd_ha::Client, Monitor) {
+        let client = daemon.builder().reconnect(Reconnect::new()).connect().await.unwrap();
+        client.be_primary("node1").await.unwrap();
+        let monitor = Monitor::spawn(client.watch().await.unwrap());
+        (client, monitor)
+    }
+
+    /// Waits for a change in a task of its own, which only the monitor can wake.
+    async fn spawn_waiter(monitor: &Monitor) -> JoinHandle<Result<WatchState, Error>> {
+        let mut monitor = monitor.clone();
+        let waiter = tokio::spawn(async move { monitor.changed().await });
+        sleep(Duration::from_millis(1)).await;
+        assert!(!waiter.is_finished());
+        waiter
+    }
+
+    /// The limit is shorter than a heartbeat's interval, and than the diagnosis of an eviction.
+    async fn at_once(waiter: JoinHandle<Result<WatchState, Error>>) -> WatchState {
+        timeout(Duration::from_millis(100), waiter).await.unwrap().unwrap().unwrap()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn every_clone_wakes_at_a_change_of_role() {
+        let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+        let (client, monitor) = primary(&daemon).await;
+        let waiters = [spawn_waiter(&monitor).await, spawn_waiter(&monitor).await];
+        client.be_none().await.unwrap();
+        for waiter in waiters {
+            assert_eq!(at_once(waiter).await.known().unwrap().role, HaState::None);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn waiter_wakes_at_an_eviction_and_after_the_reconnection() {
+        let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+        let (client, mut monitor) = primary(&daemon).await;
+        let waiter = spawn_waiter(&monitor).await;
+        let _other = daemon.client().await;
+        assert_eq!(at_once(waiter).await, WatchState::Unknown);
+
+        assert_eq!(monitor.changed().await.unwrap(), WatchState::Unknown);
+        client.lost().await;
+        let waiter = spawn_waiter(&monitor).await;
+        client.reconnect().await.unwrap();
+        assert!(is_primary(&at_once(waiter).await));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn waiter_sleeps_through_heartbeats_and_wakes_when_they_stop() {
+        let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+        let (_client, mut monitor) = primary(&daemon).await;
+        let waiter = spawn_waiter(&monitor).await;
+        sleep(Duration::from_secs(60)).await;
+        assert!(!waiter.is_finished());
+
+        daemon.hang();
+        sleep(Duration::from_secs(15)).await;
+        assert_eq!(at_once(waiter).await, WatchState::Unknown);
+        daemon.recover();
+        timeout(LONG, monitor.wait_for(is_primary)).await.unwrap().unwrap();
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn wait_for_starts_with_the_current_state_and_marks_it_as_seen() {
+        let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+        let (client, mut monitor) = primary(&daemon).await;
+        client.be_none().await.unwrap();
+        sleep(Duration::from_millis(1)).await;
+        let mut earlier = monitor.clone();
+
+        assert!(monitor.wait_for(is_primary).now_or_never().is_none());
+        assert!(monitor.changed().now_or_never().is_none());
+        assert_eq!(earlier.changed().now_or_never().unwrap().unwrap(), monitor.now());
+        assert!(earlier.changed().now_or_never().is_none());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn end_of_the_watch_is_unknown_first_and_then_an_error() {
+        let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+        let mut monitor = Monitor::spawn(daemon.client().await.watch().await.unwrap());
+        let waiter = spawn_waiter(&monitor).await;
+        daemon.fake.stop().await;
+        assert_eq!(at_once(waiter).await, WatchState::Unknown);
+
+        assert_eq!(monitor.changed().await.unwrap(), WatchState::Unknown);
+        for _ in 0..2 {
+            let error = monitor.wait_for(is_primary).await.unwrap_err();
+            assert_eq!(error.kind(), ErrorKind::Closed);
+            assert!(!error.to_string().contains("runtime"), "{error}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn waiter_without_a_client_wakes_at_an_event() {
+        let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+        let monitor = Monitor::spawn(Watch::new(daemon.events().await));
+        let waiter = spawn_waiter(&monitor).await;
+        daemon.emit(HaEvent::IsPrimary);
+        assert!(is_primary(&at_once(waiter).await));
+    }
+
+    #[test]
+    fn waiter_fails_once_the_runtime_has_shut_down() {
+        let background = Background::start(None);
+        let fake = FakeConfd::builder().tcp("127.0.0.1:0").start();
+        let runtime = current_thread();
+        let fake = runtime.block_on(background.handle().spawn(fake)).unwrap().unwrap();
+        let mut monitor = runtime.block_on(async {
+            Monitor::spawn(builder(&fake).connect().await.unwrap().watch().await.unwrap())
+        });
+        drop(runtime);
+        assert_eq!(monitor.changed().now_or_never().unwrap().unwrap(), WatchState::Unknown);
+        let error = monitor.changed().now_or_never().unwrap().unwrap_err();
+        assert!(error.to_string().contains("runtime"), "{error}");
+    }
+}

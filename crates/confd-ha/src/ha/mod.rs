@@ -7,9 +7,9 @@ mod queue;
 mod socket;
 
 use std::future::{Future, poll_fn};
+use std::mem;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -43,7 +43,7 @@ pub(crate) struct Driver {
     commands: mpsc::UnboundedReceiver<Command>,
     state: watch::Sender<LinkState>,
     /// See [`Link::is_open`].
-    is_open: Arc<AtomicBool>,
+    is_open: watch::Sender<bool>,
     phase: Phase,
     /// The liveness connection, present while the HA socket is open.
     witness: Witness,
@@ -86,7 +86,9 @@ impl Driver {
         socket: HaSocket,
     ) -> (mpsc::UnboundedSender<Command>, Link) {
         let (sender, commands) = mpsc::unbounded_channel();
-        let (state, link) = Link::new();
+        let state = watch::Sender::new(LinkState::Open);
+        let is_open = watch::Sender::new(true);
+        let link = Link { state: state.subscribe(), is_open: is_open.subscribe() };
         let mut driver = Self {
             backoff: options.reconnect.map(Reconnect::backoff),
             outage: Outage::default(),
@@ -94,7 +96,7 @@ impl Driver {
             options,
             commands,
             state,
-            is_open: Arc::clone(&link.is_open),
+            is_open,
             phase: Phase::Open(Box::new(socket)),
             queue: Queue::default(),
             in_flight: None,
@@ -127,7 +129,8 @@ impl Driver {
                 Phase::Opening(_) => self.poll_opening(cx),
                 Phase::Closed { .. } => self.poll_closed(),
             };
-            self.is_open.store(matches!(self.phase, Phase::Open(_)), Ordering::Release);
+            let is_open = matches!(self.phase, Phase::Open(_));
+            self.is_open.send_if_modified(|was_open| mem::replace(was_open, is_open) != is_open);
             if progress.is_pending() && self.poll_deadlines(cx).is_pending() {
                 return Poll::Pending;
             }
@@ -227,7 +230,7 @@ impl Driver {
             backoff.lost_after(uptime);
         }
         let options = Arc::clone(&self.options);
-        let witness = std::mem::replace(&mut self.witness, Witness::Absent);
+        let witness = mem::replace(&mut self.witness, Witness::Absent);
         self.phase = Phase::Diagnosing(Box::pin(end.reason(options, witness, answered)));
     }
 
@@ -367,20 +370,21 @@ pub(crate) enum LinkState {
 #[derive(Clone, Debug)]
 pub(crate) struct Link {
     state: watch::Receiver<LinkState>,
-    is_open: Arc<AtomicBool>,
+    is_open: watch::Receiver<bool>,
 }
 
 impl Link {
-    fn new() -> (watch::Sender<LinkState>, Self) {
-        let (sender, receiver) = watch::channel(LinkState::Open);
-        (sender, Self { state: receiver, is_open: Arc::new(AtomicBool::new(true)) })
-    }
-
     /// Whether the driver is running and holds the HA socket.
     ///
     /// Unlike the [`LinkState`], this does not wait until the cause of a close is known.
     pub(crate) fn is_open(&self) -> bool {
-        self.is_open.load(Ordering::Acquire) && self.state.has_changed().is_ok()
+        self.is_open.has_changed().is_ok() && *self.is_open.borrow()
+    }
+
+    /// Waits until the socket has opened or closed since the last call. Fails once the driver has
+    /// stopped.
+    pub(crate) async fn opened_or_closed(&mut self) -> Result<(), Error> {
+        self.is_open.changed().await.map_err(|_| Error::runtime_gone())
     }
 
     /// Calls `report` with the cause whenever the client is closed, until the driver stops.

@@ -74,6 +74,12 @@ pub use self::monitor::Monitor;
 /// - **A secondary's primary, and a relay's secondaries.** Only a status query shows these; see
 ///   [`refresh`](Self::refresh).
 ///
+/// # Eviction
+///
+/// A watch does not notice that its client was [evicted](crate::ErrorKind::Evicted). It goes on
+/// applying events, so it can report a primary that the new controller has since told to join
+/// another node. A [`Monitor`] is unknown after an eviction: use one to act on a loss of the role.
+///
 /// # Status queries
 ///
 /// A status query needs the HA socket, and opening another would evict the controller and replace

@@ -1,23 +1,27 @@
 //! A watch that a background task keeps current.
 
 use std::future::poll_fn;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll};
 
 use futures_core::Stream;
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tracing::warn;
 
 use super::{Watch, WatchState};
+use crate::Error;
 use crate::ha::Link;
 
 /// A cloneable handle to a node's role, which stays current without being polled.
 ///
-/// A background task drives a [`Watch`], so that it reconnects and queries the status by itself. Use
-/// this where the role is only read, as in a health endpoint. To wait for a change, open a second
-/// [`watch`](crate::Client::watch).
+/// A background task drives a [`Watch`], so that it reconnects and queries the status by itself. Read
+/// the role with [`now`](Self::now), as a health endpoint does, or wait for it with
+/// [`changed`](Self::changed) and [`wait_for`](Self::wait_for).
 ///
-/// The task, the watch and its [`Client`](crate::Client) live until the last clone is dropped.
+/// The task, the watch and its [`Client`](crate::Client) live until the last clone is dropped. Each
+/// clone waits independently, starting from the last state seen before cloning.
 ///
 /// # Eviction
 ///
@@ -34,10 +38,10 @@ use crate::ha::Link;
 /// # Examples
 ///
 /// ```
-/// use confd_ha::{Client, HaState, Monitor, Reconnect};
+/// use confd_ha::{Client, HaState, Monitor, Reconnect, WatchState};
 ///
-/// fn is_primary(role: &Monitor) -> bool {
-///     role.now().known().is_some_and(|view| view.role == HaState::Primary)
+/// fn is_primary(state: &WatchState) -> bool {
+///     state.known().is_some_and(|view| view.role == HaState::Primary)
 /// }
 ///
 /// # use quorate_fixtures::confd::FakeConfd;
@@ -47,10 +51,14 @@ use crate::ha::Link;
 /// # let address = fake.tcp_addr().ok_or("no TCP listener")?.to_string();
 /// let confd = Client::builder().tcp(address).token("secret").reconnect(Reconnect::new());
 /// let client = confd.connect().await?;
-/// let role = Monitor::spawn(client.watch().await?);
+/// let mut role = Monitor::spawn(client.watch().await?);
+/// assert!(!is_primary(&role.now()));
 ///
-/// // Give each request handler a clone.
-/// assert!(!is_primary(&role.clone()));
+/// client.be_primary("node1").await?;
+/// role.wait_for(is_primary).await?;
+/// # fake.stop().await;
+/// let lost = role.wait_for(|state| !is_primary(state)).await?;
+/// println!("the role is {lost}");
 /// # Ok(())
 /// # }
 /// ```
@@ -60,6 +68,10 @@ pub struct Monitor {
     watch: Arc<Mutex<Watch>>,
     /// The HA socket of the watch's client, if it has one.
     link: Option<Link>,
+    /// Changes whenever the task has polled the watch. Holds the error that has ended the watch.
+    progress: watch::Receiver<Option<Error>>,
+    /// The state that this clone has last seen.
+    last: WatchState,
     /// Aborts the tasks when the last clone is dropped.
     _tasks: Arc<JoinSet<()>>,
 }
@@ -75,15 +87,17 @@ impl Monitor {
     /// Panics if called outside a tokio runtime.
     pub fn spawn(mut watch: Watch) -> Self {
         let link = watch.inner.source_mut().link();
+        let last = state(&watch, link.as_ref());
         let watch = Arc::new(Mutex::new(watch));
+        let (sender, progress) = watch::channel(None);
         let mut tasks = JoinSet::new();
-        tasks.spawn(drive(Arc::clone(&watch)));
+        tasks.spawn(drive(Arc::clone(&watch), sender));
         if let Some(link) = link.clone() {
             tasks.spawn(link.for_each_close(|error| {
                 warn!(%error, "the role is unknown while the client is closed");
             }));
         }
-        Self { watch, link, _tasks: Arc::new(tasks) }
+        Self { watch, link, progress, last, _tasks: Arc::new(tasks) }
     }
 
     /// Returns the current state, without waiting or sending a request.
@@ -95,17 +109,87 @@ impl Monitor {
     /// With [`Client::watch`](crate::Client::watch), a hung daemon keeps its last role for up to
     /// 15 s.
     pub fn now(&self) -> WatchState {
-        if self.link.as_ref().is_some_and(|link| !link.is_open()) {
-            return WatchState::Unknown;
+        state(&lock(&self.watch), self.link.as_ref())
+    }
+
+    /// Waits until [`now`](Self::now) differs from the state last seen by this method or
+    /// [`wait_for`](Self::wait_for), and returns it. The first call compares with the initial state.
+    ///
+    /// It therefore also returns at an [eviction](Self#eviction), and when heartbeats stop.
+    /// Intermediate states may be skipped, but never the latest.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the watch has ended, or if the runtime of the monitor or of its client has shut down.
+    /// If that has changed the state, the new state is returned first.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe.
+    pub async fn changed(&mut self) -> Result<WatchState, Error> {
+        let mut woken = Ok(());
+        loop {
+            let state = self.now();
+            if state != self.last {
+                self.last.clone_from(&state);
+                return Ok(state);
+            }
+            woken?;
+            woken = self.wait_for_progress().await;
         }
-        lock(&self.watch).now()
+    }
+
+    /// Waits for a state that satisfies `wanted`, and returns it. It starts with the current one.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`changed`](Self::changed).
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe. States passed to `wanted` count as seen.
+    pub async fn wait_for(
+        &mut self,
+        mut wanted: impl FnMut(&WatchState) -> bool,
+    ) -> Result<WatchState, Error> {
+        self.last = self.now();
+        while !wanted(&self.last) {
+            self.changed().await?;
+        }
+        Ok(self.last.clone())
+    }
+
+    /// Waits until the state may have changed. Fails if nothing will report a further change.
+    async fn wait_for_progress(&mut self) -> Result<(), Error> {
+        let mut polled = pin!(async {
+            let polled = self.progress.changed().await;
+            polled.map_err(|_| self.progress.borrow().clone().unwrap_or_else(Error::runtime_gone))
+        });
+        let Some(link) = &mut self.link else { return polled.await };
+        let mut toggled = pin!(link.opened_or_closed());
+        poll_fn(|cx| match polled.as_mut().poll(cx) {
+            Poll::Pending => toggled.as_mut().poll(cx),
+            ready => ready,
+        })
+        .await
     }
 }
 
-async fn drive(watch: Arc<Mutex<Watch>>) {
-    while let Some(state) = poll_fn(|cx| Pin::new(&mut *lock(&watch)).poll_next(cx)).await {
+fn state(watch: &Watch, link: Option<&Link>) -> WatchState {
+    if link.is_none_or(Link::is_open) { watch.now() } else { WatchState::Unknown }
+}
+
+async fn drive(watch: Arc<Mutex<Watch>>, progress: watch::Sender<Option<Error>>) {
+    let mut poll_next = |cx: &mut Context<'_>| {
+        let next = Pin::new(&mut *lock(&watch)).poll_next(cx);
+        // Even without a new state: `now` may have returned one that this task has skipped.
+        progress.send_modify(|_| ());
+        next
+    };
+    while let Some(state) = poll_fn(&mut poll_next).await {
         if let Err(error) = state {
             warn!(%error, "the role is no longer monitored");
+            progress.send_replace(Some(error));
         }
     }
 }
