@@ -240,7 +240,7 @@ async fn refused_connection_suggests_nso() {
     let builder = daemon.builder();
     daemon.fake.stop().await;
     let error = builder.connect().await.unwrap_err();
-    assert!(error.to_string().ends_with(".nso()"), "{error}");
+    assert!(error.to_string().ends_with(".nso().from_env()"), "{error}");
     assert!(!error.hint().unwrap().text().contains("nso()"), "{error}");
 }
 

@@ -17,7 +17,7 @@ use tokio_util::codec::Framed;
 use tracing::warn;
 
 use crate::connect::{connect, with_connect_timeout};
-use crate::environment::Environment;
+use crate::environment::{Environment, NamedNso};
 use crate::error::Cause;
 use crate::events::{EventsBuilder, SubscriptionForm};
 use crate::secret::{Secret, TrailingNewline};
@@ -75,6 +75,7 @@ impl Builder {
         let options = Options {
             endpoint: Endpoint::localhost(CONFD_PORT),
             nso: false,
+            named_nso: None,
             token: None,
             secret: None,
             access_check: AccessCheck::Md5,
@@ -108,6 +109,9 @@ impl Builder {
     /// If no address is set, the client connects to the local [NSO](Self::nso) if only
     /// `NCS_IPC_ACCESS_FILE` is set, and to ConfD otherwise. Later builder calls override these
     /// values.
+    ///
+    /// After [`nso`](Self::nso), only NSO's variables give the address, and its access file comes
+    /// first. The client then tries no other address. If none is set, it keeps NSO's defaults.
     #[doc(alias(
         "CONFD_IPC_ADDR",
         "CONFD_IPC_PORT",
@@ -118,11 +122,16 @@ impl Builder {
         "NCS_IPC_ACCESS_FILE"
     ))]
     pub fn from_env(mut self) -> Self {
-        match Environment::read(|name| env::var_os(name)) {
-            Ok(environment) => {
-                self.options.endpoint = environment.endpoint;
-                self.options.nso = environment.nso;
-                self.access_file = environment.access_file.or(self.access_file);
+        let var = |name: &str| env::var_os(name);
+        let read =
+            if self.options.nso { Environment::read_nso(var) } else { Environment::read(var) };
+        match read {
+            Ok(Environment { endpoint, nso, access_file }) => {
+                self.options.nso = nso;
+                self.access_file = access_file.or(self.access_file);
+                if let Some(endpoint) = endpoint {
+                    return self.endpoint(endpoint);
+                }
             }
             Err(error) => self.set_invalid(error),
         }
@@ -139,7 +148,7 @@ impl Builder {
         let address = address.as_ref();
         let port = if self.options.nso { NSO_PORT } else { CONFD_PORT };
         match Endpoint::parse_tcp_or(address, port) {
-            Some(endpoint) => self.options.endpoint = endpoint,
+            Some(endpoint) => return self.endpoint(endpoint),
             None => self.set_invalid(Error::invalid(format!("{address:?} is not HOST:PORT"))),
         }
         self
@@ -156,17 +165,25 @@ impl Builder {
     /// `/tmp/nso/nso-ipc`. It falls back to `127.0.0.1:4569`, the default up to 6.6. For an NSO at
     /// another address, call [`tcp`](Self::tcp) or [`unix`](Self::unix) afterwards.
     ///
+    /// **On a host with several NSOs, that can reach the wrong one.** Call
+    /// [`from_env`](Self::from_env) afterwards, so that `NCS_IPC_PATH`, `NCS_IPC_ADDR` and
+    /// `NCS_IPC_PORT` are final. Without it, the client only logs a warning when it connects
+    /// elsewhere than they say.
+    ///
     /// On the Unix socket, NSO admits root, its own user, and users that have `local_ipc_access` in
     /// its `aaa` configuration.
     #[doc(alias = "NCS_IPC_PATH")]
     pub fn nso(mut self) -> Self {
         self.options.nso = true;
-        self.endpoint(Endpoint::nso())
+        self.options.endpoint = Endpoint::nso();
+        self.options.named_nso = NamedNso::read(|name| env::var_os(name)).map(Arc::new);
+        self
     }
 
     /// Sets the endpoint to connect to.
     pub fn endpoint(mut self, endpoint: Endpoint) -> Self {
         self.options.endpoint = endpoint;
+        self.options.named_nso = None;
         self
     }
 
@@ -385,7 +402,7 @@ impl Builder {
     ///
     /// ```no_run
     /// # async fn example() -> Result<(), confd_ha::Error> {
-    /// confd_ha::Client::builder().nso().set_read_only(true).await?;
+    /// confd_ha::Client::builder().nso().from_env().set_read_only(true).await?;
     /// # Ok(())
     /// # }
     /// ```
@@ -455,6 +472,8 @@ pub(crate) struct Options {
     pub(crate) endpoint: Endpoint,
     /// Whether the caller or the environment has selected NSO.
     pub(crate) nso: bool,
+    /// Set while `endpoint` is NSO's default, although the environment names one.
+    pub(crate) named_nso: Option<Arc<NamedNso>>,
     pub(crate) token: Option<Secret>,
     pub(crate) secret: Option<Secret>,
     pub(crate) access_check: AccessCheck,

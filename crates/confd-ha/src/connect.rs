@@ -68,7 +68,11 @@ async fn handshake(
         HandshakeError::Failed(failure) => Cause::Handshake { failure, request }.into(),
         other => Error::unexpected("the handshake", &other),
     };
-    let socket = socket::open(endpoint).await.map_err(|error| Error::connect(endpoint, error))?;
+    let (socket, place) =
+        socket::open(endpoint).await.map_err(|error| Error::connect(endpoint, error))?;
+    if let Some(named) = &options.named_nso {
+        named.check(place);
+    }
     let mut framed = Framed::new(socket, Handshake::new());
     // A daemon that rejects the client may close before a message is written. The next read then
     // returns its reply, or the failure.

@@ -2,8 +2,10 @@
 
 use std::ffi::OsString;
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use quorate_codec::confd_ha::{CONFD_PORT, NSO_PORT};
+use tracing::warn;
 
 use crate::Endpoint;
 use crate::error::Error;
@@ -11,33 +13,76 @@ use crate::error::Error;
 /// The daemon, as the environment describes it.
 #[derive(Debug, Eq, PartialEq)]
 pub(crate) struct Environment {
-    pub(crate) endpoint: Endpoint,
+    /// `None` keeps the endpoint of a builder that has selected NSO.
+    pub(crate) endpoint: Option<Endpoint>,
     /// Whether the variables are those of NSO.
     pub(crate) nso: bool,
     pub(crate) access_file: Option<PathBuf>,
 }
 
 impl Environment {
-    /// Reads the variables through `var`.
-    ///
-    /// Those of ConfD come first, then NSO's unix socket, then NSO's address.
+    /// Reads the variables through `var`. Those of ConfD come first.
     pub(crate) fn read(var: impl Fn(&str) -> Option<OsString>) -> Result<Self, Error> {
         let set = |name: &str| var(name).filter(|value| !value.is_empty());
         let (confd_file, nso_file) = (set("CONFD_IPC_ACCESS_FILE"), set("NCS_IPC_ACCESS_FILE"));
-        let any = |one: &str, other: &str| set(one).is_some() || set(other).is_some();
-        let (endpoint, nso) = if any("CONFD_IPC_ADDR", "CONFD_IPC_PORT") {
+        let (endpoint, nso) = if set("CONFD_IPC_ADDR").or_else(|| set("CONFD_IPC_PORT")).is_some() {
             (tcp(&set, "CONFD_IPC_ADDR", "CONFD_IPC_PORT", CONFD_PORT)?, false)
-        } else if let Some(path) = set("NCS_IPC_PATH") {
-            (Endpoint::Unix(path.into()), true)
-        } else if any("NCS_IPC_ADDR", "NCS_IPC_PORT") {
-            (tcp(&set, "NCS_IPC_ADDR", "NCS_IPC_PORT", NSO_PORT)?, true)
+        } else if let Some(endpoint) = Self::read_nso(&var)?.endpoint {
+            (endpoint, true)
         } else if confd_file.is_none() && nso_file.is_some() {
             (Endpoint::nso_at(None), true)
         } else {
             (Endpoint::localhost(CONFD_PORT), false)
         };
         let access_file = confd_file.or(nso_file);
-        Ok(Self { endpoint, nso, access_file: access_file.map(PathBuf::from) })
+        Ok(Self { endpoint: Some(endpoint), nso, access_file: access_file.map(PathBuf::from) })
+    }
+
+    /// Reads the variables for a daemon that is known to be NSO. Its Unix socket comes first.
+    pub(crate) fn read_nso(var: impl Fn(&str) -> Option<OsString>) -> Result<Self, Error> {
+        let set = |name: &str| var(name).filter(|value| !value.is_empty());
+        let endpoint = if let Some(path) = set("NCS_IPC_PATH") {
+            Some(Endpoint::Unix(path.into()))
+        } else if set("NCS_IPC_ADDR").or_else(|| set("NCS_IPC_PORT")).is_some() {
+            Some(tcp(&set, "NCS_IPC_ADDR", "NCS_IPC_PORT", NSO_PORT)?)
+        } else {
+            None
+        };
+        let access_file = set("NCS_IPC_ACCESS_FILE").or_else(|| set("CONFD_IPC_ACCESS_FILE"));
+        Ok(Self { endpoint, nso: true, access_file: access_file.map(PathBuf::from) })
+    }
+}
+
+/// The endpoint that NSO's variables name, for a builder that may connect elsewhere.
+#[derive(Debug)]
+pub(crate) struct NamedNso {
+    endpoint: Endpoint,
+    /// Whether the last connection went elsewhere.
+    was_bypassed: AtomicBool,
+}
+
+impl NamedNso {
+    /// Returns `None` if the variables name no valid endpoint.
+    pub(crate) fn read(var: impl Fn(&str) -> Option<OsString>) -> Option<Self> {
+        let endpoint = match Environment::read_nso(var).ok()?.endpoint? {
+            Endpoint::Tcp { host, port } if host == "localhost" => Endpoint::localhost(port),
+            endpoint => endpoint,
+        };
+        Some(Self { endpoint, was_bypassed: AtomicBool::new(false) })
+    }
+
+    /// Warns if a connection has gone elsewhere, unless the previous one did too.
+    pub(crate) fn check(&self, connected: &Endpoint) {
+        let is_bypassed = *connected != self.endpoint;
+        let was_bypassed = self.was_bypassed.swap(is_bypassed, Ordering::Relaxed);
+        if is_bypassed && !was_bypassed {
+            warn!(
+                %connected,
+                named = %self.endpoint,
+                "this may be another NSO than the NCS_IPC variables name; to follow them, use \
+                 Client::builder().nso().from_env()"
+            );
+        }
     }
 }
 
@@ -67,10 +112,12 @@ fn tcp(
 mod tests {
     use super::*;
 
+    fn lookup<'a>(vars: &'a [(&str, &str)]) -> impl Fn(&str) -> Option<OsString> + 'a {
+        |name| vars.iter().find(|(var, _)| *var == name).map(|(_, value)| (*value).into())
+    }
+
     fn read(vars: &[(&str, &str)]) -> Result<Environment, Error> {
-        Environment::read(|name| {
-            vars.iter().find(|(var, _)| *var == name).map(|(_, value)| (*value).into())
-        })
+        Environment::read(lookup(vars))
     }
 
     #[test]
@@ -85,7 +132,7 @@ mod tests {
             (&[("CONFD_IPC_PORT", "")], "127.0.0.1:4565", false),
         ] {
             let environment = read(vars).unwrap();
-            assert_eq!(environment.endpoint.to_string(), endpoint);
+            assert_eq!(environment.endpoint.unwrap().to_string(), endpoint);
             assert_eq!((environment.nso, environment.access_file), (nso, None));
         }
     }
@@ -101,10 +148,41 @@ mod tests {
     #[test]
     fn an_access_file_shows_the_product_where_no_address_does() {
         let ncs = ("NCS_IPC_ACCESS_FILE", "/n");
-        let of = |vars: &[_]| read(vars).map(|read| (read.endpoint.to_string(), read.nso)).unwrap();
+        let of = |vars: &[_]| {
+            read(vars).map(|read| (read.endpoint.unwrap().to_string(), read.nso)).unwrap()
+        };
         assert_eq!(of(&[ncs]), ("/tmp/nso/nso-ipc or 127.0.0.1:4569".into(), true));
         assert_eq!(of(&[ncs, ("CONFD_IPC_ACCESS_FILE", "/c")]), ("127.0.0.1:4565".into(), false));
         assert_eq!(of(&[ncs, ("CONFD_IPC_PORT", "1")]), ("127.0.0.1:1".into(), false));
+    }
+
+    #[test]
+    fn nso_follows_only_its_own_address() {
+        for (vars, expected) in [
+            (&[][..], None),
+            (&[("NCS_IPC_PATH", ""), ("NCS_IPC_PORT", "")], None),
+            (&[("CONFD_IPC_PORT", "1")], None),
+            (&[("CONFD_IPC_PORT", "x"), ("NCS_IPC_PORT", "2")], Some("127.0.0.1:2")),
+            (&[("NCS_IPC_ADDR", "10.0.0.1")], Some("10.0.0.1:4569")),
+            (&[("NCS_IPC_PATH", "/run/nso"), ("NCS_IPC_PORT", "x")], Some("/run/nso")),
+        ] {
+            let endpoint = Environment::read_nso(lookup(vars)).unwrap().endpoint;
+            assert_eq!(endpoint.map(|found| found.to_string()).as_deref(), expected, "{vars:?}");
+        }
+    }
+
+    #[test]
+    fn nso_prefers_its_own_access_file() {
+        let file = |vars: &[_]| Environment::read_nso(lookup(vars)).unwrap().access_file.unwrap();
+        let confd = ("CONFD_IPC_ACCESS_FILE", "/c");
+        assert_eq!(file(&[confd]), PathBuf::from("/c"));
+        assert_eq!(file(&[confd, ("NCS_IPC_ACCESS_FILE", "/n")]), PathBuf::from("/n"));
+    }
+
+    #[test]
+    fn localhost_names_the_default_address() {
+        let named = NamedNso::read(lookup(&[("NCS_IPC_ADDR", "localhost")])).unwrap();
+        assert_eq!(named.endpoint, Endpoint::localhost(NSO_PORT));
     }
 
     #[test]

@@ -5,7 +5,7 @@
 //!
 //! - [`Client`] sets and queries a daemon's role. Start here.
 //! - [`Watch`] tracks the current role and the connected secondaries. [`Monitor`] keeps a watch
-//!   current in the background, for a health endpoint.
+//!   current in the background, and also notices an eviction.
 //! - [`Events`] is a stream of HA events and heartbeats. It needs no token, and does not disturb
 //!   the controller.
 //!
@@ -35,7 +35,8 @@
 //! use confd_ha::{Client, Event, HaEvent, Node, Wait};
 //!
 //! # async fn example() -> Result<(), confd_ha::Error> {
-//! let client = Client::builder().nso().token_file("/etc/ncs/ha-token").connect().await?;
+//! let nso = Client::builder().nso().from_env();
+//! let client = nso.token_file("/etc/ncs/ha-token").connect().await?;
 //! let mut events = client.events().subscribe().await?;
 //! client.be_secondary("node1", Node::new("node0", "10.0.0.1"), Wait::ForSync).await?;
 //!

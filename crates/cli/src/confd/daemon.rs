@@ -7,10 +7,9 @@ use std::{env, io};
 
 use clap::ValueEnum;
 use confd_ha::{
-    AccessCheck, BadVersion, Builder, Client, Endpoint, Error, ErrorKind, ProtocolVersion,
-    Reconnect, Sizes, Token,
+    AccessCheck, BadVersion, Builder, Client, Error, ErrorKind, ProtocolVersion, Reconnect, Sizes,
+    Token,
 };
-use quorate_codec::confd_ha::NSO_PORT;
 
 use super::failure;
 use crate::embedded::EmbeddedConfd;
@@ -72,12 +71,10 @@ impl Target {
         let fake = if self.embedded { Some(EmbeddedConfd::start().await?) } else { None };
         let mut builder = match &fake {
             Some(fake) => fake.builder(),
+            None if self.nso => Client::builder().nso().from_env(),
             None => Client::builder().from_env(),
         };
         builder = builder.connect_timeout(self.timeout).call_timeout(self.timeout);
-        if self.nso {
-            builder = builder.nso().endpoint(nso_endpoint()?);
-        }
         if let Some(address) = &self.addr {
             builder = builder.tcp(address);
         }
@@ -168,28 +165,6 @@ pub(crate) async fn negotiate<T>(
         protocol.0
     ));
     Ok(connected)
-}
-
-/// Returns the endpoint of `--nso`, which ignores ConfD's variables.
-///
-/// If the environment has a TCP address, no default is tried: another NSO may listen there.
-fn nso_endpoint() -> Result<Endpoint, Failure> {
-    let variable = |name| env::var_os(name).filter(|value| !value.is_empty());
-    let host = variable("NCS_IPC_ADDR");
-    let port = variable("NCS_IPC_PORT");
-    if host.is_none() && port.is_none() {
-        return Ok(Endpoint::nso());
-    }
-    let host = host.map_or_else(|| "127.0.0.1".into(), |host| host.to_string_lossy().into_owned());
-    let Ok(port) = port.map_or(Ok(NSO_PORT), |port| port.to_string_lossy().parse()) else {
-        let text = "the environment variable NCS_IPC_PORT is not valid";
-        return Err(failure::of(ErrorKind::InvalidInput, None, text));
-    };
-    let tcp = Endpoint::Tcp { host, port };
-    Ok(match variable("NCS_IPC_PATH") {
-        Some(path) => Endpoint::FirstOf(vec![Endpoint::Unix(path.into()), tcp]),
-        None => tcp,
-    })
 }
 
 fn parse_sizes(text: &str) -> Result<Sizes, &'static str> {

@@ -87,7 +87,7 @@ impl fmt::Display for Hint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.text)?;
         if self.suggests_nso {
-            f.write_str("; for a local NSO, use Client::builder().nso()")?;
+            f.write_str("; for a local NSO, use Client::builder().nso().from_env()")?;
         }
         self.setting.map_or(Ok(()), |setting| write!(f, " with Builder::{setting}"))
     }

@@ -153,7 +153,7 @@ impl End {
 async fn is_alive(endpoint: &Endpoint) -> bool {
     const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
     const EXIT_GRACE: Duration = Duration::from_millis(200);
-    let Ok(Ok(mut probe)) = timeout(CONNECT_TIMEOUT, socket::open(endpoint)).await else {
+    let Ok(Ok((mut probe, _))) = timeout(CONNECT_TIMEOUT, socket::open(endpoint)).await else {
         return false;
     };
     // A running daemon stays silent. One that is starting sends a byte.

@@ -126,14 +126,12 @@ fn nso_option_takes_its_address_from_nsos_variables() {
         command.env("NCS_IPC_ADDR", host).env("NCS_IPC_PORT", port);
         command.envs(variables.iter().copied()).output().unwrap()
     };
-    for variables in [
-        &[][..],
-        &[("CONFD_IPC_ADDR", other_host), ("CONFD_IPC_PORT", other_port)],
-        &[("NCS_IPC_PATH", "/nonexistent/nso-ipc")],
-    ] {
+    for variables in [&[][..], &[("CONFD_IPC_ADDR", other_host), ("CONFD_IPC_PORT", other_port)]] {
         let output = status(variables);
         assert!(output.stdout.starts_with(b"primary"), "{variables:?}: {output:?}");
     }
+    let stopped = status(&[("NCS_IPC_PATH", "/nonexistent/nso-ipc")]);
+    assert_eq!(stopped.status.code(), Some(3), "{stopped:?}");
     let invalid = status(&[("NCS_IPC_PORT", "x"), ("CONFD_IPC_ADDR", other_host)]);
     assert_eq!(invalid.status.code(), Some(2), "{invalid:?}");
 }
