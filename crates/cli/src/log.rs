@@ -11,6 +11,9 @@ use std::sync::{Arc, OnceLock};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use tracing_subscriber::filter::{LevelFilter, Targets};
+use tracing_subscriber::prelude::*;
+
 use crate::bytes::printable;
 
 /// How many writes each stream can have queued.
@@ -39,6 +42,14 @@ pub(crate) fn warn(text: impl Display) {
     stderr(format!("quorate: {}\n", lines.join("\n")).into_bytes());
 }
 
+/// Writes the `tracing` warnings of a library's module as diagnostics. Call this at most once.
+pub(crate) fn forward_warnings_of(module: &str) {
+    let format =
+        tracing_subscriber::fmt::layer().without_time().with_level(false).with_target(false);
+    let filter = Targets::new().with_target(module, LevelFilter::WARN);
+    tracing_subscriber::registry().with(format.with_writer(|| Warning)).with(filter).init();
+}
+
 /// Writes bytes to standard error unchanged.
 pub(crate) fn stderr(bytes: Vec<u8>) {
     write(&STDERR, io::stderr(), bytes);
@@ -58,6 +69,20 @@ fn write(queue: &OnceLock<Queue>, mut stream: impl Write, bytes: Vec<u8>) -> boo
     match queue.get() {
         Some(queue) => queue.push(bytes),
         None => stream.write_all(&bytes).is_ok(),
+    }
+}
+
+/// Takes one formatted `tracing` event per write.
+struct Warning;
+
+impl Write for Warning {
+    fn write(&mut self, event: &[u8]) -> io::Result<usize> {
+        warn(format_args!("warning: {}", String::from_utf8_lossy(event).trim()));
+        Ok(event.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
     }
 }
 

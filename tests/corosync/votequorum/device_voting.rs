@@ -6,6 +6,7 @@ use std::time::Duration;
 use quorate_codec::qb::auth::ConnectionType;
 use quorate_fixtures::corosync::engine::{Config, Device};
 use quorate_fixtures::corosync::{FakeCorosync, Fault};
+use quorate_tests::warnings::Warnings;
 use tokio::time::sleep;
 use votequorum::{
     Client, CsError, Error, Membership, NodeInfoFlags, NodeState, QuorumDevice, Reconnect, Vote,
@@ -75,6 +76,34 @@ async fn new_membership_cancels_a_pending_decision_and_gets_the_next() {
             assert_eq!(fake.with_cluster(|cluster| cluster.is_quorate(1)), Some(vote == Vote::Yes));
         };
         Box::pin(QuorumDevice::new("D").run(&client, scenario, decide)).await.unwrap();
+    }
+}
+
+/// The device pauses for a third of the timeout before each check, but for at most 3.3 s.
+#[tokio::test(start_paused = true)]
+async fn check_is_warned_of_exactly_if_the_vote_expires() {
+    for (timeout, check, expires) in [(9, 5, false), (9, 7, true), (30, 25, false), (30, 28, true)]
+    {
+        let config = Config::new([1]).device(Device::new().votes(1).timeout(timeout * SECOND));
+        let fake = quorate_tests::fake::start(config, ConnectionType::Shm);
+        let builder = Client::builder().service(fake.service()).server_uids([fake.uid()]);
+        let client = connect(builder).await;
+        let warnings = Warnings::collect();
+        let decide = |_: &Membership| async move {
+            sleep(check * SECOND).await;
+            Vote::Yes
+        };
+        let observer = async {
+            sleep(check * SECOND + SECOND).await;
+            assert!(has_vote(&client).await);
+            assert_eq!(warnings.containing(""), [""; 0], "the first check follows no vote");
+            sleep(timeout * SECOND - SECOND / 2).await;
+            assert_eq!(has_vote(&client).await, !expires, "{check} s of {timeout} s");
+            assert_eq!(warnings.containing("has outlasted").len(), usize::from(expires));
+            sleep(SECOND).await;
+            assert!(has_vote(&client).await, "the late vote is cast");
+        };
+        Box::pin(QuorumDevice::new("D").run(&client, observer, decide)).await.unwrap();
     }
 }
 

@@ -58,6 +58,9 @@ pub(super) struct Args {
     /// Kills CMD and its descendants after this duration, and votes no.
     /// Defaults to a third of quorum.device.timeout, as of connecting to corosync: a reload does not
     /// change it.
+    ///
+    /// Keep it below two thirds of quorum.device.timeout. During a longer check the previous vote can
+    /// expire, and the node can lose its quorum; the device then logs a warning.
     #[arg(long, value_name = "DURATION", value_parser = seconds::positive)]
     exec_timeout: Option<Duration>,
     /// Votes yes while this file exists.
@@ -69,6 +72,7 @@ pub(super) struct Args {
 
 pub(super) async fn run(args: &Args, cluster: &Cluster, json: bool) -> Result<(), Failure> {
     log::detach();
+    log::forward_warnings_of("votequorum::qdevice");
     let interrupted = interrupted()?;
     let is_interrupted = Cell::new(false);
     let mut shutdown = pin!(async {

@@ -84,6 +84,21 @@ fn check_that_dies_of_sigsys_is_reported_although_the_vote_was_no() {
 }
 
 #[test]
+fn check_that_outlasts_the_vote_is_warned_of() {
+    let service = service("device-late");
+    let _cluster = cluster(&service);
+    let dir = tempdir().unwrap();
+    let script = "mkdir has-run || sleep 600";
+    let mut device = device(&service);
+    device.current_dir(&dir).args(["--exec-timeout", "600", "--exec", "sh", "-c", script]);
+    let mut device = Running::start_with_stderr(&mut device);
+    wait_for_vote(&mut device, "yes");
+    let warning = device.stderr_line().unwrap();
+    assert!(warning.starts_with("quorate: warning: the check has outlasted"), "{warning}");
+    wait_until("the vote has expired", || status(&service)["qdevice_counted_votes"] == 0);
+}
+
+#[test]
 fn vote_follows_the_existence_of_a_file() {
     let service = service("device-file");
     let dir = tempdir().unwrap();

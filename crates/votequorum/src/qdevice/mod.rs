@@ -8,8 +8,8 @@ use qbipc::engine::{Begin, Item, Reader};
 use quorate_codec::qb::CsError;
 use quorate_codec::votequorum::{Event, Node, NodeId, RingId, TrackFlags, Vote, Votequorum};
 use tokio::sync::Mutex;
-use tokio::time::sleep;
-use tracing::{debug, info};
+use tokio::time::{Instant, sleep, timeout_at};
+use tracing::{debug, info, warn};
 
 use self::settings::Settings;
 use crate::{Client, Error};
@@ -107,7 +107,8 @@ impl QuorumDevice {
     /// reads it; see the [example](Self).
     ///
     /// The future has two thirds of the timeout, because the device waits for up to a third first.
-    /// If it takes longer, the previous vote can expire, and no warning is logged.
+    /// If it takes longer, the previous vote can expire. The device then logs a warning, and goes
+    /// on waiting for the future.
     ///
     /// With [`Builder::reconnect`](crate::Builder::reconnect) the device survives daemon restarts.
     /// Otherwise it stops when the connection is lost.
@@ -199,13 +200,16 @@ impl Voter<'_> {
                     // No membership is known yet.
                     return std::future::pending().await;
                 }
-                match last {
+                let expiry = match last {
                     Some(Voted::Counted) => settings.wait_for_renewal().await,
-                    Some(Voted::NotNow | Voted::NotRegistered) => sleep(TRY_AGAIN_AFTER).await,
-                    None => {}
-                }
+                    Some(Voted::NotNow | Voted::NotRegistered) => {
+                        sleep(TRY_AGAIN_AFTER).await;
+                        None
+                    }
+                    None => None,
+                };
                 let current = membership.lock().await.clone();
-                let vote = decide(&current).await;
+                let vote = self.warn_if_late(expiry, decide(&current)).await;
                 self.poll(vote, current.ring_id).await
             });
             let happened = loop {
@@ -233,6 +237,24 @@ impl Voter<'_> {
                 _ => {}
             }
         }
+    }
+
+    /// Waits for a decision, and warns if it is still pending at the previous vote's `expiry`.
+    async fn warn_if_late(
+        &self,
+        expiry: Option<Instant>,
+        decision: impl Future<Output = Vote>,
+    ) -> Vote {
+        let Some(expiry) = expiry else { return decision.await };
+        let mut decision = pin!(decision);
+        if let Ok(vote) = timeout_at(expiry, &mut decision).await {
+            return vote;
+        }
+        warn!(
+            device = self.device.name,
+            "the check has outlasted the previous vote; shorten it, or raise quorum.device.timeout"
+        );
+        decision.await
     }
 
     /// Follows the membership, however long the daemon takes to report it.

@@ -37,11 +37,11 @@ impl<'a> Settings<'a> {
         }
     }
 
-    /// Waits until the vote that was just counted has to be renewed.
+    /// Waits until the vote that was just counted has to be renewed. Returns when it expires.
     ///
     /// The daemon applies a reloaded timeout from the next vote on, so it is read after each vote.
     /// Reading never delays a vote: corosync can suspend cmap until the device has voted.
-    pub(super) async fn wait_for_renewal(&mut self) {
+    pub(super) async fn wait_for_renewal(&mut self) -> Option<Instant> {
         let voted = Instant::now();
         let interval = self.interval();
         let read = timeout(interval, self.read()).await;
@@ -50,6 +50,8 @@ impl<'a> Settings<'a> {
             self.report_unreadable(&error);
         }
         sleep(self.interval().saturating_sub(voted.elapsed())).await;
+        let lifetime = self.configured.or(self.device.timeout);
+        voted.checked_add(lifetime.unwrap_or(QuorumDevice::DEFAULT_TIMEOUT))
     }
 
     /// Closes the connection to cmap, which corosync suspends until every device has voted.
