@@ -209,6 +209,162 @@ fn step_down_runs_before_corosync_shuts_down() {
     assert!(node.wait().success());
 }
 
+mod health {
+    use std::io::Write;
+    use std::net::TcpStream;
+
+    use confd_ha::HaState;
+
+    use super::*;
+
+    /// The example without arguments, and its ConfD at the default address.
+    struct Service<'a> {
+        node: &'a Node,
+        program: Running,
+        confd: FakeConfd,
+        _runtime: tokio::runtime::Runtime,
+    }
+
+    impl<'a> Service<'a> {
+        fn start(node: &'a Node) -> Self {
+            let namespace = node.namespace();
+            let (runtime, confd) = namespace.run(|| {
+                let runtime = runtime::multi_thread(1);
+                let confd = runtime.block_on(FakeConfd::builder().tcp("127.0.0.1:4565").start());
+                (runtime, confd.unwrap())
+            });
+            let program =
+                Running::start_with_stderr(&mut namespace.command(env!("CARGO_BIN_EXE_health")));
+            let service = Self { node, program, confd, _runtime: runtime };
+            service.wait_for(503);
+            service
+        }
+
+        fn status(&self) -> Option<u16> {
+            let mut socket =
+                self.node.namespace().run(|| TcpStream::connect("127.0.0.1:8080")).ok()?;
+            socket.write_all(b"GET / HTTP/1.0\r\n\r\n").unwrap();
+            std::io::read_to_string(socket).unwrap().split(' ').nth(1)?.parse().ok()
+        }
+
+        fn wait_for(&self, status: u16) {
+            self.node.wait_until(&format!("it answers {status}"), || self.status() == Some(status));
+        }
+
+        /// Sends SIGUSR1, and returns whether the node was promoted.
+        fn try_to_promote(&mut self) -> bool {
+            self.program.signal(Signal::USR1);
+            let mut log = std::iter::from_fn(|| self.program.stderr_line());
+            let outcome = log.find(|line| line.contains("promoted") || line.contains("503"));
+            outcome.unwrap().contains("promoted")
+        }
+
+        /// A monitor needs a moment to see the token of a new membership.
+        fn promote(&mut self) {
+            self.node.wait_until("the node is promoted", || self.try_to_promote());
+            self.wait_for(200);
+        }
+
+        fn wait_for_quorum(&self, members: usize) {
+            self.node.wait_for_members(members);
+            self.node.run(async || {
+                let mut quorum = votequorum::Monitor::connect().await.unwrap();
+                timeout(MINUTE, quorum.wait_for(|now| now.is_quorate())).await.unwrap().unwrap();
+            });
+        }
+
+        fn skip_to_the_fault(&mut self) {
+            let mut log = std::iter::from_fn(|| self.program.stderr_line());
+            assert!(log.any(|line| line.contains("503")));
+        }
+    }
+
+    #[test]
+    #[ignore = "slow"]
+    fn former_primary_answers_503_after_a_partition_and_after_a_pause() {
+        skip_unless!(has_corosync());
+        let default_token = Duration::from_secs(3);
+        let cluster = Cluster::start_with(3, QbIpcType::Shm, |config| config.token(default_token));
+        let [mut first, mut second] = [1, 2].map(|id| Service::start(cluster.node(id)));
+        first.promote();
+
+        cluster.network().cut(1);
+        first.skip_to_the_fault();
+        assert!(!first.try_to_promote());
+        cluster.node(2).wait_for_members(2);
+        second.promote();
+        cluster.network().heal(1);
+        first.wait_for_quorum(3);
+        assert_eq!([first.status(), second.status()], [Some(503), Some(200)]);
+
+        second.program.signal(Signal::STOP);
+        second.node.signal(Signal::STOP);
+        cluster.node(1).wait_for_members(2);
+        first.promote();
+        second.node.signal(Signal::CONT);
+        second.program.signal(Signal::CONT);
+        assert_eq!(second.status(), Some(503));
+        second.skip_to_the_fault();
+        second.wait_for_quorum(3);
+        assert_eq!([first.status(), second.status()], [Some(200), Some(503)]);
+
+        for mut service in [first, second] {
+            service.program.terminate();
+            assert_eq!(service.program.wait(), Some(0));
+            assert_eq!(service.confd.status().state, HaState::Primary);
+        }
+    }
+}
+
+mod nso_at_its_default_port {
+    use confd_ha::{Client, ErrorKind};
+    use quorate_fixtures::live::available;
+    use quorate_tests::process::run_only;
+    use quorate_tests::warnings::Warnings;
+
+    use super::*;
+
+    #[test]
+    fn is_reached_only_without_from_env_and_with_a_warning() {
+        skip_unless!(available(&[]));
+        let directory = tempfile::tempdir().unwrap();
+        let namespace = Namespace::new();
+        let mut child = namespace.command(std::env::current_exe().unwrap());
+        run_only(&mut child, "nso_at_its_default_port::child_body_connects");
+        let output = child.env("NCS_IPC_PATH", directory.path().join("ipc")).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        assert!(String::from_utf8_lossy(&output.stdout).contains("1 passed"), "{output:?}");
+    }
+
+    #[tokio::test]
+    #[ignore = "the body of a child process"]
+    async fn child_body_connects() {
+        let path = std::env::var("NCS_IPC_PATH").unwrap();
+        let other = FakeConfd::builder().tcp("127.0.0.1:4569").start().await.unwrap();
+        let warnings = Warnings::collect();
+        let nso = Client::builder().nso().token("secret");
+
+        let error = nso.clone().from_env().connect().await.unwrap_err();
+        assert_eq!((error.kind(), other.connections()), (ErrorKind::Unavailable, 0));
+        nso.clone().tcp("127.0.0.1").connect().await.unwrap();
+        assert_eq!(warnings.containing(""), [""; 0]);
+
+        let _watch = nso.clone().connect().await.unwrap().watch().await.unwrap();
+        let [warning] = &warnings.containing("")[..] else { panic!("not one warning") };
+        assert!(warning.contains("127.0.0.1:4569") && warning.contains(&path), "{warning}");
+
+        let named = FakeConfd::builder().unix(&path).start().await.unwrap();
+        for builder in [nso.clone().from_env(), nso.clone()] {
+            builder.connect().await.unwrap().be_none().await.unwrap();
+        }
+        assert_eq!((named.orders().len(), warnings.containing("").len()), (2, 1));
+
+        named.stop().await;
+        nso.connect().await.unwrap();
+        assert_eq!(warnings.containing("").len(), 2);
+    }
+}
+
 mod reconnecting_client {
     use votequorum::QuorumState;
 

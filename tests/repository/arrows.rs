@@ -19,10 +19,12 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("confd-ha", &["quorate-codec", "quorate-support"]),
     ("quorate-architectures", &[]),
     ("quorate-benches", &[]),
+    ("quorate-health", &["confd-ha", "votequorum"]),
     ("quorate-lab", &[]),
     (
         "quorate-tests",
         &[
+            "confd-ha",
             "corosync-cfg",
             "corosync-cmap",
             "corosync-cpg",

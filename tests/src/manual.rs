@@ -1,14 +1,16 @@
 //! Ties the code of a test to the manual.
 
-/// Compiles code from a page, and tests that the page still has exactly that code.
+/// Compiles code from one or more pages, and tests that each still has exactly that code.
 #[macro_export]
 macro_rules! from_page {
-    ($page:literal, $($code:tt)*) => {
+    ($($page:literal)+, $($code:tt)*) => {
         $($code)*
 
         #[test]
         fn code_matches_the_manual() {
-            $crate::manual::assert_on_page($page, stringify!($($code)*));
+            for page in [$($page),+] {
+                $crate::manual::assert_on_page(page, stringify!($($code)*));
+            }
         }
     };
 }

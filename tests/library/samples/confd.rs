@@ -6,7 +6,7 @@ mod readme {
     use crate::samples::harness::{OnFake, Program, evict, fake_confd};
 
     quorate_tests::from_page! { "README.md",
-        use quorate::confd_ha::{Client, Error};
+        use confd_ha::{Client, Error};
 
         async fn main() -> Result<(), Error> {
             let client = Client::builder().on_fake().token("secret").connect().await?;

@@ -1,9 +1,7 @@
 //! Runs a sample, and directs its connections to the fakes of the current thread.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::fmt::Debug;
-use std::io;
-use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::pin::Pin;
 use std::time::Duration;
@@ -13,9 +11,6 @@ use quorate_fixtures::corosync::FakeCorosync;
 use quorate_fixtures::corosync::engine::Config;
 use quorate_tests::fake;
 use tempfile::TempDir;
-use tokio::net::TcpListener;
-use tokio::signal::unix::Signal;
-use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::time::timeout;
 use votequorum::{Client, ConnectOptions, Error, Monitor, MonitorBuilder};
 
@@ -25,8 +20,6 @@ pub(super) const SETTLED: Duration = Duration::from_secs(20);
 thread_local! {
     static COROSYNC: RefCell<Option<ConnectOptions>> = const { RefCell::new(None) };
     static DIRECTORY: TempDir = tempfile::tempdir().unwrap();
-    static LISTENER: Cell<Option<SocketAddr>> = const { Cell::new(None) };
-    static SIGNAL: RefCell<Option<UnboundedSender<()>>> = const { RefCell::new(None) };
     static OUTPUT: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
 }
 
@@ -49,25 +42,9 @@ impl<'a, T: Debug> Program<'a, T> {
         take_output()
     }
 
-    /// Runs the sample beside a blocking call, during which the clock stands still.
-    pub(super) async fn run_during<R: Send + 'static>(
-        &mut self,
-        call: impl FnOnce() -> R + Send + 'static,
-    ) -> R {
-        tokio::select! {
-            result = tokio::task::spawn_blocking(call) => result.unwrap(),
-            result = &mut self.0 => panic!("the sample has ended: {result:?}"),
-        }
-    }
-
     pub(super) async fn finish(self) -> T {
         timeout(SETTLED, self.0).await.expect("the sample ends")
     }
-}
-
-/// Sends the sample the signal that it handles.
-pub(super) fn send_signal() {
-    SIGNAL.with_borrow(Clone::clone).expect("the sample handles a signal").send(()).unwrap();
 }
 
 pub(super) fn print(line: String) {
@@ -98,11 +75,6 @@ pub(super) fn fake_confd() -> confd::Builder {
 /// Evicts the sample's client, and returns the new controller.
 pub(super) async fn evict() -> confd_ha::Client {
     confd_ha::Client::builder().on_fake().token("secret").connect().await.unwrap()
-}
-
-/// Returns the address on which the sample listens.
-pub(super) fn listener_address() -> SocketAddr {
-    LISTENER.get().expect("the sample listens")
 }
 
 fn confd_path() -> PathBuf {
@@ -148,31 +120,5 @@ impl ConnectOnFake for Client {
 impl ConnectOnFake for Monitor {
     async fn connect_on_fake() -> Result<Self, Error> {
         Self::builder().on_fake().connect().await
-    }
-}
-
-pub(super) trait BindOnFake: Sized {
-    async fn bind_on_fake(address: &str) -> io::Result<Self>;
-}
-
-impl BindOnFake for TcpListener {
-    /// Listens on a free port instead.
-    async fn bind_on_fake(_address: &str) -> io::Result<Self> {
-        let listener = Self::bind("127.0.0.1:0").await?;
-        LISTENER.set(Some(listener.local_addr()?));
-        Ok(listener)
-    }
-}
-
-pub(super) trait SignalOnFake {
-    fn on_fake(self) -> UnboundedReceiver<()>;
-}
-
-impl SignalOnFake for Signal {
-    /// Receives from [`send_signal`] instead, since a real signal would reach every test.
-    fn on_fake(self) -> UnboundedReceiver<()> {
-        let (sender, receiver) = unbounded_channel();
-        SIGNAL.set(Some(sender));
-        receiver
     }
 }

@@ -14,13 +14,11 @@ macro_rules! eprintln {
 
 mod confd;
 mod harness;
-mod health;
 mod quorum;
 
 #[test]
 fn every_sample_of_these_pages_is_tested() {
-    let tests =
-        [include_str!("confd.rs"), include_str!("health.rs"), include_str!("quorum.rs")].concat();
+    let tests = [include_str!("confd.rs"), include_str!("quorum.rs")].concat();
     for page in [
         "README.md",
         "crates/confd-ha/README.md",
@@ -30,7 +28,17 @@ fn every_sample_of_these_pages_is_tested() {
         "docs/library/quorum.md",
     ] {
         let text = std::fs::read_to_string(quorate_tests::root().join(page)).unwrap();
-        let tested = tests.matches(&format!("from_page! {{ {page:?}")).count();
+        let copies = tests.lines().filter(|line| line.contains("from_page!"));
+        let tested = copies.filter(|line| line.contains(&format!("{page:?}"))).count();
         assert_eq!(text.matches("```rust").count(), tested, "{page}");
     }
+}
+
+/// The page quotes the handler in an `rs` block, since it is no program by itself.
+#[test]
+fn handler_in_getting_started_is_that_of_the_example() {
+    let page = include_str!("../../../docs/library/getting-started.md");
+    let (_, block) = page.split_once("```rs\n").unwrap();
+    let (handler, _) = block.split_once("```").unwrap();
+    assert!(include_str!("../../../examples/health/main.rs").contains(handler), "{handler}");
 }

@@ -29,17 +29,13 @@ mod readme {
     use crate::samples::harness::{ConnectOnFake, Program, three_nodes};
 
     quorate_tests::from_page! { "README.md",
-        use quorate::votequorum::{Client, Error, Event, TrackFlags};
+        use votequorum::{Client, Error, TrackFlags};
 
         async fn main() -> Result<(), Error> {
             let client = Client::connect_on_fake().await?;
             let mut notifications = client.track(TrackFlags::CHANGES, 0).await?;
             while let Some(event) = notifications.next().await {
-                match event? {
-                    Event::Nodelist(ring) => println!("{} nodes", ring.nodes.len()),
-                    Event::Quorum(quorum) => println!("quorate: {}", quorum.quorate),
-                    _ => {}
-                }
+                println!("{}", event?);
             }
             Ok(())
         }
@@ -49,9 +45,9 @@ mod readme {
     async fn prints_a_partition_but_no_hang_and_fails_without_corosync() {
         let fake = three_nodes();
         let mut program = Program::new(main());
-        assert_eq!(program.settle().await, ["3 nodes", "quorate: true"]);
+        assert_eq!(program.settle().await, ["ring 1.9: members 1 2 3", "quorate"]);
         isolate(&fake);
-        assert_eq!(program.settle().await, ["1 nodes", "quorate: false"]);
+        assert_eq!(program.settle().await, ["ring 1.d: members 1", "not quorate"]);
         fake.pause(1).unwrap();
         assert_eq!(program.settle().await, [""; 0]);
         fake.crash(1).unwrap();
@@ -60,11 +56,11 @@ mod readme {
     }
 }
 
-mod crate_readme {
+mod monitor_of_both_readmes {
     use super::{FAULTS, last};
     use crate::samples::harness::{ConnectOnFake, Program, three_nodes};
 
-    quorate_tests::from_page! { "crates/votequorum/README.md",
+    quorate_tests::from_page! { "README.md" "crates/votequorum/README.md",
         async fn main() -> Result<(), votequorum::Error> {
             let mut quorum = votequorum::Monitor::connect_on_fake().await?;
             println!("{}", quorum.now());

@@ -1,0 +1,130 @@
+//! A health endpoint on port 8080, which answers 200 while this node is the quorate primary.
+//!
+//! It holds no election: an operator promotes the node with SIGUSR1. It answers 503 until then, and
+//! from any doubt about the quorum or the role until the next promotion. Its argument is the node's
+//! name in ConfD, `n1` by default.
+//!
+//! **503 closes no port of ConfD. Stop the former primary before you promote another node.**
+
+#[cfg(test)]
+mod test;
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::{BoxError, Router};
+use confd_ha::{Client, HaState, WatchState};
+use tokio::net::TcpListener;
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout};
+use tracing::{info, warn};
+
+/// A pause of this process can hide a failover. Keep this at or below corosync's token timeout.
+const MAX_PAUSE: Duration = Duration::from_secs(3);
+
+/// A promoted node, which has been the quorate primary without a break until `checked`.
+struct Primary {
+    quorum: votequorum::Monitor,
+    role: confd_ha::Monitor,
+    checked: Instant,
+}
+
+struct Node {
+    name: String,
+    quorum: votequorum::Monitor,
+    confd: confd_ha::Builder,
+    primary: watch::Sender<Option<Primary>>,
+}
+
+#[tokio::main]
+async fn main() -> Result<(), BoxError> {
+    tracing_subscriber::fmt().with_writer(std::io::stderr).init();
+    let mut promotions = signal(SignalKind::user_defined1())?;
+    let mut terminate = signal(SignalKind::terminate())?;
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let shutdown = async move {
+        tokio::select! {
+            _ = terminate.recv() => {}
+            _ = interrupt.recv() => {}
+        }
+    };
+
+    let (primary, state) = watch::channel(None);
+    let app = Router::new().fallback(health).with_state(state);
+    let listener = TcpListener::bind("127.0.0.1:8080").await?;
+    let node = async {
+        let name = std::env::args().nth(1).unwrap_or_else(|| "n1".into());
+        let quorum = votequorum::Monitor::builder().start().await;
+        let confd = Client::builder().token("secret");
+        // Your election goes here. This one is an operator who sends SIGUSR1.
+        Node { name, quorum, confd, primary }.run(async || _ = promotions.recv().await).await
+    };
+    tokio::select! {
+        result = axum::serve(listener, app).with_graceful_shutdown(shutdown) => Ok(result?),
+        never = node => match never {},
+    }
+}
+
+async fn health(State(primary): State<watch::Receiver<Option<Primary>>>) -> StatusCode {
+    let is_healthy = primary.borrow().as_ref().is_some_and(|Primary { quorum, role, checked }| {
+        quorum.now().is_quorate() && is_primary(&role.now()) && checked.elapsed() < MAX_PAUSE
+    });
+    if is_healthy { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE }
+}
+
+fn is_primary(state: &WatchState) -> bool {
+    state.known().is_some_and(|view| view.role == HaState::Primary)
+}
+
+impl Node {
+    /// Promotes the node whenever `elected` completes, and never by itself: after a fault or a
+    /// restart, another node may be primary.
+    async fn run(self, mut elected: impl AsyncFnMut()) -> Infallible {
+        if let Some(error) = self.quorum.last_error() {
+            warn!(%error, "waiting for corosync");
+        }
+        let mut quorum = self.quorum.clone();
+        elected().await;
+        loop {
+            self.primary.send_replace(None);
+            let error = tokio::select! {
+                // The quorum comes first, so that a promotion without it is refused.
+                biased;
+                lost = quorum.wait_for(|now| !now.is_quorate()) => {
+                    lost.map_or_else(BoxError::from, |now| format!("no quorum: {now}").into())
+                }
+                () = elected() => continue,
+                Err(error) = self.be_primary() => error,
+            };
+            self.primary.send_replace(None);
+            warn!(%error, "answering 503 until the next promotion");
+            elected().await;
+        }
+    }
+
+    /// Promotes ConfD, and reports the node as primary until that is in doubt.
+    async fn be_primary(&self) -> Result<Infallible, BoxError> {
+        let client = self.confd.clone().connect().await?;
+        client.be_primary(self.name.as_str()).await?;
+        self.confd.set_read_only(false).await?;
+        let mut role = confd_ha::Monitor::spawn(client.watch().await?);
+        info!("promoted");
+
+        let mut checked = Instant::now();
+        loop {
+            let primary = Primary { quorum: self.quorum.clone(), role: role.clone(), checked };
+            self.primary.send_replace(Some(primary));
+            if let Ok(lost) = timeout(MAX_PAUSE / 10, role.wait_for(|now| !is_primary(now))).await {
+                return Err(format!("ConfD's role is {}", lost?).into());
+            }
+            let now = Instant::now();
+            if now - checked >= MAX_PAUSE {
+                return Err("this process was paused".into());
+            }
+            checked = now;
+        }
+    }
+}
