@@ -1,4 +1,5 @@
-//! Events and calls of votequorum and ConfD, through the public clients, against fakes in this process.
+//! Events, calls and monitors of votequorum and ConfD, through the public clients, against fakes in this
+//! process.
 //!
 //! Criterion's `elem/s` is events or calls per second. Clients run on a `current_thread` runtime, with
 //! default settings except in `park`. A missed event or a failed call panics.
@@ -6,6 +7,7 @@
 //! The times include the fakes, so they show how our code changes. `benches/peers` compares it with
 //! other clients.
 
+mod monitors;
 mod support;
 
 use std::net::Ipv4Addr;
@@ -57,6 +59,7 @@ fn main() {
         confd_acknowledged_events(&mut group, &runtime, &daemon);
         confd_status(&mut group, &runtime, &daemon);
     }
+    monitors::bench(&mut criterion);
     criterion.final_summary();
 }
 

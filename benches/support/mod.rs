@@ -3,7 +3,7 @@
 use quorate_codec::qb::auth::ConnectionType;
 use quorate_fixtures::confd::FakeConfd;
 use quorate_fixtures::corosync::FakeCorosync;
-use quorate_fixtures::corosync::engine::Config;
+use quorate_fixtures::corosync::engine::{Config, ServiceName};
 use tempfile::TempDir;
 use tokio::runtime::{Builder, Runtime};
 
@@ -27,6 +27,7 @@ impl Daemon<FakeCorosync> {
         let directory = TempDir::new().expect("cannot create a directory");
         let builder = FakeCorosync::builder(Config::new([1, 2, 3]))
             .service(format!("bench-{}-{}", std::process::id(), transport.code()))
+            .services(ServiceName::ALL)
             .shm_root(directory.path())
             .connection_type(transport);
         Self::start(directory, async { builder.start().expect("the fake failed to start") })
@@ -38,6 +39,12 @@ impl Daemon<FakeCorosync> {
             .service(self.fake.service())
             .shm_root(self.directory.path())
             .server_uids([rustix::process::geteuid().as_raw()])
+    }
+
+    /// Returns a monitor's default settings, with this daemon's address.
+    pub(crate) fn monitor(&self) -> votequorum::MonitorBuilder {
+        let options = self.fake.node(1).connect_options().shm_root(self.directory.path());
+        votequorum::Monitor::builder().connect_options(options)
     }
 }
 

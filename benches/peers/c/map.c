@@ -1,5 +1,5 @@
 /*
- * What a program does that links libcmap: map get|list|sustained N.
+ * What a program does that links libcmap: map get|list|nodelist|sustained N.
  * Prints one line of JSON, with the same keys as our client prints.
  */
 #include <poll.h>
@@ -22,8 +22,8 @@ static void get(cmap_handle_t handle, uint64_t n) {
     print(n, "");
 }
 
-/* All keys and their values, N times, as corosync-cmapctl reads them. */
-static void list(cmap_handle_t handle, uint64_t n) {
+/* The keys with a prefix, or all, and their values, N times, as corosync-cmapctl reads them. */
+static void list(cmap_handle_t handle, const char *prefix, uint64_t n) {
     uint64_t keys = 0;
     meter_start();
     for (uint64_t i = 0; i < n; i++) {
@@ -31,7 +31,7 @@ static void list(cmap_handle_t handle, uint64_t n) {
         char key[CMAP_KEYNAME_MAXLEN + 1];
         size_t len;
         cmap_value_types_t type;
-        TRY(cmap_iter_init(handle, NULL, &iteration));
+        TRY(cmap_iter_init(handle, prefix, &iteration));
         while (cmap_iter_next(handle, iteration, key, &len, &type) == CS_OK) {
             char *value = malloc(len);
             TRY(cmap_get(handle, key, value, &len, &type));
@@ -77,11 +77,13 @@ int main(int argc, char **argv) {
     if (strcmp(what, "get") == 0) {
         get(handle, n);
     } else if (strcmp(what, "list") == 0) {
-        list(handle, n);
+        list(handle, NULL, n);
+    } else if (strcmp(what, "nodelist") == 0) {
+        list(handle, "nodelist.", n);
     } else if (strcmp(what, "sustained") == 0) {
         sustained(handle, n);
     } else {
-        fprintf(stderr, "usage: map get|list|sustained N\n");
+        fprintf(stderr, "usage: map get|list|nodelist|sustained N\n");
         return 2;
     }
     return 0;

@@ -4,6 +4,9 @@ use std::fmt::Write;
 
 use crate::contender::Sample;
 
+/// The last section, which compares a long run of quorate with a short one.
+pub(crate) const MEMORY: &str = "Memory";
+
 /// A figure that is read from a sample.
 pub(crate) struct Metric {
     /// What follows the workload's title.
@@ -58,7 +61,13 @@ impl Row {
             ratio(ours.iter().zip(theirs).map(|(a, b)| (metric.of)(a) / (metric.of)(b)))
         }));
         let [theirs, ours] = both(Sample::daemon_load);
-        cells.push(if metric.shows_load { format!("{ours:.2}, {theirs:.2}") } else { "".into() });
+        if section != MEMORY {
+            cells.push(if metric.shows_load {
+                format!("{ours:.2}, {theirs:.2}")
+            } else {
+                "".into()
+            });
+        }
         Self { section, cells }
     }
 }
@@ -67,13 +76,13 @@ impl Row {
 pub(crate) fn tables(rows: &[Row]) -> String {
     let mut text = String::new();
     for rows in rows.chunk_by(|a, b| a.section == b.section) {
-        let _ = writeln!(
-            text,
-            "\n### {}\n\n\
-             | Workload | Ours | Theirs | Ratio | Ratio on `current_thread` | Daemon load |\n\
-             |---|---|---|---|---|---|",
-            rows[0].section
-        );
+        let section = rows[0].section;
+        let columns = match section {
+            MEMORY => "Long run | Short run | Ratio | Ratio on `current_thread`",
+            _ => "Ours | Theirs | Ratio | Ratio on `current_thread` | Daemon load",
+        };
+        let rule = "|---".repeat(rows[0].cells.len());
+        let _ = writeln!(text, "\n### {section}\n\n| Workload | {columns} |\n{rule}|");
         for row in rows {
             let _ = writeln!(text, "| {} |", row.cells.join(" | "));
         }

@@ -45,7 +45,7 @@ use crate::Outcome;
 use crate::bench::Bench;
 use crate::contender::Contender;
 use crate::host::{Background, Host};
-use crate::row::{CPU, Metric, TIME, median};
+use crate::row::{CPU, MEMORY, Metric, TIME, median};
 
 const NODES: usize = 3;
 
@@ -58,18 +58,20 @@ const TRANSPORT_NAMES: [(&str, &str); 2] = [("shm", "shared memory"), ("socket",
 
 /// Returns whether `--update` runs and documents a workload.
 pub(crate) fn is_documented(section: &str, title: &str) -> bool {
-    const TITLES: [&str; 9] = [
+    const TITLES: [&str; 11] = [
         "one call, busy-polling",
         "one call, not busy-polling",
         "128 calls in flight",
+        "32 calls in flight from one task",
         "all of cmap",
+        "cmap by prefix",
         "connect and close",
         "64 B messages",
         "64 KiB messages",
         "own message back",
         "1000 connections",
     ];
-    [SUSTAINED, EVERY_MILLISECOND, CONFD].contains(&section) || TITLES.contains(&title)
+    [SUSTAINED, EVERY_MILLISECOND, CONFD, MEMORY].contains(&section) || TITLES.contains(&title)
 }
 
 /// The time from sending a message to receiving it.
@@ -102,21 +104,45 @@ pub(crate) fn all(bench: &mut Bench<'_>, connections: u32) -> Outcome<()> {
     bench.section(CONFD);
     confd_events(bench)?;
     confd_status(bench)?;
-    if bench.is_documenting() {
-        return Ok(());
+    if !bench.is_documenting() {
+        bench.section("Three nodes");
+        let cluster = Host::corosync("shm", NODES)?;
+        members(bench, &cluster)?;
+        delivery(bench, &cluster, 1)?;
+        state_exchange(bench, &cluster)?;
+        drop(cluster);
+        bench.section("Other conditions");
+        placement(bench)?;
     }
-    bench.section("Three nodes");
-    let cluster = Host::corosync("shm", NODES)?;
-    members(bench, &cluster)?;
-    delivery(bench, &cluster, 1)?;
-    state_exchange(bench, &cluster)?;
-    drop(cluster);
-    bench.section("Other conditions");
-    placement(bench)
+    bench.section(MEMORY);
+    confd_memory(bench)
 }
 
-/// HA events from a server that sends as fast as they are read.
+/// Starts a server that sends HA events as fast as they are read. Also returns its TCP address and
+/// the path of its Unix socket.
+fn confd_flood(bench: &Bench<'_>) -> Outcome<(Host, String, String)> {
+    let (server, endpoints) = Host::server(&bench.programs().path("server"), &["confd-flood"])?;
+    let (tcp, unix) = endpoints.trim().split_once(' ').ok_or("the server lacks an endpoint")?;
+    Ok((server, tcp.into(), unix.into()))
+}
+
 fn confd_events(bench: &mut Bench<'_>) -> Outcome<()> {
+    const N: u32 = 1_000_000;
+    let (server, tcp, unix) = confd_flood(bench)?;
+    for (transport, endpoint) in [("TCP", tcp), ("a Unix socket", unix)] {
+        for (baseline, theirs, ours) in
+            [("unbuffered", "events", "confd-events"), ("buffered", "buffered", "confd-heartbeats")]
+        {
+            let title = format!("events over {transport} vs {baseline} reads");
+            let theirs = format!("blocking-confd {theirs} {N} {endpoint}");
+            let ours = format!("{ours} {N} {endpoint}");
+            bench.versus(&server, &title, [&theirs, &ours], &[TIME, CPU])?;
+        }
+    }
+    Ok(())
+}
+
+fn confd_memory(bench: &mut Bench<'_>) -> Outcome<()> {
     const N: u32 = 1_000_000;
     const PEAK: Metric = Metric {
         label: ", peak memory",
@@ -124,17 +150,11 @@ fn confd_events(bench: &mut Bench<'_>) -> Outcome<()> {
         of: |sample| sample.get("peak_kib"),
         shows_load: false,
     };
-    let (server, endpoints) = Host::server(&bench.programs().path("server"), &["confd-flood"])?;
-    let (tcp, unix) = endpoints.trim().split_once(' ').ok_or("the server lacks an endpoint")?;
-    for (title, endpoint) in [("events over TCP", tcp), ("events over a Unix socket", unix)] {
-        let theirs = format!("blocking-confd events {N} {endpoint}");
-        let ours = format!("confd-events {N} {endpoint}");
-        bench.versus(&server, title, [&theirs, &ours], &[TIME, CPU])?;
-    }
+    let (server, tcp, _) = confd_flood(bench)?;
     let pair = |runtime: &str| {
         [N, 10 * N].map(|n| Contender::new(format!("ours {runtime} confd-events {n} {tcp}")))
     };
-    bench.compare(&server, "10 million events vs 1 million", pair, &[PEAK]).map(drop)
+    bench.compare(&server, "10 million ConfD events vs 1 million", pair, &[PEAK]).map(drop)
 }
 
 fn confd_status(bench: &mut Bench<'_>) -> Outcome<()> {
@@ -175,6 +195,8 @@ fn calls(bench: &mut Bench<'_>, host: &Host) -> Outcome<()> {
     let binding = ["rust-corosync rtt 10000", "rtt 10000"];
     bench.versus(host, "one call vs rust-corosync", binding, &[TIME])?;
     bench.versus(host, "128 calls in flight", [C, "pipeline 100000"], &[TIME, CPU])?;
+    let title = "32 calls in flight from one task";
+    bench.versus(host, title, [C, "buffered 100000"], &[TIME, CPU])?;
     bench.versus(host, "cmap get", ["map get 20000", "map-get 20000"], &[TIME])?;
     bench.versus(
         host,
@@ -183,6 +205,7 @@ fn calls(bench: &mut Bench<'_>, host: &Host) -> Outcome<()> {
         &[TIME],
     )?;
     bench.versus(host, "all of cmap", ["map list 25", "map-list 100"], &[TIME, CPU])?;
+    bench.versus(host, "cmap by prefix", ["map nodelist 500", "map-nodelist 100"], &[TIME, CPU])?;
     bench.versus(host, "connect and close", ["client connect 100", "connect 200"], &[TIME, CPU])?;
     let large = ["client connect 100", "connect-1m 100"];
     bench.versus(host, "connect and close, C's buffer size", large, &[TIME])

@@ -1,14 +1,14 @@
-//! The baseline for ConfD: `blocking-confd status|events N ADDRESS|PATH`.
+//! The baseline for ConfD: `blocking-confd status|events|buffered N ADDRESS|PATH`.
 //!
-//! It uses our codec on a blocking socket, with one write per command and two reads per frame. It is
-//! not libconfd.
+//! It uses our codec on a blocking socket, with one write per command and two reads per frame. With
+//! `buffered`, it reads the events through a `BufReader`. It is not libconfd.
 
 #[path = "shared/frame.rs"]
 mod frame;
 #[path = "shared/meter.rs"]
 mod meter;
 
-use std::io::{Read, Write};
+use std::io::{BufReader, Read, Write};
 use std::net::TcpStream;
 use std::os::unix::net::UnixStream;
 
@@ -25,7 +25,7 @@ use crate::meter::Meter;
 
 type Outcome<T> = Result<T, Box<dyn std::error::Error>>;
 
-const USAGE: &str = "usage: blocking-confd status|events N ADDRESS|PATH";
+const USAGE: &str = "usage: blocking-confd status|events|buffered N ADDRESS|PATH";
 
 fn main() -> Outcome<()> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
@@ -47,6 +47,11 @@ fn run(case: &str, n: u64, socket: &mut (impl Read + Write)) -> Outcome<()> {
         "events" => {
             subscribe(socket)?;
             measure(n, || next_event(socket))
+        }
+        "buffered" => {
+            subscribe(socket)?;
+            let mut reader = BufReader::new(socket);
+            measure(n, || next_event(&mut reader))
         }
         _ => Err(USAGE.into()),
     }

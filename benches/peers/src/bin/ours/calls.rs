@@ -1,4 +1,5 @@
 use bytes::BytesMut;
+use futures_util::{StreamExt, stream};
 use quorate_codec::votequorum::Request;
 use quorate_codec::votequorum::getinfo::GetInfo;
 use serde_json::Value;
@@ -10,6 +11,9 @@ use crate::meter::Meter;
 
 /// How many calls are in flight at a time in [`pipeline`].
 const IN_FLIGHT: u8 = 128;
+
+/// How many calls the task of [`buffered`] keeps in flight.
+const BUFFERED: usize = 32;
 
 /// N calls, one after the other.
 pub(crate) async fn rtt(builder: &Builder, n: u64) -> Outcome<Value> {
@@ -65,6 +69,20 @@ pub(crate) async fn pipeline(builder: &Builder, n: u64) -> Outcome<Value> {
     }
     meter.stop();
     Ok(meter.line(each * u64::from(IN_FLIGHT)))
+}
+
+/// N calls from one task, [`BUFFERED`] at a time.
+pub(crate) async fn buffered(builder: &Builder, n: u64) -> Outcome<Value> {
+    let client = builder.connect().await?;
+    client.local_info().await?;
+    let mut meter = Meter::new();
+    meter.start();
+    let mut replies = stream::iter(0..n).map(|_| client.local_info()).buffered(BUFFERED);
+    while let Some(reply) = replies.next().await {
+        reply?;
+    }
+    meter.stop();
+    Ok(meter.line(n))
 }
 
 /// N connections, one after the other, opened and closed.

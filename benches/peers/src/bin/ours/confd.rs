@@ -1,3 +1,5 @@
+use std::time::Duration;
+
 use confd_ha::{Builder, Client, Event, Events, HaEvent};
 use serde_json::Value;
 
@@ -18,9 +20,16 @@ pub(crate) async fn status(endpoint: &str, n: u64) -> Outcome<Value> {
     Ok(meter.line(n))
 }
 
+/// The interval at which `Client::watch` asks for heartbeats.
+pub(crate) const HEARTBEAT: Duration = Duration::from_secs(10);
+
 /// N events of `server confd-flood`.
-pub(crate) async fn events(endpoint: &str, n: u64) -> Outcome<Value> {
-    let mut events = builder(endpoint).events()?.subscribe().await?;
+pub(crate) async fn events(endpoint: &str, heartbeat: Option<Duration>, n: u64) -> Outcome<Value> {
+    let mut subscription = builder(endpoint).events()?;
+    if let Some(interval) = heartbeat {
+        subscription = subscription.heartbeat(interval);
+    }
+    let mut events = subscription.subscribe().await?;
     next_event(&mut events).await?;
     let mut meter = Meter::new();
     meter.start();

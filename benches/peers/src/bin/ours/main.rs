@@ -28,15 +28,15 @@ use crate::groups::Load;
 pub(crate) type Outcome<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
 const USAGE: &str = "usage: ours multi|multi-main|current|current-main CASE
-cases: rtt|rtt-parking|rtt-bare|pipeline|connect|connect-1m|stream|latency N
+cases: rtt|rtt-parking|rtt-bare|pipeline|buffered|connect|connect-1m|stream|latency N
        sustained|group-sustained|map-sustained N
-       map-get|map-pipeline|map-list N
+       map-get|map-pipeline|map-list|map-nodelist N
        drain|tracked|group-drain N ROUNDS
        group-echo|group-send N SIZE
        group-flood N SIZE MEMBERS TOTAL TASKS
        view-flood|view-state N SIZE MEMBERS TOTAL
        changes
-       confd-status|confd-events N ADDRESS|PATH";
+       confd-status|confd-events|confd-heartbeats N ADDRESS|PATH";
 
 fn main() -> Outcome<()> {
     let mut arguments = std::env::args().skip(1);
@@ -60,7 +60,10 @@ fn main() -> Outcome<()> {
 async fn run(case: String, arguments: Vec<String>) -> Outcome<Value> {
     match (case.as_str(), &arguments[..]) {
         ("confd-status", [n, endpoint]) => return confd::status(endpoint, n.parse()?).await,
-        ("confd-events", [n, endpoint]) => return confd::events(endpoint, n.parse()?).await,
+        ("confd-events", [n, endpoint]) => return confd::events(endpoint, None, n.parse()?).await,
+        ("confd-heartbeats", [n, endpoint]) => {
+            return confd::events(endpoint, Some(confd::HEARTBEAT), n.parse()?).await;
+        }
         _ => {}
     }
     let numbers = arguments.iter().map(|text| text.parse()).collect::<Result<Vec<u64>, _>>()?;
@@ -70,6 +73,7 @@ async fn run(case: String, arguments: Vec<String>) -> Outcome<Value> {
         ("rtt-parking", &[n, ..]) => calls::rtt(&votes.spin(Duration::ZERO), n).await,
         ("rtt-bare", &[n]) => calls::bare(n).await,
         ("pipeline", &[n, ..]) => calls::pipeline(&votes, n).await,
+        ("buffered", &[n]) => calls::buffered(&votes, n).await,
         ("connect", &[n]) => calls::connect(&votes, n).await,
         ("connect-1m", &[n]) => calls::connect(&votes.max_msg_size(1 << 20), n).await,
         ("drain", &[n, rounds]) => notifications::drain(n, rounds).await,
@@ -81,7 +85,8 @@ async fn run(case: String, arguments: Vec<String>) -> Outcome<Value> {
         ("tracked", &[n, rounds]) => tracked::tracked(&votes, n, rounds).await,
         ("map-get", &[n]) => maps::get(&map, n).await,
         ("map-pipeline", &[n]) => maps::pipeline(&map, n).await,
-        ("map-list", &[n]) => maps::list(&map, n).await,
+        ("map-list", &[n]) => maps::list(&map, "", n).await,
+        ("map-nodelist", &[n]) => maps::list(&map, "nodelist.", n).await,
         ("latency", &[n]) => groups::latency(n).await,
         ("group-echo", &[n, size]) => groups::echo(n, size as usize).await,
         ("group-send", &[n, size]) => groups::send_only(n, size as usize).await,

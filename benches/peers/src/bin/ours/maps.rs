@@ -47,14 +47,14 @@ pub(crate) async fn pipeline(builder: &Builder, n: u64) -> Outcome<Value> {
     Ok(meter.line(each * IN_FLIGHT))
 }
 
-/// All keys and their values, N times.
-pub(crate) async fn list(builder: &Builder, n: u64) -> Outcome<Value> {
+/// The keys that start with `prefix`, and their values, N times.
+pub(crate) async fn list(builder: &Builder, prefix: &str, n: u64) -> Outcome<Value> {
     let client = builder.connect().await?;
     let mut keys = 0;
     let mut meter = Meter::new();
     meter.start();
     for _ in 0..n {
-        keys = client.entries("").await?.len();
+        keys = client.entries(prefix).await?.len();
     }
     meter.stop();
     let mut line = meter.line(n);
