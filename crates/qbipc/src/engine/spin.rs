@@ -15,6 +15,10 @@ const PROBE_INTERVAL: u32 = 64;
 /// After this many polls without yielding, one call parks so that other tasks can run.
 const MAX_CONSECUTIVE_POLLS: u32 = 32;
 
+/// After a call has found the connection busy, this many lone calls do not poll right after sending.
+/// That spans the single calls between the batches of a cmap listing.
+const SKIPPED_POLLS: u32 = 4;
+
 /// How long a reader spins: about what parking and waking cost. Slower streams gain nothing.
 const EVENT_SPIN: Duration = Duration::from_micros(4);
 
@@ -27,6 +31,8 @@ pub(super) struct Spin {
     parked: u32,
     /// Consecutive polls since the last forced yield.
     polls: u32,
+    /// What is left of [`SKIPPED_POLLS`].
+    skips: u32,
 }
 
 impl Spin {
@@ -45,7 +51,7 @@ impl Spin {
     }
 
     fn with_limit(limit: Duration) -> Self {
-        Self { limit, credit: MAX_CREDIT, parked: 0, polls: 0 }
+        Self { limit, credit: MAX_CREDIT, parked: 0, polls: 0, skips: 0 }
     }
 
     /// Whether the next call should spin for its reply.
@@ -76,11 +82,23 @@ impl Spin {
     /// Whether a call may poll once right after sending. A daemon on the same processor has already
     /// answered by then.
     pub(super) fn may_poll(&mut self) -> bool {
+        if self.skips > 0 {
+            self.skips -= 1;
+            return false;
+        }
         self.polls += 1;
         if self.polls > MAX_CONSECUTIVE_POLLS {
             self.polls = 0;
         }
         self.polls > 0
+    }
+
+    /// Records that a call has found the connection busy.
+    ///
+    /// The next lone call is then likely to be the first of a batch. If it took its reply at once,
+    /// the connection would be idle again, and each call of the batch would go alone.
+    pub(super) fn record_pipelining(&mut self) {
+        self.skips = SKIPPED_POLLS;
     }
 
     /// Records whether a spin found its reply.
@@ -134,6 +152,13 @@ mod tests {
         let mut spin = Spin::new(Duration::ZERO);
         let allowed: Vec<_> = (0..100).map(|_| spin.may_poll()).collect();
         assert_eq!(allowed.iter().filter(|&&may_poll| !may_poll).count(), 3);
+    }
+
+    #[test]
+    fn lone_calls_poll_again_soon_after_pipelining() {
+        let mut spin = Spin::new(Duration::ZERO);
+        spin.record_pipelining();
+        assert_eq!([(); 6].map(|()| spin.may_poll()), [false, false, false, false, true, true]);
     }
 
     #[test]

@@ -34,6 +34,83 @@ async fn calls_that_are_made_together_go_out_together() {
     }
 }
 
+/// Returns a client whose driver waits for the reply to one call.
+async fn with_one_call_in_flight(wire: &Wire) -> Client<Made<Tracked>> {
+    let client = connect::<Tracked>(wire).await;
+    spawn(get(&client, 0));
+    settle().await;
+    client
+}
+
+fn writes(wire: &Wire) -> Vec<usize> {
+    wire.with(|state| state.writes.clone())
+}
+
+#[tokio::test(start_paused = true)]
+async fn calls_that_are_made_before_a_reply_go_out_together_after_it() {
+    let wire = Wire::idle();
+    let client = with_one_call_in_flight(&wire).await;
+    for number in 1..8 {
+        spawn(get(&client, number));
+        settle().await;
+    }
+    assert_eq!(writes(&wire), [1]);
+    wire.serve();
+    settle().await;
+    assert_eq!(writes(&wire), [1, 7]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn call_is_sent_within_two_milliseconds_however_long_a_reply_is_overdue() {
+    for overdue in (0..200).map(Duration::from_millis) {
+        let wire = Wire::idle();
+        let client = with_one_call_in_flight(&wire).await;
+        sleep(overdue).await;
+        spawn(get(&client, 1));
+        sleep(BATCHING).await;
+        assert_eq!(writes(&wire), [1, 1], "after {overdue:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn call_with_a_short_deadline_does_not_wait_for_a_reply() {
+    let wire = Wire::idle();
+    let client = with_one_call_in_flight(&wire).await;
+    let call = spawn(get(&client.with_timeout(Duration::from_micros(500)), 1));
+    settle().await;
+    assert_eq!(writes(&wire), [1, 1]);
+    let error = call.await.unwrap().unwrap_err();
+    assert!(error.is_timeout() && error.may_have_executed(), "{error}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn call_that_waits_for_a_reply_is_not_executed_if_it_is_cancelled_or_lost() {
+    let wire = Wire::idle();
+    let client = with_one_call_in_flight(&wire).await;
+    assert!(poll_once(std::pin::pin!(get(&client, 1))).is_pending());
+    settle().await;
+    let lost = spawn(get(&client, 2));
+    settle().await;
+    wire.end();
+    assert!(!lost.await.unwrap().unwrap_err().may_have_executed());
+    assert_eq!(writes(&wire), [1]);
+}
+
+/// A daemon that replies during the write would otherwise leave the connection idle for each call.
+#[tokio::test(start_paused = true)]
+async fn one_task_keeps_pipelining_although_the_daemon_replies_at_once() {
+    let wire = Wire::served();
+    let client = connect::<Tracked>(&wire).await;
+    for _ in 0..10 {
+        let mut calls: Vec<_> = (0..20).map(|number| Box::pin(get(&client, number))).collect();
+        calls.retain_mut(|call| poll_once(call.as_mut()).is_pending());
+        for call in calls {
+            call.await.unwrap();
+        }
+    }
+    assert!(writes(&wire).ends_with(&[1, 19, 1, 19]), "{:?}", writes(&wire));
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_call_that_is_alone_takes_its_reply_by_itself() {
     let wire = Wire::served();
@@ -72,7 +149,7 @@ async fn the_reply_to_a_call_that_was_given_up_is_swallowed() {
     let mut given_up = Box::pin(get(&client, 1));
     assert!(poll_once(given_up.as_mut()).is_pending());
     let kept = spawn(get(&client, 2));
-    settle().await;
+    sleep(BATCHING).await;
     drop(given_up);
     wire.serve();
     assert_eq!(kept.await.unwrap().unwrap().number, 2);
