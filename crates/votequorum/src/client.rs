@@ -20,8 +20,8 @@ use crate::{Builder, Corosync3, Error, ExtraInfo, Track, Watch};
 
 /// A client of the votequorum service of the local corosync.
 ///
-/// Clones share the connection. Calls take `&self` and are pipelined: each request is sent when its future
-/// is first polled, without waiting for earlier replies.
+/// Clones share the connection. Calls take `&self` and are pipelined: a request is queued when its future is
+/// first polled, and sent [within 2 ms](crate::Builder::window) even if earlier replies are outstanding.
 ///
 /// Dropping the last clone, [`Track`] or [`Watch`] closes the connection
 /// without blocking.
@@ -79,7 +79,7 @@ impl Client {
     /// # Panics
     ///
     /// See [`Builder::connect`].
-    #[doc(alias = "votequorum_initialize")]
+    #[doc(alias("votequorum_initialize", "votequorum_model_initialize"))]
     pub async fn connect() -> Result<Self, Error> {
         Self::builder().connect().await
     }
