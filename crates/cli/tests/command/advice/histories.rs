@@ -227,8 +227,10 @@ fn change_votes(operator: &mut Operator, step: &Step) {
     let after = operator.views();
     let warning = stderr(&output);
     let has_lost = before.0[&at].is_quorate && !after.0[&at].is_quorate;
-    assert!(!has_lost || !warning.is_empty(), "{words} costs the quorum");
+    assert!(!has_lost || warning.contains("its quorum"), "{words}: {warning}");
+    assert!(has_lost || !warning.contains("loses its quorum"), "{words}: {warning}");
     assert!(!after.has_split_since(&before) || !warning.is_empty(), "{words} splits the cluster");
+    assert!(!warning.contains("is unknown"), "{words}: {warning}");
 }
 
 /// The steps that one or more remedies describe.
@@ -263,8 +265,7 @@ impl Plan {
     pub(super) fn follow_and_check(&self, operator: &mut Operator) {
         let before = operator.views();
         let own = &before.0[&self.node];
-        // The manual documents this label.
-        let admits_loss = self.remedy.contains("Cost:");
+        let admits_loss = self.remedy.contains("its quorum");
         let mut after = before.clone();
         for step in &self.steps {
             let outcome = operator.run(step);
