@@ -103,6 +103,13 @@ pub(super) fn find(conf: &Conf, host: &Host, running: Running<'_>) -> Vec<Differ
             differences.push(Difference { is_edit: false, ..difference });
         }
     }
+    // With an odd sum of votes, `wait_for_all` also turns the tie breaker on or off.
+    if conf.is_on("quorum.auto_tie_breaker") && !has_even_votes(conf) {
+        for difference in differences.iter_mut().filter(|found| found.key == "quorum.wait_for_all")
+        {
+            difference.takes = Takes::FullRestart;
+        }
+    }
     differences
 }
 
@@ -289,17 +296,15 @@ impl Comparison<'_> {
 /// Compares the file's options with those that votequorum uses.
 fn flags(conf: &Conf, flags: NodeInfoFlags) -> Vec<Difference> {
     let mut differences = Vec::new();
-    let votes: Vec<_> = conf.nodes().iter().map(|node| node.votes()).collect();
-    let is_even = votes.iter().filter(|votes| *votes % 2 == 1).count() % 2 == 0;
     let waits = flags.contains(NodeInfoFlags::WAIT_FOR_ALL);
     // The last column is false where the flag depends on other settings.
     for (key, flag, is_comparable) in [
         ("quorum.allow_downscale", NodeInfoFlags::ALLOW_DOWNSCALE, true),
-        ("quorum.auto_tie_breaker", NodeInfoFlags::AUTO_TIE_BREAKER, is_even || waits),
+        ("quorum.auto_tie_breaker", NodeInfoFlags::AUTO_TIE_BREAKER, has_even_votes(conf) || waits),
         (
             "quorum.last_man_standing",
             NodeInfoFlags::LAST_MAN_STANDING,
-            votes.iter().all(|n| *n < 2),
+            conf.nodes().iter().all(|node| node.votes() < 2),
         ),
         (
             "quorum.wait_for_all",
@@ -315,6 +320,10 @@ fn flags(conf: &Conf, flags: NodeInfoFlags) -> Vec<Difference> {
         }
     }
     differences
+}
+
+fn has_even_votes(conf: &Conf) -> bool {
+    conf.nodes().iter().filter(|node| node.votes() % 2 == 1).count() % 2 == 0
 }
 
 impl Side {
@@ -440,7 +449,7 @@ fn default(key: &str) -> Option<String> {
         ("nodelist.node.N.quorum_votes", _) | (_, Some((_, "ttl"))) => "1".into(),
         ("quorum.device.net.algorithm", _) => "ffsplit".into(),
         ("quorum.device.net.port", _) => "5403".into(),
-        ("quorum.device.net.tie_breaker", _) => "lowest".into(),
+        ("quorum.auto_tie_breaker_node" | "quorum.device.net.tie_breaker", _) => "lowest".into(),
         ("quorum.device.net.tls", _) => "on".into(),
         ("quorum.device.sync_timeout", _) => "30000".into(),
         ("quorum.device.timeout", _) => "10000".into(),

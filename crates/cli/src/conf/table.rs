@@ -44,7 +44,7 @@ pub(crate) const LINK: &str = "a link";
 
 /// Settings and their effect. `*` stands for any text within one part of a key, and a final `.` for a
 /// whole section.
-pub(crate) const TABLE: [(&[&str], Takes, Apart); 11] = [
+pub(crate) const TABLE: [(&[&str], Takes, Apart); 12] = [
     (&[LINK, "logging.", "totem.cluster_uuid", "uidgid.config."], Takes::Reload, Apart::Harmless),
     (
         &[
@@ -143,15 +143,22 @@ pub(crate) const TABLE: [(&[&str], Takes, Apart); 11] = [
     ),
     (
         &[
-            "quorum.allow_downscale",
-            "quorum.auto_tie_breaker",
-            "quorum.auto_tie_breaker_node",
             "quorum.expected_votes_tracking",
-            "quorum.last_man_standing",
             "quorum.last_man_standing_window",
             "quorum.wait_for_all",
         ],
         Takes::Restart,
+        Apart::Disagree,
+    ),
+    // These let a partition be quorate without a majority, which is safe only if all nodes agree.
+    (
+        &[
+            "quorum.allow_downscale",
+            "quorum.auto_tie_breaker",
+            "quorum.auto_tie_breaker_node",
+            "quorum.last_man_standing",
+        ],
+        Takes::FullRestart,
         Apart::Disagree,
     ),
     (

@@ -10,7 +10,7 @@ use super::operator::Operator;
 use crate::doctor::Report;
 
 /// Runs a case on the fake, and on corosync if it is installed.
-fn on_both(history: &str, case: impl Fn(&mut Operator)) {
+pub(super) fn on_both(history: &str, case: impl Fn(&mut Operator)) {
     case(&mut fake_after(history));
     if has_corosync() {
         let history = History::parse(history);
@@ -18,7 +18,7 @@ fn on_both(history: &str, case: impl Fn(&mut Operator)) {
     }
 }
 
-fn fake_after(history: &str) -> Operator {
+pub(super) fn fake_after(history: &str) -> Operator {
     let history = History::parse(history);
     Operator::fake(&history.conf).after(&history.steps)
 }

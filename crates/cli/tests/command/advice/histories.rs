@@ -317,6 +317,12 @@ fn steps(finding: &Value, node: u32, operator: &Operator) -> Vec<Step> {
             steps.push(write);
             steps.extend(members.into_iter().flat_map(|id| [Step::Stop(id), Step::Start(id)]));
         }
+        "full_restart" => {
+            let members = operator.views().0[&node].members.clone();
+            steps.push(write);
+            steps.extend(members.iter().copied().map(Step::Stop));
+            steps.extend(members.into_iter().map(Step::Start));
+        }
         "reload" | "raise_token" | "remove_expected_votes" | "remove_two_node" | "set_two_node" => {
             steps.extend([write, Step::Reload(node)]);
         }

@@ -3,5 +3,6 @@
 mod alerts;
 mod cases;
 mod histories;
+mod maintenance;
 mod observed;
 mod operator;

@@ -378,7 +378,7 @@ fn every_setting_of_the_table_has_a_case() {
 }
 
 #[test]
-fn settings_that_nodes_can_change_one_by_one() {
+fn settings_that_nodes_can_change_without_losing_each_other() {
     skip_unless!(has_tools());
     let base = format!(
         "{THIRD_NODE}; {SECOND_LINK}; nodelist.node.2.ring1_addr=10.9.9.3; system.sched_rr=no; \

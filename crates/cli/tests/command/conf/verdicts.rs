@@ -193,8 +193,8 @@ fn reload_of_a_key_warns_that_forced_votes_lose_the_quorum() {
 #[test]
 fn rolling_restart_needs_no_reload_and_is_due_until_the_last_node() {
     skip_unless!(has_corosync());
-    let mut pair = Pair::start(&format!("{ENCRYPTED}; quorum.auto_tie_breaker=1"));
-    pair.edit_both("quorum.auto_tie_breaker_node=highest; totem.link_mode=active");
+    let mut pair = Pair::start(ENCRYPTED);
+    pair.edit_both("quorum.expected_votes_tracking=1; totem.link_mode=active");
     for id in [1, 2] {
         let report = pair.doctor(id);
         assert_eq!(report.plan(), ["restart"], "{report:?}");

@@ -1,0 +1,102 @@
+//! Ordinary maintenance gets the warnings that it needs, and no others.
+
+use std::fs;
+
+use quorate_tests::history::{Conf, HOSTS, History, Step};
+use quorate_tests::live::{has_corosync, skip_unless};
+use serde_json::json;
+
+use super::cases::{fake_after, on_both};
+use super::histories::Plan;
+use super::operator::Operator;
+
+/// Replaces text in the file of node 1, for the settings that histories lack.
+fn edit(operator: &Operator, from: &str, to: &str) {
+    let path = operator.site().path(1);
+    let text = fs::read_to_string(&path).unwrap();
+    assert!(text.contains(from), "{text}");
+    fs::write(path, text.replacen(from, to, 1)).unwrap();
+}
+
+fn turn_debugging_on(operator: &Operator) {
+    edit(operator, "logging {", "logging {\ndebug: on");
+}
+
+fn live_after(history: &str) -> Operator {
+    let history = History::parse(history);
+    Operator::live(&history.conf).after(&history.steps)
+}
+
+#[test]
+fn new_tie_breaker_needs_a_restart_of_all_nodes() {
+    let history = "nodes 1 2 auto_tie_breaker=lowest; start 1 2; \
+        write 1,2: nodes 1 2 auto_tie_breaker=highest";
+    on_both(history, |operator| {
+        assert_eq!(operator.dry_run(1)["changes"][0]["needs"], "full_restart");
+        let report = operator.doctor(1);
+        assert_eq!(report.plan(), ["full_restart"], "{report:?}");
+        assert!(report.has_problem("config", "split brain"), "{report:?}");
+        Plan::all(&report, 1, operator)[0].follow_and_check(operator);
+        operator.run(&Step::Partition(vec![vec![1], vec![2]]));
+        let views = operator.views();
+        assert_eq!([1, 2].map(|node| views.0[&node].is_quorate), [false, true]);
+    });
+}
+
+#[test]
+fn quorum_options_that_split_a_partly_restarted_cluster_need_a_restart_of_all_nodes() {
+    for (old, new, faults) in [
+        (
+            "nodes 1 2 auto_tie_breaker=lowest",
+            "nodes 1 2 auto_tie_breaker=highest",
+            "stop 2; start 2; partition 1 / 2",
+        ),
+        (
+            "nodes 1 2 auto_tie_breaker=lowest",
+            "nodes 1 2 device=1",
+            "stop 2; start 2; device 2; partition 1 / 2",
+        ),
+        // With an odd sum of votes, `wait_for_all` turns the tie breaker on.
+        (
+            "nodes 1 2 3 auto_tie_breaker=lowest wait_for_all=1",
+            "nodes 1 2 3 auto_tie_breaker=lowest",
+            "stop 2; start 2; stop 3; partition 1 / 2,3; start 3",
+        ),
+        (
+            "nodes 1 2 3 4 5 last_man_standing wait_for_all=1",
+            "nodes 1 2 3 4 5",
+            "stop 4 5 3; partition 1,2 / 3,4,5; start 3 4 5",
+        ),
+        // Only a node that has the option limits how far another's departure lowers its votes.
+        (
+            "nodes 1 2 3 4 allow_downscale",
+            "nodes 1 2 3 4",
+            "stop 1; start 1; stop 2; start 2; stop 3; start 3; stop 4; partition 1,2 / 3,4; start 4",
+        ),
+    ] {
+        let edited = format!("{old}; start 1 2 3 4 5; write 1,2,3,4,5: {new}");
+        let mut operator = fake_after(&edited);
+        assert_eq!(operator.doctor(1).plan(), ["full_restart"], "{edited}");
+        operator = operator.after(&History::parse(&format!("{new}; {faults}")).steps);
+        assert_eq!(operator.views().quorate_sides(), 2, "{edited}; {faults}");
+    }
+}
+
+#[test]
+fn other_quorum_options_change_by_a_rolling_restart() {
+    for (old, option) in [
+        ("nodes 1 2 3", "wait_for_all=1"),
+        ("nodes 1 2 3 4 auto_tie_breaker=lowest", "wait_for_all=1"),
+        ("nodes 1 2 3", "tracking"),
+    ] {
+        let history = format!("{old}; start 1 2 3 4; write 1: {old} {option}");
+        assert_eq!(fake_after(&history).doctor(1).plan(), ["restart"], "{history}");
+    }
+}
+
+#[test]
+fn omitting_the_default_tie_breaker_needs_no_restart() {
+    let operator = fake_after("nodes 1 2 auto_tie_breaker=lowest; start 1 2");
+    edit(&operator, "auto_tie_breaker_node: lowest", "");
+    assert_eq!(operator.dry_run(1)["changes"], json!([]));
+}
