@@ -100,3 +100,45 @@ fn omitting_the_default_tie_breaker_needs_no_restart() {
     edit(&operator, "auto_tie_breaker_node: lowest", "");
     assert_eq!(operator.dry_run(1)["changes"], json!([]));
 }
+
+#[test]
+fn node_that_was_removed_earlier_is_named_only_before_a_possible_split() {
+    let history = "nodes 1 2 3 4; start 1 2 3 4; stop 4; write 1,2,3: nodes 1 2 3; reload 1";
+    on_both(history, |operator| {
+        turn_debugging_on(operator);
+        edit(operator, "totem {", "totem {\nlink_mode: active");
+        let report = operator.doctor(1);
+        let fixes: Vec<_> = report.fixes().map(|fix| json!([fix["action"], fix["stop"]])).collect();
+        assert_eq!(fixes, [json!(["reload", []]), json!(["restart", []])], "{report:?}");
+        assert!(!report.says("config", "stopped on") && !report.says("config", "Cost:"));
+        Plan::all(&report, 1, operator)[0].follow_and_check(operator);
+
+        operator.run(&Step::Write(HOSTS.into(), Conf::parse("nodes 1=2 2 3")));
+        assert!(!operator.dry_run(1)["unknown"].to_string().contains("the state of 4"));
+        operator.run(&Step::Write(HOSTS.into(), Conf::parse("nodes 1 2 3 expected=1")));
+        assert_eq!(operator.doctor(1).fixes().next().unwrap()["stop"], json!([4]));
+    });
+}
+
+#[test]
+fn restart_that_the_remaining_votes_cover_has_no_cost() {
+    let pair = "nodes 1 2 device=1";
+    for (history, action) in [
+        (
+            "nodes 1 2 3 4 5; start 1 2 3 4 5; stop 5; write 1: nodes 1 2 3 4 5 tracking"
+                .to_owned(),
+            "restart",
+        ),
+        (
+            format!(
+                "nodes 1 2 3; start 1 2 3; stop 3; write 1,2: {pair} qnetd=1; reload 1; \
+                 write 1,2: {pair} qnetd=2"
+            ),
+            "device_restart",
+        ),
+    ] {
+        let report = fake_after(&history).doctor_allowing_offline(1);
+        assert_eq!(report.plan(), [action], "{report:?}");
+        assert!(!report.says("config", "Cost:"), "{report:?}");
+    }
+}
