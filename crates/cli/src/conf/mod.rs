@@ -144,9 +144,14 @@ impl Checked {
         }
     }
 
+    /// Whether a reload is sure to change the key or the encryption.
+    pub(crate) fn changes_key(&self) -> bool {
+        self.differences.iter().any(Difference::cuts_off)
+    }
+
     /// Whether a reload may change the key or the encryption.
     pub(crate) fn may_change_key(&self, running: Running<'_>) -> bool {
-        self.differences.iter().any(Difference::cuts_off) || self.key_doubt(running).is_some()
+        self.changes_key() || self.key_doubt(running).is_some()
     }
 
     /// What to check about the values that a reload applies, unless they are known to be harmless.

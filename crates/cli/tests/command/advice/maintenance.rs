@@ -142,3 +142,24 @@ fn restart_that_the_remaining_votes_cover_has_no_cost() {
         assert!(!report.says("config", "Cost:"), "{report:?}");
     }
 }
+
+#[test]
+fn key_in_doubt_does_not_make_a_reload_risky_while_a_node_is_down() {
+    skip_unless!(has_corosync());
+    let mut operator =
+        live_after("nodes 1 2 3; start 1 2 3; write 1,2,3: nodes 1 2 3 key=1; reload 1; stop 3");
+    let prediction = operator.dry_run(1);
+    assert_eq!(prediction["verdict"], "unknown", "{prediction}");
+    assert_eq!(prediction["quorate_after"], true, "{prediction}");
+    assert!(prediction["unknown"].to_string().contains("whether the key changes"), "{prediction}");
+
+    let report = operator.doctor(1);
+    assert!(report.says("config", "a reload may let n3 join"), "{report:?}");
+    assert!(!report.says("config", "split brain"), "{report:?}");
+    let report = operator.doctor_allowing_offline(1);
+    assert!(report.says("config", "sha256sum"), "{report:?}");
+    assert!(!report.says("config", "quorate reload"), "{report:?}");
+
+    operator.run(&Step::Reload(1));
+    assert!(operator.views().0[&1].is_quorate);
+}
