@@ -163,3 +163,24 @@ fn key_in_doubt_does_not_make_a_reload_risky_while_a_node_is_down() {
     operator.run(&Step::Reload(1));
     assert!(operator.views().0[&1].is_quorate);
 }
+
+#[test]
+fn harmless_difference_gets_no_warning_of_split_brain_while_a_node_is_down() {
+    on_both("nodes 1 2 3; start 1 2 3; stop 3", |operator| {
+        let assert_is_quiet = |difference| {
+            let report = operator.doctor(1);
+            assert!(report.says("config", difference), "{report:?}");
+            assert!(report.says("config", "quorate reload --dry-run"), "{report:?}");
+            assert!(!report.says("config", "split brain"), "{report:?}");
+            assert_eq!(report.fixes().count(), 0, "{report:?}");
+        };
+        turn_debugging_on(operator);
+        assert_is_quiet("logging.debug");
+        let (old, new) = if operator.site().is_live() { (1000, 1500) } else { (3000, 4000) };
+        edit(operator, &format!("token: {old}"), &format!("token: {new}"));
+        assert_is_quiet("totem.token");
+
+        edit(operator, "name: n1", "name: n1\nquorum_votes: 0");
+        assert!(operator.doctor(1).has_problem("config", "your decision"));
+    });
+}
