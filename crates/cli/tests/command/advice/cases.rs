@@ -106,7 +106,8 @@ fn a_reload_warns_that_it_undoes_a_forced_quorum() {
     on_both("nodes 1 2; start 1; expected 1 1", |operator| {
         let text =
             String::from_utf8(operator.output_with_file(1, "reload --dry-run").stdout).unwrap();
-        assert!(text.contains("\nwarning  this partition loses its quorum\n"), "{text}");
+        let warning = "this partition loses its quorum: it would have 1 of 2 votes, and need 2";
+        assert!(text.contains(&format!("\nwarning  {warning}\n")), "{text}");
         assert!(operator.views().0[&1].is_quorate);
         let warning = warnings(operator, 1, "reload");
         assert!(warning.contains("this partition loses its quorum"), "{warning}");

@@ -184,3 +184,18 @@ fn harmless_difference_gets_no_warning_of_split_brain_while_a_node_is_down() {
         assert!(operator.doctor(1).has_problem("config", "your decision"));
     });
 }
+
+#[test]
+fn reload_that_leaves_too_few_votes_gives_the_numbers() {
+    let history = "nodes 1 2 3; start 1 2 3; reload 1; stop 3; write 1,2: nodes 1 2 3 4";
+    on_both(history, |operator| {
+        const NUMBERS: &str = "it would have 2 of 4 votes, and need 3";
+        let prediction = operator.dry_run(1);
+        assert_eq!(prediction["quorate_after"], json!(null), "{prediction}");
+        assert!(prediction["warnings"].to_string().contains(NUMBERS), "{prediction}");
+        assert!(operator.doctor(1).has_problem("config", NUMBERS));
+        operator.run(&Step::Reload(1));
+        let view = &operator.views().0[&1];
+        assert_eq!((view.is_quorate, view.expected_votes), (false, 4));
+    });
+}
