@@ -199,3 +199,18 @@ fn reload_that_leaves_too_few_votes_gives_the_numbers() {
         assert_eq!((view.is_quorate, view.expected_votes), (false, 4));
     });
 }
+
+#[test]
+fn restart_with_a_key_in_doubt_is_a_step_only_after_the_reload_of_a_problem() {
+    skip_unless!(has_corosync());
+    let file = "nodes 1 2 two_node wait_for_all=0";
+    let operator = live_after(&format!("{file}; start 1 2; reload 1; write 1,2: {file} key=1"));
+    turn_debugging_on(&operator);
+    edit(&operator, "totem {", "totem {\nlink_mode: active");
+    let report = operator.doctor(1);
+    assert_eq!(report.plan(), [""; 0], "{report:?}");
+    assert!(report.has_problem("config", "restarts with a new key is cut off"), "{report:?}");
+
+    edit(&operator, "token: 1000", "token: 1500");
+    assert_eq!(operator.doctor(1).plan(), ["reload", "restart"]);
+}

@@ -153,12 +153,11 @@ fn key_that_was_copied_with_its_time_is_reloaded() {
     let reload = "first copy the file and the key to all nodes and run `quorate reload`";
     assert!(report.has_problem("config", reload), "{report:?}");
 
-    // The fix of a note reloads the key. A script that then skipped the restart would lose it.
+    // The fix of a note reloads the key, but an operator or a script may skip a note.
     pair.edit_both("logging.syslog_priority=warning");
     let report = pair.doctor(2);
-    assert_eq!(report.plan().last(), Some(&"restart"), "{report:?}");
+    assert_eq!(report.plan(), [""; 0], "{report:?}");
     assert!(report.has_problem("config", "only after the steps above"), "{report:?}");
-    // An operator may skip the note.
     assert!(report.has_problem("config", reload), "{report:?}");
 }
 
