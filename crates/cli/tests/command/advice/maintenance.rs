@@ -105,6 +105,14 @@ fn omitting_the_default_tie_breaker_needs_no_restart() {
 fn node_that_was_removed_earlier_is_named_only_before_a_possible_split() {
     let history = "nodes 1 2 3 4; start 1 2 3 4; stop 4; write 1,2,3: nodes 1 2 3; reload 1";
     on_both(history, |operator| {
+        let write = |file| Step::Write(HOSTS.into(), Conf::parse(file));
+        operator.run(&write("nodes 1 2 3 expected=1"));
+        assert_eq!(operator.doctor(1).fixes().next().unwrap()["stop"], json!([4]));
+        operator.run(&write("nodes 1 2 3 version=1"));
+        let unknown = operator.dry_run(1)["unknown"].to_string();
+        assert!(!unknown.contains("the state of 4"), "{unknown}");
+
+        operator.run(&write("nodes 1 2 3"));
         turn_debugging_on(operator);
         edit(operator, "totem {", "totem {\nlink_mode: active");
         let report = operator.doctor(1);
@@ -112,11 +120,6 @@ fn node_that_was_removed_earlier_is_named_only_before_a_possible_split() {
         assert_eq!(fixes, [json!(["reload", []]), json!(["restart", []])], "{report:?}");
         assert!(!report.says("config", "stopped on") && !report.says("config", "Cost:"));
         Plan::all(&report, 1, operator)[0].follow_and_check(operator);
-
-        operator.run(&Step::Write(HOSTS.into(), Conf::parse("nodes 1=2 2 3")));
-        assert!(!operator.dry_run(1)["unknown"].to_string().contains("the state of 4"));
-        operator.run(&Step::Write(HOSTS.into(), Conf::parse("nodes 1 2 3 expected=1")));
-        assert_eq!(operator.doctor(1).fixes().next().unwrap()["stop"], json!([4]));
     });
 }
 
