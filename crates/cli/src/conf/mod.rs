@@ -154,6 +154,12 @@ impl Checked {
         self.changes_key() || self.key_doubt(running).is_some()
     }
 
+    /// Whether quorum options need a restart of all nodes, and no other setting does.
+    pub(crate) fn restarts_all_for_quorum(&self) -> bool {
+        self.has(Takes::FullRestart)
+            && self.taking(Takes::FullRestart).all(|change| change.apart == Apart::Disagree)
+    }
+
     /// What to check about the values that a reload applies, unless they are known to be harmless.
     pub(crate) fn value_doubts(&self, running: Running<'_>) -> Vec<String> {
         let Ok(conf) = &self.conf else { return Vec::new() };
