@@ -12,7 +12,7 @@ use super::host::{Address, Host, Key, addresses};
 use super::table::{Apart, LINK, NODE, Takes, effect};
 use crate::bytes::printable;
 use crate::output::join;
-use crate::state::{Device, Running};
+use crate::state::{Ballot, Device, Running};
 
 /// How many differences a message lists.
 const LISTED: usize = 8;
@@ -96,8 +96,8 @@ pub(super) fn find(conf: &Conf, host: &Host, running: Running<'_>) -> Vec<Differ
     differences.extend(comparison.nodes());
     differences.extend(comparison.other_family());
     // A reload copies these into cmap without applying them.
-    let flags = running.quorum.map(|quorum| flags(conf, quorum.local.flags)).unwrap_or_default();
-    let hidden = flags.into_iter().chain(comparison.device()).chain(comparison.ports());
+    let hidden =
+        flags(conf, running).into_iter().chain(comparison.device()).chain(comparison.ports());
     for difference in hidden.chain(comparison.key()) {
         if differences.iter().all(|other| other.key != difference.key) {
             differences.push(Difference { is_edit: false, ..difference });
@@ -294,13 +294,16 @@ impl Comparison<'_> {
 }
 
 /// Compares the file's options with those that votequorum uses.
-fn flags(conf: &Conf, flags: NodeInfoFlags) -> Vec<Difference> {
+fn flags(conf: &Conf, running: Running<'_>) -> Vec<Difference> {
+    let Some(flags) = running.quorum.map(|quorum| quorum.local.flags) else { return Vec::new() };
     let mut differences = Vec::new();
+    // An odd sum of votes suspends the tie breaker, until a reload makes it even.
+    let stays_even = has_even_votes(conf) && Ballot::configured(running.config, 0).total() % 2 == 0;
     let waits = flags.contains(NodeInfoFlags::WAIT_FOR_ALL);
     // The last column is false where the flag depends on other settings.
     for (key, flag, is_comparable) in [
         ("quorum.allow_downscale", NodeInfoFlags::ALLOW_DOWNSCALE, true),
-        ("quorum.auto_tie_breaker", NodeInfoFlags::AUTO_TIE_BREAKER, has_even_votes(conf) || waits),
+        ("quorum.auto_tie_breaker", NodeInfoFlags::AUTO_TIE_BREAKER, stays_even || waits),
         (
             "quorum.last_man_standing",
             NodeInfoFlags::LAST_MAN_STANDING,

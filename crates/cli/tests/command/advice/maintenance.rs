@@ -94,6 +94,19 @@ fn other_quorum_options_change_by_a_rolling_restart() {
     }
 }
 
+/// corosync suspends the tie breaker while the sum of votes is odd.
+#[test]
+fn node_that_makes_the_votes_even_resumes_the_tie_breaker_by_a_reload() {
+    let history = "nodes 1 2 3 auto_tie_breaker=lowest; start 1 2 3; \
+        write 1: nodes 1 2 3 4 auto_tie_breaker=lowest";
+    on_both(history, |operator| {
+        let report = operator.doctor(1);
+        assert_eq!(report.plan(), ["reload"], "{report:?}");
+        Plan::all(&report, 1, operator)[0].follow_and_check(operator);
+        assert_eq!(operator.dry_run(1)["changes"], json!([]));
+    });
+}
+
 #[test]
 fn omitting_the_default_tie_breaker_needs_no_restart() {
     let operator = fake_after("nodes 1 2 auto_tie_breaker=lowest; start 1 2");
