@@ -132,9 +132,10 @@ async fn only_the_successor_answers_200_after_a_failover() {
         assert_eq!(successor_confd.write("key", "old"), Err(ErrorCode::NotWritable));
 
         fault(&daemons.corosync);
-        assert_eq!(former.status_after(delay).await, 503, "during a {name}");
-        sleep(SETTLED).await;
-        assert_eq!(successor.promote().await, 200, "during a {name}");
+        assert_eq!(former.status_after(delay).await, 503, "{delay:?} after a {name}");
+        assert_eq!(former.status_after(SETTLED).await, 503, "during a {name}");
+        let statuses = tokio::join!(former.status_after(SETTLED), successor.promote());
+        assert_eq!([statuses.0, statuses.1], [503, 200], "during a {name}");
         successor_confd.write("key", "new").unwrap();
 
         repair(&daemons.corosync);
