@@ -8,5 +8,6 @@ mod faults;
 mod files;
 mod messages;
 mod rings;
+mod sparse;
 mod support;
 mod waiting;

@@ -84,6 +84,10 @@ impl PeerCredentials {
         Ok(Self { pid, uid: credentials.uid(), gid: credentials.gid() })
     }
 
+    pub(crate) fn is_this_process(&self) -> bool {
+        self.pid == Some(rustix::process::getpid().as_raw_nonzero().get())
+    }
+
     /// Returns the peer's process id, if it is visible in the caller's pid namespace.
     pub fn pid(&self) -> Option<i32> {
         self.pid

@@ -4,12 +4,13 @@
 use std::ffi::OsStr;
 use std::os::fd::OwnedFd;
 use std::os::unix::ffi::OsStrExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use rustix::fs::{self, AtFlags, FileType, Mode, OFlags, Stat};
 use rustix::io::Errno;
 use rustix::process::{geteuid, getuid};
 
+use crate::shm::anonymous;
 use crate::{ConnectError, ConnectOptions, PeerCredentials};
 
 /// What the name of a server's directory starts with.
@@ -27,6 +28,8 @@ pub(crate) struct ServerDir {
     fd: OwnedFd,
     /// The users whose files are used.
     owners: [u32; 3],
+    /// Whether the server runs in this process.
+    is_own: bool,
 }
 
 impl ServerDir {
@@ -47,7 +50,7 @@ impl ServerDir {
         // The server gives the files to the user that the kernel names to it: the real one, if the
         // bytes it reads bring the credentials, the effective one otherwise.
         let owners = [peer.uid(), geteuid().as_raw(), getuid().as_raw()];
-        Ok(Self { path, named: named.to_vec(), fd, owners })
+        Ok(Self { path, named: named.to_vec(), fd, owners, is_own: peer.is_this_process() })
     }
 
     /// Checks that `path` is the name the server has for a file called `file` in this directory.
@@ -74,13 +77,27 @@ impl ServerDir {
         let failed =
             |errno: Errno| ConnectError::File { path: self.path_of(file), source: errno.into() };
         let flags = OFlags::RDWR | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
-        let fd = fs::openat(&self.fd, file, flags, Mode::empty()).map_err(failed)?;
+        let anonymous = self.take_anonymous(file);
+        let is_anonymous = anonymous.is_some();
+        let fd = match anonymous {
+            Some(fd) => fd,
+            None => fs::openat(&self.fd, file, flags, Mode::empty()).map_err(failed)?,
+        };
         let stat = fs::fstat(&fd).map_err(failed)?;
         let len = u64::try_from(stat.st_size).unwrap_or(0);
-        match self.problem_of(&stat).map_or_else(|| check_len(len), Err) {
+        let problem = if is_anonymous { None } else { self.problem_of(&stat) };
+        match problem.map_or_else(|| check_len(len), Err) {
             Ok(()) => Ok(fd),
             Err(problem) => Err(ConnectError::UnusableFile { path: self.path_of(file), problem }),
         }
+    }
+
+    /// Takes the file that a server in this process offers in place of `file`, if any.
+    fn take_anonymous(&self, file: &str) -> Option<OwnedFd> {
+        if !self.is_own {
+            return None;
+        }
+        anonymous::take(&Path::new(OsStr::from_bytes(&self.named)).join(file))
     }
 
     fn problem_of(&self, stat: &Stat) -> Option<&'static str> {

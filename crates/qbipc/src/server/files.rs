@@ -12,7 +12,7 @@ use rustix::fs::{self, FallocateFlags, Mode, OFlags};
 use rustix::io::Errno;
 
 use crate::PeerCredentials;
-use crate::shm::{Mapped, MappedRing, RingHeader};
+use crate::shm::{Mapped, MappedRing, RingHeader, anonymous};
 
 /// How many random names are tried for a directory.
 const NAMES_TRIED: usize = 16;
@@ -62,13 +62,13 @@ impl Access {
     }
 }
 
-/// When a file gets its memory.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Allocation {
-    /// At once, so that no access to it can raise `SIGBUS`.
-    Reserved,
-    /// Page by page, at the first access.
-    Sparse,
+/// Where a ring keeps its messages.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Backing {
+    /// In a file of the connection's directory.
+    File,
+    /// In an [`anonymous`] file, which only a client in this process can get.
+    Anonymous,
 }
 
 /// A directory and the files in it, which are removed when this is dropped.
@@ -111,35 +111,28 @@ impl ConnectionDir {
         &self.path
     }
 
-    /// Fails unless the file system has room for `bytes` more.
-    pub(super) fn check_space(&self, bytes: u64) -> io::Result<()> {
-        let space = fs::statvfs(&self.path)?;
-        // A tmpfs without a limit reports no blocks.
-        if space.f_blocks > 0 && space.f_bavail.saturating_mul(space.f_frsize) < bytes {
-            return Err(Errno::NOSPC.into());
-        }
-        Ok(())
-    }
-
     /// Makes a file of a fixed length, full of zeros, and gives it to the client's user.
-    pub(super) fn create_file(
-        &mut self,
-        name: &str,
-        len: usize,
-        allocation: Allocation,
-    ) -> io::Result<OwnedFd> {
+    ///
+    /// Its space is reserved: otherwise an access would raise `SIGBUS` once the file system is full.
+    pub(super) fn create_file(&mut self, name: &str, len: usize) -> io::Result<OwnedFd> {
         let path = self.path.join(name);
         let flags = OFlags::RDWR | OFlags::CREATE | OFlags::EXCL | OFlags::CLOEXEC;
         let mode = Mode::RUSR | Mode::WUSR;
         let fd = fs::open(&path, flags | OFlags::NOFOLLOW, mode)?;
         self.files.push(path);
-        match allocation {
-            Allocation::Reserved => fs::fallocate(&fd, FallocateFlags::empty(), 0, len as u64)?,
-            Allocation::Sparse => fs::ftruncate(&fd, len as u64)?,
-        }
+        fs::fallocate(&fd, FallocateFlags::empty(), 0, len as u64)?;
         // The mode comes first: changing it takes another privilege once the file is given away.
         fs::fchmod(&fd, self.access.mode)?;
         self.access.assign(|uid, gid| fchown(&fd, uid, gid))?;
+        Ok(fd)
+    }
+
+    /// Makes an anonymous file of a fixed length, full of zeros, and offers it to the client.
+    fn create_anonymous_file(&mut self, name: &str, len: usize) -> io::Result<OwnedFd> {
+        let path = self.path.join(name);
+        let fd = anonymous::create(len)?;
+        anonymous::offer(&path, fd.try_clone()?)?;
+        self.files.push(path);
         Ok(fd)
     }
 
@@ -148,13 +141,16 @@ impl ConnectionDir {
         &mut self,
         name: &str,
         size: RingSize,
-        allocation: Allocation,
+        backing: Backing,
     ) -> io::Result<MappedRing> {
         let header_name = format!("{name}-header");
         let data_name = format!("{name}-data");
-        let header = self.create_file(&header_name, file::LEN, Allocation::Reserved)?;
+        let header = self.create_file(&header_name, file::LEN)?;
         let data_len = usize::try_from(size.bytes()).map_err(|_| io::ErrorKind::InvalidInput)?;
-        let data = self.create_file(&data_name, data_len, allocation)?;
+        let data = match backing {
+            Backing::File => self.create_file(&data_name, data_len)?,
+            Backing::Anonymous => self.create_anonymous_file(&data_name, data_len)?,
+        };
         let header = Mapped::<RingHeader>::new(&header)?;
         let path_of = |name: &str| self.path.join(name).as_os_str().as_bytes().to_vec();
         header.initialise(size, &path_of(&header_name), &path_of(&data_name));
@@ -179,6 +175,7 @@ impl Drop for ConnectionDir {
     fn drop(&mut self) {
         // Either side may have removed them already.
         for file in &self.files {
+            drop(anonymous::take(file));
             let _ = fs::unlink(file);
         }
         if !self.was_taken() {

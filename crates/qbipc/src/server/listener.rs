@@ -15,7 +15,6 @@ use tokio::time::sleep;
 use tracing::{debug, warn};
 
 use super::Incoming;
-use super::files::Allocation;
 use crate::address::Address;
 use crate::sockets::UnixStream;
 use crate::{ConnectError, PeerCredentials, ServiceName, SocketNamespace};
@@ -32,7 +31,7 @@ pub struct ListenOptions {
     pub(super) shm_root: PathBuf,
     pub(super) min_msg_size: u32,
     pub(super) max_queued_bytes: usize,
-    pub(super) ring_allocation: Allocation,
+    pub(super) sparse_rings: bool,
     source: Option<Arc<dyn SocketSource>>,
 }
 
@@ -58,7 +57,7 @@ impl ListenOptions {
             shm_root: PathBuf::from("/dev/shm"),
             min_msg_size: 0,
             max_queued_bytes: Self::DEFAULT_MAX_QUEUED_BYTES,
-            ring_allocation: Allocation::Reserved,
+            sparse_rings: false,
             source: None,
         }
     }
@@ -148,15 +147,14 @@ impl ListenOptions {
         self
     }
 
-    /// Lets a ring take memory only as messages pass through it. For fakes, which put the
-    /// connections of many hosts on one.
+    /// Keeps the messages of clients in the server's own process in anonymous memory, which is
+    /// allocated as they pass through it.
     ///
-    /// A client is still refused if its rings would not fit. If the file system fills up later, a
-    /// process that writes to a ring gets `SIGBUS`.
-    #[doc(hidden)]
+    /// Only the headers of their rings then take space in the [`shm_root`](Self::shm_root). The
+    /// rings of all other clients are reserved there in full, as they are by default.
     #[must_use]
     pub fn sparse_rings(mut self) -> Self {
-        self.ring_allocation = Allocation::Sparse;
+        self.sparse_rings = true;
         self
     }
 

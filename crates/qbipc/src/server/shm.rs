@@ -7,7 +7,7 @@ use quorate_codec::qb::auth::{Accepted, ConnectionType};
 use quorate_codec::qb::ring::RingSize;
 use rustix::param::page_size;
 
-use super::files::{Allocation, ConnectionDir};
+use super::files::{Backing, ConnectionDir};
 use crate::ring::{PushError, RingMemory, RingReader, RingWriter, Word};
 use crate::shm::MappedRing;
 use crate::sockets::NotifyBytes;
@@ -29,7 +29,7 @@ impl ServerShm {
         mut dir: ConnectionDir,
         service: &ServiceName,
         max_msg_size: u32,
-        allocation: Allocation,
+        backing: Backing,
     ) -> io::Result<(Self, Accepted)> {
         let page_size = u32::try_from(page_size()).map_err(|_| io::ErrorKind::Unsupported)?;
         let size = RingSize::for_message(max_msg_size, page_size);
@@ -44,10 +44,7 @@ impl ServerShm {
             response: dir.path().join(response).as_os_str().as_bytes().to_vec(),
             event: dir.path().join(event).as_os_str().as_bytes().to_vec(),
         };
-        if allocation == Allocation::Sparse {
-            dir.check_space(3 * u64::from(size.bytes()))?;
-        }
-        let mut ring = |name| dir.create_ring(name, size, allocation);
+        let mut ring = |name| dir.create_ring(name, size, backing);
         let shm = Self {
             request: RingReader::new(ring(request)?, size, max_msg_size),
             response: RingWriter::new(ring(response)?, size, max_msg_size),

@@ -8,7 +8,7 @@ use quorate_codec::qb::header::REQUEST_LEN;
 use rustix::io::Errno;
 use rustix::net::{self, SocketAddrUnix, SocketType};
 
-use super::files::{Allocation, ConnectionDir};
+use super::files::ConnectionDir;
 use super::listener::ListenOptions;
 use crate::address::abstract_addr;
 use crate::ring::PushError;
@@ -46,7 +46,7 @@ impl ServerSocket {
         max_msg_size: u32,
     ) -> io::Result<(Self, Accepted)> {
         let control_name = format!("qb-control-{}", service.as_str());
-        let control = dir.create_file(&control_name, size_of::<Control>(), Allocation::Reserved)?;
+        let control = dir.create_file(&control_name, size_of::<Control>())?;
         let control = Mapped::<Control>::new(control)?;
         let base = dir.path().join(format!("qb-{}", service.as_str()));
         let base = base.as_os_str().as_bytes().to_vec();

@@ -11,6 +11,7 @@
     reason = "no safe code maps a file, views it as atomics, or copies what others may write"
 )]
 
+pub(crate) mod anonymous;
 mod control;
 mod mapping;
 mod ring;
