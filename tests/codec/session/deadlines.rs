@@ -170,3 +170,15 @@ impl Client<Tracked> {
         self.assert_idle();
     }
 }
+
+#[test]
+fn queued_call_that_timed_out_blocks_no_other_while_its_outcome_is_uncollected() {
+    let mut client = up::<Tracked>();
+    (0..5).for_each(|n| _ = client.get(n));
+    client.session.call(Request::Get(5), Some(client.now + PAUSE));
+    client.get(6);
+    assert_eq!(client.go().len(), 4);
+    client.after(PAUSE);
+    (0..4).for_each(|n| client.reply(id::GET, n));
+    assert_eq!(client.go(), [(id::GET, 4), (id::GET, 6)]);
+}

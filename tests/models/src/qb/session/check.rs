@@ -36,7 +36,9 @@ impl<V: Variant> World<V> {
                 }
             }
         }
-        self.take_outcomes();
+        if self.is_polled {
+            self.take_outcomes();
+        }
         let owed = self.daemon.as_ref().map_or(0, Daemon::owed);
         assert_eq!(self.session.owed(), owed, "what is owed");
         let late = self.daemon.as_ref().is_some_and(Daemon::owes_late);

@@ -35,3 +35,6 @@ pub const KEEP_ALIVE: u8 = 22;
 pub const PUMP: u8 = 23;
 /// The number of opcodes.
 pub const COUNT: u8 = 24;
+/// After an operation whose first byte is at least this, no caller is polled: outcomes stay
+/// uncollected.
+pub const UNPOLLED: u8 = 128;

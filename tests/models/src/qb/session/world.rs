@@ -18,12 +18,14 @@ use crate::Input;
 pub(super) const GRACE: Duration = Duration::from_millis(10);
 
 /// The cases that random inputs have to reach, by name.
-pub const CASES: [&str; 5] = [SENT, FLOW_CONTROL, LOSS, LAG, REFUSAL];
+pub const CASES: [&str; 7] = [SENT, FLOW_CONTROL, LOSS, LAG, REFUSAL, OVERTAKEN, DISCARDED];
 const SENT: &str = "a request is sent";
 const FLOW_CONTROL: &str = "calls are pending during flow control";
 const LOSS: &str = "calls are pending when the connection is lost";
 const LAG: &str = "a reader misses events";
 const REFUSAL: &str = "a subscription is refused";
+const OVERTAKEN: &str = "a request overtakes a call whose timeout is uncollected";
+const DISCARDED: &str = "a call is cancelled with its outcome uncollected";
 
 /// A session and its environment.
 #[derive(Debug)]
@@ -37,6 +39,8 @@ pub struct World<V: Variant> {
     pub(super) readers: Vec<Reader>,
     /// Calls that were completed and not taken; each is announced once.
     pub(super) completed: Vec<Ticket>,
+    /// Whether the callers take their outcomes when they are woken.
+    pub(super) is_polled: bool,
     pub(super) last_number: u64,
     /// The numbers of the transmitted requests that must not be sent again.
     pub(super) sent: BTreeSet<u64>,
@@ -71,6 +75,7 @@ impl<V: Variant> World<V> {
             calls: Vec::new(),
             readers: Vec::new(),
             completed: Vec::new(),
+            is_polled: true,
             last_number: 0,
             sent: BTreeSet::new(),
             last_gated: 0,
@@ -88,12 +93,15 @@ impl<V: Variant> World<V> {
     /// If the session breaks one of its promises.
     pub fn run(mut self, mut input: Input<'_>) -> BTreeSet<&'static str> {
         while !input.is_empty() {
-            self.operate(&mut input);
+            let opcode = input.byte();
+            self.is_polled = opcode < operation::UNPOLLED;
+            self.operate(opcode % operation::COUNT, &mut input);
             self.check();
-            self.reach(FLOW_CONTROL, self.stopped && !self.calls.is_empty());
+            self.reach(FLOW_CONTROL, self.stopped && self.pending().count() > 0);
         }
         self.reach(SENT, !self.sent.is_empty());
         let reached = std::mem::take(&mut self.reached);
+        self.is_polled = true;
         self.settle();
         self.finish();
         reached
@@ -103,8 +111,13 @@ impl<V: Variant> World<V> {
         self.reached.extend(is_reached.then_some(case));
     }
 
-    fn operate(&mut self, input: &mut Input<'_>) {
-        match input.byte() % operation::COUNT {
+    /// Returns the calls that have no outcome yet.
+    fn pending(&self) -> impl Iterator<Item = &Call> {
+        self.calls.iter().filter(|call| !self.completed.contains(&call.ticket))
+    }
+
+    fn operate(&mut self, opcode: u8, input: &mut Input<'_>) {
+        match opcode {
             0..=operation::CALL => self.call(input),
             operation::ABANDON => self.abandon(input),
             4 | operation::SUBSCRIBE => self.subscribe(input),
@@ -171,6 +184,7 @@ impl<V: Variant> World<V> {
         if !self.calls.is_empty() {
             let index = input.below(self.calls.len());
             let call = self.calls.swap_remove(index);
+            self.reach(DISCARDED, self.completed.contains(&call.ticket));
             self.session.abandon(call.ticket);
             self.completed.retain(|&other| other != call.ticket);
         }
@@ -274,13 +288,24 @@ impl<V: Variant> World<V> {
                 self.last_gated = numbers[0];
             }
             let asked = |call: &&Call| call.asked.as_ref().map(number_of) == Some(numbers[0]);
-            let call = self.calls.iter().find(asked).and_then(|call| call.asked.as_ref());
+            let call = self.pending().find(asked).and_then(|call| call.asked.as_ref());
             let is_once = !matches!(call, Some(Request::Insist(_) | Request::Parts { .. }));
             if matches!(id, id::GET | id::LATE | id::SAY | id::LARGE) && is_once {
                 assert!(call.is_some(), "what was given up is not sent: {numbers:?}");
                 assert!(self.sent.insert(numbers[0]), "nothing is sent twice");
+                self.reach(OVERTAKEN, self.has_uncollected_timeout_before(numbers[0]));
             }
         }
+    }
+
+    /// Returns whether a call before `number` has timed out in the queue, and its caller does not know yet.
+    fn has_uncollected_timeout_before(&self, number: u64) -> bool {
+        self.calls.iter().any(|call| {
+            let Some(Request::Get(earlier)) = call.asked else { return false };
+            let is_overdue = call.deadline.is_some_and(|at| at <= self.now);
+            let is_unsent = earlier < number && !self.sent.contains(&earlier);
+            is_overdue && is_unsent && self.completed.contains(&call.ticket)
+        })
     }
 
     fn serve(&mut self, input: &mut Input<'_>) {
@@ -320,7 +345,7 @@ impl<V: Variant> World<V> {
 
     pub(super) fn lose(&mut self) {
         if self.daemon.take().is_some() {
-            self.reach(LOSS, !self.calls.is_empty());
+            self.reach(LOSS, self.pending().count() > 0);
             self.stopped = false;
             // Losses take room in a queue too.
             self.readers.iter_mut().for_each(|reader| reader.keeps_up = false);
@@ -338,8 +363,9 @@ impl<V: Variant> World<V> {
         self.session.handle_timeout(self.now);
         self.check();
         let is_over = |deadline: Option<Instant>| deadline.is_some_and(|at| at <= self.now);
-        assert!(!self.calls.iter().any(|call| is_over(call.deadline)), "no call outlives it");
-        let mut waiting = self.readers.iter().filter(|reader| reader.call.is_some());
+        assert!(!self.pending().any(|call| is_over(call.deadline)), "no call outlives it");
+        let is_pending = |call| !self.completed.contains(&call);
+        let mut waiting = self.readers.iter().filter(|reader| reader.call.is_some_and(is_pending));
         assert!(!waiting.any(|reader| is_over(reader.deadline)), "no call outlives it");
         let next = self.session.poll_timeout();
         assert!(next.is_none_or(|at| at > self.now), "nothing is due any more");
