@@ -124,3 +124,8 @@ fn invalid_floats_and_atoms_are_rejected() {
     assert!(atom(&[100, 0, 255], 255) && !atom(&[100, 1, 0], 256));
     assert!(atom(&[118, 0, 255], 255) && !atom(&[118, 1, 0], 256));
 }
+
+#[test]
+fn binary_that_is_not_text_prints_as_numbers() {
+    assert_eq!(Term::Binary(vec![1, 2, 3]).to_string(), "<<1,2,3>>");
+}

@@ -137,7 +137,7 @@ fn device_without_votes_warns_once() {
 
 #[test]
 fn explicit_timeout_wins_and_is_warned_of_if_too_long() {
-    for (explicit, expected_warnings) in [(3, 0), (6, 0), (30, 1)] {
+    for (explicit, expected_warnings) in [(3, 0), (6, 0), (7, 1), (30, 1)] {
         simulate(fake_config(6000), ConnectionType::Shm, async |bed| {
             let warnings = Warnings::collect();
             let explicit = Duration::from_secs(explicit);

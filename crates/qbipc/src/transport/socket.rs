@@ -233,6 +233,7 @@ mod tests {
 
         let response = ResponseHeader { id: 1, error: CsError::Ok }.to_bytes(RESPONSE_LEN);
         server.respond(&response).unwrap();
+        assert!(client.may_have_response());
         let Transport::Socket(sockets) = &client.transport else { panic!("not over sockets") };
         // Takes back the server's count.
         sockets.control.response.received();

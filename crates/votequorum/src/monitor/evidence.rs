@@ -365,6 +365,17 @@ mod tests {
     }
 
     #[test]
+    fn tokens_queued_during_a_suspend_do_not_count_if_the_daemon_resumes_later() {
+        let mut evidence = quorate(Limits::default());
+        for (asked, answered, received) in [(60_000, 61_000, 2), (61_100, 61_100, 5)] {
+            evidence.answered(at(asked), at(answered));
+            let counters = Counters { received, gathers: 1, age_ms: 0 };
+            evidence.sampled(Sample { asked: at(answered), ring: evidence.ring(), counters });
+        }
+        assert_eq!(evidence.verdict(at(61_100)).0, Verdict::Unknown(Reason::NoToken));
+    }
+
+    #[test]
     fn only_a_new_ring_proves_a_token_and_only_as_of_the_last_answer() {
         for (forming, age_ms) in [(None, 2500), (Some(ring(8)), 1000)] {
             let mut evidence = quorate(Limits::default());
