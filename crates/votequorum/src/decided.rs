@@ -155,3 +155,110 @@ impl service::View<QuorumV0> for LastEvent {
         self.0.is_some()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use qbipc::SocketNamespace;
+    use quorate_codec::qb::service::View;
+    use quorate_fixtures::corosync::engine::{Config, Device, ServiceName, TieBreaker};
+    use quorate_fixtures::corosync::{FakeCorosync, Fault};
+    use tokio::time::timeout;
+
+    use super::*;
+    use crate::{ErrorKind, MasterWins};
+
+    fn start(config: Config) -> FakeCorosync {
+        FakeCorosync::builder(config).unique_name().services(ServiceName::ALL).start().unwrap()
+    }
+
+    async fn connect(fake: &FakeCorosync) -> Client {
+        Client::builder().connect_options(fake.node(1).connect_options()).connect().await.unwrap()
+    }
+
+    /// Whether the nodes from 1 to `last` may have quorum.
+    async fn is_attainable_up_to(client: &Client, last: u32) -> bool {
+        let members: Vec<_> = (1..=last).map(NodeId::from).collect();
+        is_attainable(client, &members).await.unwrap()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn quorum_service_may_be_absent_only_under_a_custom_name_or_without_a_device() {
+        let sockets = tempfile::tempdir().unwrap();
+        let namespace = SocketNamespace::Directory(sockets.path().to_owned());
+        for (name, has_device, expected) in [
+            ("custom", true, Ok(true)),
+            ("custom", false, Ok(true)),
+            ("votequorum", false, Ok(true)),
+            ("votequorum", true, Err(ErrorKind::Unavailable)),
+        ] {
+            let builder = FakeCorosync::builder(Config::new([1])).namespace(namespace.clone());
+            let fake = builder.service(name).start().unwrap();
+            let fetched = Decided::fetch(&connect(&fake).await, has_device).await;
+            let is_absent = fetched.map(|decided| decided.is_none()).map_err(|error| error.kind());
+            assert_eq!(is_absent, expected, "{name}, has_device: {has_device}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn quorum_service_that_refuses_clients_is_not_taken_for_absent() {
+        let fake = start(Config::new([1]));
+        let client = connect(&fake).await;
+        fake.inject(Fault::KeepOut);
+        assert!(Decided::fetch(&client, false).await.unwrap_err().is_timeout());
+    }
+
+    /// The reply and the event come through different channels, so the reply may be read first.
+    #[tokio::test(start_paused = true)]
+    async fn snapshot_is_one_event_and_is_incomplete_without_it() {
+        let fake = start(Config::new([1]));
+        let quorum = sibling::builder::<QuorumV0>(&connect(&fake).await).connect().await.unwrap();
+        let mut items = quorum.subscribe((), Begin::Snapshot).await.unwrap();
+        let Some(Ok(Item::Event(event))) = items.next().await else { panic!("no event") };
+        let end = timeout(Duration::from_secs(60), items.next()).await;
+        assert!(matches!(end, Ok(None)), "{end:?}");
+
+        let mut view = LastEvent::default();
+        assert!(!view.is_complete(&()));
+        view.fold(&event);
+        assert!(view.is_complete(&()));
+        assert_eq!(view.replay(), [event]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn quorum_is_attainable_from_the_smallest_partition_that_can_win() {
+        let four = || Config::new(1..=4);
+        for (config, smallest) in [
+            (four(), 3),
+            (four().auto_tie_breaker(TieBreaker::Lowest), 2),
+            (four().last_man_standing(Duration::from_secs(10)), 1),
+            (four().allow_downscale(), 1),
+        ] {
+            let fake = start(config.clone());
+            let client = connect(&fake).await;
+            for size in 1..=4 {
+                let is_attainable = is_attainable_up_to(&client, size).await;
+                assert_eq!(is_attainable, size >= smallest, "{size} nodes of {config:?}");
+            }
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn device_adds_its_votes_and_suffices_with_master_wins() {
+        let fake = start(Config::new(1..=4).device(Device::new().votes(1)));
+        let client = connect(&fake).await;
+        client.qdevice_register("Q").await.unwrap();
+        assert!(is_attainable_up_to(&client, 2).await);
+        assert!(!is_attainable_up_to(&client, 1).await);
+        client.qdevice_master_wins("Q", MasterWins::Allow).await.unwrap();
+        assert!(is_attainable_up_to(&client, 1).await);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn quorum_is_attainable_with_a_node_whose_votes_are_unknown() {
+        let fake = start(Config::new(1..=5));
+        fake.crash(2).unwrap();
+        assert!(is_attainable_up_to(&connect(&fake).await, 2).await);
+    }
+}
