@@ -136,6 +136,26 @@ fn node_that_was_removed_earlier_is_named_only_before_a_possible_split() {
     });
 }
 
+/// qnetd gives its vote to a removed node that runs with its old file, once no member claims it.
+#[test]
+fn node_that_was_removed_earlier_is_named_before_the_device_stops() {
+    for (old, now, edited, stop) in [
+        ("1 2", "nodes 1 device=1 qnetd=1", "nodes 1", vec![2]),
+        ("1 2 3", "nodes 1 3 device=1 qnetd=1", "nodes 1 3 device=1 qnetd=2", vec![2]),
+        ("1 2 3", "nodes 1 3 device=1 qnetd=1", "nodes 1 3 device=1 qnetd=1 version=1", vec![]),
+    ] {
+        let history = format!(
+            "nodes {old} device=1 qnetd=1; start {old}; stop 2; write 1,3: {now}; reload 1; \
+             device 1; write 1,3: {edited}"
+        );
+        let operator = fake_after(&history);
+        let report = operator.doctor(1);
+        assert_eq!(report.fixes().last().unwrap()["stop"], json!(stop), "{history}: {report:?}");
+        let unknown = operator.dry_run(1)["unknown"].to_string();
+        assert_eq!(unknown.contains("the state of 2"), stop == [2], "{history}: {unknown}");
+    }
+}
+
 #[test]
 fn restart_that_the_remaining_votes_cover_has_no_cost() {
     let pair = "nodes 1 2 device=1";
