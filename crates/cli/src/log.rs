@@ -44,8 +44,11 @@ pub(crate) fn warn(text: impl Display) {
 
 /// Writes the `tracing` warnings of a library's module as diagnostics. Call this at most once.
 pub(crate) fn forward_warnings_of(module: &str) {
-    let format =
-        tracing_subscriber::fmt::layer().without_time().with_level(false).with_target(false);
+    let format = tracing_subscriber::fmt::layer()
+        .with_ansi(false)
+        .without_time()
+        .with_level(false)
+        .with_target(false);
     let filter = Targets::new().with_target(module, LevelFilter::WARN);
     tracing_subscriber::registry().with(format.with_writer(|| Warning)).with(filter).init();
 }

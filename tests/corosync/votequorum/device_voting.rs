@@ -108,6 +108,24 @@ async fn check_is_warned_of_exactly_if_the_vote_expires() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn check_is_not_blamed_for_a_pause_of_the_process() {
+    let (_fake, client) = start().await;
+    let warnings = Warnings::collect();
+    let decide = |_: &Membership| async {
+        sleep(SECOND / 10).await;
+        Vote::Yes
+    };
+    let pause = async {
+        sleep(SECOND).await;
+        tokio::time::advance(2 * QuorumDevice::DEFAULT_TIMEOUT).await;
+        sleep(SECOND).await;
+        assert!(has_vote(&client).await);
+    };
+    Box::pin(QuorumDevice::new("D").run(&client, pause, decide)).await.unwrap();
+    assert_eq!(warnings.containing(""), [""; 0]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn device_does_not_decide_during_an_outage_and_votes_after_it() {
     let (fake, client) = start().await;
     let scenario = async {

@@ -245,7 +245,10 @@ impl Voter<'_> {
         expiry: Option<Instant>,
         decision: impl Future<Output = Vote>,
     ) -> Vote {
-        let Some(expiry) = expiry else { return decision.await };
+        // If the vote has expired already, the cause is another, such as a pause of this process.
+        let Some(expiry) = expiry.filter(|expiry| Instant::now() < *expiry) else {
+            return decision.await;
+        };
         let mut decision = pin!(decision);
         if let Ok(vote) = timeout_at(expiry, &mut decision).await {
             return vote;
