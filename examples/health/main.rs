@@ -19,7 +19,7 @@ use confd_ha::{Client, HaState, WatchState};
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
 /// A pause of this process can hide a failover. Keep this at or below corosync's token timeout.
@@ -87,26 +87,23 @@ impl Node {
             warn!(%error, "waiting for corosync");
         }
         let mut quorum = self.quorum.clone();
-        elected().await;
         loop {
-            self.primary.send_replace(None);
+            elected().await;
             let error = tokio::select! {
                 // The quorum comes first, so that a promotion without it is refused.
                 biased;
                 lost = quorum.wait_for(|now| !now.is_quorate()) => {
                     lost.map_or_else(BoxError::from, |now| format!("no quorum: {now}").into())
                 }
-                () = elected() => continue,
-                Err(error) = self.be_primary() => error,
+                Err(error) = self.be_primary(&mut elected) => error,
             };
             self.primary.send_replace(None);
             warn!(%error, "answering 503 until the next promotion");
-            elected().await;
         }
     }
 
     /// Promotes ConfD, and reports the node as primary until that is in doubt.
-    async fn be_primary(&self) -> Result<Infallible, BoxError> {
+    async fn be_primary(&self, elected: &mut impl AsyncFnMut()) -> Result<Infallible, BoxError> {
         let client = self.confd.clone().connect().await?;
         client.be_primary(self.name.as_str()).await?;
         self.confd.set_read_only(false).await?;
@@ -117,8 +114,12 @@ impl Node {
         loop {
             let primary = Primary { quorum: self.quorum.clone(), role: role.clone(), checked };
             self.primary.send_replace(Some(primary));
-            if let Ok(lost) = timeout(MAX_PAUSE / 10, role.wait_for(|now| !is_primary(now))).await {
-                return Err(format!("ConfD's role is {}", lost?).into());
+            tokio::select! {
+                lost = role.wait_for(|now| !is_primary(now)) => {
+                    return Err(format!("ConfD's role is {}", lost?).into());
+                }
+                () = elected() => self.confd.set_read_only(false).await?,
+                () = sleep(MAX_PAUSE / 10) => {}
             }
             let now = Instant::now();
             if now - checked >= MAX_PAUSE {

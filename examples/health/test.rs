@@ -9,7 +9,7 @@ use quorate_fixtures::corosync::FakeCorosync;
 use quorate_fixtures::corosync::engine::{Config, Direction, ServiceName};
 use tempfile::TempDir;
 use tokio::sync::Notify;
-use tokio::time::sleep;
+use tokio::time::timeout;
 
 use super::*;
 
@@ -198,7 +198,21 @@ async fn primary_answers_200_through_faults_of_others_and_a_short_pause() {
     assert_eq!(endpoint.status_after(SETTLED).await, 200);
     sleep(Duration::from_secs(2)).await;
     assert_eq!(endpoint.status_after(SETTLED).await, 200);
-    assert_eq!(endpoint.promote().await, 200);
+}
+
+#[tokio::test(start_paused = true)]
+async fn repeated_promotion_turns_read_only_mode_off_without_a_503() {
+    let daemons = Daemons::new();
+    let confd = daemons.start_confd(1).await;
+    let mut endpoint = daemons.promoted_endpoint(1).await;
+    daemons.confd(1).set_read_only(true).await.unwrap();
+
+    confd.hold_orders(true);
+    endpoint.signal.notify_one();
+    assert_eq!(endpoint.status_after(AT_ONCE).await, 200, "while the request is in flight");
+    confd.hold_orders(false);
+    assert_eq!(endpoint.status_after(SETTLED).await, 200);
+    assert!(!confd.is_read_only());
 }
 
 #[tokio::test(start_paused = true)]
