@@ -6,10 +6,8 @@ mod readme {
     use crate::samples::harness::{OnFake, Program, evict, fake_confd};
 
     quorate_tests::from_page! { "README.md",
-        use confd_ha::{Client, Error};
-
-        async fn main() -> Result<(), Error> {
-            let client = Client::builder().on_fake().token("secret").connect().await?;
+        async fn main() -> Result<(), confd_ha::Error> {
+            let client = confd_ha::Client::builder().on_fake().token("secret").connect().await?;
             let mut events = client.events().subscribe().await?;
             client.be_primary("n1").await?;
             while let Some(event) = events.next().await {

@@ -29,11 +29,9 @@ mod readme {
     use crate::samples::harness::{ConnectOnFake, Program, three_nodes};
 
     quorate_tests::from_page! { "README.md",
-        use votequorum::{Client, Error, TrackFlags};
-
-        async fn main() -> Result<(), Error> {
-            let client = Client::connect_on_fake().await?;
-            let mut notifications = client.track(TrackFlags::CHANGES, 0).await?;
+        async fn main() -> Result<(), votequorum::Error> {
+            let client = votequorum::Client::connect_on_fake().await?;
+            let mut notifications = client.track(votequorum::TrackFlags::CHANGES, 0).await?;
             while let Some(event) = notifications.next().await {
                 println!("{}", event?);
             }

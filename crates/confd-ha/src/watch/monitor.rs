@@ -23,6 +23,11 @@ use crate::ha::Link;
 /// The task, the watch and its [`Client`](crate::Client) live until the last clone is dropped. Each
 /// clone waits independently, starting from the last state seen before cloning.
 ///
+/// # Cost
+///
+/// [`now`](Self::now) reads the event socket under a lock that all clones share. That takes one or two
+/// microseconds, and several while threads contend. `docs/library/performance.md` has the figures.
+///
 /// # Eviction
 ///
 /// No event reports that a primary has begun to join another node, so only the controller can know

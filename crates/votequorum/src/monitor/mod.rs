@@ -66,6 +66,10 @@ pub use self::builder::MonitorBuilder;
 /// Clones share one task and two connections, which poll corosync twice a second until the last clone
 /// is dropped. Each clone sees every change after the last verdict seen before cloning.
 ///
+/// [`now`](Self::now) takes a fraction of a microsecond, or a few microseconds while threads contend for
+/// the clones' lock. Each poll of a waiting future makes a system call and sets a timer, which adds a
+/// few microseconds to every wake-up of its task. `docs/library/performance.md` has the figures.
+///
 /// As a [`Stream`] it yields the verdicts of [`changed`](Self::changed), and ends after its error. It does
 /// not start with the current verdict, so call [`now`](Self::now) first.
 ///
