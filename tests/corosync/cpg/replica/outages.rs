@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use corosync_cpg::view::{Replica, Status};
+use corosync_cpg::view::{Replica, ReplicaState, Status};
 use corosync_cpg::{Address, NodeId};
 use qbipc::server::ListenOptions;
 use quorate_codec::qb::auth::ConnectionType;
@@ -155,7 +155,9 @@ fn a_call_outlasts_the_wait_for_a_node_while_another_replica_keeps_restarting() 
         Voter::connect(bed, 3).await.ring(3).await;
         [2, 1].into_iter().for_each(|node| bed.start(node));
         let waiting = Status::WaitingForRejoin(vec![NodeId::new(5)]);
-        until(&all[0], |status| *status == waiting).await;
+        // The three that stay are a bare majority, and node 2 can enter the ring after node 1.
+        let is_ready = |state: &ReplicaState| state.status == waiting && state.members.len() == 4;
+        all[0].watch_state().wait_for(is_ready).await.unwrap();
 
         let restart_forever = async {
             loop {
