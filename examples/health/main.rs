@@ -10,6 +10,7 @@
 mod test;
 
 use std::convert::Infallible;
+use std::pin::pin;
 use std::time::Duration;
 
 use axum::extract::State;
@@ -110,6 +111,14 @@ impl Node {
         let mut role = confd_ha::Monitor::spawn(client.watch().await?);
         info!("promoted");
 
+        let mut repeated_promotions = pin!(async {
+            loop {
+                elected().await;
+                if let Err(error) = self.confd.set_read_only(false).await {
+                    warn!(%error, "ConfD may still be read-only");
+                }
+            }
+        });
         let mut checked = Instant::now();
         loop {
             let primary = Primary { quorum: self.quorum.clone(), role: role.clone(), checked };
@@ -118,7 +127,7 @@ impl Node {
                 lost = role.wait_for(|now| !is_primary(now)) => {
                     return Err(format!("ConfD's role is {}", lost?).into());
                 }
-                () = elected() => self.confd.set_read_only(false).await?,
+                never = &mut repeated_promotions => return never,
                 () = sleep(MAX_PAUSE / 10) => {}
             }
             let now = Instant::now();

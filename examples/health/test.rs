@@ -215,6 +215,23 @@ async fn repeated_promotion_turns_read_only_mode_off_without_a_503() {
     assert!(!confd.is_read_only());
 }
 
+/// The request times out during the longer stall.
+#[tokio::test(start_paused = true)]
+async fn repeated_promotion_during_a_stall_of_confd_causes_no_503() {
+    for seconds in [4, 12] {
+        let daemons = Daemons::new();
+        let confd = daemons.start_confd(1).await;
+        let mut endpoint = daemons.promoted_endpoint(1).await;
+
+        confd.hold_orders(true);
+        endpoint.signal.notify_one();
+        let stall = Duration::from_secs(seconds);
+        assert_eq!(endpoint.status_after(stall).await, 200, "during a stall of {stall:?}");
+        confd.hold_orders(false);
+        assert_eq!(endpoint.status_after(SETTLED).await, 200, "after a stall of {stall:?}");
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn promotion_without_quorum_is_refused_and_not_made_later() {
     for (name, fault, repair, _) in FAULTS {
