@@ -156,6 +156,24 @@ fn node_that_was_removed_earlier_is_named_before_the_device_stops() {
     }
 }
 
+/// qnetd can then prefer the removed node's list, and the last member loses its quorum.
+#[test]
+fn node_that_was_removed_earlier_is_named_before_a_member_stops_with_its_device() {
+    for (device, edited, stop) in [
+        ("device=1", "nodes 1 2 moved=2", vec![3, 2]),
+        ("device=1", "nodes 1", vec![3, 2]),
+        ("", "nodes 1 2 moved=2", vec![2]),
+    ] {
+        let history = format!(
+            "nodes 1 2 3 {device}; start 1 2 3; stop 3; write 1,2: nodes 1 2 {device}; reload 1; \
+             write 1,2: {edited} {device}"
+        );
+        let report = fake_after(&history).doctor(1);
+        assert_eq!(report.plan(), ["stop"], "{history}: {report:?}");
+        assert_eq!(report.fixes().next().unwrap()["stop"], json!(stop), "{history}: {report:?}");
+    }
+}
+
 #[test]
 fn restart_that_the_remaining_votes_cover_has_no_cost() {
     let pair = "nodes 1 2 device=1";
