@@ -20,7 +20,7 @@ use confd_ha::{Client, HaState, WatchState};
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
 /// A pause of this process can hide a failover. Keep this at or below corosync's token timeout.
@@ -99,6 +99,8 @@ impl Node {
                 Err(error) = self.be_primary(&mut elected) => error,
             };
             self.primary.send_replace(None);
+            // Discard a promotion that was queued before the fault.
+            let _ = timeout(Duration::ZERO, elected()).await;
             warn!(%error, "answering 503 until the next promotion");
         }
     }

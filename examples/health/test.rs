@@ -233,6 +233,24 @@ async fn repeated_promotion_during_a_stall_of_confd_causes_no_503() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn promotion_that_was_queued_before_a_fault_is_not_made_after_it() {
+    let daemons = Daemons::new();
+    let confd = daemons.start_confd(1).await;
+    let mut endpoint = daemons.promoted_endpoint(1).await;
+    confd.hold_orders(true);
+    for _ in 0..2 {
+        endpoint.signal.notify_one();
+        assert_eq!(endpoint.status_after(AT_ONCE).await, 200);
+    }
+
+    sleep(MAX_PAUSE).await;
+    assert_eq!(endpoint.status_after(AT_ONCE).await, 503);
+    confd.hold_orders(false);
+    assert_eq!(endpoint.status_after(SETTLED).await, 503);
+    assert_eq!(endpoint.promote().await, 200);
+}
+
+#[tokio::test(start_paused = true)]
 async fn promotion_without_quorum_is_refused_and_not_made_later() {
     for (name, fault, repair, _) in FAULTS {
         let daemons = Daemons::new();
