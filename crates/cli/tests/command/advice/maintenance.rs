@@ -174,6 +174,28 @@ fn node_that_was_removed_earlier_is_named_before_a_member_stops_with_its_device(
     }
 }
 
+/// With `ffsplit`, a removed node that runs then costs the members the device's vote.
+#[test]
+fn node_that_was_removed_earlier_is_named_before_the_device_gets_another_node_list() {
+    for (device, step, edited, action, stop) in [
+        ("device=1", "stop 2", "nodes 1 2 3 moved=2", "relink", vec![2, 5]),
+        ("device=1", "stop 2", "nodes 1 3", "reload", vec![2, 5]),
+        ("device=1", "reload 1", "nodes 1 2 3 4", "reload", vec![5]),
+        ("device=1", "reload 1", "nodes 1 2 3 version=1", "reload", vec![]),
+        ("", "reload 1", "nodes 1 2 3 4", "reload", vec![]),
+    ] {
+        let history = format!(
+            "nodes 1 2 3 5 {device}; start 1 2 3 5; stop 5; write 1,2,3: nodes 1 2 3 {device}; \
+             reload 1; {step}; write 1,2,3: {edited} {device}"
+        );
+        let operator = fake_after(&history);
+        let report =
+            if step == "stop 2" { operator.doctor_allowing_offline(1) } else { operator.doctor(1) };
+        assert_eq!(report.plan(), [action], "{history}: {report:?}");
+        assert_eq!(report.fixes().next().unwrap()["stop"], json!(stop), "{history}: {report:?}");
+    }
+}
+
 #[test]
 fn restart_that_the_remaining_votes_cover_has_no_cost() {
     let pair = "nodes 1 2 device=1";
