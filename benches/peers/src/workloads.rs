@@ -58,9 +58,10 @@ const TRANSPORT_NAMES: [(&str, &str); 2] = [("shm", "shared memory"), ("socket",
 
 /// Returns whether `--update` runs and documents a workload.
 pub(crate) fn is_documented(section: &str, title: &str) -> bool {
-    const TITLES: [&str; 11] = [
+    const TITLES: [&str; 12] = [
         "one call, busy-polling",
         "one call, not busy-polling",
+        "two joined calls",
         "128 calls in flight",
         "32 calls in flight from one task",
         "all of cmap",
@@ -194,6 +195,7 @@ fn calls(bench: &mut Bench<'_>, host: &Host) -> Outcome<()> {
     bench.versus(host, "one call, no engine", [C, "rtt-bare 10000"], &[TIME])?;
     let binding = ["rust-corosync rtt 10000", "rtt 10000"];
     bench.versus(host, "one call vs rust-corosync", binding, &[TIME])?;
+    bench.versus(host, "two joined calls", [C, "pairs 10000"], &[TIME, CPU])?;
     bench.versus(host, "128 calls in flight", [C, "pipeline 100000"], &[TIME, CPU])?;
     let title = "32 calls in flight from one task";
     bench.versus(host, title, [C, "buffered 100000"], &[TIME, CPU])?;

@@ -28,6 +28,20 @@ pub(crate) async fn rtt(builder: &Builder, n: u64) -> Outcome<Value> {
     Ok(meter.line(n))
 }
 
+/// N calls from one task, two at a time.
+pub(crate) async fn pairs(builder: &Builder, n: u64) -> Outcome<Value> {
+    let client = builder.connect().await?;
+    client.local_info().await?;
+    let pairs = n / 2;
+    let mut meter = Meter::new();
+    meter.start();
+    for _ in 0..pairs {
+        tokio::try_join!(client.local_info(), client.local_info())?;
+    }
+    meter.stop();
+    Ok(meter.line(2 * pairs))
+}
+
 /// N calls without the engine: puts a request into the ring, and busy-polls for the reply.
 pub(crate) async fn bare(n: u64) -> Outcome<Value> {
     let mut connection = qbipc::ConnectOptions::new("votequorum").connect().await?;

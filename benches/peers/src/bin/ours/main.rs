@@ -28,7 +28,7 @@ use crate::groups::Load;
 pub(crate) type Outcome<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
 const USAGE: &str = "usage: ours multi|multi-main|current|current-main CASE
-cases: rtt|rtt-parking|rtt-bare|pipeline|buffered|connect|connect-1m|stream|latency N
+cases: rtt|rtt-parking|rtt-bare|pairs|pipeline|buffered|connect|connect-1m|stream|latency N
        sustained|group-sustained|map-sustained N
        map-get|map-pipeline|map-list|map-nodelist N
        drain|tracked|group-drain N ROUNDS
@@ -72,6 +72,7 @@ async fn run(case: String, arguments: Vec<String>) -> Outcome<Value> {
         ("rtt", &[n, ..]) => calls::rtt(&votes, n).await,
         ("rtt-parking", &[n, ..]) => calls::rtt(&votes.spin(Duration::ZERO), n).await,
         ("rtt-bare", &[n]) => calls::bare(n).await,
+        ("pairs", &[n]) => calls::pairs(&votes, n).await,
         ("pipeline", &[n, ..]) => calls::pipeline(&votes, n).await,
         ("buffered", &[n]) => calls::buffered(&votes, n).await,
         ("connect", &[n]) => calls::connect(&votes, n).await,
