@@ -109,6 +109,24 @@ fn crates_depend_on_each_other_as_drawn() {
     }
 }
 
+/// They use each other's hidden items, which may change in any release.
+#[test]
+fn crates_require_each_others_exact_version() {
+    let packages = packages();
+    let mut requirements = 0;
+    for package in &packages {
+        for dependency in package["dependencies"].as_array().unwrap() {
+            let sibling = packages.iter().find(|sibling| name(sibling) == name(dependency));
+            // cargo publishes no dependency that lacks a version.
+            let Some(sibling) = sibling.filter(|_| dependency["req"] != "*") else { continue };
+            let exact = format!("={}", sibling["version"].as_str().unwrap());
+            assert_eq!(dependency["req"], exact, "{} needs {}", name(package), name(sibling));
+            requirements += 1;
+        }
+    }
+    assert!(requirements > 0);
+}
+
 /// Of tokio-util it has the traits of framing, and nothing that runs.
 #[test]
 fn the_codec_does_no_io() {
