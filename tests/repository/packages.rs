@@ -1,4 +1,4 @@
-//! Each crate has its licences, and every test file runs.
+//! The crates and the container image get the files that they need, and every test file runs.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -94,5 +94,17 @@ fn every_test_file_is_in_a_program() {
         let (script, name) = (directory.join("build"), file.file_name().unwrap().to_str().unwrap());
         let is_built = script.is_file() && read(&script).contains(name);
         assert!(is_program || is_declared || is_built, "{} is in no test program", file.display());
+    }
+}
+
+/// cargo needs every member of the workspace, even to build only one.
+#[test]
+fn the_container_build_gets_every_source_file() {
+    let recipe = read(&root().join("packaging/container/Containerfile"));
+    assert!(recipe.lines().any(|line| line == "COPY . ."), "it copies only some files");
+    let untracked = read(&root().join(".gitignore"));
+    for pattern in read(&root().join(".dockerignore")).lines() {
+        let is_untracked = pattern == "/.git" || untracked.lines().any(|line| line == pattern);
+        assert!(is_untracked, ".dockerignore hides {pattern}, and .gitignore does not");
     }
 }
