@@ -140,8 +140,9 @@ impl<S: Service, T: From<Client<S>>> Builder<S, T> {
     /// Further calls are queued. The capacity of the response channel also limits the window. Over
     /// sockets it is at most 64, and 1 until the first reply has arrived.
     ///
-    /// While a reply is outstanding, new requests may wait for it, so that one write sends them all.
-    /// They wait for at most 1 ms, which tokio's timer can round up to 2 ms.
+    /// If three or more calls are already pending, a new request may wait for the next reply, so
+    /// that one write sends a batch. It waits for at most 1 ms, which tokio's timer can round up to
+    /// 2 ms.
     #[must_use]
     pub fn window(mut self, requests: NonZeroU8) -> Self {
         self.settings.window = requests;

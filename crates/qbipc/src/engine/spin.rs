@@ -15,7 +15,7 @@ const PROBE_INTERVAL: u32 = 64;
 /// After this many polls without yielding, one call parks so that other tasks can run.
 const MAX_CONSECUTIVE_POLLS: u32 = 32;
 
-/// After a call has found the connection busy, this many lone calls do not poll right after sending.
+/// After a call has joined a batch, this many lone calls do not poll right after sending.
 /// That spans the single calls between the batches of a cmap listing.
 const SKIPPED_POLLS: u32 = 4;
 
@@ -93,7 +93,7 @@ impl Spin {
         self.polls > 0
     }
 
-    /// Records that a call has found the connection busy.
+    /// Records that a call has joined a batch.
     ///
     /// The next lone call is then likely to be the first of a batch. If it took its reply at once,
     /// the connection would be idle again, and each call of the batch would go alone.

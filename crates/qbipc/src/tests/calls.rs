@@ -34,11 +34,14 @@ async fn calls_that_are_made_together_go_out_together() {
     }
 }
 
-/// Returns a client whose driver waits for the reply to one call.
-async fn with_one_call_in_flight(wire: &Wire) -> Client<Made<Tracked>> {
+/// Returns a client whose driver waits for the replies to three calls, so that the next is batched.
+async fn with_three_calls_in_flight(wire: &Wire) -> Client<Made<Tracked>> {
     let client = connect::<Tracked>(wire).await;
-    spawn(get(&client, 0));
+    for number in 0..3 {
+        spawn(get(&client, number));
+    }
     settle().await;
+    assert_eq!(writes(wire), [1, 2]);
     client
 }
 
@@ -47,38 +50,76 @@ fn writes(wire: &Wire) -> Vec<usize> {
 }
 
 #[tokio::test(start_paused = true)]
+async fn second_and_third_calls_are_written_before_the_first_is_answered() {
+    let wire = Wire::idle();
+    let client = connect::<Tracked>(&wire).await;
+    for (number, expected) in [(0, &[1][..]), (1, &[1, 1]), (2, &[1, 1, 1])] {
+        spawn(get(&client, number));
+        settle().await;
+        assert_eq!(writes(&wire), expected);
+    }
+}
+
+/// Starts `count` calls as `join!` does, and awaits them. Returns how many were not ready at once.
+async fn join_calls(client: &Client<Made<Tracked>>, count: u64) -> usize {
+    let mut calls: Vec<_> = (0..count).map(|number| Box::pin(get(client, number))).collect();
+    calls.retain_mut(|call| poll_once(call.as_mut()).is_pending());
+    let pending = calls.len();
+    for call in calls {
+        call.await.unwrap();
+    }
+    pending
+}
+
+/// A call that skips its poll leaves the connection busy for the next, which must not count as a
+/// batch.
+#[tokio::test(start_paused = true)]
+async fn two_or_three_joined_calls_do_not_keep_skipping_their_poll() {
+    for count in [2, 3] {
+        let wire = Wire::served();
+        let client = connect::<Tracked>(&wire).await;
+        assert!(join_calls(&client, 64).await > 3, "there was no batch");
+        let mut pending = Vec::new();
+        for _ in 0..8 {
+            pending.push(join_calls(&client, count).await);
+        }
+        assert_eq!(pending[4..], [0; 4], "{count} calls: {pending:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn calls_that_are_made_before_a_reply_go_out_together_after_it() {
     let wire = Wire::idle();
-    let client = with_one_call_in_flight(&wire).await;
-    for number in 1..8 {
+    let client = with_three_calls_in_flight(&wire).await;
+    for number in 3..10 {
         spawn(get(&client, number));
         settle().await;
     }
-    assert_eq!(writes(&wire), [1]);
+    assert_eq!(writes(&wire), [1, 2]);
     wire.serve();
     settle().await;
-    assert_eq!(writes(&wire), [1, 7]);
+    assert_eq!(writes(&wire), [1, 2, 7]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn call_is_sent_within_two_milliseconds_however_long_a_reply_is_overdue() {
     for overdue in (0..200).map(Duration::from_millis) {
         let wire = Wire::idle();
-        let client = with_one_call_in_flight(&wire).await;
+        let client = with_three_calls_in_flight(&wire).await;
         sleep(overdue).await;
-        spawn(get(&client, 1));
-        sleep(BATCHING).await;
-        assert_eq!(writes(&wire), [1, 1], "after {overdue:?}");
+        spawn(get(&client, 3));
+        sleep(Duration::from_millis(2)).await;
+        assert_eq!(writes(&wire), [1, 2, 1], "after {overdue:?}");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn call_with_a_short_deadline_does_not_wait_for_a_reply() {
     let wire = Wire::idle();
-    let client = with_one_call_in_flight(&wire).await;
-    let call = spawn(get(&client.with_timeout(Duration::from_micros(500)), 1));
+    let client = with_three_calls_in_flight(&wire).await;
+    let call = spawn(get(&client.with_timeout(Duration::from_micros(500)), 3));
     settle().await;
-    assert_eq!(writes(&wire), [1, 1]);
+    assert_eq!(writes(&wire), [1, 2, 1]);
     let error = call.await.unwrap().unwrap_err();
     assert!(error.is_timeout() && error.may_have_executed(), "{error}");
 }
@@ -86,14 +127,14 @@ async fn call_with_a_short_deadline_does_not_wait_for_a_reply() {
 #[tokio::test(start_paused = true)]
 async fn call_that_waits_for_a_reply_is_not_executed_if_it_is_cancelled_or_lost() {
     let wire = Wire::idle();
-    let client = with_one_call_in_flight(&wire).await;
-    assert!(poll_once(std::pin::pin!(get(&client, 1))).is_pending());
+    let client = with_three_calls_in_flight(&wire).await;
+    assert!(poll_once(std::pin::pin!(get(&client, 3))).is_pending());
     settle().await;
-    let lost = spawn(get(&client, 2));
+    let lost = spawn(get(&client, 4));
     settle().await;
     wire.end();
     assert!(!lost.await.unwrap().unwrap_err().may_have_executed());
-    assert_eq!(writes(&wire), [1]);
+    assert_eq!(writes(&wire), [1, 2]);
 }
 
 /// A daemon that replies during the write would otherwise leave the connection idle for each call.
@@ -102,11 +143,7 @@ async fn one_task_keeps_pipelining_although_the_daemon_replies_at_once() {
     let wire = Wire::served();
     let client = connect::<Tracked>(&wire).await;
     for _ in 0..10 {
-        let mut calls: Vec<_> = (0..20).map(|number| Box::pin(get(&client, number))).collect();
-        calls.retain_mut(|call| poll_once(call.as_mut()).is_pending());
-        for call in calls {
-            call.await.unwrap();
-        }
+        join_calls(&client, 20).await;
     }
     assert!(writes(&wire).ends_with(&[1, 19, 1, 19]), "{:?}", writes(&wire));
 }
@@ -149,7 +186,7 @@ async fn the_reply_to_a_call_that_was_given_up_is_swallowed() {
     let mut given_up = Box::pin(get(&client, 1));
     assert!(poll_once(given_up.as_mut()).is_pending());
     let kept = spawn(get(&client, 2));
-    sleep(BATCHING).await;
+    settle().await;
     drop(given_up);
     wire.serve();
     assert_eq!(kept.await.unwrap().unwrap().number, 2);

@@ -35,9 +35,6 @@ use crate::engine::{Begin, Client, Error, ErrorKind, Item, Reader};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// The longest time for which a request waits for the reply to an earlier one.
-const BATCHING: Duration = Duration::from_millis(2);
-
 /// Connects again at once.
 const FAST: Reconnect = Reconnect::new().first_pause(Duration::ZERO);
 

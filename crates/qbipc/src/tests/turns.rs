@@ -87,8 +87,7 @@ async fn the_driver_lets_calls_join_that_are_about_to_be_made() {
     let wire = Wire::idle();
     let client = connect::<Tracked>(&wire).await;
     let first = spawn(get(&client, 1));
-    // By then the driver's timer is too late for the next call.
-    sleep(SECOND).await;
+    settle().await;
     let second = spawn(async move {
         let mut second = Box::pin(get(&client, 2));
         assert!(poll_once(second.as_mut()).is_pending());

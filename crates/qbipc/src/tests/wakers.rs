@@ -121,7 +121,7 @@ async fn a_waker_that_panics_is_its_owners_affair() {
     assert!(poll_with(closed.as_mut(), &panics).is_pending());
     let waiting = client.clone();
     let waiting = spawn(async move { waiting.closed().await });
-    sleep(BATCHING).await;
+    settle().await;
     wire.serve();
     assert_eq!(timeout(SECOND, other).await.unwrap().unwrap().unwrap().number, 2);
     wire.end();
