@@ -1,4 +1,4 @@
-//! Sparse rings, for a client in the server's own process.
+//! Sparse rings, which only a client of the server's own copy of `qbipc` gets.
 
 use std::fs;
 use std::io::{Read, Write};
@@ -10,16 +10,23 @@ use bytes::BytesMut;
 use qbipc::server::{ListenOptions, ServerConnection};
 use qbipc::{ConnectOptions, SocketNamespace};
 use quorate_codec::qb::auth::{AUTH_RESPONSE_LEN, AuthRequest};
+use rustix::net::{SocketAddrUnix, bind};
 
 use crate::support::{From, next, our_uid, response, service_name};
 
 /// Connects as libqb does, up to the point where it opens the files.
-async fn handshake(root: &Path) -> (UnixStream, ServerConnection, PathBuf) {
+async fn handshake(
+    root: &Path,
+    socket_name: Option<&str>,
+) -> (UnixStream, ServerConnection, PathBuf) {
     let name = service_name();
     let namespace = SocketNamespace::Directory(root.to_owned());
     let options = ListenOptions::new(&name).namespace(namespace).shm_root(root);
     let mut listener = options.sparse_rings().listen().unwrap();
     let mut client = UnixStream::connect(root.join(&name)).unwrap();
+    if let Some(name) = socket_name {
+        bind(&client, &SocketAddrUnix::new_abstract_name(name.as_bytes()).unwrap()).unwrap();
+    }
     let mut request = BytesMut::new();
     AuthRequest { max_msg_size: 1 << 16 }.encode(&mut request);
     client.write_all(&request).unwrap();
@@ -30,9 +37,12 @@ async fn handshake(root: &Path) -> (UnixStream, ServerConnection, PathBuf) {
 }
 
 #[tokio::test]
-async fn a_client_that_opens_the_path_gets_the_servers_ring() {
+async fn a_foreign_client_in_the_servers_process_gets_reserved_files() {
     let root = tempfile::tempdir().unwrap();
-    let (_client, mut server, responses) = handshake(root.path()).await;
+    let (_client, mut server, responses) = handshake(root.path(), None).await;
+    let file = fs::symlink_metadata(&responses).unwrap();
+    assert!(file.is_file() && file.blocks() * 512 >= file.len(), "{file:?}");
+
     let sent = response(7, 100);
     server.respond(&sent).unwrap();
     let ring = fs::File::options().read(true).write(true).open(responses).unwrap();
@@ -42,16 +52,13 @@ async fn a_client_that_opens_the_path_gets_the_servers_ring() {
     assert_eq!(received[..], sent);
 }
 
+/// A later release requests anonymous rings too, but would look for them in its own `static`.
 #[tokio::test]
-async fn a_ring_that_no_client_took_is_closed_with_the_connection() {
+async fn a_request_from_another_copy_of_the_crate_gets_reserved_files() {
     let root = tempfile::tempdir().unwrap();
-    let (_client, server, responses) = handshake(root.path()).await;
-    let descriptor = fs::read_link(&responses).unwrap();
-    let ring = fs::metadata(&descriptor).unwrap().ino();
-    drop(server);
-    // Another test may have reused the number.
-    assert_ne!(fs::metadata(descriptor).ok().map(|file| file.ino()), Some(ring));
-    assert_eq!(fs::read_dir(root.path()).unwrap().count(), 0);
+    let socket_name = format!("qbipc-0-{}", service_name());
+    let (_client, _server, responses) = handshake(root.path(), Some(&socket_name)).await;
+    assert!(responses.is_file());
 }
 
 #[tokio::test]

@@ -28,8 +28,6 @@ pub(crate) struct ServerDir {
     fd: OwnedFd,
     /// The users whose files are used.
     owners: [u32; 3],
-    /// Whether the server runs in this process.
-    is_own: bool,
 }
 
 impl ServerDir {
@@ -50,7 +48,7 @@ impl ServerDir {
         // The server gives the files to the user that the kernel names to it: the real one, if the
         // bytes it reads bring the credentials, the effective one otherwise.
         let owners = [peer.uid(), geteuid().as_raw(), getuid().as_raw()];
-        Ok(Self { path, named: named.to_vec(), fd, owners, is_own: peer.is_this_process() })
+        Ok(Self { path, named: named.to_vec(), fd, owners })
     }
 
     /// Checks that `path` is the name the server has for a file called `file` in this directory.
@@ -94,9 +92,6 @@ impl ServerDir {
 
     /// Takes the file that a server in this process offers in place of `file`, if any.
     fn take_anonymous(&self, file: &str) -> Option<OwnedFd> {
-        if !self.is_own {
-            return None;
-        }
         anonymous::take(&Path::new(OsStr::from_bytes(&self.named)).join(file))
     }
 

@@ -20,6 +20,7 @@ use tokio::time::{self, Instant};
 use tracing::{Instrument, debug, debug_span};
 
 use crate::address::Address;
+use crate::shm::anonymous;
 use crate::sockets::{
     PeerCredentials, UnixStream, handshake_failed, is_peer_closed, read_exactly, write_all,
 };
@@ -281,6 +282,10 @@ async fn handshake(
     service: &ServiceName,
     deadline: Instant,
 ) -> Result<Connection, ConnectError> {
+    if peer.is_this_process() {
+        // If this fails, the server provides ordinary files.
+        let _ = anonymous::request(setup.as_fd());
+    }
     let asked = options.requested_msg_size();
     let authenticating = authenticate(&setup, &address, asked);
     let Ok(accepted) = time::timeout_at(deadline, authenticating).await else {

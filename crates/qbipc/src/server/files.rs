@@ -67,7 +67,7 @@ impl Access {
 pub(super) enum Backing {
     /// In a file of the connection's directory.
     File,
-    /// In an [`anonymous`] file, which only a client in this process can get.
+    /// In an [`anonymous`] file, for a client in this process that has requested one.
     Anonymous,
 }
 
@@ -131,7 +131,7 @@ impl ConnectionDir {
     fn create_anonymous_file(&mut self, name: &str, len: usize) -> io::Result<OwnedFd> {
         let path = self.path.join(name);
         let fd = anonymous::create(len)?;
-        anonymous::offer(&path, fd.try_clone()?)?;
+        anonymous::offer(&path, fd.try_clone()?);
         self.files.push(path);
         Ok(fd)
     }
@@ -181,5 +181,25 @@ impl Drop for ConnectionDir {
         if !self.was_taken() {
             let _ = fs::rmdir(&self.path);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn an_anonymous_file_that_no_client_took_is_closed_with_the_connection() {
+        let (socket, _peer) = tokio::net::UnixStream::pair().unwrap();
+        let peer = PeerCredentials::of_tokio(&socket).unwrap();
+        let root = std::env::temp_dir();
+        let mut dir = ConnectionDir::create(&root, &peer, 0, Access::new(peer)).unwrap();
+        let path = dir.path().to_owned();
+        dir.create_anonymous_file("taken", 4096).unwrap();
+        dir.create_anonymous_file("left", 4096).unwrap();
+        assert!(anonymous::take(&path.join("taken")).is_some());
+        drop(dir);
+        assert!(anonymous::take(&path.join("left")).is_none());
+        assert!(!path.exists());
     }
 }

@@ -151,7 +151,8 @@ impl ListenOptions {
     /// allocated as they pass through it.
     ///
     /// Only the headers of their rings then take space in the [`shm_root`](Self::shm_root). The
-    /// rings of all other clients are reserved there in full, as they are by default.
+    /// rings of all other clients are reserved there in full, as they are by default. That includes
+    /// clients in this process that use libqb, or another copy of this crate.
     #[must_use]
     pub fn sparse_rings(mut self) -> Self {
         self.sparse_rings = true;

@@ -2,17 +2,39 @@
 //!
 //! An anonymous file belongs to no mounted file system, so it takes memory only as it is used, and
 //! cannot run out of space. It is passed under the path that the server announces for it.
+//!
+//! The files pass through a `static`, which neither libqb nor another copy of this crate can reach.
+//! A client that can reach it says so with the name of its setup socket, because libqb's handshake
+//! has no field for that.
 
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher, RandomState};
 use std::io;
-use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::fd::{BorrowedFd, OwnedFd};
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 
 use rustix::fs::{self, MemfdFlags};
+use rustix::net::{self, SocketAddrUnix};
 
 /// The files that no client has taken yet.
 static OFFERED: Mutex<BTreeMap<PathBuf, OwnedFd>> = Mutex::new(BTreeMap::new());
+
+/// The prefix of the socket names that [`request`] chooses. Each copy of this crate has its own.
+static NAME_PREFIX: LazyLock<String> = LazyLock::new(|| format!("qbipc-{:x}-", random()));
+
+/// Asks the server for anonymous files. The client calls this before it sends its handshake.
+pub(crate) fn request(setup: BorrowedFd<'_>) -> io::Result<()> {
+    let name = format!("{}{:x}", *NAME_PREFIX, random());
+    Ok(net::bind(setup, &SocketAddrUnix::new_abstract_name(name.as_bytes())?)?)
+}
+
+/// Returns whether the peer of `setup` has called [`request`] in this copy of the crate.
+pub(crate) fn is_requested(setup: BorrowedFd<'_>) -> bool {
+    let Ok(Some(address)) = net::getpeername(setup) else { return false };
+    let Ok(address) = SocketAddrUnix::try_from(address) else { return false };
+    address.abstract_name().is_some_and(|name| name.starts_with(NAME_PREFIX.as_bytes()))
+}
 
 /// Makes a file of a fixed length, full of zeros.
 pub(crate) fn create(len: usize) -> io::Result<OwnedFd> {
@@ -22,25 +44,19 @@ pub(crate) fn create(len: usize) -> io::Result<OwnedFd> {
 }
 
 /// Keeps `file` until it is [taken](take).
-///
-/// libqb's client opens the path instead, so that becomes a link to the descriptor.
-pub(crate) fn offer(path: &Path, file: OwnedFd) -> io::Result<()> {
-    // With `self` in it, the link would lead any other process to a file of its own.
-    if let Ok(descriptors) = std::fs::canonicalize("/proc/self/fd") {
-        fs::symlink(descriptors.join(file.as_raw_fd().to_string()), path)?;
-    }
+pub(crate) fn offer(path: &Path, file: OwnedFd) {
     offered().insert(path.to_owned(), file);
-    Ok(())
 }
 
 /// Takes the file that is offered under `path`, if there is one.
 pub(crate) fn take(path: &Path) -> Option<OwnedFd> {
-    let file = offered().remove(path)?;
-    // The link must not outlive the descriptor, whose number is reused. It may be gone already.
-    let _ = fs::unlink(path);
-    Some(file)
+    offered().remove(path)
 }
 
 fn offered() -> MutexGuard<'static, BTreeMap<PathBuf, OwnedFd>> {
     OFFERED.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn random() -> u64 {
+    RandomState::new().hash_one(())
 }

@@ -1,4 +1,4 @@
-//! Members of the released commit in one group with today's.
+//! Clients of a released commit, with today's clients and fixtures.
 
 use std::process::Command;
 use std::sync::Mutex;
@@ -11,7 +11,7 @@ use quorate_fixtures::corosync::FakeCorosync;
 use quorate_fixtures::corosync::engine::{Config, ServiceName};
 use quorate_tests::host::has_commit;
 use quorate_tests::live::skip_unless;
-use quorate_tests::process::Running;
+use quorate_tests::process::{Running, stdout};
 use tokio::time::timeout;
 
 use crate::cpg::views::{settle, step};
@@ -80,4 +80,19 @@ async fn old_and_new_members_work_in_one_group() {
         assert!(old.is_running());
     };
     timeout(Duration::from_secs(60), Box::pin(scenario)).await.unwrap();
+}
+
+/// 0.1.4 knows no anonymous rings, and 0.1.5 looks for them in its own copy of `qbipc`.
+#[test]
+#[ignore = "slow"]
+fn a_released_client_connects_to_a_fake_and_a_playback_in_its_process() {
+    for commit in ["79e64332", "2d6c2629"] {
+        skip_unless!(has_commit(commit));
+        let path = build(commit, "fixtures");
+        let lock = std::fs::read_to_string(format!("{DIR}/fixtures-{commit}/Cargo.lock")).unwrap();
+        assert_eq!(lock.matches("name = \"qbipc\"").count(), 2, "{commit}");
+        let output = Command::new(path).output().unwrap();
+        assert!(output.status.success(), "{commit}: {output:?}");
+        assert_eq!(stdout(&output), "fake: 3 votes\nplayback: not quorate\n", "{commit}");
+    }
 }
