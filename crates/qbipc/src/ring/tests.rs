@@ -95,7 +95,7 @@ fn a_buffer_is_filled_again_after_it_was_split_off() {
 }
 
 #[test]
-fn what_is_staged_is_not_seen_before_the_commit() {
+fn staged_messages_are_invisible_until_the_commit() {
     let ring = ring();
     let (mut writer, mut reader) = (writer(&ring), reader(&ring));
     writer.stage(b"one").unwrap();

@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_and_too_much_are_errors() {
+    fn empty_and_oversized_mappings_fail() {
         let file = memfd_create("test", MemfdFlags::CLOEXEC).unwrap();
         assert!(MappedWords::new(&file, 0).is_err());
         assert!(MappedWords::new(&file, usize::MAX).is_err());

@@ -45,7 +45,7 @@ async fn a_deadline_holds_without_a_connection() {
 
 /// The reply came in time, and nothing rang: it counts.
 #[tokio::test(start_paused = true)]
-async fn what_has_come_is_taken_in_before_a_deadline_is_judged() {
+async fn reply_that_arrived_by_the_deadline_is_accepted() {
     let wire = Wire::idle();
     let client = connect::<Tracked>(&wire).await.with_timeout(Duration::from_micros(500));
     let call = spawn(get(&client, 1));

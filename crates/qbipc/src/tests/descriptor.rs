@@ -28,7 +28,7 @@ fn take(reader: &mut Reader<Made<Keyed>>) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn it_is_readable_while_any_reader_has_something() {
+async fn descriptor_is_readable_while_any_reader_has_items() {
     let wire = Wire::served();
     let (client, [mut a, mut b]) = two_readers(&wire).await;
     let fd = client.event_fd().unwrap();
@@ -44,7 +44,7 @@ async fn it_is_readable_while_any_reader_has_something() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_readers_had_before_it_was_made_counts() {
+async fn descriptor_is_readable_for_items_that_precede_its_creation() {
     let wire = Wire::served();
     let (client, [mut a, mut b]) = two_readers(&wire).await;
     tell_both(&wire).await;
@@ -81,7 +81,7 @@ async fn a_reader_that_is_gone_or_over_has_nothing() {
 
 /// Nobody comes back for what a reader that is over has.
 #[tokio::test(start_paused = true)]
-async fn a_daemon_that_is_silent_is_not_told_to_a_reader_that_is_over() {
+async fn unresponsive_daemon_is_not_reported_to_a_finished_reader() {
     let wire = Wire::served();
     let port = Port::accepting(&wire);
     let client = port.builder::<Made<Tracked>>().keep_alive(SECOND).connect().await.unwrap();
@@ -114,7 +114,7 @@ async fn a_reader_that_is_stopped_leaves_the_next_one_alone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn it_is_readable_for_ever_once_the_client_is_over() {
+async fn descriptor_stays_readable_once_the_client_is_closed() {
     let wire = Wire::served();
     let (client, [mut a, _b]) = two_readers(&wire).await;
     let fd = client.event_fd().unwrap();

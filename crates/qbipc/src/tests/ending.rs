@@ -106,7 +106,7 @@ async fn a_daemon_that_goes_on_sending_after_the_end_is_left() {
 
 /// Whatever an error is of, trying again cannot help once a client lets no more calls in.
 #[tokio::test(start_paused = true)]
-async fn nothing_is_retryable_on_a_client_that_is_over() {
+async fn errors_of_a_closed_client_are_not_retryable() {
     for closes in [false, true] {
         let wire = Wire::idle();
         let client = connect::<Tracked>(&wire).await;
@@ -213,7 +213,7 @@ async fn the_last_handle_waits_for_nothing_else() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_came_before_the_end_is_delivered() {
+async fn messages_that_precede_a_disconnection_are_delivered() {
     let wire = Wire::served();
     let client = connect::<Tracked>(&wire).await;
     let mut reader = client.subscribe(Topic::Follow, Begin::Now).await.unwrap();
@@ -237,7 +237,7 @@ async fn what_came_before_the_end_is_delivered() {
 
 /// The end is noticed by a write.
 #[tokio::test(start_paused = true)]
-async fn what_came_before_a_write_failed_is_delivered() {
+async fn events_that_precede_a_failed_write_are_delivered() {
     let wire = Wire::served();
     let client = connect::<Tracked>(&wire).await;
     let mut reader = client.subscribe(Topic::Follow, Begin::Now).await.unwrap();

@@ -171,7 +171,7 @@ async fn requests_without_room_go_out_when_there_is_some() {
 
 /// The driver has to look though it has no deadline to keep.
 #[tokio::test(start_paused = true)]
-async fn what_nothing_rings_for_is_found_without_a_deadline_too() {
+async fn driver_polls_for_flow_control_and_late_replies_without_a_deadline() {
     let wire = Wire::idle();
     let client = connect::<Tracked>(&wire).await.with_timeout(None);
     settle().await;

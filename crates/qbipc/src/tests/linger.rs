@@ -75,7 +75,7 @@ fn connections_linger_though_their_runtime_has_ended() {
 
 /// A daemon drops what it has not read when a connection is closed.
 #[tokio::test(start_paused = true)]
-async fn what_has_no_reply_is_read_before_the_connection_is_closed() {
+async fn connection_stays_open_until_one_way_requests_are_read() {
     for wire in [Wire::idle(), Wire::idle_sockets()] {
         let client = connect::<Tracked>(&wire).await;
         client.send(say(1, false)).await.unwrap();

@@ -59,7 +59,7 @@ async fn all_events_that_have_come_are_taken_by_hand() {
 
 /// However little may wait for it.
 #[tokio::test(start_paused = true)]
-async fn nothing_is_missed_that_is_taken_by_hand() {
+async fn non_blocking_reads_miss_no_event_despite_a_short_queue() {
     let wire = Wire::served();
     let client = connect::<Tracked>(&wire).await;
     let mut reader = client.subscribe_with(Topic::Follow, Begin::Now, 1).await.unwrap();
@@ -159,7 +159,7 @@ async fn a_reader_that_is_dropped_ends_its_subscription() {
 
 /// It works whether or not the runtime runs: nothing is awaited here.
 #[tokio::test(start_paused = true)]
-async fn what_has_come_can_be_taken_without_waiting() {
+async fn non_blocking_reads_return_the_events_that_have_arrived() {
     let wire = Wire::served();
     let client = connect::<Tracked>(&wire).await;
     let mut reader = client.subscribe(Topic::Follow, Begin::Now).await.unwrap();

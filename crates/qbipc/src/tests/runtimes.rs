@@ -78,7 +78,7 @@ fn a_client_closes_where_the_driver_does_not_run() {
 
 /// What was sent without a reply must not wait for a driver that may never have its turn.
 #[test]
-fn what_was_sent_goes_out_where_the_driver_does_not_run() {
+fn one_way_requests_are_written_without_the_driver() {
     let wire = Wire::idle();
     let (driving, client) = stopped(&wire);
     let sent = || wire.with(|state| state.requests.len());

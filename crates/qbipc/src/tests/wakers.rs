@@ -194,7 +194,7 @@ impl Wake for Counted {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_given_up_leaves_no_waker() {
+async fn cancelled_futures_leave_no_waker() {
     let wire = Wire::served();
     let client = connect::<Tracked>(&wire).await;
     let mut reader = client.subscribe(Topic::Follow, Begin::Now).await.unwrap();
