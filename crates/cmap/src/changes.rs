@@ -127,7 +127,7 @@ pub struct Changes {
     client: Client,
     reader: Reader<Cmap>,
     target: Target,
-    /// Whether the last event was that the connection is lost.
+    /// Whether [`Event::Lost`] has been yielded, and [`Event::Restored`] has not followed yet.
     is_lost: bool,
     reading: Option<Reading>,
     backoff: Option<Pin<Box<Sleep>>>,
@@ -330,7 +330,7 @@ impl Changes {
                 self.is_lost = false;
                 Ok(Some(Event::Restored { now }))
             }
-            // The reader reports this next, and a reconnection reads everything again.
+            // The reader reports the disconnection next, and a reconnection rereads all values.
             (Err(error), _) if error.kind() == ErrorKind::Lost || error.is_closed() => Ok(None),
             (Err(error), _) if is_transient(&error) => {
                 debug!(%error, "retrying the read of the watched values");

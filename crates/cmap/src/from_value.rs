@@ -59,7 +59,7 @@ impl FromValue for Value {
     }
 }
 
-/// Any integer that fits.
+/// Implements [`FromValue`] for integer types. Each accepts any integer value within its range.
 macro_rules! integers {
     ($($Type:ident),+) => {$(
         impl FromValue for $Type {

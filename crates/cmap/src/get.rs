@@ -6,16 +6,18 @@ use quorate_codec::qb::CsError;
 use crate::Error;
 use crate::iterate::Connection;
 
-/// How much room is offered for a value.
+/// The strategy for choosing the buffer size that a `GET` offers for the value.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Rooms {
-    /// Little, and as much as a value can take if that is refused.
+    /// Offers [`Room::SMALL`], and retries with [`Room::LARGE`] if the value does not fit. The
+    /// daemon pads its reply to the offered size, so this keeps most replies short.
     Growing,
-    /// As much as a value can take: what the statistics need, where the daemon does not check.
+    /// Always offers [`Room::LARGE`], which fits every value. The statistics map needs this,
+    /// because there the daemon does not check that the value fits.
     Large,
 }
 
-/// Reads a value, on a certain connection or on whichever there is.
+/// Reads the value of `key` on the connection of `epoch`, or on any connection if that is `None`.
 pub(crate) async fn get(
     connection: &Connection,
     epoch: Option<Epoch>,

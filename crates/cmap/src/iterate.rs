@@ -1,4 +1,4 @@
-//! Iterations over keys, with several requests in flight.
+//! Key iteration, with several requests in flight.
 
 use std::task::{Context, Poll, ready};
 
@@ -11,30 +11,36 @@ use quorate_codec::qb::CsError;
 use crate::Error;
 use crate::pipeline::{DEPTH, Pipeline, start};
 
-/// The connection of a client, and of statistics.
+/// The engine client that [`Client`](crate::Client) and [`Stats`](crate::Stats) wrap.
 pub(crate) type Connection = qbipc::engine::Client<Cmap>;
 
-/// An iteration. It reports its end, or an error, once.
+/// An iteration over the keys that start with a prefix. After the last key or the first error, it
+/// yields only `None`.
 ///
-/// The daemon is asked for all keys, and those with the prefix are picked here. It does not copy
-/// the prefix of an iteration: it looks for it at the first ITER_NEXT, where the ITER_INIT was in
-/// its buffer. A request that comes in between, of any task, has overwritten it by then, over
-/// sockets at once: the keys are those of another prefix, or none, and there is no error.
+/// The client requests all keys and filters them itself, because corosync does not copy an
+/// iteration's prefix. It keeps a pointer to the `ITER_INIT` in its request buffer, and reads the
+/// prefix at the first `ITER_NEXT`. Requests that any task sends in between can overwrite that
+/// buffer; over sockets, the very next one does. The daemon then returns the keys of another
+/// prefix, or none, without an error.
 ///
-/// The daemon keeps it until it is finalized, which dropping it does.
+/// The daemon keeps its iterator until `ITER_FINALIZE`, which is sent when the iteration ends or is
+/// dropped.
 #[derive(Debug)]
 pub(crate) struct Iterate {
     connection: Connection,
     epoch: Epoch,
     handle: IterHandle,
-    /// Which keys are picked.
+    /// Keys that do not start with this prefix are skipped.
     prefix: Prefix,
     calls: Pipeline<Result<Reply, Error>>,
     is_over: bool,
 }
 
 impl Iterate {
-    /// Starts one on a certain connection; or on the one there is now, or waits for one.
+    /// Starts an iteration on the connection of `epoch`.
+    ///
+    /// If `epoch` is `None`, this uses the current connection, or waits for the client to
+    /// reconnect.
     pub(crate) async fn start(
         connection: &Connection,
         epoch: Option<Epoch>,
@@ -55,7 +61,7 @@ impl Iterate {
         }
     }
 
-    /// On which connection it is.
+    /// Returns the epoch of the connection that the iteration is bound to.
     pub(crate) fn epoch(&self) -> Epoch {
         self.epoch
     }
@@ -72,7 +78,8 @@ impl Iterate {
         }
     }
 
-    /// The next key, whatever it begins with.
+    /// Polls for the next key without filtering by prefix. Keeps up to [`DEPTH`] requests in
+    /// flight.
     fn poll_any(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<KeyInfo, Error>>> {
         if self.is_over {
             return Poll::Ready(None);
@@ -98,7 +105,8 @@ impl Iterate {
         }
     }
 
-    /// Sends the request that ends it, and does not wait for the reply.
+    /// Cancels the calls in flight, and sends `ITER_FINALIZE` without waiting for the reply. Does
+    /// nothing if the iteration has already ended.
     fn finalize(&mut self) {
         if std::mem::replace(&mut self.is_over, true) {
             return;
@@ -115,10 +123,11 @@ impl Drop for Iterate {
     }
 }
 
-/// Waits for a connection.
+/// Waits until the client is connected, and returns the connection's epoch.
 pub(crate) async fn wait(connection: &Connection) -> Result<Epoch, Error> {
     loop {
-        // Answered by any daemon; and it waits for a connection.
+        // Any call waits for a connection. This one uses a dummy handle, and every version of
+        // corosync answers it. An error status is a reply too, so it is ignored.
         let next = Request::IterNext(IterNext { handle: IterHandle(0) });
         match connection.call(next).await {
             Err(error) if error.status().is_none() => return Err(error),

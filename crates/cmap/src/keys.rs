@@ -105,7 +105,8 @@ impl Stream for Keys {
     }
 }
 
-/// Reads all keys with their values, on one connection. A key that is deleted meanwhile is left out.
+/// Reads the keys that start with `prefix` and their values, all on the same connection. Skips a
+/// key that is deleted before its value is read.
 pub(crate) async fn entries(
     connection: &Connection,
     epoch: Option<Epoch>,

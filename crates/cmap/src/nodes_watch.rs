@@ -65,9 +65,9 @@ struct Locked(Mutex<NodesSource>);
 struct NodesSource {
     client: Client,
     readers: [Reader<Cmap>; 2],
-    /// The table, unless an event has invalidated it.
+    /// The cached nodes, or `None` if an event or a disconnection has invalidated them.
     nodes: Option<Nodes>,
-    /// Counts events.
+    /// Incremented when events arrive, so that a read that began earlier is known to be stale.
     version: u64,
     fetch: Refetch<u64, Nodes, Error>,
     /// The last read failed and is being retried.

@@ -6,7 +6,8 @@ use std::task::{Context, Poll};
 use futures_util::future::{Either, Ready, ready};
 use futures_util::stream::FuturesOrdered;
 
-/// The most calls in flight: less than the window, to leave room for other callers.
+/// The maximum number of calls in flight in one pipeline. It is below the connection's default
+/// request window, to leave room for other callers.
 pub(crate) const DEPTH: usize = 32;
 
 type Call<T> = Pin<Box<dyn Future<Output = T> + Send + Sync>>;

@@ -219,7 +219,8 @@ impl Stats {
         self.track(Target::Prefix(prefix_of(prefix)?), kinds).await
     }
 
-    /// Waits for a connection, and selects the statistics map once on each.
+    /// Waits for a connection, selects the statistics map once per connection, and returns the
+    /// epoch.
     async fn select_map(&self) -> Result<Epoch, Error> {
         let epoch = match self.inner.epoch() {
             Some(epoch) => epoch,
@@ -230,8 +231,8 @@ impl Stats {
         }
         let request = Request::SetCurrentMap(SetCurrentMap { map: Map::Stats });
         match self.inner.send_in(epoch, request).await {
-            // The daemon is busy while a track or an iteration is open. Opening it has already
-            // selected the map.
+            // The daemon refuses to switch maps while a subscription or an iteration is open. The
+            // statistics map was already selected when that was opened.
             Err(error) if error.status() == Some(CsError::Busy) => {}
             Err(error) if error.status() == Some(CsError::NotExist) => {
                 return Err(Error::not_supported("SET_CURRENT_MAP", "it requires corosync 3.0"));
