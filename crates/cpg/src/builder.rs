@@ -11,7 +11,7 @@ use crate::{Client, Error};
 
 type Engine = qbipc::engine::Builder<Cpg>;
 
-/// How much memory the events may take by default that wait for a reader, in bytes.
+/// The default memory limit of a member's event queue, in bytes.
 const EVENT_BYTES: usize = 64 * 1024 * 1024;
 
 /// The default deadline of calls that need the whole ring. With corosync's defaults, 16 nodes take 27 s
@@ -188,7 +188,8 @@ impl Builder {
     ///
     /// Panics if the runtime was built without its I/O or time driver.
     pub async fn connect(&self) -> Result<Client, Error> {
-        // Its connection is in no group, and gets no messages.
+        // The client's own connection joins no group and receives no messages, so small buffers
+        // suffice.
         let mut engine = self.engine.clone().max_msg_size(64 * 1024);
         if let Some(reconnect) = self.reconnect {
             engine = engine.reconnect(reconnect);

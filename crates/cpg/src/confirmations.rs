@@ -17,29 +17,33 @@ pub struct Delivered {
     pub position: u64,
 }
 
-/// Messages that wait for their echo.
+/// Matches a member's sent messages with their *echoes*: their deliveries to that same member.
 ///
-/// Nothing on the wire names a message. The daemon delivers those of a connection in the order in
-/// which they were sent, so the n-th that comes back is the n-th that was sent. Those that are sent in
-/// parts can be told from the others, and are counted apart: whether the daemon has accepted one is not
-/// known if its caller is gone before the last part was answered.
+/// Messages have no id on the wire. The daemon delivers a connection's messages in the order in
+/// which they were sent, so the n-th echo belongs to the n-th message. Until a message is sent,
+/// only a local id identifies it: its *mark*.
+///
+/// Fragmented messages cannot be counted in this way. If a send is cancelled while its last
+/// fragment is in flight, the client does not learn whether the daemon accepted the message. Their
+/// echoes arrive as a different kind of event, so they are matched in a separate queue.
 #[derive(Debug, Default)]
 pub(crate) struct Confirmations {
     state: Mutex<State>,
-    /// Outside the lock, because every send reads it.
+    /// Whether the member has begun to leave. Kept outside the lock, because every send reads it.
     left: AtomicBool,
 }
 
 #[derive(Debug, Default)]
 struct State {
     next_mark: u64,
-    /// Not sent yet, by mark.
+    /// Messages that need a confirmation and have not been sent yet, keyed by mark.
     queued: HashMap<u64, Waiting>,
-    /// Sent, by how many were sent before.
+    /// Unfragmented messages that were sent and need a confirmation, keyed by sequence number: the
+    /// value of `sent_count` when they were sent.
     sent: BTreeMap<u64, Waiting>,
     sent_count: u64,
     echo_count: u64,
-    /// Sent in parts, the last of which is in the daemon's hands.
+    /// Fragmented messages whose last fragment has been sent, oldest first.
     parts: VecDeque<SentParts>,
     over: bool,
 }
@@ -53,18 +57,22 @@ struct Waiting {
 #[derive(Debug)]
 struct SentParts {
     mark: u64,
-    /// `None` once it does not matter.
+    /// The payload to compare with the echo. Released when the daemon accepts a message that needs
+    /// no confirmation; `None` matches any echo.
     payload: Option<Bytes>,
     accepted: bool,
     outcome: Option<oneshot::Sender<Option<Delivered>>>,
 }
 
-/// A message that waits for its echo. Dropped, it is forgotten if it was not sent yet.
+/// A handle for awaiting the echo of one message.
+///
+/// Dropping it unregisters the message, unless the message has already been sent.
 #[derive(Debug)]
 pub(crate) struct Confirmation {
     confirmations: Arc<Confirmations>,
     pub(crate) mark: u64,
-    /// `None` in it if the message is known to be lost. It is closed when there will be no echoes.
+    /// Receives the message's position, or `None` if another message was echoed in its place: the
+    /// daemon has then dropped this message or an earlier one. Closed when the membership ends.
     pub(crate) outcome: oneshot::Receiver<Option<Delivered>>,
 }
 
@@ -80,12 +88,12 @@ impl Confirmations {
         Confirmation { confirmations: Arc::clone(self), mark, outcome }
     }
 
-    /// A number for a message that is sent in parts and does not wait for its echo.
+    /// Allocates a mark for a fragmented message that needs no confirmation.
     pub(crate) fn mark(&self) -> u64 {
         self.lock().mark()
     }
 
-    /// A message of this member came back that was sent in parts.
+    /// Handles the echo of a fragmented message.
     pub(crate) fn echo_of_parts(&self, payload: &Bytes, delivered: Delivered) {
         loop {
             let Some(sent) = self.lock().parts.pop_front() else { return };
@@ -93,18 +101,22 @@ impl Confirmations {
             if let Some(outcome) = sent.outcome {
                 let _ = outcome.send(is_it.then_some(delivered));
             }
-            // One whose acceptance is not known, and that is not this one, was not accepted. If it is
-            // the same as one behind it, that one is confirmed by the next echo, or not at all.
+            // If the payload differs and the daemon is not known to have accepted the message, it
+            // was rejected, so try the next entry. A rejected message with the same payload as a
+            // later one consumes that one's echo. The later one is then confirmed by the next echo,
+            // or never.
             if is_it || sent.accepted {
                 return;
             }
         }
     }
 
-    /// A message of this member came back.
+    /// Handles the echo of an unfragmented message.
     ///
-    /// A daemon that is overloaded can drop messages silently. Then what comes back is behind its number.
-    /// That shows where another message is expected, and each that is passed over makes up for one.
+    /// An overloaded daemon can drop messages silently, which makes `echo_count` lag behind the
+    /// sequence numbers of the echoes. This is detected when an echo differs from the expected
+    /// payload. Each mismatch fails that confirmation and skips its number, which compensates for
+    /// one dropped message.
     pub(crate) fn echo(&self, payload: &Bytes, delivered: Delivered) {
         loop {
             let mut state = self.lock();
@@ -121,7 +133,7 @@ impl Confirmations {
         }
     }
 
-    /// The process leaves the group of its own accord. Returns whether this is the first call.
+    /// Records that the member is leaving voluntarily. Returns `true` on the first call.
     pub(crate) fn leave(&self) -> bool {
         !self.left.swap(true, Ordering::AcqRel)
     }
@@ -130,7 +142,7 @@ impl Confirmations {
         self.left.load(Ordering::Acquire)
     }
 
-    /// There will be no more echoes.
+    /// Closes all pending and future confirmations, because the membership has ended.
     pub(crate) fn end(&self) {
         let mut state = self.lock();
         state.over = true;
@@ -168,7 +180,8 @@ impl Sent for Confirmations {
         if accepted {
             if let Some(sent) = state.parts.get_mut(at) {
                 sent.accepted = true;
-                // Its call has it too, so this does not end it.
+                // The call still holds a reference to the payload, so dropping this one cannot run
+                // a user's destructor under the lock.
                 sent.payload.take_if(|_| sent.outcome.is_none());
             }
         } else if let Some(SentParts { payload: Some(payload), outcome: Some(outcome), .. }) =
@@ -190,7 +203,7 @@ impl State {
 impl Drop for Confirmation {
     fn drop(&mut self) {
         let waiting = self.confirmations.lock().queued.remove(&self.mark);
-        // A payload may be memory of the user's.
+        // Drop the payload after unlocking, because that can run a user's destructor.
         drop(waiting);
     }
 }
@@ -244,7 +257,7 @@ mod tests {
         for payload in 0..3 {
             assert!(!confirmed(payload, true));
         }
-        // One that does not wait is lost too: the next to be expected in its place pays for that.
+        // Confirmations resume. Then a plain send is lost, which fails only the next confirmation.
         assert!(confirmed(3, false));
         confirmations.sent(None);
         assert!(!confirmed(4, false));
@@ -257,21 +270,21 @@ mod tests {
     fn a_message_in_parts_is_confirmed_when_it_comes_back() {
         let (confirmations, mut all) = waiting(3);
         let same = Bytes::from_static(b"same");
-        // The first is refused at its last part, and sent again.
+        // The daemon rejects the last fragment of the first message, which is resent below.
         confirmations.last_part_sent(all[0].mark, &same);
         confirmations.last_part_answered(all[0].mark, false);
-        // One that does not wait goes between.
+        // A message that needs no confirmation is sent before the retry.
         let between = confirmations.mark();
         confirmations.last_part_sent(between, &same);
         confirmations.last_part_answered(between, true);
         confirmations.last_part_sent(all[0].mark, &same);
-        // The echo may come before the answer.
+        // The echo may arrive before the reply to the last fragment.
         confirmations.echo_of_parts(&same, FIRST);
         assert!(all[0].outcome.try_recv().is_err());
         confirmations.echo_of_parts(&same, Delivered { position: 1, ..FIRST });
         confirmations.last_part_answered(all[0].mark, true);
         assert_eq!(all[0].outcome.try_recv().unwrap().unwrap().position, 1);
-        // A shorter one does not count among them.
+        // The echo of an unfragmented message does not confirm a fragmented one.
         confirmations.sent(Some(all[1].mark));
         confirmations.last_part_sent(all[2].mark, &same);
         confirmations.echo(&same, FIRST);
@@ -284,7 +297,7 @@ mod tests {
         let (confirmations, mut all) = waiting(2);
         let other = Bytes::from_static(b"other");
         for (number, comes_back) in [(0, true), (1, false)] {
-            // Its caller is gone before the last part is answered.
+            // This send is cancelled while its last fragment is in flight.
             confirmations.last_part_sent(confirmations.mark(), &other);
             let waiting = &mut all[number];
             let same = Bytes::from_static(b"same");

@@ -47,8 +47,9 @@ pub enum Event {
     Responsive,
 }
 
-/// A message of a member could not be put together from its parts, so this member has missed it: an
-/// error of kind [`Overflowed`](crate::ErrorKind::Overflowed), the last item of
+/// A fragmented message that this member has missed, because it could not be reassembled.
+///
+/// This is the cause of the [`Overflowed`](crate::ErrorKind::Overflowed) error that then ends
 /// [`Events`](crate::Events).
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Discarded {

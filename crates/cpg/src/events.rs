@@ -54,7 +54,7 @@ pub struct Events {
     configuration: Option<Configuration>,
     position: u64,
     ring: Option<TotemConfchg>,
-    /// The ring that came before the first configuration, which it follows.
+    /// A ring that arrived before the first configuration, and is held back until after it.
     early_ring: Option<TotemConfchg>,
     bounds: Bounds,
     peak_assemblies: usize,
@@ -183,7 +183,7 @@ impl Events {
         }
     }
 
-    /// What an item means for the user; `None` if nothing yet.
+    /// Converts an item from the reader into an event. Returns `None` if there is nothing to yield.
     fn event(&mut self, item: Item<Wire>) -> Option<Event> {
         // A member's connection is never replaced, so there are no other items.
         let Item::Event(event) = item else { return None };
@@ -264,7 +264,7 @@ impl Events {
         Hint::new("join again, and raise the limit").with_setting(setting)
     }
 
-    /// An event that precedes whatever the reader has.
+    /// Returns an event to yield before polling the reader: `Responsive`, or a held-back ring.
     #[inline]
     fn pending(&mut self) -> Option<Event> {
         if self.unresponsive { self.liveness() } else { self.held_ring() }
@@ -281,8 +281,10 @@ impl Events {
         Some(if unresponsive { Event::Unresponsive } else { Event::Responsive })
     }
 
-    /// The daemon tells a connection of rings whether or not it has joined, and may repeat the last one
-    /// when it has.
+    /// Holds back a ring that precedes the first configuration, and skips duplicates.
+    ///
+    /// The daemon sends ring events even before a connection has joined, and may repeat the last
+    /// one after the join.
     fn ring_changed(&mut self, ring: TotemConfchg) -> Option<Event> {
         if self.view == 0 {
             self.early_ring = Some(ring);
@@ -295,7 +297,7 @@ impl Events {
         Some(Event::Ring(ring))
     }
 
-    /// The ring that had to wait for the first configuration, once that was returned.
+    /// Takes the held-back ring, once the first configuration has been yielded.
     fn held_ring(&mut self) -> Option<Event> {
         let ring = self.early_ring.take_if(|_| self.view > 0)?;
         self.ring_changed(ring)
@@ -307,7 +309,7 @@ impl Events {
         at
     }
 
-    /// The membership has ended. Returns the error, unless it ended by leaving.
+    /// Handles the end of the membership. Returns the error, unless a voluntary leave caused it.
     fn ended(&self, error: Error) -> Option<Error> {
         self.confirmations.end();
         (!self.confirmations.has_left() || !error.is_closed()).then_some(error)

@@ -43,7 +43,7 @@ pub(crate) async fn join(builder: &Builder, group: GroupName) -> Result<(Member,
 
 async fn subscribe(client: &Client<Cpg>, topic: &Topic) -> Result<Reader<Cpg>, Error> {
     let key = Key::new(&client.connect_options(), topic);
-    // The latest refusal that no abandoned attempt explains, and the time of the first.
+    // The latest `Exist` error that no abandoned attempt explains, and when such errors began.
     let mut refused: Option<(Error, Instant)> = None;
     let attempts = async {
         loop {
@@ -121,7 +121,8 @@ impl Future for Attempt {
 impl Drop for Attempt {
     fn drop(&mut self) {
         let Some(subscribe) = self.subscribe.take() else { return };
-        // One is enough, since the daemon refuses the others.
+        // Keep only one abandoned attempt per key, since the daemon refuses any further JOIN for
+        // it.
         if abandoned().insert(self.key.clone()) {
             let entry = Abandoned(self.key.clone());
             self.runtime.spawn(async move {

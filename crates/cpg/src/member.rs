@@ -56,7 +56,7 @@ pub struct Member {
     runtime: Handle,
 }
 
-/// Bytes of an event before the payload, at most: a request has fewer.
+/// The maximum size of the headers before an event's payload, in bytes. A request's are shorter.
 const EVENT_HEAD: usize = 200;
 
 /// The error returned by [`Member::try_send`].
@@ -269,7 +269,8 @@ impl Member {
         if !self.confirmations.leave() {
             return Err(self.client.close_error());
         }
-        // Dropped after the request, so that one that was not sent yet does not keep it open.
+        // On cancellation, this guard is dropped after the future below. An unsent request is thus
+        // cancelled first, and does not keep the connection open.
         let _closing = Closing(self.client.clone());
         let left = self.leave_in_order().await.map_err(explain_timeout);
         left.and(self.client.close().await)
@@ -288,7 +289,7 @@ impl Member {
                 }
             }
         };
-        // If the caller is outside of any runtime, the member's own keeps the deadline.
+        // If the caller is outside of any runtime, the timer runs on the member's runtime.
         let left = {
             let _runtime = Handle::try_current().is_err().then(|| self.runtime.enter());
             tokio::time::timeout(self.client.timeout().unwrap_or(Duration::MAX), left)
@@ -357,8 +358,8 @@ pub(crate) fn explain_timeout(error: Error) -> Error {
     if error.is_timeout() { error.with_hint(HINT) } else { error }
 }
 
-/// The longest payload that goes over a connection both ways, if the daemon's sockets have as much room
-/// as ours.
+/// Returns the longest payload that fits into both a request and an event, assuming that the
+/// daemon's socket buffers are as large as the client's.
 fn max_part(largest_request: usize) -> usize {
     MAX_PAYLOAD.min(largest_request.saturating_sub(EVENT_HEAD))
 }
@@ -405,7 +406,7 @@ mod tests {
     #[test]
     fn parts_are_as_long_as_the_connection_carries() {
         assert_eq!(max_part(1 << 20), MAX_PAYLOAD);
-        // Sockets with the kernel's own `net.core.wmem_max`.
+        // The socket transport, with the default `net.core.wmem_max`.
         assert_eq!(max_part(2 * 212_992 - 32), 425_752);
     }
 }
