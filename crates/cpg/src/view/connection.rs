@@ -36,7 +36,8 @@ impl Connection {
             QuorumType::Free => None,
             _ => Some(client.track(TrackFlags::CHANGES).await?),
         };
-        // Of two intervals, the last quarter is left for `until_hung`.
+        // A hang has to be detected within two configured intervals. The keep-alive gets three
+        // quarters of that time, and `until_hung` the rest.
         let interval = builder.cpg.keep_alive.map(|interval| interval / 4 * 3);
         let (member, events) = join(&builder.cpg.clone().keep_alive(interval), name).await?;
         Ok(Box::new(Self {
@@ -51,7 +52,8 @@ impl Connection {
         }))
     }
 
-    /// Sends what it can, and hands the protocol one input. Fails if the membership is lost.
+    /// Sends at most one new frame, and passes at most one input to the protocol. Fails if the
+    /// membership is lost.
     pub(super) fn poll(
         &mut self,
         protocol: &mut Protocol,
@@ -69,7 +71,8 @@ impl Connection {
                 return Poll::Ready(Ok(()));
             }
         }
-        // One frame per input: a window of frames sent at once would push its echoes out of the cache.
+        // Alternate between sending and receiving. If a whole window were sent first, its frames
+        // would be delivered back into memory that is not in the CPU cache.
         let sent = self.poll_send(protocol, cx)?.is_ready();
         // Neither stream ends without an error.
         if let Poll::Ready(Some(event)) = Pin::new(&mut self.events).poll_next(cx) {
@@ -92,7 +95,8 @@ impl Connection {
         Poll::Ready(Ok(()))
     }
 
-    /// Ready if it has sent a frame, or has to be called again.
+    /// Sends the next frame. Returns `Ready` if the frame was sent, or was stored in `sending`,
+    /// which the next call has to poll.
     fn poll_send(
         &mut self,
         protocol: &mut Protocol,
@@ -135,8 +139,10 @@ impl Connection {
     }
 }
 
-/// Fails when the daemon stops accepting connections. Under flow control it reads no requests, so it
-/// leaves keep-alives unanswered, but it still does that.
+/// Connects to the daemon at intervals, and fails when it no longer accepts connections.
+///
+/// This distinguishes a hang from flow control. Under flow control the daemon reads no requests,
+/// and so answers no keep-alives, but it still accepts connections.
 async fn until_hung(cpg: crate::Builder) -> Result<(), Error> {
     let interval = cpg.keep_alive.unwrap_or_default();
     let cpg = cpg.engine.max_msg_size(0).connect_timeout(interval / 2);

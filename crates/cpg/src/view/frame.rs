@@ -56,7 +56,7 @@ pub(super) struct Chunk {
 }
 
 impl Chunk {
-    /// The bytes that precede a chunk's own: `last`, and the length.
+    /// The size of a chunk's header: the `last` flag and the length.
     pub(super) const HEAD_LEN: usize = 5;
 
     pub(super) fn encoded_len(&self) -> usize {

@@ -1,4 +1,4 @@
-//! A member that outlives its connections.
+//! A group member that rejoins when its connection is lost.
 
 use std::fmt;
 use std::future::poll_fn;
@@ -223,7 +223,8 @@ impl Stream for Group {
 
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let this = self.get_mut();
-        // A frame packs many messages, so the budget that its reader takes is not enough.
+        // Consume cooperative budget for each event. The reader accounts only for frames, and one
+        // frame can hold many messages.
         let budget = ready!(tokio::task::coop::poll_proceed(cx));
         // Input is handled only when no event is queued, so the protocol is never in a later view
         // than the caller.

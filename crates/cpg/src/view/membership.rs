@@ -22,9 +22,10 @@ const MAX_DEPARTED: usize = 384;
 pub(super) struct Membership {
     listed: Arc<[Address]>,
     nodes: Arc<[NodeId]>,
-    /// Listed, but dead by some member's evidence.
+    /// Listed processes that this or another member has found to be dead.
     ghosts: BTreeSet<Address>,
-    /// Listed, and has sent a frame of this ring. That outweighs any evidence.
+    /// Listed processes that have sent a proposal in this ring. They are alive, even if another
+    /// member reports them as ghosts.
     heard: BTreeSet<Address>,
     /// The processes that have left during this ring, oldest first.
     departed: VecDeque<Address>,
@@ -80,12 +81,13 @@ impl Membership {
 
     /// Returns the ghosts among the members that another member has proposed.
     pub(super) fn ghosts_among(&self, proposed: &[Address]) -> Vec<Address> {
-        // One that has just left is not a ghost: the proposal was sent before that.
+        // A process that has just left is not a ghost: the proposal predates its leave.
         let unlisted = |it: &Address| !self.listed.contains(it) && !self.departed.contains(it);
         proposed.iter().copied().filter(|it| self.ghosts.contains(it) || unlisted(it)).collect()
     }
 
-    /// Accepts another member's evidence. Returns whether that changes the live members.
+    /// Excludes the ghosts that another member has reported, unless they are known to be alive.
+    /// Returns whether the live members have changed.
     pub(super) fn exclude(&mut self, ghosts: &[Address], us: Address) -> bool {
         let silent = |it: &&Address| **it != us && !self.heard.contains(it);
         self.ghosts.extend(ghosts.iter().filter(silent).filter(|it| self.listed.contains(it)));

@@ -20,7 +20,8 @@ use crate::{Address, Bytes, NodeId, RingId};
 const MIN_STALL: Duration = Duration::from_secs(2);
 const MAX_STALL: Duration = Duration::from_secs(64);
 
-/// How long to wait before an echo, how long it may take, and how long members have to answer after it.
+/// The length of each timed [`Stage`] of a stall: the delay before an echo is sent, the echo's
+/// timeout, and the grace period for silent members after the echo has returned.
 const ECHO_TIME: Duration = Duration::from_secs(1);
 
 /// What the local daemon has last said about quorum.
@@ -35,7 +36,8 @@ enum Quorum {
     },
 }
 
-/// One member. Its driver hands it input, or asks for frames, only while it has no event queued.
+/// The protocol state of one member. The driver must drain the queued events before it passes input
+/// or polls for frames.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct Protocol {
@@ -58,12 +60,13 @@ pub struct Protocol {
     announce: Vec<Address>,
     /// Ghosts of this node that a member keeps proposing.
     evict: Vec<Address>,
-    /// How many configurations, rings, views and chunks of awaited payloads there have been.
+    /// A progress counter, incremented for each membership change, ring, view and chunk of an
+    /// awaited payload.
     changes: u64,
     stall: Option<Stall>,
     /// The members that have kept this one waiting since the stall timer was set.
     silent: Vec<Address>,
-    /// Those of the last [`Event::Stalled`], until there is progress.
+    /// The members reported in the last [`Event::Stalled`], until they make progress.
     stalled: Vec<Address>,
     /// Whether the stall timer has expired with no silent member to blame.
     fruitless: bool,
@@ -89,15 +92,19 @@ enum Phase {
 #[derive(Clone, Copy, Debug)]
 struct Stall {
     progress: (u64, u64),
-    /// When to name the silent members and to ask them again, and the backoff of that.
+    /// When to next report the silent members and probe them. `period` is the current backoff.
     probe: Instant,
     period: Duration,
-    /// When the `stage` ends. Echoes have no backoff, so that a broken ring soon hides the names.
+    /// When the `stage` ends. Echoes have no backoff, so that a broken ring is detected promptly,
+    /// and members are then no longer reported as stalled.
     due: Instant,
     stage: Stage,
 }
 
-/// A broken ring silences every member. So before any is named, an echo has to show that the ring works.
+/// The progress of the check that the ring delivers messages.
+///
+/// A broken ring makes every member look silent. So no member is reported as stalled until an echo
+/// has shown that the ring works.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Stage {
     Waiting,
@@ -142,10 +149,10 @@ impl Protocol {
 
     /// Numbers the views that this member proposes from now on by ring, and within a ring by `time`.
     ///
-    /// A count starts again with the processes, so it cannot order views without a common member.
-    /// corosync stores the ring's sequence number, and a new ring exceeds those of all its nodes. The
-    /// numbers still grow with each view, so a wrong clock or a lost ring number never reorders views
-    /// that do have a common member.
+    /// A plain counter restarts with the processes, so it cannot order views without a common
+    /// member. corosync persists the ring's sequence number, and a new ring's exceeds those of all
+    /// its nodes. The numbers still grow with each view, so a wrong clock or a lost ring number
+    /// never reorders views that do have a common member.
     pub fn set_time(&mut self, since_1970: Duration) {
         self.time = Some(since_1970.as_secs().try_into().unwrap_or(u32::MAX));
     }
@@ -179,7 +186,8 @@ impl Protocol {
         }
     }
 
-    /// Returns the member whose state is too long for this one, if this one is a newcomer and has to go.
+    /// Returns the member whose state exceeds the local `max_payload`, if the local member is a
+    /// newcomer and therefore has to leave.
     pub(super) fn outgrown_by(&self) -> Option<Address> {
         self.round()?.refused().filter(|_| self.last_members.is_none())
     }
@@ -268,10 +276,10 @@ impl Protocol {
                 self.membership.handle_ring(ring.nodes);
                 self.daemon_changed();
             }
-            // The proposal comes back when the daemon works again.
+            // End the view. The new proposal is delivered once the daemon responds again.
             crate::Event::Unresponsive => self.propose_next(),
             crate::Event::Message(message) => self.handle_message(message),
-            // Frames are never fragmented, so a missed message is not one.
+            // Only fragmented messages can be missed, and frames are never fragmented.
             crate::Event::Missed { .. } | crate::Event::Responsive | crate::Event::Unknown(_) => {}
         }
     }
@@ -325,7 +333,8 @@ impl Protocol {
                 self.announce.clone_from(&ghosts);
             }
             self.disputed.insert(from, ghosts);
-            // Its sender has left the view, for a change that this member's daemon has not reported.
+            // The proposer has ended the view, because of a change that the local daemon has not
+            // reported.
             if self.view().is_some() && view.id > self.id {
                 self.propose(view.id.number);
             }
@@ -348,7 +357,7 @@ impl Protocol {
                 let limit = offer.limit.and_then(|limit| usize::try_from(limit).ok());
                 let limit = limit.unwrap_or(usize::MAX);
                 agreed.message = agreed.message.min(limit);
-                // A newcomer's limit must not make the others fail to share what they have.
+                // A newcomer's limit must not prevent existing members from sharing their states.
                 if self.last_members.as_ref().is_none_or(|members| members.contains(member)) {
                     agreed.state = agreed.state.min(limit);
                 }
@@ -367,8 +376,9 @@ impl Protocol {
             return;
         }
         let changed = self.membership.exclude(ghosts, self.us);
-        // The sender's proposal was ignored here while the members differed, so outbid it. If they still
-        // differ, that would only make it object again.
+        // The sender's proposal was ignored while the member lists differed, so propose a higher
+        // number to make it propose again. If the lists still differ, that would only trigger
+        // another `Ghosts` frame.
         let agrees = !ghosts.iter().any(|ghost| self.membership.live().contains(ghost));
         if changed || (agrees && self.view().is_none() && number >= self.id.number) {
             self.changes += u64::from(changed);
@@ -390,7 +400,7 @@ impl Protocol {
             self.fruitless = false;
             self.is_ring_broken = false;
             self.note_silent();
-            // Acknowledging probes is no progress for one that owes a payload.
+            // A member whose payload is outstanding stays stalled, even if it acknowledges probes.
             let round = if let Phase::InView(round) = &self.phase { Some(round) } else { None };
             self.stalled.retain(|member| round.is_some_and(|it| it.awaits_payload_of(*member)));
         }
@@ -402,7 +412,8 @@ impl Protocol {
         Some(stall.due)
     }
 
-    /// There has been no progress for a while, perhaps because a frame was lost.
+    /// Advances the stall check when its timer expires. Once the backoff has elapsed, this also
+    /// sends a probe or a new proposal, in case a frame was lost.
     pub fn handle_timeout(&mut self, now: Instant) {
         let Some(stall) = &mut self.stall else { return };
         stall.due = now + ECHO_TIME;
@@ -432,8 +443,8 @@ impl Protocol {
     }
 
     fn name_silent_members(&mut self) {
-        // Another member's timeout may just have asked everyone for an answer. Those who have not
-        // had the time to give it are not to blame.
+        // Another member may have just sent a probe or a proposal. Report only members that were
+        // already silent when this period began, since the others have had no time to reply.
         let silent = self.waiting_for().filter(|member| self.silent.contains(member));
         // This member sends its frames at once, so it can only be late with a payload.
         let owes_payload = self.round().is_some_and(|round| round.awaits_payload_of(self.us));
@@ -441,7 +452,7 @@ impl Protocol {
         let ghosts = self.disputed.values().flatten().copied();
         let mut stalled: Vec<_> = silent.chain(ghosts.clone()).collect();
         if stalled.is_empty() && self.fruitless {
-            // All answer, but these keep proposing other members.
+            // No member is silent, so report those that keep proposing a different member list.
             stalled.extend(self.disputed.keys());
         }
         self.fruitless |= stalled.is_empty();
@@ -524,7 +535,7 @@ impl Protocol {
 
 /// Returns the lowest number of a view in `ring`, if views are numbered by ring and time.
 pub(super) fn first_number(ring: RingId) -> u64 {
-    // The limit leaves room to count on.
+    // Cap the ring's number, so that the view number can still be incremented.
     ring.seq.min(u64::from(u32::MAX / 2)) << 32
 }
 

@@ -12,7 +12,8 @@ use crate::Address;
 /// Small enough that cpg never fragments a frame, on either transport.
 const CHUNK_LEN: usize = 64 * 1024;
 
-/// The most that chunks sharing a frame take together. A message that is kept holds its whole frame.
+/// The maximum total size of the chunks batched into one frame. It is small, because a message that
+/// the program retains keeps its whole frame allocated.
 const BATCH_LEN: usize = 4 * 1024;
 
 /// The unacknowledged bytes of all members together. Bounds what queues up for a slow member.
@@ -27,10 +28,10 @@ pub(super) struct Limits {
     pub(super) send_buffer: usize,
 }
 
-/// What this member sends in a view, given the offers of the others.
+/// The limits and the version that this member sends with in a view, negotiated from all offers.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Agreed {
-    /// The longest state and message.
+    /// The maximum length of a state, in bytes. `message` is the same limit for a message.
     pub(super) state: usize,
     pub(super) message: usize,
     /// The highest version of the payloads that all members read.
@@ -59,7 +60,7 @@ pub(super) struct Round {
     next_position: u64,
     /// How many chunks and probes every member has acknowledged.
     stable: u64,
-    /// Those received since.
+    /// The chunks and probes that were received, and that some member has yet to acknowledge.
     unstable: VecDeque<Received>,
     digest: u64,
     /// The count in this member's last `Ack`.
@@ -67,7 +68,8 @@ pub(super) struct Round {
     probe_due: bool,
     /// How many messages every member has acknowledged.
     stable_messages: u64,
-    /// A member whose state exceeds the limit. It would send the same in a new view, so this one stalls.
+    /// A member whose state exceeds `max_payload`. The view stalls instead of ending, because that
+    /// member would send the same state in the next view.
     refused: Option<Address>,
     /// Members from which the layer above awaits a message.
     expected: Vec<Address>,
@@ -83,7 +85,7 @@ struct Peer {
 #[derive(Debug)]
 struct Received {
     digest: u64,
-    /// Its share of `in_flight_bytes`.
+    /// The bytes that this chunk contributes to `in_flight_bytes`; 0 for another member's chunk.
     cost: usize,
     /// The position of the message that it completes.
     position: Option<u64>,
@@ -299,7 +301,8 @@ impl Round {
             return Ok(Some(position));
         };
         if states.insert(from, payload).is_some() {
-            // A message: its sender has received a state that this member has not.
+            // A second payload is a message, so its sender has received a state that this member
+            // has missed.
             return Err(Diverged);
         }
         if let Some(states) = self.states.take_if(|states| states.len() == self.peers.len()) {
@@ -308,7 +311,10 @@ impl Round {
         Ok(None)
     }
 
-    /// Sequence numbers fix what each member sent, so the order of senders identifies the history.
+    /// Records a received chunk or probe, and adds its sender to the digest.
+    ///
+    /// Sequence numbers rule out gaps in each member's frames, so the order of senders identifies
+    /// the history.
     fn record(&mut self, from: Address, cost: usize, position: Option<u64>) {
         const FNV_PRIME: u64 = 0x100_0000_01b3;
         for word in [from.node.get(), from.pid] {
@@ -347,13 +353,14 @@ impl Round {
             let all_acked = self.unstable.is_empty();
             (peer.acked == self.stable && !all_acked)
                 || (member == self.us && peer.next_seq < self.next_seq)
-                // One that has begun may be waiting for its window, and so for another member.
+                // A member that has sent part of its state may be blocked by flow control, waiting
+                // for another member's acknowledgement.
                 || (self.lacks_state_of(member) && peer.partial.is_empty())
                 || (self.awaits_payload_of(member) && all_acked)
         })
     }
 
-    /// Whether a chunk from `member` brings an awaited payload closer.
+    /// Whether a chunk from `member` counts as progress on an awaited payload.
     pub(super) fn is_receiving_from(&self, member: Address) -> bool {
         self.refused.is_none() && self.awaits_payload_of(member)
     }

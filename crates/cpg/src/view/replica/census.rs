@@ -1,4 +1,4 @@
-//! Who "all nodes" are, by what the local daemon says. No I/O.
+//! Determines which nodes count as "all nodes", from the local daemon's configuration. No I/O.
 //!
 //! They are the nodes of the node list. The expected votes cannot tell: with a quorum device they may or
 //! may not include its votes, and they change with what a daemon has seen since it started.
@@ -50,10 +50,12 @@ impl Census {
         }
         let Some(info) = &self.info else { return Votes::default() };
         let expected = match missing.map(Nodes::len) {
-            // The sum has to reach this even if only a quorum device has votes.
+            // Report at least one vote, so that the members' sum reaches `NONE_MISSING` even if
+            // only a quorum device has votes.
             Some(0) => return Votes { own: info.votes.max(1), expected: Votes::NONE_MISSING },
             Some(_) => Votes::SOME_MISSING,
-            // Without a list the expected votes are all there is. They mean nodes only without a device.
+            // Without a node list, fall back to the expected votes. They are the nodes' votes only
+            // if there is no quorum device.
             None if info.qdevice_votes == 0 => info.highest_expected,
             None => Votes::UNKNOWN,
         };
@@ -105,7 +107,8 @@ impl NodeConfig {
     ///
     /// A daemon that has just started expects the configured votes, so a reboot never looks like this.
     fn is_forced(&self, info: &NodeInfo) -> bool {
-        // Tracking keeps an operator from lowering them, and a reload from raising them.
+        // With `expected_votes_tracking`, an operator cannot lower the expected votes, and a reload
+        // does not raise them.
         let by_corosync = NodeInfoFlags::LAST_MAN_STANDING | NodeInfoFlags::ALLOW_DOWNSCALE;
         if self.is_tracking && !info.flags.intersects(by_corosync) {
             return false;
@@ -114,7 +117,7 @@ impl NodeConfig {
         is_lowered && info.total_votes >= info.highest_expected
     }
 
-    /// Returns what a daemon expects when it starts.
+    /// Returns the expected votes of a daemon that has just started.
     fn initial_expected_votes(&self) -> u32 {
         let votes = ConfiguredVotes {
             nodes: self.nodes.values().copied().fold(0, u32::saturating_add),

@@ -1,8 +1,9 @@
 //! One replica, as a function of the view protocol's events. No I/O and no clock.
 //!
-//! In each view the replicas share [`Report`]s and [`decide`]. One sends a snapshot if any lacks it, each
-//! says when it is in sync, and when all have, they serve. A command is applied when it is delivered, and
-//! answered when it is confirmed. What is applied beyond that can differ, and the next view settles it.
+//! In each view the replicas share [`Report`]s and [`decide`] on a donor. The donor sends a
+//! snapshot if any member is behind. Each member announces when it is in sync, and the view serves
+//! once all have. A command is applied when it is delivered, and answered when it is confirmed.
+//! Replicas can differ in their unconfirmed commands, until the next view brings them in sync.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -19,7 +20,7 @@ use crate::view::protocol::Protocol;
 use crate::view::{Event, Message, SendError, View};
 use crate::{Address, Bytes, RingId};
 
-/// The longest piece of a snapshot. Pieces keep it independent of `max_payload`.
+/// The maximum length of a snapshot piece. Splitting lets a snapshot exceed `max_payload`.
 const PIECE_LEN: usize = 60 * 1024;
 
 #[doc(hidden)]
@@ -41,7 +42,7 @@ pub struct Core<M: StateMachine> {
     sync: Option<Syncing>,
     /// Requests that have not been sent.
     waiting: VecDeque<Request<M>>,
-    /// Those sent in this view and not confirmed. The first `applied_in_flight` are applied.
+    /// Requests sent in this view and not yet confirmed. The first `applied_in_flight` are applied.
     in_flight: VecDeque<Request<M>>,
     applied_in_flight: usize,
     /// Messages that are delivered and not applied, because the first is an unconfirmed read of this
@@ -134,7 +135,8 @@ impl<M: StateMachine> Core<M> {
         }
     }
 
-    /// Returns whether the protocol may go on before `event` is handled, since handling does not use it.
+    /// Returns whether the protocol may advance before `event` is handled, which is safe if the
+    /// handler does not depend on the protocol's state.
     pub(super) fn may_defer(&self, event: &Event) -> bool {
         self.status.is_serving() && matches!(event, Event::Message(_) | Event::Confirmed { .. })
     }
@@ -243,7 +245,8 @@ impl<M: StateMachine> Core<M> {
 
     fn encode_report(&self, mut voters: Vec<Voters>) -> Bytes {
         let Report { is_legacy, serving_nodes, rejoining, .. } = &self.report;
-        // Version 1 cannot name the nodes to wait for. But a set of absent voters has no majority.
+        // Version 1 has no field for the nodes to wait for. Append their voters as an extra set
+        // instead: it has no majority while they are absent, which makes the view wait.
         if *is_legacy && serving_nodes.is_empty() {
             let awaited = voters.iter().flatten().filter(|(node, _)| rejoining.contains(node));
             let awaited = Voters::from_iter(awaited.copied());
@@ -252,7 +255,8 @@ impl<M: StateMachine> Core<M> {
         Report { voters, confirmed: self.lineage.confirmed(), ..self.report.clone() }.encode()
     }
 
-    /// Queues what there is room for. Returns whether there was anything.
+    /// Queues synchronisation messages and waiting requests while the send buffer has room. Returns
+    /// whether any were queued.
     pub fn flush(&mut self, protocol: &mut Protocol) -> bool {
         let before = self.unconfirmed_sync + self.in_flight.len();
         if let Some(sync) = &mut self.sync {
@@ -285,7 +289,8 @@ impl<M: StateMachine> Core<M> {
         self.forget_view();
     }
 
-    /// Completes a refusal with the nodes that this replica's own list lacks.
+    /// Adds the nodes that lack a replica, according to the local node list, to a non-serving
+    /// status.
     fn explain(&self, status: Status, protocol: &Protocol) -> Status {
         let missing = self.census.missing_nodes(&self.members, protocol.ring_nodes());
         let mut missing: Nodes = missing.unwrap_or_default();
@@ -299,7 +304,8 @@ impl<M: StateMachine> Core<M> {
                 Status::WaitingForNodes { present, expected, missing: Vec::from_iter(missing) }
             }
             Status::NoMajority(voters) => {
-                // A voter that has restarted cannot return.
+                // Omit nodes that already have a replica: their voter has restarted with a new id,
+                // and cannot return.
                 missing.extend(voters.iter().filter(|node| !has_replica(&self.members, **node)));
                 Status::NoMajority(Vec::from_iter(missing))
             }
@@ -448,8 +454,8 @@ impl<M: StateMachine> Core<M> {
 
     /// Records that this replica has the winning state.
     ///
-    /// The new voters hide that the old ones had no majority. So a member has to know the donor's reset by
-    /// now, and carries it into the next view if this one ends.
+    /// Adopting the new voters erases the evidence that the old ones had no majority. So a member
+    /// has to know the donor's reset by now, and carries it into the next view if this one ends.
     fn adopt(&mut self) {
         let Some(sync) = &mut self.sync else { return };
         let target = &sync.plan.target;
@@ -490,7 +496,9 @@ impl<M: StateMachine> Core<M> {
                 sync.reset = sync.reset.or(reset);
                 if from == sync.plan.donor {
                     sync.checkpoints = checkpoints;
-                    // Only now, so that all other copies have the new voters if this one fails meanwhile.
+                    // Take the snapshot only after the donor's announcement is delivered, so that
+                    // the other up-to-date replicas have the new voters if the donor fails
+                    // meanwhile.
                     if from == us && !sync.plan.behind.is_empty() {
                         sync.outgoing = Some(self.machine.snapshot().into());
                     }
@@ -499,7 +507,8 @@ impl<M: StateMachine> Core<M> {
                     }
                 }
             }
-            // Its sender is serving, so this member has lost a frame.
+            // Any other message means that its sender is already serving, so this member has lost a
+            // frame.
             _ => return protocol.propose_next(),
         }
         if let Some(sync) = self.sync.as_ref().filter(|sync| !sync.awaits_donor()) {

@@ -26,7 +26,7 @@ use crate::{ConnectOptions, Error, ErrorKind, NodeId};
 /// announce it when `last_man_standing` lowers the expected votes.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Replies are short, and the connections stay open.
+/// A small buffer size, since replies are short and the connections are long-lived.
 const MAX_MSG_SIZE: u32 = 64 * 1024;
 
 /// A task that takes the census on one daemon. It ends when this is dropped.

@@ -26,14 +26,14 @@ use crate::{Address, NodeId};
 pub(super) type Reports = BTreeMap<Address, Report>;
 type Member<'a> = (Address, &'a Report);
 
-/// How a view gets to serve.
+/// The synchronisation that a view needs before it can serve.
 #[derive(Debug)]
 pub(super) struct Plan {
     /// The member whose history wins.
     pub(super) donor: Address,
-    /// Its report, with the epoch and the voters of this view.
+    /// The donor's report, with the epoch and the voters of this view.
     pub(super) target: Report,
-    /// The members that need its snapshot.
+    /// The members that need the donor's snapshot.
     pub(super) behind: Vec<Address>,
     /// The node and id of each member.
     pub(super) present: Voters,
@@ -48,8 +48,9 @@ pub(super) struct Plan {
 impl Plan {
     /// Returns the reset that member `us` announces. `sets` are its voters, with any removed nodes.
     pub(super) fn reset_for(&self, us: Address, sets: &[Voters]) -> Option<Reset> {
-        // If the donor has a majority only since nodes were removed, they may have gone on without it.
-        // The others wait for the result, unless they can tell it.
+        // If the donor has a majority only because nodes were removed, those nodes may have served
+        // without it. The other members wait for the donor's announcement, unless they can predict
+        // it: see `is_reset_known_to`.
         self.reset.or_else(|| reset_of(sets, &self.accounted).filter(|_| self.donor == us))
     }
 
@@ -106,8 +107,9 @@ pub(super) fn decode_reports(states: BTreeMap<Address, Bytes>) -> Result<Reports
 
 /// Orders the members by their histories, the latest first.
 ///
-/// Members of the same epoch all have its confirmed commands. Of those, the longest history undoes the
-/// fewest others, and a member with fewer sets of voters has seen that the older sets are obsolete.
+/// All members of an epoch have its confirmed commands. Among them, the longest history comes
+/// first, because it undoes the fewest unconfirmed commands. Ties go to the member with fewer sets
+/// of voters, which has seen that the older sets are obsolete.
 fn rank_histories(reports: &Reports) -> Vec<Member<'_>> {
     let mut ranking = Vec::from_iter(reports.iter().map(|(member, report)| (*member, report)));
     ranking.sort_by_key(|(member, report)| {
@@ -126,7 +128,8 @@ fn choose_donor<'a>(ranking: &[Member<'a>]) -> Option<Member<'a>> {
     let mut rivals = ranking.to_vec();
     rivals.retain(|(_, report)| report.applied > 0 || !has_commands);
     let latest = rivals.first()?.1.epoch;
-    // A later view of the same history would have taken most voters along.
+    // An older epoch that still has its majority is a separate history: a later view of the same
+    // history would have moved most of its voters to the later epoch.
     let is_candidate = |report: &Report| report.epoch == latest || has_majority(report, ranking);
     let candidates = rivals.iter().copied().filter(|(_, report)| is_candidate(report));
     candidates.min_by_key(|(_, report)| Reverse(count_serving_nodes(report, &rivals)))
@@ -134,7 +137,8 @@ fn choose_donor<'a>(ranking: &[Member<'a>]) -> Option<Member<'a>> {
 
 /// Returns how many nodes were still serving the history of `report`.
 fn count_serving_nodes(report: &Report, rivals: &[Member<'_>]) -> usize {
-    // A node that was paused has not noticed that one of these went on without it.
+    // The report is stale if one of its serving nodes has a later epoch. That happens if the
+    // reporting node was paused, and has not noticed that the others continued without it.
     let has_gone_on = |(member, rival): &Member<'_>| {
         rival.epoch > report.epoch && report.serving_nodes.contains(&member.node)
     };
@@ -172,7 +176,8 @@ fn has_majority(report: &Report, ranking: &[Member<'_>]) -> bool {
     let Some(newest) = report.voters.last() else { return false };
     let later = ranking.partition_point(|(_, other)| other.epoch > report.epoch);
     let present = voters_of(&ranking[later..]);
-    // A node that has run alone is all its voters. Without commands, it must not speak for a cluster.
+    // A node that has run alone is the only voter of its history, so it always has a majority. A
+    // history without commands therefore also needs voters on most nodes of this view.
     let here = BTreeSet::from_iter(newest.intersection(&present).map(|(node, _)| *node));
     let nodes = BTreeSet::from_iter(ranking.iter().map(|(member, _)| member.node));
     let is_outsider = !report.is_legacy && report.applied == 0 && 2 * here.len() <= nodes.len();
@@ -181,7 +186,8 @@ fn has_majority(report: &Report, ranking: &[Member<'_>]) -> bool {
 
 /// Returns the nodes whose replicas may be about to rejoin, with later commands.
 ///
-/// A node's time is up when any member says so, since one that has just started has not seen it enter.
+/// The wait for a node ends as soon as any member's deadline for it has passed. A member that has
+/// just started has not seen the node enter the ring, so its own deadline is too late.
 fn awaited_nodes(
     reports: &Reports,
     sponsor: Option<Member<'_>>,
@@ -192,7 +198,8 @@ fn awaited_nodes(
     }
     let voters = reports.values().flat_map(|report| report.voters.iter().flatten());
     let voting_nodes = Nodes::from_iter(voters.map(|(node, _)| *node));
-    // A complete majority would know a replica on a node without votes.
+    // A view with both a majority and all nodes waits only for voters. If a node without votes ran
+    // a replica, the majority would have it among its voters.
     let may_run_replica =
         |node: &NodeId| sponsor.is_none() || !has_all_nodes || voting_nodes.contains(node);
     let has_time = |node: &NodeId| reports.values().all(|report| report.rejoining.contains(node));
@@ -205,20 +212,21 @@ fn awaited_nodes(
 /// A member that had done so would have a later epoch. It would be the donor, or it reports
 /// [`Reset::Replaced`] if that costs it a confirmed command.
 ///
-/// The others have stayed in the donor's ring since it was last brought in sync with them. Every view of a
-/// ring has all its replicas, so nothing on their nodes has served without the donor, whether they have left
-/// in order or were killed. That ends with the ring: a successor on the same node can then go on elsewhere.
+/// Absent replicas count if their nodes have stayed in the donor's ring since the donor was last in
+/// sync with them. Every view includes all replicas of its ring, so no replica on those nodes has
+/// served without the donor, whether the absent ones left cleanly or were killed. This holds only
+/// until the ring changes: a restarted replica can then serve in another partition.
 fn accounted_for(view: &View, donor: &Report, present: &Voters) -> Voters {
-    // A donor of 0.1.2 also lists those that have left in order in an earlier ring.
+    // A donor of 0.1.2 also lists replicas that left cleanly in an earlier ring.
     let is_same_ring = donor.epoch >= first_number(view.id.ring);
     if is_same_ring { present | &donor.stayed } else { present.clone() }
 }
 
 /// Returns the reset of a history with these voters, unless most of them are `accounted` for.
 ///
-/// The rest are then no majority, so they have confirmed nothing as long as they wait for all nodes. An
-/// operator or corosync can tell them not to. That side reports a reset when it starts, but it leaves no
-/// trace that a majority could tell from an ordinary failure.
+/// If most voters are accounted for, the rest are a minority, which confirms nothing while it waits
+/// for all nodes. An operator or corosync can force that partition to serve. It then reports a
+/// reset itself, but the majority cannot distinguish this from an ordinary failure.
 fn reset_of(sets: &[Voters], accounted: &Voters) -> Option<Reset> {
     if sets.is_empty() {
         return Some(Reset::Initial);
@@ -248,7 +256,8 @@ fn check_voters(sets: &[Voters], present: &Voters) -> Result<(), Vec<NodeId>> {
     sets.iter().try_for_each(|voters| check_majority(voters, present))
 }
 
-/// Checks that most nodes of `voters` have one in `present`, or half with the lowest among them.
+/// Checks that most nodes of `voters` have a voter in `present`. Exactly half is enough if it
+/// includes the lowest node id.
 ///
 /// Nodes are counted, because the replicas on one node fail together.
 fn check_majority(voters: &Voters, present: &Voters) -> Result<(), Vec<NodeId>> {
@@ -273,7 +282,8 @@ fn next_voters(sets: &[Voters], present: &Voters, has_all_nodes: bool) -> Vec<Vo
     sets
 }
 
-/// Returns the members whose history differs. Histories of equal length can, so this compares digests.
+/// Returns the members whose history differs from that of `best`. Compares digests too, because
+/// histories of equal length can differ.
 fn members_behind(reports: &Reports, best: &Report) -> Vec<Address> {
     let history = |report: &Report| (report.applied, report.digest);
     let behind = reports.iter().filter(|(_, report)| history(report) != history(best));

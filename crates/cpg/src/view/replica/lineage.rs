@@ -72,7 +72,8 @@ impl Lineage {
         // A replica that has shown no command as confirmed loses none, and its program sees the count grow.
         let only_gains = self.confirmed == 0 && applied > 0;
         if is_other_history && !only_gains {
-            // At once, since `read_local` sees the new state even if the view never serves.
+            // Report the reset immediately, since `read_local` sees the new state even if the view
+            // never serves.
             self.report(Reset::Replaced);
             self.is_replaced = true;
             self.confirmed = 0;

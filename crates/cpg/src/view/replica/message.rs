@@ -39,8 +39,8 @@ pub(super) struct Votes {
     pub(super) expected: u32,
 }
 
-/// Values of `expected` that give a verdict, whatever the votes add up to. In this form replicas of
-/// ee8ed0c9, which only add, reach the same decision.
+/// Sentinel values of `expected` that decide the check regardless of the sum of the votes. They are
+/// chosen so that replicas of ee8ed0c9, which only compare that sum, reach the same decision.
 impl Votes {
     pub(super) const UNKNOWN: u32 = 0;
     pub(super) const NONE_MISSING: u32 = 1;
@@ -50,13 +50,13 @@ impl Votes {
 /// The state that a replica shares in each view.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Report {
-    /// Whether it has version 1, and so none of the fields after `voters`.
+    /// Whether the report has version 1, which lacks the fields after `voters`.
     pub(super) is_legacy: bool,
-    /// Random, and new with each start.
+    /// The replica's id, chosen at random on each start.
     pub(super) id: u64,
-    /// The number of the last view that brought it in sync; 0 if none has.
+    /// The number of the last view that brought the replica in sync; 0 if none has.
     pub(super) epoch: u64,
-    /// How many commands its state has had.
+    /// The number of commands applied to the replica's state.
     pub(super) applied: u64,
     /// Identifies those commands and the initial state.
     pub(super) digest: u64,
@@ -65,11 +65,12 @@ pub(super) struct Report {
     pub(super) voters: Vec<Voters>,
     /// How many of the commands are known to be confirmed.
     pub(super) confirmed: u64,
-    /// The nodes of its last serving view. Empty if it has been refused or disconnected since.
+    /// The nodes of the replica's last serving view. Empty if it has since been disconnected, or
+    /// been in a view that could not serve.
     pub(super) serving_nodes: Nodes,
     /// The nodes that have just entered the ring, and have no replica yet.
     pub(super) rejoining: Nodes,
-    /// The replicas that it was brought in sync with, since it has been connected to this ring.
+    /// The replicas that this one has been in sync with, since its ring or connection last changed.
     pub(super) stayed: Voters,
 }
 
@@ -155,7 +156,7 @@ pub(super) enum Payload<'a> {
     },
     /// The sender has the winning state. Replicas of ee8ed0c9 neither send nor read the fields.
     InSync {
-        /// What the members have to tell their programs when they serve.
+        /// The reset that the members report to their programs when they begin to serve.
         reset: Option<Reset>,
         /// From a donor, the checkpoints of its snapshot.
         checkpoints: Vec<u64>,
@@ -182,7 +183,7 @@ impl<'a> Payload<'a> {
                 let reset = match reset {
                     Some(Reset::Initial) => INITIAL,
                     Some(Reset::Recovered) => RECOVERED,
-                    // This concerns only the replica that it happens to.
+                    // `Replaced` is local to one replica, so it is never announced.
                     Some(Reset::Replaced) | None => NO_RESET,
                 };
                 let mut out = vec![IN_SYNC, reset];

@@ -1,7 +1,8 @@
 //! Which nodes may have a replica that is about to rejoin. No I/O and no clock.
 //!
-//! A replica whose daemon has restarted rejoins with a backoff, so its node is in the ring before it is in
-//! the group. Nothing but time tells it from a node that runs no replica.
+//! A replica whose daemon has restarted rejoins with a backoff, so its node enters the ring before
+//! the replica joins the group. Only a timeout distinguishes that node from one that runs no
+//! replica.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -18,15 +19,15 @@ const REJOIN_TIME: Duration = Duration::from_secs(10);
 #[derive(Debug, Default)]
 pub(super) struct Rejoining {
     ring: Option<RingId>,
-    /// When the time is up for each node of that ring that has no replica.
+    /// The rejoin deadline of each node in `ring` that has no replica.
     deadlines: BTreeMap<NodeId, Instant>,
 }
 
 impl Rejoining {
-    /// Records a view in a ring of `nodes`, and returns the nodes whose time is not up.
+    /// Records a view in a ring of `nodes`, and returns the nodes whose deadline has not passed.
     ///
-    /// Only a new ring gives a node time, and only once while it stays without a replica. So a replica
-    /// that keeps crashing prolongs no wait.
+    /// Only a new ring starts a node's grace period, which is not renewed while the node stays
+    /// without a replica. So a replica that keeps crashing cannot prolong the wait.
     pub(super) fn update(&mut self, view: &View, nodes: &[NodeId], now: Instant) -> Nodes {
         let is_new_ring = self.ring.replace(view.id.ring) != Some(view.id.ring);
         let deadline = if is_new_ring { now + REJOIN_TIME } else { now };

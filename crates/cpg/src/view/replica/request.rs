@@ -129,7 +129,8 @@ impl<M: StateMachine> fmt::Debug for Request<M> {
 #[doc(hidden)]
 pub struct Deadlines<M: StateMachine> {
     callers: Vec<(Instant, Weak<Mutex<Caller<M>>>)>,
-    /// No deadline is earlier. Its request may have been answered.
+    /// A lower bound on the pending deadlines. It may belong to a request that was already
+    /// answered.
     next: Option<Instant>,
 }
 
@@ -137,7 +138,7 @@ pub struct Deadlines<M: StateMachine> {
 impl<M: StateMachine> Deadlines<M> {
     pub fn insert(&mut self, request: &Request<M>) {
         let Some(deadline) = request.deadline else { return };
-        // Answered requests are removed in bulk, at a constant cost for each.
+        // Answered requests are removed in bulk, in amortised constant time.
         if self.callers.len() == self.callers.capacity() {
             self.callers.retain(|(_, caller)| caller.strong_count() > 0);
             self.callers.reserve(self.callers.len());

@@ -103,7 +103,7 @@ impl<M: StateMachine> Task<M> {
         }
     }
 
-    /// Runs `job` on a blocking thread, and keeps the deadlines meanwhile. Returns `None` if the runtime
+    /// Runs `job` on a blocking thread, while still timing out calls. Returns `None` if the runtime
     /// shuts down.
     async fn run_blocking<T: Send + 'static>(
         &mut self,
@@ -137,7 +137,8 @@ impl<M: StateMachine> Task<M> {
         .await;
     }
 
-    /// Does all that cannot block. Ready if there is a batch or a delivery, or the replica has stopped.
+    /// Does all non-blocking work. Returns `Ready` if there is a batch to run or a [`Delivery`] to
+    /// wait for, or if the replica has stopped.
     fn poll(&mut self, worker: &mut Worker<M>, cx: &mut Context<'_>) -> Poll<Option<Delivery>> {
         worker.group.protocol.set_time(UNIX_EPOCH.elapsed().unwrap_or_default());
         self.take_orders(worker, cx);
@@ -263,8 +264,8 @@ impl<M: StateMachine> Worker<M> {
 impl<M: StateMachine> Inbox<M> {
     /// Receives a limited number of orders, and fails those whose deadlines have passed.
     fn poll(&mut self, publisher: &Publisher, cx: &mut Context<'_>) {
-        // Draining the channel could spend the task's whole budget, and leave none for the group. The
-        // second attempt usually finds it empty, and registers the task.
+        // Draining the channel could exhaust the task's cooperative budget, and starve the group.
+        // The second poll usually finds the channel empty, and registers the waker.
         if self.receive(cx) && self.receive(cx) {
             cx.waker().wake_by_ref();
         }

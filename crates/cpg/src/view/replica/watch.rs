@@ -166,7 +166,7 @@ struct Published {
     error: Option<Error>,
     /// The channels of [`Replica::watch`](super::Replica::watch) that have the current status.
     senders: Vec<watch::Sender<Status>>,
-    /// Those that wait for a [`Delivery`].
+    /// The channels that have an old status, and wait for a [`Delivery`].
     outdated: Vec<watch::Sender<Status>>,
 }
 
@@ -292,7 +292,8 @@ impl Delivery {
         Self { shared: Arc::clone(shared), finished: spawn_senders(shared, 1) }
     }
 
-    /// Waits until every receiver that is not borrowed has the status, before anything follows from it.
+    /// Blocks until every receiver that is not borrowed has the new status, so that the program can
+    /// see the status before the replica acts on it.
     pub(super) fn wait(mut self) {
         let mut threads = 1;
         let mut outdated = usize::MAX;
