@@ -213,21 +213,22 @@ mod health {
     use std::io::Write;
     use std::net::TcpStream;
 
-    use confd_ha::HaState;
+    use confd_ha::{Client, HaState};
+    use quorate_fixtures::corosync::FakeCorosync;
+    use quorate_fixtures::live::{available, wait_until};
 
     use super::*;
 
     /// The example without arguments, and its ConfD at the default address.
     struct Service<'a> {
-        node: &'a Node,
+        namespace: &'a Namespace,
         program: Running,
         confd: FakeConfd,
-        _runtime: tokio::runtime::Runtime,
+        runtime: tokio::runtime::Runtime,
     }
 
     impl<'a> Service<'a> {
-        fn start(node: &'a Node) -> Self {
-            let namespace = node.namespace();
+        fn start(namespace: &'a Namespace) -> Self {
             let (runtime, confd) = namespace.run(|| {
                 let runtime = runtime::multi_thread(1);
                 let confd = runtime.block_on(FakeConfd::builder().tcp("127.0.0.1:4565").start());
@@ -235,20 +236,27 @@ mod health {
             });
             let program =
                 Running::start_with_stderr(&mut namespace.command(env!("CARGO_BIN_EXE_health")));
-            let service = Self { node, program, confd, _runtime: runtime };
+            let service = Self { namespace, program, confd, runtime };
             service.wait_for(503);
             service
         }
 
+        fn block_on<T: Send>(&self, future: impl Future<Output = T> + Send) -> T {
+            self.namespace.run(|| self.runtime.block_on(future))
+        }
+
+        fn connect(&self) -> Option<TcpStream> {
+            self.namespace.run(|| TcpStream::connect("127.0.0.1:8080")).ok()
+        }
+
         fn status(&self) -> Option<u16> {
-            let mut socket =
-                self.node.namespace().run(|| TcpStream::connect("127.0.0.1:8080")).ok()?;
+            let mut socket = self.connect()?;
             socket.write_all(b"GET / HTTP/1.0\r\n\r\n").unwrap();
             std::io::read_to_string(socket).unwrap().split(' ').nth(1)?.parse().ok()
         }
 
         fn wait_for(&self, status: u16) {
-            self.node.wait_until(&format!("it answers {status}"), || self.status() == Some(status));
+            wait_until(&format!("it answers {status}"), || self.status() == Some(status));
         }
 
         /// Sends SIGUSR1, and returns whether the node was promoted.
@@ -261,21 +269,52 @@ mod health {
 
         /// A monitor needs a moment to see the token of a new membership.
         fn promote(&mut self) {
-            self.node.wait_until("the node is promoted", || self.try_to_promote());
+            wait_until("the node is promoted", || self.try_to_promote());
             self.wait_for(200);
         }
 
-        fn wait_for_quorum(&self, members: usize) {
-            self.node.wait_for_members(members);
-            self.node.run(async || {
-                let mut quorum = votequorum::Monitor::connect().await.unwrap();
-                timeout(MINUTE, quorum.wait_for(|now| now.is_quorate())).await.unwrap().unwrap();
-            });
-        }
-
-        fn skip_to_the_fault(&mut self) {
+        fn wait_for_log(&mut self, text: &str) {
             let mut log = std::iter::from_fn(|| self.program.stderr_line());
-            assert!(log.any(|line| line.contains("503")));
+            assert!(log.any(|line| line.contains(text)), "no {text:?} in the log");
+        }
+    }
+
+    fn wait_for_quorum(node: &Node, members: usize) {
+        node.wait_for_members(members);
+        node.run(async || {
+            let mut quorum = votequorum::Monitor::connect().await.unwrap();
+            timeout(MINUTE, quorum.wait_for(|now| now.is_quorate())).await.unwrap().unwrap();
+        });
+    }
+
+    #[test]
+    fn eviction_is_logged_after_the_503() {
+        skip_unless!(available(&[]));
+        let namespace = Namespace::new();
+        let mut service = Service::start(&namespace);
+        let corosync = FakeCorosync::builder(Config::new([1])).services(ServiceName::ALL);
+        let _corosync = service.block_on(async { corosync.start() }).unwrap();
+        service.promote();
+
+        let _operator = service.block_on(Client::builder().token("secret").connect()).unwrap();
+        service.wait_for_log("answering 503");
+        assert_eq!(service.status(), Some(503));
+        service.wait_for_log("another controller has taken over");
+        service.promote();
+    }
+
+    #[test]
+    fn unfinished_request_does_not_delay_the_exit() {
+        skip_unless!(available(&[]));
+        for signal in [Signal::TERM, Signal::INT] {
+            let namespace = Namespace::new();
+            let mut service = Service::start(&namespace);
+            let mut unfinished = service.connect().unwrap();
+            unfinished.write_all(b"GET / HTTP/1.1\r\n").unwrap();
+            assert_eq!(service.status(), Some(503));
+
+            service.program.signal(signal);
+            assert_eq!(service.program.wait(), Some(0), "{signal:?}");
         }
     }
 
@@ -285,27 +324,27 @@ mod health {
         skip_unless!(has_corosync());
         let default_token = Duration::from_secs(3);
         let cluster = Cluster::start_with(3, QbIpcType::Shm, |config| config.token(default_token));
-        let [mut first, mut second] = [1, 2].map(|id| Service::start(cluster.node(id)));
+        let [mut first, mut second] = [1, 2].map(|id| Service::start(cluster.node(id).namespace()));
         first.promote();
 
         cluster.network().cut(1);
-        first.skip_to_the_fault();
+        first.wait_for_log("answering 503");
         assert!(!first.try_to_promote());
         cluster.node(2).wait_for_members(2);
         second.promote();
         cluster.network().heal(1);
-        first.wait_for_quorum(3);
+        wait_for_quorum(cluster.node(1), 3);
         assert_eq!([first.status(), second.status()], [Some(503), Some(200)]);
 
         second.program.signal(Signal::STOP);
-        second.node.signal(Signal::STOP);
+        cluster.node(2).signal(Signal::STOP);
         cluster.node(1).wait_for_members(2);
         first.promote();
-        second.node.signal(Signal::CONT);
+        cluster.node(2).signal(Signal::CONT);
         second.program.signal(Signal::CONT);
         assert_eq!(second.status(), Some(503));
-        second.skip_to_the_fault();
-        second.wait_for_quorum(3);
+        second.wait_for_log("answering 503");
+        wait_for_quorum(cluster.node(2), 3);
         assert_eq!([first.status(), second.status()], [Some(200), Some(503)]);
 
         for mut service in [first, second] {

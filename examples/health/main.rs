@@ -1,4 +1,4 @@
-//! A health endpoint on port 8080, which answers 200 while this node is the quorate primary.
+//! A health endpoint on 127.0.0.1:8080, which answers 200 while this node is the quorate primary.
 //!
 //! It holds no election: an operator promotes the node with SIGUSR1. It answers 503 until then, and
 //! from any doubt about the quorum or the role until the next promotion. Its argument is the node's
@@ -46,12 +46,6 @@ async fn main() -> Result<(), BoxError> {
     let mut promotions = signal(SignalKind::user_defined1())?;
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
-    let shutdown = async move {
-        tokio::select! {
-            _ = terminate.recv() => {}
-            _ = interrupt.recv() => {}
-        }
-    };
 
     let (primary, state) = watch::channel(None);
     let app = Router::new().fallback(health).with_state(state);
@@ -64,8 +58,10 @@ async fn main() -> Result<(), BoxError> {
         Node { name, quorum, confd, primary }.run(async || _ = promotions.recv().await).await
     };
     tokio::select! {
-        result = axum::serve(listener, app).with_graceful_shutdown(shutdown) => Ok(result?),
+        result = axum::serve(listener, app) => Ok(result?),
         never = node => match never {},
+        _ = terminate.recv() => Ok(()),
+        _ = interrupt.recv() => Ok(()),
     }
 }
 
@@ -127,6 +123,9 @@ impl Node {
             self.primary.send_replace(Some(primary));
             tokio::select! {
                 lost = role.wait_for(|now| !is_primary(now)) => {
+                    // The client needs a moment to find and log the cause, such as an eviction.
+                    let diagnosis = async move { client.lost().await };
+                    tokio::spawn(timeout(Duration::from_secs(1), diagnosis));
                     return Err(format!("ConfD's role is {}", lost?).into());
                 }
                 never = &mut repeated_promotions => return never,

@@ -1,4 +1,6 @@
-//! The endpoint on fakes and a paused clock, with each row of the guide's table of faults.
+//! The endpoint on fakes and a paused clock, with the faults of the guide's table.
+//!
+//! The row for another node's fault has no case: the fake does not model a membership that forms late.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -198,6 +200,17 @@ async fn primary_answers_200_through_faults_of_others_and_a_short_pause() {
     assert_eq!(endpoint.status_after(SETTLED).await, 200);
     sleep(Duration::from_secs(2)).await;
     assert_eq!(endpoint.status_after(SETTLED).await, 200);
+}
+
+#[tokio::test(start_paused = true)]
+async fn promotion_right_after_an_eviction_takes_effect() {
+    let daemons = Daemons::new();
+    let _confd = daemons.start_confd(1).await;
+    let mut endpoint = daemons.promoted_endpoint(1).await;
+
+    let _operator = daemons.confd(1).connect().await.unwrap();
+    assert_eq!(endpoint.status_after(AT_ONCE).await, 503);
+    assert_eq!(endpoint.promote().await, 200);
 }
 
 #[tokio::test(start_paused = true)]
