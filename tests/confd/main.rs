@@ -6,6 +6,7 @@ mod connecting;
 mod controller;
 mod deadlines;
 mod display;
+mod environment;
 mod events;
 mod eviction;
 mod liveness;

@@ -17,7 +17,7 @@ use tokio_util::codec::Framed;
 use tracing::warn;
 
 use crate::connect::{connect, with_connect_timeout};
-use crate::environment::{Environment, NamedNso};
+use crate::environment::{Environment, NamedNso, has_confd_address};
 use crate::error::Cause;
 use crate::events::{EventsBuilder, SubscriptionForm};
 use crate::secret::{Secret, TrailingNewline};
@@ -111,7 +111,8 @@ impl Builder {
     /// values.
     ///
     /// After [`nso`](Self::nso), only NSO's variables give the address, and its access file comes
-    /// first. The client then tries no other address. If none is set, it keeps NSO's defaults.
+    /// first. The client then tries no other address. If none is set, it keeps NSO's defaults, and
+    /// logs a warning if that ignores `CONFD_IPC_ADDR` or `CONFD_IPC_PORT`.
     #[doc(alias(
         "CONFD_IPC_ADDR",
         "CONFD_IPC_PORT",
@@ -131,6 +132,12 @@ impl Builder {
                 self.access_file = access_file.or(self.access_file);
                 if let Some(endpoint) = endpoint {
                     return self.endpoint(endpoint);
+                }
+                if has_confd_address(var) {
+                    warn!(
+                        "CONFD_IPC_ADDR and CONFD_IPC_PORT are ignored for NSO; to give its \
+                         address, set NCS_IPC_PATH, or NCS_IPC_ADDR and NCS_IPC_PORT"
+                    );
                 }
             }
             Err(error) => self.set_invalid(error),

@@ -25,7 +25,7 @@ impl Environment {
     pub(crate) fn read(var: impl Fn(&str) -> Option<OsString>) -> Result<Self, Error> {
         let set = |name: &str| var(name).filter(|value| !value.is_empty());
         let (confd_file, nso_file) = (set("CONFD_IPC_ACCESS_FILE"), set("NCS_IPC_ACCESS_FILE"));
-        let (endpoint, nso) = if set("CONFD_IPC_ADDR").or_else(|| set("CONFD_IPC_PORT")).is_some() {
+        let (endpoint, nso) = if has_confd_address(&var) {
             (tcp(&set, "CONFD_IPC_ADDR", "CONFD_IPC_PORT", CONFD_PORT)?, false)
         } else if let Some(endpoint) = Self::read_nso(&var)?.endpoint {
             (endpoint, true)
@@ -84,6 +84,11 @@ impl NamedNso {
             );
         }
     }
+}
+
+/// Returns whether one of ConfD's address variables is set.
+pub(crate) fn has_confd_address(var: impl Fn(&str) -> Option<OsString>) -> bool {
+    ["CONFD_IPC_ADDR", "CONFD_IPC_PORT"].into_iter().filter_map(var).any(|value| !value.is_empty())
 }
 
 fn tcp(
