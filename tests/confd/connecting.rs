@@ -245,6 +245,19 @@ async fn refused_connection_suggests_nso() {
 }
 
 #[tokio::test]
+async fn absent_nso_names_its_variables_and_does_not_suggest_nso() {
+    let daemon = Daemon::start(FakeConfd::builder()).await;
+    let closed = daemon.fake.tcp_addr().unwrap().to_string();
+    daemon.fake.stop().await;
+    let directory = tempfile::tempdir().unwrap();
+    let nso = Client::builder().nso().token("t");
+    for builder in [nso.clone().tcp(closed), nso.unix(directory.path().join("missing"))] {
+        let error = builder.connect().await.unwrap_err().to_string();
+        assert!(error.contains("NCS_IPC_PATH") && !error.contains("nso()"), "{error}");
+    }
+}
+
+#[tokio::test]
 async fn invalid_settings_are_reported_when_connecting() {
     let error = Client::builder().tcp("host:port").token("t").connect().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::InvalidInput);

@@ -64,12 +64,13 @@ async fn handshake(
     };
     let failed = |error: HandshakeError| match error {
         HandshakeError::Io(error) if is_hangup(&error) => closed(),
-        HandshakeError::Io(error) => Error::connect(endpoint, error),
+        HandshakeError::Io(error) => Error::connect(endpoint, error, options.nso),
         HandshakeError::Failed(failure) => Cause::Handshake { failure, request }.into(),
         other => Error::unexpected("the handshake", &other),
     };
-    let (socket, place) =
-        socket::open(endpoint).await.map_err(|error| Error::connect(endpoint, error))?;
+    let (socket, place) = socket::open(endpoint)
+        .await
+        .map_err(|error| Error::connect(endpoint, error, options.nso))?;
     if let Some(named) = &options.named_nso {
         named.check(place);
     }

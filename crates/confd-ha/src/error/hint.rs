@@ -7,7 +7,6 @@ use quorate_codec::confd_ha::access::AccessCheck;
 use quorate_codec::confd_ha::session::HandshakeFailure;
 
 use super::{Cause, SecretProblem};
-use crate::Endpoint;
 
 /// Advice on resolving an [`Error`](super::Error).
 ///
@@ -17,8 +16,8 @@ use crate::Endpoint;
 pub struct Hint {
     text: &'static str,
     setting: Option<Setting>,
-    /// Whether `Display` also suggests [`Builder::nso`](crate::Builder::nso).
-    suggests_nso: bool,
+    /// Advice on reaching NSO, which only `Display` adds.
+    nso_advice: Option<&'static str>,
 }
 
 /// A [`Builder`](crate::Builder) setting that a [`Hint`] suggests changing.
@@ -50,11 +49,11 @@ impl Hint {
     );
 
     const fn new(text: &'static str) -> Self {
-        Self { text, setting: None, suggests_nso: false }
+        Self { text, setting: None, nso_advice: None }
     }
 
     const fn set(setting: Setting, text: &'static str) -> Self {
-        Self { text, setting: Some(setting), suggests_nso: false }
+        Self { text, setting: Some(setting), nso_advice: None }
     }
 
     /// Returns the advice as a complete clause that names no Rust identifier.
@@ -86,8 +85,8 @@ impl Setting {
 impl fmt::Display for Hint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.text)?;
-        if self.suggests_nso {
-            f.write_str("; for a local NSO, use Client::builder().nso().from_env()")?;
+        if let Some(advice) = self.nso_advice {
+            write!(f, "; {advice}")?;
         }
         self.setting.map_or(Ok(()), |setting| write!(f, " with Builder::{setting}"))
     }
@@ -109,7 +108,7 @@ pub(super) fn for_cause(cause: &Cause) -> Option<Hint> {
         }
         Cause::TooLong { .. } => RAISE_LIMIT,
         Cause::Malformed(error) if error.is_oversized_frame() => RAISE_LIMIT,
-        Cause::Connect { endpoint, error } => for_connect(endpoint, error)?,
+        Cause::Connect { error, is_nso, .. } => for_connect(error, *is_nso)?,
         Cause::ConnectTimeout(_) => {
             Hint::new("the daemon is unresponsive, or another program listens there")
         }
@@ -135,7 +134,7 @@ pub(super) fn for_cause(cause: &Cause) -> Option<Hint> {
     })
 }
 
-fn for_connect(endpoint: &Endpoint, error: &io::Error) -> Option<Hint> {
+fn for_connect(error: &io::Error, is_nso: bool) -> Option<Hint> {
     let text = match error.kind() {
         io::ErrorKind::ConnectionRefused => {
             "start it, or give its address (ConfD's default port is 4565, NSO's 4569 up to 6.6; \
@@ -151,10 +150,17 @@ fn for_connect(endpoint: &Endpoint, error: &io::Error) -> Option<Hint> {
         }
         _ => return None,
     };
-    // `Builder::nso` selects a list of endpoints.
-    let suggests_nso =
-        error.kind() == io::ErrorKind::ConnectionRefused && endpoint.places().len() == 1;
-    Some(Hint { text, setting: None, suggests_nso })
+    let nso_advice = match error.kind() {
+        io::ErrorKind::ConnectionRefused | io::ErrorKind::NotFound if is_nso => Some(
+            "if the address comes from the environment, check NCS_IPC_PATH, NCS_IPC_ADDR and \
+             NCS_IPC_PORT",
+        ),
+        io::ErrorKind::ConnectionRefused => {
+            Some("for a local NSO, use Client::builder().nso().from_env()")
+        }
+        _ => None,
+    };
+    Some(Hint { text, setting: None, nso_advice })
 }
 
 fn for_handshake(failure: &HandshakeFailure, access: Option<AccessCheck>) -> Option<Hint> {

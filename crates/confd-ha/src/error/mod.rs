@@ -196,8 +196,8 @@ impl Error {
         Cause::TooLong { what, len }.into()
     }
 
-    pub(crate) fn connect(endpoint: &Endpoint, error: io::Error) -> Self {
-        Cause::Connect { endpoint: endpoint.clone(), error }.into()
+    pub(crate) fn connect(endpoint: &Endpoint, error: io::Error, is_nso: bool) -> Self {
+        Cause::Connect { endpoint: endpoint.clone(), error, is_nso }.into()
     }
 
     pub(crate) fn refused(what: &'static str, refusal: Refusal, is_nso: bool) -> Self {
@@ -318,6 +318,7 @@ pub(crate) enum Cause {
     Connect {
         endpoint: Endpoint,
         error: io::Error,
+        is_nso: bool,
     },
     ConnectTimeout(Endpoint),
     Handshake {
@@ -446,7 +447,7 @@ impl Cause {
 
     fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
         match self {
-            Self::Connect { endpoint, error } if endpoint.places().len() == 1 => Some(error),
+            Self::Connect { endpoint, error, .. } if endpoint.places().len() == 1 => Some(error),
             Self::Token { problem: SecretProblem::Io(error), .. }
             | Self::AccessFile { problem: SecretProblem::Io(error), .. }
             | Self::ClosedInSubscription(Some(error))
@@ -470,7 +471,7 @@ impl fmt::Display for Cause {
             Self::Token { path: Some(path), problem } => write!(f, "the token file {} {problem}", path.display()),
             Self::AccessFile { path, problem } => write!(f, "the access file {} {problem}", path.display()),
             Self::TooLong { what, len } => write!(f, "{what} exceeds the frame size limit: {len} bytes"),
-            Self::Connect { endpoint, error } => {
+            Self::Connect { endpoint, error, .. } => {
                 match endpoint.places() {
                     [_] => write!(f, "cannot connect to {endpoint}: ")?,
                     // The error names each address that was tried.

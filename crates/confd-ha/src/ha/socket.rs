@@ -52,7 +52,7 @@ impl HaSocket {
             frame.reserve_exact(4 + secret.as_bytes().len());
             token::encode(secret.as_bytes(), &mut *frame);
         }
-        let failed = |error| Error::connect(&options.endpoint, error);
+        let failed = |error| Error::connect(&options.endpoint, error, options.nso);
         connection.get_mut().write_all(&frame).await.map_err(failed)?;
         info!(endpoint = %options.endpoint, "HA socket open");
         let session = HaSession::new().max_frame(options.max_frame);
