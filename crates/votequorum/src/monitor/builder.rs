@@ -10,6 +10,26 @@ use crate::{Builder, Client, ConnectOptions, Error, ErrorKind};
 /// Configures a [`Monitor`]. Created by [`Monitor::builder`].
 ///
 /// The default limits follow the cluster's running configuration, also across reloads.
+///
+/// # Heavy cpg traffic
+///
+/// When another node fails, corosync queues this node's cpg messages until a new membership forms.
+/// Once the queue is full, it answers no client, and the verdict can become unknown although the node
+/// keeps its quorum. With corosync's defaults on three nodes, 0.7 MB/s from any local program is enough.
+///
+/// To keep the verdict, raise all three limits. For that cluster:
+///
+/// ```
+/// use std::time::Duration;
+///
+/// let builder = votequorum::Monitor::builder()
+///     .max_silence(Duration::from_secs(10))
+///     .max_age(Duration::from_secs(15))
+///     .max_undecided(Duration::from_secs(10));
+/// ```
+///
+/// A node that is hung or cut off then keeps its `Yes` longer too, even after the others have formed a
+/// quorum without it.
 #[derive(Clone, Debug)]
 #[must_use = "nothing runs until it is connected or started"]
 pub struct MonitorBuilder {
@@ -77,9 +97,9 @@ impl MonitorBuilder {
     /// Defaults to the token timeout, at least 1 s, plus `quorum.device.sync_timeout` if there is a
     /// quorum device.
     ///
-    /// The default never interrupts the partition that wins, but the loser may still report `Yes`
-    /// after the winner has decided. A partition that lacks quorum even with the device's votes
-    /// waits only 0.1 s.
+    /// The default outlasts the winning partition's wait for the device, but the loser may still
+    /// report `Yes` after the winner has decided. A partition that lacks quorum even with the
+    /// device's votes waits only 0.1 s.
     pub fn max_undecided(mut self, limit: impl Into<Option<Duration>>) -> Self {
         self.limits.undecided = limit.into();
         self

@@ -54,9 +54,13 @@ pub use self::builder::MonitorBuilder;
 /// # Limits
 ///
 /// A verdict expires with its evidence. The age is computed on each read, from a clock that also runs
-/// during suspend, so a process that was stopped gets unknown on its first read. By default one
-/// ordinary failure of another node interrupts nothing, and a node without a token turns unknown
-/// within the token timeout plus the consensus timeout plus 2 s. See [`MonitorBuilder`].
+/// during suspend, so a process that was stopped gets unknown on its first read. By default a node
+/// without a token turns unknown within the token timeout plus the consensus timeout plus 2 s.
+///
+/// **Another node's fault can make a healthy node's verdict unknown.** The default limits usually
+/// outlast the failure of one node. They can expire if that node returns or fails again while the new
+/// membership forms, if it can send but not receive, or under
+/// [heavy cpg traffic](MonitorBuilder#heavy-cpg-traffic).
 ///
 /// While a membership is undecided the previous verdict holds for a limited time, with
 /// [`forming`](crate::QuorumView::forming) set.
@@ -221,10 +225,12 @@ pub enum Reason {
     /// cause.
     Disconnected,
     /// corosync has not replied recently: it is stopped or overloaded, or this process was paused.
+    /// It also stops replying while [its send queue is full](MonitorBuilder#heavy-cpg-traffic).
     Silent,
     /// corosync answers, but has not received the token recently, so its membership is out of date.
     NoToken,
-    /// The membership has changed, and corosync has not decided on its quorum.
+    /// The membership has changed, and corosync has not decided on its quorum. It may be waiting for a
+    /// quorum device, or be delayed by [queued cpg messages](MonitorBuilder#heavy-cpg-traffic).
     Undecided,
     /// The token's age cannot be read, as on corosync 2.
     /// [`Monitor::last_error`](crate::Monitor::last_error) has the cause.
