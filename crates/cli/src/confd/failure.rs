@@ -9,6 +9,10 @@ use confd_ha::{Error, ErrorCode, ErrorKind, Hint, Setting};
 use crate::explain::advised;
 use crate::failure::{Exit, Failure};
 
+/// Describes the option instead of advising it, because the user may have given it already.
+const NSO_ADDRESS: &str = "--nso connects to NCS_IPC_PATH, or else to NCS_IPC_ADDR and NCS_IPC_PORT, \
+    or else to NSO's defaults";
+
 impl From<Error> for Failure {
     fn from(error: Error) -> Self {
         of(error.kind(), error.status(), text(&error))
@@ -19,9 +23,7 @@ impl From<Error> for Failure {
 pub(crate) fn text(error: &Error) -> String {
     let text = advised(error.message(), error.hint().and_then(advice));
     match error.source().and_then(|cause| cause.downcast_ref()).map(io::Error::kind) {
-        Some(io::ErrorKind::ConnectionRefused) => {
-            format!("{text}; for a local NSO, use --nso, and check NCS_IPC_ADDR and NCS_IPC_PORT")
-        }
+        Some(io::ErrorKind::ConnectionRefused) => format!("{text}; {NSO_ADDRESS}"),
         _ => text,
     }
 }

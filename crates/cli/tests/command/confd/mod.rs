@@ -137,6 +137,17 @@ fn nso_option_takes_its_address_from_nsos_variables() {
 }
 
 #[test]
+fn refusal_with_the_nso_option_names_the_variable_and_does_not_advise_the_option() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("nso-ipc");
+    // A file that nothing listens on refuses connections.
+    std::fs::write(&path, "").unwrap();
+    let output = confd("status --nso").env("NCS_IPC_PATH", &path).output().unwrap();
+    let text = String::from_utf8_lossy(&output.stderr);
+    assert!(text.contains("NCS_IPC_PATH") && !text.contains("use --nso"), "{text}");
+}
+
+#[test]
 fn starting_daemon_with_a_newer_protocol_is_unavailable() {
     const BAD_VERSION: &[u8] = &[1, 0, 90, 9, 0, 0, 0, 60, 18];
     const STARTING: &[u8] = &[13];
