@@ -10,13 +10,13 @@ use super::host::{Address, Host, addresses};
 use crate::bytes::printable;
 use crate::state::Running;
 
-/// Describes each mistake, with its fix.
-pub(super) fn find(conf: &Conf, host: &Host, running: Running<'_>) -> Vec<String> {
+/// Describes each mistake, with its fix. Those in this node's own entry need the `running` state.
+pub(super) fn find(conf: &Conf, host: &Host, running: Option<Running<'_>>) -> Vec<String> {
     let mistakes = [
         shared_address(conf, host),
         loopback_name(conf, host),
-        missing_address(conf, host, running),
-        other_entry(conf, host, running),
+        running.and_then(|running| missing_address(conf, host, running)),
+        running.and_then(|running| other_entry(conf, host, running)),
         device::mistake(conf),
     ];
     mistakes.into_iter().flatten().map(printable).collect()

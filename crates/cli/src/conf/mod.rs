@@ -34,9 +34,10 @@ pub(crate) struct Checked {
     /// The answer of `corosync -t`.
     pub(crate) test: Outcome,
     pub(crate) host: Host,
-    /// Like the next two, this is empty until [`compare`](Self::compare) is called.
+    /// Like `moved_name`, this is empty until [`compare`](Self::compare) is called.
     pub(crate) differences: Vec<Difference>,
     /// What corosync accepts, although it keeps a node or the quorum device out.
+    /// [`compare`](Self::compare) adds the mistakes that only the running state shows.
     pub(crate) mistakes: Vec<String>,
     /// Describes a name that the file moves from one node to another.
     pub(crate) moved_name: Option<String>,
@@ -71,6 +72,7 @@ impl Checked {
         let mut checked = Self::parse(file, bytes);
         if let Ok(conf) = &checked.conf {
             checked.host = Host::inspect(file, conf, cluster.timeout).await;
+            checked.mistakes = mistakes::find(conf, &checked.host, None);
         }
         checked
     }
@@ -124,7 +126,7 @@ impl Checked {
     pub(crate) fn compare_with(&mut self, running: Running<'_>) {
         let Ok(conf) = &self.conf else { return };
         self.differences = diff::find(conf, &self.host, running);
-        self.mistakes = mistakes::find(conf, &self.host, running);
+        self.mistakes = mistakes::find(conf, &self.host, Some(running));
         self.moved_name = mistakes::moved_name(conf, running);
     }
 

@@ -63,8 +63,8 @@ pub(crate) fn services(answers: &Answers, is_running: bool) -> Vec<Finding> {
         let what = format!("{} do not answer: {}", names(true), reason(first));
         let remedy = match first.is_timeout() {
             true if is_running => format!(
-                "corosync is overloaded, or blocked by a path MTU that is too small: try {} with each \
-                 node",
+                "unless `config` reports a wrong address, corosync is overloaded, or blocked by a path \
+                 MTU that is too small: try {} with each node",
                 mtu_test("ADDRESS")
             ),
             _ => remedy(first),

@@ -6,6 +6,7 @@ use quorate_fixtures::live::{Config, Namespace, QbIpcType, Signal, available};
 use quorate_tests::live::{Node, skip_unless};
 use quorate_tests::process::stderr;
 
+use super::pair::with_own_hosts;
 use super::{edited, sample};
 use crate::corosync::{output, text};
 use crate::doctor::Report;
@@ -90,4 +91,19 @@ fn doctor_checks_the_file_without_a_daemon() {
         assert_eq!(output.status.code(), Some(3));
         assert!(String::from_utf8_lossy(&output.stdout).contains(expected), "{output:?}");
     }
+}
+
+#[test]
+fn doctor_reports_a_mistake_in_the_file_without_an_answer_from_corosync() {
+    skip_unless!(available(&["corosync"]));
+    let namespace = Namespace::new();
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, edited(&sample("two-nodes"), "10.9.8.1", "a1")).unwrap();
+    with_own_hosts(|set_hosts| {
+        set_hosts("127.0.0.1 a1\n");
+        let mut doctor = quorate("doctor --json --timeout 1min --config");
+        let report = Report::of(&namespace.run(|| doctor.arg(file.path()).output().unwrap()));
+        assert!(report.has_problem("config", "a1 resolves to the loopback address"), "{report:?}");
+        assert!(!report.with_verdict("ok").contains(&"config"), "{report:?}");
+    });
 }
