@@ -4,6 +4,7 @@ use std::fs;
 
 use quorate_tests::history::{Conf, HOSTS, History, Step};
 use quorate_tests::live::{has_corosync, skip_unless};
+use quorate_tests::process::stdout;
 use serde_json::json;
 
 use super::cases::{fake_after, on_both};
@@ -11,7 +12,7 @@ use super::histories::Plan;
 use super::operator::Operator;
 
 /// Replaces text in the file of node 1, for the settings that histories lack.
-fn edit(operator: &Operator, from: &str, to: &str) {
+pub(super) fn edit(operator: &Operator, from: &str, to: &str) {
     let path = operator.site().path(1);
     let text = fs::read_to_string(&path).unwrap();
     assert!(text.contains(from), "{text}");
@@ -228,6 +229,8 @@ fn key_in_doubt_does_not_make_a_reload_risky_while_a_node_is_down() {
     assert_eq!(prediction["verdict"], "unknown", "{prediction}");
     assert_eq!(prediction["quorate_after"], true, "{prediction}");
     assert!(prediction["unknown"].to_string().contains("whether the key changes"), "{prediction}");
+    let text = operator.output(1, "reload --dry-run");
+    assert!(stdout(&text).contains("stays quorate if every member has this key;"), "{text:?}");
 
     let report = operator.doctor(1);
     assert!(report.says("config", "a reload may let n3 join"), "{report:?}");

@@ -28,6 +28,7 @@ fn caveats_appear_only_where_the_change_depends_on_them() {
     pair.edit_both("totem.token=900");
     let text = pair.run(1, "quorate reload --dry-run --timeout 1min");
     assert!(stdout(&text).starts_with("verdict  safe: "), "{text:?}");
+    assert!(stdout(&text).contains("stays quorate;"), "{text:?}");
     for (edits, undo, verdict, words) in [
         ("totem.netmtu=1400", "totem.netmtu=", "unknown", "the effect of totem.netmtu"),
         ("totme.token=1", "totme.token=", "unknown", "the effect of totme.token"),
