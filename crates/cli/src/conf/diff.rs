@@ -12,10 +12,13 @@ use super::host::{Address, Host, Key, addresses};
 use super::table::{Apart, LINK, NODE, Takes, effect};
 use crate::bytes::printable;
 use crate::output::join;
-use crate::state::{Ballot, Device, Running};
+use crate::state::{Ballot, Device, Rules, Running};
 
 /// How many differences a message lists.
 const LISTED: usize = 8;
+
+const TIE_BREAKER: &str = "quorum.auto_tie_breaker";
+const TIE_BREAKER_NODE: &str = "quorum.auto_tie_breaker_node";
 
 #[derive(Debug)]
 pub(crate) struct Difference {
@@ -96,19 +99,19 @@ pub(super) fn find(conf: &Conf, host: &Host, running: Running<'_>) -> Vec<Differ
     differences.extend(comparison.nodes());
     differences.extend(comparison.other_family());
     // A reload copies these into cmap without applying them.
-    let hidden =
-        flags(conf, running).into_iter().chain(comparison.device()).chain(comparison.ports());
-    for difference in hidden.chain(comparison.key()) {
+    let hidden = flags(conf, running)
+        .into_iter()
+        .chain(comparison.tie_breaker())
+        .chain(comparison.device())
+        .chain(comparison.ports())
+        .chain(comparison.key());
+    for difference in hidden {
         if differences.iter().all(|other| other.key != difference.key) {
             differences.push(Difference { is_edit: false, ..difference });
         }
     }
-    // With an odd sum of votes, `wait_for_all` also turns the tie breaker on or off.
-    if conf.is_on("quorum.auto_tie_breaker") && !has_even_votes(conf) {
-        for difference in differences.iter_mut().filter(|found| found.key == "quorum.wait_for_all")
-        {
-            difference.takes = Takes::FullRestart;
-        }
+    for difference in &mut differences {
+        comparison.adjust_for_tie_breaker(difference);
     }
     differences
 }
@@ -259,6 +262,66 @@ impl Comparison<'_> {
                 _ => None,
             }
         })
+    }
+
+    /// Compares the file's tie breaker with the type in use. corosync does not show a list's nodes.
+    fn tie_breaker(&self) -> Option<Difference> {
+        if !self.conf.is_on(TIE_BREAKER) {
+            return None;
+        }
+        let new = self.file.settings.get(TIE_BREAKER_NODE);
+        let is_list = new.is_some_and(|(text, _)| text != "lowest" && text != "highest");
+        let in_use = match self.running.map.number("runtime.votequorum.atb_type")? {
+            1 => "lowest",
+            2 => "highest",
+            3 if !is_list => "a list of nodes",
+            _ => return None,
+        };
+        Difference::of(TIE_BREAKER_NODE, TIE_BREAKER_NODE, new, Some(&(in_use.into(), None)))
+    }
+
+    /// Corrects the step for a setting whose effect depends on whether a tie breaker is in use.
+    fn adjust_for_tie_breaker(&self, difference: &mut Difference) {
+        match difference.key.as_str() {
+            TIE_BREAKER_NODE if self.has_no_tie_breaker() => {
+                difference.takes = Takes::Nothing;
+                difference.apart = Apart::Harmless;
+            }
+            TIE_BREAKER | TIE_BREAKER_NODE if self.suspends_tie_breaker() => {
+                difference.takes = Takes::Restart;
+            }
+            // With an odd sum of votes, this also turns the tie breaker on or off.
+            "quorum.wait_for_all" if self.conf.is_on(TIE_BREAKER) && !has_even_votes(self.conf) => {
+                difference.takes = Takes::FullRestart;
+            }
+            _ => {}
+        }
+    }
+
+    /// Whether the tie breaker is off in the file, in cmap and in the daemon.
+    fn has_no_tie_breaker(&self) -> bool {
+        let Some(quorum) = self.running.quorum else { return false };
+        !self.conf.is_on(TIE_BREAKER)
+            && !self.running.map.is_set(TIE_BREAKER)
+            && !quorum.local.flags.contains(NodeInfoFlags::AUTO_TIE_BREAKER)
+    }
+
+    /// Whether no member breaks a tie at any time during a rolling restart with this file.
+    ///
+    /// corosync suspends the tie breaker if the sum of votes is odd, unless `wait_for_all` or
+    /// `last_man_standing` is on.
+    fn suspends_tie_breaker(&self) -> bool {
+        let Running { config, quorum: Some(quorum), .. } = self.running else { return false };
+        let has = |flag| quorum.local.flags.contains(flag);
+        let is_off_after_start =
+            !has_even_votes(self.conf) && !Rules::of_file(self.conf, config).waits_for_all();
+        let is_off_after_reload =
+            !has(NodeInfoFlags::WAIT_FOR_ALL) && !has(NodeInfoFlags::LAST_MAN_STANDING);
+        // The reload that makes the sum odd comes before the restart.
+        let is_reload_due = Ballot::configured(config, 0).total() % 2 == 0;
+        is_off_after_start
+            && is_off_after_reload
+            && (is_reload_due || !has(NodeInfoFlags::AUTO_TIE_BREAKER))
     }
 
     /// The settings that corosync-qdevice has read before the last reload.

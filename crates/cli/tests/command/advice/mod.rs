@@ -6,3 +6,4 @@ mod histories;
 mod maintenance;
 mod observed;
 mod operator;
+mod tie_breaker;
