@@ -206,6 +206,12 @@ impl Rules {
         }
     }
 
+    /// Whether a daemon can win a tie right after its start. It learns the lowest and the highest id
+    /// only from a majority.
+    pub(crate) fn breaks_ties_at_start(&self) -> bool {
+        matches!(self.tie_breaker, Some(TieBreaker::List(_)))
+    }
+
     /// Whether `nodes`, or some of them, can be quorate by these rules.
     pub(crate) fn lets_be_quorate(&self, nodes: &[NodeId], has_device_vote: bool) -> bool {
         self.tally_of(nodes, has_device_vote).starts_quorate()

@@ -1,5 +1,6 @@
 //! Advice follows the tie breaker that corosync uses, which is not always the one in cmap.
 
+use quorate_tests::history::Step;
 use serde_json::json;
 
 use super::cases::{fake_after, on_both};
@@ -80,4 +81,54 @@ fn auto_tie_breaker_node_without_a_tie_breaker_is_ignored() {
     edit(&operator, "quorum {", LEFTOVER);
     assert_eq!(operator.dry_run(1)["changes"][0]["needs"], "nothing");
     operator.doctor(1).assert(0, &[]);
+}
+
+#[test]
+fn reload_gives_no_numbers_if_the_tie_breaker_may_keep_the_quorum() {
+    for (old, stopped, new, stays_quorate) in [
+        ("1 2", 2, "1 2", true),
+        ("1 2 3", 3, "1 2 3 4", true),
+        ("1 2", 2, "1 2 3", false),
+        ("1 2", 2, "1 2 3 4", false),
+    ] {
+        let history = format!(
+            "nodes {old} auto_tie_breaker=lowest; start {old}; stop {stopped}; \
+             write 1,2: nodes {new} auto_tie_breaker=lowest"
+        );
+        let mut operator = fake_after(&history);
+        let warnings = operator.dry_run(1)["warnings"].to_string();
+        assert!(warnings.contains("its quorum"), "{history}: {warnings}");
+        assert_eq!(warnings.contains("and need"), !stays_quorate, "{history}: {warnings}");
+        operator.run(&Step::Reload(1));
+        assert_eq!(operator.views().0[&1].is_quorate, stays_quorate, "{history}");
+    }
+}
+
+#[test]
+fn restart_of_half_the_votes_is_promised_no_quorum() {
+    for (winner, may_gain) in [("lowest", false), ("1", true)] {
+        let mut operator = fake_after(&format!(
+            "nodes 1 2; start 1 2; stop 2; write 1: nodes 1 2 auto_tie_breaker={winner}"
+        ));
+        let report = operator.doctor_allowing_offline(1);
+        assert!(!report.says("config", "gains quorum"), "{report:?}");
+        assert_eq!(report.says("config", "may gain quorum"), may_gain, "{report:?}");
+        operator = operator.after(&[Step::Stop(1), Step::Start(1)]);
+        assert_eq!(operator.views().0[&1].is_quorate, may_gain, "{winner}");
+    }
+}
+
+#[test]
+fn restart_of_the_winner_of_a_tie_states_that_the_quorum_is_lost() {
+    for (option, cost) in [
+        ("wait_for_all=1", "it would have 1 of 2 votes, and need 2"),
+        ("last_man_standing", "this partition loses its quorum"),
+    ] {
+        let file = "nodes 1 2 auto_tie_breaker=lowest";
+        let operator = fake_after(&format!("{file}; start 1 2; stop 2; write 1: {file} {option}"));
+        let report = operator.doctor_allowing_offline(1);
+        assert!(report.has_problem("config", cost), "{option}: {report:?}");
+        let operator = operator.after(&[Step::Stop(1), Step::Start(1)]);
+        assert!(!operator.views().0[&1].is_quorate, "{option}");
+    }
 }
