@@ -47,6 +47,10 @@ tests:
 stranger:
     .ci/run stranger
 
+# Only the build of `stranger`
+stranger-build:
+    .ci/run stranger-build
+
 # The packaged conformance script, against the fake ConfD
 conformance-script:
     .ci/run conformance-script
@@ -71,7 +75,11 @@ packages:
 scripts:
     .ci/run scripts
 
-# Compatibility of the public API with the last release
+# The signatures of the newest release
+quick-api:
+    .ci/run quick-api
+
+# Compatibility of the public API with every release
 api:
     .ci/run api
 

@@ -5,6 +5,7 @@ re-exports into other crates, so this script also requires that every released p
 implementation still exists, with the same signature.
 """
 
+import argparse
 import json
 import subprocess
 import sys
@@ -182,7 +183,11 @@ def passes_semver_checks(released, current, crate):
 
 
 def main():
-    released, current = map(Workspace, sys.argv[1:])
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--quick", action="store_true", help="do not run cargo-semver-checks")
+    parser.add_argument("directories", nargs=2, help="of the released and the current version")
+    arguments = parser.parse_args()
+    released, current = map(Workspace, arguments.directories)
     current.drop_warnings()
     paths = released.paths().keys()
     before, now = released.api(paths), current.api(paths)
@@ -192,7 +197,8 @@ def main():
     for name in broken:
         print(f"changed: {name}\n  was {before[name]}\n  is  {now[name]}" if name in now else f"removed: {name}")
     print(f"{len(broken)} of {len(before)} released items were removed or changed", flush=True)
-    failed = [crate for crate in released.crates if not passes_semver_checks(released, current, crate)]
+    crates = [] if arguments.quick else released.crates
+    failed = [crate for crate in crates if not passes_semver_checks(released, current, crate)]
     if broken or failed:
         sys.exit("The released API is broken. Keep the old item, deprecate it, and add the new one beside it.")
 
