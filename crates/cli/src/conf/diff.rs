@@ -282,28 +282,33 @@ impl Comparison<'_> {
 
     /// Corrects the step for a setting whose effect depends on whether a tie breaker is in use.
     fn adjust_for_tie_breaker(&self, difference: &mut Difference) {
+        let in_file = self.conf.is_on(TIE_BREAKER);
+        let in_daemon = self.may_have_tie_breaker();
         match difference.key.as_str() {
-            TIE_BREAKER_NODE if self.has_no_tie_breaker() => {
+            TIE_BREAKER_NODE if !in_file && !in_daemon => {
                 difference.takes = Takes::Nothing;
                 difference.apart = Apart::Harmless;
             }
-            TIE_BREAKER | TIE_BREAKER_NODE if self.suspends_tie_breaker() => {
+            // Only if it is added or removed. After a move, a node that misses its restart would
+            // resume the old one when the sum becomes even, and both halves could win a tie.
+            TIE_BREAKER | TIE_BREAKER_NODE
+                if in_file != in_daemon && self.suspends_tie_breaker() =>
+            {
                 difference.takes = Takes::Restart;
             }
             // With an odd sum of votes, this also turns the tie breaker on or off.
-            "quorum.wait_for_all" if self.conf.is_on(TIE_BREAKER) && !has_even_votes(self.conf) => {
+            "quorum.wait_for_all" if in_file && !has_even_votes(self.conf) => {
                 difference.takes = Takes::FullRestart;
             }
             _ => {}
         }
     }
 
-    /// Whether the tie breaker is off in the file, in cmap and in the daemon.
-    fn has_no_tie_breaker(&self) -> bool {
-        let Some(quorum) = self.running.quorum else { return false };
-        !self.conf.is_on(TIE_BREAKER)
-            && !self.running.map.is_set(TIE_BREAKER)
-            && !quorum.local.flags.contains(NodeInfoFlags::AUTO_TIE_BREAKER)
+    /// Whether the daemon has a tie breaker, by cmap or by its flags, or its flags are unknown.
+    fn may_have_tie_breaker(&self) -> bool {
+        let Some(quorum) = self.running.quorum else { return true };
+        self.running.map.is_set(TIE_BREAKER)
+            || quorum.local.flags.contains(NodeInfoFlags::AUTO_TIE_BREAKER)
     }
 
     /// Whether no member breaks a tie at any time during a rolling restart with this file.

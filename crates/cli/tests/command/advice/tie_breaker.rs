@@ -57,6 +57,21 @@ fn tie_breaker_that_odd_votes_suspend_is_removed_by_a_rolling_restart() {
     }
 }
 
+/// A reload hides the change. A node that then misses its restart resumes the old tie breaker once the
+/// sum is even.
+#[test]
+fn suspended_tie_breaker_is_added_by_a_rolling_restart_but_moved_by_a_full_one() {
+    for (start, step) in [
+        ("nodes 1 2 3; start 1 2 3", "restart"),
+        ("nodes 1 2 3 auto_tie_breaker=lowest; start 1 2 3", "full_restart"),
+        ("nodes 1 2 auto_tie_breaker=lowest; start 1 2", "full_restart"),
+    ] {
+        let history = format!("{start}; write 1: nodes 1 2 3 auto_tie_breaker=highest");
+        let report = fake_after(&history).doctor(1);
+        assert_eq!(report.plan(), [step], "{history}: {report:?}");
+    }
+}
+
 #[test]
 fn tie_breaker_that_can_take_effect_needs_a_restart_of_all_nodes() {
     for (old, new) in [
