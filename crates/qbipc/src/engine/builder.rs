@@ -140,9 +140,9 @@ impl<S: Service, T: From<Client<S>>> Builder<S, T> {
     /// Further calls are queued. The capacity of the response channel also limits the window. Over
     /// sockets it is at most 64, and 1 until the first reply has arrived.
     ///
-    /// If three or more calls are already pending, a new request may wait for the next reply, so
-    /// that one write sends a batch. It waits for at most 1 ms, which tokio's timer can round up to
-    /// 2 ms.
+    /// With eight or more concurrent calls, a new request may wait for the next reply, so that
+    /// one write sends a batch. It waits for at most 1 ms, which tokio's timer can round up to 2 ms.
+    /// A call counts until its future completes.
     #[must_use]
     pub fn window(mut self, requests: NonZeroU8) -> Self {
         self.settings.window = requests;

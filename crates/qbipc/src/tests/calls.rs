@@ -34,14 +34,14 @@ async fn calls_that_are_made_together_go_out_together() {
     }
 }
 
-/// Returns a client whose driver waits for the replies to three calls, so that the next is batched.
-async fn with_three_calls_in_flight(wire: &Wire) -> Client<Made<Tracked>> {
+/// Returns a client whose driver waits for the replies to seven calls, so that the next is batched.
+async fn with_seven_calls_in_flight(wire: &Wire) -> Client<Made<Tracked>> {
     let client = connect::<Tracked>(wire).await;
-    for number in 0..3 {
+    for number in 0..7 {
         spawn(get(&client, number));
     }
     settle().await;
-    assert_eq!(writes(wire), [1, 2]);
+    assert_eq!(writes(wire), [1, 6]);
     client
 }
 
@@ -50,13 +50,13 @@ fn writes(wire: &Wire) -> Vec<usize> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn second_and_third_calls_are_written_before_the_first_is_answered() {
+async fn up_to_seven_calls_are_written_before_the_first_is_answered() {
     let wire = Wire::idle();
     let client = connect::<Tracked>(&wire).await;
-    for (number, expected) in [(0, &[1][..]), (1, &[1, 1]), (2, &[1, 1, 1])] {
+    for (number, count) in (0..7).zip(1..) {
         spawn(get(&client, number));
         settle().await;
-        assert_eq!(writes(&wire), expected);
+        assert_eq!(writes(&wire), vec![1; count]);
     }
 }
 
@@ -74,11 +74,11 @@ async fn join_calls(client: &Client<Made<Tracked>>, count: u64) -> usize {
 /// A call that skips its poll leaves the connection busy for the next, which must not count as a
 /// batch.
 #[tokio::test(start_paused = true)]
-async fn two_or_three_joined_calls_do_not_keep_skipping_their_poll() {
-    for count in [2, 3] {
+async fn a_few_joined_calls_do_not_keep_skipping_their_poll() {
+    for count in [2, 3, 4] {
         let wire = Wire::served();
         let client = connect::<Tracked>(&wire).await;
-        assert!(join_calls(&client, 64).await > 3, "there was no batch");
+        assert!(join_calls(&client, 64).await > 8, "there was no batch");
         let mut pending = Vec::new();
         for _ in 0..8 {
             pending.push(join_calls(&client, count).await);
@@ -90,36 +90,36 @@ async fn two_or_three_joined_calls_do_not_keep_skipping_their_poll() {
 #[tokio::test(start_paused = true)]
 async fn calls_that_are_made_before_a_reply_go_out_together_after_it() {
     let wire = Wire::idle();
-    let client = with_three_calls_in_flight(&wire).await;
-    for number in 3..10 {
+    let client = with_seven_calls_in_flight(&wire).await;
+    for number in 7..14 {
         spawn(get(&client, number));
         settle().await;
     }
-    assert_eq!(writes(&wire), [1, 2]);
+    assert_eq!(writes(&wire), [1, 6]);
     wire.serve();
     settle().await;
-    assert_eq!(writes(&wire), [1, 2, 7]);
+    assert_eq!(writes(&wire), [1, 6, 7]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn call_is_sent_within_two_milliseconds_however_long_a_reply_is_overdue() {
     for overdue in (0..200).map(Duration::from_millis) {
         let wire = Wire::idle();
-        let client = with_three_calls_in_flight(&wire).await;
+        let client = with_seven_calls_in_flight(&wire).await;
         sleep(overdue).await;
-        spawn(get(&client, 3));
+        spawn(get(&client, 7));
         sleep(Duration::from_millis(2)).await;
-        assert_eq!(writes(&wire), [1, 2, 1], "after {overdue:?}");
+        assert_eq!(writes(&wire), [1, 6, 1], "after {overdue:?}");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn call_with_a_short_deadline_does_not_wait_for_a_reply() {
     let wire = Wire::idle();
-    let client = with_three_calls_in_flight(&wire).await;
-    let call = spawn(get(&client.with_timeout(Duration::from_micros(500)), 3));
+    let client = with_seven_calls_in_flight(&wire).await;
+    let call = spawn(get(&client.with_timeout(Duration::from_micros(500)), 7));
     settle().await;
-    assert_eq!(writes(&wire), [1, 2, 1]);
+    assert_eq!(writes(&wire), [1, 6, 1]);
     let error = call.await.unwrap().unwrap_err();
     assert!(error.is_timeout() && error.may_have_executed(), "{error}");
 }
@@ -127,14 +127,32 @@ async fn call_with_a_short_deadline_does_not_wait_for_a_reply() {
 #[tokio::test(start_paused = true)]
 async fn call_that_waits_for_a_reply_is_not_executed_if_it_is_cancelled_or_lost() {
     let wire = Wire::idle();
-    let client = with_three_calls_in_flight(&wire).await;
-    assert!(poll_once(std::pin::pin!(get(&client, 3))).is_pending());
+    let client = with_seven_calls_in_flight(&wire).await;
+    assert!(poll_once(std::pin::pin!(get(&client, 7))).is_pending());
     settle().await;
-    let lost = spawn(get(&client, 4));
+    let lost = spawn(get(&client, 8));
     settle().await;
     wire.end();
     assert!(!lost.await.unwrap().unwrap_err().may_have_executed());
-    assert_eq!(writes(&wire), [1, 2]);
+    assert_eq!(writes(&wire), [1, 6]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn calls_whose_replies_have_not_been_taken_count_towards_a_batch() {
+    let wire = Wire::idle();
+    let client = connect::<Tracked>(&wire).await;
+    let mut answered: Vec<_> = (0..8).map(|number| Box::pin(get(&client, number))).collect();
+    assert!(answered.iter_mut().all(|call| poll_once(call.as_mut()).is_pending()));
+    settle().await;
+    wire.serve();
+    settle().await;
+    for number in 8..11 {
+        spawn(get(&client, number));
+        settle().await;
+    }
+    wire.serve();
+    settle().await;
+    assert_eq!(writes(&wire), [1, 7, 1, 2]);
 }
 
 /// A daemon that replies during the write would otherwise leave the connection idle for each call.
