@@ -27,6 +27,10 @@ dependencies:
 lints:
     .ci/run lints
 
+# clippy, with every combination of features
+features:
+    .ci/run features
+
 # rustdoc, with warnings denied
 documentation:
     .ci/run documentation

@@ -34,6 +34,7 @@ jobs:
           - scripts
           - dependencies
           - lints
+          - features
           - api
           - documentation
           - book

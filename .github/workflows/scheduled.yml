@@ -71,7 +71,7 @@ jobs:
             command: |
               rustup component add clippy rustfmt
               status=0
-              for step in format lints api documentation quick-tests; do .ci/run "$step" || status=1; done
+              for step in format lints features api documentation quick-tests; do .ci/run "$step" || status=1; done
               exit "$status"
     steps:
       - uses: actions/checkout@v4
