@@ -110,9 +110,7 @@ pub(super) fn find(conf: &Conf, host: &Host, running: Running<'_>) -> Vec<Differ
             differences.push(Difference { is_edit: false, ..difference });
         }
     }
-    for difference in &mut differences {
-        comparison.adjust_for_tie_breaker(difference);
-    }
+    comparison.adjust_for_tie_breaker(&mut differences);
     differences
 }
 
@@ -280,27 +278,31 @@ impl Comparison<'_> {
         Difference::of(TIE_BREAKER_NODE, TIE_BREAKER_NODE, new, Some(&(in_use.into(), None)))
     }
 
-    /// Corrects the step for a setting whose effect depends on whether a tie breaker is in use.
-    fn adjust_for_tie_breaker(&self, difference: &mut Difference) {
+    /// Corrects the steps for settings whose effect depends on whether a tie breaker is in use.
+    fn adjust_for_tie_breaker(&self, differences: &mut [Difference]) {
         let in_file = self.conf.is_on(TIE_BREAKER);
         let in_daemon = self.may_have_tie_breaker();
-        match difference.key.as_str() {
-            TIE_BREAKER_NODE if !in_file && !in_daemon => {
-                difference.takes = Takes::Nothing;
-                difference.apart = Apart::Harmless;
+        // The advice for these has no rolling restart, and a reload hides that one is due.
+        let omits_restart =
+            |other: &Difference| matches!(other.takes, Takes::Relink | Takes::Unknown);
+        let can_roll = self.suspends_tie_breaker() && !differences.iter().any(omits_restart);
+        for difference in differences {
+            match difference.key.as_str() {
+                TIE_BREAKER_NODE if !in_file && !in_daemon => {
+                    difference.takes = Takes::Nothing;
+                    difference.apart = Apart::Harmless;
+                }
+                // Only if it is added or removed. After a move, a node that misses its restart would
+                // resume the old one when the sum becomes even, and both halves could win a tie.
+                TIE_BREAKER | TIE_BREAKER_NODE if in_file != in_daemon && can_roll => {
+                    difference.takes = Takes::Restart;
+                }
+                // With an odd sum of votes, this also turns the tie breaker on or off.
+                "quorum.wait_for_all" if in_file && !has_even_votes(self.conf) => {
+                    difference.takes = Takes::FullRestart;
+                }
+                _ => {}
             }
-            // Only if it is added or removed. After a move, a node that misses its restart would
-            // resume the old one when the sum becomes even, and both halves could win a tie.
-            TIE_BREAKER | TIE_BREAKER_NODE
-                if in_file != in_daemon && self.suspends_tie_breaker() =>
-            {
-                difference.takes = Takes::Restart;
-            }
-            // With an odd sum of votes, this also turns the tie breaker on or off.
-            "quorum.wait_for_all" if in_file && !has_even_votes(self.conf) => {
-                difference.takes = Takes::FullRestart;
-            }
-            _ => {}
         }
     }
 

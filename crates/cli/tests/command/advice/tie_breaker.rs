@@ -73,6 +73,24 @@ fn suspended_tie_breaker_is_added_by_a_rolling_restart_but_moved_by_a_full_one()
 }
 
 #[test]
+fn suspended_tie_breaker_keeps_its_restart_beside_a_changed_address() {
+    for (old, new) in [("", "auto_tie_breaker=lowest"), ("auto_tie_breaker=lowest", "")] {
+        let history = format!("nodes 1 2 3 {old}; start 1 2 3; write 1: nodes 1 2 3 moved=3 {new}");
+        let report = fake_after(&history).doctor(1);
+        assert_eq!(report.plan(), ["full_restart"], "{history}: {report:?}");
+    }
+}
+
+#[test]
+fn suspended_tie_breaker_keeps_its_restart_beside_an_unknown_setting() {
+    let operator =
+        fake_after("nodes 1 2 3; start 1 2 3; write 1: nodes 1 2 3 auto_tie_breaker=lowest");
+    edit(&operator, "totem {", "totem {\nfuture_option: 1");
+    let report = operator.doctor(1);
+    assert!(report.has_problem("config", "that needs a restart of all nodes"), "{report:?}");
+}
+
+#[test]
 fn tie_breaker_that_can_take_effect_needs_a_restart_of_all_nodes() {
     for (old, new) in [
         ("1 2 3 auto_tie_breaker=lowest wait_for_all=1", "1 2 3"),
