@@ -309,7 +309,7 @@ impl std::task::Wake for TakesTheLock {
 }
 
 #[test]
-fn what_is_the_users_may_take_the_lock() {
+fn user_payloads_and_wakers_may_take_the_lock() {
     explore(2, || {
         let daemon = Daemon::that_stays();
         let client = connect::<Plain>(&daemon.port);
