@@ -1,8 +1,6 @@
 //! Failures of ConfD's client.
 
-use std::error::Error as _;
 use std::fmt::Display;
-use std::io;
 
 use confd_ha::{Error, ErrorCode, ErrorKind, Hint, Setting};
 
@@ -21,15 +19,14 @@ impl From<Error> for Failure {
 
 /// An error and its causes, in the words of this command.
 pub(crate) fn text(error: &Error) -> String {
-    let text = advised(error.message(), error.hint().and_then(advice));
-    match error.source().and_then(|cause| cause.downcast_ref()).map(io::Error::kind) {
-        Some(io::ErrorKind::ConnectionRefused) => format!("{text}; {NSO_ADDRESS}"),
-        _ => text,
-    }
+    advised(error.message(), error.hint().and_then(advice))
 }
 
 /// The advice of a hint; `None` if it concerns a setting that has no flag.
 fn advice(hint: Hint) -> Option<String> {
+    if hint.has_nso_advice() {
+        return Some(format!("{}; {NSO_ADDRESS}", hint.text()));
+    }
     let flag = match hint.setting() {
         None | Some(Setting::SubscriptionForm) => return Some(hint.text().to_owned()),
         Some(Setting::Token) => "CONFD_HA_TOKEN or --token-file",

@@ -65,6 +65,12 @@ impl Hint {
     pub const fn setting(&self) -> Option<Setting> {
         self.setting
     }
+
+    /// Returns whether `Display` adds advice on reaching NSO. The command replaces that with its own.
+    #[doc(hidden)]
+    pub const fn has_nso_advice(&self) -> bool {
+        self.nso_advice.is_some()
+    }
 }
 
 impl Setting {
@@ -137,7 +143,7 @@ pub(super) fn for_cause(cause: &Cause) -> Option<Hint> {
 fn for_connect(error: &io::Error, is_nso: bool) -> Option<Hint> {
     let text = match error.kind() {
         io::ErrorKind::ConnectionRefused => {
-            "start it, or give its address (ConfD's default port is 4565, NSO's 4569 up to 6.6; \
+            "start it, or check its address (ConfD's default port is 4565, NSO's 4569 up to 6.6; \
              NSO 6.7 listens on /tmp/nso/nso-ipc)"
         }
         io::ErrorKind::NotFound => {

@@ -137,14 +137,18 @@ fn nso_option_takes_its_address_from_nsos_variables() {
 }
 
 #[test]
-fn refusal_with_the_nso_option_names_the_variable_and_does_not_advise_the_option() {
+fn absent_nso_names_its_variables_and_advises_nothing_that_was_done() {
     let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("nso-ipc");
+    let missing = directory.path().join("missing");
     // A file that nothing listens on refuses connections.
-    std::fs::write(&path, "").unwrap();
-    let output = confd("status --nso").env("NCS_IPC_PATH", &path).output().unwrap();
-    let text = String::from_utf8_lossy(&output.stderr);
-    assert!(text.contains("NCS_IPC_PATH") && !text.contains("use --nso"), "{text}");
+    let refusing = directory.path().join("refusing");
+    std::fs::write(&refusing, "").unwrap();
+    for path in [missing, refusing] {
+        let output = confd("status --nso").env("NCS_IPC_PATH", &path).output().unwrap();
+        let text = String::from_utf8_lossy(&output.stderr);
+        assert!(text.contains("NCS_IPC_PATH"), "{text}");
+        assert!(!text.contains("use --nso") && !text.contains("give its address"), "{text}");
+    }
 }
 
 #[test]
