@@ -123,8 +123,9 @@ impl Node {
             self.primary.send_replace(Some(primary));
             tokio::select! {
                 lost = role.wait_for(|now| !is_primary(now)) => {
-                    // The client needs a moment to find and log the cause, such as an eviction.
-                    let diagnosis = async move { client.lost().await };
+                    // If the socket has closed, this waits until the client has logged the cause,
+                    // such as an eviction. Otherwise the reply lets it drop the client at once.
+                    let diagnosis = async move { client.status().await };
                     tokio::spawn(timeout(Duration::from_secs(1), diagnosis));
                     return Err(format!("ConfD's role is {}", lost?).into());
                 }

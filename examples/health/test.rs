@@ -5,7 +5,7 @@
 use std::pin::Pin;
 use std::sync::Arc;
 
-use confd_ha::{ErrorCode, Wait};
+use confd_ha::{ErrorCode, HaEvent, Wait};
 use quorate_fixtures::confd::{self, Cluster, FakeConfd, Greeting};
 use quorate_fixtures::corosync::FakeCorosync;
 use quorate_fixtures::corosync::engine::{Config, Direction, ServiceName};
@@ -211,6 +211,24 @@ async fn promotion_right_after_an_eviction_takes_effect() {
     let _operator = daemons.confd(1).connect().await.unwrap();
     assert_eq!(endpoint.status_after(AT_ONCE).await, 503);
     assert_eq!(endpoint.promote().await, 200);
+}
+
+/// The next promotion would otherwise evict it, and the log would blame another controller.
+#[tokio::test(start_paused = true)]
+async fn working_ha_socket_is_closed_with_the_503() {
+    let demote: fn(&FakeConfd) = |confd| confd.emit(HaEvent::IsNone);
+    for (name, fault) in [("demotion", demote), ("hang", FakeConfd::hang)] {
+        let daemons = Daemons::new();
+        let confd = daemons.start_confd(1).await;
+        let mut endpoint = daemons.promoted_endpoint(1).await;
+
+        fault(&confd);
+        let unhealthy = async { while endpoint.status_after(AT_ONCE).await == 200 {} };
+        timeout(SETTLED, unhealthy).await.expect(name);
+        // The handler can see the fault before the program has run.
+        assert_eq!(endpoint.status_after(AT_ONCE).await, 503, "{name}");
+        timeout(AT_ONCE, confd.wait_for_ha_socket(false)).await.expect(name);
+    }
 }
 
 #[tokio::test(start_paused = true)]
