@@ -217,7 +217,7 @@ async fn promotion_right_after_an_eviction_takes_effect() {
 #[tokio::test(start_paused = true)]
 async fn working_ha_socket_is_closed_with_the_503() {
     let demote: fn(&FakeConfd) = |confd| confd.emit(HaEvent::IsNone);
-    for (name, fault) in [("demotion", demote), ("hang", FakeConfd::hang)] {
+    for (name, fault) in [("demotion", demote), ("no heartbeats", FakeConfd::hang)] {
         let daemons = Daemons::new();
         let confd = daemons.start_confd(1).await;
         let mut endpoint = daemons.promoted_endpoint(1).await;
