@@ -19,9 +19,9 @@ use super::{Text, start};
 use crate::cpg::released::build;
 use crate::cpg::voter::Voter;
 
-/// The releases that have `Replica`: the last 0.1.0, and 0.1.1 to 0.1.5.
-const RELEASES: [&str; 6] =
-    ["ee8ed0c9", "030d3ec5", "674811b3", "13b850b4", "79e64332", "2d6c2629"];
+/// The releases that have `Replica`: the last 0.1.0, and 0.1.1 to 0.1.6.
+const RELEASES: [&str; 7] =
+    ["ee8ed0c9", "030d3ec5", "674811b3", "13b850b4", "79e64332", "2d6c2629", "fb165888"];
 
 const PATIENCE: Duration = Duration::from_secs(120);
 
