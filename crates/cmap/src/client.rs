@@ -349,6 +349,16 @@ impl Client {
     ///
     /// Sends one request for each of their keys.
     ///
+    /// Do not count a majority from the result, which can lack nodes that the daemon runs with:
+    ///
+    /// - It ends at the first gap in the nodes' positions. A section inside `node` in corosync.conf
+    ///   leaves such a gap.
+    /// - A reload that corosync refuses still deletes the keys that the file lacked, until a reload
+    ///   succeeds.
+    ///
+    /// [`nodes`](Self::nodes) reads across gaps, and adds every node that has been a member since the
+    /// daemon started.
+    ///
     /// # Errors
     ///
     /// Fails if the call times out or the client is closed.

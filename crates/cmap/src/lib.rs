@@ -65,6 +65,8 @@ mod from_value;
 mod get;
 mod iterate;
 mod keys;
+#[doc(hidden)]
+pub mod node_list;
 mod nodes;
 mod nodes_watch;
 mod pipeline;

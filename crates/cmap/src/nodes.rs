@@ -170,7 +170,7 @@ impl Nodes {
         Ok(nodes)
     }
 
-    fn of(configured: &[Entry], runtime: &[Entry]) -> Self {
+    pub(crate) fn of(configured: &[Entry], runtime: &[Entry]) -> Self {
         let mut nodes = Self::default();
         let mut by_position: BTreeMap<u32, Node> = BTreeMap::new();
         for Entry { key, value } in configured {
@@ -225,12 +225,12 @@ impl Node {
 }
 
 /// Splits `{prefix}N.FIELD` into `N` and `FIELD`.
-fn split_index<'a>(key: &'a str, prefix: &str) -> Option<(u32, &'a str)> {
+pub(crate) fn split_index<'a>(key: &'a str, prefix: &str) -> Option<(u32, &'a str)> {
     let (number, field) = key.strip_prefix(prefix)?.split_once('.')?;
     Some((number.parse().ok()?, field))
 }
 
-fn number<T: TryFrom<i128>>(value: &Value) -> Option<T> {
+pub(crate) fn number<T: TryFrom<i128>>(value: &Value) -> Option<T> {
     value.to_integer()?.try_into().ok()
 }
 
