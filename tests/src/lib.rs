@@ -44,6 +44,7 @@ pub mod loopback;
 pub mod manual;
 pub mod process;
 pub mod random;
+pub mod reload;
 pub mod runtime;
 pub mod seeds;
 pub mod sleeper;

@@ -40,6 +40,25 @@ pub(crate) async fn get(
     }
 }
 
+/// Reads a setting of corosync.conf whose value was `previous`, and returns the value in use.
+///
+/// A reload that corosync refuses still deletes the keys that the file lacks, while the daemon keeps
+/// their values.
+pub(crate) async fn setting(
+    cmap: &engine::Client<Cmap>,
+    key: &str,
+    previous: Option<&Value>,
+) -> Result<Option<Value>, Error> {
+    let value = get(cmap, key, Room::SMALL).await?;
+    if value.is_some() || previous.is_none() {
+        return Ok(value);
+    }
+    let status = get(cmap, "config.reload_status", Room::SMALL).await?;
+    // 1 is `CS_OK`.
+    let is_refused = status.is_some_and(|status| status != Value::I32(1));
+    Ok(previous.filter(|_| is_refused).cloned())
+}
+
 /// Whether nothing listens on the service's socket, as opposed to any other failure to connect.
 pub(crate) fn is_absent(error: &Error) -> bool {
     matches!(

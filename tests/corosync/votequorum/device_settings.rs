@@ -9,6 +9,7 @@ use quorate_fixtures::corosync::engine::{self, Device};
 use quorate_fixtures::corosync::{FakeCorosync, Fault};
 use quorate_fixtures::live::{Config, QbIpcType, Signal};
 use quorate_tests::live::time_shared;
+use quorate_tests::reload;
 use quorate_tests::testbed::{Testbed, simulate};
 use quorate_tests::warnings::Warnings;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
@@ -114,6 +115,42 @@ fn device_follows_the_timeout_of_a_restarted_daemon() {
             node.edit_config("timeout: 9000", "timeout: 2000");
             node.restart();
             assert_stays_quorate(&connect(bed.votequorum(1)).await, votes).await;
+        })
+        .await;
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn device_keeps_a_timeout_that_a_refused_reload_deleted() {
+    let Some(bed) = live(&live_config(2000)) else { return };
+    run(&bed, &async |bed: &Testbed| {
+        let observer = connect(bed.votequorum(1)).await;
+        voting(QuorumDevice::new("D"), bed.votequorum(1), async |votes| {
+            votes.wait_for(2).await;
+            reload::refuse(&bed.cluster().nodes, &[("timeout: 2000\n", "")]);
+            assert_stays_quorate(&observer, votes).await;
+        })
+        .await;
+    });
+}
+
+#[test]
+fn device_keeps_a_deleted_timeout_until_a_reload_succeeds() {
+    simulate(fake_config(3000), ConnectionType::Shm, async |bed| {
+        let cmap = bed.cmap(1).connect().await.unwrap();
+        let operator = connect(bed.votequorum(1)).await;
+        voting(QuorumDevice::new("D"), bed.votequorum(1), async |votes| {
+            votes.wait_for(2).await;
+            cmap.set("config.reload_status", 7_i32).await.unwrap();
+            cmap.delete("quorum.device.timeout").await.unwrap();
+            assert_eq!(votes.interval().await.as_secs(), 1);
+
+            operator.qdevice_unregister("D").await.unwrap();
+            assert_eq!(votes.interval().await.as_secs(), 1, "after registering again");
+
+            cmap.set("config.reload_status", 1_i32).await.unwrap();
+            assert_eq!(votes.interval().await.as_secs(), 3);
         })
         .await;
     });

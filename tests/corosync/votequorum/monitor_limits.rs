@@ -144,6 +144,22 @@ async fn undecided_verdict_follows_a_reloaded_sync_timeout() {
     assert_expires(&mut monitor, Reason::Undecided, TOKEN_OF_TWO + SECOND / 4).await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn deleted_sync_timeout_counts_until_a_reload_succeeds() {
+    for (last_status, sync_timeout) in [(7_i32, 5 * SECOND), (1, 30 * SECOND)] {
+        let (fake, _client) = with_device(2).await;
+        let cmap = cmap(&fake).await;
+        cmap.set(SYNC_TIMEOUT, 5000_u32).await.unwrap();
+        let mut monitor = quorate(builder(&fake)).await;
+        cmap.set("config.reload_status", 7_i32).await.unwrap();
+        cmap.delete(SYNC_TIMEOUT).await.unwrap();
+        sleep(5 * SECOND).await;
+        cmap.set("config.reload_status", last_status).await.unwrap();
+        announce_ring(&fake, 1);
+        assert_expires(&mut monitor, Reason::Undecided, TOKEN_OF_TWO + sync_timeout).await;
+    }
+}
+
 /// The announcement is dated at most a second after the last answer.
 #[tokio::test(start_paused = true)]
 async fn stall_counts_towards_the_undecided_time() {

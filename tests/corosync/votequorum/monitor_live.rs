@@ -4,8 +4,12 @@ use std::time::{Duration, Instant};
 
 use quorate_fixtures::live::{Config, QbIpcType, Signal, available};
 use quorate_tests::live::{Cluster, Node, skip_unless};
+use quorate_tests::reload;
 use tokio::time::timeout;
-use votequorum::{Client, Monitor, Reason, Verdict};
+use votequorum::{Client, Monitor, Reason, Verdict, Vote};
+
+use super::monitor::holds;
+use super::support::NEVER_EXPIRES;
 
 const TOKEN: Duration = Duration::from_secs(2);
 /// The token plus the consensus timeout.
@@ -17,9 +21,7 @@ fn over_knet_and_udpu(case: impl AsyncFn(&Cluster, Monitor, bool) + Sync) {
     for is_udpu in [false, true] {
         let cluster = Cluster::new(3, &Config::cluster(QbIpcType::Shm, 3).token(TOKEN));
         if is_udpu {
-            for (from, to) in [("knet", "udpu"), ("aes256", "none"), ("sha256", "none")] {
-                cluster.nodes.iter().for_each(|node| node.edit_config(from, to));
-            }
+            reload::edit(&cluster.nodes, reload::UDPU);
         }
         cluster.nodes.iter().for_each(Node::spawn);
         cluster
@@ -137,5 +139,28 @@ fn silence_is_unknown_and_a_reload_changes_the_limit() {
             }
         };
         timeout(Duration::from_secs(60), reloaded).await.unwrap();
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn the_verdict_waits_for_a_device_that_a_refused_reload_deleted() {
+    skip_unless!(available(&["corosync", "corosync-cfgtool", "corosync-cmapctl"]));
+    let cluster = Cluster::start_with(2, QbIpcType::Shm, |config| {
+        config.token(TOKEN).qdevice(NEVER_EXPIRES, NEVER_EXPIRES)
+    });
+    cluster.node(1).run(async || {
+        // A busy machine can stall this process, which is not what this tests.
+        let builder = Monitor::builder().max_silence(Duration::from_secs(60));
+        let mut monitor = builder.connect().await.unwrap();
+        let whole = until(&mut monitor, |now| now.is_quorate() && has_members(now, 2)).await;
+        let device = Client::connect().await.unwrap();
+        device.qdevice_register("D").await.unwrap();
+        device.qdevice_poll("D", Vote::Yes, whole.known().unwrap().ring_id).await.unwrap();
+
+        reload::refuse(&cluster.nodes, &[("device {\n", "misnamed {\n")]);
+        cluster.node(2).end(Signal::TERM);
+        holds(&mut monitor, 3 * TOKEN, Verdict::is_quorate).await;
+        assert!(monitor.now().known().unwrap().forming.is_some(), "the device has not voted");
     });
 }

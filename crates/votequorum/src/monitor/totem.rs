@@ -19,6 +19,8 @@ pub(super) struct Totem {
     client: Client,
     local: NodeId,
     connection: Option<Connection>,
+    /// A copy for the next connection, whose cmap may no longer have these settings.
+    device: Device,
 }
 
 pub(super) struct Reading {
@@ -32,23 +34,33 @@ struct Connection {
     /// The daemon is known to be corosync 3, and its statistics are selected between reads.
     has_statistics: bool,
     timeouts: Option<(Instant, Timeouts)>,
+    device: Device,
+}
+
+/// The settings under `quorum.device` that the daemon uses.
+#[derive(Clone, Default)]
+struct Device {
+    model: Option<Value>,
+    sync_timeout: Option<Value>,
 }
 
 impl Totem {
     pub(super) fn new(client: Client, local: NodeId) -> Self {
-        Self { client, local, connection: None }
+        Self { client, local, connection: None, device: Device::default() }
     }
 
     pub(super) async fn read(&mut self) -> Result<Reading, Error> {
         let (client, local) = (&self.client, self.local);
         let connect = || async {
             let cmap = sibling::builder(client).connect().await?;
-            Connection { cmap, has_statistics: false, timeouts: None }.read(local).await
+            let device = self.device.clone();
+            Connection { cmap, has_statistics: false, timeouts: None, device }.read(local).await
         };
         let (connection, reading) = match self.connection.take() {
             Some(connection) => sibling::race(connection.read(local), SUSPENDED, connect).await?,
             None => sibling::race(connect(), SUSPENDED, connect).await?,
         };
+        self.device.clone_from(&connection.device);
         self.connection = Some(connection);
         Ok(reading)
     }
@@ -67,18 +79,19 @@ impl Connection {
 
     async fn reload(&mut self, local: NodeId) -> Result<Timeouts, Error> {
         self.select(Map::Icmap).await?;
-        let (token, consensus, device, sync_timeout) = tokio::try_join!(
+        let (token, consensus, model, sync_timeout) = tokio::try_join!(
             self.number("runtime.config.totem.token"),
             self.number("runtime.config.totem.consensus"),
-            self.get("quorum.device.model"),
-            self.get("quorum.device.sync_timeout"),
+            self.setting("quorum.device.model", self.device.model.as_ref()),
+            self.setting("quorum.device.sync_timeout", self.device.sync_timeout.as_ref()),
         )?;
-        let sync_timeout = sync_timeout.as_ref().and_then(number).unwrap_or(30_000);
+        self.device = Device { model, sync_timeout };
+        let sync_timeout = self.device.sync_timeout.as_ref().and_then(number).unwrap_or(30_000);
         let millis = Duration::from_millis;
         let timeouts = Timeouts {
             token: millis(token),
             consensus: millis(consensus),
-            device: millis(device.map_or(0, |_| sync_timeout)),
+            device: millis(if self.device.model.is_some() { sync_timeout } else { 0 }),
         };
         if !self.has_statistics {
             // corosync 2 lists its members under other keys.
@@ -113,6 +126,10 @@ impl Connection {
             .as_ref()
             .and_then(number)
             .ok_or_else(|| Error::unexpected_reply("GET").with_context(key))
+    }
+
+    async fn setting(&self, key: &str, previous: Option<&Value>) -> Result<Option<Value>, Error> {
+        sibling::setting(&self.cmap, key, previous).await
     }
 
     async fn get(&self, key: &str) -> Result<Option<Value>, Error> {

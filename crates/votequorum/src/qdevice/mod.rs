@@ -57,6 +57,9 @@ const CAPACITY: usize = 64;
 /// reloads and restarts. With a custom service name `NAME`, it connects to `NAME-cmap`. If it cannot
 /// read the timeout, it logs a warning and assumes [`DEFAULT_TIMEOUT`](Self::DEFAULT_TIMEOUT).
 ///
+/// If a reload that corosync refuses deletes the timeout from cmap, the device keeps the one that it
+/// has read. A device that connects after that assumes the default, until a reload succeeds.
+///
 /// A daemon without a `quorum.device` section accepts the device, but gives it no votes. The device
 /// logs a warning then.
 #[derive(Clone, Debug)]
@@ -229,7 +232,11 @@ impl Voter<'_> {
             drop(voting);
             last = happened.ok();
             match happened {
-                Ok(Voted::NotRegistered) | Err(Happened::NewDaemon) => {
+                Ok(Voted::NotRegistered) => {
+                    registered = false;
+                    settings.unregistered();
+                }
+                Err(Happened::NewDaemon) => {
                     registered = false;
                     settings = Settings::new(self.device, self.client);
                 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use qbipc::engine;
-use quorate_codec::cmap::{Cmap, Room, Value};
+use quorate_codec::cmap::{Cmap, Value};
 use quorate_codec::qb::service::Service;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{debug, warn};
@@ -19,7 +19,9 @@ pub(super) struct Settings<'a> {
     device: &'a QuorumDevice,
     client: &'a Client,
     cmap: Option<engine::Client<Cmap>>,
-    /// The daemon's `quorum.device.timeout`, once it has been read.
+    /// The value of `quorum.device.timeout` that the daemon uses, if it has one.
+    setting: Option<Value>,
+    /// The daemon's timeout, once it has been read.
     configured: Option<Duration>,
     has_checked_votes: bool,
     has_warned_unreadable: bool,
@@ -31,6 +33,7 @@ impl<'a> Settings<'a> {
             device,
             client,
             cmap: None,
+            setting: None,
             configured: None,
             has_checked_votes: false,
             has_warned_unreadable: false,
@@ -59,6 +62,11 @@ impl<'a> Settings<'a> {
     /// A request on a suspended connection makes the daemon spin. It does serve a new connection.
     pub(super) fn membership_changed(&mut self) {
         self.cmap = None;
+    }
+
+    /// Starts over with the same daemon, whose cmap may no longer have the setting.
+    pub(super) fn unregistered(&mut self) {
+        *self = Self { setting: self.setting.take(), ..Self::new(self.device, self.client) };
     }
 
     fn interval(&self) -> Duration {
@@ -99,9 +107,10 @@ impl<'a> Settings<'a> {
                 sibling::builder(self.client).max_msg_size(Cmap::MAX_MSG_SIZE).connect().await?
             }
         };
-        let value = sibling::get(&cmap, "quorum.device.timeout", Room::SMALL).await?;
+        self.setting =
+            sibling::setting(&cmap, "quorum.device.timeout", self.setting.as_ref()).await?;
         self.cmap = Some(cmap);
-        Ok(match value {
+        Ok(match self.setting {
             Some(Value::U32(millis)) => Duration::from_millis(millis.into()),
             // corosync ignores a value of another type.
             _ => QuorumDevice::DEFAULT_TIMEOUT,
