@@ -3,7 +3,10 @@
 mod callers;
 mod histories;
 mod judge;
+mod node_list;
 mod outages;
+mod program;
+mod reloads;
 mod script;
 mod store;
 mod upgrade;

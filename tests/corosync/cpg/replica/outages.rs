@@ -22,7 +22,7 @@ use crate::cpg::voter::Voter;
 const FIVE: Setup = Setup { nodes: 5, ..THREE };
 
 /// Starts a replica on each of the first nodes, and waits until all serve.
-async fn start_all(bed: &Testbed, nodes: u32) -> Vec<Replica<Text>> {
+pub(super) async fn start_all(bed: &Testbed, nodes: u32) -> Vec<Replica<Text>> {
     let mut all = Vec::new();
     for node in 1..=nodes {
         all.push(start(bed, node, Text::default(), |builder| builder).await);

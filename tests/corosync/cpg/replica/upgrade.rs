@@ -1,21 +1,18 @@
 //! Replicas of each release in one group with today's.
 
-use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use corosync_cpg::view::{Replica, Reset};
-use quorate_fixtures::corosync::engine::{Config, Device, ServiceName};
+use corosync_cpg::view::Reset;
+use quorate_fixtures::corosync::engine::{Config, Device};
 use quorate_fixtures::live::Signal;
 use quorate_tests::fake::{self, Fake};
 use quorate_tests::host::has_commit;
 use quorate_tests::live::skip_unless;
-use quorate_tests::process::Running;
 use quorate_tests::runtime;
 use quorate_tests::testbed::Testbed;
-use tokio::task::block_in_place;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
-use super::{Text, start};
+use super::program::{Program, write_on};
 use crate::cpg::released::build;
 use crate::cpg::voter::Voter;
 
@@ -24,66 +21,6 @@ const RELEASES: [&str; 7] =
     ["ee8ed0c9", "030d3ec5", "674811b3", "13b850b4", "79e64332", "2d6c2629", "fb165888"];
 
 const PATIENCE: Duration = Duration::from_secs(120);
-
-enum Program {
-    Old(Running),
-    New(Replica<Text>),
-}
-
-impl Program {
-    fn old(path: &str, bed: &Testbed, node: u32) -> Self {
-        let mut command = Command::new(path);
-        command
-            .arg(bed.fake().node(node).name_of(ServiceName::Cpg))
-            .arg(bed.fake().uid().to_string());
-        Self::Old(Running::start(command.stdin(Stdio::piped())))
-    }
-
-    async fn new(bed: &Testbed, node: u32) -> Self {
-        Self::New(start(bed, node, Text::default(), |builder| builder).await)
-    }
-
-    async fn stop(&mut self) {
-        match self {
-            Self::Old(process) => _ = process.kill(),
-            Self::New(replica) => replica.clone().leave().await,
-        }
-    }
-
-    /// Submits a command, unless it is empty, and returns the state.
-    async fn call(&mut self, command: &str) -> Result<String, String> {
-        match self {
-            Self::Old(process) => {
-                process.write_line(command);
-                // The new replicas have to keep running for the old one to answer.
-                let line = block_in_place(|| process.line()).unwrap();
-                line.strip_prefix("ok ").map(Into::into).ok_or_else(|| line.clone())
-            }
-            Self::New(replica) => {
-                if !command.is_empty() {
-                    replica.submit(command).await.map_err(|error| error.to_string())?;
-                }
-                let text = replica.read(|machine| machine.text.clone()).await;
-                text.map(|text| String::from_utf8(text).unwrap()).map_err(|error| error.to_string())
-            }
-        }
-    }
-
-    async fn read(&mut self) -> String {
-        loop {
-            match self.call("").await {
-                Ok(text) => return text,
-                Err(_) => sleep(Duration::from_millis(20)).await,
-            }
-        }
-    }
-
-    async fn until_refused(&mut self, reason: &str) {
-        while !self.call("").await.is_err_and(|error| error.contains(reason)) {
-            sleep(Duration::from_millis(20)).await;
-        }
-    }
-}
 
 /// Runs a scenario with the program of each release, at the same time.
 fn with_each_release(scenario: impl AsyncFn(&str, &str) + Sync) {
@@ -99,18 +36,6 @@ fn with_each_release(scenario: impl AsyncFn(&str, &str) + Sync) {
             std::thread::Builder::new().name(commit.into()).spawn_scoped(scope, run).unwrap();
         }
     });
-}
-
-/// Waits until all have the `expected` state, and then lets each append a letter.
-async fn write_on(programs: &mut [Program], expected: &mut String) {
-    for program in programs.iter_mut() {
-        assert_eq!(program.read().await, *expected);
-    }
-    for program in programs {
-        let letter = char::from(b'a' + u8::try_from(expected.len() % 26).unwrap());
-        expected.push(letter);
-        assert_eq!(program.call(&letter.to_string()).await.as_ref(), Ok(&*expected));
-    }
 }
 
 /// Node 1 sends the snapshots, so the two orders send them from each version to the other.

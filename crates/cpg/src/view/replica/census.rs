@@ -21,7 +21,7 @@ use crate::{Address, NodeId};
 pub struct Census {
     /// The setting [`Builder::nodes`](crate::view::Builder::nodes).
     pub replicas: Option<NonZeroU32>,
-    /// `None` without votequorum.
+    /// `None` without votequorum, or if the votes cannot stand in for a missing `config`.
     pub info: Option<NodeInfo>,
     /// `None` if cmap cannot be read, or has no node list.
     pub config: Option<NodeConfig>,
@@ -102,6 +102,19 @@ pub(super) fn nodes_of(members: &[Address]) -> Nodes {
 }
 
 impl NodeConfig {
+    /// Takes `votes` for the configured expected votes, if a setting that a refused reload has deleted
+    /// could be why they are lower than the remaining settings say. Returns whether it did.
+    pub(super) fn limit_initial_votes(&mut self, votes: u32) -> bool {
+        let is_explicit = self.expected_votes.is_some_and(|votes| votes > 0) && !self.is_tracking;
+        let is_in_doubt = !is_explicit && votes < self.initial_expected_votes();
+        if is_in_doubt {
+            self.expected_votes = Some(votes);
+            // Tracking would override that setting.
+            self.is_tracking = false;
+        }
+        is_in_doubt
+    }
+
     /// Returns whether corosync was told to expect no more than this ring: by an operator with
     /// `corosync-quorumtool -e`, or by `last_man_standing` or `allow_downscale`.
     ///

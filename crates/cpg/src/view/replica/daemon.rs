@@ -1,13 +1,13 @@
 //! Takes a replica's [`Census`] from votequorum and cmap, for each view and after each reload.
 
-use std::collections::BTreeMap;
 use std::error::Error as _;
 use std::future::pending;
 use std::num::NonZeroU32;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use corosync_cmap::{Changes, Value};
+use corosync_cmap::Changes;
+use corosync_cmap::node_list::{NodeList, NodeListReader};
 use qbipc::ConnectError;
 use qbipc::engine::Client;
 use quorate_codec::qb::service::Service;
@@ -20,7 +20,7 @@ use tracing::{debug, warn};
 
 use super::{Census, NodeConfig};
 use crate::view::builder::sibling;
-use crate::{ConnectOptions, Error, ErrorKind, NodeId};
+use crate::{ConnectOptions, Error, ErrorKind};
 
 /// How often a census is repeated after an error, or for a view that lacks nodes. corosync does not
 /// announce it when `last_man_standing` lowers the expected votes.
@@ -28,6 +28,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A small buffer size, since replies are short and the connections are long-lived.
 const MAX_MSG_SIZE: u32 = 64 * 1024;
+
+const VOTES_IN_DOUBT: &str = "corosync refused its last reload, and vote settings may be missing from \
+    cmap: the expected votes do not count as lowered, which can make this node wait. A successful reload \
+    of corosync.conf repairs this";
 
 /// A task that takes the census on one daemon. It ends when this is dropped.
 pub(super) struct Daemon {
@@ -59,6 +63,8 @@ impl Daemon {
             replicas,
             votequorum: None,
             cmap: None,
+            node_list: NodeListReader::default(),
+            warning: None,
         };
         let mut task = JoinSet::new();
         task.spawn(reader.run(demands, sender));
@@ -92,14 +98,18 @@ struct Reader {
     replicas: Option<NonZeroU32>,
     votequorum: Option<Client<Votequorum>>,
     cmap: Option<Cmap>,
+    /// Outlives the connection, to keep what a refused reload deletes.
+    node_list: NodeListReader,
+    /// What has been logged about a refused reload.
+    warning: Option<&'static str>,
 }
 
 struct Cmap {
     client: corosync_cmap::Client,
     node_list: Changes,
     quorum: Changes,
-    config: Option<NodeConfig>,
-    /// Whether `config` has to be read again.
+    list: NodeList,
+    /// Whether `list` has to be read again.
     is_stale: bool,
 }
 
@@ -139,16 +149,34 @@ impl Reader {
             self.cmap = Cmap::connect(&self.options).await?;
         }
         loop {
-            let config = match &mut self.cmap {
-                Some(cmap) => cmap.config().await?,
-                None => None,
+            let list = match &mut self.cmap {
+                Some(cmap) => cmap.read(&mut self.node_list).await?,
+                None => NodeList::default(),
             };
             let info = if self.needs_votes { Some(self.node_info().await?) } else { None };
             // A reload between the reads would make the expected votes look lowered, or hide a node.
             if !self.cmap.as_mut().map_or(Ok(false), Cmap::has_changed)? {
-                return Ok(Census { replicas: self.replicas, info, config });
+                return Ok(self.census_of(&list, info));
             }
         }
+    }
+
+    /// Also logs what a refused reload means for the census, unless that has been logged.
+    fn census_of(&mut self, list: &NodeList, info: Option<NodeInfo>) -> Census {
+        let mut config = config_of(list);
+        let mut warning = list.warning();
+        if let (Some(config), Some(votes)) = (&mut config, list.first_expected_votes) {
+            if self.needs_votes && config.limit_initial_votes(votes) {
+                warning = warning.or(Some(VOTES_IN_DOUBT));
+            }
+        }
+        if let Some(warning) = warning.filter(|_| warning != self.warning) {
+            warn!("{warning}");
+        }
+        self.warning = warning;
+        // The votes stand in for a list that never existed, but not for one that was deleted.
+        let info = info.filter(|_| config.is_some() || !list.is_estimate);
+        Census { replicas: self.replicas, info, config }
     }
 
     async fn node_info(&mut self) -> Result<NodeInfo, Error> {
@@ -181,7 +209,7 @@ impl Cmap {
         };
         let node_list = client.watch_prefix("nodelist.").await?;
         let quorum = client.watch_prefix("quorum.").await?;
-        Ok(Some(Self { client, node_list, quorum, config: None, is_stale: true }))
+        Ok(Some(Self { client, node_list, quorum, list: NodeList::default(), is_stale: true }))
     }
 
     /// Waits until a key changes, or the connection ends.
@@ -202,38 +230,23 @@ impl Cmap {
         Ok(self.is_stale)
     }
 
-    async fn config(&mut self) -> Result<Option<NodeConfig>, Error> {
-        if self.has_changed()? {
-            self.config = self.read_config().await?;
+    async fn read(&mut self, reader: &mut NodeListReader) -> Result<NodeList, Error> {
+        if self.has_changed()? || self.list.is_estimate {
+            self.list = reader.read(&self.client).await?;
             self.is_stale = false;
         }
-        Ok(self.config.clone())
+        Ok(self.list.clone())
     }
+}
 
-    async fn read_config(&self) -> Result<Option<NodeConfig>, Error> {
-        let mut nodes = BTreeMap::new();
-        for position in 0_u32.. {
-            let key = |name: &str| format!("nodelist.node.{position}.{name}");
-            if let Some(id) = self.client.find(key("nodeid").as_str()).await? {
-                let votes = self.client.find(key("quorum_votes").as_str()).await?;
-                nodes.insert(NodeId::new(id), votes.unwrap_or(1));
-            } else if nodes.is_empty() || self.has(&key("ring0_addr")).await? {
-                // There is no list, or it has a node that cannot be identified.
-                return Ok(None);
-            } else {
-                break;
-            }
-        }
-        let expected_votes = self.client.find("quorum.expected_votes").await?;
-        let has_default_device =
-            self.has("quorum.device.model").await? && !self.has("quorum.device.votes").await?;
-        let is_tracking = self.has("runtime.votequorum.ev_tracking_barrier").await?;
-        Ok(Some(NodeConfig { nodes, expected_votes, has_default_device, is_tracking }))
-    }
-
-    async fn has(&self, key: &str) -> Result<bool, Error> {
-        Ok(self.client.find::<Value>(key).await?.is_some())
-    }
+/// Returns `None` if there is no list, or it has a node that cannot be identified.
+fn config_of(list: &NodeList) -> Option<NodeConfig> {
+    (!list.nodes.is_empty() && list.unidentified == 0).then(|| NodeConfig {
+        nodes: list.nodes.iter().map(|node| (node.id, node.votes.unwrap_or(1))).collect(),
+        expected_votes: list.expected_votes,
+        has_default_device: list.has_default_device,
+        is_tracking: list.is_tracking,
+    })
 }
 
 /// Returns whether connecting failed because access is denied, or nothing listens.

@@ -145,6 +145,22 @@ pub trait StateMachine: Send + 'static {
 /// - `quorum.expected_votes` in corosync.conf is already at or below the new value.
 /// - `expected_votes_tracking` is on, which makes corosync keep the higher value.
 ///
+/// # After a refused reload
+///
+/// A reload that corosync refuses still deletes from cmap the nodes and settings that the file
+/// lacked. They count all the same: a running replica keeps what it has read, and a new one finds
+/// the nodes in knet's statistics. A replica that starts after the refusal has these limits, until
+/// a reload succeeds. It logs a warning if they can make it wait.
+///
+/// - Votes that an operator has lowered before its start do not count as lowered, unless cmap has
+///   `quorum.expected_votes`. A deleted setting would look the same.
+/// - A node whose `quorum_votes` were deleted counts as having one vote.
+/// - With `udp` or `udpu`, every node that the daemon has seen counts, even one that was removed
+///   properly. If the daemon expects more votes than these nodes have, all nodes are unknown.
+/// - With those transports, it misses a deleted node that the daemon has never seen, if the expected
+///   votes do not show that node either: it has no votes, or they were set lower. **State that only
+///   that node has can then be lost.**
+///
 /// # The wait for rejoining replicas
 ///
 /// After corosync restarts, the replica on that node reconnects with a backoff. For a few seconds

@@ -94,7 +94,8 @@ pub enum Status {
     },
     /// No replica here has served yet, and the daemon does not say who the nodes are: it has no
     /// votequorum, has a quorum device and no readable node list, or fails to answer. A failure is logged
-    /// and retried.
+    /// and retried. Without knet, a [refused reload](super::Replica#after-a-refused-reload) can also be
+    /// the cause, and is logged too.
     #[error(
         "the number of nodes is unknown; without votequorum and a node list, set `Builder::nodes`"
     )]
