@@ -106,6 +106,7 @@ const SHORT_SET: &[&str] = &[
     "ConfD 3 nodes: secondary paused then a crash$",
     "ConfD 3 nodes: crash with on-fail=stop for demote$",
     "ConfD 3 nodes: warning then the DC is lost$",
+    "ConfD 3 nodes: primary paused after a refused reload$",
     "ConfD 3 nodes: set-up of the README$",
     "ConfD 2 nodes: one of two nodes boots alone$",
     "ConfD as a service 3 nodes: switchover$",

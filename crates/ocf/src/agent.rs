@@ -15,7 +15,7 @@ use crate::notification::Duty;
 use crate::outcome::{Code, Outcome};
 use crate::pacemaker::{self, Pacemaker, Score};
 use crate::store::{Store, Stored};
-use crate::supervisor::{Request, SupervisorClient, topology};
+use crate::supervisor::{Request, SupervisorClient, TopologyReader};
 
 /// A supervisor that takes longer over what it answers at once is hung.
 const PING_LIMIT: Duration = Duration::from_secs(3);
@@ -95,7 +95,8 @@ impl Agent {
     async fn prepare(&self) -> Result<(), Error> {
         let Daemon { parameters, marks, .. } = &self.daemon;
         // The supervisor could only log these errors.
-        topology(&self.environment.node, parameters.ha_address.as_deref()).await?;
+        let address = parameters.ha_address.as_deref();
+        TopologyReader::default().read(&self.environment.node, address).await?;
         self.store.inherit(&parameters.installation.database)?;
         self.store.load()?;
         self.supervisor.kill().await?;

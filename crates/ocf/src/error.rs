@@ -39,6 +39,8 @@ pub(crate) enum Error {
     Corosync(#[from] corosync_cmap::Error),
     #[error("corosync.conf gives no usable address for {0}: set the parameter ha_address")]
     NoAddress(String),
+    #[error("corosync.conf has neither a node list nor quorum.expected_votes")]
+    NoNodes,
     #[error("ha_address {0} does not resolve to an address that other nodes can reach")]
     BadAddress(String),
     #[error("cannot inspect processes: {0}")]

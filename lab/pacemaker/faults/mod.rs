@@ -12,6 +12,7 @@ mod operator;
 mod pause;
 mod processes;
 mod random;
+mod reload;
 mod remedies;
 mod replication;
 mod reporting;
@@ -91,7 +92,7 @@ const VARIANTS: [Fault; 6] = [
     fault("secondary's ConfD crashes", confd::secondary_crash),
 ];
 
-const TWO_NODES: [Fault; 11] = [
+const TWO_NODES: [Fault; 12] = [
     fault("power loss", machines::power_loss),
     fault("cut off", two_nodes::cut_off),
     fault("one of two nodes boots alone", two_nodes::boots_alone),
@@ -104,6 +105,7 @@ const TWO_NODES: [Fault; 11] = [
     fault("crash beside a paused secondary", pause::crash_beside_the_only_copy).lossless(),
     PAUSE_AFTER_A_RELOAD,
     fault("lone survivor forced", remedies::lone_survivor).spoiling(),
+    fault("harmless refused reloads with a device", reload::harmless_with_a_device).spoiling(),
 ];
 
 /// Sequences that tempt the cluster to promote the wrong node, or to leave one open.
@@ -198,6 +200,27 @@ const STRICT_REMEDIES: &[Fault] = &[
     fault("primary forced without a majority", remedies::forced_without_a_majority),
 ];
 
+/// corosync's node list in cmap differs from the one that it runs with, or might.
+const NODE_LISTS: &[Fault] = &[
+    PAUSE_AFTER_A_REFUSAL,
+    fault("crash after a refused reload", reload::crash_on_the_deleted_node),
+    fault("harmless refused reloads", reload::harmless),
+    fault("primary paused after a refused reload on udpu", reload::primary_paused_on_udpu)
+        .lossless()
+        .spoiling(),
+    fault("primary paused with gaps in the node list", reload::primary_paused_with_gaps)
+        .lossless()
+        .spoiling(),
+];
+
+const STRICT_NODE_LISTS: &[Fault] = &[
+    PAUSE_AFTER_A_REFUSAL,
+    fault("harmless refused reloads after a removal", reload::harmless_after_a_removal).spoiling(),
+];
+
+const PAUSE_AFTER_A_REFUSAL: Fault =
+    fault("primary paused after a refused reload", reload::primary_paused).lossless();
+
 const PAUSE_AFTER_A_RELOAD: Fault =
     fault("primary paused after a reload", pause::after_a_reload).lossless();
 
@@ -234,6 +257,7 @@ const SET_UPS: &[Fault] = &[
 const UPGRADES: &[Fault] = &[
     fault("rolling upgrade", upgrade::rolling).spoiling(),
     fault("rolling upgrade with a CRLF token", upgrade::rolling_with_crlf_token).spoiling(),
+    fault("rolling upgrade after a refused reload", reload::harmless_before_an_upgrade).spoiling(),
     fault("offline upgrade", upgrade::offline).spoiling(),
 ];
 
@@ -250,12 +274,19 @@ pub(crate) fn of(kind: Kind) -> Vec<Fault> {
             &[FIREWALL_FLUSHED, FAILURES_COUNTED],
             REMEDIES,
             SEQUENCES,
+            NODE_LISTS,
             SET_UPS,
         ]
         .concat(),
-        Application::Strict => {
-            [&COMMON[..], &CONFD, &[FIREWALL_FLUSHED], STRICT_REMEDIES, SEQUENCES].concat()
-        }
+        Application::Strict => [
+            &COMMON[..],
+            &CONFD,
+            &[FIREWALL_FLUSHED],
+            STRICT_REMEDIES,
+            SEQUENCES,
+            STRICT_NODE_LISTS,
+        ]
+        .concat(),
         // The first start of a new cluster finds an empty database.
         Application::OnDemand => vec![BLANK_COLD_START.spoiling()],
         Application::ShortTicks => SHORT_TICKS.to_vec(),

@@ -16,9 +16,10 @@ mod simulation;
 mod sources;
 mod state;
 mod timers;
+mod topology;
 mod view;
 
 pub(crate) use self::driver::run;
 pub(crate) use self::protocol::Request;
 pub(crate) use self::rpc::SupervisorClient;
-pub(crate) use self::sources::topology;
+pub(crate) use self::topology::TopologyReader;

@@ -1,22 +1,20 @@
 //! Tasks that turn what the daemon and corosync say into events. Each reconnects by itself.
 
 use std::convert::Infallible;
-use std::net::IpAddr;
 use std::time::Duration;
 
 use confd_ha::{Events, HaEvent};
 use corosync_cpg::{Error as CorosyncError, Event as GroupEvent};
-use tokio::net::lookup_host;
 use tokio::select;
 use tokio::sync::mpsc::Sender;
 use tokio::sync::watch::Receiver;
 use tokio::time::sleep;
 use votequorum::Monitor;
 
-use super::protocol::{Event, Quorum, Subscription, Topology};
+use super::protocol::{Event, Quorum, Subscription};
 use super::roster::Roster;
+use super::topology::TopologyReader;
 use crate::daemon::Orders;
-use crate::error::Error;
 use crate::log::Log;
 use crate::report::Report;
 
@@ -129,8 +127,14 @@ impl Sources {
     }
 
     pub(super) async fn topology(self, node: String, address: Option<String>) {
+        let mut reader = TopologyReader::default();
         loop {
-            match topology(&node, address.as_deref()).await {
+            let logged = reader.warning;
+            let topology = reader.read(&node, address.as_deref()).await;
+            if let Some(warning) = reader.warning.filter(|warning| logged != Some(warning)) {
+                self.log.note(format_args!("warning: {warning}"));
+            }
+            match topology {
                 Ok(topology) => {
                     self.send(Event::Topology(topology)).await;
                     sleep(TOPOLOGY_INTERVAL).await;
@@ -194,40 +198,6 @@ impl Sources {
             result = receive => result,
         }
     }
-}
-
-/// Reads corosync's configuration. Without `address`, the node's first link is its HA address.
-pub(crate) async fn topology(node: &str, address: Option<&str>) -> Result<Topology, Error> {
-    let client = corosync_cmap::Client::connect().await?;
-    let nodes = client.configured_nodes().await?;
-    let mut detection = Duration::ZERO;
-    for key in ["runtime.config.totem.token", "runtime.config.totem.consensus"] {
-        detection += Duration::from_millis(client.get::<u32>(key).await.unwrap_or(0).into());
-    }
-    let address = match address {
-        Some(address) if address.parse::<IpAddr>().is_ok() => address.to_owned(),
-        // The daemon would take a name for an address of its external IPC.
-        Some(name) => {
-            let mut found = lookup_host((name, 0)).await.into_iter().flatten().map(|it| it.ip());
-            let found = found.find(|ip| !ip.is_loopback() || nodes.len() == 1);
-            found.ok_or_else(|| Error::BadAddress(name.to_owned()))?.to_string()
-        }
-        None => {
-            // Nodes need not have names in corosync.conf.
-            let id: u32 = client.get("runtime.votequorum.this_node_id").await?;
-            let own = nodes.by_name(node).or_else(|| nodes.get(id));
-            let unknown = || Error::NoAddress(node.to_owned());
-            let link = own.and_then(|own| own.addresses.values().next()).ok_or_else(unknown)?;
-            let found = lookup_host((link.as_str(), 0)).await.ok().and_then(|mut all| all.next());
-            found.ok_or_else(unknown)?.ip().to_string()
-        }
-    };
-    let nodes = match nodes.len() {
-        // A multicast cluster can do without a node list.
-        0 => client.get::<u32>("quorum.expected_votes").await? as usize,
-        nodes => nodes,
-    };
-    Ok(Topology { address, nodes, detection })
 }
 
 #[cfg(test)]
