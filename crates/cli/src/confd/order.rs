@@ -162,7 +162,7 @@ const OTHER_ROLE: u8 = 4;
 /// unresponsive.
 ///
 /// EVERY RUN DISCONNECTS THE DAEMON'S CONTROLLER, since a daemon has one HA socket, and replaces the
-/// daemon's token. With a wrong token the check still works, but the next join fails with HA_BADTOKEN.
+/// daemon's token. With a wrong token the check still works, but the next join is refused.
 /// Do not use it beside a controller that stays connected, such as `quorate confd run`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct CheckRole {

@@ -40,7 +40,7 @@ pub(super) enum Check {
     Switchover,
     /// A repeated command succeeds and keeps the nodes linked.
     RepeatedOrder,
-    /// A secondary with another token is refused with HA_BADTOKEN.
+    /// A secondary with another token is refused.
     WrongToken,
     /// A new controller evicts the previous one, and the role stays.
     NewController,
@@ -213,13 +213,27 @@ async fn repeated_order(pair @ Pair { one, two, .. }: &Pair<'_>) -> Outcome {
 async fn wrong_token(Pair { one, two, .. }: &mut Pair<'_>) -> Outcome {
     one.be_primary().await?;
     two.client = two.builder.clone().token(fresh_value()).connect().await?;
-    match two.follow(one, Wait::ForSync).await {
+    let code = match two.follow(one, Wait::ForSync).await {
         Ok(()) => return Err(Finding::Failed("the secondary was admitted".into())),
-        Err(error) if error.status() == Some(ErrorCode::HaBadToken) => {}
-        Err(error) => return Err(error.into()),
-    }
+        Err(error) => error.status().ok_or(error)?,
+    };
     two.reaches(HaState::None, None).await?;
-    Ok(None)
+    if code == ErrorCode::HaBadToken {
+        return Ok(None);
+    }
+
+    // NSO may use another code. Only a join with the right token shows that the token was the cause.
+    let join = async {
+        two.client = two.builder.clone().connect().await?;
+        two.follow(one, Wait::ForSync).await?;
+        two.reaches(HaState::Secondary, Some(one)).await
+    };
+    match join.await {
+        Ok(()) => Ok(Some(format!("refused with {code}, and admitted with the right token"))),
+        Err(cause) => {
+            Err(Finding::Failed(format!("refused with {code}; with the right token, {cause}")))
+        }
+    }
 }
 
 async fn new_controller(pair: &mut Pair<'_>) -> Outcome {

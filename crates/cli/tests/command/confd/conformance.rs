@@ -338,6 +338,27 @@ fn every_quirk_fails_its_check() {
 }
 
 #[test]
+fn wrong_token_may_be_refused_with_any_code_if_the_right_one_is_admitted() {
+    let pair = Pair::new(None, LONG_TICK);
+    let secondary = &pair.daemons[1].fake;
+    let refusal = || Reaction::Refuse(Refusal::new(ErrorCode::HaConnect));
+    let detail_of_a_pass = || {
+        let output = pair.command("--only wrong-token").output().unwrap();
+        let line = json_lines(&output).remove(2);
+        assert!(output.status.success() && line["result"] == "passed", "{line}");
+        pair.assert_clean();
+        line["detail"].clone()
+    };
+    assert_eq!(detail_of_a_pass(), Value::Null);
+
+    secondary.react(OrderNumber::BeSecondary, refusal());
+    assert!(detail_of_a_pass().to_string().contains("CONFD_ERR_HA_CONNECT"));
+
+    secondary.react_always(OrderNumber::BeSecondary, Some(refusal()));
+    pair.assert_finds("wrong-token", "failed", "the right token");
+}
+
+#[test]
 #[ignore = "slow"]
 fn join_result_is_compared_with_the_end_of_the_copy() {
     let detail =
