@@ -80,7 +80,11 @@ async fn hints_name_the_likely_cause_in_the_words_of_the_product() {
     let cases = [
         (&either, ErrorCode::BadState, "ha/enabled in confd.conf or ncs.conf"),
         (&either, ErrorCode::HaBadConfig, "tickTimeout in confd.conf, ha/tick-timeout in ncs.conf"),
-        (&either, ErrorCode::HaClosed, "no other node has this node id"),
+        (&either, ErrorCode::HaBadName, "a duplicate node id"),
+        (&either, ErrorCode::HaBadName, "on ConfD, the primary has another id"),
+        (&either, ErrorCode::HaConnect, "on NSO the primary's node id"),
+        (&nso, ErrorCode::HaBadName, "a duplicate node id"),
+        (&nso, ErrorCode::HaConnect, "the primary's node id"),
         (&nso, ErrorCode::BadState, "/ncs-config/ha/enabled"),
         (&nso, ErrorCode::HaBadConfig, "/ncs-config/ha/tick-timeout"),
     ];

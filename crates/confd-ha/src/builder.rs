@@ -205,7 +205,7 @@ impl Builder {
     /// The bytes are used verbatim, even if empty. Use [`Token`] to validate user input.
     ///
     /// **Connecting replaces the daemon's token.** A wrong token causes no error here, but the
-    /// daemon later rejects its secondaries with `HA_BADTOKEN`, and is rejected by its primary.
+    /// daemon later rejects its secondaries (ConfD with `HA_BADTOKEN`), and is rejected by its primary.
     /// Pass the cluster's token even if you only query the status. To monitor a daemon, use
     /// [events](Self::events), which need no token.
     ///

@@ -57,16 +57,16 @@ wire_enum! {
         TooManyTrans = 23 => "CONFD_ERR_TOOMANYTRANS",
         /// A system call failed.
         Os = 24 => "CONFD_ERR_OS",
-        /// Could not connect to the other HA node.
+        /// Could not connect to the other HA node. On NSO, also a wrong id for the primary.
         HaConnect = 25 => "CONFD_ERR_HA_CONNECT",
         /// The other node closed the connection, or the primary did not answer a synchronisation
         /// in time.
         HaClosed = 26 => "CONFD_ERR_HA_CLOSED",
         /// The other node runs another set or version of data models.
         HaBadFxs = 27 => "CONFD_ERR_HA_BADFXS",
-        /// The nodes' tokens differ.
+        /// The nodes' tokens differ. NSO may not use this code.
         HaBadToken = 28 => "CONFD_ERR_HA_BADTOKEN",
-        /// The other node's name is not the expected one.
+        /// Another node uses this node's id. On ConfD, also a wrong id for the primary.
         HaBadName = 29 => "CONFD_ERR_HA_BADNAME",
         /// The listening HA socket cannot be bound.
         HaBind = 30 => "CONFD_ERR_HA_BIND",

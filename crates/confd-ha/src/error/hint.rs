@@ -227,11 +227,12 @@ fn for_refusal(code: ErrorCode, is_nso: bool) -> Option<Hint> {
         }
         ErrorCode::HaConnect => {
             "the primary cannot be reached; check that its daemon is primary, its address, the \
-             route to its HA port, and on NSO 6.7 or later both nodes' TLS certificates (ha/ssl)"
+             route to its HA port, on NSO the primary's node id, and on NSO 6.7 or later both nodes' \
+             TLS certificates (ha/ssl)"
         }
         ErrorCode::HaClosed => {
             "the primary closed the connection, or did not answer the synchronisation in time; \
-             check that no other node has this node id, and see the primary's log"
+             see the primary's log"
         }
         ErrorCode::HaNoTick => {
             "the other node was silent for three ticks; check it and the network between the \
@@ -240,7 +241,11 @@ fn for_refusal(code: ErrorCode, is_nso: bool) -> Option<Hint> {
         ErrorCode::HaAbort => "a role change aborted the request; check the status, then retry",
         ErrorCode::HaBadFxs => "load the same data models on both nodes",
         ErrorCode::HaBadToken => "connect to both nodes' daemons with the same token",
-        ErrorCode::HaBadName => "the node at that address has another id",
+        ErrorCode::HaBadName if is_nso => "another node uses this node's id (a duplicate node id)",
+        ErrorCode::HaBadName => {
+            "another node uses this node's id (a duplicate node id); or, on ConfD, the primary has \
+             another id"
+        }
         ErrorCode::HaBind => "the daemon cannot bind its HA port; check which process uses it",
         ErrorCode::HaBadVsn => "run compatible versions on both nodes",
         ErrorCode::HaBadConfig if is_nso => {

@@ -77,7 +77,7 @@ pub(in crate::supervisor) fn remedy(code: ErrorCode) -> Option<&'static str> {
         ErrorCode::HaBadToken => "give all nodes the same token",
         ErrorCode::HaBadFxs => "give all nodes the same data models",
         ErrorCode::HaBadVsn => "give all nodes the same version of the daemon",
-        ErrorCode::HaBadName => "the primary has another HA node id than its node name",
+        ErrorCode::HaBadName => "a duplicate HA node id, or the primary's is not its node name",
         ErrorCode::HaWithUpgrade => "finish the upgrade of the data models first",
         ErrorCode::HaBadConfig => "give all nodes the same HA settings",
         _ => return None,

@@ -359,7 +359,7 @@ impl World {
             _ if is_overdue => ErrorCode::HaConnect,
             _ if !arrives => return connection,
             Some(Role::Primary) if !self.is_awake(primary) => return connection,
-            Some(Role::Primary) if is_known => ErrorCode::HaClosed,
+            Some(Role::Primary) if is_known => ErrorCode::HaBadName,
             Some(Role::Primary) => {
                 let mut until = self.now;
                 if self.hosts[primary].disk.data != self.hosts[secondary].disk.data {
