@@ -1,23 +1,26 @@
-//! Mistakes that corosync accepts, but that keep a node or the quorum device out of the cluster.
+//! Mistakes that corosync accepts, but that break a node, the quorum device or the tie breaker.
 
 use std::collections::BTreeMap;
 
+use quorate_codec::cmap::Value;
 use quorate_codec::cmap::conf::{Conf, Node, parse_ip};
 use votequorum::NodeId;
 
 use super::device;
 use super::host::{Address, Host, addresses};
 use crate::bytes::printable;
-use crate::state::Running;
+use crate::state::{Running, TieBreaker};
 
 /// Describes each mistake, with its fix. Those in this node's own entry need the `running` state.
 pub(super) fn find(conf: &Conf, host: &Host, running: Option<Running<'_>>) -> Vec<String> {
     let mistakes = [
+        section_in_node(conf),
         shared_address(conf, host),
         loopback_name(conf, host),
         running.and_then(|running| missing_address(conf, host, running)),
         running.and_then(|running| other_entry(conf, host, running)),
         device::mistake(conf),
+        invalid_tie_breaker(conf),
     ];
     mistakes.into_iter().flatten().map(printable).collect()
 }
@@ -39,6 +42,27 @@ pub(super) fn moved_name(conf: &Conf, running: Running<'_>) -> Option<String> {
                  name may take the wrong entry, and then cannot join"
             ))
         })
+    })
+}
+
+pub(super) fn section_in_node(conf: &Conf) -> Option<String> {
+    let line = conf.section_in_node()?;
+    Some(format!(
+        "the section in line {line} is inside `node`, so corosync before 3.1.10 misnumbers the node \
+         list: remove every such section, and give addresses as `ring0_addr`, `ring1_addr` and so on"
+    ))
+}
+
+fn invalid_tie_breaker(conf: &Conf) -> Option<String> {
+    let setting = conf.get("quorum.auto_tie_breaker_node")?;
+    let Value::String(bytes) = &setting.value else { return None };
+    let text = String::from_utf8_lossy(bytes);
+    (conf.is_on("quorum.auto_tie_breaker") && TieBreaker::is_turned_off_by(&text)).then(|| {
+        format!(
+            "`auto_tie_breaker_node` in line {} is `{text}`, with which corosync turns the tie \
+             breaker off: write `lowest`, `highest` or node ids, and nothing else on that line",
+            setting.line
+        )
     })
 }
 

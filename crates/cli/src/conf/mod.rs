@@ -36,7 +36,7 @@ pub(crate) struct Checked {
     pub(crate) host: Host,
     /// Like `moved_name`, this is empty until [`compare`](Self::compare) is called.
     pub(crate) differences: Vec<Difference>,
-    /// What corosync accepts, although it keeps a node or the quorum device out.
+    /// What corosync accepts, although it breaks a node, the quorum device or the tie breaker.
     /// [`compare`](Self::compare) adds the mistakes that only the running state shows.
     pub(crate) mistakes: Vec<String>,
     /// Describes a name that the file moves from one node to another.
@@ -103,10 +103,17 @@ impl Checked {
         let broken_rule = || conf.check().err().map(|error| error.to_string());
         match &self.test {
             Outcome::Accepted => conf.check_quorum().err().map(|error| error.to_string()),
-            Outcome::Rejected(message) => Some(match broken_rule() {
-                Some(rule) => format!("{rule} (`corosync -t`: {})", printable(message)),
-                None => printable(message),
-            }),
+            Outcome::Rejected(message) => {
+                let reason = match broken_rule() {
+                    Some(rule) => format!("{rule} (`corosync -t`: {})", printable(message)),
+                    None => printable(message),
+                };
+                // Such a section can separate a node's id from its address.
+                Some(match mistakes::section_in_node(conf) {
+                    Some(section) => format!("{}. Also, {section}", reason.trim_end_matches('.')),
+                    None => reason,
+                })
+            }
             Outcome::NotRun(_) => {
                 broken_rule().or_else(|| self.host.error(conf, conf.ip_version()))
             }

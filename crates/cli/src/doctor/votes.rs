@@ -1,6 +1,5 @@
 //! Whether the partition is quorate, and whether the settings fit the nodes.
 
-use corosync_cmap::NodeId;
 use votequorum::{NodeInfoFlags, NodeState, Reason};
 
 use super::adviser::Adviser;
@@ -214,33 +213,45 @@ pub(super) fn two_nodes(quorum: &Quorum, adviser: Adviser<'_>) -> Option<Finding
             remove(),
         ),
         (false, 2) if quorum.local.qdevice_votes == 0 => {
-            let who = survivor(map, config, quorum).map(|id| format!("only {}", config.name(id)));
-            let who = who.unwrap_or_else(|| "neither".into());
-            Finding::note(CHECK, format!("two nodes without `two_node`: {who} stays quorate alone"))
+            let outcome = describe_survivor(map, config, quorum);
+            let outcome = outcome.as_deref().unwrap_or("neither stays quorate alone");
+            Finding::note(CHECK, format!("two nodes without `two_node`: {outcome}"))
                 .remedy(match has(NodeInfoFlags::AUTO_TIE_BREAKER) {
-                    true => "to survive the loss of either, replace `auto_tie_breaker` with a quorum device".into(),
-                    false => adviser.reload(
-                        Edit::TwoNode(true),
-                        "add a quorum device; or use fencing, set `two_node: 1`, ",
-                    ),
-                })
+                true => {
+                    "to survive the loss of either, replace `auto_tie_breaker` with a quorum device"
+                        .into()
+                }
+                false => adviser.reload(
+                    Edit::TwoNode(true),
+                    "add a quorum device; or use fencing, set `two_node: 1`, ",
+                ),
+            })
         }
         (false, _) => return None,
     })
 }
 
-/// Which of two nodes keeps quorum without the other, by votes or by `auto_tie_breaker`.
-fn survivor(map: &Map, config: &Config, quorum: &Quorum) -> Option<NodeId> {
+/// Says which of two nodes keeps quorum without the other, by votes or by `auto_tie_breaker`.
+fn describe_survivor(map: &Map, config: &Config, quorum: &Quorum) -> Option<String> {
+    let only = |id| format!("only {} stays quorate alone", config.name(id));
     let (info, nodes) = (&quorum.local, &config.nodes);
     let votes = |id| quorum.node(id).map(|node| node.votes).or(nodes.get(id)?.votes).or(Some(1));
     let mut ids = nodes.iter().map(|node| node.id);
     let (low, high) = (ids.next()?, ids.next()?);
     if let Some(id) = [low, high].into_iter().find(|id| votes(*id) >= Some(info.quorum)) {
-        return Some(id);
+        return Some(only(id));
     }
     let winner = Rules::running(map, config, Some(quorum)).tie_winner()?;
     let is_tie = votes(winner) == Some(info.expected_votes / 2);
-    is_tie.then_some(winner)
+    // corosync shows that it uses a list of ids, but not which. A reload changes only the setting.
+    let uses_ids = map.number("runtime.votequorum.atb_type") == Some(3);
+    let condition = match uses_ids && map.was_reloaded() {
+        true => {
+            ", but only if the id in `auto_tie_breaker_node` has not changed since corosync started"
+        }
+        false => "",
+    };
+    is_tie.then(|| only(winner) + condition)
 }
 
 /// Options that corosync has turned off, and said so only in its log.

@@ -1,9 +1,10 @@
 //! The configuration and the state of a corosync, by key.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use corosync_cmap::{Entry, Error, Value};
+use quorate_codec::cmap::conf::node_key;
 
 use super::{Config, on_new_connection};
 use crate::cluster::Cluster;
@@ -17,13 +18,27 @@ impl Map {
     pub(crate) async fn fetch(cluster: &Cluster) -> Result<(Self, Config), Error> {
         let fetch = || async {
             let client = cluster.cmap().connect().await?;
-            Ok((Self::new(client.entries("").await?), Config::read(&client).await?))
+            let map = Self::new(client.entries("").await?);
+            let mut config = Config::read(&client).await?;
+            if map.has_gap_in_node_list() {
+                let all = client.nodes().await?.into_iter();
+                config.nodes = all.filter(|node| node.position.is_some()).collect();
+            }
+            Ok((map, config))
         };
         on_new_connection(Duration::from_secs(1), fetch).await
     }
 
     fn new(entries: Vec<Entry>) -> Self {
         entries.into_iter().map(|entry| (entry.key.as_str().to_owned(), entry.value)).collect()
+    }
+
+    /// A section inside `node` leaves a gap in the positions, at which [`Config::read`] stops.
+    fn has_gap_in_node_list(&self) -> bool {
+        let ids =
+            self.0.keys().filter_map(|key| node_key(key)).filter(|(_, name)| *name == "nodeid");
+        let positions = BTreeSet::from_iter(ids.map(|(position, _)| position));
+        positions.last().is_some_and(|last| *last as usize >= positions.len())
     }
 
     /// A number, or text that is one: what corosync does not know the type of is text.

@@ -24,7 +24,7 @@ pub(crate) use self::map::Map;
 pub(crate) use self::node::{Node, Presence, rejoins};
 pub(crate) use self::quorum::{Device, Quorate, Quorum, counted_device_votes, warn_of_unknown_age};
 pub(crate) use self::running::{ForeignVotes, Running};
-pub(crate) use self::split::{Ballot, Partition, Rules, Split};
+pub(crate) use self::split::{Ballot, Partition, Rules, Split, TieBreaker};
 pub(crate) use self::tally::Tally;
 pub(crate) use self::totem::{Pause, Totem};
 use crate::cluster::Cluster;

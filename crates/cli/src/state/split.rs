@@ -273,12 +273,29 @@ impl TieBreaker {
         match setting {
             None | Some("lowest") => Self::Lowest,
             Some("highest") => Self::Highest,
-            Some(list) => {
-                let ids = list.split_whitespace().map_while(|id| id.parse().ok());
-                Self::List(ids.map(NodeId::new).collect())
-            }
+            Some(list) => Self::List(leading_ids(list)),
         }
     }
+
+    /// Whether corosync starts without a tie breaker if `auto_tie_breaker_node` has this value.
+    pub(crate) fn is_turned_off_by(setting: &str) -> bool {
+        matches!(Self::parse(Some(setting)), Self::List(ids) if ids.is_empty())
+    }
+}
+
+/// Reads decimal numbers as corosync does with `strtol`, up to a zero or any other text.
+fn leading_ids(mut text: &str) -> Vec<NodeId> {
+    let next_id = || {
+        text = text.trim_ascii_start();
+        let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
+        let rest = unsigned.trim_start_matches(|c: char| c.is_ascii_digit());
+        let number: i64 = text.strip_suffix(rest)?.parse().ok()?;
+        text = rest;
+        // corosync keeps the low 32 bits.
+        let id = u32::try_from(number & i64::from(u32::MAX)).ok()?;
+        (id != 0).then(|| NodeId::new(id))
+    };
+    std::iter::from_fn(next_id).collect()
 }
 
 /// The votes of this partition, as they are or as a change would leave them.

@@ -41,6 +41,23 @@ fn reloaded_tie_breaker_is_compared_by_its_type() {
 }
 
 #[test]
+fn survivor_by_id_is_conditional_after_a_reload() {
+    const CONDITION: &str = "has not changed since corosync started";
+    on_both(&pair_after_reload("1", "2"), |operator| {
+        let report = operator.doctor(1);
+        assert!(report.says("two_nodes", CONDITION), "{report:?}");
+    });
+    for history in [
+        "nodes 1 2 auto_tie_breaker=2; start 1 2",
+        "nodes 1 2=3 auto_tie_breaker=1; start 1 2; reload 1",
+        &pair_after_reload("highest", "1"),
+    ] {
+        let text = fake_after(history).doctor(1).text("two_nodes");
+        assert!(text.contains("only n2") && !text.contains(CONDITION), "{history}: {text}");
+    }
+}
+
+#[test]
 fn tie_breaker_that_odd_votes_suspend_is_removed_by_a_rolling_restart() {
     for (nodes, steps, plan) in [
         ("1 2", "start 1 2", &["reload", "restart"][..]),

@@ -3,8 +3,9 @@
 use std::fs;
 
 use quorate_fixtures::live::{Config, Namespace, QbIpcType, Signal, available};
-use quorate_tests::live::{Node, skip_unless};
+use quorate_tests::live::{Cluster, Node, TOKEN, skip_unless};
 use quorate_tests::process::stderr;
+use quorate_tests::reload;
 
 use super::pair::with_own_hosts;
 use super::{edited, sample};
@@ -106,4 +107,67 @@ fn doctor_reports_a_mistake_in_the_file_without_an_answer_from_corosync() {
         assert!(report.has_problem("config", "a1 resolves to the loopback address"), "{report:?}");
         assert!(!report.with_verdict("ok").contains(&"config"), "{report:?}");
     });
+}
+
+fn start_pair_with(edit: reload::Edit<'_>) -> Cluster {
+    let cluster = Cluster::new(2, &Config::cluster(QbIpcType::Shm, 2).token(TOKEN));
+    reload::edit(&cluster.nodes, &[edit]);
+    cluster.nodes.iter().for_each(Node::spawn);
+    cluster.wait_for_cpg();
+    cluster
+}
+
+fn assert_mistake_comes_first(node: &Node, words: &str) {
+    let report = Report::of_node(node);
+    assert!(report.has_problem("config", words), "{report:?}");
+    assert!(report.plan().is_empty() && !report.says("config", "restart"), "{report:?}");
+}
+
+#[test]
+#[ignore = "slow"]
+fn doctor_advises_no_restart_with_a_name_as_the_tie_breaker() {
+    skip_unless!(available(&["corosync"]));
+    let cluster =
+        start_pair_with(("quorum {", "quorum {\nauto_tie_breaker: 1\nauto_tie_breaker_node: n2"));
+    assert_mistake_comes_first(cluster.node(1), "`auto_tie_breaker_node` in line 25");
+    reload::edit(&cluster.nodes, &[("node: n2", "node: 2")]);
+    assert_eq!(Report::of_node(cluster.node(1)).plan(), ["full_restart"]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn doctor_blames_exactly_the_values_that_turn_the_tie_breaker_off() {
+    skip_unless!(available(&["corosync", "corosync-cmapctl"]));
+    let on = ["lowest", "highest", "1", "2 1", "1,2", "+01", "1 n2", "-1"];
+    let off = ["n1", "Lowest", "lowest # n1", "\"1\"", "0 1", "0x1", "4294967296", ""];
+    for value in on.into_iter().chain(off) {
+        let lines = format!("wait_for_all: 1\nauto_tie_breaker: 1\nauto_tie_breaker_node: {value}");
+        let node = Node::start(&Config::single(QbIpcType::Shm).quorum(&lines));
+        let in_use = node.tool("corosync-cmapctl", &["-g", "runtime.votequorum.atb_type"]);
+        let is_off = off.contains(&value);
+        assert_eq!(in_use.ends_with("= 0\n"), is_off, "{value:?}: {in_use}");
+        let report = Report::of_node(&node);
+        let is_blamed = report.has_problem("config", "turns the tie breaker off");
+        assert_eq!(is_blamed, is_off, "{value:?}: {report:?}");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn doctor_names_a_section_inside_a_node() {
+    const SECTION: &str = "    link {\n      addr: x\n    }\n";
+    skip_unless!(available(&["corosync", "corosync-cfgtool", "corosync-cmapctl"]));
+    let cluster = start_pair_with(("\n  }\n", &format!("\n{SECTION}  }}\n")));
+    for node in &cluster.nodes {
+        assert_mistake_comes_first(node, "the section in line 16 is inside `node`");
+        let report = Report::of_node(node);
+        assert!(report.says("nodes", "all configured nodes are members (2)"), "{report:?}");
+        assert!(!report.problems().contains(&"expected_votes"), "{report:?}");
+    }
+    reload::accept(&cluster.nodes, &[(SECTION, "")]);
+    cluster.nodes.iter().for_each(assert_file_matches);
+
+    // This one separates the address from the id.
+    reload::edit(&cluster.nodes, &[("nodeid: 2", &format!("{SECTION}nodeid: 2"))]);
+    assert_mistake_comes_first(cluster.node(1), "the section in line 19 is inside `node`");
 }

@@ -86,10 +86,13 @@ pub(super) struct Keys {
 }
 
 impl Keys {
-    pub(super) fn open(&mut self, path: &[u8]) {
+    pub(super) fn open(&mut self, path: &[u8], line: usize) {
         match &*latin1(path) {
             "nodelist" => self.node = 0,
             INTERFACE => self.link = 0,
+            inner if inner != NODE && is_in(inner, NODE) => {
+                self.conf.section_in_node.get_or_insert(line);
+            }
             _ => {}
         }
     }

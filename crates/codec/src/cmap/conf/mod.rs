@@ -32,6 +32,7 @@ pub const MAX_LINKS: u8 = 8;
 pub struct Conf {
     settings: BTreeMap<Key, Setting>,
     named_users: Vec<NamedUser>,
+    section_in_node: Option<usize>,
 }
 
 // No setting is a float.
@@ -186,6 +187,14 @@ impl Conf {
     /// Returns `true` if a quorum device is configured.
     pub fn has_device(&self) -> bool {
         self.text("quorum.device.model").is_some_and(|model| !model.is_empty())
+    }
+
+    /// Returns the line of the first section inside a `node`.
+    ///
+    /// Before 3.1.10, corosync takes its end for the end of the node, and so numbers the nodes
+    /// differently from [`nodes`](Self::nodes).
+    pub fn section_in_node(&self) -> Option<usize> {
+        self.section_in_node
     }
 
     /// Returns the node list, in the order of the file.

@@ -28,7 +28,7 @@ pub(super) fn parse(bytes: &[u8]) -> Result<Conf, Error> {
             Line::Open(name) => {
                 open.push((number, path.len()));
                 path = join(&path, name).map_err(at)?;
-                keys.open(&path);
+                keys.open(&path, number);
             }
             Line::Item(name, value) => {
                 join(&path, name).map_err(at)?;
