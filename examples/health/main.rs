@@ -53,6 +53,7 @@ async fn main() -> Result<(), BoxError> {
     let node = async {
         let name = std::env::args().nth(1).unwrap_or_else(|| "n1".into());
         let quorum = votequorum::Monitor::builder().start().await;
+        // Do not add `reconnect`: a client outlives its role by a second, and could evict a controller.
         let confd = Client::builder().token("secret");
         // Your election goes here. This one is an operator who sends SIGUSR1.
         Node { name, quorum, confd, primary }.run(async || _ = promotions.recv().await).await

@@ -15,9 +15,11 @@ use crate::{Builder, Client, ConnectOptions, Error, ErrorKind};
 ///
 /// When another node fails, corosync queues this node's cpg messages until a new membership forms.
 /// Once the queue is full, it answers no client, and the verdict can become unknown although the node
-/// keeps its quorum. With corosync's defaults on three nodes, 0.7 MB/s from any local program is enough.
+/// keeps its quorum. With corosync's defaults on three nodes, this was seen when a local program sent
+/// 0.7 MB/s, and not at 0.3 MB/s.
 ///
-/// To keep the verdict, raise all three limits. For that cluster:
+/// To keep the verdict, raise all three limits. These values suit that cluster; with a quorum device,
+/// add its `sync_timeout` to the 10 s of `max_undecided`:
 ///
 /// ```
 /// use std::time::Duration;
