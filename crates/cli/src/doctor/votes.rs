@@ -215,8 +215,7 @@ pub(super) fn two_nodes(quorum: &Quorum, adviser: Adviser<'_>) -> Option<Finding
         (false, 2) if quorum.local.qdevice_votes == 0 => {
             let outcome = describe_survivor(map, config, quorum);
             let outcome = outcome.as_deref().unwrap_or("neither stays quorate alone");
-            Finding::note(CHECK, format!("two nodes without `two_node`: {outcome}"))
-                .remedy(match has(NodeInfoFlags::AUTO_TIE_BREAKER) {
+            let remedy = match has(NodeInfoFlags::AUTO_TIE_BREAKER) {
                 true => {
                     "to survive the loss of either, replace `auto_tie_breaker` with a quorum device"
                         .into()
@@ -225,7 +224,8 @@ pub(super) fn two_nodes(quorum: &Quorum, adviser: Adviser<'_>) -> Option<Finding
                     Edit::TwoNode(true),
                     "add a quorum device; or use fencing, set `two_node: 1`, ",
                 ),
-            })
+            };
+            Finding::note(CHECK, format!("two nodes without `two_node`: {outcome}")).remedy(remedy)
         }
         (false, _) => return None,
     })

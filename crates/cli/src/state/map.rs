@@ -35,9 +35,8 @@ impl Map {
 
     /// A section inside `node` leaves a gap in the positions, at which [`Config::read`] stops.
     fn has_gap_in_node_list(&self) -> bool {
-        let ids =
-            self.0.keys().filter_map(|key| node_key(key)).filter(|(_, name)| *name == "nodeid");
-        let positions = BTreeSet::from_iter(ids.map(|(position, _)| position));
+        let keys = self.0.keys().filter_map(|key| node_key(key));
+        let positions = BTreeSet::from_iter(keys.map(|(position, _)| position));
         positions.last().is_some_and(|last| *last as usize >= positions.len())
     }
 

@@ -136,6 +136,18 @@ fn doctor_advises_no_restart_with_a_name_as_the_tie_breaker() {
 
 #[test]
 #[ignore = "slow"]
+fn three_nodes_drop_an_invalid_tie_breaker_without_an_outage() {
+    const LINES: &str = "auto_tie_breaker: 1\nauto_tie_breaker_node: n1";
+    skip_unless!(available(&["corosync"]));
+    let cluster = Cluster::start_with(3, QbIpcType::Shm, |config| config.quorum(LINES));
+    cluster.wait_for_cpg();
+    assert_mistake_comes_first(cluster.node(1), "remove that line and `auto_tie_breaker`");
+    reload::edit(&cluster.nodes, &[(LINES, "")]);
+    assert_eq!(Report::of_node(cluster.node(1)).plan(), ["restart"]);
+}
+
+#[test]
+#[ignore = "slow"]
 fn doctor_blames_exactly_the_values_that_turn_the_tie_breaker_off() {
     skip_unless!(available(&["corosync", "corosync-cmapctl"]));
     let on = ["lowest", "highest", "1", "2 1", "1,2", "+01", "1 n2", "-1"];
