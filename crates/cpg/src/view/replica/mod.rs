@@ -152,11 +152,13 @@ pub trait StateMachine: Send + 'static {
 /// the nodes in knet's statistics. A replica that starts after the refusal has these limits, until
 /// a reload succeeds. It logs a warning if they can make it wait.
 ///
-/// - Votes that an operator has lowered before its start do not count as lowered, unless cmap has
-///   `quorum.expected_votes`. A deleted setting would look the same.
+/// - If an operator has lowered the votes before its start, only a still lower value counts as
+///   lowered, unless cmap has `quorum.expected_votes`. A deleted setting would look the same.
+///   Reload, and then lower the votes again.
 /// - A node whose `quorum_votes` were deleted counts as having one vote.
 /// - With `udp` or `udpu`, every node that the daemon has seen counts, even one that was removed
-///   properly. If the daemon expects more votes than these nodes have, all nodes are unknown.
+///   properly. If the daemon expects more votes than these nodes have, even those of a quorum
+///   device, the number of nodes is unknown.
 /// - With those transports, it misses a deleted node that the daemon has never seen, if the expected
 ///   votes do not show that node either: it has no votes, or they were set lower. **State that only
 ///   that node has can then be lost.**
