@@ -300,6 +300,9 @@ impl Client {
     ///
     /// Changes made after this method returns are reported. Sends `TRACK_ADD` (request id 7).
     ///
+    /// Do not watch `quorum.cancel_wait_for_all`, or a prefix of it. corosync can then **crash** when
+    /// an operator sets that key.
+    ///
     /// # Errors
     ///
     /// Fails if the call times out or the client is closed.
@@ -313,6 +316,8 @@ impl Client {
     }
 
     /// Subscribes to changes to all keys that start with `prefix`.
+    ///
+    /// See [`watch`](Self::watch) for a key that the prefix should not cover.
     ///
     /// # Errors
     ///

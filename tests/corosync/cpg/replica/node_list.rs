@@ -220,3 +220,16 @@ fn a_replica_warns_once_of_deleted_nodes_and_not_of_a_harmless_refusal() {
         });
     }
 }
+
+/// corosync 3.1.7 crashes if it has to notify a client of this key.
+#[test]
+fn a_replica_does_not_make_cancel_wait_for_all_crash_the_daemon() {
+    on_corosync(2, &[TWO_NODE], async |bed| {
+        let all = start_all(bed, 2).await;
+        let node = bed.cluster().node(1);
+        node.tool("corosync-cmapctl", &["-s", "quorum.cancel_wait_for_all", "u8", "1"]);
+        let value = node.tool("corosync-cmapctl", &["-g", "quorum.cancel_wait_for_all"]);
+        assert!(value.ends_with("= 0\n"), "{value:?}");
+        all[0].submit("a").await.unwrap();
+    });
+}

@@ -30,8 +30,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const MAX_MSG_SIZE: u32 = 64 * 1024;
 
 const VOTES_IN_DOUBT: &str = "corosync refused its last reload, and vote settings may be missing from \
-    cmap: the expected votes do not count as lowered, which can make this node wait. A successful reload \
-    of corosync.conf repairs this";
+    cmap: lowering the expected votes may have no effect, which can make this node wait. A successful reload \
+    of corosync.conf repairs this. That also restores the configured votes, so lower them again if needed";
 
 /// A task that takes the census on one daemon. It ends when this is dropped.
 pub(super) struct Daemon {
@@ -107,7 +107,8 @@ struct Reader {
 struct Cmap {
     client: corosync_cmap::Client,
     node_list: Changes,
-    quorum: Changes,
+    expected_votes: Changes,
+    device: Changes,
     list: NodeList,
     /// Whether `list` has to be read again.
     is_stale: bool,
@@ -208,8 +209,17 @@ impl Cmap {
             Err(error) => return Err(error),
         };
         let node_list = client.watch_prefix("nodelist.").await?;
-        let quorum = client.watch_prefix("quorum.").await?;
-        Ok(Some(Self { client, node_list, quorum, list: NodeList::default(), is_stale: true }))
+        // Not all of `quorum.`: corosync can crash while it reports `quorum.cancel_wait_for_all`.
+        let expected_votes = client.watch_prefix("quorum.expected_votes").await?;
+        let device = client.watch_prefix("quorum.device.").await?;
+        Ok(Some(Self {
+            client,
+            node_list,
+            expected_votes,
+            device,
+            list: NodeList::default(),
+            is_stale: true,
+        }))
     }
 
     /// Waits until a key changes, or the connection ends.
@@ -217,15 +227,18 @@ impl Cmap {
         let Some(cmap) = cmap else { return pending().await };
         tokio::select! {
             _ = cmap.node_list.next() => {}
-            _ = cmap.quorum.next() => {}
+            _ = cmap.expected_votes.next() => {}
+            _ = cmap.device.next() => {}
         }
         cmap.is_stale = true;
     }
 
     /// Returns whether a key has changed since the configuration was read.
     fn has_changed(&mut self) -> Result<bool, Error> {
-        while self.node_list.try_next()?.is_some() || self.quorum.try_next()?.is_some() {
-            self.is_stale = true;
+        for changes in [&mut self.node_list, &mut self.expected_votes, &mut self.device] {
+            while changes.try_next()?.is_some() {
+                self.is_stale = true;
+            }
         }
         Ok(self.is_stale)
     }
