@@ -173,6 +173,20 @@ fn device_without_votes_warns_once() {
 }
 
 #[test]
+fn device_checks_its_votes_again_after_it_was_unregistered() {
+    simulate(engine::Config::new([1]), ConnectionType::Shm, async |bed| {
+        let warnings = Warnings::collect();
+        let operator = connect(bed.votequorum(1)).await;
+        voting(QuorumDevice::new("D"), bed.votequorum(1), async |_| {
+            warnings.wait_for(1, NO_VOTES).await;
+            operator.qdevice_unregister("D").await.unwrap();
+            warnings.wait_for(2, NO_VOTES).await;
+        })
+        .await;
+    });
+}
+
+#[test]
 fn explicit_timeout_wins_and_is_warned_of_if_too_long() {
     for (explicit, expected_warnings) in [(3, 0), (6, 0), (7, 1), (30, 1)] {
         simulate(fake_config(6000), ConnectionType::Shm, async |bed| {
