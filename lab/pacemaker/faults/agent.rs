@@ -81,9 +81,11 @@ pub(super) fn wrong_token(trial: &Trial<'_>) -> Vec<Hit> {
 pub(super) fn read_only_disk(trial: &Trial<'_>) -> Vec<Hit> {
     let (primary, secondary) = (trial.primary(), trial.secondary());
     let directory = "/var/lib/quorate-ocf";
-    let script =
-        format!("mount --bind {directory} {directory} && mount -o remount,bind,ro {directory}");
-    secondary.run(&["sh", "-c", &script]).expect("it is mounted again");
+    secondary.sh(&format!("mount --bind {directory} {directory}"));
+    // The mount is busy while the supervisor writes its position.
+    wait_until("the directory is read-only", || {
+        secondary.run(&["mount", "-o", "remount,bind,ro", directory]).is_some()
+    });
     let hits = machines::power_loss(trial);
     let is_strict = trial.cluster.application == Application::Strict;
     if is_strict {
