@@ -1,6 +1,6 @@
 //! The configuration and the state of a corosync, by key.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use corosync_cmap::{Entry, Error, Value};
@@ -20,7 +20,8 @@ impl Map {
             let client = cluster.cmap().connect().await?;
             let map = Self::new(client.entries("").await?);
             let mut config = Config::read(&client).await?;
-            if map.has_gap_in_node_list() {
+            // A section inside `node` leaves a gap in the positions, at which that read stops.
+            if config.nodes.len() < map.count_node_ids() {
                 let all = client.nodes().await?.into_iter();
                 config.nodes = all.filter(|node| node.position.is_some()).collect();
             }
@@ -33,11 +34,8 @@ impl Map {
         entries.into_iter().map(|entry| (entry.key.as_str().to_owned(), entry.value)).collect()
     }
 
-    /// A section inside `node` leaves a gap in the positions, at which [`Config::read`] stops.
-    fn has_gap_in_node_list(&self) -> bool {
-        let keys = self.0.keys().filter_map(|key| node_key(key));
-        let positions = BTreeSet::from_iter(keys.map(|(position, _)| position));
-        positions.last().is_some_and(|last| *last as usize >= positions.len())
+    fn count_node_ids(&self) -> usize {
+        self.0.keys().filter(|key| matches!(node_key(key), Some((_, "nodeid")))).count()
     }
 
     /// A number, or text that is one: what corosync does not know the type of is text.

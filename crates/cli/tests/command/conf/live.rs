@@ -183,3 +183,14 @@ fn doctor_names_a_section_inside_a_node() {
     reload::edit(&cluster.nodes, &[("nodeid: 2", &format!("{SECTION}nodeid: 2"))]);
     assert_mistake_comes_first(cluster.node(1), "the section in line 19 is inside `node`");
 }
+
+/// The section's keys get a position of their own.
+#[test]
+#[ignore = "slow"]
+fn doctor_finds_a_node_that_begins_with_a_section() {
+    const ADDRESS: &str = "ring0_addr: 10.9.8.2";
+    skip_unless!(available(&["corosync"]));
+    let cluster = start_pair_with((ADDRESS, &format!("meta {{\nrack: a\n}}\n{ADDRESS}")));
+    let report = Report::of_node(cluster.node(2));
+    assert!(report.says("nodes", "all configured nodes are members (2)"), "{report:?}");
+}
