@@ -36,7 +36,7 @@ impl TopologyReader {
             // The daemon would take a name for an address of its external IPC.
             Some(name) => {
                 let mut found =
-                    lookup_host((name, 0)).await.into_iter().flatten().map(|it| it.ip());
+                    lookup_host((name, 0)).await.into_iter().flatten().map(|socket| socket.ip());
                 let found = found.find(|ip| !ip.is_loopback() || list.count() == 1);
                 found.ok_or_else(|| Error::BadAddress(name.to_owned()))?.to_string()
             }
