@@ -5,13 +5,18 @@
 //! A reload deletes the keys that the file lacks before corosync validates the file. If corosync then
 //! refuses the file, it runs on with its old nodes and votes, but the keys stay deleted until a reload
 //! succeeds. A refusal never adds or changes a key.
+//!
+//! The list is read just when reloads happen, and an open iterator can
+//! [crash corosync](Client::keys) then. So keys are listed only after a refusal.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use qbipc::engine::Reader;
 use quorate_codec::cmap::conf::node_key;
 
-use crate::nodes::{MEMBERS, NODELIST, number, split_index};
-use crate::{Client, Entry, Error, Key, Node, NodeId, Nodes, Stats, Value};
+use crate::client::prefix_of;
+use crate::nodes::{MAX_LINKS, MEMBERS, configured_keys, number, split_index};
+use crate::{Client, Cmap, Entry, Error, Key, Node, NodeId, Nodes, Stats, Value, Watched};
 
 const EXPECTED_VOTES: &str = "quorum.expected_votes";
 const DEVICE_MODEL: &str = "quorum.device.model";
@@ -25,6 +30,10 @@ const BARRIER: &str = "runtime.votequorum.ev_barrier";
 /// The keys that are read besides the node list.
 const SETTINGS: [&str; 6] =
     [EXPECTED_VOTES, DEVICE_MODEL, DEVICE_VOTES, TRANSPORT, TRACKING_BARRIER, BARRIER];
+
+/// The longest run of unused positions that the reader crosses. Before corosync 3.1.10, each section
+/// inside `node` takes a position.
+const MAX_GAP: u32 = 16;
 
 /// The nodes and the vote settings that a daemon runs with.
 #[derive(Clone, Debug, Default)]
@@ -118,7 +127,7 @@ impl NodeListReader {
 
     /// Adds what a refused reload has deleted from `keys`.
     fn restore(&mut self, keys: KeyMap, runtime: &Runtime) -> NodeList {
-        let listed = keys.to_list(&[]).nodes.len();
+        let listed = keys.to_list(&[]).nodes;
         let barrier = keys.number(BARRIER);
         let baseline = *self.baseline.get_or_insert(Baseline { is_intact: false, barrier });
         self.keys.0.extend(keys.0);
@@ -126,23 +135,24 @@ impl NodeListReader {
         // Higher votes mean that a reload since the baseline may have added a node.
         let remembers_all = baseline.is_intact && barrier <= baseline.barrier;
         let mut list = if !runtime.knet_nodes.is_empty() {
-            self.list_of_knet(runtime)
+            self.list_of_knet(runtime, &listed)
         } else if remembers_all {
             self.keys.to_list(&[])
         } else {
             self.estimate(runtime, barrier.max(baseline.barrier).unwrap_or(0))
         };
-        list.has_deleted_nodes = list.count() > listed;
+        list.has_deleted_nodes = list.count() > listed.len();
         list.first_expected_votes = baseline.barrier.filter(|_| !baseline.is_intact);
         list
     }
 
-    /// knet has links to exactly the nodes of the last accepted file.
-    fn list_of_knet(&self, runtime: &Runtime) -> NodeList {
+    /// knet has links to the nodes of the last accepted file, unless it has rejected their settings.
+    fn list_of_knet(&self, runtime: &Runtime, listed: &Nodes) -> NodeList {
         let known = self.keys.to_list(&runtime.members);
         let node =
             |id| known.nodes.get(id).cloned().unwrap_or_else(|| Node { id, ..Node::default() });
-        let nodes = runtime.knet_nodes.iter().copied().map(node).collect();
+        let ids = runtime.knet_nodes.iter().copied().chain(listed.iter().map(|node| node.id));
+        let nodes = ids.map(node).collect();
         NodeList { nodes, unidentified: 0, ..known }
     }
 
@@ -155,14 +165,43 @@ impl NodeListReader {
     }
 }
 
+/// The notifications for a prefix. Unlike [`Changes`](crate::Changes), this lists no keys when it lags.
+pub type Notifications = Reader<Cmap>;
+
+/// Subscribes to the keys that start with `prefix`, to learn when to read again.
+///
+/// # Errors
+///
+/// Fails if the prefix is invalid, the call times out, or the client is closed.
+///
+/// # Cancel safety
+///
+/// This function is cancel safe. Dropping the future cancels the subscription.
+pub async fn subscribe(client: &Client, prefix: &str) -> Result<Notifications, Error> {
+    let (_, reader) = Watched::from(prefix_of(prefix)?).subscribe(client).await?;
+    Ok(reader)
+}
+
 /// The keys of the node list, and the [`SETTINGS`].
 #[derive(Debug, Default)]
 struct KeyMap(BTreeMap<Key, Value>);
 
 impl KeyMap {
-    /// This iterates, because a section inside `node` leaves a gap in the positions.
+    /// Reads the keys by name, until more than [`MAX_GAP`] positions in a row are unused.
     async fn read(client: &Client) -> Result<Self, Error> {
-        let mut entries = client.entries(NODELIST).await?;
+        let mut entries = Vec::new();
+        let mut positions = 0..=MAX_GAP;
+        loop {
+            let keys =
+                positions.clone().flat_map(|position| configured_keys(position, 0..MAX_LINKS));
+            let found = client.find_all(keys.collect()).await?;
+            let Some((last_used, _)) = found.last().and_then(|entry| node_key(entry.key.as_str()))
+            else {
+                break;
+            };
+            positions = positions.end() + 1..=last_used + 1 + MAX_GAP;
+            entries.extend(found);
+        }
         entries.extend(client.find_all(SETTINGS.map(str::to_owned).into()).await?);
         Ok(Self(entries.into_iter().map(|entry| (entry.key, entry.value)).collect()))
     }
@@ -258,6 +297,16 @@ mod tests {
         for mut reader in [NodeListReader::default(), reader_of(&[1, 2, 3])] {
             let list = reader.restore(keys(&[1, 2], 3), &knet);
             assert_eq!((ids(&list), list.count()), (vec![1, 2, 4], 3));
+        }
+    }
+
+    /// corosync 3.1.10 accepts a node whose links knet rejects.
+    #[test]
+    fn a_listed_node_counts_without_statistics() {
+        let knet = Runtime { knet_nodes: [1, 2, 3].map(NodeId::new).into(), ..udpu(&[1, 2, 3]) };
+        for mut reader in [NodeListReader::default(), reader_of(&[1, 2, 3, 4])] {
+            let list = reader.restore(keys(&[1, 2, 3, 4], 4), &knet);
+            assert_eq!((ids(&list), list.warning()), (vec![1, 2, 3, 4], None));
         }
     }
 

@@ -95,7 +95,7 @@ pub(crate) const MEMBERS: &str = "runtime.members.";
 const RUNTIME_FIELDS: [&str; 4] = ["status", "ip", "join_count", "config_version"];
 
 /// The number of links that a node can have.
-const MAX_LINKS: u8 = 8;
+pub(crate) const MAX_LINKS: u8 = 8;
 
 impl Nodes {
     /// Returns the node with the given id.
@@ -144,9 +144,7 @@ impl Nodes {
         let mut ids = Vec::new();
         let mut rings: Vec<u8> = (0..MAX_LINKS).collect();
         for position in 0u32.. {
-            let fields = ["nodeid", "name", "quorum_votes"].map(str::to_owned).into_iter();
-            let fields = fields.chain(rings.iter().map(|ring| format!("ring{ring}_addr")));
-            let keys = fields.map(|field| format!("nodelist.node.{position}.{field}")).collect();
+            let keys = configured_keys(position, rings.iter().copied());
             let entries = client.find_all(keys).await?;
             if entries.is_empty() {
                 break;
@@ -222,6 +220,13 @@ impl Node {
     pub fn is_member(&self) -> bool {
         self.status == Some(MemberStatus::Joined)
     }
+}
+
+/// Returns the keys that configure the node at `position`, with the addresses of these links.
+pub(crate) fn configured_keys(position: u32, links: impl Iterator<Item = u8>) -> Vec<String> {
+    let fields = ["nodeid", "name", "quorum_votes"].map(str::to_owned).into_iter();
+    let fields = fields.chain(links.map(|link| format!("ring{link}_addr")));
+    fields.map(|field| format!("nodelist.node.{position}.{field}")).collect()
 }
 
 /// Splits `{prefix}N.FIELD` into `N` and `FIELD`.

@@ -6,8 +6,7 @@ use std::num::NonZeroU32;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use corosync_cmap::Changes;
-use corosync_cmap::node_list::{NodeList, NodeListReader};
+use corosync_cmap::node_list::{NodeList, NodeListReader, Notifications, subscribe};
 use qbipc::ConnectError;
 use qbipc::engine::Client;
 use quorate_codec::qb::service::Service;
@@ -106,9 +105,9 @@ struct Reader {
 
 struct Cmap {
     client: corosync_cmap::Client,
-    node_list: Changes,
-    expected_votes: Changes,
-    device: Changes,
+    node_list: Notifications,
+    expected_votes: Notifications,
+    device: Notifications,
     list: NodeList,
     /// Whether `list` has to be read again.
     is_stale: bool,
@@ -208,10 +207,10 @@ impl Cmap {
             }
             Err(error) => return Err(error),
         };
-        let node_list = client.watch_prefix("nodelist.").await?;
+        let node_list = subscribe(&client, "nodelist.").await?;
         // Not all of `quorum.`: corosync can crash while it reports `quorum.cancel_wait_for_all`.
-        let expected_votes = client.watch_prefix("quorum.expected_votes").await?;
-        let device = client.watch_prefix("quorum.device.").await?;
+        let expected_votes = subscribe(&client, "quorum.expected_votes").await?;
+        let device = subscribe(&client, "quorum.device.").await?;
         Ok(Some(Self {
             client,
             node_list,
