@@ -61,6 +61,7 @@
 
 mod changes;
 mod client;
+mod delay;
 mod from_value;
 mod get;
 mod iterate;

@@ -1,17 +1,22 @@
 use std::pin::Pin;
 use std::sync::{Mutex, PoisonError};
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
 use futures_core::Stream;
-use qbipc::engine::Reader;
-use quorate_codec::cmap::Cmap;
-use quorate_support::watch::{Refetch, Source, Watcher};
+use qbipc::engine::Item;
+use quorate_codec::cmap::Event;
+use quorate_support::watch::{Failure, Refetch, Source, Watcher};
 use tracing::debug;
 
 use crate::changes::{RETRY_DELAY, is_transient};
-use crate::client::prefix_of;
+use crate::delay::Delay;
+use crate::node_list::{Notifications, subscribe};
 use crate::nodes::{MEMBERS, NODELIST};
-use crate::{Client, Error, Nodes, Watched};
+use crate::{Client, Error, Nodes};
+
+/// How long a read waits after a reload, since other nodes may be about to reload too.
+const SETTLING_TIME: Duration = Duration::from_millis(250);
 
 /// The state of a [`NodesWatch`].
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -31,6 +36,15 @@ pub enum NodesState {
 ///
 /// It is also a [`Stream`] of the states that [`changed`](Self::changed) returns. When the client
 /// closes, the stream yields the reason as an error, then `None`.
+///
+/// # Reloads
+///
+/// Each read lists the keys, which [can crash corosync](Client::keys) during reloads. So a reload
+/// cancels a read in flight, and the next read waits until the watch has seen no reload for 250 ms.
+/// Meanwhile [`now`](Self::now) returns [`NodesState::Unknown`]. Outside the client's runtime, this
+/// wait starts one timer thread for the process.
+///
+/// A read stays open when its future is dropped. Poll the watch again soon, or drop it.
 ///
 /// # Examples
 ///
@@ -64,12 +78,15 @@ struct Locked(Mutex<NodesSource>);
 #[derive(Debug)]
 struct NodesSource {
     client: Client,
-    readers: [Reader<Cmap>; 2],
+    node_list: Notifications,
+    members: Notifications,
     /// The cached nodes, or `None` if an event or a disconnection has invalidated them.
     nodes: Option<Nodes>,
     /// Incremented when events arrive, so that a read that began earlier is known to be stale.
     version: u64,
     fetch: Refetch<u64, Nodes, Error>,
+    /// Holds back the next read after a reload.
+    settling: Option<Delay>,
     /// The last read failed and is being retried.
     retrying: bool,
     error: Option<Error>,
@@ -87,15 +104,17 @@ impl NodesState {
 
 impl NodesWatch {
     pub(crate) async fn start(client: &Client) -> Result<Self, Error> {
-        let (_, configured) = Watched::from(prefix_of(NODELIST)?).subscribe(client).await?;
-        let (_, seen) = Watched::from(prefix_of(MEMBERS)?).subscribe(client).await?;
+        let node_list = subscribe(client, NODELIST).await?;
+        let members = subscribe(client, MEMBERS).await?;
         let nodes = client.nodes().await?;
         let source = NodesSource {
             client: client.clone(),
-            readers: [configured, seen],
+            node_list,
+            members,
             nodes: Some(nodes.clone()),
             version: 0,
             fetch: Refetch::new(RETRY_DELAY),
+            settling: None,
             retrying: false,
             error: None,
         };
@@ -161,38 +180,70 @@ impl Stream for NodesWatch {
 
 impl NodesSource {
     fn now(&mut self) -> NodesState {
-        self.readers.iter().for_each(Reader::catch_up);
+        self.node_list.catch_up();
+        self.members.catch_up();
         self.take_events();
         let is_live = self.error.is_none() && self.is_connected();
         self.nodes.clone().filter(|_| is_live).map_or(NodesState::Unknown, NodesState::Known)
     }
 
     fn is_connected(&self) -> bool {
-        self.readers.iter().all(|reader| reader.view().is_some())
+        self.node_list.view().is_some() && self.members.view().is_some()
+    }
+
+    fn invalidate(&mut self) {
+        self.nodes = None;
+        self.version += 1;
+    }
+
+    /// The node list is read-only, so only a reload changes its keys.
+    fn handle_node_list(&mut self, item: &Item<Event>) {
+        self.invalidate();
+        if matches!(item, Item::Event(_) | Item::Lagged { .. }) {
+            self.fetch.cancel();
+            self.settling = Some(Delay::start(&self.client, SETTLING_TIME));
+        }
     }
 
     fn take_events(&mut self) {
-        for reader in &mut self.readers {
-            match reader.try_take_all() {
-                Ok(items) if items.is_empty() => {}
-                Ok(_) => {
-                    self.nodes = None;
-                    self.version += 1;
-                }
-                Err(error) => self.error = Some(error),
-            }
+        match self.node_list.try_take_all() {
+            Ok(items) => items.iter().for_each(|item| self.handle_node_list(item)),
+            Err(error) => self.error = Some(error),
         }
+        match self.members.try_take_all() {
+            Ok(items) if items.is_empty() => {}
+            Ok(_) => self.invalidate(),
+            Err(error) => self.error = Some(error),
+        }
+    }
+
+    fn poll_events(&mut self, cx: &mut Context<'_>) -> Result<(), Error> {
+        while let Poll::Ready(item) = Pin::new(&mut self.node_list).poll_next(cx) {
+            let item = item.ok_or_else(|| self.client.inner.close_error())??;
+            self.handle_node_list(&item);
+        }
+        while let Poll::Ready(item) = Pin::new(&mut self.members).poll_next(cx) {
+            item.ok_or_else(|| self.client.inner.close_error())??;
+            self.invalidate();
+        }
+        Ok(())
+    }
+
+    fn poll_read(&mut self, cx: &mut Context<'_>) -> Poll<Result<Nodes, Failure<Error>>> {
+        if let Some(settling) = &mut self.settling {
+            ready!(settling.poll(&self.client, cx));
+            self.settling = None;
+        }
+        let request = || {
+            let client = self.client.clone();
+            async move { client.nodes().await }
+        };
+        self.fetch.poll(cx, self.version, true, request)
     }
 
     fn poll_nodes(&mut self, cx: &mut Context<'_>) -> Poll<Result<NodesState, Error>> {
         loop {
-            for reader in &mut self.readers {
-                while let Poll::Ready(item) = Pin::new(&mut *reader).poll_next(cx) {
-                    item.ok_or_else(|| self.client.inner.close_error())??;
-                    self.nodes = None;
-                    self.version += 1;
-                }
-            }
+            self.poll_events(cx)?;
             if !self.is_connected() {
                 self.nodes = None;
                 self.fetch.cancel();
@@ -201,11 +252,7 @@ impl NodesSource {
             if let Some(nodes) = &self.nodes {
                 return Poll::Ready(Ok(NodesState::Known(nodes.clone())));
             }
-            let request = || {
-                let client = self.client.clone();
-                async move { client.nodes().await }
-            };
-            match self.fetch.poll(cx, self.version, true, request) {
+            match self.poll_read(cx) {
                 Poll::Ready(Ok(nodes)) => {
                     self.nodes = Some(nodes);
                     self.retrying = false;

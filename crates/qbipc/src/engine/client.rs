@@ -72,6 +72,12 @@ impl<S: Service> Client<S> {
         self.timeout
     }
 
+    /// Returns whether the current runtime is the one that drives this client, and so has timers.
+    #[doc(hidden)]
+    pub fn is_in_own_runtime(&self) -> bool {
+        self.handle.shared().is_at_home()
+    }
+
     /// Sends a request and returns the reply. While disconnected, it waits for a connection.
     ///
     /// # Errors
