@@ -9,4 +9,5 @@ mod connection_contract;
 mod cpg;
 mod quickstart;
 mod quorum;
+mod reloads;
 mod votequorum;

@@ -7,7 +7,7 @@ mod groups;
 mod membership;
 mod order;
 mod parts;
-mod released;
+pub(crate) mod released;
 mod replica;
 mod runtimes;
 mod schedules;

@@ -19,7 +19,7 @@ use crate::cpg::views::{settle, step};
 const DIR: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/released-cpg");
 
 /// Builds a program of this directory against a released commit, and returns its path. This is slow.
-pub(super) fn build(commit: &str, program: &str) -> String {
+pub(crate) fn build(commit: &str, program: &str) -> String {
     static BUILDING: Mutex<()> = Mutex::new(());
     let _building = BUILDING.lock().unwrap();
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/corosync/cpg/released/build");

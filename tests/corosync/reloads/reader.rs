@@ -1,0 +1,99 @@
+//! The reader of the node list, which the agent and `Replica` share.
+
+use std::time::Duration;
+
+use corosync_cmap::Client;
+use corosync_cmap::node_list::NodeListReader;
+use corosync_cpg::view::Group;
+use quorate_fixtures::corosync::Fault;
+use quorate_fixtures::live::{Config, QbIpcType};
+use quorate_tests::live::{Cluster, has_corosync, skip_unless};
+use quorate_tests::reload::{UDPU, edit, entry};
+use tokio::time::sleep;
+
+use super::{Daemons, SECOND, Stateless, cmap_beside, conf, invalid_conf, requests};
+
+#[tokio::test(start_paused = true)]
+async fn the_reader_lists_only_after_a_refusal() {
+    let daemons = Daemons::start();
+    let mut reader = NodeListReader::default();
+    let mut nodes_and_listings = async || {
+        let (proxy, options) = daemons.record().await;
+        let list = reader.read(&cmap_beside(options).await).await.unwrap();
+        let listings = requests(&proxy.finish(), "ITER_INIT").len();
+        // The proxy's tasks end, and free its name.
+        sleep(SECOND).await;
+        (list.count(), listings)
+    };
+    assert_eq!(nodes_and_listings().await, (3, 0));
+    daemons.reload(conf(40)).await.unwrap();
+    assert_eq!(nodes_and_listings().await, (40, 0));
+    daemons.reload(invalid_conf(2)).await.unwrap_err();
+    assert_eq!(nodes_and_listings().await, (40, 2), "it lists the members and the statistics");
+    daemons.reload(conf(3)).await.unwrap();
+    assert_eq!(nodes_and_listings().await, (3, 0));
+}
+
+async fn assert_replica_reads_by_name(reloaded: String, reply_delay: Duration) {
+    let daemons = Daemons::start();
+    let (proxy, options) = daemons.record().await;
+    let _replica = Group::builder().connect_options(options).replica("g", Stateless).await.unwrap();
+    sleep(2 * SECOND).await;
+    daemons.fake.inject(Fault::DelayReplies(reply_delay));
+    daemons.reload(reloaded).await.unwrap();
+    sleep(SECOND).await;
+    daemons.fake.inject(Fault::DelayReplies(Duration::ZERO));
+    sleep(10 * SECOND).await;
+    let recording = proxy.finish();
+    assert!(requests(&recording, "GET").last() > Some(&SECOND), "it reads the list again");
+    assert_eq!(requests(&recording, "ITER_INIT"), []);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replica_opens_no_iterator() {
+    assert_replica_reads_by_name(conf(4), Duration::ZERO).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replica_opens_no_iterator_when_a_reload_overflows_its_queue() {
+    let keys = Vec::from_iter((0..3000).map(|index| format!("key{index}: x\n"))).concat();
+    let reloaded = conf(3).replace("name: n3\n", &format!("name: n3\n{keys}"));
+    assert_replica_reads_by_name(reloaded, SECOND / 2).await;
+}
+
+/// Each section inside `node` takes a position.
+#[test]
+#[ignore = "slow"]
+fn the_reader_finds_what_a_listing_finds_across_the_longest_gaps() {
+    skip_unless!(has_corosync());
+    let gap = "meta {\nrack: a\n}\n".repeat(16);
+    // corosync does not start unless the address and the id of node 1 stay at position 0.
+    for (place, first) in [("    ring0_addr", 2), ("    nodeid", 2), ("    name", 1), ("  }\n", 1)]
+    {
+        println!("with the gap before {place:?}");
+        let cluster = Cluster::new(3, &Config::cluster(QbIpcType::Shm, 3));
+        // knet needs each id beside its address.
+        if place == "    nodeid" {
+            edit(&cluster.nodes, UDPU);
+        }
+        for id in first..=3 {
+            let with_gap = entry(id).replace(place, &format!("{gap}{place}"));
+            edit(&cluster.nodes, &[(&entry(id), &with_gap)]);
+        }
+        let node = cluster.node(1);
+        node.spawn();
+        node.wait_until("cmap answers", || node.run(async || Client::connect().await.is_ok()));
+        node.run(async || {
+            let client = Client::connect().await.unwrap();
+            let read = NodeListReader::default().read(&client).await.unwrap();
+            let listed = client.nodes().await.unwrap();
+            assert_eq!(read.count(), listed.len(), "{place}");
+            for id in 1..=3 {
+                let [read, listed] = [&read.nodes, &listed]
+                    .map(|nodes| nodes.get(id).unwrap())
+                    .map(|node| (node.position, &node.name, &node.addresses));
+                assert_eq!(read, listed, "{place}");
+            }
+        });
+    }
+}
