@@ -241,10 +241,14 @@ fn for_refusal(code: ErrorCode, is_nso: bool) -> Option<Hint> {
         ErrorCode::HaAbort => "a role change aborted the request; check the status, then retry",
         ErrorCode::HaBadFxs => "load the same data models on both nodes",
         ErrorCode::HaBadToken => "connect to both nodes' daemons with the same token",
-        ErrorCode::HaBadName if is_nso => "another node uses this node's id (a duplicate node id)",
+        ErrorCode::HaBadName if is_nso => {
+            "a duplicate node id: another node uses it, or the primary still has this node's old \
+             connection (wait until it drops that, or report this node dead there)"
+        }
         ErrorCode::HaBadName => {
-            "another node uses this node's id (a duplicate node id); or, on ConfD, the primary has \
-             another id"
+            "a duplicate node id: another node uses it, or the primary still has this node's old \
+             connection (wait until it drops that, or report this node dead there); or, on ConfD, the \
+             primary has another id"
         }
         ErrorCode::HaBind => "the daemon cannot bind its HA port; check which process uses it",
         ErrorCode::HaBadVsn => "run compatible versions on both nodes",
