@@ -60,8 +60,9 @@ fn invalid_tie_breaker(conf: &Conf) -> Option<String> {
     (conf.is_on("quorum.auto_tie_breaker") && TieBreaker::is_turned_off_by(&text)).then(|| {
         format!(
             "`auto_tie_breaker_node` in line {} is `{text}`, with which corosync turns the tie \
-             breaker off. If the cluster needs none, as with `two_node` or an odd sum of votes, remove \
-             that line and `auto_tie_breaker`. Otherwise write only `lowest`, `highest` or node ids",
+             breaker off. If the cluster needs none, as with `two_node` or an odd sum of votes without \
+             `last_man_standing`, remove that line and `auto_tie_breaker`. Otherwise write only \
+             `lowest`, `highest` or node ids",
             setting.line
         )
     })

@@ -146,6 +146,22 @@ fn three_nodes_drop_an_invalid_tie_breaker_without_an_outage() {
     assert_eq!(Report::of_node(cluster.node(1)).plan(), ["restart"]);
 }
 
+/// The last survivor needs the tie breaker, and corosync does not start with it unless it waits for all.
+#[test]
+#[ignore = "slow"]
+fn three_nodes_with_last_man_standing_are_not_told_to_drop_the_tie_breaker() {
+    const LINES: &str =
+        "last_man_standing: 1\nauto_tie_breaker: 1\nauto_tie_breaker_node: highest # note";
+    skip_unless!(available(&["corosync"]));
+    let cluster = Cluster::start_with(3, QbIpcType::Shm, |config| config.quorum(LINES));
+    cluster.wait_for_cpg();
+    assert_mistake_comes_first(cluster.node(1), "needs wait_for_all");
+    reload::edit(&cluster.nodes, &[("quorum {", "quorum {\nwait_for_all: 1")]);
+    assert_mistake_comes_first(cluster.node(1), "an odd sum of votes without `last_man_standing`");
+    reload::edit(&cluster.nodes, &[(" # note", "")]);
+    assert_eq!(Report::of_node(cluster.node(1)).plan(), ["full_restart"]);
+}
+
 #[test]
 #[ignore = "slow"]
 fn doctor_blames_exactly_the_values_that_turn_the_tie_breaker_off() {
