@@ -254,6 +254,11 @@ impl Client {
     /// iteration's prefix with other requests on the same connection. Sends pipelined `ITER_INIT`,
     /// `ITER_NEXT` and `ITER_FINALIZE` requests (ids 4 to 6).
     ///
+    /// **Any listing can crash corosync if it stays open across reloads** of corosync.conf, because the
+    /// daemon can free the key on which its iterator rests. Reload from one node only, and do not keep
+    /// an unfinished [`Keys`]. [`entries`](Self::entries) and [`nodes`](Self::nodes) list too, as does
+    /// the watch of a prefix after it has lagged or reconnected.
+    ///
     /// # Errors
     ///
     /// Fails if the call times out or the client is closed.
@@ -381,6 +386,8 @@ impl Client {
     /// during which the state is [`NodesState::Unknown`](crate::NodesState::Unknown). Set
     /// [`Builder::keep_alive`](crate::Builder::keep_alive) to detect a paused daemon, which sends
     /// no notifications.
+    ///
+    /// A change that a reload makes is reported [about 250 ms later](NodesWatch#reloads).
     ///
     /// # Errors
     ///

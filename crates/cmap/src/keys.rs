@@ -20,6 +20,8 @@ use crate::pipeline::{DEPTH, Pipeline, start};
 /// stream is not a snapshot: a key added during the iteration is yielded only if it sorts after the
 /// current position. Dropping the stream releases the daemon's iterator.
 ///
+/// Do not keep an unfinished stream: across reloads, it [can crash corosync](crate::Client::keys).
+///
 /// # Examples
 ///
 /// ```

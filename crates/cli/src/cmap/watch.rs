@@ -19,6 +19,9 @@ use crate::reconnect;
 ///
 /// With --stats, corosync polls the value of a single key. For a prefix it reports only keys that are
 /// created or deleted.
+///
+/// End a watch of all keys or of `quorum.` before you set quorum.cancel_wait_for_all, or corosync can
+/// crash.
 #[derive(Debug, clap::Args)]
 #[command(after_help = HELP)]
 pub(crate) struct Watch {
