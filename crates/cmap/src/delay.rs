@@ -1,11 +1,11 @@
 //! A timer that works wherever a client's calls do.
 
-use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use tokio::time::{Instant, Sleep, sleep};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep_until};
 
 use crate::Client;
 
@@ -17,7 +17,7 @@ use crate::Client;
 #[derive(Debug)]
 pub(crate) struct Delay {
     duration: Duration,
-    in_runtime: Option<Pin<Box<Sleep>>>,
+    in_runtime: Option<RuntimeTimer>,
     elsewhere: Option<futures_timer::Delay>,
 }
 
@@ -30,12 +30,34 @@ impl Delay {
 
     pub(crate) fn poll(&mut self, client: &Client, cx: &mut Context<'_>) -> Poll<()> {
         let duration = self.duration;
-        if !client.inner.is_in_own_runtime() {
-            let timer = self.elsewhere.get_or_insert_with(|| futures_timer::Delay::new(duration));
-            return timer.poll_unpin(cx);
+        if client.inner.is_in_own_runtime() {
+            self.in_runtime.get_or_insert_with(|| RuntimeTimer::start(duration)).poll(cx)
+        } else {
+            self.elsewhere.get_or_insert_with(|| futures_timer::Delay::new(duration)).poll_unpin(cx)
         }
-        let timer = self.in_runtime.get_or_insert_with(|| Box::pin(sleep(duration)));
-        // A runtime that is entered but does not run fires no timers.
-        if timer.deadline() <= Instant::now() { Poll::Ready(()) } else { timer.poll_unpin(cx) }
+    }
+}
+
+/// Sleeps in a task, because polling a `Sleep` panics once its runtime has shut down.
+#[derive(Debug)]
+struct RuntimeTimer {
+    deadline: Instant,
+    task: JoinSet<()>,
+}
+
+impl RuntimeTimer {
+    fn start(duration: Duration) -> Self {
+        let deadline = Instant::now() + duration;
+        let mut task = JoinSet::new();
+        task.spawn(sleep_until(deadline));
+        Self { deadline, task }
+    }
+
+    fn poll(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        // A runtime that is entered but does not run completes no task.
+        if self.deadline <= Instant::now() {
+            return Poll::Ready(());
+        }
+        self.task.poll_join_next(cx).map(drop)
     }
 }

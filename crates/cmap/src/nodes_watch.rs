@@ -31,8 +31,8 @@ pub enum NodesState {
 
 /// Tracks the cluster's nodes.
 ///
-/// Created by [`Client::watch_nodes`]. It has no background task: the nodes are reread by the task
-/// that polls [`changed`](Self::changed).
+/// Created by [`Client::watch_nodes`]. Nothing is read in the background: the nodes are reread by
+/// the task that polls [`changed`](Self::changed).
 ///
 /// It is also a [`Stream`] of the states that [`changed`](Self::changed) returns. When the client
 /// closes, the stream yields the reason as an error, then `None`.
@@ -41,7 +41,8 @@ pub enum NodesState {
 ///
 /// Each read lists the keys, which [can crash corosync](Client::keys) during reloads. So a reload
 /// cancels a read in flight, and the next read waits until the watch has seen no reload for 250 ms.
-/// Meanwhile [`now`](Self::now) returns [`NodesState::Unknown`]. Outside the client's runtime, this
+/// Meanwhile [`now`](Self::now) returns [`NodesState::Unknown`]. A watch sees a reload only when it is
+/// polled or `now` is called, so allow for the wait in any timeout. Outside the client's runtime, the
 /// wait starts one timer thread for the process.
 ///
 /// A read stays open when its future is dropped. Poll the watch again soon, or drop it.

@@ -193,6 +193,24 @@ fn the_watch_fails_if_the_runtime_is_dropped_during_the_wait() {
     assert!(block_on(watch.changed()).unwrap_err().is_closed());
 }
 
+/// A blocking task is in this position when `main` returns.
+#[test]
+fn an_unread_reload_causes_no_panic_inside_a_runtime_that_has_shut_down() {
+    let home = runtime::paused();
+    let (_daemons, mut watch) = home.block_on(async {
+        let (daemons, watch) = start().await;
+        daemons.reload(conf(4)).await.unwrap();
+        sleep(MOMENT).await;
+        (daemons, watch)
+    });
+    let handle = home.handle().clone();
+    drop(home);
+    handle.block_on(async {
+        assert_eq!(watch.now(), NodesState::Unknown);
+        assert!(watch.changed().await.unwrap_err().is_closed());
+    });
+}
+
 #[test]
 fn a_read_times_out_if_the_runtime_of_the_client_does_not_run() {
     let home = runtime::current_thread();
