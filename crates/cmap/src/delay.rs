@@ -13,7 +13,7 @@ use crate::Client;
 ///
 /// In the client's runtime, it follows tokio's clock, which tests pause. Any other executor may lack
 /// timers, and the client's runtime may be idle or gone, so a timer thread is used there. Each of the
-/// two timers starts when it is first needed.
+/// two timers starts when it is first needed, and either ends the delay.
 #[derive(Debug)]
 pub(crate) struct Delay {
     duration: Duration,
@@ -31,10 +31,13 @@ impl Delay {
     pub(crate) fn poll(&mut self, client: &Client, cx: &mut Context<'_>) -> Poll<()> {
         let duration = self.duration;
         if client.inner.is_in_own_runtime() {
-            self.in_runtime.get_or_insert_with(|| RuntimeTimer::start(duration)).poll(cx)
+            self.in_runtime.get_or_insert_with(|| RuntimeTimer::start(duration));
         } else {
-            self.elsewhere.get_or_insert_with(|| futures_timer::Delay::new(duration)).poll_unpin(cx)
+            self.elsewhere.get_or_insert_with(|| futures_timer::Delay::new(duration));
         }
+        let has_elapsed = self.in_runtime.as_mut().is_some_and(|timer| timer.poll(cx).is_ready())
+            || self.elsewhere.as_mut().is_some_and(|timer| timer.poll_unpin(cx).is_ready());
+        if has_elapsed { Poll::Ready(()) } else { Poll::Pending }
     }
 }
 

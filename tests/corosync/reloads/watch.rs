@@ -186,6 +186,16 @@ fn the_wait_ends_on_any_executor() {
 }
 
 #[test]
+fn another_executor_does_not_repeat_the_wait() {
+    let home = runtime::paused();
+    let (daemons, mut watch) = start_reloaded(&home);
+    home.block_on(async { sleep(SETTLING + MOMENT).await });
+    assert!(watch.changed().now_or_never().is_none());
+    home.block_on(async { sleep(MOMENT).await });
+    assert_eq!(daemons.fake.iterations(), 2);
+}
+
+#[test]
 fn the_watch_fails_if_the_runtime_is_dropped_during_the_wait() {
     let home = runtime::multi_thread(1);
     let (_daemons, mut watch) = start_reloaded(&home);
