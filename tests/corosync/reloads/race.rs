@@ -55,6 +55,8 @@ fn place_of_deleted_key(node: &Node) -> usize {
 fn first_crash(bed: &Testbed, rounds: u32, pause: Duration) -> Option<u32> {
     let nodes = &bed.cluster().nodes;
     let is_down = |node: &&Node| node.tool("corosync-cmapctl", &["-g", "totem.version"]).is_empty();
+    // The programs start first. A new watch lists at once, in every release.
+    thread::sleep(SECOND);
     for round in 1..=rounds {
         thread::scope(|scope| {
             for node in nodes {
@@ -119,8 +121,6 @@ fn nightly_simultaneous_reloads_beside_watches_crash_no_daemon() {
         watch.wait_for(|state| count(state) == Some(4)).await.map(drop)
     };
     let watches = [1, 2, 3].map(|node| bed.spawn(node, until_four_nodes()));
-    // A watch lists at once when it starts.
-    thread::sleep(SECOND);
     assert_eq!(first_crash(&bed, ROUNDS, PAUSE), None);
     accept(&bed.cluster().nodes, &[(&entry(3), &(entry(3) + &entry(4)))]);
     for watch in watches {

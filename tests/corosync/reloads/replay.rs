@@ -23,6 +23,8 @@ async fn program(options: ConnectOptions, next: impl AsyncFn(usize)) -> Vec<Node
         let (state, ()) = tokio::join!(watch.changed(), next(states.len()));
         states.push(state.unwrap().clone());
     }
+    // A recorder needs a moment for the requests that end the listings.
+    sleep(SECOND / 20).await;
     states
 }
 
