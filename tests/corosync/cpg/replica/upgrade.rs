@@ -16,9 +16,10 @@ use super::program::{Program, write_on};
 use crate::cpg::released::build;
 use crate::cpg::voter::Voter;
 
-/// The releases that have `Replica`: the last 0.1.0, and 0.1.1 to 0.1.7.
-const RELEASES: [&str; 8] = [
+/// The releases that have `Replica`: the last 0.1.0, and 0.1.1 to 0.1.8.
+const RELEASES: [&str; 9] = [
     "ee8ed0c9", "030d3ec5", "674811b3", "13b850b4", "79e64332", "2d6c2629", "fb165888", "cbe8efd8",
+    "6dfc9a0e",
 ];
 
 const PATIENCE: Duration = Duration::from_secs(120);
