@@ -181,7 +181,7 @@ pub enum Event {
     ExpectedVotes(ExpectedVotesNotification),
     /// The extra information of a quorum device has changed (QDEVICE_EXTRA_INFO_NOTIFICATION, id 7,
     /// corosync after 3.1.10).
-    #[doc(alias = "votequorum_qdevice_extra_info_notification_fn_t")]
+    #[doc(alias = "votequorum_qdevice_extra_info_fn_t")]
     QdeviceExtraInfo(QdeviceExtraInfoNotification),
     /// An unrecognized notification.
     Unknown(UnknownEvent),

@@ -111,7 +111,7 @@ impl EventsBuilder {
     /// # Ok(())
     /// # }
     /// ```
-    #[doc(alias = "NCS_NOTIF_SYSTEM_GOING_DOWN")]
+    #[doc(alias = "CONFD_NOTIF_SYSTEM_GOING_DOWN")]
     pub fn system_going_down(mut self) -> Self {
         self.subscription.mask |= EventMask::SYSTEM_GOING_DOWN;
         self
@@ -120,7 +120,7 @@ impl EventsBuilder {
     /// Requests a notification when the database has been [compacted](super::Event::Compaction).
     ///
     /// Like [`system_going_down`](Self::system_going_down), this requires a newer daemon.
-    #[doc(alias = "NCS_NOTIF_COMPACTION")]
+    #[doc(alias = "CONFD_NOTIF_COMPACTION")]
     pub fn compaction(mut self) -> Self {
         self.subscription.mask |= EventMask::COMPACTION;
         self
