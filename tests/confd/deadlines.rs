@@ -166,3 +166,16 @@ async fn connect_deadline_covers_the_handshake_and_the_subscription() {
     assert!(error.is_timeout(), "{error}");
     assert!(start.elapsed() < 6 * SECOND, "{:?}", start.elapsed());
 }
+
+#[tokio::test]
+async fn order_that_expires_while_the_runtime_is_blocked_is_not_sent() {
+    let daemon = Daemon::start(FakeConfd::builder()).await;
+    let client = daemon.client().await;
+    let hasty = client.with_timeout(Duration::from_millis(10));
+    let mut promotion = Box::pin(hasty.be_primary("node1"));
+    assert!(futures::poll!(&mut promotion).is_pending());
+    std::thread::sleep(Duration::from_millis(20));
+    let error = promotion.await.unwrap_err();
+    assert!(error.is_timeout() && error.is_retryable() && !error.may_have_executed(), "{error}");
+    assert_eq!(client.status().await.unwrap().state, HaState::None);
+}

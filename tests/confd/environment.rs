@@ -44,3 +44,13 @@ fn child_body_selects_nso() {
     let count = warnings.containing("CONFD_IPC_PORT").len();
     println!("endpoint: {}, warnings: {count}", nso.selected_endpoint());
 }
+
+#[test]
+fn nso_warns_if_it_replaces_an_address() {
+    let warnings = Warnings::collect();
+    let _remote = Client::builder().nso().nso().tcp("192.0.2.1");
+    let _same = Client::builder().tcp("127.0.0.1:4569").nso();
+    assert_eq!(warnings.containing(""), [""; 0]);
+    let _local = Client::builder().tcp("192.0.2.1:4569").nso();
+    assert_eq!(warnings.containing("192.0.2.1:4569").len(), 1);
+}

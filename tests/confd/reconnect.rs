@@ -4,6 +4,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 use confd_ha::{Client, ErrorKind, Event, HaEvent, HaState, Reconnect};
+use futures::FutureExt;
 use quorate_codec::confd_ha::OrderNumber;
 use quorate_fixtures::confd::{FakeConfd, Greeting, Reaction};
 use quorate_tests::warnings::Warnings;
@@ -276,4 +277,19 @@ async fn client_pauses_before_it_reconnects_unless_it_is_asked_to() {
     assert_eq!(client.status().await.unwrap_err().kind(), ErrorKind::Lost);
     timeout(LONG, client.restored()).await.unwrap_err();
     timeout(LONG, client.reconnect()).await.unwrap().unwrap();
+}
+
+#[tokio::test]
+async fn pending_lost_reports_an_outage_that_ended_before_it_was_polled_again() {
+    let daemon = Daemon::start(FakeConfd::builder()).await;
+    let client = daemon.builder().reconnect(quick()).connect().await.unwrap();
+    daemon.wait_for_subscribers(1).await;
+    client.status().await.unwrap();
+    let mut lost = pin!(client.lost());
+    assert!(futures::poll!(&mut lost).is_pending());
+    let daemon = restart(daemon).await;
+    daemon.wait_for_ha_socket(true).await;
+    client.status().await.unwrap();
+    assert_eq!(lost.now_or_never().unwrap().kind(), ErrorKind::Lost);
+    assert!(client.lost().now_or_never().is_none());
 }

@@ -123,3 +123,39 @@ async fn primary_address_with_a_port_is_warned_of_if_the_result_is_not_awaited()
     let warned = warnings.containing("127.0.0.1:4569");
     assert!(warned.iter().any(|warning| warning.contains("with no port")), "{warned:?}");
 }
+
+fn absent() -> Node {
+    Node::new("node9", "10.9.9.9")
+}
+
+#[tokio::test(start_paused = true)]
+async fn join_that_gets_the_abort_of_an_earlier_one_may_have_executed() {
+    for is_same_client in [true, false] {
+        let other = Node::new("node2", "127.0.0.2");
+        let fake = FakeConfd::builder().peer(node0()).peer(other.clone()).sync_delay(LONG);
+        let daemon = Daemon::on_stopped_clock(fake).await;
+        let first = daemon.client().await;
+        first.with_timeout(SECOND).be_secondary_joined("node1", node0()).await.unwrap_err();
+        let second = if is_same_client { first } else { daemon.client().await };
+        let error = second.be_secondary_joined("node1", other).await.unwrap_err();
+        assert_eq!((error.status(), error.may_have_executed()), (Some(ErrorCode::HaAbort), true));
+        daemon.wait_for_status(|status| status.state == HaState::Secondary).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn refusal_is_certain_only_if_no_earlier_join_is_outstanding() {
+    let daemon = Daemon::on_stopped_clock(FakeConfd::builder().peer(node0())).await;
+    let client = daemon.client().await;
+    daemon.react(OrderNumber::BeSecondary, Reaction::Delay(2 * SECOND));
+    client.with_timeout(SECOND).be_secondary_joined("node1", absent()).await.unwrap_err();
+    let error = client.be_secondary_joined("node1", node0()).await.unwrap_err();
+    assert_eq!((error.status(), error.may_have_executed()), (Some(ErrorCode::HaConnect), true));
+    assert!(error.is_retryable());
+    assert_eq!(client.status().await.unwrap().state, HaState::Secondary);
+
+    for _ in 0..3 {
+        let error = client.be_secondary_joined("node1", absent()).await.unwrap_err();
+        assert!(error.is_retryable() && !error.may_have_executed(), "{error}");
+    }
+}

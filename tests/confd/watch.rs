@@ -318,12 +318,14 @@ async fn secondary_is_ready_from_a_recent_copy_until_it_loses_its_role() {
     let secondary = Daemon::on_stopped_clock(FakeConfd::builder()).await;
     let watch = Watch::new(primary.events().await).add_secondary("node0", secondary.events().await);
     primary.emit(HaEvent::IsPrimary);
-    // The two daemons' reports of one copy may be up to 5 s apart.
-    for (seconds_apart, ready) in [(6, 0), (5, 1)] {
+    // Without a status, the two daemons' reports of one copy may be up to 250 ms apart.
+    for (milliseconds_apart, ready) in [(6000, 0), (3000, 0), (251, 0), (250, 1)] {
+        view_after(&watch, &primary, HaEvent::SecondaryDied(node0())).await;
         view_after(&watch, &secondary, INITIALIZED).await;
-        sleep((seconds_apart - 1) * SECOND).await;
-        let view = view_after(&watch, &primary, HaEvent::SecondaryArrived(node0())).await;
-        assert_eq!(view.ready().count(), ready, "{seconds_apart} s apart");
+        primary.emit(HaEvent::SecondaryArrived(node0()));
+        sleep(Duration::from_millis(milliseconds_apart)).await;
+        let view = watch.now().known().unwrap().clone();
+        assert_eq!(view.ready().count(), ready, "{milliseconds_apart} ms apart");
     }
     let view = view_after(&watch, &secondary, HaEvent::IsNone).await;
     assert_eq!(view.secondaries[0].synchronised, Synchronised::No);

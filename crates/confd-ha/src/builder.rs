@@ -16,7 +16,7 @@ use tokio::time::timeout;
 use tokio_util::codec::Framed;
 use tracing::warn;
 
-use crate::connect::{connect, with_connect_timeout};
+use crate::connect::{check_guessed_socket, connect, with_connect_timeout};
 use crate::environment::{Environment, NamedNso, has_confd_address};
 use crate::error::Cause;
 use crate::events::{EventsBuilder, SubscriptionForm};
@@ -76,6 +76,7 @@ impl Builder {
             endpoint: Endpoint::localhost(CONFD_PORT),
             nso: false,
             named_nso: None,
+            guesses_nso_socket: false,
             token: None,
             secret: None,
             access_check: AccessCheck::Md5,
@@ -108,7 +109,7 @@ impl Builder {
     ///
     /// If no address is set, the client connects to the local [NSO](Self::nso) if only
     /// `NCS_IPC_ACCESS_FILE` is set, and to ConfD otherwise. Later builder calls override these
-    /// values.
+    /// values, but an invalid variable remains an error.
     ///
     /// After [`nso`](Self::nso), only NSO's variables give the address, and its access file comes
     /// first. The client then tries no other address. If none is set, it keeps NSO's defaults, and
@@ -170,7 +171,13 @@ impl Builder {
     ///
     /// The client first tries the Unix socket of NSO 6.7 and later, at `NCS_IPC_PATH` or
     /// `/tmp/nso/nso-ipc`. It falls back to `127.0.0.1:4569`, the default up to 6.6. For an NSO at
-    /// another address, call [`tcp`](Self::tcp) or [`unix`](Self::unix) afterwards.
+    /// another address, call [`tcp`](Self::tcp) or [`unix`](Self::unix) afterwards. An address
+    /// that was set before is replaced, with a warning in the log.
+    ///
+    /// Any user can listen at `/tmp/nso/nso-ipc`. If its listener is neither root nor this process's
+    /// user, and the TCP port answers too, connecting fails with
+    /// [`InvalidInput`](crate::ErrorKind::InvalidInput) before anything is sent. Choose one with
+    /// `tcp`, `unix` or `NCS_IPC_PATH`.
     ///
     /// **On a host with several NSOs, that can reach the wrong one.** Call
     /// [`from_env`](Self::from_env) afterwards, so that `NCS_IPC_PATH`, `NCS_IPC_ADDR` and
@@ -181,14 +188,22 @@ impl Builder {
     /// its `aaa` configuration.
     #[doc(alias = "NCS_IPC_PATH")]
     pub fn nso(mut self) -> Self {
+        let local = Endpoint::nso();
+        let replaced = &self.options.endpoint;
+        let is_kept = replaced.places().iter().all(|place| local.places().contains(place));
+        if !is_kept && *replaced != Endpoint::localhost(CONFD_PORT) {
+            warn!(%replaced, "Builder::nso selects the local NSO; for another one, set its address afterwards");
+        }
+        self = self.endpoint(local);
         self.options.nso = true;
-        self.options.endpoint = Endpoint::nso();
         self.options.named_nso = NamedNso::read(|name| env::var_os(name)).map(Arc::new);
         self
     }
 
     /// Sets the endpoint to connect to.
     pub fn endpoint(mut self, endpoint: Endpoint) -> Self {
+        let is_named = env::var_os("NCS_IPC_PATH").is_some_and(|path| !path.is_empty());
+        self.options.guesses_nso_socket = !is_named && endpoint == Endpoint::nso_at(None);
         self.options.endpoint = endpoint;
         self.options.named_nso = None;
         self
@@ -198,6 +213,19 @@ impl Builder {
     #[doc(hidden)]
     pub fn selected_endpoint(&self) -> &Endpoint {
         &self.options.endpoint
+    }
+
+    /// Fails as connecting would if a setting is invalid, or NSO's address is ambiguous. It is for a
+    /// caller that connects to the [endpoint](Self::selected_endpoint) by itself.
+    #[doc(hidden)]
+    pub async fn check_endpoint(&self) -> Result<(), Error> {
+        let options = self.clone().into_options()?;
+        if options.guesses_nso_socket {
+            if let Ok((socket, _)) = socket::open(&options.endpoint).await {
+                check_guessed_socket(&socket).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Sets the cluster's shared token, which [`connect`](Self::connect) requires.
@@ -320,10 +348,24 @@ impl Builder {
 
     /// Enables automatic reconnection of the HA socket and of event streams. Disabled by default.
     ///
-    /// A client that was evicted by another controller does not reconnect. The initial connection
-    /// is attempted only once, unless [`Reconnect::including_first`] is set. A client or stream that
-    /// has to wait for the daemon logs the cause as a `tracing` warning, once per outage and kind of
-    /// error.
+    /// The initial connection is attempted only once, unless [`Reconnect::including_first`] is set.
+    /// Once it has been connected, a client or stream keeps trying after any network error. It logs
+    /// the cause as a `tracing` warning, once per outage and kind of error.
+    ///
+    /// # Other controllers
+    ///
+    /// A client that sees another controller take over is [`Evicted`](crate::ErrorKind::Evicted), and
+    /// does not reconnect. It cannot see a takeover while it is disconnected: in a partition of more
+    /// than about 20 s, while a tunnel is down, or after the daemon has restarted. **It then
+    /// reconnects, and evicts the new controller.** If you have a standby controller, leave this off,
+    /// and call [`Client::reconnect`] after checking that you are still in charge.
+    ///
+    /// # Failed hosts
+    ///
+    /// TCP ends a connection after about 30 s of silence, and a command that is sent meanwhile
+    /// restarts that time. A tunnel or proxy answers in the host's place. Behind one, only
+    /// [heartbeats](EventsBuilder::heartbeat) show the failure, as [`Missed`](crate::Event::Missed),
+    /// and nothing reconnects until the proxy closes. A proxy's idle timeout looks like an eviction.
     pub fn reconnect(mut self, schedule: Reconnect) -> Self {
         self.options.reconnect = Some(schedule);
         self
@@ -421,7 +463,8 @@ impl Builder {
     ///
     /// # Cancel safety
     ///
-    /// A cancelled call may have taken effect. The request is idempotent, so it can be repeated.
+    /// A call that is cancelled or times out resets its connection, so that the request is not
+    /// retransmitted. The daemon may already have it. The request is idempotent, so it can be repeated.
     #[doc(alias = "maapi_set_readonly_mode")]
     pub async fn set_read_only(&self, read_only: bool) -> Result<(), Error> {
         let options = self.clone().into_options()?;
@@ -481,6 +524,8 @@ pub(crate) struct Options {
     pub(crate) nso: bool,
     /// Set while `endpoint` is NSO's default, although the environment names one.
     pub(crate) named_nso: Option<Arc<NamedNso>>,
+    /// Whether `endpoint` has NSO's default socket, although the user has not named that path.
+    pub(crate) guesses_nso_socket: bool,
     pub(crate) token: Option<Secret>,
     pub(crate) secret: Option<Secret>,
     pub(crate) access_check: AccessCheck,
@@ -507,8 +552,11 @@ async fn request_read_only(
         FrameError::Malformed(error) => Cause::Malformed(error),
         _ => Cause::SessionEnded(Closed::EofInFrame),
     };
+    socket::set_reset_on_close(framed.get_ref(), true);
     socket::send(&mut framed, request).await.map_err(failed)?;
-    match socket::next(&mut framed).await.transpose().map_err(failed)? {
+    let reply = socket::next(&mut framed).await.transpose().map_err(failed)?;
+    socket::set_reset_on_close(framed.get_ref(), false);
+    match reply {
         Some(ReadOnlyReply::Ok) => Ok(()),
         Some(ReadOnlyReply::Refused(refusal)) => {
             Err(Cause::Refused { what: READ_ONLY_REQUEST, refusal, is_nso })

@@ -1,4 +1,7 @@
+use std::future::poll_fn;
+use std::pin::pin;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
 use quorate_codec::confd_ha::handshake::HandshakeReply;
@@ -15,7 +18,8 @@ use crate::builder::{Builder, Options};
 use crate::connect::connect_first;
 use crate::error::Cause;
 use crate::events::{Event, Events, EventsBuilder};
-use crate::ha::{Command, Driver, HaSocket, Link, Pending};
+use crate::ha::{Command, Cursor, Driver, HaSocket, Link, Pending};
+use crate::stamp::Stamp;
 use crate::watch::Watch;
 use crate::{Address, Error, Hint};
 
@@ -48,12 +52,13 @@ use crate::{Address, Error, Hint};
 ///
 /// A background task owns the socket. It runs on the runtime that created the client, and detects a
 /// disconnection even while the client is idle; see [`lost`](Self::lost). If the daemon stopped,
-/// the client can [reconnect](Builder::reconnect). If another controller took over, the client is
+/// or its host or the network failed, the client can [reconnect](Builder::reconnect). If it
+/// [sees another controller take over](Builder::reconnect), it is
 /// [`Evicted`](crate::ErrorKind::Evicted) and does not reconnect.
 ///
-/// To tell the two apart, a reconnecting client also holds an event socket, which closes only when
-/// the daemon stops. Other clients assume eviction if the daemon still accepts connections
-/// immediately afterwards.
+/// To tell the two apart, a reconnecting client also holds an event socket, which an eviction leaves
+/// open. If only the HA socket is closed or reset, it assumes an eviction. Other clients assume one
+/// if the daemon accepts connections immediately afterwards, even if its host has restarted.
 ///
 /// # Command errors
 ///
@@ -77,6 +82,10 @@ use crate::{Address, Error, Hint};
 /// Dropping a command's future before the command is sent has no effect on the daemon. Once sent,
 /// the command may still be executed. The client discards its reply before sending the next
 /// command, within that command's deadline, and remains usable.
+///
+/// In a partition, TCP retransmits such a command for up to 30 s. To stop that, call
+/// [`reconnect`](Self::reconnect) or drop every clone of the client: both reset the connection. A
+/// join with [`Wait::No`] is still delivered, unless another command was abandoned after it.
 ///
 /// To use a command in a `select!` loop, create the future once, outside the loop:
 ///
@@ -203,11 +212,7 @@ impl Client {
         wait: Wait,
     ) -> Result<(), Error> {
         let address = primary.address.clone();
-        if wait == Wait::No && matches!(address, Address::Text(_)) {
-            // No error will carry this hint.
-            warn!(%address, "{}", Hint::USE_IP_ADDRESS);
-        }
-        let order = Order::BeSecondary(BeSecondary { node: node.into(), primary, wait });
+        let order = join_order(node.into(), primary, wait);
         self.expect_ok(order).await.map_err(|error| error.with_primary(&address))
     }
 
@@ -325,7 +330,8 @@ impl Client {
     /// [`Closed`](crate::ErrorKind::Closed) otherwise. If another controller took over, it is
     /// [`Evicted`](crate::ErrorKind::Evicted).
     ///
-    /// Alternate this method with [`restored`](Self::restored) to observe each outage once.
+    /// Alternate this method with [`restored`](Self::restored) to observe each outage once. A future
+    /// that has been polled completes even if the outage is over before it is polled again.
     ///
     /// # Cancel safety
     ///
@@ -377,7 +383,9 @@ impl Client {
     /// [`be_secondary`](Self::be_secondary) with [`Wait::ForSync`].
     ///
     /// The event does not identify its command, so the result of an earlier command that is still
-    /// in progress may be mistaken for this one's.
+    /// in progress may be mistaken for this one's. A refusal therefore has
+    /// [`Error::may_have_executed`] set if this client has not seen its previous join end, or if the
+    /// code is `HA_ABORT`. To be certain of the result, call [`be_none`](Self::be_none) first.
     ///
     /// # Errors
     ///
@@ -385,6 +393,10 @@ impl Client {
     /// socket is lost before the result arrives, the outcome is unknown. The error is then
     /// [`Lost`](crate::ErrorKind::Lost) if the client [reconnects](crate::Builder::reconnect), and
     /// [`Closed`](crate::ErrorKind::Closed) otherwise.
+    ///
+    /// The call also fails, with an unknown outcome, if the HA socket fails and the daemon may not
+    /// have read the command. After an orderly eviction, it goes on waiting for the result. A proxy
+    /// can hide that the command was lost, so set a [timeout](Builder::sync_timeout) behind one.
     ///
     /// # Cancel safety
     ///
@@ -400,26 +412,20 @@ impl Client {
         node: impl Into<NodeId>,
         primary: Node,
     ) -> Result<(), Error> {
-        let timeout = self.timeout.unwrap_or(self.shared.options.sync_timeout);
+        let deadline = deadline_after(self.timeout.unwrap_or(self.shared.options.sync_timeout));
         let address = primary.address.clone();
         let mut submitted = false;
         let joined = async {
-            let mut events = self.events().once().subscribe().await?;
+            let events = self.events().once().subscribe().await?;
             submitted = true;
-            self.be_secondary(node, primary, Wait::No).await?;
-            let result = be_secondary_result(&mut events).await.map_err(|error| {
-                if !error.is_closed() {
-                    return error.sent();
-                }
-                // Only the event stream has ended. The client stays usable if it reconnects.
-                let lost = Error::from(Cause::ResultLost(error)).sent();
-                if self.shared.options.reconnect.is_some() { lost } else { lost.closed() }
-            })?;
-            result.map_err(|code| {
-                self.refused("be-secondary", Refusal::new(code)).with_primary(&address)
-            })
+            let order = join_order(node.into(), primary, Wait::No);
+            let send_by = deadline_after(self.timeout_of(&order)).into_iter().chain(deadline).min();
+            let (sender, undelivered) = oneshot::channel();
+            self.submit(order, send_by, Some(sender)).await?;
+            let result = unless_undelivered(self.join_result(events), undelivered).await;
+            result.map_err(|error| error.with_primary(&address))
         };
-        match deadline_after(timeout) {
+        match deadline {
             None => joined.await,
             Some(deadline) => match tokio::time::timeout_at(deadline, joined).await {
                 Ok(result) => result,
@@ -459,6 +465,30 @@ impl Client {
         &self.shared.link
     }
 
+    /// Waits for the result of a join that was sent after `events` had subscribed.
+    async fn join_result(&self, mut events: Events) -> Result<(), Error> {
+        let cursor = Cursor::new(events.subscribed().unwrap_or_default());
+        let result = be_secondary_result(&mut events).await.map_err(|error| {
+            if !error.is_closed() {
+                return error.sent();
+            }
+            // Only the event stream has ended. The client stays usable if it reconnects.
+            let lost = Error::from(Cause::ResultLost(error)).sent();
+            if self.shared.options.reconnect.is_some() { lost } else { lost.closed() }
+        })?;
+        let received = Stamp::now();
+        // An abort can also be that of a previous controller's join.
+        let is_own = result != Err(ErrorCode::HaAbort)
+            && self.link().history().join_results_after(cursor) <= 1;
+        let result = result.map_err(|code| self.refused("be-secondary", Refusal::new(code)));
+        if !is_own {
+            return result.map_err(Error::ambiguous);
+        }
+        // The result stands even if the driver has stopped.
+        let _ = self.command(Command::Joined(received));
+        result
+    }
+
     fn refused(&self, what: &'static str, refusal: Refusal) -> Error {
         Error::refused(what, refusal, self.shared.options.nso)
     }
@@ -476,13 +506,22 @@ impl Client {
         }
     }
 
+    async fn send(&self, order: Order) -> Result<Option<Answered>, Error> {
+        let deadline = deadline_after(self.timeout_of(&order));
+        self.submit(order, deadline, None).await
+    }
+
     /// Queues the order, and waits for its outcome. The driver enforces the deadline, because only
     /// it knows whether the reply has already arrived.
-    async fn send(&self, order: Order) -> Result<Option<Answered>, Error> {
+    async fn submit(
+        &self,
+        order: Order,
+        deadline: Option<Instant>,
+        undelivered: Option<oneshot::Sender<Error>>,
+    ) -> Result<Option<Answered>, Error> {
         let (reply, answered) = oneshot::channel();
         let name = order_name(&order);
-        let deadline = deadline_after(self.timeout_of(&order));
-        self.command(Command::Order(Pending { order, name, deadline, reply }))?;
+        self.command(Command::Order(Pending { order, name, deadline, reply, undelivered }))?;
         let span = debug_span!("confd_ha_order", order = name);
         answered.instrument(span).await.unwrap_or_else(|_| Err(Error::runtime_gone().sent()))
     }
@@ -502,6 +541,14 @@ impl Client {
     }
 }
 
+fn join_order(node: NodeId, primary: Node, wait: Wait) -> Order {
+    if wait == Wait::No && matches!(primary.address, Address::Text(_)) {
+        // No reply will carry this hint.
+        warn!(address = %primary.address, "{}", Hint::USE_IP_ADDRESS);
+    }
+    Order::BeSecondary(BeSecondary { node, primary, wait })
+}
+
 fn order_name(order: &Order) -> &'static str {
     order.number().name().unwrap_or("a command")
 }
@@ -510,6 +557,25 @@ fn order_name(order: &Order) -> &'static str {
 fn deadline_after(timeout: Option<Duration>) -> Option<Instant> {
     // A deadline beyond the range of the clock never passes.
     timeout.and_then(|timeout| Instant::now().checked_add(timeout))
+}
+
+/// Waits for `result`, or for the driver to report that the order may not have reached the daemon.
+async fn unless_undelivered(
+    result: impl Future<Output = Result<(), Error>>,
+    undelivered: oneshot::Receiver<Error>,
+) -> Result<(), Error> {
+    let mut result = pin!(result);
+    let mut failure = pin!(async {
+        match undelivered.await {
+            Ok(error) => Err(error),
+            Err(_delivered) => std::future::pending().await,
+        }
+    });
+    poll_fn(|cx| match result.as_mut().poll(cx) {
+        Poll::Pending => failure.as_mut().poll(cx),
+        ready => ready,
+    })
+    .await
 }
 
 /// Waits for the event that reports the outcome of becoming a secondary.

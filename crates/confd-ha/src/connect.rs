@@ -1,10 +1,14 @@
 //! Connecting and the handshake, which all kinds of socket share, and retries with backoff.
 
+use std::time::Duration;
+
+use quorate_codec::confd_ha::NSO_PORT;
 use quorate_codec::confd_ha::handshake::{
     ClientKind, HandshakeReply, HandshakeRequest, ProtocolVersion,
 };
 use quorate_codec::confd_ha::session::{Handshake, HandshakeError, Progress};
 use quorate_codec::{Backoff, Reconnect};
+use rustix::process::geteuid;
 use tokio::time::{sleep, timeout};
 use tokio_util::codec::Framed;
 use tracing::{debug, warn};
@@ -12,7 +16,7 @@ use tracing::{debug, warn};
 use crate::builder::{BadVersion, Options};
 use crate::error::Cause;
 use crate::socket::{self, Socket, is_hangup};
-use crate::{Error, ErrorKind};
+use crate::{Endpoint, Error, ErrorKind};
 
 /// A connection after its handshake.
 pub(crate) type Connection = Framed<Socket, Handshake>;
@@ -74,6 +78,9 @@ async fn handshake(
     if let Some(named) = &options.named_nso {
         named.check(place);
     }
+    if options.guesses_nso_socket {
+        check_guessed_socket(&socket).await?;
+    }
     let mut framed = Framed::new(socket, Handshake::new());
     // A daemon that rejects the client may close before a message is written. The next read then
     // returns its reply, or the failure.
@@ -96,6 +103,30 @@ async fn handshake(
     }
 }
 
+/// Fails if a third user listens at NSO's default socket while NSO's TCP port answers too.
+///
+/// Any user can create that socket, and an NSO up to 6.6 leaves it free.
+pub(crate) async fn check_guessed_socket(socket: &Socket) -> Result<(), Error> {
+    const PORT_TIMEOUT: Duration = Duration::from_secs(1);
+    let Socket::Right(stream) = socket else { return Ok(()) };
+    let listener = stream.peer_cred().map_err(|error| {
+        Error::connect(&Endpoint::Unix(Endpoint::NSO_LOCAL_SOCKET.into()), error, true)
+    })?;
+    let uid = listener.uid();
+    if uid == 0 || uid == geteuid().as_raw() {
+        return Ok(());
+    }
+    match timeout(PORT_TIMEOUT, socket::open(&Endpoint::localhost(NSO_PORT))).await {
+        Ok(Ok(_)) => Err(Cause::AmbiguousNso { uid }.into()),
+        _ => Ok(()),
+    }
+}
+
+/// Whether a client or stream that has been connected keeps trying after `error`.
+pub(crate) fn is_outage(error: &Error) -> bool {
+    error.is_retryable() || error.is_unreachable()
+}
+
 /// Makes the first connection. It is retried only if the schedule covers it.
 pub(crate) async fn connect_first<T, F>(
     schedule: Option<Reconnect>,
@@ -105,7 +136,9 @@ where
     F: Future<Output = Result<T, Error>>,
 {
     match schedule.filter(|schedule| schedule.covers_first()) {
-        Some(schedule) => retry_with_backoff(&mut schedule.backoff(), attempt).await,
+        Some(schedule) => {
+            retry_with_backoff(&mut schedule.backoff(), Error::is_retryable, attempt).await
+        }
         None => attempt().await,
     }
 }
@@ -113,6 +146,7 @@ where
 /// Retries `attempt` until it succeeds, fails permanently, or the backoff is exhausted.
 pub(crate) async fn retry_with_backoff<T, F>(
     backoff: &mut Backoff,
+    is_transient: fn(&Error) -> bool,
     mut attempt: impl FnMut() -> F,
 ) -> Result<T, Error>
 where
@@ -125,7 +159,7 @@ where
             Err(error) => error,
         };
         match backoff.pause() {
-            Some(pause) if error.is_retryable() => {
+            Some(pause) if is_transient(&error) => {
                 outage.log(&error);
                 sleep(pause).await;
             }

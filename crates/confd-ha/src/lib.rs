@@ -52,8 +52,8 @@
 //!
 //! # Behaviour
 //!
-//! - A daemon has one HA socket. When another controller connects, this client fails with
-//!   [`ErrorKind::Evicted`] and does not reconnect.
+//! - A daemon has one HA socket. When this client sees another controller connect, it fails with
+//!   [`ErrorKind::Evicted`] and does not reconnect. It [can miss that](Builder::reconnect) in an outage.
 //! - One command (an *order*, in the protocol) is in flight at a time. Commands time out after 5 s,
 //!   except for becoming a secondary; see [`Builder::call_timeout`] and [`Builder::sync_timeout`].
 //! - With [`Builder::reconnect`], the client survives daemon restarts. Commands are never resent.
@@ -101,6 +101,7 @@ pub mod events;
 mod ha;
 mod secret;
 mod socket;
+mod stamp;
 mod timer;
 mod token;
 mod watch;

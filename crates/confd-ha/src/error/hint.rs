@@ -118,6 +118,10 @@ pub(super) fn for_cause(cause: &Cause) -> Option<Hint> {
         Cause::ConnectTimeout(_) => {
             Hint::new("the daemon is unresponsive, or another program listens there")
         }
+        Cause::AmbiguousNso { .. } => Hint {
+            nso_advice: Some("call Builder::unix or Builder::tcp after Builder::nso"),
+            ..Hint::new("any user can create that socket, so give the address of your NSO")
+        },
         Cause::Handshake { failure, request } => for_handshake(failure, request.access)?,
         Cause::ClosedInHandshake { access, .. } => for_access_mismatch(*access),
         Cause::ClosedInSubscription(_) => Hint::set(

@@ -10,7 +10,7 @@ use quorate_codec::DecodeError;
 use quorate_codec::confd_ha::access::AccessCheck;
 use quorate_codec::confd_ha::handshake::{HandshakeReply, HandshakeRequest};
 use quorate_codec::confd_ha::session::{Closed, HandshakeFailure, SessionError};
-use quorate_codec::confd_ha::{Address, ErrorCode, Refusal};
+use quorate_codec::confd_ha::{Address, ErrorCode, NSO_PORT, Refusal};
 
 use crate::Endpoint;
 
@@ -57,7 +57,7 @@ pub enum ErrorKind {
     /// The daemon's data model requires larger sizes in the handshake.
     BadSizes,
     /// An argument or setting is invalid, or a secret file is missing, empty or accessible to other
-    /// users. Nothing was sent.
+    /// users, or [NSO's address is ambiguous](crate::Builder::nso). Nothing was sent.
     InvalidInput,
     /// The operation timed out.
     Timeout,
@@ -70,7 +70,8 @@ pub enum ErrorKind {
     Closed,
     /// The client is closed, because another controller took over.
     ///
-    /// This is inferred when the daemon closes the HA socket but keeps running.
+    /// This is inferred when the daemon closes the HA socket but keeps running. A proxy or a
+    /// firewall that closes only that socket looks the same.
     Evicted,
     /// The daemon rejected a command or subscription. [`Error::status`] returns its error code.
     Refused,
@@ -113,15 +114,17 @@ impl Error {
     ///
     /// A [refusal](ErrorKind::Refused) is retryable if its [code](Self::status) is `BadState`,
     /// `InUse`, `Locked`, `HaConnect`, `HaClosed`, `HaNoTick`, `Timeout`, `Unavailable` or
-    /// `UpgradeInProgress`.
+    /// `UpgradeInProgress`. That includes a refusal that may be that of an
+    /// [earlier join](crate::Client::be_secondary_joined), because repeating a join is harmless.
     pub fn is_retryable(&self) -> bool {
-        self.cause.is_transient() && !self.sent && !self.closed
+        let is_safe = !self.sent || self.refusal().is_some();
+        self.cause.is_transient() && is_safe && !self.closed
     }
 
     /// Returns `true` if the command may have reached the daemon and its outcome is unknown.
     ///
     /// In that case, check the [status](crate::Client::status) before retrying. Returns `false` if
-    /// the command was never sent or the daemon rejected it.
+    /// the command was never sent, or the daemon is known to have rejected it.
     pub fn may_have_executed(&self) -> bool {
         self.sent
     }
@@ -171,6 +174,27 @@ impl Error {
             Cause::Refused { refusal, .. } => Some(refusal),
             _ => None,
         }
+    }
+
+    /// Whether an attempt to connect failed on its way to the daemon, whatever the error's kind.
+    ///
+    /// A route or a firewall can cause almost any error. Only a socket file's permissions are the
+    /// daemon's own decision.
+    pub(crate) fn is_unreachable(&self) -> bool {
+        match &*self.cause {
+            Cause::Connect { endpoint, error, .. } => {
+                let has_file =
+                    endpoint.places().iter().any(|place| matches!(place, Endpoint::Unix(_)));
+                !(has_file && error.kind() == io::ErrorKind::PermissionDenied)
+            }
+            Cause::ConnectTimeout(_) | Cause::AmbiguousNso { .. } => true,
+            _ => false,
+        }
+    }
+
+    /// Marks a refusal as possibly that of another order, so that the outcome is unknown.
+    pub(crate) fn ambiguous(self) -> Self {
+        Self { sent: true, ..self }
     }
 
     /// Marks the client or stream that returns this error as closed.
@@ -321,6 +345,10 @@ pub(crate) enum Cause {
         is_nso: bool,
     },
     ConnectTimeout(Endpoint),
+    /// This user listens at NSO's default socket, and its TCP port answers too.
+    AmbiguousNso {
+        uid: u32,
+    },
     Handshake {
         failure: HandshakeFailure,
         request: HandshakeRequest,
@@ -354,11 +382,15 @@ pub(crate) enum Cause {
     Busy(&'static str),
     /// The deadline passed while reconnecting.
     Disconnected(Endpoint),
+    /// The deadline passed before the driver got to the order.
+    Expired,
     OrderTimeout(&'static str),
     SyncTimeout,
 
     Lost(Option<io::Error>),
     SessionEnded(Closed),
+    /// A caller has replaced the HA socket.
+    Replaced,
     /// The event socket was lost while an order's result was expected on it.
     ResultLost(Error),
     Evicted {
@@ -383,6 +415,7 @@ impl Cause {
         match self {
             Self::Invalid(_)
             | Self::NoToken
+            | Self::AmbiguousNso { .. }
             | Self::Token { .. }
             | Self::AccessFile { .. }
             | Self::TooLong { .. } => ErrorKind::InvalidInput,
@@ -412,9 +445,12 @@ impl Cause {
             Self::ConnectTimeout(_)
             | Self::Busy(_)
             | Self::Disconnected(_)
+            | Self::Expired
             | Self::OrderTimeout(_)
             | Self::SyncTimeout => ErrorKind::Timeout,
-            Self::Lost(_) | Self::SessionEnded(_) | Self::ResultLost(_) => ErrorKind::Lost,
+            Self::Lost(_) | Self::SessionEnded(_) | Self::Replaced | Self::ResultLost(_) => {
+                ErrorKind::Lost
+            }
             Self::Evicted { .. } => ErrorKind::Evicted,
             Self::AlreadyClosed(first) if first.kind() == ErrorKind::Evicted => ErrorKind::Evicted,
             Self::AlreadyClosed(_) | Self::RuntimeGone => ErrorKind::Closed,
@@ -439,6 +475,7 @@ impl Cause {
             Self::ConnectTimeout(_)
             | Self::Busy(_)
             | Self::Disconnected(_)
+            | Self::Expired
             | Self::Lost(_)
             | Self::SessionEnded(Closed::Eof) => true,
             _ => self.kind() == ErrorKind::Unavailable,
@@ -483,6 +520,12 @@ impl fmt::Display for Cause {
                 }
             }
             Self::ConnectTimeout(endpoint) => write!(f, "no answer from {endpoint} within the connect timeout"),
+            Self::AmbiguousNso { uid } => write!(
+                f,
+                "cannot tell which is NSO: the user with uid {uid} listens at {}, and {} answers too; nothing was sent",
+                Endpoint::NSO_LOCAL_SOCKET,
+                Endpoint::localhost(NSO_PORT),
+            ),
             Self::Handshake { failure, request } => fmt_handshake(failure, request, f),
             Self::ClosedInHandshake { endpoint, .. } => write!(f, "the daemon at {endpoint} closed the connection without a reply"),
             Self::ClosedInSubscription(error) => {
@@ -506,11 +549,13 @@ impl fmt::Display for Cause {
             Self::Unsolicited => f.write_str("the daemon sent an unsolicited answer; the connection is closed"),
             Self::Busy(other) => write!(f, "this command was not sent: {other} was still unanswered at the deadline"),
             Self::Disconnected(endpoint) => write!(f, "this command was not sent: no connection to {endpoint} by the deadline"),
+            Self::Expired => f.write_str("this command was not sent: its deadline had already passed"),
             Self::OrderTimeout(what) => write!(f, "no answer to {what} within its timeout"),
             Self::SyncTimeout => f.write_str("the node did not become secondary within the timeout"),
             Self::Lost(None) => f.write_str("the daemon closed the connection and is no longer reachable"),
             Self::Lost(Some(error)) => write!(f, "the connection to the daemon was lost: {error}"),
             Self::SessionEnded(closed) => closed.fmt(f),
+            Self::Replaced => f.write_str("the client reconnected before the daemon had answered"),
             Self::ResultLost(error) => write!(f, "the event socket was lost before the result arrived ({})", error.cause),
             Self::Evicted { answered: true } => f.write_str(
                 "the daemon closed the HA socket but is still running: another controller has taken over",

@@ -3,8 +3,11 @@
 //! It also reads while idle, so it notices a close at once, and it discards the reply to a cancelled
 //! order before it sends the next one.
 
+mod history;
+mod link;
 mod queue;
 mod socket;
+mod witness;
 
 use std::future::{Future, poll_fn};
 use std::mem;
@@ -21,13 +24,18 @@ use tokio::time::{Instant, Sleep, sleep};
 use tracing::{debug, info};
 
 use crate::builder::Options;
-use crate::connect::Outage;
+use crate::connect::{Outage, is_outage};
 use crate::error::{Cause, Error};
+use crate::stamp::Stamp;
 use crate::timer::poll_timer;
 use crate::{ErrorKind, Reconnect};
+use link::LinkState;
 use queue::{InFlight, Queue};
-use socket::{End, Witness};
+use socket::End;
+use witness::Witness;
 
+pub(crate) use history::{Cursor, History};
+pub(crate) use link::Link;
 pub(crate) use queue::{Command, Pending};
 pub(crate) use socket::HaSocket;
 
@@ -44,6 +52,7 @@ pub(crate) struct Driver {
     state: watch::Sender<LinkState>,
     /// See [`Link::is_open`].
     is_open: watch::Sender<bool>,
+    history: watch::Sender<History>,
     phase: Phase,
     /// The liveness connection, present while the HA socket is open.
     witness: Witness,
@@ -86,9 +95,10 @@ impl Driver {
         socket: HaSocket,
     ) -> (mpsc::UnboundedSender<Command>, Link) {
         let (sender, commands) = mpsc::unbounded_channel();
-        let state = watch::Sender::new(LinkState::Open);
+        let state = watch::Sender::new(LinkState::Open { last_loss: None });
         let is_open = watch::Sender::new(true);
-        let link = Link { state: state.subscribe(), is_open: is_open.subscribe() };
+        let history = watch::Sender::default();
+        let link = Link::new(&state, &is_open, &history);
         let mut driver = Self {
             backoff: options.reconnect.map(Reconnect::backoff),
             outage: Outage::default(),
@@ -97,6 +107,7 @@ impl Driver {
             commands,
             state,
             is_open,
+            history,
             phase: Phase::Open(Box::new(socket)),
             queue: Queue::default(),
             in_flight: None,
@@ -114,6 +125,7 @@ impl Driver {
                 match command {
                     Some(Command::Order(order)) => self.queue.push(order),
                     Some(Command::Reconnect(reply)) => self.reconnects.push(reply),
+                    Some(Command::Joined(time)) => self.joined(time),
                     None => return Poll::Ready(()),
                 }
             }
@@ -143,6 +155,11 @@ impl Driver {
         // not sent, instead of with an unknown outcome.
         match socket.poll_answer(cx) {
             Poll::Ready(Ok(answered)) => {
+                if let Some(in_flight) = &self.in_flight {
+                    self.record(&in_flight.order, |history| {
+                        history.answered(&in_flight.order, &answered)
+                    });
+                }
                 self.finish(Ok(Some(answered)));
                 return Poll::Ready(());
             }
@@ -150,11 +167,13 @@ impl Driver {
                 self.socket_ended(end);
                 return Poll::Ready(());
             }
-            Poll::Pending => self.witness.poll(cx, &self.options),
+            Poll::Pending => self.witness.poll(cx, &self.options, socket),
         }
         if !self.reconnects.is_empty() {
             if self.in_flight.as_ref().is_some_and(InFlight::is_abandoned) {
                 debug!("no longer waiting for the outstanding reply");
+                socket.fail_joins(&Cause::Replaced.into());
+                self.history.send_modify(History::socket_ended);
                 self.in_flight = None;
                 self.open(None);
                 return Poll::Ready(());
@@ -172,7 +191,8 @@ impl Driver {
             Poll::Pending => return Poll::Pending,
         }
         match &self.in_flight {
-            Some(InFlight { answer: Answer::Nothing, .. }) => {
+            // An order without a reply is complete once it is written.
+            Some(in_flight) if in_flight.order.answer() == Answer::Nothing => {
                 self.finish(Ok(None));
                 Poll::Ready(())
             }
@@ -188,13 +208,14 @@ impl Driver {
             // Read that first. The runtime is about to wake this task for it.
             return Poll::Pending;
         }
-        let Some(pending) = self.queue.pop() else { return Poll::Pending };
-        match socket.begin(&pending.order) {
+        let Some(mut pending) = self.queue.pop() else { return Poll::Pending };
+        if pending.is_expired(Instant::now()) {
+            pending.finish(Err(Cause::Expired.into()));
+            return Poll::Ready(());
+        }
+        match socket.begin(&mut pending) {
             Ok(()) => {
-                if matches!(pending.order, Order::BeSecondary(_) | Order::BeRelay) {
-                    // No event reports the outcome of these orders; see `Link::role_invalidated`.
-                    self.state.send_replace(LinkState::Open);
-                }
+                self.record(&pending.order, |history| history.sent(&pending.order));
                 self.in_flight = Some(InFlight::new(pending));
             }
             Err(End::TooLong(len)) => {
@@ -207,6 +228,24 @@ impl Driver {
             }
         }
         Poll::Ready(())
+    }
+
+    /// Updates the history. A status query changes no role, so it wakes no watch.
+    fn record(&self, order: &Order, update: impl FnOnce(&mut History)) {
+        self.history.send_if_modified(|history| {
+            update(history);
+            !matches!(order, Order::Status)
+        });
+    }
+
+    /// Records the result of a join, which its caller has received as an event.
+    fn joined(&mut self, time: Stamp) {
+        self.history.send_modify(|history| history.finished(time));
+        let is_idle = self.in_flight.is_none()
+            && self.history.borrow().join_results_after(Cursor::new(time)) == 0;
+        if let (Phase::Open(socket), true) = (&mut self.phase, is_idle) {
+            socket.delivered();
+        }
     }
 
     /// Completes the order in flight.
@@ -222,8 +261,11 @@ impl Driver {
 
     /// Starts to determine why the socket closed.
     fn socket_ended(&mut self, end: End) {
-        let Phase::Open(socket) = &self.phase else { return };
-        let answered = socket.answered;
+        let placeholder = Phase::Diagnosing(Box::pin(std::future::pending()));
+        let Phase::Open(socket) = mem::replace(&mut self.phase, placeholder) else {
+            unreachable!("only an open socket can end");
+        };
+        self.history.send_modify(History::socket_ended);
         let uptime = socket.since.elapsed();
         debug!(?end, "HA socket closed");
         if let Some(backoff) = &mut self.backoff {
@@ -231,12 +273,15 @@ impl Driver {
         }
         let options = Arc::clone(&self.options);
         let witness = mem::replace(&mut self.witness, Witness::Absent);
-        self.phase = Phase::Diagnosing(Box::pin(end.reason(options, witness, answered)));
+        self.phase = Phase::Diagnosing(Box::pin(socket.diagnose(end, options, witness)));
     }
 
     /// Reconnects if the daemon stopped and reconnection is enabled. Closes the client otherwise.
     fn reconnect_or_close(&mut self, reason: Error) {
         info!(%reason, "HA socket lost");
+        if reason.kind() == ErrorKind::Lost {
+            self.history.send_modify(History::daemon_lost);
+        }
         let pause = match &mut self.backoff {
             Some(backoff) if reason.kind() == ErrorKind::Lost => backoff.pause(),
             _ => None,
@@ -278,7 +323,8 @@ impl Driver {
                 self.phase = Phase::Open(Box::new(socket));
                 self.outage = Outage::default();
                 self.witness = Witness::open(&self.options);
-                self.state.send_replace(LinkState::Open);
+                self.history.send_modify(History::socket_opened);
+                self.state.send_if_modified(LinkState::reopen);
                 self.reconnected(&Ok(()));
             }
             Err(error) => {
@@ -286,7 +332,7 @@ impl Driver {
                 let asked = !self.reconnects.is_empty();
                 self.reconnected(&Err(error.clone()));
                 let pause = match &mut self.backoff {
-                    Some(backoff) if scheduled && error.is_retryable() => backoff.pause(),
+                    Some(backoff) if scheduled && is_outage(&error) => backoff.pause(),
                     _ => None,
                 };
                 match pause {
@@ -353,87 +399,5 @@ impl Driver {
             None => Cause::Disconnected(self.options.endpoint.clone()).into(),
         });
         Poll::Ready(())
-    }
-}
-
-/// The state of the HA socket.
-#[derive(Clone, Debug)]
-pub(crate) enum LinkState {
-    Open,
-    /// The socket was lost, and the driver is reconnecting.
-    Lost(Error),
-    /// The socket stays closed until a caller reconnects.
-    Closed(Error),
-}
-
-/// The state of the HA socket, as clients see it.
-#[derive(Clone, Debug)]
-pub(crate) struct Link {
-    state: watch::Receiver<LinkState>,
-    is_open: watch::Receiver<bool>,
-}
-
-impl Link {
-    /// Whether the driver is running and holds the HA socket.
-    ///
-    /// Unlike the [`LinkState`], this does not wait until the cause of a close is known.
-    pub(crate) fn is_open(&self) -> bool {
-        self.is_open.has_changed().is_ok() && *self.is_open.borrow()
-    }
-
-    /// Waits until the socket has opened or closed since the last call. Fails once the driver has
-    /// stopped.
-    pub(crate) async fn opened_or_closed(&mut self) -> Result<(), Error> {
-        self.is_open.changed().await.map_err(|_| Error::runtime_gone())
-    }
-
-    /// Calls `report` with the cause whenever the client is closed, until the driver stops.
-    pub(crate) async fn for_each_close(mut self, report: impl Fn(Error)) {
-        self.state.mark_changed();
-        while self.state.changed().await.is_ok() {
-            let state = self.state.borrow_and_update().clone();
-            if let LinkState::Closed(reason) = state {
-                report(reason);
-            }
-        }
-    }
-
-    /// Waits until there is no HA socket, and returns why.
-    pub(crate) async fn lost(&self) -> Error {
-        let mut receiver = self.state.clone();
-        let lost = receiver.wait_for(|state| !matches!(state, LinkState::Open)).await;
-        match lost.as_deref() {
-            Ok(LinkState::Lost(reason) | LinkState::Closed(reason)) => reason.clone(),
-            _ => Error::runtime_gone(),
-        }
-    }
-
-    /// Waits until the role may have changed without an event.
-    ///
-    /// The driver publishes [`LinkState::Open`] for each new socket, since another controller may
-    /// have been connected meanwhile, and for each order whose outcome no event reports.
-    pub(crate) fn role_invalidated(&self) -> impl Future<Output = ()> + Send + Sync + use<> {
-        let mut receiver = self.state.clone();
-        receiver.mark_unchanged();
-        async move {
-            while receiver.changed().await.is_ok() {
-                if matches!(*receiver.borrow_and_update(), LinkState::Open) {
-                    return;
-                }
-            }
-            // The driver has stopped, so no order can change the role.
-            std::future::pending::<()>().await;
-        }
-    }
-
-    /// Waits until the HA socket is open. Fails if it is closed for good.
-    pub(crate) async fn restored(&self) -> Result<(), Error> {
-        let mut receiver = self.state.clone();
-        let restored = receiver.wait_for(|state| !matches!(state, LinkState::Lost(_))).await;
-        match restored.as_deref() {
-            Ok(LinkState::Open) => Ok(()),
-            Ok(LinkState::Closed(reason)) => Err(reason.clone()),
-            _ => Err(Error::runtime_gone()),
-        }
     }
 }

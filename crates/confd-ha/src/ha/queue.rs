@@ -2,13 +2,14 @@
 
 use std::collections::VecDeque;
 
+use quorate_codec::confd_ha::Order;
 use quorate_codec::confd_ha::session::Answered;
-use quorate_codec::confd_ha::{Answer, Order};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use crate::Error;
 use crate::error::Cause;
+use crate::stamp::Stamp;
 
 /// A request from a client to the driver.
 #[derive(Debug)]
@@ -16,6 +17,8 @@ pub(crate) enum Command {
     Order(Pending),
     /// Reopen the socket if it is closed or has an abandoned order in flight.
     Reconnect(oneshot::Sender<Result<(), Error>>),
+    /// The result of the only outstanding join arrived at this time.
+    Joined(Stamp),
 }
 
 /// A submitted order, and the channel for its reply.
@@ -26,6 +29,9 @@ pub(crate) struct Pending {
     pub(crate) deadline: Option<Instant>,
     /// Closed if the call was cancelled.
     pub(crate) reply: oneshot::Sender<Result<Option<Answered>, Error>>,
+    /// For a join whose caller awaits the result as an event: receives the error if the socket
+    /// fails before the daemon is known to have the order.
+    pub(crate) undelivered: Option<oneshot::Sender<Error>>,
 }
 
 impl Pending {
@@ -34,7 +40,7 @@ impl Pending {
         let _ = self.reply.send(result);
     }
 
-    fn is_expired(&self, now: Instant) -> bool {
+    pub(super) fn is_expired(&self, now: Instant) -> bool {
         self.deadline.is_some_and(|deadline| deadline <= now)
     }
 }
@@ -85,15 +91,14 @@ impl Queue {
 #[derive(Debug)]
 pub(super) struct InFlight {
     pub(super) name: &'static str,
-    /// The expected kind of reply. An order without one completes once it is written.
-    pub(super) answer: Answer,
+    pub(super) order: Order,
     /// The caller; `None` after its deadline.
     pub(super) pending: Option<Pending>,
 }
 
 impl InFlight {
     pub(super) fn new(pending: Pending) -> Self {
-        Self { name: pending.name, answer: pending.order.answer(), pending: Some(pending) }
+        Self { name: pending.name, order: pending.order.clone(), pending: Some(pending) }
     }
 
     pub(super) fn deadline(&self) -> Option<Instant> {
@@ -126,7 +131,7 @@ mod tests {
 
     fn pending(name: &'static str, deadline: Option<Instant>) -> (Pending, Reply) {
         let (reply, receiver) = oneshot::channel();
-        (Pending { order: Order::Status, name, deadline, reply }, receiver)
+        (Pending { order: Order::Status, name, deadline, reply, undelivered: None }, receiver)
     }
 
     #[test]

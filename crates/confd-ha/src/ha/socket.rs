@@ -5,28 +5,27 @@ use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
-use std::time::Duration;
 
 use futures_core::Stream;
 use futures_sink::Sink;
 use quorate_codec::confd_ha::handshake::{ClientKind, HandshakeReply};
 use quorate_codec::confd_ha::session::{Answered, Closed, HaSession, SessionError};
-use quorate_codec::confd_ha::{Order, token};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::time::{Instant, Sleep, sleep, timeout};
+use quorate_codec::confd_ha::{Answer, Order, token};
+use rustix::net::sockopt::socket_error;
+use tokio::io::AsyncWriteExt;
+use tokio::sync::oneshot;
+use tokio::time::{Instant, Sleep, sleep};
 use tokio_util::codec::Framed;
 use tracing::info;
 use zeroize::Zeroizing;
 
+use super::queue::Pending;
+use super::witness::Witness;
+use crate::ErrorKind;
 use crate::builder::Options;
 use crate::connect::{connect, with_connect_timeout};
 use crate::error::{Cause, Error};
-use crate::events::EventsBuilder;
-use crate::socket::{self, Socket, is_hangup};
-use crate::{Endpoint, Events};
-
-/// The longest time that a stopping daemon takes to close all its sockets.
-const CLOSE_WINDOW: Duration = Duration::from_secs(1);
+use crate::socket::{self, PROBE_WINDOW, SILENCE_LIMIT, Socket, is_hangup};
 
 /// An open HA socket.
 pub(crate) struct HaSocket {
@@ -35,7 +34,14 @@ pub(crate) struct HaSocket {
     pub(crate) daemon: HandshakeReply,
     pub(super) since: Instant,
     /// Whether the daemon has answered anything on it.
-    pub(super) answered: bool,
+    answered: bool,
+    /// Whether an order has been sent since the last answer.
+    has_sent: bool,
+    /// The callers that wait for the result of a join that was sent since the last answer.
+    joins: Vec<oneshot::Sender<Error>>,
+    resets_on_close: bool,
+    /// Runs while the socket is [suspect](Self::suspect).
+    suspicion: Option<Pin<Box<Sleep>>>,
 }
 
 impl HaSocket {
@@ -57,7 +63,16 @@ impl HaSocket {
         info!(endpoint = %options.endpoint, "HA socket open");
         let session = HaSession::new().max_frame(options.max_frame);
         let framed = connection.map_codec(|_handshake| session);
-        Ok(Self { framed, daemon, since: Instant::now(), answered: false })
+        Ok(Self {
+            framed,
+            daemon,
+            since: Instant::now(),
+            answered: false,
+            has_sent: false,
+            joins: Vec::new(),
+            resets_on_close: false,
+            suspicion: None,
+        })
     }
 
     /// Buffers an order for [`poll_flush`](Self::poll_flush) to send.
@@ -65,8 +80,58 @@ impl HaSocket {
     /// # Errors
     ///
     /// Returns [`End::TooLong`], and buffers nothing, if the order exceeds the frame limit.
-    pub(super) fn begin(&mut self, order: &Order) -> Result<(), End> {
-        Pin::new(&mut self.framed).start_send(order).map_err(End::of)
+    pub(super) fn begin(&mut self, pending: &mut Pending) -> Result<(), End> {
+        Pin::new(&mut self.framed).start_send(&pending.order).map_err(End::of)?;
+        self.has_sent = true;
+        if !matches!(pending.order, Order::Status) {
+            // A caller that waits for nothing relies on delivery, even if it drops the client.
+            let is_awaited =
+                pending.order.answer() != Answer::Nothing || pending.undelivered.is_some();
+            self.set_reset_on_close(is_awaited);
+        }
+        self.joins.retain(|caller| !caller.is_closed());
+        self.joins.extend(pending.undelivered.take());
+        Ok(())
+    }
+
+    /// Records that the daemon has read every order that was sent.
+    pub(super) fn delivered(&mut self) {
+        self.has_sent = false;
+        self.joins.clear();
+        self.set_reset_on_close(false);
+        self.end_suspicion();
+    }
+
+    fn set_reset_on_close(&mut self, reset: bool) {
+        if std::mem::replace(&mut self.resets_on_close, reset) != reset {
+            socket::set_reset_on_close(self.framed.get_ref(), reset);
+        }
+    }
+
+    /// Probes the socket, because the liveness connection has ended. If the socket's next packet is
+    /// answered by a reset, the peer has forgotten both connections.
+    pub(super) fn suspect(&mut self, cx: &mut Context<'_>) {
+        if socket::probe_often(socket::fd(self.framed.get_ref())).is_ok() {
+            // TCP sends no probe while it has data to retransmit, and its backoff can be long.
+            let window = if self.has_sent { SILENCE_LIMIT } else { PROBE_WINDOW };
+            self.suspicion = Some(Box::pin(sleep(window)));
+            self.poll_suspicion(cx);
+        }
+    }
+
+    fn poll_suspicion(&mut self, cx: &mut Context<'_>) {
+        if self.suspicion.as_mut().is_some_and(|timer| timer.as_mut().poll(cx).is_ready())
+            && !self.has_arrived()
+        {
+            self.end_suspicion();
+        }
+    }
+
+    fn end_suspicion(&mut self) {
+        if self.suspicion.take().is_some() {
+            // Only a TCP socket is ever suspect.
+            let _ = socket::probe_rarely(socket::fd(self.framed.get_ref()));
+        }
     }
 
     /// Sends the buffered order.
@@ -76,9 +141,11 @@ impl HaSocket {
 
     /// Polls for the next reply, or for the end of the socket.
     pub(super) fn poll_answer(&mut self, cx: &mut Context<'_>) -> Poll<Result<Answered, End>> {
+        self.poll_suspicion(cx);
         Pin::new(&mut self.framed).poll_next(cx).map(|item| match item {
             Some(Ok(answered)) => {
                 self.answered = true;
+                self.delivered();
                 Ok(answered)
             }
             Some(Err(SessionError::Io(error)))
@@ -94,6 +161,54 @@ impl HaSocket {
     /// Whether the kernel holds unread data, which the runtime may not have noticed yet.
     pub(super) fn has_arrived(&self) -> bool {
         socket::has_arrived(self.framed.get_ref())
+    }
+
+    /// Finds out why the socket ended, and fails the joins that may not have reached the daemon.
+    pub(super) async fn diagnose(
+        mut self,
+        end: End,
+        options: Arc<Options>,
+        witness: Witness,
+    ) -> Error {
+        let is_orderly = matches!(end, End::Eof);
+        let reason = self.reason(end, &options, witness).await;
+        // A daemon that has closed the socket answers a later order with a reset.
+        let has_read_all =
+            is_orderly && socket_error(socket::fd(self.framed.get_ref())) == Ok(Ok(()));
+        if reason.kind() != ErrorKind::Evicted || !has_read_all {
+            let reconnects = reason.kind() == ErrorKind::Lost && options.reconnect.is_some();
+            self.fail_joins(&if reconnects { reason.clone() } else { reason.clone().closed() });
+        }
+        reason
+    }
+
+    /// If the daemon closed the socket but keeps running, another controller has evicted this one.
+    async fn reason(&self, end: End, options: &Options, witness: Witness) -> Error {
+        let cause = match end {
+            End::Session(closed) => return Error::session(&closed),
+            End::TooLong(len) => return Error::too_long("a command", len),
+            // An eviction closes the socket; it causes no other I/O error.
+            End::Io(cause) if !is_hangup(&cause) => return Cause::Lost(Some(cause)).into(),
+            End::Io(cause) => Some(cause),
+            End::Eof => None,
+        };
+        // A broken pipe follows an orderly close.
+        let was_reset =
+            cause.as_ref().is_some_and(|cause| cause.kind() != io::ErrorKind::BrokenPipe);
+        let are_both_forgotten = was_reset && self.suspicion.is_some();
+        if are_both_forgotten || witness.is_daemon_gone(&options.endpoint, was_reset).await {
+            Cause::Lost(cause).into()
+        } else {
+            Cause::Evicted { answered: self.answered }.into()
+        }
+    }
+
+    /// Fails the joins that may not have reached the daemon.
+    pub(super) fn fail_joins(&mut self, reason: &Error) {
+        for caller in self.joins.drain(..) {
+            // Ignored if the receiver was dropped.
+            let _ = caller.send(reason.clone().sent());
+        }
     }
 }
 
@@ -120,118 +235,24 @@ impl End {
             _ => Self::Session(Closed::Unsolicited),
         }
     }
-
-    /// Finds out why the socket ended.
-    ///
-    /// If the daemon closed it but keeps running, another controller has evicted this one.
-    pub(super) async fn reason(
-        self,
-        options: Arc<Options>,
-        witness: Witness,
-        answered: bool,
-    ) -> Error {
-        let cause = match self {
-            Self::Session(closed) => return Error::session(&closed),
-            Self::TooLong(len) => return Error::too_long("a command", len),
-            // An eviction closes the socket; it causes no other I/O error.
-            Self::Io(cause) if !is_hangup(&cause) => return Cause::Lost(Some(cause)).into(),
-            Self::Io(cause) => Some(cause),
-            Self::Eof => None,
-        };
-        let has_stopped = match witness.daemon_has_stopped().await {
-            Some(has_stopped) => has_stopped,
-            None => !is_alive(&options.endpoint).await,
-        };
-        if has_stopped { Cause::Lost(cause).into() } else { Cause::Evicted { answered }.into() }
-    }
-}
-
-/// Probes whether the daemon is running. Nothing is sent, so no other client is disturbed.
-///
-/// The kernel still accepts connections for a daemon that is exiting, so the probe waits briefly to
-/// see whether it is closed.
-async fn is_alive(endpoint: &Endpoint) -> bool {
-    const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
-    const EXIT_GRACE: Duration = Duration::from_millis(200);
-    let Ok(Ok((mut probe, _))) = timeout(CONNECT_TIMEOUT, socket::open(endpoint)).await else {
-        return false;
-    };
-    // A running daemon stays silent. One that is starting sends a byte.
-    timeout(EXIT_GRACE, probe.read_u8()).await.is_err()
-}
-
-/// A liveness connection: an event socket that distinguishes a stopped daemon, which closes both
-/// sockets, from an eviction, which closes only the HA socket.
-///
-/// A probe cannot tell, because the daemon may have restarted meanwhile. Only reconnecting clients
-/// depend on the difference, so only they have a witness.
-pub(super) enum Witness {
-    /// Reconnection is disabled, or the daemon refused the subscription.
-    Absent,
-    Opening(Pin<Box<dyn Future<Output = Result<Events, Error>> + Send>>),
-    Open(Box<Events>),
-    /// The event socket has closed. If the daemon stopped, the HA socket closes before this timer
-    /// fires.
-    Ended(Pin<Box<Sleep>>),
-}
-
-impl Witness {
-    pub(super) fn open(options: &Arc<Options>) -> Self {
-        if options.reconnect.is_none() {
-            return Self::Absent;
-        }
-        Self::Opening(Box::pin(EventsBuilder::new(Arc::clone(options)).once().subscribe()))
-    }
-
-    /// Discards events, because the daemon disconnects a subscriber that stops reading.
-    pub(super) fn poll(&mut self, cx: &mut Context<'_>, options: &Arc<Options>) {
-        loop {
-            *self = match self {
-                Self::Absent => return,
-                Self::Opening(opening) => match opening.as_mut().poll(cx) {
-                    Poll::Pending => return,
-                    Poll::Ready(Ok(events)) => Self::Open(Box::new(events)),
-                    Poll::Ready(Err(_refused)) => Self::Absent,
-                },
-                Self::Open(events) => match Pin::new(events).poll_next(cx) {
-                    Poll::Pending => return,
-                    Poll::Ready(Some(_)) => continue,
-                    Poll::Ready(None) => Self::Ended(Box::pin(sleep(CLOSE_WINDOW))),
-                },
-                Self::Ended(pause) => match pause.as_mut().poll(cx) {
-                    Poll::Pending => return,
-                    // The HA socket is still open, so the daemon is running.
-                    Poll::Ready(()) => Self::open(options),
-                },
-            };
-        }
-    }
-
-    /// After the HA socket has closed, returns whether the daemon stopped, or `None` if unknown.
-    async fn daemon_has_stopped(self) -> Option<bool> {
-        let mut events = match self {
-            Self::Absent => return None,
-            Self::Opening(opening) => Box::new(timeout(CLOSE_WINDOW, opening).await.ok()?.ok()?),
-            Self::Open(events) => events,
-            Self::Ended(_) => return Some(true),
-        };
-        let end = async { while events.next().await.is_some() {} };
-        Some(timeout(CLOSE_WINDOW, end).await.is_ok())
-    }
 }
 
 #[cfg(test)]
 mod tests {
+    use quorate_fixtures::confd::FakeConfd;
+
     use super::*;
-    use crate::{Client, ErrorKind};
+    use crate::Client;
 
     /// Only a real network can cause this error.
     #[tokio::test]
     async fn network_failure_is_no_eviction_even_if_the_daemon_is_reachable_again() {
-        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        let builder = Client::builder().tcp(listener.local_addr().unwrap().to_string());
+        let daemon = FakeConfd::builder().tcp("127.0.0.1:0").start().await.unwrap();
+        let builder = Client::builder().tcp(daemon.tcp_addr().unwrap().to_string());
+        let options = builder.into_options().unwrap();
+        let socket = HaSocket::open(&options).await.unwrap();
         let end = End::Io(io::ErrorKind::TimedOut.into());
-        let reason = end.reason(builder.into_options().unwrap(), Witness::Absent, true).await;
+        let reason = socket.diagnose(end, options, Witness::Absent).await;
         assert_eq!(reason.kind(), ErrorKind::Lost, "{reason}");
     }
 }

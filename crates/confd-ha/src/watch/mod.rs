@@ -2,6 +2,7 @@
 
 mod model;
 mod monitor;
+mod peer;
 mod source;
 
 use std::fmt;
@@ -74,6 +75,16 @@ pub use self::monitor::Monitor;
 /// - **A secondary's primary, and a relay's secondaries.** Only a status query shows these; see
 ///   [`refresh`](Self::refresh).
 ///
+/// # Late events
+///
+/// Events and replies arrive on different sockets, so an event can be older than a command that has
+/// already returned. If that could leave a wrong role in place, a watch with a client is unknown
+/// until a status answers. The same holds after missed heartbeats, and after the client has
+/// reconnected.
+///
+/// Events carry no time. A watch that has not been polled takes an old heartbeat for a new one, and
+/// cannot order the events of two daemons. A [`Monitor`] avoids such a backlog.
+///
 /// # Eviction
 ///
 /// A watch does not notice that its client was [evicted](crate::ErrorKind::Evicted). It goes on
@@ -110,6 +121,8 @@ impl Watch {
     }
 
     /// Uses `client` to query the status when events leave the state unknown.
+    ///
+    /// The state is [`WatchState::Unknown`] until the first status has answered.
     pub fn ask(mut self, client: &Client) -> Self {
         self.inner.source_mut().ask(client);
         self
@@ -120,6 +133,11 @@ impl Watch {
     /// `id` must be the id that the secondary joins with. If `events` ends, the watch continues and
     /// the secondary becomes [`Synchronised::Unknown`]. Enable
     /// [reconnection](crate::Builder::reconnect) on `events` to avoid that.
+    ///
+    /// A secondary's report does not name its primary. If it arrives before this daemon has announced
+    /// the secondary, it counts only if a status lists the secondary within 1 s. A watch without a
+    /// client instead needs the announcement within 250 ms. To have a secondary report again, repeat
+    /// its join with [`be_secondary_joined`](Client::be_secondary_joined).
     pub fn add_secondary(mut self, id: impl Into<NodeId>, events: Events) -> Self {
         self.inner.source_mut().add_secondary(id.into(), events);
         self
@@ -289,6 +307,13 @@ impl HaView {
     ///
     /// Promoting one can still lose data: whether it has the latest commits depends on synchronous
     /// replication.
+    ///
+    /// **Confirm a secondary's role on its own daemon before you promote it.** The list can include a
+    /// node that is copying, if the node was moved between primaries:
+    ///
+    /// - before its last report had arrived and was [confirmed](Watch::add_secondary);
+    /// - while the watch was not polled; or
+    /// - while the primary's events were late or lost.
     pub fn ready(&self) -> impl Iterator<Item = &Node> {
         let ready = |secondary: &&Secondary| secondary.synchronised == Synchronised::Yes;
         self.secondaries.iter().filter(ready).map(|secondary| &secondary.node)

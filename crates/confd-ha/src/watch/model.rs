@@ -1,12 +1,13 @@
 //! What events and statuses show of a role, without any I/O or clock.
 
-use std::time::Duration;
-
 use quorate_codec::confd_ha::{HaEvent, HaState, Node, NodeId, Status};
 use tokio::time::Instant;
 
+use super::peer::Peer;
 use super::{HaView, Secondary, Synchronised, WatchState};
 use crate::Event;
+use crate::ha::{Cursor, History};
+use crate::stamp::Stamp;
 
 /// What one daemon, and those of its secondaries, have reported.
 #[derive(Debug, Default)]
@@ -21,32 +22,34 @@ pub(super) struct Model {
     doubted: bool,
     /// How many events were about the role.
     version: u64,
+    /// How far the events have come in the client's history.
+    cursor: Cursor,
+    /// Whether the view rests on an event that may be as old as the cursor.
+    rests_on_cursor: bool,
+    /// The history's last invalidation that has been applied.
+    invalidated: Stamp,
     peers: Vec<Peer>,
 }
 
-/// A node whose own daemon is listened to.
-#[derive(Debug)]
-struct Peer {
-    id: NodeId,
-    synchronised: Synchronised,
-    /// When it reported that.
-    since: Option<Instant>,
-    /// Whether a heartbeat is missing.
-    silent: bool,
+/// The state of the watch's client.
+#[derive(Clone, Copy)]
+pub(super) struct ClientState<'a> {
+    pub(super) history: &'a History,
+    /// Whether it has an HA socket, or is reconnecting.
+    pub(super) can_query: bool,
 }
-
-/// How much later than its primary a secondary may be heard of one synchronisation, or earlier: their
-/// events come over two sockets.
-const SKEW: Duration = Duration::from_secs(5);
 
 impl Model {
     pub(super) fn new() -> Self {
         Self { connected: true, ..Self::default() }
     }
 
-    pub(super) fn add_peer(&mut self, id: NodeId) {
-        let synchronised = Synchronised::Unknown;
-        self.peers.push(Peer { id, synchronised, since: None, silent: false });
+    pub(super) fn add_peer(&mut self, id: NodeId, now: Instant) {
+        let mut peer = Peer::new(id);
+        if let Some(view) = self.view.as_ref().filter(|_| !self.doubted) {
+            peer.set_listed(view.secondary(&peer.id).is_some(), now);
+        }
+        self.peers.push(peer);
     }
 
     /// Returns the current state.
@@ -56,8 +59,8 @@ impl Model {
         };
         let mut view = view.clone();
         for secondary in &mut view.secondaries {
-            let peer = self.peers.iter().find(|peer| peer.id == secondary.node.id && !peer.silent);
-            secondary.synchronised = peer.map(|peer| peer.synchronised).unwrap_or_default();
+            let peer = self.peers.iter().find(|peer| peer.id == secondary.node.id);
+            secondary.synchronised = peer.map(Peer::synchronised).unwrap_or_default();
         }
         WatchState::Known(view)
     }
@@ -65,6 +68,43 @@ impl Model {
     /// Whether only a status can show the role.
     pub(super) fn needs_status(&self) -> bool {
         self.connected && (self.doubted || self.view.is_none())
+    }
+
+    /// Whether only a status can show which primary a secondary's report is about.
+    pub(super) fn needs_confirmation(&self, now: Instant) -> bool {
+        self.peers.iter().any(|peer| peer.needs_status(now))
+    }
+
+    /// Checks the secondaries' reports against a status, which was requested at `asked`.
+    pub(super) fn confirm(&mut self, asked: Stamp, status: &Status, now: Instant) {
+        for peer in &mut self.peers {
+            let mut secondaries = status.nodes.iter().skip(is_secondary(status.state).into());
+            peer.confirm(asked, secondaries.any(|node| node.id == peer.id), now);
+        }
+    }
+
+    /// Starts to match the events of a subscription with the client's history.
+    pub(super) fn subscribed(&mut self, time: Stamp) {
+        self.cursor = Cursor::new(time);
+    }
+
+    /// Doubts whatever the client's commands and connections have made obsolete.
+    pub(super) fn review(&mut self, history: &History) {
+        let is_superseded = self.rests_on_cursor && history.is_superseded(self.cursor);
+        if is_superseded || self.invalidated != history.invalidated() {
+            self.invalidated = history.invalidated();
+            self.doubt();
+        }
+        for peer in &mut self.peers {
+            peer.discard_report_if(|received| history.has_promoted_anew_since(received));
+        }
+    }
+
+    /// The event socket is being replaced.
+    pub(super) fn resubscribing(&mut self) {
+        self.doubt();
+        self.connected = false;
+        self.peers.iter_mut().for_each(Peer::missed_events);
     }
 
     /// Whether the view may be wrong.
@@ -76,6 +116,7 @@ impl Model {
     pub(super) fn doubt(&mut self) {
         self.version += 1;
         self.doubted = true;
+        self.rests_on_cursor = false;
     }
 
     /// Which events have been taken into account. A status counts only if no other came since it was
@@ -85,7 +126,7 @@ impl Model {
     }
 
     /// A status has arrived. Without events it would not stay true.
-    pub(super) fn status(&mut self, status: Status) {
+    pub(super) fn status(&mut self, status: Status, now: Instant) {
         if !self.connected {
             return;
         }
@@ -99,14 +140,19 @@ impl Model {
             view.synchronised = known.map(|known| known.synchronised).unwrap_or_default();
         }
         view.secondaries = nodes.map(secondary).collect();
+        for peer in &mut self.peers {
+            peer.set_listed(view.secondary(&peer.id).is_some(), now);
+        }
         self.view = Some(view);
         self.doubted = false;
+        self.rests_on_cursor = false;
     }
 
     /// Something was reported that cannot be read: it may have been anything.
     pub(super) fn forget(&mut self) {
         self.version += 1;
         self.view = None;
+        self.peers.iter_mut().for_each(Peer::missed_events);
     }
 
     /// There is no HA socket to ask for a status over.
@@ -116,12 +162,21 @@ impl Model {
         }
     }
 
-    pub(super) fn apply(&mut self, event: &Event, now: Instant) {
-        self.silent = matches!(event, Event::Missed { .. });
+    pub(super) fn apply(&mut self, event: &Event, client: Option<ClientState<'_>>, now: Instant) {
+        let is_missed = matches!(event, Event::Missed { .. });
+        if std::mem::replace(&mut self.silent, is_missed) && !is_missed {
+            // What arrives after a silence may have been sent at its start.
+            self.doubt();
+        }
         match event {
             Event::Ha { event, .. } => {
                 self.version += 1;
-                self.apply_ha(event, now);
+                let before = self.role();
+                self.apply_ha(event);
+                self.tell_peers(event, client.is_some_and(|client| client.can_query), now);
+                if let Some(client) = client {
+                    self.match_command(event, before, client.history);
+                }
             }
             Event::Lost { .. } => {
                 self.forget();
@@ -132,7 +187,35 @@ impl Model {
         }
     }
 
-    fn apply_ha(&mut self, event: &HaEvent, now: Instant) {
+    /// Finds the command behind an event that has just been applied. An event that no command
+    /// explains is believed.
+    fn match_command(&mut self, event: &HaEvent, role_before: Option<HaState>, history: &History) {
+        let has_command = history.advance(&mut self.cursor, event);
+        if self.role() != role_before {
+            self.rests_on_cursor = has_command;
+        }
+        // Only a primary announces a secondary.
+        let is_out_of_place =
+            matches!(event, HaEvent::SecondaryArrived(_)) && self.role() != Some(HaState::Primary);
+        if is_out_of_place && history.is_superseded(self.cursor) {
+            self.doubt();
+        }
+    }
+
+    fn tell_peers(&mut self, event: &HaEvent, can_query: bool, now: Instant) {
+        for peer in &mut self.peers {
+            match event {
+                HaEvent::SecondaryArrived(node) if node.id == peer.id => {
+                    peer.arrived(now, can_query)
+                }
+                HaEvent::SecondaryDied(node) if node.id == peer.id => peer.departed(),
+                HaEvent::IsNone | HaEvent::NoPrimary { .. } => peer.departed(),
+                _ => {}
+            }
+        }
+    }
+
+    fn apply_ha(&mut self, event: &HaEvent) {
         match event {
             // A primary starts without secondaries. One that was primary already has dropped them if it was
             // given another id, and has kept them if the order was a repeated one.
@@ -158,12 +241,6 @@ impl Model {
             // What role an order leaves behind that failed is not documented.
             HaEvent::BeSecondaryResult(Err(_)) => self.view = None,
             HaEvent::SecondaryArrived(node) => {
-                // What it had of a primary before this one is being replaced.
-                let peer = self.peers.iter_mut().find(|peer| peer.id == node.id);
-                if let Some(peer) = peer.filter(|peer| peer.since.is_some_and(|at| at + SKEW < now))
-                {
-                    peer.synchronised = Synchronised::No;
-                }
                 if let Some(view) = &mut self.view {
                     view.secondaries.retain(|secondary| secondary.node.id != node.id);
                     view.secondaries.push(secondary(node.clone()));
@@ -180,23 +257,9 @@ impl Model {
 
     /// The daemon of a secondary has reported something, or is not heard any more (`None`).
     pub(super) fn apply_peer(&mut self, index: usize, event: Option<&Event>, now: Instant) {
-        let Some(peer) = self.peers.get_mut(index) else { return };
-        peer.silent = matches!(event, Some(Event::Missed { .. }));
-        peer.synchronised = match event {
-            None | Some(Event::Lost { .. }) => Synchronised::Unknown,
-            Some(Event::Ha { event, .. }) => match event {
-                HaEvent::SecondaryInitialized(_) | HaEvent::BeSecondaryResult(Ok(())) => {
-                    Synchronised::Yes
-                }
-                HaEvent::NoPrimary { .. }
-                | HaEvent::IsNone
-                | HaEvent::IsPrimary
-                | HaEvent::BeSecondaryResult(Err(_)) => Synchronised::No,
-                _ => return,
-            },
-            Some(_) => return,
-        };
-        peer.since = Some(now);
+        if let Some(peer) = self.peers.get_mut(index) {
+            peer.apply(event, now);
+        }
     }
 
     fn role(&self) -> Option<HaState> {
@@ -214,6 +277,8 @@ fn secondary(node: Node) -> Secondary {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use quorate_codec::confd_ha::{CdbInitialized, ErrorCode};
 
     use super::*;
@@ -227,7 +292,7 @@ mod tests {
     }
 
     fn apply(model: &mut Model, events: impl IntoIterator<Item = HaEvent>) {
-        events.into_iter().for_each(|event| model.apply(&ha(event), Instant::now()));
+        events.into_iter().for_each(|event| model.apply(&ha(event), None, Instant::now()));
     }
 
     fn connected(model: &Model) -> Vec<String> {
@@ -243,7 +308,7 @@ mod tests {
         let mut model = Model::new();
         assert!(model.needs_status());
         let status = Status::new(HaState::Primary, vec![node("a"), node("b")]);
-        model.status(status);
+        model.status(status, Instant::now());
         apply(
             &mut model,
             [HaEvent::SecondaryArrived(node("c")), HaEvent::SecondaryDied(node("a"))],
@@ -265,7 +330,7 @@ mod tests {
     #[test]
     fn a_secondary_that_loses_its_primary_has_no_role() {
         let mut model = Model::new();
-        model.status(Status::new(HaState::Secondary, vec![node("p")]));
+        model.status(Status::new(HaState::Secondary, vec![node("p")]), Instant::now());
         let state = model.now();
         let view = state.known().unwrap();
         assert_eq!(view.primary, Some(node("p")));
@@ -293,21 +358,21 @@ mod tests {
     fn a_silent_daemon_and_a_lost_one_are_unknown() {
         let mut model = Model::new();
         apply(&mut model, [HaEvent::IsPrimary]);
-        model.apply(&Event::Missed { silent_for: Duration::from_secs(15) }, Instant::now());
+        model.apply(&Event::Missed { silent_for: Duration::from_secs(15) }, None, Instant::now());
         assert_eq!(model.now(), WatchState::Unknown);
         assert!(!model.needs_status(), "it is silent");
-        model.apply(&Event::Heartbeat, Instant::now());
+        model.apply(&Event::Heartbeat, None, Instant::now());
         assert!(model.now().known().is_some());
-        model.apply(&Event::Lost { reason: crate::Error::events_ended() }, Instant::now());
+        model.apply(&Event::Lost { reason: crate::Error::events_ended() }, None, Instant::now());
         assert_eq!((model.now(), model.needs_status()), (WatchState::Unknown, false));
-        model.apply(&Event::Restored, Instant::now());
+        model.apply(&Event::Restored, None, Instant::now());
         assert_eq!((model.now(), model.needs_status()), (WatchState::Unknown, true));
     }
 
     #[test]
     fn a_secondary_that_was_silent_for_a_while_is_as_it_was() {
         let mut model = Model::new();
-        model.add_peer("a".into());
+        model.add_peer("a".into(), Instant::now());
         apply(&mut model, [HaEvent::IsPrimary, HaEvent::SecondaryArrived(node("a"))]);
         let ready = |model: &Model| model.now().known().unwrap().ready().count();
         model.apply_peer(0, Some(&ha(INITIALIZED)), Instant::now());
@@ -329,7 +394,7 @@ mod tests {
         let orders: [&[u8]; 2] = [&[0, 1], &[1, 0]];
         for order in orders {
             let mut model = Model::new();
-            model.add_peer("a".into());
+            model.add_peer("a".into(), Instant::now());
             apply(&mut model, [HaEvent::IsPrimary]);
             for step in order {
                 assert_eq!(model.now().known().unwrap().ready().count(), 0);
@@ -356,10 +421,10 @@ mod tests {
         let now = Instant::now();
         let later = now + Duration::from_secs(60);
         let mut model = Model::new();
-        model.add_peer("a".into());
+        model.add_peer("a".into(), Instant::now());
         model.apply_peer(0, Some(&ha(INITIALIZED)), now);
-        model.apply(&ha(HaEvent::IsPrimary), later);
-        model.apply(&ha(HaEvent::SecondaryArrived(node("a"))), later);
+        model.apply(&ha(HaEvent::IsPrimary), None, later);
+        model.apply(&ha(HaEvent::SecondaryArrived(node("a"))), None, later);
         let ready = |model: &Model| model.now().known().unwrap().ready().count();
         assert_eq!(ready(&model), 0);
         model.apply_peer(0, Some(&ha(INITIALIZED)), later);
@@ -369,7 +434,7 @@ mod tests {
     #[test]
     fn a_secondary_that_is_initialised_again_may_have_another_primary() {
         let mut model = Model::new();
-        model.status(Status::new(HaState::Secondary, vec![node("p")]));
+        model.status(Status::new(HaState::Secondary, vec![node("p")]), Instant::now());
         apply(&mut model, [INITIALIZED]);
         assert_eq!(model.now().known().unwrap().primary, None);
     }

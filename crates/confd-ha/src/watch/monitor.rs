@@ -112,7 +112,7 @@ impl Monitor {
     /// [no HA socket](Self#eviction), and while a status query is outstanding.
     ///
     /// With [`Client::watch`](crate::Client::watch), a hung daemon keeps its last role for up to
-    /// 15 s.
+    /// 15 s. If the monitor's runtime is blocked, that time starts when the last heartbeat is read.
     pub fn now(&self) -> WatchState {
         state(&lock(&self.watch), self.link.as_ref())
     }

@@ -14,8 +14,9 @@ use tokio::time::Instant;
 use tracing::debug;
 
 use super::WatchState;
-use super::model::Model;
+use super::model::{ClientState, Model};
 use crate::ha::Link;
+use crate::stamp::Stamp;
 use crate::{Client, Error, Event, Events};
 
 const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -40,9 +41,12 @@ struct Inner {
 /// The HA socket over which the status is requested.
 struct Controller {
     client: Client,
-    /// Ready when the role may have changed without an event.
-    doubt: Pin<Box<dyn Future<Output = ()> + Send + Sync>>,
-    fetch: Refetch<u64, Status, Error>,
+    history_changed: Pin<Box<dyn Future<Output = ()> + Send + Sync>>,
+    /// Queries the status for the view.
+    fetch: Refetch<u64, (Stamp, Status), Error>,
+    /// Queries it for a secondary's report. There, the first answer counts even if events overtake
+    /// it, because a later one may show a later move.
+    confirmation: Refetch<(), (Stamp, Status), Error>,
 }
 
 impl RoleSource {
@@ -58,11 +62,16 @@ impl RoleSource {
     }
 
     pub(super) fn ask(&mut self, client: &Client) {
-        self.inner().controller = Some(Controller {
+        let inner = self.inner();
+        inner.controller = Some(Controller {
             client: client.clone(),
-            doubt: Box::pin(unconstrained(client.link().role_invalidated())),
+            history_changed: Box::pin(unconstrained(client.link().history_changed())),
             fetch: Refetch::new(RETRY_DELAY),
+            confirmation: Refetch::new(RETRY_DELAY),
         });
+        inner.model.subscribed(inner.events.subscribed().unwrap_or_default());
+        // Events alone do not show that a role has ended.
+        inner.model.doubt();
     }
 
     /// Returns the state of the client's HA socket, if there is a client.
@@ -71,7 +80,7 @@ impl RoleSource {
     }
 
     pub(super) fn add_secondary(&mut self, id: NodeId, events: Events) {
-        self.inner().model.add_peer(id);
+        self.inner().model.add_peer(id, Instant::now());
         self.inner().peers.push(events);
     }
 
@@ -96,10 +105,11 @@ impl RoleSource {
         };
         loop {
             let before = inner.current_version().await?;
-            let status = client.status().await?;
+            let (asked, status) = query(client.clone()).await?;
+            inner.model.confirm(asked, &status, Instant::now());
             // Otherwise the status may predate an event.
             if before == inner.current_version().await? {
-                inner.model.status(status);
+                inner.model.status(status, Instant::now());
                 return Ok(inner.state());
             }
         }
@@ -142,8 +152,15 @@ impl Inner {
 
     async fn current_version(&mut self) -> Result<u64, Error> {
         self.catch_up();
-        std::future::poll_fn(|cx| Poll::Ready(self.poll_events(cx))).await?;
-        Ok(self.model.version())
+        std::future::poll_fn(|cx| {
+            self.poll_events(cx)?;
+            if self.events.is_resubscribing() {
+                Poll::Pending
+            } else {
+                Poll::Ready(Ok(self.model.version()))
+            }
+        })
+        .await
     }
 
     /// Applies the events that the runtime has noticed, and registers for more.
@@ -157,8 +174,21 @@ impl Inner {
                 self.model.apply_peer(index, item.as_ref().ok(), Instant::now());
             }
         }
-        self.poll_doubt();
+        self.review();
+        if self.is_subscription_stale() {
+            self.events.resubscribe();
+            self.model.resubscribing();
+            cx.waker().wake_by_ref();
+        }
         Ok(())
+    }
+
+    /// Whether the event socket has outlived an HA socket. It may then lead to a host that has lost
+    /// power, or still carry the events of another controller.
+    fn is_subscription_stale(&self) -> bool {
+        let Some(controller) = &self.controller else { return false };
+        let Some(subscribed) = self.events.subscribed() else { return false };
+        controller.client.link().history().has_reconnected_since(subscribed)
     }
 
     /// Applies the events waiting in the sockets, without the runtime. Returns whether that was all.
@@ -172,13 +202,13 @@ impl Inner {
                 self.model.apply_peer(index, item.as_ref().ok(), Instant::now());
             }
         }
-        self.poll_doubt();
+        self.review();
         complete
     }
 
     fn apply(&mut self, item: Result<Event, Error>) {
         match item {
-            Ok(event) => self.model.apply(&event, Instant::now()),
+            Ok(event) => self.apply_event(&event),
             Err(error) => {
                 debug!(%error, "the role is unknown");
                 self.model.forget();
@@ -187,26 +217,49 @@ impl Inner {
         }
     }
 
-    fn poll_doubt(&mut self) {
-        let Some(Controller { client, doubt, .. }) = &mut self.controller else { return };
-        while doubt.as_mut().poll(&mut Context::from_waker(&self.waker)).is_ready() {
-            *doubt = Box::pin(unconstrained(client.link().role_invalidated()));
-            self.model.doubt();
+    fn apply_event(&mut self, event: &Event) {
+        if matches!(event, Event::Restored) {
+            self.model.subscribed(self.events.subscribed().unwrap_or_default());
         }
+        let link = self.controller.as_ref().map(|controller| controller.client.link());
+        let can_query = link.is_some_and(|link| !link.is_closed());
+        let history = link.map(Link::history);
+        let client = history.as_deref().map(|history| ClientState { history, can_query });
+        self.model.apply(event, client, Instant::now());
+    }
+
+    /// Checks the model against the client's history, and registers for changes to that.
+    fn review(&mut self) {
+        let Some(Controller { client, history_changed, .. }) = &mut self.controller else { return };
+        while history_changed.as_mut().poll(&mut Context::from_waker(&self.waker)).is_ready() {
+            *history_changed = Box::pin(unconstrained(client.link().history_changed()));
+        }
+        self.model.review(&client.link().history());
     }
 }
 
 impl Controller {
     fn poll_status(&mut self, model: &mut Model, cx: &mut Context<'_>) {
-        let request = || {
-            let client = self.client.clone();
-            async move { client.status().await }
-        };
+        let now = Instant::now();
+        let request = || query(self.client.clone());
+        while let Poll::Ready(status) =
+            self.confirmation.poll(cx, (), model.needs_confirmation(now), request)
+        {
+            match status {
+                Ok((asked, status)) => model.confirm(asked, &status, now),
+                Err(failure) => {
+                    debug!(error = %failure.error, "a secondary's report is unconfirmed")
+                }
+            }
+        }
         while let Poll::Ready(status) =
             self.fetch.poll(cx, model.version(), model.needs_status(), request)
         {
             match status {
-                Ok(status) => model.status(status),
+                Ok((asked, status)) => {
+                    model.confirm(asked, &status, now);
+                    model.status(status, now);
+                }
                 Err(failure) => {
                     debug!(error = %failure.error, "retrying the status request");
                     if failure.error.is_closed() {
@@ -216,6 +269,12 @@ impl Controller {
             }
         }
     }
+}
+
+/// Queries the status. Also returns a time before the query was sent.
+async fn query(client: Client) -> Result<(Stamp, Status), Error> {
+    let asked = Stamp::now();
+    Ok((asked, client.status().await?))
 }
 
 impl fmt::Debug for Controller {

@@ -67,7 +67,7 @@ async fn forward(
         Failure::without_code(Exit::NotThere, text).about(format_args!("daemon {number}"))
     };
     // A builder keeps an invalid address to itself until it is used, and selects the default.
-    drop(builder.clone().events()?);
+    builder.check_endpoint().await?;
     let socket = directory.join(number.to_string());
     let places = resolve(builder.selected_endpoint()).await;
     let mut errors = Vec::new();

@@ -1,0 +1,191 @@
+//! What has happened on the HA socket, for judging the events that arrive on other sockets.
+//!
+//! An event does not name its command, and can arrive after later commands have been answered. That
+//! is harmless if each of those causes an event too, but a join ends the node's role without one.
+//! The history therefore lists the effects that the commands may have, in order. A reader matches
+//! each event with the oldest effect that fits, and so never takes it for newer than it is.
+
+use std::collections::VecDeque;
+
+use quorate_codec::confd_ha::session::Answered;
+use quorate_codec::confd_ha::{BeSecondary, HaEvent, HaState, Order, Reply, StatusReply, Wait};
+
+use crate::stamp::Stamp;
+
+/// How many effects are kept. No event is in flight for that many commands.
+const CAPACITY: usize = 256;
+
+#[derive(Debug, Default)]
+pub(crate) struct History {
+    entries: VecDeque<Entry>,
+    /// The last command that set the role, if that was a join.
+    last_join: Option<BeSecondary>,
+    invalidated: Stamp,
+    /// When an HA socket last ended.
+    ended: Stamp,
+    /// The value of `ended` when the newest HA socket opened.
+    replaced: Stamp,
+    /// When the daemon was last found to be gone.
+    lost: Stamp,
+}
+
+#[derive(Debug)]
+struct Entry {
+    effect: Effect,
+    sent: Stamp,
+    /// When the client learned that the daemon had finished the command.
+    finished: Option<Stamp>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Effect {
+    /// The role changes without an event.
+    Unreported,
+    IsPrimary,
+    Initialized,
+    JoinResult,
+}
+
+/// How far the events of one subscription have come.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Cursor {
+    subscribed: Stamp,
+    /// The last entry that was matched with an event.
+    matched: Stamp,
+}
+
+impl Cursor {
+    pub(crate) fn new(subscribed: Stamp) -> Self {
+        Self { subscribed, matched: Stamp::default() }
+    }
+}
+
+/// Reading.
+impl History {
+    /// When the role may last have changed without an event.
+    pub(crate) fn invalidated(&self) -> Stamp {
+        self.invalidated
+    }
+
+    /// Whether the HA socket has ended since `time`, and a new one has opened.
+    pub(crate) fn has_reconnected_since(&self, time: Stamp) -> bool {
+        self.replaced > time
+    }
+
+    /// Whether the daemon may have restarted since `time`, and was then told to be primary.
+    pub(crate) fn has_promoted_anew_since(&self, time: Stamp) -> bool {
+        let mut after_loss = self.entries.iter().filter(|entry| entry.sent > self.lost);
+        self.lost > time && after_loss.any(|entry| entry.effect == Effect::IsPrimary)
+    }
+
+    /// Moves `cursor` past the oldest command that can have caused `event`. Returns whether there is
+    /// one.
+    pub(crate) fn advance(&self, cursor: &mut Cursor, event: &HaEvent) -> bool {
+        let effect = match event {
+            HaEvent::IsPrimary => Effect::IsPrimary,
+            HaEvent::SecondaryInitialized(_) => Effect::Initialized,
+            HaEvent::BeSecondaryResult(_) => Effect::JoinResult,
+            _ => return false,
+        };
+        let Some(entry) = self.after(*cursor).find(|entry| entry.effect == effect) else {
+            return false;
+        };
+        cursor.matched = entry.sent;
+        true
+    }
+
+    /// Whether the role at `cursor` may have ended, with no event to follow.
+    pub(crate) fn is_superseded(&self, cursor: Cursor) -> bool {
+        let mut effects = self.after(cursor).map(|entry| entry.effect);
+        let last = effects.rfind(|effect| matches!(effect, Effect::Unreported | Effect::IsPrimary));
+        last == Some(Effect::Unreported)
+    }
+
+    /// How many joins can report their result after `cursor`.
+    pub(crate) fn join_results_after(&self, cursor: Cursor) -> usize {
+        self.after(cursor).filter(|entry| entry.effect == Effect::JoinResult).count()
+    }
+
+    fn after(&self, cursor: Cursor) -> impl DoubleEndedIterator<Item = &Entry> {
+        let first = self.entries.partition_point(|entry| entry.sent <= cursor.matched);
+        let unmatched = self.entries.range(first..);
+        unmatched.filter(move |entry| entry.finished.is_none_or(|time| time > cursor.subscribed))
+    }
+}
+
+/// Recording.
+impl History {
+    pub(super) fn sent(&mut self, order: &Order) {
+        match order {
+            Order::BeSecondary(join) => return self.join_sent(join),
+            Order::BePrimary(_) => self.push(Effect::IsPrimary),
+            Order::BeRelay => {
+                self.invalidated = Stamp::now();
+                self.push(Effect::Unreported);
+            }
+            Order::BeNone => {}
+            _ => return,
+        }
+        self.last_join = None;
+    }
+
+    fn join_sent(&mut self, join: &BeSecondary) {
+        self.invalidated = Stamp::now();
+        // A repeated join ends no role.
+        let previous = self.last_join.replace(join.clone());
+        if previous.is_none_or(|last| last.node != join.node || last.primary != join.primary) {
+            self.push(Effect::Unreported);
+        }
+        self.push(Effect::Initialized);
+        if join.wait == Wait::No {
+            self.push(Effect::JoinResult);
+        }
+    }
+
+    /// Records the answer to the last order.
+    pub(super) fn answered(&mut self, order: &Order, answer: &Answered) {
+        match (order, answer) {
+            (Order::SecondaryDead(_), _) => {}
+            (Order::BePrimary(_) | Order::BeSecondary(_), Answered::Reply(Reply::Refused(_))) => {
+                self.entries.pop_back();
+            }
+            (_, Answered::Reply(Reply::Ok)) => self.finished(Stamp::now()),
+            // A node that is still joining has the role none.
+            (_, Answered::Status(StatusReply::Status(status))) if status.state != HaState::None => {
+                self.finished(Stamp::now());
+            }
+            _ => {}
+        }
+    }
+
+    /// Records that the daemon had finished every command by `time`.
+    pub(super) fn finished(&mut self, time: Stamp) {
+        let unfinished = self.entries.iter_mut().rev().take_while(|entry| entry.finished.is_none());
+        for entry in unfinished.filter(|entry| entry.sent < time) {
+            entry.finished = Some(time);
+        }
+    }
+
+    pub(super) fn socket_ended(&mut self) {
+        self.ended = Stamp::now();
+        self.last_join = None;
+    }
+
+    pub(super) fn daemon_lost(&mut self) {
+        self.lost = Stamp::now();
+        self.invalidated = self.lost;
+    }
+
+    /// Another controller may have set the role since the previous socket ended.
+    pub(super) fn socket_opened(&mut self) {
+        self.replaced = self.ended;
+        self.invalidated = Stamp::now();
+    }
+
+    fn push(&mut self, effect: Effect) {
+        if self.entries.len() == CAPACITY {
+            self.entries.pop_front();
+        }
+        self.entries.push_back(Entry { effect, sent: Stamp::now(), finished: None });
+    }
+}

@@ -1,0 +1,121 @@
+//! What the driver publishes to the handles of a client.
+
+use tokio::sync::watch;
+
+use super::History;
+use crate::Error;
+
+/// The state of the HA socket.
+#[derive(Clone, Debug)]
+pub(super) enum LinkState {
+    Open {
+        /// The cause of the outage that this socket has ended.
+        last_loss: Option<Error>,
+    },
+    /// The socket was lost, and the driver is reconnecting.
+    Lost(Error),
+    /// The socket stays closed until a caller reconnects.
+    Closed(Error),
+}
+
+impl LinkState {
+    /// Records a new socket, and returns whether that ends an outage.
+    pub(super) fn reopen(&mut self) -> bool {
+        let (Self::Lost(reason) | Self::Closed(reason)) = self else { return false };
+        *self = Self::Open { last_loss: Some(reason.clone()) };
+        true
+    }
+}
+
+/// The state of the HA socket, as clients see it.
+#[derive(Clone, Debug)]
+pub(crate) struct Link {
+    state: watch::Receiver<LinkState>,
+    is_open: watch::Receiver<bool>,
+    history: watch::Receiver<History>,
+}
+
+impl Link {
+    pub(super) fn new(
+        state: &watch::Sender<LinkState>,
+        is_open: &watch::Sender<bool>,
+        history: &watch::Sender<History>,
+    ) -> Self {
+        Self {
+            state: state.subscribe(),
+            is_open: is_open.subscribe(),
+            history: history.subscribe(),
+        }
+    }
+
+    /// Whether the driver is running and holds the HA socket.
+    ///
+    /// Unlike the [`LinkState`], this does not wait until the cause of a close is known.
+    pub(crate) fn is_open(&self) -> bool {
+        self.is_open.has_changed().is_ok() && *self.is_open.borrow()
+    }
+
+    /// Whether the socket stays closed until a caller reconnects.
+    pub(crate) fn is_closed(&self) -> bool {
+        matches!(*self.state.borrow(), LinkState::Closed(_))
+    }
+
+    /// Waits until the socket has opened or closed since the last call. Fails once the driver has
+    /// stopped.
+    pub(crate) async fn opened_or_closed(&mut self) -> Result<(), Error> {
+        self.is_open.changed().await.map_err(|_| Error::runtime_gone())
+    }
+
+    /// Calls `report` with the cause whenever the client is closed, until the driver stops.
+    pub(crate) async fn for_each_close(mut self, report: impl Fn(Error)) {
+        self.state.mark_changed();
+        while self.state.changed().await.is_ok() {
+            let state = self.state.borrow_and_update().clone();
+            if let LinkState::Closed(reason) = state {
+                report(reason);
+            }
+        }
+    }
+
+    /// Waits until there is no HA socket, and returns why.
+    pub(crate) async fn lost(&self) -> Error {
+        let mut receiver = self.state.clone();
+        let is_open = matches!(*receiver.borrow_and_update(), LinkState::Open { .. });
+        if is_open && receiver.changed().await.is_err() {
+            return Error::runtime_gone();
+        }
+        // The outage may be over by now.
+        match &*receiver.borrow() {
+            LinkState::Lost(reason) | LinkState::Closed(reason) => reason.clone(),
+            LinkState::Open { last_loss } => last_loss.clone().unwrap_or_else(Error::runtime_gone),
+        }
+    }
+
+    /// Returns the history. The driver waits while it is borrowed.
+    pub(crate) fn history(&self) -> watch::Ref<'_, History> {
+        self.history.borrow()
+    }
+
+    /// Waits until the history changes after this call.
+    pub(crate) fn history_changed(&self) -> impl Future<Output = ()> + Send + Sync + use<> {
+        let mut receiver = self.history.clone();
+        receiver.mark_unchanged();
+        async move {
+            if receiver.changed().await.is_err() {
+                // The driver has stopped.
+                std::future::pending::<()>().await;
+            }
+        }
+    }
+
+    /// Waits until the HA socket is open. Fails if it is closed for good.
+    pub(crate) async fn restored(&self) -> Result<(), Error> {
+        let mut receiver = self.state.clone();
+        let restored = receiver.wait_for(|state| !matches!(state, LinkState::Lost(_))).await;
+        match restored.as_deref() {
+            Ok(LinkState::Open { .. }) => Ok(()),
+            Ok(LinkState::Closed(reason)) => Err(reason.clone()),
+            _ => Err(Error::runtime_gone()),
+        }
+    }
+}

@@ -1,0 +1,121 @@
+//! Tells a daemon that has gone from one that has accepted another controller.
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use futures_core::Stream;
+use tokio::io::AsyncReadExt;
+use tokio::time::{Sleep, sleep, timeout};
+
+use super::socket::HaSocket;
+use crate::builder::Options;
+use crate::events::EventsBuilder;
+use crate::socket::{self, PROBE_WINDOW, SILENCE_LIMIT};
+use crate::{Endpoint, Error, Events};
+
+/// The longest time that a stopping daemon takes to close all its sockets.
+const CLOSE_WINDOW: Duration = Duration::from_secs(1);
+
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+
+/// A liveness connection: an event socket that distinguishes a stopped daemon, which closes both
+/// sockets, from an eviction, which closes only the HA socket.
+///
+/// A new connection cannot tell, because the daemon may have restarted meanwhile. Only reconnecting
+/// clients depend on the difference, so only they have a witness.
+///
+/// A host that has lost power closes nothing. Once it is back, it resets each connection at that
+/// connection's next packet, so when one socket ends, the other is probed.
+pub(super) enum Witness {
+    /// Reconnection is disabled, or the daemon refused the subscription.
+    Absent,
+    Opening(Pin<Box<dyn Future<Output = Result<Events, Error>> + Send>>),
+    Open(Box<Events>),
+    /// The event socket has closed. If the daemon stopped, the HA socket closes before this timer
+    /// fires.
+    Ended(Pin<Box<Sleep>>),
+}
+
+impl Witness {
+    pub(super) fn open(options: &Arc<Options>) -> Self {
+        if options.reconnect.is_none() {
+            return Self::Absent;
+        }
+        Self::Opening(Box::pin(subscribe(Arc::clone(options))))
+    }
+
+    /// Discards events, because the daemon disconnects a subscriber that stops reading.
+    pub(super) fn poll(&mut self, cx: &mut Context<'_>, options: &Arc<Options>, ha: &mut HaSocket) {
+        loop {
+            *self = match self {
+                Self::Absent => return,
+                Self::Opening(opening) => match opening.as_mut().poll(cx) {
+                    Poll::Pending => return,
+                    Poll::Ready(Ok(events)) => Self::Open(Box::new(events)),
+                    Poll::Ready(Err(_refused)) => Self::Absent,
+                },
+                Self::Open(events) => match Pin::new(events).poll_next(cx) {
+                    Poll::Pending => return,
+                    Poll::Ready(Some(_)) => continue,
+                    Poll::Ready(None) => {
+                        ha.suspect(cx);
+                        Self::Ended(Box::pin(sleep(CLOSE_WINDOW)))
+                    }
+                },
+                Self::Ended(pause) => match pause.as_mut().poll(cx) {
+                    Poll::Pending => return,
+                    Poll::Ready(()) => Self::open(options),
+                },
+            };
+        }
+    }
+
+    /// After the peer has closed or reset the HA socket, returns whether the daemon has gone.
+    pub(super) async fn is_daemon_gone(self, endpoint: &Endpoint, was_reset: bool) -> bool {
+        let mut events = match self {
+            Self::Absent => return !is_alive(endpoint).await,
+            Self::Opening(opening) => match timeout(CLOSE_WINDOW, opening).await {
+                Ok(Ok(events)) => Box::new(events),
+                _ => return !is_alive(endpoint).await,
+            },
+            Self::Open(events) => events,
+            Self::Ended(_) => return true,
+        };
+        // After an orderly close, the host has not restarted. A probe could then only find a
+        // firewall that has forgotten the connection, and hide the eviction.
+        let is_probing = was_reset && events.fd().is_some_and(|fd| socket::probe_often(fd).is_ok());
+        let window = if is_probing { PROBE_WINDOW } else { CLOSE_WINDOW };
+        let end = async { while events.next().await.is_some() {} };
+        timeout(window, end).await.is_ok()
+    }
+}
+
+async fn subscribe(options: Arc<Options>) -> Result<Events, Error> {
+    let events = loop {
+        match EventsBuilder::new(Arc::clone(&options)).once().subscribe().await {
+            Err(error) if error.is_unreachable() => sleep(RETRY_DELAY).await,
+            result => break result?,
+        }
+    };
+    // In an outage, the HA socket must time out first. A command can double its limit.
+    if let Some(fd) = events.fd() {
+        let _not_tcp = socket::set_silence_limit(fd, 3 * SILENCE_LIMIT);
+    }
+    Ok(events)
+}
+
+/// Probes whether the daemon is running. Nothing is sent, so no other client is disturbed.
+///
+/// The kernel still accepts connections for a daemon that is exiting, so the probe waits briefly to
+/// see whether it is closed.
+async fn is_alive(endpoint: &Endpoint) -> bool {
+    const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+    const EXIT_GRACE: Duration = Duration::from_millis(200);
+    let Ok(Ok((mut probe, _))) = timeout(CONNECT_TIMEOUT, socket::open(endpoint)).await else {
+        return false;
+    };
+    // A running daemon stays silent. One that is starting sends a byte.
+    timeout(EXIT_GRACE, probe.read_u8()).await.is_err()
+}
