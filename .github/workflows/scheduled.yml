@@ -34,7 +34,7 @@ jobs:
               .ci/run tests || status=1
               export PATH="$PWD/target/prometheus/usr/bin:$PATH" QUORATE_LIVE=required QUORATE_THOROUGH=1
               cargo test --workspace --features lab --config .ci/optimised.toml --locked --no-fail-fast \
-                  --test command --test controller --test corosync -- --ignored --test-threads 1 nightly_
+                  --test command --test controller --test corosync --test network -- --ignored --test-threads 1 nightly_
               exit "$status"
           # A failure here need not be a regression: see "Seeds" in docs/development/verification.md.
           - name: fresh seeds

@@ -7,6 +7,7 @@ mod confd {
     mod connecting;
     mod controller;
     mod deadlines;
+    mod delays;
     mod display;
     mod events;
     mod eviction;

@@ -5,6 +5,7 @@ mod common;
 mod connecting;
 mod controller;
 mod deadlines;
+mod delays;
 mod display;
 mod environment;
 mod events;

@@ -1,0 +1,198 @@
+//! Known orders of arrival, and the everyday cases beside them.
+
+use std::time::Duration;
+
+use confd_ha::{ErrorCode, HaEvent, HaState, Wait, Watch, WatchState};
+use quorate_codec::confd_ha::{Order, OrderNumber, Refusal};
+use quorate_fixtures::confd::Reaction;
+use tokio::time::{sleep, timeout};
+
+use super::{ABSENT, HOUR, SECOND, World, node};
+use crate::common::builder;
+
+const NO_COPY: Duration = Duration::ZERO;
+
+fn statuses(world: &World) -> usize {
+    world.n1.orders().iter().filter(|order| **order == Order::Status).count()
+}
+
+async fn fail_to_join(world: &World) {
+    world.client.be_secondary("n1", node(ABSENT), Wait::ForSync).await.unwrap_err();
+}
+
+async fn promoted() -> World {
+    let world = World::start(0).await;
+    world.client.be_primary("n1").await.unwrap();
+    world.settle().await;
+    world
+}
+
+/// Returns the roles that the monitor yields during a command and after it.
+async fn roles_after<T>(world: &World, command: impl Future<Output = T>) -> Vec<Option<HaState>> {
+    let mut monitor = world.monitor.clone();
+    monitor.wait_for(|_| true).await.unwrap();
+    let mut roles = Vec::new();
+    let collect = async {
+        while let Ok(state) = timeout(10 * SECOND, monitor.changed()).await {
+            roles.push(state.unwrap().known().map(|view| view.role));
+        }
+    };
+    tokio::join!(collect, command);
+    roles.dedup();
+    roles
+}
+
+#[tokio::test(start_paused = true)]
+async fn late_promotion_is_not_believed_after_a_join() {
+    let world = World::start(0).await;
+    world.events.delay(400..=400);
+    world.client.be_primary("n1").await.unwrap();
+    let roles = roles_after(&world, fail_to_join(&world)).await;
+    assert!(!roles.contains(&Some(HaState::Primary)), "{roles:?}");
+    assert_eq!(world.role(), Some(HaState::None));
+}
+
+#[tokio::test(start_paused = true)]
+async fn late_promotion_is_not_kept_for_a_later_one_that_is_refused() {
+    let world = World::start(0).await;
+    world.events.delay(1500..=1500);
+    world.client.be_primary("n1").await.unwrap();
+    fail_to_join(&world).await;
+    sleep(SECOND).await;
+    world.commands.delay(1000..=1000);
+    world.n1.react(OrderNumber::BePrimary, Reaction::Refuse(Refusal::new(ErrorCode::HaBind)));
+    world.client.be_primary("n1").await.unwrap_err();
+    world.settle().await;
+    assert_eq!(world.role(), Some(HaState::None));
+}
+
+#[tokio::test(start_paused = true)]
+async fn late_promotion_by_another_controller_is_not_believed_after_reconnecting() {
+    let world = World::start(0).await;
+    world.events.delay(3000..=3000);
+    let rival = builder(&world.n1).connect().await.unwrap();
+    rival.be_primary("n1").await.unwrap();
+    rival.be_secondary("n1", node(ABSENT), Wait::ForSync).await.unwrap_err();
+    world.client.lost().await;
+    world.client.reconnect().await.unwrap();
+    world.settle().await;
+    assert_eq!(world.role(), Some(HaState::None));
+}
+
+#[tokio::test(start_paused = true)]
+async fn without_a_fault_only_a_join_causes_a_status_query() {
+    let world = World::start(0).await;
+    let client = &world.client;
+    world.n1.set_sync_delay(SECOND);
+    for round in 1..=3 {
+        assert_eq!(roles_after(&world, client.be_primary("n1")).await, [Some(HaState::Primary)]);
+        assert_eq!(roles_after(&world, client.be_primary("n1")).await, []);
+        for primary in [3, 4] {
+            let roles = roles_after(&world, client.be_secondary_joined("n1", node(primary))).await;
+            assert_eq!(roles, [None, Some(HaState::None), Some(HaState::Secondary)]);
+        }
+        assert_eq!(roles_after(&world, fail_to_join(&world)).await, [None, Some(HaState::None)]);
+        assert_eq!(statuses(&world), 1 + 3 * round);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn event_that_a_test_emits_is_believed_after_a_join() {
+    let world = promoted().await;
+    fail_to_join(&world).await;
+    world.settle().await;
+    let roles = roles_after(&world, async { world.n1.emit(HaEvent::IsPrimary) }).await;
+    assert_eq!(roles, [Some(HaState::Primary)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn ask_replaces_a_role_that_only_events_have_shown() {
+    let world = World::start(0).await;
+    let mut watch = Watch::new(world.client.events().subscribe().await.unwrap());
+    world.client.be_primary("n1").await.unwrap();
+    watch.changed().await.unwrap();
+    fail_to_join(&world).await;
+    let mut watch = watch.ask(&world.client);
+    assert_eq!(watch.now(), WatchState::Unknown);
+    let state = watch.wait_for(|state| state.known().is_some()).await.unwrap();
+    assert_eq!(state.known().unwrap().role, HaState::None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn copy_from_another_primary_does_not_make_a_secondary_ready() {
+    for is_arrival_missed in [false, true] {
+        let world = promoted().await;
+        world.move_n2(3, NO_COPY).await;
+        sleep(3 * SECOND).await;
+        if is_arrival_missed {
+            world.events.delay(400..=400);
+            world.n1.close_event_sockets();
+        }
+        world.move_n2(1, HOUR).await;
+        world.settle().await;
+        assert!(!world.is_n2_ready());
+        sleep(HOUR).await;
+        assert!(world.is_n2_ready());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_status_does_not_confirm_a_report() {
+    let world = promoted().await;
+    world.commands.delay(2000..=2000);
+    world.move_n2(3, NO_COPY).await;
+    sleep(SECOND).await;
+    world.move_n2(1, HOUR).await;
+    world.settle().await;
+    assert!(!world.is_n2_ready());
+}
+
+#[tokio::test(start_paused = true)]
+async fn secondary_is_ready_whichever_daemon_is_heard_first() {
+    for (events, reports, queries) in [(0, 400, 0), (400, 0, 1), (3000, 0, 1)] {
+        let world = World::start(0).await;
+        world.events.delay(events..=events);
+        world.reports.delay(reports..=reports);
+        world.client.be_primary("n1").await.unwrap();
+        for joins in 1..=3 {
+            world.n2_client.be_none().await.unwrap();
+            world.move_n2(1, NO_COPY).await;
+            world.settle().await;
+            assert!(world.is_n2_ready(), "join {joins}, with events {events} ms late");
+            assert!(statuses(&world) <= 1 + joins * queries);
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn secondary_stays_ready_while_the_primarys_sockets_are_replaced() {
+    let world = promoted().await;
+    world.move_n2(1, NO_COPY).await;
+    world.settle().await;
+    world.n1.close_event_sockets();
+    world.settle().await;
+    assert!(world.is_n2_ready());
+
+    let _rival = builder(&world.n1).connect().await.unwrap();
+    world.client.lost().await;
+    world.client.reconnect().await.unwrap();
+    world.client.be_primary("n1").await.unwrap();
+    world.settle().await;
+    assert!(world.is_n2_ready());
+}
+
+#[tokio::test(start_paused = true)]
+async fn report_from_before_a_restart_does_not_count_after_it() {
+    let world = promoted().await;
+    world.move_n2(1, NO_COPY).await;
+    world.settle().await;
+    world.events.delay(3000..=3000);
+    // Only the primary reports this, and too late.
+    world.move_n2(ABSENT, NO_COPY).await;
+    let world = world.restart_n1().await;
+    sleep(SECOND).await;
+    world.client.be_primary("n1").await.unwrap();
+    world.move_n2(1, HOUR).await;
+    world.settle().await;
+    assert!(!world.is_n2_ready());
+}

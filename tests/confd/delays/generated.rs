@@ -1,0 +1,148 @@
+//! Random commands, refusals, moves and restarts.
+
+use std::time::Duration;
+
+use confd_ha::{ErrorCode, HaState, Wait};
+use fastrand::Rng;
+use quorate_codec::confd_ha::{OrderNumber, Refusal};
+use quorate_fixtures::confd::Reaction;
+use quorate_tests::runtime::{paused, run_on};
+use quorate_tests::seeds::{Seeds, Tally};
+use tokio::time::sleep;
+
+use super::{ABSENT, HOUR, MILLISECOND, SECOND, World, node};
+
+#[test]
+fn settled_watch_has_the_daemons_role_and_no_copying_node_is_ready() {
+    let roles = [HaState::None, HaState::Primary, HaState::Secondary, HaState::SecondaryRelay];
+    Seeds::schedules(60)
+        .require(roles)
+        .require(["a join overtakes an event", "a report overtakes an event", "restart"])
+        .require(["ready", "copying"])
+        .run(|seed, tally| run_on(&paused(), run(seed, tally)));
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Step {
+    BePrimary,
+    RefusedBePrimary,
+    BeNone,
+    BeRelay,
+    Join { primary: u8, wait: Wait, copy: Duration },
+    LosePrimary,
+    Move { primary: u8, copy: Duration },
+    DropSecondary,
+    Restart,
+    Pause(Duration),
+}
+
+impl Step {
+    fn random(random: &mut Rng, mostly_moves: bool) -> Self {
+        let copy = random.choice([Duration::ZERO, Duration::ZERO, SECOND / 4, HOUR]).unwrap();
+        match random.u8(..if mostly_moves { 45 } else { 15 }) {
+            0..=1 | 15..=19 => Self::BePrimary,
+            2 => Self::RefusedBePrimary,
+            3 => Self::BeNone,
+            4 => Self::BeRelay,
+            5..=9 => {
+                let wait = if copy == HOUR || random.bool() { Wait::No } else { Wait::ForSync };
+                Self::Join { primary: random.choice([3, 4, ABSENT]).unwrap(), wait, copy }
+            }
+            10 => Self::LosePrimary,
+            11 => Self::Restart,
+            12..=13 => Self::Pause(random.u32(..2000) * MILLISECOND),
+            20..=21 => Self::DropSecondary,
+            _ => Self::Move { primary: random.choice([1, 1, 1, 3, ABSENT]).unwrap(), copy },
+        }
+    }
+}
+
+async fn run(seed: u64, tally: &Tally) {
+    let mut random = Rng::with_seed(seed);
+    let mut world = World::start(seed).await;
+    let mostly_moves = random.bool();
+    let mut log = String::new();
+    for _ in 0..8 {
+        let delays = [[0, 20, 400], [0, 400, 4000], [0, 20, 400]];
+        let delays = delays.map(|longest| random.choice(longest).unwrap());
+        world.commands.delay(0..=delays[0]);
+        world.events.delay(0..=delays[1]);
+        world.reports.delay(0..=delays[2]);
+        log += &format!("\ndelays {delays:?}:");
+        for _ in 0..random.u8(1..7) {
+            let step = Step::random(&mut random, mostly_moves);
+            log += &format!(" {step:?};");
+            world = take(step, world, tally).await;
+        }
+        world.settle().await;
+        // A restart looks like an eviction if the liveness connection was not open yet.
+        world.client.reconnect().await.unwrap();
+        world.settle().await;
+        check(&world, tally, &log);
+    }
+}
+
+async fn take(step: Step, world: World, tally: &Tally) -> World {
+    let World { client, n1, events, .. } = &world;
+    match step {
+        Step::BePrimary => _ = client.be_primary("n1").await,
+        Step::RefusedBePrimary => {
+            n1.react(OrderNumber::BePrimary, Reaction::Refuse(Refusal::new(ErrorCode::HaBind)));
+            _ = client.be_primary("n1").await;
+        }
+        Step::BeNone => _ = client.be_none().await,
+        Step::BeRelay => _ = client.be_relay().await,
+        Step::Join { primary, wait, copy } => {
+            tally.count("a join overtakes an event", !events.is_idle_for(Duration::ZERO));
+            n1.set_sync_delay(copy);
+            _ = client.be_secondary("n1", node(primary), wait).await;
+        }
+        Step::LosePrimary => n1.lose_primary(ErrorCode::HaClosed),
+        Step::Move { primary, copy } => {
+            wait_for_report(&world).await;
+            tally.count("a report overtakes an event", !events.is_idle_for(Duration::ZERO));
+            world.move_n2(primary, copy).await;
+        }
+        Step::DropSecondary => _ = client.secondary_dead("n2").await,
+        Step::Restart => {
+            tally.reach(["restart"]);
+            return world.restart_n1().await;
+        }
+        Step::Pause(time) => sleep(time).await,
+    }
+    world
+}
+
+/// Waits until node 2's report has arrived, and so has the status query that it may cause. Nothing
+/// can tell a move before then from a late event.
+async fn wait_for_report(world: &World) {
+    loop {
+        sleep(10 * MILLISECOND).await;
+        if [&world.reports, &world.commands].iter().all(|proxy| proxy.is_idle_for(5 * MILLISECOND))
+        {
+            return;
+        }
+    }
+}
+
+fn check(world: &World, tally: &Tally, log: &str) {
+    let status = world.n1.status();
+    assert_eq!(world.role(), Some(status.state), "{log}");
+    tally.reach([status.state]);
+    // A relay sends no events for its secondaries, so its list may be out of date.
+    if status.state == HaState::SecondaryRelay {
+        return;
+    }
+    let is_listed = status.nodes.contains(&node(2));
+    assert_eq!(
+        world.monitor.now().known().unwrap().secondaries.len(),
+        usize::from(is_listed),
+        "{log}"
+    );
+    if is_listed && world.n2.status().state == HaState::Secondary {
+        tally.count("ready", world.is_n2_ready());
+    } else {
+        tally.count("copying", is_listed);
+        assert!(!world.is_n2_ready(), "{log}");
+    }
+}
