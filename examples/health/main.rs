@@ -5,6 +5,23 @@
 //! name in ConfD, `n1` by default.
 //!
 //! **503 closes no port of ConfD. Stop the former primary before you promote another node.**
+//!
+//! These faults turn the answer to 503. The times are those of corosync's defaults on three nodes.
+//!
+//! | Fault | The answer is 503 |
+//! |---|---|
+//! | corosync or ConfD stops | at once |
+//! | corosync hangs | after up to 4 s |
+//! | A partition leaves the node without quorum | after about 8 s |
+//! | ConfD hangs | after up to 15 s, as long as this program's runtime is not blocked |
+//! | Another program takes ConfD's HA socket, even `quorate confd status` | at once |
+//! | This program restarts, or is paused for 3 s | at once |
+//!
+//! A fault of **another node** can do so too, by making this node's quorum unknown. That can happen
+//! if the other node loses its network for about 5 s, is in a crash loop, or crashes while this node
+//! sends heavy cpg traffic. So alert someone when no node answers 200.
+//!
+//! For a load balancer on another host, change the address in `main`.
 
 #[cfg(test)]
 mod test;
