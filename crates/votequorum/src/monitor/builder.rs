@@ -9,7 +9,9 @@ use crate::{Builder, Client, ConnectOptions, Error, ErrorKind};
 
 /// Configures a [`Monitor`]. Created by [`Monitor::builder`].
 ///
-/// The default limits follow the cluster's running configuration, also across reloads.
+/// The default limits follow the cluster's running configuration, also across reloads. A reload that
+/// corosync refuses can delete the quorum device's settings from cmap. A running monitor keeps them.
+/// One that starts later lacks them until a reload succeeds, so its verdict can become unknown early.
 ///
 /// # Heavy cpg traffic
 ///

@@ -210,8 +210,10 @@ pub trait StateMachine: Send + 'static {
 ///
 /// # Retrying a command
 ///
-/// After [`SubmitError::OutcomeUnknown`], a retry is safe if each command has an id, and the state
-/// remembers the ids.
+/// When the members change, even by an orderly restart of another replica, every command in flight
+/// fails with [`SubmitError::OutcomeUnknown`]. A retry is safe if each command has an id, and the
+/// state and its snapshots remember the ids. If all attempts fail, the outcome is unknown even if the
+/// last error is [`SubmitError::NotApplied`], since an earlier attempt may have succeeded.
 ///
 /// ```
 /// use std::collections::BTreeMap;

@@ -48,6 +48,11 @@ pub enum Reset {
     Initial,
     /// Too few replicas were in sync, and the group serves the latest state that is left: all nodes had a
     /// replica again, or an operator made fewer nodes count as all.
+    ///
+    /// If the ring changes while no majority is in sync, the group reports this even if nothing was lost,
+    /// as when you shrink three nodes to one, or reboot the lower of two nodes. Once the group has served
+    /// in a ring, restarting your programs causes no reset while that ring lasts and a replica with the
+    /// latest state keeps running.
     Recovered,
     /// This replica's state was replaced by one that is not known to contain its confirmed commands.
     ///
