@@ -3,7 +3,7 @@
 //! Each pass of the loop observes ConfD, [decides](Situation::decide) on one action, and performs
 //! it. ConfD is read-only unless that action is [`Action::Serve`].
 //!
-//! Nothing here fences: `docs/library/controller.md` lists what can still be lost.
+//! Nothing here fences: `README.md` lists what can still be lost.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;

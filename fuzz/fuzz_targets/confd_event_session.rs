@@ -1,3 +1,7 @@
+//! Runs an event session with deadlines, on a stream that is split at arbitrary points.
+//!
+//! The splits make no difference, and each event is delivered once.
+
 #![no_main]
 
 use quorate_models::confd::EVENT_SESSION;

@@ -1,3 +1,7 @@
+//! Decodes a stream of ConfD's frames that is split at arbitrary points.
+//!
+//! The splits make no difference.
+
 #![no_main]
 
 use quorate_models::confd::FRAMES;

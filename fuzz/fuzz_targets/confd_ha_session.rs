@@ -1,3 +1,7 @@
+//! Runs an HA session with deadlines, on a stream that is split at arbitrary points.
+//!
+//! The splits make no difference, and each command gets its reply.
+
 #![no_main]
 
 use quorate_models::confd::HA_SESSION;

@@ -1,3 +1,7 @@
+//! Decodes ConfD's handshake from a stream that is split at arbitrary points.
+//!
+//! The splits make no difference.
+
 #![no_main]
 
 use quorate_models::confd::HANDSHAKE;

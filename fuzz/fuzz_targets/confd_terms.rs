@@ -1,3 +1,8 @@
+//! Decodes any bytes as an Erlang term.
+//!
+//! Nothing panics, an error names an offset in the input, memory is bounded by the input and freed,
+//! and encoding round-trips.
+
 #![no_main]
 
 use quorate_models::confd::TERMS;

@@ -1,3 +1,7 @@
+//! Feeds fragments and membership changes to cpg's assembler.
+//!
+//! Messages arrive once, in order, whole or not at all, and in bounded memory.
+
 #![no_main]
 
 use quorate_models::cpg::ASSEMBLER;

@@ -1,3 +1,7 @@
+//! Feeds messages, fragments and membership changes to a cpg session.
+//!
+//! Messages arrive once, in order, whole or not at all, and in bounded memory.
+
 #![no_main]
 
 use quorate_models::cpg::SESSION;

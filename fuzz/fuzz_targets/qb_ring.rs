@@ -1,3 +1,7 @@
+//! Runs operations of both sides of a ring, and foreign writes.
+//!
+//! Messages arrive in order, and neither side touches the other's words.
+
 #![no_main]
 
 use quorate_models::qb::RING;

@@ -1,3 +1,7 @@
+//! Feeds any frames of the view protocol to a replica.
+//!
+//! Nothing panics, and memory stays bounded.
+
 #![no_main]
 
 use quorate_models::views::FRAMES;

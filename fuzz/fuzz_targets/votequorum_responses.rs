@@ -1,3 +1,8 @@
+//! Decodes any bytes as a response of votequorum.
+//!
+//! Nothing panics, an error names an offset in the input, memory is bounded by the input and freed,
+//! and encoding round-trips. Decoding through `Service`, as the clients do, gives the same result.
+
 #![no_main]
 
 use quorate_models::votequorum::RESPONSES;

@@ -24,6 +24,17 @@ use crate::seconds;
 ///
 /// A run that skips silent-secondary, which needs --write and --pause, fails unless --only excludes
 /// that check. The script quorate-confd-conformance starts two daemons and supplies every command.
+///
+/// silent-secondary pauses the secondary, and commits on the primary. The commit must end at least two
+/// ticks after the pause began, and no earlier than half a tick before the primary reports the secondary
+/// dead. With --tick 0, it must stay blocked for all of --wait, and end after secondary-dead;
+/// silent-primary is then skipped.
+///
+/// be-secondary-result fails if the result of a join comes before the secondary is initialised, or if
+/// --verify then misses a value that the primary has.
+///
+/// wrong-token expects `HA_BADTOKEN`, but NSO may not use this code. Any other refusal passes if the same
+/// join then succeeds with the right token, and the report names its code.
 #[derive(Debug, clap::Args)]
 #[command(group = ArgGroup::new("peer").required(true))]
 pub(crate) struct Args {
@@ -52,6 +63,10 @@ pub(crate) struct Args {
     #[arg(long, value_name = "CHECK", value_delimiter = ',')]
     pub(super) only: Vec<Check>,
     /// Writes the whole run's traffic to this file, without the token and the access check's secret.
+    ///
+    /// A run without shell commands can be replayed. Start `capture replay FILE --verify` with one
+    /// --listen for each daemon. Then run the checks against those two addresses, with any token, the
+    /// recorded HA addresses and the same --only.
     #[cfg(feature = "fake")]
     #[arg(long, value_name = "FILE")]
     pub(super) record: Option<PathBuf>,
