@@ -7,7 +7,7 @@ use std::process::Command;
 const ARROWS: &[(&str, &[&str])] = &[
     ("quorate-codec", &[]),
     ("quorate-support", &[]),
-    ("qbipc", &["quorate-codec"]),
+    ("qbipc", &["quorate-codec", "quorate-support"]),
     ("votequorum", &["qbipc", "quorate-codec", "quorate-support"]),
     (
         "corosync-cpg",

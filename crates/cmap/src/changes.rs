@@ -11,7 +11,7 @@ use quorate_codec::cmap::{
     Topic, Value,
 };
 use quorate_codec::qb::CsError;
-use tokio::time::{Sleep, sleep};
+use quorate_support::timer::Timer;
 use tracing::debug;
 
 use crate::get::{Rooms, get};
@@ -119,8 +119,7 @@ pub struct Change {
 ///
 /// # Panics
 ///
-/// Panics if polled outside a tokio runtime with time enabled, when the values must be reread and
-/// the daemon does not reply in time.
+/// Rereading the values can panic in a tokio runtime that does not have time enabled.
 #[doc(alias = "cmap_track_handle_t")]
 #[must_use = "watching stops when this is dropped"]
 pub struct Changes {
@@ -130,7 +129,7 @@ pub struct Changes {
     /// Whether [`Event::Lost`] has been yielded, and [`Event::Restored`] has not followed yet.
     is_lost: bool,
     reading: Option<Reading>,
-    backoff: Option<Pin<Box<Sleep>>>,
+    backoff: Option<Timer>,
     has_ended: bool,
 }
 
@@ -287,13 +286,13 @@ impl Changes {
     fn poll_event(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Event, Error>>> {
         while !self.has_ended {
             if let Some(backoff) = &mut self.backoff {
-                ready!(backoff.as_mut().poll(cx));
+                ready!(backoff.poll_elapsed(cx));
                 self.backoff = None;
             }
             let event = if let Some(reading) = &mut self.reading {
                 let values = ready!(reading.values.as_mut().poll(cx));
                 let event = self.finish_read(values)?;
-                self.backoff = self.reading.is_some().then(|| Box::pin(sleep(RETRY_DELAY)));
+                self.backoff = self.reading.is_some().then(|| Timer::after(RETRY_DELAY));
                 event
             } else {
                 let Some(item) = ready!(Pin::new(&mut self.reader).poll_next(cx)?) else { break };

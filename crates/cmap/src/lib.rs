@@ -61,7 +61,6 @@
 
 mod changes;
 mod client;
-mod delay;
 mod from_value;
 mod get;
 mod iterate;

@@ -6,11 +6,12 @@ use std::time::Duration;
 use futures_core::Stream;
 use qbipc::engine::Item;
 use quorate_codec::cmap::Event;
+use quorate_support::timer::Timer;
 use quorate_support::watch::{Failure, Refetch, Source, Watcher};
+use tokio::runtime::Handle;
 use tracing::debug;
 
 use crate::changes::{RETRY_DELAY, is_transient};
-use crate::delay::Delay;
 use crate::node_list::{Notifications, subscribe};
 use crate::nodes::{MEMBERS, NODELIST};
 use crate::{Client, Error, Nodes};
@@ -66,6 +67,11 @@ pub enum NodesState {
 /// # Ok(())
 /// # }
 /// ```
+///
+/// # Panics
+///
+/// Rereading the nodes can panic in a tokio runtime that does not have time enabled. Outside the
+/// client's runtime, waiting panics if the timer thread cannot be started.
 #[derive(Debug)]
 #[must_use = "watching stops when this is dropped"]
 pub struct NodesWatch {
@@ -87,7 +93,9 @@ struct NodesSource {
     version: u64,
     fetch: Refetch<u64, Nodes, Error>,
     /// Holds back the next read after a reload.
-    settling: Option<Delay>,
+    settling: Option<Timer>,
+    /// The client's runtime, if the watch was created in it. Any other may lack timers.
+    runtime: Option<Handle>,
     /// The last read failed and is being retried.
     retrying: bool,
     error: Option<Error>,
@@ -116,6 +124,7 @@ impl NodesWatch {
             version: 0,
             fetch: Refetch::new(RETRY_DELAY),
             settling: None,
+            runtime: client.inner.is_in_own_runtime().then(Handle::current),
             retrying: false,
             error: None,
         };
@@ -202,7 +211,7 @@ impl NodesSource {
         self.invalidate();
         if matches!(item, Item::Event(_) | Item::Lagged { .. }) {
             self.fetch.cancel();
-            self.settling = Some(Delay::start(&self.client, SETTLING_TIME));
+            self.settling = Some(Timer::after_in(SETTLING_TIME, self.runtime.clone()));
         }
     }
 
@@ -232,7 +241,10 @@ impl NodesSource {
 
     fn poll_read(&mut self, cx: &mut Context<'_>) -> Poll<Result<Nodes, Failure<Error>>> {
         if let Some(settling) = &mut self.settling {
-            ready!(settling.poll(&self.client, cx));
+            // A runtime that is entered but does not run fires no timer.
+            if !settling.remaining().is_zero() {
+                ready!(settling.poll_elapsed(cx));
+            }
             self.settling = None;
         }
         let request = || {

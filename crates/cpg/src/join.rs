@@ -15,8 +15,9 @@ use std::time::Duration;
 use qbipc::ConnectOptions;
 use qbipc::engine::{Begin, Client, Reader};
 use quorate_codec::cpg::{Cpg, Topic};
+use quorate_support::timer::{sleep, timeout};
 use tokio::runtime::Handle;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::Instant;
 
 use crate::builder::MEMBER_TIMEOUT;
 use crate::confirmations::Confirmations;

@@ -8,6 +8,7 @@ use quorate_codec::cpg::{
     Address, Call, Cpg, Event, Fragments, GroupName, JoinFlags, Leave, MAX_PAYLOAD, Mcast,
     PayloadTooLong, Request, Sent, Topic,
 };
+use quorate_support::timer::timeout;
 use tokio::runtime::Handle;
 
 use crate::Error;
@@ -222,7 +223,7 @@ impl Member {
     ///
     /// # Panics
     ///
-    /// With a deadline, panics outside of a tokio runtime with time enabled.
+    /// With a deadline, panics in a tokio runtime that does not have time enabled.
     pub async fn send_confirmed(&self, payload: impl Into<Bytes>) -> Result<Delivered, Error> {
         let payload = payload.into();
         let mut confirmation = self.confirmations.wait(payload.clone());
@@ -237,7 +238,7 @@ impl Member {
         };
         match self.client.timeout() {
             None => confirmed.await,
-            Some(within) => tokio::time::timeout(within, confirmed)
+            Some(within) => timeout(within, confirmed)
                 .await
                 .unwrap_or_else(|_| Err(Error::not_answered("MCAST", Some(within))))
                 .map_err(explain_timeout),
@@ -289,13 +290,8 @@ impl Member {
                 }
             }
         };
-        // If the caller is outside of any runtime, the timer runs on the member's runtime.
-        let left = {
-            let _runtime = Handle::try_current().is_err().then(|| self.runtime.enter());
-            tokio::time::timeout(self.client.timeout().unwrap_or(Duration::MAX), left)
-        };
         // The daemon has accepted the request, so the member leaves in any case.
-        let _ = left.await;
+        let _ = timeout(self.client.timeout().unwrap_or(Duration::MAX), left).await;
         Ok(())
     }
 

@@ -7,4 +7,6 @@
 
 pub mod duration;
 pub mod escape;
+#[doc(hidden)]
+pub mod timer;
 pub mod watch;

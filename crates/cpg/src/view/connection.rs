@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use corosync_quorum::{Event as QuorumEvent, QuorumType, Track, TrackFlags};
 use futures_core::Stream;
-use tokio::time::{Instant, Sleep, sleep};
+use quorate_support::timer::{Timer, sleep};
+use tokio::time::Instant;
 
 use super::Builder;
 use super::protocol::Protocol;
@@ -26,7 +27,7 @@ pub(super) struct Connection {
     sending: Option<Pending<()>>,
     /// Runs while a keep-alive is unanswered, and ends if the daemon hangs.
     hang: Option<Pending<()>>,
-    stall: Pin<Box<Sleep>>,
+    stall: Timer,
 }
 
 impl Connection {
@@ -48,7 +49,7 @@ impl Connection {
             cpg: builder.cpg,
             sending: None,
             hang: None,
-            stall: Box::pin(sleep(Duration::ZERO)),
+            stall: Timer::after(Duration::ZERO),
         }))
     }
 
@@ -122,10 +123,7 @@ impl Connection {
         let Some(due) = protocol.poll_timeout(Instant::now().into_std()) else {
             return Poll::Pending;
         };
-        if self.stall.deadline() != due.into() {
-            self.stall.as_mut().reset(due.into());
-        }
-        ready!(self.stall.as_mut().poll(cx));
+        ready!(self.stall.poll_until(due.into(), cx));
         protocol.handle_timeout(Instant::now().into_std());
         while let Some(ghost) = protocol.poll_eviction() {
             let (cpg, name) = (self.cpg.clone().pid(ghost.pid), self.member.group().clone());

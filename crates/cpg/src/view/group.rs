@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures_core::Stream;
 use quorate_codec::Backoff;
-use tokio::time::{sleep, timeout};
+use quorate_support::timer::{is_in_live_runtime, sleep, timeout};
 
 use super::connection::{Connection, Pending};
 use super::protocol::Protocol;
@@ -38,7 +38,11 @@ pub struct Group {
 
 enum State {
     Joined(Box<Connection>),
-    Rejoining(Pending<Box<Connection>>),
+    Rejoining {
+        attempt: Pending<Box<Connection>>,
+        /// Why the last membership ended.
+        lost: Error,
+    },
     Failed,
 }
 
@@ -67,7 +71,8 @@ impl Group {
             match Connection::open(builder.clone(), name.clone()).await {
                 Err(error)
                     if builder.rejoin.covers_first()
-                        && (error.is_retryable() || error.is_closed()) =>
+                        && (error.is_retryable() || error.is_closed())
+                        && is_in_live_runtime() =>
                 {
                     sleep(backoff.pause().ok_or(error)?).await;
                 }
@@ -165,7 +170,7 @@ impl Group {
             flushed.map_err(|_| Error::not_answered("MCAST", deadline).with_hint(STALLED))?;
         match &self.state {
             State::Joined(connection) => flushed.and(connection.member.clone().leave().await),
-            State::Rejoining(_) | State::Failed => flushed,
+            State::Rejoining { .. } | State::Failed => flushed,
         }
     }
 
@@ -180,8 +185,9 @@ impl Group {
     /// # Errors
     ///
     /// Fails if the attempts to [rejoin](Builder::rejoin) are exhausted, or a state of the group
-    /// that this member is joining exceeds its [`max_payload`](Builder::max_payload). After that it
-    /// returns `None`.
+    /// that this member is joining exceeds its [`max_payload`](Builder::max_payload). Rejoining needs
+    /// a tokio runtime; without one, it fails with the error that ended the membership. After an
+    /// error it returns `None`.
     ///
     /// # Cancel safety
     ///
@@ -206,14 +212,15 @@ impl Group {
         (self.state, self.error) = (State::Failed, Some(error));
     }
 
-    fn rejoin(&mut self, error: Error) {
+    fn rejoin(&mut self, error: Error, lost: Error) {
         self.fail(error);
         if let Some(delay) = self.backoff.pause() {
             let open = Connection::open(self.builder.clone(), self.name.clone());
-            self.state = State::Rejoining(Pending::new(async move {
+            let attempt = Pending::new(async move {
                 sleep(delay).await;
                 open.await
-            }));
+            });
+            self.state = State::Rejoining { attempt, lost };
         }
     }
 }
@@ -248,9 +255,16 @@ impl Stream for Group {
                     }
                     return Poll::Ready(Some(Ok(Event::Disconnected(error))));
                 }
-                (State::Rejoining(open), None) => match ready!(open.poll(cx)) {
+                (State::Rejoining { attempt, lost }, None) => match ready!(attempt.poll(cx)) {
                     Ok(connection) => this.joined(connection),
-                    Err(error) => this.rejoin(error),
+                    Err(error) => {
+                        let lost = lost.clone();
+                        if is_in_live_runtime() {
+                            this.rejoin(error, lost);
+                        } else {
+                            this.fail(lost);
+                        }
+                    }
                 },
                 (State::Joined(connection), None) => {
                     match connection.poll(&mut this.protocol, cx) {
@@ -264,7 +278,7 @@ impl Stream for Group {
                         }
                         Poll::Ready(Err(error)) => {
                             this.backoff.lost_after(connection.opened.elapsed());
-                            this.rejoin(error);
+                            this.rejoin(error.clone(), error);
                         }
                         Poll::Pending => {
                             this.waker = Some(cx.waker().clone());

@@ -5,9 +5,9 @@ use std::time::{Duration, Instant};
 
 use quorate_codec::qb::service::{Request, Service};
 use quorate_codec::qb::session::{CallError, Outcome, ReaderId, Ticket};
+use quorate_support::timer::Timer;
 use tokio::runtime::Handle;
 use tokio::task::yield_now;
-use tokio::time::{Sleep, sleep_until};
 
 use super::Error;
 use super::shared::Shared;
@@ -29,7 +29,7 @@ pub(super) struct Call<'a, S: Service> {
     /// The reader that a subscription added. It is removed if the call fails or is dropped.
     pub(super) reader: Option<ReaderId>,
     /// Set if the call is polled outside the driver's runtime, which may not be running.
-    own_timer: Option<Pin<Box<Sleep>>>,
+    own_timer: Option<Box<Timer>>,
 }
 
 #[derive(Debug)]
@@ -41,7 +41,7 @@ enum Stage<S: Service> {
     Done,
 }
 
-// Only the boxed timer is pinned.
+// No field is pinned.
 impl<S: Service> Unpin for Call<'_, S> {}
 
 impl<'a, S: Service> Call<'a, S> {
@@ -125,9 +125,9 @@ impl<'a, S: Service> Call<'a, S> {
             if Handle::try_current().is_err() {
                 return false;
             }
-            self.own_timer = Some(Box::pin(sleep_until(deadline.into())));
+            self.own_timer = Some(Box::new(Timer::at(deadline.into())));
         }
-        let fired = self.own_timer.as_mut().is_some_and(|timer| timer.as_mut().poll(cx).is_ready());
+        let fired = self.own_timer.as_mut().is_some_and(|timer| timer.poll_elapsed(cx).is_ready());
         if fired {
             (self.own_timer, self.deadline) = (None, None);
             self.shared.lock().expire();

@@ -3,7 +3,9 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use tokio::time::{Instant, Sleep, sleep};
+use tokio::time::Instant;
+
+use crate::timer::Timer;
 
 /// Fetches a value that events invalidate but do not carry.
 ///
@@ -13,7 +15,7 @@ pub struct Refetch<V, T, E> {
     phase: Phase<V, Result<T, E>>,
     retry_delay: Duration,
     interval: Option<Duration>,
-    timer: Option<Pin<Box<Sleep>>>,
+    timer: Option<Timer>,
     /// The interval has elapsed since the last successful fetch.
     due: bool,
 }
@@ -21,7 +23,7 @@ pub struct Refetch<V, T, E> {
 enum Phase<V, R> {
     Idle,
     InFlight { version: V, started: Instant, reply: Pin<Box<dyn Future<Output = R> + Send + Sync>> },
-    Backoff(Pin<Box<Sleep>>),
+    Backoff(Timer),
 }
 
 /// A failed request of a [`Refetch`].
@@ -41,13 +43,9 @@ impl<V: Copy + PartialEq, T, E> Refetch<V, T, E> {
     }
 
     /// Also fetches periodically, at most once per millisecond.
-    ///
-    /// # Panics
-    ///
-    /// Panics outside of a tokio runtime with time enabled.
     pub fn set_interval(&mut self, period: Option<Duration>) {
         self.interval = period.map(|period| period.max(Duration::from_millis(1)));
-        self.timer = self.interval.map(|period| Box::pin(sleep(period)));
+        self.timer = self.interval.map(Timer::after);
     }
 
     /// Returns whether a request is awaiting its reply.
@@ -66,7 +64,7 @@ impl<V: Copy + PartialEq, T, E> Refetch<V, T, E> {
     ///
     /// # Panics
     ///
-    /// Panics if a request fails outside of a tokio runtime with time enabled.
+    /// Panics if an interval or a retry starts in a tokio runtime that does not have time enabled.
     pub fn poll<F>(
         &mut self,
         cx: &mut Context<'_>,
@@ -78,9 +76,9 @@ impl<V: Copy + PartialEq, T, E> Refetch<V, T, E> {
         F: Future<Output = Result<T, E>> + Send + Sync + 'static,
     {
         if let Some(period) = self.interval {
-            let timer = self.timer.get_or_insert_with(|| Box::pin(sleep(period)));
-            while timer.as_mut().poll(cx).is_ready() {
-                timer.set(sleep(period));
+            let timer = self.timer.get_or_insert_with(|| Timer::after(period));
+            while timer.poll_elapsed(cx).is_ready() {
+                *timer = Timer::after(period);
                 self.due = true;
             }
         }
@@ -103,13 +101,13 @@ impl<V: Copy + PartialEq, T, E> Refetch<V, T, E> {
                         Ok(_superseded) => self.phase = Phase::Idle,
                         Err(error) => {
                             let failure = Failure { error, started: *started };
-                            self.phase = Phase::Backoff(Box::pin(sleep(self.retry_delay)));
+                            self.phase = Phase::Backoff(Timer::after(self.retry_delay));
                             return Poll::Ready(Err(failure));
                         }
                     }
                 }
                 Phase::Backoff(delay) => {
-                    ready!(delay.as_mut().poll(cx));
+                    ready!(delay.poll_elapsed(cx));
                     self.phase = Phase::Idle;
                 }
             }
@@ -138,6 +136,8 @@ impl<V, T, E> fmt::Debug for Refetch<V, T, E> {
 mod tests {
     use std::future::{poll_fn, ready};
     use std::task::Waker;
+
+    use tokio::time::sleep;
 
     use super::*;
 
