@@ -5,9 +5,10 @@ use std::{io, thread};
 
 use tokio::runtime::{Handle, RuntimeFlavor};
 
+pub(crate) use quorate_support::timer::timeout;
 pub(crate) use std::sync::{Arc, Mutex, MutexGuard};
 pub(crate) use tokio::spawn;
-pub(crate) use tokio::time::{Instant, Sleep, sleep, timeout};
+pub(crate) use tokio::time::{Instant, Sleep, sleep};
 
 #[cfg(test)]
 pub(crate) use crate::tests::script::{Connection, connect};

@@ -9,7 +9,7 @@ use quorate_codec::cmap::get::{Get, Got};
 use quorate_codec::cmap::{Cmap, Key, Reply, Request, Room, Value};
 use quorate_codec::qb::service::Service;
 use quorate_codec::votequorum::sibling_name;
-use tokio::time::sleep;
+use quorate_support::timer::sleep;
 
 use crate::{Client, CsError, Error};
 

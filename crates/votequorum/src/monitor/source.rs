@@ -5,12 +5,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, ready};
 
+use quorate_support::timer::Timer;
 use quorate_support::watch::Source;
-use tokio::runtime::Handle;
 use tokio::sync::Notify;
 use tokio::sync::futures::OwnedNotified;
 use tokio::task::JoinSet;
-use tokio::time::{Sleep, sleep};
 
 use super::clock::{Clock, Time};
 use super::evidence::{Evidence, Limits};
@@ -93,11 +92,10 @@ impl Shared {
 #[derive(Debug)]
 pub(super) struct VerdictSource {
     shared: Arc<Shared>,
-    runtime: Handle,
     /// Aborts the task when the last clone is dropped.
     task: Arc<JoinSet<()>>,
     changed: Option<Pin<Box<OwnedNotified>>>,
-    expiry: Option<Pin<Box<Sleep>>>,
+    expiry: Option<Timer>,
 }
 
 impl VerdictSource {
@@ -111,8 +109,7 @@ impl VerdictSource {
         });
         let mut task = JoinSet::new();
         task.spawn(Task(Arc::clone(&shared)).run(client));
-        let (runtime, task) = (Handle::current(), Arc::new(task));
-        Self { shared, runtime, task, changed: None, expiry: None }
+        Self { shared, task: Arc::new(task), changed: None, expiry: None }
     }
 
     pub(super) fn shared(&self) -> &Shared {
@@ -129,9 +126,8 @@ impl VerdictSource {
         let (verdict, expiry) = self.shared.verdict();
         self.expiry = expiry.map(|expiry| {
             // The caller's own timer fires even if the monitor's runtime is blocked.
-            let _entered = Handle::try_current().is_err().then(|| self.runtime.enter());
-            let mut timer = Box::pin(sleep(expiry.saturating_sub(self.shared.clock.now())));
-            if timer.as_mut().poll(cx).is_ready() {
+            let mut timer = Timer::after(expiry.saturating_sub(self.shared.clock.now()));
+            if timer.poll_elapsed(cx).is_ready() {
                 cx.waker().wake_by_ref();
             }
             timer
@@ -143,7 +139,7 @@ impl VerdictSource {
 impl Clone for VerdictSource {
     fn clone(&self) -> Self {
         let (shared, task) = (Arc::clone(&self.shared), Arc::clone(&self.task));
-        Self { shared, runtime: self.runtime.clone(), task, changed: None, expiry: None }
+        Self { shared, task, changed: None, expiry: None }
     }
 }
 

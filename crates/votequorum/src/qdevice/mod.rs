@@ -7,8 +7,9 @@ use std::time::Duration;
 use qbipc::engine::{Begin, Item, Reader};
 use quorate_codec::qb::CsError;
 use quorate_codec::votequorum::{Event, Node, NodeId, RingId, TrackFlags, Vote, Votequorum};
+use quorate_support::timer::{sleep, timeout_at};
 use tokio::sync::Mutex;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::Instant;
 use tracing::{debug, info, warn};
 
 use self::settings::Settings;

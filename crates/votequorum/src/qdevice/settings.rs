@@ -5,7 +5,8 @@ use std::time::Duration;
 use qbipc::engine;
 use quorate_codec::cmap::{Cmap, Value};
 use quorate_codec::qb::service::Service;
-use tokio::time::{Instant, sleep, timeout};
+use quorate_support::timer::{sleep, timeout};
+use tokio::time::Instant;
 use tracing::{debug, warn};
 
 use super::QuorumDevice;

@@ -57,7 +57,7 @@ use crate::{Client, Error, QuorumState};
 ///
 /// # Panics
 ///
-/// Panics if a request times out while it is polled outside of a tokio runtime with time enabled.
+/// Waiting can panic in a tokio runtime that does not have time enabled.
 #[derive(Clone)]
 #[must_use = "watching stops when this is dropped"]
 pub struct Watch {
@@ -126,9 +126,6 @@ impl Watch {
 
     /// Sets the interval at which the state is refreshed while [`changed`](Self::changed) or the
     /// stream is polled: at least 1 ms. Defaults to `None`, no refreshing.
-    ///
-    /// # Panics
-    /// Panics outside of a tokio runtime with time enabled.
     pub fn set_refresh_interval(&mut self, interval: impl Into<Option<Duration>>) {
         self.inner.source_mut().set_refresh_interval(interval.into());
     }
