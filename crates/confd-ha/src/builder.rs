@@ -12,7 +12,7 @@ use quorate_codec::confd_ha::read_only::{ReadOnlyCodec, ReadOnlyReply, SetReadOn
 use quorate_codec::confd_ha::session::Closed;
 use quorate_codec::confd_ha::{CONFD_PORT, NSO_PORT};
 use quorate_codec::limits::MAX_FRAME;
-use tokio::time::timeout;
+use quorate_support::timer::timeout;
 use tokio_util::codec::Framed;
 use tracing::warn;
 
@@ -465,6 +465,10 @@ impl Builder {
     ///
     /// A call that is cancelled or times out resets its connection, so that the request is not
     /// retransmitted. The daemon may already have it. The request is idempotent, so it can be repeated.
+    ///
+    /// # Panics
+    ///
+    /// Panics if called outside a tokio runtime with I/O and time enabled.
     #[doc(alias = "maapi_set_readonly_mode")]
     pub async fn set_read_only(&self, read_only: bool) -> Result<(), Error> {
         let options = self.clone().into_options()?;

@@ -10,6 +10,7 @@ use quorate_codec::confd_ha::{
     BePrimary, BeSecondary, ErrorCode, HaEvent, Node, NodeId, Order, Refusal, Reply, SecondaryDead,
     Status, StatusReply, Wait,
 };
+use quorate_support::timer::timeout_at;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 use tracing::{Instrument, debug_span, warn};
@@ -427,7 +428,7 @@ impl Client {
         };
         match deadline {
             None => joined.await,
-            Some(deadline) => match tokio::time::timeout_at(deadline, joined).await {
+            Some(deadline) => match timeout_at(deadline, joined).await {
                 Ok(result) => result,
                 Err(_elapsed) if submitted => Err(Error::from(Cause::SyncTimeout).sent()),
                 Err(_elapsed) => Err(Cause::SyncTimeout.into()),

@@ -67,7 +67,7 @@ impl Client {
             };
             match started.as_ref().map_err(Error::status) {
                 Err(Some(ErrorCode::BadState | ErrorCode::Unavailable)) => {
-                    tokio::time::sleep(interval).await;
+                    quorate_support::timer::sleep(interval).await;
                 }
                 _ => return started,
             }

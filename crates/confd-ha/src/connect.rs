@@ -8,8 +8,8 @@ use quorate_codec::confd_ha::handshake::{
 };
 use quorate_codec::confd_ha::session::{Handshake, HandshakeError, Progress};
 use quorate_codec::{Backoff, Reconnect};
+use quorate_support::timer::{sleep, timeout};
 use rustix::process::geteuid;
-use tokio::time::{sleep, timeout};
 use tokio_util::codec::Framed;
 use tracing::{debug, warn};
 

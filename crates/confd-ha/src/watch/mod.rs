@@ -61,6 +61,10 @@ pub use self::monitor::Monitor;
 /// # }
 /// ```
 ///
+/// # Panics
+///
+/// Waiting can panic in a tokio runtime that does not have I/O and time enabled.
+///
 /// # What is tracked
 ///
 /// - **The role.** A secondary that loses its primary has the role none. The daemon sends no event
@@ -211,10 +215,6 @@ impl Watch {
     ///
     /// The minimum is 1 ms. Defaults to `None`, which disables periodic refreshes. Has no effect
     /// unless the watch has a [client](Self::ask).
-    ///
-    /// # Panics
-    ///
-    /// Panics if called outside a tokio runtime with time enabled.
     pub fn set_refresh_interval(&mut self, interval: impl Into<Option<Duration>>) {
         self.inner.source_mut().set_refresh_interval(interval.into());
     }

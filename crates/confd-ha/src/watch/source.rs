@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use futures_core::Stream;
 use quorate_codec::confd_ha::{NodeId, Status};
+use quorate_support::timer::is_in_live_runtime;
 use quorate_support::watch::{Refetch, Source};
 use tokio::task::unconstrained;
 use tokio::time::Instant;
@@ -175,10 +176,10 @@ impl Inner {
             }
         }
         self.review();
-        if self.is_subscription_stale() {
+        if self.is_subscription_stale() && is_in_live_runtime() {
             self.events.resubscribe();
             self.model.resubscribing();
-            cx.waker().wake_by_ref();
+            return self.poll_events(cx);
         }
         Ok(())
     }
