@@ -7,6 +7,7 @@ mod deprecated;
 mod fuzz_replay;
 mod released_device;
 mod replay;
+mod runtimes;
 mod samples;
 mod seeds;
 mod serde;

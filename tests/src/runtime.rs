@@ -1,8 +1,10 @@
 //! The runtimes that tests run on, all with I/O and timers.
 
-use std::pin::Pin;
-use std::sync::Arc;
+use std::pin::{Pin, pin};
+use std::sync::{Arc, mpsc};
+use std::task::{Context, Poll, Wake, Waker};
 use std::thread::{self, JoinHandle};
+use std::time::Duration;
 
 use quorate_fixtures::live::Namespace;
 use tokio::runtime::{Builder, Handle, Runtime};
@@ -17,6 +19,21 @@ pub fn block_on<T>(future: impl Future<Output = T>) -> T {
 pub fn run_on<T>(runtime: &Runtime, future: impl Future<Output = T>) -> T {
     let future: Pin<Box<dyn Future<Output = T> + '_>> = Box::pin(future);
     runtime.block_on(future)
+}
+
+/// Runs a future on a plain executor, outside any runtime.
+pub fn without_tokio<T>(future: impl Future<Output = T>) -> T {
+    let (sender, wakes) = mpsc::channel();
+    let waker = Waker::from(Arc::new(Notify(sender)));
+    let mut future = pin!(future);
+    loop {
+        match future.as_mut().poll(&mut Context::from_waker(&waker)) {
+            Poll::Ready(output) => return output,
+            Poll::Pending => {
+                wakes.recv_timeout(Duration::from_secs(60)).expect("the future is woken")
+            }
+        }
+    }
 }
 
 pub fn current_thread() -> Runtime {
@@ -38,6 +55,15 @@ pub fn multi_thread_in(namespace: &Arc<Namespace>) -> Runtime {
     build(Builder::new_multi_thread().worker_threads(2).on_thread_start(move || namespace.enter()))
 }
 
+struct Notify(mpsc::Sender<()>);
+
+impl Wake for Notify {
+    fn wake(self: Arc<Self>) {
+        // The future may have completed.
+        let _ = self.0.send(());
+    }
+}
+
 fn build(builder: &mut Builder) -> Runtime {
     builder.enable_all().build().expect("a runtime can be built")
 }
@@ -54,7 +80,7 @@ impl Background {
     pub fn start(namespace: Option<&Arc<Namespace>>) -> Self {
         let namespace = namespace.cloned();
         let (stop, stopped) = oneshot::channel::<()>();
-        let (send_handle, handle) = std::sync::mpsc::channel();
+        let (send_handle, handle) = mpsc::channel();
         let thread = thread::spawn(move || {
             // The runtime's blocking threads inherit the namespace.
             if let Some(namespace) = namespace {
@@ -76,7 +102,7 @@ impl Background {
 
     /// Calls a function on the runtime's thread, and blocks until it returns.
     pub fn call<T: Send + 'static>(&self, function: impl FnOnce() -> T + Send + 'static) -> T {
-        let (send_result, result) = std::sync::mpsc::channel();
+        let (send_result, result) = mpsc::channel();
         self.handle.spawn(async move { send_result.send(function()).is_ok() });
         result.recv().expect("the function does not panic")
     }

@@ -1,8 +1,5 @@
 //! When `watch_nodes` lists the keys, and where it can wait for that.
 
-use std::pin::pin;
-use std::sync::{Arc, mpsc};
-use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
 use corosync_cmap::{NodesState, NodesWatch, Reconnect};
@@ -133,28 +130,6 @@ async fn a_read_that_fails_after_a_reload_is_retried() {
     assert_eq!(count(watch.changed().await.unwrap()), Some(4));
 }
 
-struct Notify(mpsc::Sender<()>);
-
-impl Wake for Notify {
-    fn wake(self: Arc<Self>) {
-        // The future may have completed.
-        let _ = self.0.send(());
-    }
-}
-
-/// An executor that knows nothing of tokio.
-fn block_on<T>(future: impl Future<Output = T>) -> T {
-    let (sender, wakes) = mpsc::channel();
-    let waker = Waker::from(Arc::new(Notify(sender)));
-    let mut future = pin!(future);
-    loop {
-        match future.as_mut().poll(&mut Context::from_waker(&waker)) {
-            Poll::Ready(output) => return output,
-            Poll::Pending => wakes.recv_timeout(60 * SECOND).expect("the future is woken"),
-        }
-    }
-}
-
 /// Returns a watch that has received a reload. Its calls have no timeout, and so need no timer.
 fn start_reloaded(runtime: &Runtime) -> (Daemons, NodesWatch) {
     runtime.block_on(async {
@@ -173,7 +148,7 @@ fn start_reloaded(runtime: &Runtime) -> (Daemons, NodesWatch) {
 fn the_wait_ends_on_any_executor() {
     let home = runtime::multi_thread(1);
     let (daemons, mut watch) = start_reloaded(&home);
-    assert_eq!(count(block_on(watch.changed()).unwrap()), Some(4));
+    assert_eq!(count(runtime::without_tokio(watch.changed()).unwrap()), Some(4));
 
     home.block_on(daemons.reload(conf(5))).unwrap();
     let without_timers = tokio::runtime::Builder::new_current_thread().build().unwrap();
@@ -200,7 +175,7 @@ fn the_watch_fails_if_the_runtime_is_dropped_during_the_wait() {
     let home = runtime::multi_thread(1);
     let (_daemons, mut watch) = start_reloaded(&home);
     drop(home);
-    assert!(block_on(watch.changed()).unwrap_err().is_closed());
+    assert!(runtime::without_tokio(watch.changed()).unwrap_err().is_closed());
 }
 
 /// A blocking task is in this position when `main` returns.
