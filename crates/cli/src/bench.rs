@@ -239,7 +239,7 @@ impl Cpg {
             measured["echo_us_p99"] = microseconds(echoes[echoes.len() * 99 / 100]);
             print(measured)?;
         }
-        Ok(member.leave().await?)
+        Ok(member.leave_unconfirmed().await?)
     }
 }
 

@@ -35,6 +35,7 @@ pub(crate) struct Confirmations {
 
 #[derive(Debug, Default)]
 struct State {
+    is_leave_cancelled: bool,
     next_mark: u64,
     /// Messages that need a confirmation and have not been sent yet, keyed by mark.
     queued: HashMap<u64, Waiting>,
@@ -140,6 +141,15 @@ impl Confirmations {
 
     pub(crate) fn has_left(&self) -> bool {
         self.left.load(Ordering::Acquire)
+    }
+
+    /// Records that the caller no longer waits for the leave to take effect.
+    pub(crate) fn cancel_leave(&self) {
+        self.lock().is_leave_cancelled = true;
+    }
+
+    pub(crate) fn is_leave_cancelled(&self) -> bool {
+        self.lock().is_leave_cancelled
     }
 
     /// Closes all pending and future confirmations, because the membership has ended.

@@ -18,7 +18,7 @@ use crate::{Builder, Configuration, Error, Event, Message};
 /// A [`Stream`] of a group's events, in the order that all members see. Created by
 /// [`Client::join`](crate::Client::join).
 ///
-/// When the membership ends, it yields the reason as an error, then `None`. After
+/// When the membership ends, it yields the reason as an error, then `None`. After a successful
 /// [`leave`](crate::Member::leave) it ends without an error. Dropping it leaves the group.
 ///
 /// # Gaps are reported
@@ -110,6 +110,9 @@ impl Events {
     ///
     /// It polls the connection itself, so it works whether or not the runtime runs.
     ///
+    /// It also returns `None` once the stream has ended, as after [`leave`](crate::Member::leave). The
+    /// [descriptor](Self::event_fd) then stays readable, so stop polling it.
+    ///
     /// # Errors
     ///
     /// Yields at most one error, then `None`. See [`Events`].
@@ -139,6 +142,14 @@ impl Events {
 
     /// Returns a descriptor that is readable while events are pending, for event loops other than
     /// tokio's. When it is readable, call [`try_next`](Self::try_next) until that returns `None`.
+    ///
+    /// The descriptor stays readable once the membership has ended, as after
+    /// [`leave`](crate::Member::leave), although `try_next` returns `None`. When
+    /// [`Member::is_closed`](crate::Member::is_closed) is true, take the remaining events and stop
+    /// polling it.
+    ///
+    /// While the runtime is idle, the descriptor does not become readable for [`Event::Unresponsive`].
+    /// To notice a hung daemon then, also call `try_next` once per keep-alive interval.
     ///
     /// # Errors
     ///
@@ -309,10 +320,10 @@ impl Events {
         at
     }
 
-    /// Handles the end of the membership. Returns the error, unless a voluntary leave caused it.
+    /// Handles the end of the membership. Returns the error, unless a cancelled leave caused it.
     fn ended(&self, error: Error) -> Option<Error> {
         self.confirmations.end();
-        (!self.confirmations.has_left() || !error.is_closed()).then_some(error)
+        (!self.confirmations.is_leave_cancelled() || !error.is_closed()).then_some(error)
     }
 }
 

@@ -1,9 +1,9 @@
-use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
+use std::{fmt, mem};
 
 use bytes::Bytes;
-use qbipc::engine::{Begin, Hint, Item, Transport};
+use qbipc::engine::{Begin, Hint, Item, Reader, Transport};
 use quorate_codec::cpg::{
     Address, Call, Cpg, Event, Fragments, GroupName, JoinFlags, Leave, MAX_PAYLOAD, Mcast,
     PayloadTooLong, Request, Sent, Topic,
@@ -248,51 +248,92 @@ impl Member {
     /// Leaves the group, and waits until that has taken effect. Sends on clones then fail.
     ///
     /// The [`Events`](crate::Events) yield everything that was ordered before, and end with the
-    /// configuration in which this member has left. They need not be read meanwhile. If the daemon
-    /// accepts the request but does not deliver that configuration before the deadline, or this call
-    /// is cancelled, they end without it.
+    /// configuration in which this member has left. They need not be read meanwhile. If this call
+    /// fails before that configuration arrives, they end with an error instead.
     ///
     /// Other members learn that it [left](crate::Reason::Leave). Without this, the reason is
     /// [`ProcDown`](crate::Reason::ProcDown) when the connection is closed.
     ///
     /// # Errors
     ///
-    /// Fails if the membership has ended, or on timeout. The member leaves even on error, because its
-    /// connection is closed.
+    /// Returns [`Closed`](crate::ErrorKind::Closed) if the membership ends for another reason before the
+    /// leave has taken effect, and [`Timeout`](crate::ErrorKind::Timeout) if the deadline passes first.
+    /// Messages that this member has sent may then be lost. The member leaves even on error, because
+    /// its connection is closed.
     ///
     /// # Cancel safety
     ///
     /// If the future is dropped after it was polled, the member still leaves: its connection closes
     /// once the calls in flight complete. Other members may then see
-    /// [`ProcDown`](crate::Reason::ProcDown).
+    /// [`ProcDown`](crate::Reason::ProcDown), and the [`Events`](crate::Events) may end with neither
+    /// the last configuration nor an error.
     #[doc(alias = "cpg_leave")]
     pub async fn leave(self) -> Result<(), Error> {
+        self.leave_and_close(async { self.confirm_leave(self.request_leave().await?).await }).await
+    }
+
+    /// Like [`leave`](Self::leave), but succeeds if the daemon has accepted the request, even if that
+    /// does not take effect in time. For a caller that has no message in flight, and so loses nothing.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the membership has ended, or the daemon does not accept the request.
+    ///
+    /// # Cancel safety
+    ///
+    /// See [`leave`](Self::leave).
+    #[doc(hidden)]
+    pub async fn leave_unconfirmed(self) -> Result<(), Error> {
+        let leaving = async {
+            let _ = self.confirm_leave(self.request_leave().await?).await;
+            Ok(())
+        };
+        self.leave_and_close(leaving).await
+    }
+
+    async fn leave_and_close(
+        &self,
+        leaving: impl Future<Output = Result<(), Error>>,
+    ) -> Result<(), Error> {
         if !self.confirmations.leave() {
             return Err(self.client.close_error());
         }
         // On cancellation, this guard is dropped after the future below. An unsent request is thus
         // cancelled first, and does not keep the connection open.
-        let _closing = Closing(self.client.clone());
-        let left = self.leave_in_order().await.map_err(explain_timeout);
+        let guard = CancelGuard(self);
+        let left = leaving.await.map_err(explain_timeout);
+        mem::forget(guard);
+        if let Err(error) = &left {
+            self.client.close_with(error.clone());
+        }
         left.and(self.client.close().await)
     }
 
-    async fn leave_in_order(&self) -> Result<(), Error> {
+    /// Returns a second reader of the member's subscription, because nobody may be reading the first.
+    async fn request_leave(&self) -> Result<Reader<Cpg>, Error> {
         let (group, pid) = (self.group.clone(), self.us.pid);
-        // A second reader of the same subscription, because nobody may be reading the first.
         let topic = Topic { group: group.clone(), pid, flags: JoinFlags::empty() };
-        let mut reader = self.client.subscribe(topic, Begin::Now).await?;
+        let reader = self.client.subscribe(topic, Begin::Now).await?;
         self.client.send(Call::Request(Request::Leave(Leave { group, pid }))).await?;
+        Ok(reader)
+    }
+
+    /// Waits for the configuration in which this member has left.
+    async fn confirm_leave(&self, mut reader: Reader<Cpg>) -> Result<(), Error> {
         let left = async {
-            while let Some(Ok(Item::Event(event))) = reader.next().await {
-                if matches!(event, Event::Confchg(now) if !now.members.contains(&self.us)) {
-                    break;
+            while let Some(item) = reader.next().await {
+                if matches!(item?, Item::Event(Event::Confchg(now)) if !now.members.contains(&self.us))
+                {
+                    return Ok(());
                 }
             }
+            Err(self.client.close_error())
         };
-        // The daemon has accepted the request, so the member leaves in any case.
-        let _ = timeout(self.client.timeout().unwrap_or(Duration::MAX), left).await;
-        Ok(())
+        let within = self.client.timeout();
+        timeout(within.unwrap_or(Duration::MAX), left)
+            .await
+            .unwrap_or_else(|_| Err(Error::not_answered("LEAVE", within)))
+            .map_err(|error| error.with_may_have_executed(true).with_retryable(false))
     }
 
     /// Returns whether the membership has ended.
@@ -360,12 +401,13 @@ fn max_part(largest_request: usize) -> usize {
     MAX_PAYLOAD.min(largest_request.saturating_sub(EVENT_HEAD))
 }
 
-/// Closes the connection of a member when it is dropped, without waiting for it.
-struct Closing(qbipc::engine::Client<Cpg>);
+/// Closes the connection of a member whose leave is cancelled, without waiting for it.
+struct CancelGuard<'a>(&'a Member);
 
-impl Drop for Closing {
+impl Drop for CancelGuard<'_> {
     fn drop(&mut self) {
-        self.0.begin_close();
+        self.0.confirmations.cancel_leave();
+        self.0.client.begin_close();
     }
 }
 

@@ -261,7 +261,8 @@ async fn send_confirmed_times_out_while_events_are_blocked() {
         // The message was sent, and the other member receives it.
         assert_eq!(next_message(&mut events).await.payload, "one");
         assert!(!reading.is_finished());
-        member.leave().await.unwrap();
+        // The member cannot receive its own leave either.
+        assert!(member.leave().await.unwrap_err().is_timeout());
         reading.await.unwrap();
         let (again, mut heard) = deaf.join("g").await.unwrap();
         until_members(&mut heard, 2).await;

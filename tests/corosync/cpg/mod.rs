@@ -4,6 +4,7 @@ mod captures;
 mod fake;
 mod fidelity;
 mod groups;
+mod leaving;
 mod membership;
 mod order;
 mod parts;

@@ -78,7 +78,7 @@ impl Listen {
             Ok(())
         };
         ending.or(printing).await.unwrap_or(Ok::<_, Failure>(()))?;
-        Ok(member.leave().await?)
+        Ok(member.leave_unconfirmed().await?)
     }
 }
 

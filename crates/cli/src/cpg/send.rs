@@ -59,7 +59,7 @@ impl Send {
                 Err(_) => return Err(Error::not_answered("MCAST", Some(cluster.timeout)).into()),
             }
         }
-        member.leave().await?;
+        member.leave_unconfirmed().await?;
         if json { print(json!({ "ok": true, "sent": sent })) } else { Ok(()) }
     }
 

@@ -148,8 +148,8 @@ impl Group {
     /// # Errors
     ///
     /// Fails if the view ends or the [deadline](crate::Builder::call_timeout) passes first, which
-    /// leaves the outcome of the unconfirmed messages unknown. See also
-    /// [`Member::leave`](crate::Member::leave). The member leaves even on error.
+    /// leaves the outcome of the unconfirmed messages unknown. Also fails if the daemon does not
+    /// accept the request to leave. The member leaves even on error.
     ///
     /// # Cancel safety
     ///
@@ -169,7 +169,9 @@ impl Group {
         let flushed =
             flushed.map_err(|_| Error::not_answered("MCAST", deadline).with_hint(STALLED))?;
         match &self.state {
-            State::Joined(connection) => flushed.and(connection.member.clone().leave().await),
+            State::Joined(connection) => {
+                flushed.and(connection.member.clone().leave_unconfirmed().await)
+            }
             State::Rejoining { .. } | State::Failed => flushed,
         }
     }
