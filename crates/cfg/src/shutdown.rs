@@ -212,7 +212,8 @@ impl ShutdownRequest {
     /// Returns the kind of shutdown.
     ///
     /// Only a [`ShutdownKind::Request`] can be refused. With [`ShutdownKind::Regardless`], which
-    /// `systemctl stop corosync` uses, any reply stops corosync immediately.
+    /// `systemctl stop corosync` uses, corosync stops once all subscribers have replied, whatever they
+    /// reply, or at the deadline.
     pub fn kind(&self) -> ShutdownKind {
         self.kind
     }

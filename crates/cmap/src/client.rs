@@ -362,7 +362,7 @@ impl Client {
     /// Do not count a majority from the result, which can lack nodes that the daemon runs with:
     ///
     /// - It ends at the first gap in the nodes' positions. A section inside `node` in corosync.conf
-    ///   leaves such a gap.
+    ///   leaves such a gap, and so does an empty `node { }`.
     /// - A reload that corosync refuses still deletes the keys that the file lacked, until a reload
     ///   succeeds.
     ///

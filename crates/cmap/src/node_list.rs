@@ -31,8 +31,8 @@ const BARRIER: &str = "runtime.votequorum.ev_barrier";
 const SETTINGS: [&str; 6] =
     [EXPECTED_VOTES, DEVICE_MODEL, DEVICE_VOTES, TRANSPORT, TRACKING_BARRIER, BARRIER];
 
-/// The longest run of unused positions that the reader crosses. Before corosync 3.1.10, each section
-/// inside `node` takes a position.
+/// The longest run of unused positions that the reader crosses. An empty `node` section takes a
+/// position, and before corosync 3.1.10 so does each section inside `node`.
 const MAX_GAP: u32 = 16;
 
 /// The nodes and the vote settings that a daemon runs with.

@@ -202,7 +202,8 @@ impl Stats {
 
     /// Subscribes to the creation and deletion of keys that start with `prefix`.
     ///
-    /// corosync does not report changes to their values.
+    /// corosync does not report changes to their values. It reports nothing for the prefix
+    /// `stats.schedmiss.`, but [`watch`](Self::watch) works on one such key.
     ///
     /// # Errors
     ///

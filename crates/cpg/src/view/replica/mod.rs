@@ -132,7 +132,7 @@ pub trait StateMachine: Send + 'static {
 /// | You add a node | The node counts towards a majority once its replica has served. If the state has no commands yet, the node counts at once |
 /// | A node has no votes | To have all nodes, the node must be in the ring, but needs no replica |
 /// | Only some nodes run a replica, or corosync has no quorum provider | Set `Builder::nodes` to the number of nodes that run a replica |
-/// | corosync.conf has sections inside `node` | Each takes a position in cmap's list, before corosync 3.1.10. Nodes behind a gap of more than 16 positions are not counted, so remove the sections |
+/// | corosync.conf has empty `node { }` sections or, before corosync 3.1.10, sections inside `node` | Each takes a position in cmap's list. Nodes behind a gap of more than 16 positions are not counted, so remove the sections. `quorate doctor` does not report the empty ones |
 /// | cmap has no node list, or denies access | The replicas compare their nodes' votes with the expected votes instead. With a quorum device, you must then set `Builder::nodes` |
 /// | cmap returns any other error | The replica logs the error, and reads the list again |
 ///
