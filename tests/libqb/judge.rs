@@ -43,9 +43,16 @@ impl Judge {
     }
 }
 
-/// Waits until no files are left that this process has made as a server.
-pub(crate) fn wait_until_clean() {
-    wait_until_clean_of(std::process::id());
+/// Waits until no files are left that this process has made for this client. Other tests serve
+/// their own clients meanwhile.
+pub(crate) async fn wait_until_clean_of_client(client: u32) {
+    let prefix = format!("qb-{}-{client}-", std::process::id());
+    let deadline = Instant::now() + Duration::from_secs(10);
+    while !files_with(&prefix).is_empty() {
+        assert!(Instant::now() < deadline, "{:?}", files_with(&prefix));
+        // The task that removes them runs on this thread.
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
 }
 
 /// Waits until no files are left that this server has made.
@@ -65,10 +72,13 @@ pub(crate) fn remove_remains_of(server: u32) {
 }
 
 fn files_of(server: u32) -> Vec<PathBuf> {
-    let prefix = format!("qb-{server}-");
+    files_with(&format!("qb-{server}-"))
+}
+
+fn files_with(prefix: &str) -> Vec<PathBuf> {
     let entries = std::fs::read_dir("/dev/shm").unwrap().map(Result::unwrap);
-    let of_server = entries
-        .filter(|entry| entry.file_name().to_string_lossy().starts_with(&prefix))
+    let matching = entries
+        .filter(|entry| entry.file_name().to_string_lossy().starts_with(prefix))
         .map(|entry| entry.path());
-    of_server.collect()
+    matching.collect()
 }

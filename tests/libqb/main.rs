@@ -30,7 +30,7 @@ enum Greeting {
     Refusal,
 }
 
-/// Runs one case of `client.c` against our server.
+/// Runs one case of `client.c` against our server, and checks that the client's files are removed.
 async fn case(connection_type: ConnectionType, greeting: Greeting, args: &[&str]) -> ExitStatus {
     let judge = Judge::get().expect("the caller has checked for libqb");
     run(tokio::process::Command::new(judge.client()), connection_type, greeting, args).await
@@ -54,10 +54,14 @@ async fn run(
             tokio::spawn(greet(incoming, greeting));
         }
     });
-    let child = client.arg(args[0]).arg(&service).args(&args[1..]).kill_on_drop(true).status();
-    let status = tokio::time::timeout(Duration::from_secs(60), child).await;
+    let mut child =
+        client.arg(args[0]).arg(&service).args(&args[1..]).kill_on_drop(true).spawn().unwrap();
+    let pid = child.id().unwrap();
+    let status = tokio::time::timeout(Duration::from_secs(60), child.wait()).await;
     serving.abort();
-    status.expect("the client ends").unwrap()
+    let status = status.expect("the client ends").unwrap();
+    judge::wait_until_clean_of_client(pid).await;
+    status
 }
 
 async fn greet(incoming: Incoming, greeting: Greeting) {
@@ -168,7 +172,6 @@ async fn server_survives_killed_clients_without_leaks() {
         let status = case(connection_type, Greeting::None, &["block"]).await;
         assert!(status.success(), "{status}");
     }
-    judge::wait_until_clean();
 }
 
 /// The server has to make such a client the owner of the connection's files.
