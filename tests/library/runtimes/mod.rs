@@ -1,6 +1,7 @@
 //! What `docs/library/runtimes.md` promises, for corosync's clients and for ConfD's.
 
 mod dropped;
+mod scheduling;
 
 use std::time::Duration;
 
