@@ -59,7 +59,7 @@ fn manners(service: &str) -> Vec<(&'static str, Manner, ErrorKind, bool)> {
         answer
     };
     let elsewhere = Accepted { request: b"/dev/shm/qb-1/../../etc/x".to_vec(), ..shm() };
-    use ErrorKind::{AccessDenied, Protocol, SharedMemory, Timeout, Unavailable};
+    use ErrorKind::{AccessDenied, Protocol, SharedMemory, System, Timeout, Unavailable};
     use Manner::{Closes, FallsSilent};
     vec![
         ("no answer", FallsSilent(Vec::new()), Timeout, true),
@@ -71,6 +71,7 @@ fn manners(service: &str) -> Vec<(&'static str, Manner, ErrorKind, bool)> {
         ("a positive error number", Closes(positive), Protocol, false),
         ("a path without end", Closes(endless), Protocol, false),
         ("you may not", Closes(refusal(13)), AccessDenied, false),
+        ("out of memory", Closes(refusal(12)), System, false),
         ("not now", Closes(refusal(11)), Timeout, true),
         ("message queues", Closes(answer(good(ConnectionType::PosixMq))), Protocol, false),
         ("an unknown transport", Closes(answer(good(ConnectionType::from(99)))), Protocol, false),
@@ -108,6 +109,7 @@ fn connect_fails_with_the_right_kind_for_each_bad_handshake() {
             let error = timeout(2 * LONG, options.connect()).await.expect(case).expect_err(case);
             assert_eq!(error.kind(), kind, "{case}: {error}");
             assert_eq!(error.is_retryable(), is_retryable, "{case}: {error}");
+            assert!(!error.may_have_executed(), "{case}: {error}");
             // A server that is starting is retried every 20 ms, and not more often.
             let most = match kind {
                 ErrorKind::Timeout => PATIENCE.as_millis() / 20 + 1,

@@ -4,6 +4,7 @@
 mod allocations;
 mod auto_traits;
 mod deprecated;
+mod error_kinds;
 mod fuzz_replay;
 mod released_device;
 mod replay;
