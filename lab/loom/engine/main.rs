@@ -32,7 +32,7 @@ use loom::thread;
 use qbipc::{Rung, SocketNamespace};
 use quorate_codec::Reconnect;
 use quorate_models::qb::session::service::{Made, Reply, Request, Topic, What};
-use quorate_models::qb::session::variant::{Keyed, Plain, Variant};
+use quorate_models::qb::session::variant::{Keyed, Plain, Tracked, Variant};
 use tokio::runtime::{Builder, Runtime};
 
 use crate::daemon::Daemon;
@@ -109,6 +109,27 @@ fn two_calls_are_both_answered() {
         drop(client);
         daemon.join();
     });
+}
+
+#[test]
+fn a_late_call_gets_its_own_reply_whether_or_not_a_ping_overtakes_it() {
+    use quorate_codec::qb::CsError;
+    use quorate_models::qb::session::service::id::{LATE, PING};
+    for order in [[LATE, PING], [PING, LATE]] {
+        explore(1, move || {
+            let wire = Wire::idle();
+            let port = Port::accepting(&wire);
+            let client = connect::<Tracked>(&port);
+            let late = in_thread(&client, |client| block_on(client.call(Request::Late(1))));
+            let next_request = || block_on(poll_fn(|cx| wire.poll_request(cx))).unwrap().0;
+            assert_eq!(next_request(), LATE);
+            client.assume_silent(std::time::Instant::now());
+            assert_eq!(next_request(), PING);
+            order.into_iter().for_each(|id| wire.reply(id, CsError::Ok, 1));
+            assert_eq!(late.join().unwrap().unwrap().id, LATE);
+            drop(client);
+        });
+    }
 }
 
 /// It looks once by itself, and then parks.

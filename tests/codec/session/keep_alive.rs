@@ -111,7 +111,10 @@ fn close_clears_a_pending_ping() {
 
 #[test]
 fn daemon_is_not_silent_while_a_late_request_blocks_the_ping() {
-    let (mut client, _) = watched();
+    let mut client = up::<Keyed>();
+    client.lose();
+    client.session.set_keep_alive(Some(INTERVAL));
+    client.connect();
     client.call(Request::Late(1));
     client.go();
     (0..5).for_each(|_| client.after(INTERVAL));
@@ -121,6 +124,51 @@ fn daemon_is_not_silent_while_a_late_request_blocks_the_ping() {
     assert_eq!(client.go(), [(id::PING, 0)]);
     (0..2).for_each(|_| client.after(INTERVAL));
     assert!(client.session.is_silent());
+}
+
+#[test]
+fn ping_passes_an_awaited_late_request_a_full_window_and_blocked_requests() {
+    let mut client = up::<Tracked>();
+    client.lose();
+    client.session.set_keep_alive(Some(INTERVAL));
+    let window = Window { requests: 1, ..LIMITS.window };
+    client.session.connected(Limits { window, ..LIMITS }, client.now);
+    client.call(Request::Late(1));
+    client.go();
+    client.follow();
+    for _ in 0..5 {
+        client.after(INTERVAL);
+        assert_eq!(client.go(), [(id::PING, 0)]);
+        assert!(!client.session.is_silent());
+        client.reply(id::PING, 0);
+    }
+    (0..2).for_each(|_| client.after(INTERVAL));
+    assert!(client.session.is_silent());
+}
+
+#[test]
+fn late_call_gets_its_own_reply_beside_a_ping_unless_both_are_refused() {
+    let response = |(id, status)| wire::response(id, status, [1, 0], RESPONSE);
+    for late in [(id::LATE, CsError::Ok), (0, CsError::Exist)] {
+        for ping in [(id::PING, CsError::Ok), (0, CsError::TryAgain)] {
+            for [first, second] in [[late, ping], [ping, late]] {
+                let (mut client, _) = watched();
+                let call = client.call(Request::Late(1));
+                client.go();
+                client.after(INTERVAL);
+                assert_eq!(client.go(), [(id::PING, 0)]);
+                client.handle(response(first)).unwrap();
+                let handled = client.handle(response(second));
+                let outcome = client.outcome(call).map(|outcome| outcome.map(drop));
+                if late.0 == ping.0 {
+                    assert!(handled.is_err() && outcome.is_none());
+                } else {
+                    assert_eq!(outcome, Some(late.1.into_result().map_err(CallError::Status)));
+                    assert_eq!((handled, client.session.owed()), (Ok(()), 0));
+                }
+            }
+        }
+    }
 }
 
 #[test]

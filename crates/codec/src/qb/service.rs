@@ -35,6 +35,12 @@ pub trait Service: Sized + Send + 'static {
     /// The policy for readers that fall behind.
     const OVERFLOW: Overflow = Overflow::Lag;
 
+    /// Whether a connection must stay open until a [late](Class::Late) reply has arrived, even if
+    /// the client is closed. Keep-alives continue meanwhile, so the reply to a
+    /// [ping](Self::ping) must have another id than any late reply.
+    #[doc(hidden)]
+    const AWAITS_LATE_REPLY: bool = false;
+
     /// The request type.
     type Request: Request<Self>;
     /// The type of a successful reply.
@@ -211,7 +217,7 @@ pub enum Class {
     /// The reply arrives in request order.
     Ordinary(Answer),
     /// Replies to later requests can overtake the reply. Until it arrives, the session sends only
-    /// one-way requests.
+    /// one-way requests, and votequorum's keep-alives.
     Late(Answer),
     /// There is no reply.
     OneWay,

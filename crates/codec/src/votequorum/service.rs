@@ -25,6 +25,8 @@ pub enum Votequorum {}
 impl Service for Votequorum {
     const NAME: &'static str = SERVICE_NAME;
     const SNAPSHOT: Snapshot = Snapshot::BeforeReply;
+    // corosync answers a registration through a pointer to the connection, even after freeing it.
+    const AWAITS_LATE_REPLY: bool = true;
 
     type Request = Request;
     type Reply = Reply;

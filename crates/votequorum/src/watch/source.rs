@@ -150,8 +150,11 @@ impl VoteSource {
         debug!(error = %failure.error, "retrying the request for node information");
         self.info = None;
         if let Some(timeout) = self.client.inner.timeout().filter(|_| failure.error.is_timeout()) {
-            // The deadline may be long past if the watch was not polled.
-            self.client.inner.assume_silent(failure.started.into_std() + timeout);
+            // The deadline may be long past if the watch was not polled. A request that waited
+            // behind a registration was never sent, so any message since its start is a sign of life.
+            let started = failure.started.into_std();
+            let was_sent = failure.error.may_have_executed();
+            self.client.inner.assume_silent(if was_sent { started + timeout } else { started });
         }
     }
 }

@@ -194,6 +194,17 @@ impl<S: Service> Calls<S> {
         self.enqueue(Lane::Own, request, None, owner)
     }
 
+    /// Queues the keep-alive's ping, ahead of the requests that a late reply blocks.
+    pub(super) fn call_ping(&mut self, request: S::Request) -> Ticket {
+        if !self.awaits_late() {
+            return self.call_own(request, Owner::KeepAlive);
+        }
+        let outgoing = Outgoing { lane: Lane::Own, sent: false, request };
+        let ticket = self.insert(Stage::Request(outgoing), None, Owner::KeepAlive);
+        self.lanes.of_mut(Lane::Own).calls.push_front(ticket);
+        ticket
+    }
+
     /// Starts a call without a request. The subscriptions [complete](Self::complete) it.
     pub(super) fn wait(&mut self, awaited: Awaited, deadline: Option<Instant>) -> Ticket {
         self.insert(Stage::Waiting(awaited), deadline, Owner::User)
@@ -269,6 +280,16 @@ impl<S: Service> Calls<S> {
     /// Returns whether a late reply is outstanding.
     pub(super) fn owes_late(&self) -> bool {
         self.owed.is_late()
+    }
+
+    /// Returns whether a late reply is outstanding that the service [awaits](Service::AWAITS_LATE_REPLY).
+    pub(super) fn awaits_late(&self) -> bool {
+        S::AWAITS_LATE_REPLY && self.owes_late()
+    }
+
+    #[inline]
+    pub(super) fn has_ping_behind_late(&self) -> bool {
+        S::AWAITS_LATE_REPLY && self.owed.has_ping_behind_late()
     }
 
     /// Returns the number of queued requests.
@@ -408,14 +429,22 @@ impl<S: Service> Calls<S> {
             if lane == Lane::Gated && self.stopped {
                 continue;
             }
-            let Stage::Request(outgoing) = &self.calls.get(ticket)?.stage else { return None };
+            let call = self.calls.get(ticket)?;
+            let Stage::Request(outgoing) = &call.stage else { return None };
             let class = outgoing.request.class();
-            if class.answer().is_none() || (!blocked && self.owed.allows(class)) {
+            if class.answer().is_none()
+                || (!blocked && self.owed.allows(class))
+                || self.may_follow_late(call)
+            {
                 return Some((lane, ticket, class));
             }
             blocked = true;
         }
         None
+    }
+
+    fn may_follow_late(&self, call: &Call<S>) -> bool {
+        self.awaits_late() && call.owner == Owner::KeepAlive && self.owed.allows_ping_behind_late()
     }
 
     /// Removes the first call of a lane, whose request has been sent.
@@ -461,6 +490,14 @@ impl<S: Service> Calls<S> {
         } else {
             Err(ProtocolError::Unexpected { found, expected })
         }
+    }
+
+    /// See [`Owed::reorder_ping`].
+    #[cold]
+    pub(super) fn reorder_ping(&mut self, message: &[u8]) -> Result<bool, ProtocolError> {
+        let header = ResponseHeader::decode(&mut Fields::new("response", message))?;
+        let is_refusal = header.id == 0 && S::status(header).is_err();
+        self.owed.reorder_ping((!is_refusal).then_some(header.id))
     }
 
     /// Queues a ping, if it can be sent while replies are held.

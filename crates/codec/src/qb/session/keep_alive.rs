@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use super::calls::{Calls, Owner};
+use super::calls::Calls;
 use super::keys::Ticket;
 use crate::qb::service::Service;
 
@@ -16,8 +16,8 @@ pub(super) struct KeepAlive {
     due: Option<Instant>,
     /// When the last message arrived.
     last_message_at: Option<Instant>,
-    /// The pending ping.
-    ping: Option<Ticket>,
+    /// The pending ping, and since when the daemon has owed an answer.
+    ping: Option<(Ticket, Instant)>,
     silent: bool,
 }
 
@@ -39,7 +39,7 @@ impl KeepAlive {
 
     /// Cancels the timer and the ping, because the connection is gone.
     pub(super) fn stop<S: Service>(&mut self, calls: &mut Calls<S>) {
-        if let Some(ping) = self.ping.take() {
+        if let Some((ping, _)) = self.ping.take() {
             calls.remove(ping);
         }
         self.due = None;
@@ -79,9 +79,24 @@ impl KeepAlive {
         }
         self.due = self.one_interval_after(now);
         let ping_unanswered = self.ping.is_some();
-        self.queue_ping(calls);
-        // The ping cannot be sent while a late reply is outstanding, so silence proves nothing then.
-        ping_unanswered && !calls.owes_late() && !std::mem::replace(&mut self.silent, true)
+        self.queue_ping(now, calls);
+        // Silence proves nothing while a late reply blocks the ping.
+        let is_blocked = calls.owes_late() && !S::AWAITS_LATE_REPLY;
+        ping_unanswered && !is_blocked && !std::mem::replace(&mut self.silent, true)
+    }
+
+    /// Pings the daemon ahead of time, unless a ping is pending. Returns when the ping was queued.
+    pub(super) fn ping<S: Service>(
+        &mut self,
+        now: Instant,
+        calls: &mut Calls<S>,
+    ) -> Option<Instant> {
+        if self.ping.is_none() {
+            // The daemon has a whole interval to answer.
+            self.due = self.due.and_then(|_| self.one_interval_after(now));
+            self.queue_ping(now, calls);
+        }
+        self.ping.map(|(_, queued_at)| queued_at)
     }
 
     /// Handles a call that has missed its deadline. Returns whether the daemon has just become silent.
@@ -94,13 +109,13 @@ impl KeepAlive {
             return false;
         }
         // The reply to the ping ends the silence.
-        self.queue_ping(calls);
+        self.queue_ping(deadline, calls);
         !std::mem::replace(&mut self.silent, true)
     }
 
-    fn queue_ping<S: Service>(&mut self, calls: &mut Calls<S>) {
+    fn queue_ping<S: Service>(&mut self, now: Instant, calls: &mut Calls<S>) {
         if self.ping.is_none() {
-            self.ping = S::ping().map(|request| calls.call_own(request, Owner::KeepAlive));
+            self.ping = S::ping().map(|request| (calls.call_ping(request), now));
         }
     }
 

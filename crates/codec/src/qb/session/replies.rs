@@ -3,12 +3,15 @@
 //! A reply names its kind, not its request. If the daemon drops one, the next of that kind takes its
 //! place. So a reply is held while a later request in flight could have caused it. The first reply
 //! that no later request can have caused proves that none before it is missing.
+//!
+//! Only a ping may follow a late request. Either reply can come first, and their ids tell them apart.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
 
+use super::error::ProtocolError;
 use super::keys::Ticket;
 use crate::qb::service::{Answer, Class};
 
@@ -69,6 +72,43 @@ impl Owed {
         let has_space = self.bytes.saturating_add(cost(answer)) <= reply_space;
         let fits_window = self.replies.is_empty() || (has_space && self.len() < max_in_flight);
         fits_window && !self.late && (self.held == 0 || !self.prolongs_hold(answer))
+    }
+
+    /// Returns whether a ping may follow a late request: every other reply has arrived. It may
+    /// exceed the window, which the late request alone can fill.
+    pub(super) fn allows_ping_behind_late(&self) -> bool {
+        self.held + 1 == self.replies.len() && self.replies.back().is_some_and(|reply| reply.late)
+    }
+
+    /// Returns whether the last two requests are a late one and a ping.
+    #[inline]
+    pub(super) fn has_ping_behind_late(&self) -> bool {
+        self.late && self.replies.back().is_some_and(|reply| !reply.late)
+    }
+
+    /// Puts a late request and the ping behind it in the order of their replies, given the `id` of
+    /// the next response. `None` is a refusal that fits either.
+    ///
+    /// Returns `true` if the response overtakes the late reply. The ping is then at the
+    /// [front](Self::front), and held replies stay held: one of them could be the late reply.
+    pub(super) fn reorder_ping(&mut self, id: Option<i32>) -> Result<bool, ProtocolError> {
+        let last = self.replies.len().saturating_sub(1);
+        let Some(ping_id) = self.id_at(last) else { return Ok(false) };
+        let is_ping = id == Some(ping_id);
+        let is_first_of_two = self.held < last;
+        if is_first_of_two && is_ping {
+            self.replies.rotate_right(1);
+            return Ok(true);
+        }
+        if !is_first_of_two && !is_ping {
+            if id.is_none() {
+                // Both were refused, and nothing says which status is whose.
+                return Err(ProtocolError::Unexpected { found: 0, expected: ping_id });
+            }
+            // The refusal that is held was the ping's.
+            self.replies.swap(last - 1, last);
+        }
+        Ok(false)
     }
 
     /// Another request of a kind that is in flight would keep held replies ambiguous for longer.

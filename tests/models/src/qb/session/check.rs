@@ -5,7 +5,7 @@ use std::time::Duration;
 use quorate_codec::qb::service::Snapshot;
 use quorate_codec::qb::session::{Begin, CallError, End, Outcome, Output, Ticket};
 
-use super::daemon::{Daemon, LIMITS, Mood};
+use super::daemon::{Daemon, LATE_REFUSAL, LIMITS, Mood};
 use super::service::{Made, Request, Topic};
 use super::variant::Variant;
 use super::world::{Call, GRACE, World, number_of};
@@ -40,7 +40,7 @@ impl<V: Variant> World<V> {
             self.take_outcomes();
         }
         let owed = self.daemon.as_ref().map_or(0, Daemon::owed);
-        assert_eq!(self.session.owed(), owed, "what is owed");
+        assert_eq!(self.session.owed() - self.session.held(), owed, "what is owed");
         let late = self.daemon.as_ref().is_some_and(Daemon::owes_late);
         assert!(self.session.owes_late() || !late, "a late reply is owed");
         assert!(
@@ -126,7 +126,11 @@ impl<V: Variant> World<V> {
                 Request::Large(_, len) => assert!(len + 8 > LIMITS.window.reply_space - 4),
                 asked => panic!("{asked:?} fits"),
             },
-            Err(CallError::Status(_)) => assert!(self.refused, "{outcome:?}"),
+            Err(CallError::Status(status)) => {
+                assert!(self.refused, "{outcome:?}");
+                let is_late = matches!(asked, Request::Late(_));
+                assert_eq!(*status == LATE_REFUSAL, is_late, "its own refusal");
+            }
             outcome => panic!("{asked:?}: {outcome:?}"),
         }
     }

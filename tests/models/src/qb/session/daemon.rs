@@ -18,6 +18,9 @@ pub const LIMITS: Limits = Limits {
     largest_request: 200,
 };
 
+/// The status with which late requests are refused, and no others.
+pub const LATE_REFUSAL: CsError = CsError::Exist;
+
 /// The capacity of the event channel.
 const RING: usize = 3;
 
@@ -41,7 +44,9 @@ pub struct Daemon<V> {
     /// The maximum size of each outstanding reply, including those in `responses`.
     owed: VecDeque<u32>,
     answered_any: bool,
-    late: Option<u64>,
+    /// Whether the last request that has a reply was a ping.
+    was_pinged_last: bool,
+    late: Option<(u64, Mood)>,
     responses: VecDeque<BytesMut>,
     /// The events in the channel, and those that wait for room.
     events: (VecDeque<BytesMut>, VecDeque<BytesMut>),
@@ -57,6 +62,7 @@ impl<V: Variant> Default for Daemon<V> {
             inbox: VecDeque::new(),
             owed: VecDeque::new(),
             answered_any: false,
+            was_pinged_last: false,
             late: None,
             responses: VecDeque::new(),
             events: Default::default(),
@@ -79,7 +85,8 @@ impl<V: Variant> Daemon<V> {
         assert_eq!(size.map(|size| size as usize), Some(message.len()), "the size is exact");
         assert!(message.len() <= LIMITS.largest_request, "it fits");
         if id != id::SAY {
-            assert!(!self.owes_late(), "nothing that has a reply follows a late request");
+            let may_follow_late = V::AWAITS_LATE_REPLY && id == id::PING && self.owed() == 1;
+            assert!(may_follow_late || !self.owes_late(), "only a ping follows a late request");
             let usual = u32::try_from(RESPONSE).unwrap_or(u32::MAX);
             let len =
                 if id == id::LARGE { u32::try_from(numbers[1]).unwrap_or(u32::MAX) } else { usual };
@@ -88,6 +95,7 @@ impl<V: Variant> Daemon<V> {
             let most = first.unwrap_or(LIMITS.window.requests);
             assert!(self.owed() <= most as usize, "the window");
             assert!(self.owed.iter().sum::<u32>() <= LIMITS.window.reply_space, "room for replies");
+            self.was_pinged_last = id == id::PING;
         }
         self.inbox.push_back((id, numbers));
         (id, numbers)
@@ -101,6 +109,11 @@ impl<V: Variant> Daemon<V> {
     /// Whether a late reply has yet to be sent.
     pub fn owes_late(&self) -> bool {
         self.late.is_some() || self.inbox.iter().any(|&(id, _)| id == id::LATE)
+    }
+
+    /// Whether the last request that has a reply was a ping.
+    pub fn was_pinged_last(&self) -> bool {
+        self.was_pinged_last
     }
 
     /// Whether it has nothing to do.
@@ -129,7 +142,7 @@ impl<V: Variant> Daemon<V> {
         self.inbox.pop_front();
         let mood = match id {
             id::SAY => return,
-            id::LATE => return self.late = Some(numbers[0]),
+            id::LATE => return self.late = Some((numbers[0], mood)),
             // Refusing it would leave the subscription open.
             id::UNTRACK if mood != Mood::Busy => Mood::Willing,
             _ => mood,
@@ -156,8 +169,12 @@ impl<V: Variant> Daemon<V> {
 
     /// Answers the late request.
     pub fn answer_late(&mut self) {
-        if let Some(number) = self.late.take() {
-            self.reply(id::LATE, CsError::Ok, [number, 0], RESPONSE);
+        match self.late.take() {
+            Some((number, Mood::Willing)) => {
+                self.reply(id::LATE, CsError::Ok, [number, 0], RESPONSE)
+            }
+            Some(_) => self.reply(0, LATE_REFUSAL, [0; 2], 0),
+            None => {}
         }
     }
 

@@ -28,8 +28,8 @@ pub const LOSE: u8 = 19;
 pub const CONNECT: u8 = 20;
 /// Turns flow control on or off.
 pub const STOP: u8 = 21;
-/// Sets or clears the keep-alive. Arguments: the interval, and whether to enable it. An interval of
-/// 0 marks the daemon as silent instead.
+/// Sets or clears the keep-alive. Arguments: the interval, and whether to enable it. Instead, a first
+/// argument of 0 marks the daemon as silent, and 1 to 4 pings it behind a late request.
 pub const KEEP_ALIVE: u8 = 22;
 /// Transmits all requests, serves them as in [`SERVE`], and receives everything.
 pub const PUMP: u8 = 23;

@@ -185,6 +185,7 @@ impl<V: Variant> Service for Made<V> {
     const SUBSCRIPTIONS: Multiplicity = V::SUBSCRIPTIONS;
     const SNAPSHOT: Snapshot = V::SNAPSHOT;
     const OVERFLOW: Overflow = V::OVERFLOW;
+    const AWAITS_LATE_REPLY: bool = V::AWAITS_LATE_REPLY;
 
     type Request = Request;
     type Reply = Reply;

@@ -20,13 +20,15 @@ pub trait Variant: Clone + Debug + Send + 'static {
     const CLOSES: bool;
     /// Whether the service has a keep-alive request.
     const PINGS: bool;
+    /// Whether a connection stays open for a late reply, and is pinged meanwhile.
+    const AWAITS_LATE_REPLY: bool;
 }
 
 macro_rules! variants {
     ($($(#[doc = $doc:literal])+ $name:ident:
         $subscriptions:ident, $snapshot:ident, $overflow:ident,
         instances $instances:literal, prepares $prepares:literal,
-        closes $closes:literal, pings $pings:literal;)+) => {$(
+        closes $closes:literal, pings $pings:literal, awaits $awaits:literal;)+) => {$(
         $(#[doc = $doc])+
         #[derive(Clone, Debug)]
         pub enum $name {}
@@ -39,21 +41,22 @@ macro_rules! variants {
             const PREPARES: bool = $prepares;
             const CLOSES: bool = $closes;
             const PINGS: bool = $pings;
+            const AWAITS_LATE_REPLY: bool = $awaits;
         }
     )+};
 }
 
 variants! {
     /// Like votequorum.
-    Tracked: One, BeforeReply, Lag, instances true, prepares false, closes true, pings true;
+    Tracked: One, BeforeReply, Lag, instances true, prepares false, closes true, pings true, awaits true;
     /// Like cpg.
-    Group: One, AfterReply, End, instances false, prepares true, closes false, pings false;
+    Group: One, AfterReply, End, instances false, prepares true, closes false, pings false, awaits false;
     /// Like cmap.
-    Keyed: Many, None, Lag, instances true, prepares false, closes true, pings true;
+    Keyed: Many, None, Lag, instances true, prepares false, closes true, pings true, awaits false;
     /// Like quorum.
-    Stepped: One, BeforeReply, Lag, instances false, prepares true, closes true, pings true;
+    Stepped: One, BeforeReply, Lag, instances false, prepares true, closes true, pings true, awaits false;
     /// Like cfg.
-    Plain: One, None, Lag, instances false, prepares false, closes true, pings false;
+    Plain: One, None, Lag, instances false, prepares false, closes true, pings false, awaits false;
     /// A combination that no real service has.
-    Strict: Many, AfterReply, End, instances true, prepares true, closes true, pings true;
+    Strict: Many, AfterReply, End, instances true, prepares true, closes true, pings true, awaits true;
 }

@@ -18,7 +18,8 @@ use crate::Input;
 pub(super) const GRACE: Duration = Duration::from_millis(10);
 
 /// The cases that random inputs have to reach, by name.
-pub const CASES: [&str; 7] = [SENT, FLOW_CONTROL, LOSS, LAG, REFUSAL, OVERTAKEN, DISCARDED];
+pub const CASES: [&str; 9] =
+    [SENT, FLOW_CONTROL, LOSS, LAG, REFUSAL, OVERTAKEN, DISCARDED, PING_FIRST, AMBIGUOUS];
 const SENT: &str = "a request is sent";
 const FLOW_CONTROL: &str = "calls are pending during flow control";
 const LOSS: &str = "calls are pending when the connection is lost";
@@ -26,6 +27,8 @@ const LAG: &str = "a reader misses events";
 const REFUSAL: &str = "a subscription is refused";
 const OVERTAKEN: &str = "a request overtakes a call whose timeout is uncollected";
 const DISCARDED: &str = "a call is cancelled with its outcome uncollected";
+const PING_FIRST: &str = "the reply to a ping overtakes a late reply";
+const AMBIGUOUS: &str = "a refusal fits both a late request and a ping";
 
 /// A session and its environment.
 #[derive(Debug)]
@@ -137,8 +140,9 @@ impl<V: Variant> World<V> {
             operation::STOP => self.set_stopped(input.one_in(2)),
             operation::KEEP_ALIVE => match input.below(20) {
                 0 => self.session.assume_silent(self.now),
+                1..=4 => _ = self.session.ping_behind_late(self.now),
                 most => {
-                    let interval = Duration::from_millis(most as u64);
+                    let interval = Duration::from_millis(most as u64 - 4);
                     self.session.set_keep_alive(input.one_in(2).then_some(interval));
                 }
             },
@@ -324,7 +328,23 @@ impl<V: Variant> World<V> {
     pub(super) fn take_in(&mut self, most: usize) {
         let Some(daemon) = &mut self.daemon else { return };
         while let Some(mut response) = daemon.response() {
-            self.session.handle_response(&mut response, self.now).expect("it is as it should be");
+            let is_race =
+                self.session.owes_late() && self.session.owed() > 1 && daemon.was_pinged_last();
+            let is_refusal = response.starts_with(&0_i32.to_ne_bytes());
+            let is_second_refusal = is_race && is_refusal && self.session.held() > 0;
+            self.reached
+                .extend((is_race && !is_refusal && daemon.owes_late()).then_some(PING_FIRST));
+            self.reached.extend((is_race && is_refusal).then_some(AMBIGUOUS));
+            // Of the two variants that ping behind a late request, one also holds earlier replies.
+            let handled = if V::AWAITS_LATE_REPLY && !V::PREPARES {
+                self.session.receive_response(&mut response, self.now)
+            } else {
+                self.session.handle_response(&mut response, self.now)
+            };
+            if let Err(error) = handled {
+                assert!(is_second_refusal && daemon.owed() == 0, "{error}");
+                return self.lose();
+            }
         }
         for _ in 0..most {
             if self.session.is_paused() {
