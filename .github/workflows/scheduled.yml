@@ -27,11 +27,12 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          # The step `tests` sets QUORATE_THOROUGH=1 and QUORATE_LIVE=required, and installs what the nightly tests need.
+          # The step `tests` sets QUORATE_THOROUGH=1 and QUORATE_LIVE=required, and installs the daemons.
           - name: the slowest tests
             command: |
               status=0
               .ci/run tests || status=1
+              apt-get update && apt-get install --yes --no-install-recommends valgrind
               export PATH="$PWD/target/prometheus/usr/bin:$PATH" QUORATE_LIVE=required QUORATE_THOROUGH=1
               cargo test --workspace --features lab --config .ci/optimised.toml --locked --no-fail-fast \
                   --test command --test controller --test corosync --test network -- --ignored --test-threads 1 nightly_

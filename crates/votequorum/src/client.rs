@@ -342,7 +342,16 @@ impl Client {
     ///
     /// Returns when the registration has propagated to all nodes. Other calls on this connection
     /// wait until then, because their replies would overtake this one and could not be told from
-    /// it.
+    /// it. [Keep-alives](crate::Builder::keep_alive) continue.
+    ///
+    /// If a node has just failed, corosync defers the reply for up to its token and consensus timeouts:
+    /// by default 8 s on 3 nodes, and 50 s on 32. The call then times out, but the connection stays open
+    /// until the reply, even if the client is closed or its runtime is dropped.
+    ///
+    /// **If the process exits or is killed before the reply, corosync uses freed memory.** It may
+    /// crash, or send the reply to another program, which takes it for the result of its own call. Before
+    /// exiting, wait until a later call on this client is answered, as
+    /// [`QuorumDevice::run`](crate::QuorumDevice::run) does.
     ///
     /// QDEVICE_REGISTER, request id 5.
     ///
@@ -445,7 +454,7 @@ impl Client {
     }
 
     /// Validates a device's name.
-    fn device_name(name: &str) -> Result<QdeviceName, Error> {
+    pub(crate) fn device_name(name: &str) -> Result<QdeviceName, Error> {
         QdeviceName::new(name).map_err(Error::invalid_input)
     }
 }

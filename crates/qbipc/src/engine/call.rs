@@ -59,6 +59,15 @@ impl<'a, S: Service> Call<'a, S> {
         Self { shared, name, timeout, deadline: None, stage, reader: None, own_timer: None }
     }
 
+    /// Fails a submitted request with a timeout of this length, unless it has completed.
+    pub(super) fn time_out(mut self, within: Duration) -> Self {
+        if let Stage::Yielded(ticket) | Stage::Parked(ticket) = self.stage {
+            self.timeout = Some(within);
+            self.shared.lock().time_out(ticket);
+        }
+        self
+    }
+
     fn submit(
         &mut self,
         operation: Operation<S>,

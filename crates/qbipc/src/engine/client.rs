@@ -10,10 +10,17 @@ use super::call::{Asking, Call};
 use super::lifecycle::WaitFor;
 use super::reader::Reader;
 use super::shared::Handle;
-use super::state::{Direct, Operation};
+use super::state::{Direct, Operation, now};
 use super::{Builder, Error, EventFd};
 use crate::ConnectOptions;
-use crate::runtime::{Arc, Connection};
+use crate::runtime::{self, Arc, Connection};
+
+/// How long a daemon that answers pings may take for a late reply. On 32 nodes, corosync's default
+/// token and consensus timeouts add up to 49.5 s; systemd kills a stopping service after 90 s.
+const LATE_REPLY_LIMIT: Duration = Duration::from_secs(80);
+
+/// The interval between those pings. A healthy cluster replies before the first.
+const PING_INTERVAL: Duration = Duration::from_millis(500);
 
 /// An async client for one libqb service.
 ///
@@ -129,6 +136,36 @@ impl<S: Service> Client<S> {
                 Ok(())
             }
             Direct::Lost => Err(self.lost(&request)),
+        }
+    }
+
+    /// Like [`send`](Self::send), for a caller that may exit next, and so would close the connection.
+    ///
+    /// While a late reply is [awaited](Service::AWAITS_LATE_REPLY), to this request or an earlier
+    /// one, this pings the daemon and restarts the timeout with each ping. It waits for at most
+    /// 80 s, or the timeout if that is longer.
+    #[doc(hidden)]
+    pub async fn send_before_exit(&self, request: S::Request) -> Result<(), Error> {
+        let Some(timeout) = self.timeout.filter(|timeout| *timeout < LATE_REPLY_LIMIT) else {
+            return self.send(request).await;
+        };
+        let shared = self.handle.shared();
+        let mut call = Call::new(shared, Operation::Request(request), None);
+        let start = now();
+        let mut deadline = start + timeout;
+        loop {
+            let left = deadline.saturating_duration_since(now());
+            if let Ok(outcome) = runtime::timeout(left.min(PING_INTERVAL), &mut call).await {
+                return outcome.map(drop);
+            }
+            if left.is_zero() {
+                let is_at_limit = deadline == start + LATE_REPLY_LIMIT;
+                let within = if is_at_limit { LATE_REPLY_LIMIT } else { timeout };
+                return call.time_out(within).await.map(drop);
+            }
+            if let Some(pinged_at) = shared.lock().ping_behind_late() {
+                deadline = (pinged_at + timeout).clamp(deadline, start + LATE_REPLY_LIMIT);
+            }
         }
     }
 

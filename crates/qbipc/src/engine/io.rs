@@ -10,7 +10,7 @@ use bytes::BytesMut;
 use quorate_codec::limits::MAX_MSG_SIZE;
 use quorate_codec::qb::auth::ConnectionType;
 use quorate_codec::qb::service::{Request, Service};
-use quorate_codec::qb::session::{Limits, Session, Window};
+use quorate_codec::qb::session::{Limits, LossReason, Session, Window};
 
 use super::lifecycle::CloseReason;
 use super::linger::Closing;
@@ -118,12 +118,17 @@ impl Link {
     pub(super) fn close<S: Service>(
         &mut self,
         session: &Session<S>,
-        daemon_is_gone: bool,
+        reason: &CloseReason,
     ) -> Option<Closing> {
         let mut connection = self.connection.take()?;
         // An error no longer matters.
         let _ = connection.transmit().finish();
-        let mut closing = Closing::new(connection, session.owed() - session.held(), daemon_is_gone);
+        let mut closing =
+            Closing::new(connection, session.owed() - session.held(), reason.is_server());
+        // After a protocol error, the count of outstanding replies may never reach zero.
+        if session.awaits_late() && reason.as_loss() != LossReason::Protocol {
+            closing = closing.with_late_reply();
+        }
         if session.has_unread() {
             closing = closing.with_unread();
         }

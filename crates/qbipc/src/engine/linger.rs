@@ -11,7 +11,7 @@ use tracing::debug;
 use crate::TransmitError;
 use crate::runtime::{Connection, spawn_thread};
 
-/// How long a connection stays open for outstanding replies. A slower daemon is assumed to be
+/// How long a connection stays open for ordinary replies. A slower daemon is assumed to be
 /// stopped.
 const LINGER: Duration = Duration::from_secs(1);
 
@@ -41,6 +41,8 @@ struct Last {
     /// The last request, while there is no room to send it. Its reply proves that the daemon has
     /// read all earlier requests.
     last_request: Option<BytesMut>,
+    /// Whether a late reply is outstanding. The connection then stays open past `until`.
+    awaits_late: bool,
     until: Instant,
 }
 
@@ -48,7 +50,14 @@ impl Closing {
     /// Starts closing a connection that has `owed` outstanding replies.
     pub(super) fn new(connection: Connection, owed: usize, daemon_is_gone: bool) -> Self {
         let until = Instant::now() + LINGER;
-        let last = Last { connection, owed, has_unread: false, last_request: None, until };
+        let last = Last {
+            connection,
+            owed,
+            has_unread: false,
+            last_request: None,
+            awaits_late: false,
+            until,
+        };
         Self { last: Some(last), daemon_is_gone }
     }
 
@@ -56,6 +65,15 @@ impl Closing {
     pub(super) fn with_unread(mut self) -> Self {
         if let Some(last) = &mut self.last {
             last.has_unread = true;
+        }
+        self
+    }
+
+    /// Keeps the connection open until all replies have arrived or the daemon closes it, however long
+    /// that takes.
+    pub(super) fn with_late_reply(mut self) -> Self {
+        if let Some(last) = &mut self.last {
+            last.awaits_late = true;
         }
         self
     }
@@ -99,7 +117,7 @@ impl Last {
 
     fn is_needed(&self) -> bool {
         let flushes = self.has_unread && (self.owed > 0 || self.last_request.is_some());
-        flushes || self.connection.has_to_linger(self.owed)
+        flushes || (self.awaits_late && self.owed > 0) || self.connection.has_to_linger(self.owed)
     }
 
     /// Discards pending messages. Returns whether the daemon still needs the sockets.
@@ -126,7 +144,7 @@ impl Last {
         if self.connection.drain_wakeups().is_err() || !self.is_needed() {
             return false;
         }
-        let is_in_time = Instant::now() < self.until;
+        let is_in_time = self.awaits_late || Instant::now() < self.until;
         if !is_in_time {
             debug!("the daemon did not reply; closing the connection anyway");
         }
@@ -159,9 +177,12 @@ fn linger(connection: Last) {
         // For the daemon, this is no worse than a client that was killed.
         debug!(%error, "connections are closed before the daemon has answered");
         lingering.watched = false;
-        let connections = mem::take(&mut lingering.connections);
+        // Those that await a late reply stay open, until a later attempt starts the thread.
+        let connections = mem::take(&mut lingering.connections).into_iter();
+        let (kept, closed) = connections.partition(|last| last.awaits_late);
+        lingering.connections = kept;
         drop(lingering);
-        drop(connections);
+        drop(closed);
     }
 }
 

@@ -121,6 +121,7 @@
 //! | the last handle is dropped | the connection closes once no late reply is outstanding |
 //! | the daemon still needs the sockets | they linger for up to a second, on one thread per process (`linger.rs`) |
 //! | the runtime is dropped | the client closes |
+//! | a client closes while votequorum owes a late reply | the connection lingers until that arrives |
 
 mod builder;
 mod call;

@@ -6,7 +6,10 @@ use std::time::Duration;
 
 use qbipc::engine::{Begin, Item, Reader};
 use quorate_codec::qb::CsError;
-use quorate_codec::votequorum::{Event, Node, NodeId, RingId, TrackFlags, Vote, Votequorum};
+use quorate_codec::votequorum::qdevice_unregister::QdeviceUnregister;
+use quorate_codec::votequorum::{
+    Event, Node, NodeId, Request, RingId, TrackFlags, Vote, Votequorum,
+};
 use quorate_support::timer::{sleep, timeout_at};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -117,14 +120,19 @@ impl QuorumDevice {
     /// With [`Builder::reconnect`](crate::Builder::reconnect) the device survives daemon restarts.
     /// Otherwise it stops when the connection is lost.
     ///
+    /// If corosync has [deferred the registration](Client::qdevice_register) when `shutdown`
+    /// resolves, this waits for the reply, so that the process can exit safely. It gives up after
+    /// 80 s (or the call timeout, if that is longer), or once corosync has not answered a ping within the
+    /// call timeout. Closing the client also ends the wait, so close it only after this has returned.
+    ///
     /// # Errors
     ///
     /// - [`CsError::Exist`]: a device with a different name is registered.
     /// - [`CsError::Access`]: a reload has made the daemon's device configuration invalid.
     /// - [`ErrorKind::InvalidInput`](crate::ErrorKind::InvalidInput): the name is invalid.
     /// - [`ErrorKind::Closed`](crate::ErrorKind::Closed): the client is closed.
-    /// - [`ErrorKind::Timeout`](crate::ErrorKind::Timeout): the device could not unregister within the
-    ///   call timeout, for example because a reconnecting client's daemon has stopped.
+    /// - [`ErrorKind::Timeout`](crate::ErrorKind::Timeout): the device could not unregister in
+    ///   time, for example because a reconnecting client's daemon has stopped.
     ///
     /// # Cancel safety
     /// Dropping the future leaves the device registered, and its vote expires.
@@ -148,7 +156,9 @@ impl QuorumDevice {
             () = shutdown.as_mut() => {}
         }
         info!(device = self.name, "unregistering");
-        match client.qdevice_unregister(&self.name).await {
+        let name = Client::device_name(&self.name)?;
+        let unregister = Request::QdeviceUnregister(QdeviceUnregister { name });
+        match client.inner.send_before_exit(unregister).await {
             Err(error) if error.status() == Some(CsError::NotExist) => Ok(()),
             outcome => outcome,
         }
