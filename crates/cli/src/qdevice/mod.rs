@@ -1,6 +1,7 @@
 //! `quorate qdevice`: runs a quorum device, or sends a single request as one.
 
 mod run;
+mod signals;
 
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt;
@@ -17,6 +18,7 @@ use votequorum::{
     Client, Corosync3, Error, Event, ExtraInfo, MasterWins, RingId, TrackFlags, Vote,
 };
 
+use self::signals::until_second_signal;
 use crate::bytes::{printable, unescaped, unhex};
 use crate::cluster::{Cluster, Target};
 use crate::extra_info;
@@ -41,6 +43,10 @@ pub(crate) struct Args {
 enum Command {
     Run(run::Args),
     /// Registers a quorum device.
+    ///
+    /// If a node has just failed, corosync defers its reply, and uses freed memory if the command exits
+    /// first. So while corosync answers pings, the command waits for up to 80 s, even after --timeout or a
+    /// signal. A second signal ends it at once.
     Register {
         name: Name,
     },
@@ -96,8 +102,9 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
     match &args.command {
         Command::Run(args) => return run::run(args, &cluster, json).await,
         Command::Register { name } => {
-            send(&cluster, Request::QdeviceRegister(QdeviceRegister { name: name.checked()? }))
-                .await?;
+            let request = Request::QdeviceRegister(QdeviceRegister { name: name.checked()? });
+            let client = connect_engine(&cluster).await?;
+            until_second_signal(async { Ok(client.send_before_exit(request).await?) }).await?;
         }
         Command::Unregister { name } => {
             let name = name.checked()?;
@@ -146,9 +153,11 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
 
 /// Sends a request directly, because [`Client`] takes only names in UTF-8.
 async fn send(cluster: &Cluster, request: Request) -> Result<(), Error> {
-    let builder: Builder<Votequorum, engine::Client<Votequorum>> =
-        cluster.configure(Builder::new());
-    builder.connect().await?.send(request).await
+    connect_engine(cluster).await?.send(request).await
+}
+
+async fn connect_engine(cluster: &Cluster) -> Result<engine::Client<Votequorum>, Error> {
+    cluster.configure(Builder::<Votequorum>::new()).connect().await
 }
 
 /// Returns the current ring id, which votequorum reports only in notifications.

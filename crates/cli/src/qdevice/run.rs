@@ -17,6 +17,7 @@ use tokio::time::sleep;
 use votequorum::{Client, CsError, QuorumDevice, Vote};
 
 use super::Name;
+use super::signals::until_second_signal;
 use crate::bytes::printable;
 use crate::cluster::Cluster;
 use crate::ending::interrupted;
@@ -46,6 +47,9 @@ and no `two_node`; `quorate reload` loads it";
 ///
 /// It votes on every membership change, and three times per quorum.device.timeout, but at least every
 /// 3.3 s. It follows a reloaded timeout, waits for corosync to start, and unregisters on exit.
+///
+/// If corosync has deferred the registration because a node has just failed, exiting waits for it for up
+/// to 80 s. A second signal ends the command at once.
 #[derive(Debug, clap::Args)]
 #[command(group = ArgGroup::new("check").args(["exec", "file"]).required(true))]
 pub(super) struct Args {
@@ -116,7 +120,9 @@ impl Args {
             },
         };
         let voter = Voter { check, last: Cell::new(None), timestamps: self.timestamps, json };
-        Ok(QuorumDevice::new(name).run(&client, shutdown, |_| voter.vote()).await?)
+        let device = QuorumDevice::new(name);
+        until_second_signal(async { Ok(device.run(&client, shutdown, |_| voter.vote()).await?) })
+            .await
     }
 }
 

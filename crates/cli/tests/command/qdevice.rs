@@ -2,8 +2,11 @@
 
 use std::fs;
 use std::process::Command;
+use std::time::Duration;
 
+use quorate_fixtures::corosync::engine::{self, Device};
 use quorate_fixtures::live::{Config, QbIpcType, Signal, available, wait_until};
+use quorate_tests::fake::{self, Fake};
 use quorate_tests::live::{Node, skip_unless};
 use quorate_tests::process::{Running, json_lines, stdout};
 use serde_json::{Value, json};
@@ -149,6 +152,34 @@ fn device_waits_for_corosync_to_start() {
     assert!(device.stderr_line().unwrap().ends_with("; waiting for it"));
     device.signal(Signal::TERM);
     assert_eq!(device.wait(), Some(0));
+}
+
+#[test]
+#[ignore = "slow"]
+fn deferred_registration_outlasts_the_timeout_and_one_signal_but_not_two() {
+    for words in ["qdevice register Example", "qdevice run Example --file /"] {
+        for signals_twice in [false, true] {
+            let config = engine::Config::new([1, 2, 3]).device(Device::new().votes(1));
+            let fake = Fake::start(fake::builder(config.token_timeout(Duration::from_secs(600))));
+            fake.pause(3).unwrap();
+            let mut command = quorate(words);
+            command.args(["--timeout", "2", "--service", fake.service()]);
+            let mut command = Running::start_with_stderr(&mut command);
+            wait_until("the command connects", || fake.clients() > 0);
+            // Lets the timeout pass.
+            std::thread::sleep(Duration::from_secs(2));
+            command.terminate();
+            let notice = command.stderr_line().unwrap();
+            assert!(notice.ends_with("a second signal ends the wait"), "{notice}");
+            if signals_twice {
+                command.terminate();
+                assert_eq!(command.wait(), Some(1));
+            } else {
+                fake.resume(3).unwrap();
+                assert_eq!(command.wait(), Some(0));
+            }
+        }
+    }
 }
 
 /// The node has one vote of two, so it is quorate exactly when its device votes yes.
