@@ -321,6 +321,12 @@ pub trait View<S: Service>: Clone + Debug + Default + Send {
     /// Returns the shortest sequence of events that describes the state to a new reader.
     fn replay(&self) -> Vec<S::Event>;
 
+    /// Returns whether [`replay`](Self::replay) alters or invents an event, beyond omitting some.
+    #[doc(hidden)]
+    fn alters_events(&self) -> bool {
+        false
+    }
+
     /// Returns `true` once the whole initial state has been received.
     fn is_complete(&self, handle: &S::Handle) -> bool;
 }

@@ -11,6 +11,8 @@ pub struct StateView {
     quorum: Option<QuorumNotification>,
     rejoins: u64,
     v0: Option<V0Notification>,
+    /// Whether a membership had joined or left nodes, or is known only from its quorum.
+    alters_events: bool,
 }
 
 impl StateView {
@@ -61,6 +63,7 @@ impl StateView {
         } else if self.nodelist().is_none_or(|decided| decided.ring_id != quorum.ring_id) {
             let (ring, members) = (quorum.ring_id, Arc::clone(&quorum.members));
             self.memberships.set_decided(NodelistNotification::new(ring, members, [], []));
+            self.alters_events = true;
         }
     }
 }
@@ -71,6 +74,7 @@ impl View<Quorum> for StateView {
             Event::Nodelist(nodelist) => {
                 let rejoined = nodelist.left.iter().any(|node| nodelist.joined.contains(node));
                 self.rejoins = self.rejoins.saturating_add(rejoined.into());
+                self.alters_events |= !nodelist.joined.is_empty() || !nodelist.left.is_empty();
                 self.memberships.announce(nodelist.ring_id, nodelist.clone());
                 self.settle();
             }
@@ -95,6 +99,10 @@ impl View<Quorum> for StateView {
         events.extend(self.memberships.forming().map(current));
         events.extend(self.v0.clone().map(Event::V0));
         events
+    }
+
+    fn alters_events(&self) -> bool {
+        self.alters_events
     }
 
     fn is_complete(&self, model: &Model) -> bool {

@@ -293,11 +293,13 @@ impl<S: Service> Default for Dropped<S> {
 }
 
 impl<S: Service> Dropped<S> {
-    /// Appends the items that replace the dropped ones. Replayed events do not count as missed.
+    /// Appends the items that replace the dropped ones. Replayed events do not count as missed,
+    /// but a replay that alters one is always reported as a lag.
     fn append_to(self, batch: &mut VecDeque<Item<S::Event>>) {
         batch.extend(self.restored_before.then_some(Item::Restored));
         let replay = self.view.replay();
         let missed = self.missed.saturating_sub(replay.len() as u64);
+        let missed = missed.max(self.view.alters_events().into());
         if missed > 0 {
             batch.push_back(Item::Lagged { missed });
         }
