@@ -48,8 +48,8 @@ pub struct Watch {
 impl Watch {
     pub(crate) async fn start(client: &Client) -> Result<Self, Error> {
         let topic = TrackFlags::CHANGES;
-        let reader = client.inner.subscribe_with(topic, Begin::Snapshot, CAPACITY).await?;
-        let source = QuorumSource { client: client.clone(), reader };
+        let reader = client.inner.subscribe_with(topic, Begin::Now, CAPACITY).await?;
+        let source = QuorumSource { client: client.clone(), reader: reader.without_event_fd() };
         let initial = source.state();
         Ok(Self { inner: Watcher::new(source, initial) })
     }
@@ -58,7 +58,7 @@ impl Watch {
     ///
     /// This first receives pending notifications, at the cost of a few system calls, so the state
     /// is current even if the runtime has been blocked. While it is blocked, only this method sends
-    /// keep-alives, so detecting a paused daemon takes two calls, one interval apart.
+    /// keep-alives, so detecting a paused daemon takes up to three calls, one interval apart.
     pub fn now(&self) -> QuorumState {
         self.inner.source().now()
     }
@@ -123,6 +123,14 @@ impl QuorumSource {
     fn state(&self) -> QuorumState {
         self.reader.view().map_or(QuorumState::Unknown, |view| QuorumState::of(&view))
     }
+
+    /// Discards the events, which the reader has folded into its view, and registers the task.
+    fn drain(&mut self, cx: &mut Context<'_>) -> Result<(), Error> {
+        while let Poll::Ready(item) = Pin::new(&mut self.reader).poll_next(cx) {
+            item.ok_or_else(|| self.client.inner.close_error())??;
+        }
+        Ok(())
+    }
 }
 
 impl Source for QuorumSource {
@@ -132,12 +140,16 @@ impl Source for QuorumSource {
     fn poll_update(
         &mut self,
         cx: &mut Context<'_>,
-        _: &QuorumState,
+        last: &QuorumState,
     ) -> Poll<Result<QuorumState, Error>> {
-        // The reader folds events into its view. Draining them registers the task.
-        while let Poll::Ready(item) = Pin::new(&mut self.reader).poll_next(cx) {
-            item.ok_or_else(|| self.client.inner.close_error())??;
+        self.drain(cx)?;
+        let state = self.state();
+        if state == *last || !state.is_quorate() {
+            return Poll::Ready(Ok(state));
         }
+        // If the runtime was idle, the connection may have ended unnoticed.
+        self.reader.catch_up();
+        self.drain(cx)?;
         Poll::Ready(Ok(self.state()))
     }
 

@@ -70,6 +70,21 @@ fn finished_reader_is_not_notified_of_silence() {
 }
 
 #[test]
+fn snapshot_waits_for_a_silent_daemon_and_its_pending_events() {
+    let (mut client, _) = watched();
+    (0..2).for_each(|_| client.after(INTERVAL));
+    let (once, call) = client.subscribe(Topic::Once, Begin::Snapshot, 8);
+    assert_eq!(client.go(), [(id::PING, 0)]);
+    client.session.events_drained();
+    client.reply(id::PING, 0);
+    client.added(2, 8);
+    assert!(client.outcome(call).is_none());
+    client.session.events_drained();
+    assert!(client.is_subscribed(call));
+    assert_eq!(client.items(once), (vec![base(2, 0, 4), base(2, 1, 4)], Some(End::Complete)));
+}
+
+#[test]
 fn refused_ping_ends_the_silence() {
     let (mut client, _) = watched();
     (0..2).for_each(|_| client.after(INTERVAL));

@@ -1,6 +1,7 @@
 //! The client of the quorum service against real corosyncs, and against `corosync-quorumtool`.
 
 mod faults;
+mod sharing;
 mod single;
 mod three_nodes;
 mod versions;

@@ -6,7 +6,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use futures_core::Stream;
-use quorate_codec::qb::service::{Epoch, Service};
+use quorate_codec::qb::service::{Epoch, Service, Snapshot};
 use quorate_codec::qb::session::{Begin, Capacity, End, Item, ReaderId};
 use tokio::task::coop;
 
@@ -66,6 +66,9 @@ impl<S: Service> Reader<S> {
         capacity: Capacity,
         timeout: Option<Duration>,
     ) -> Result<Self, Error> {
+        if S::SNAPSHOT == Snapshot::BeforeReply {
+            handle.shared().lock().refresh_views();
+        }
         let operation = Operation::Subscribe { topic, begin, capacity };
         let mut call = Call::new(handle.shared(), operation, timeout);
         (&mut call).await?;
@@ -158,6 +161,14 @@ impl<S: Service> Reader<S> {
     #[doc(hidden)]
     pub fn snooze_event_fd(&self, is_waiting: bool) {
         self.handle.shared().lock().snooze(self.id, is_waiting);
+    }
+
+    /// Stops this reader from making the event descriptor readable, because the descriptor's user
+    /// cannot take its items.
+    #[doc(hidden)]
+    pub fn without_event_fd(self) -> Self {
+        self.handle.shared().lock().mute(self.id);
+        self
     }
 
     /// Returns the daemon's handle for the subscription, while it is established.

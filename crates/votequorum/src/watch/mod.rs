@@ -75,7 +75,7 @@ impl Watch {
     ///
     /// It first receives pending notifications, which takes a few system calls at most, so the
     /// state is current even if the runtime has not run for a while. In that case only this method
-    /// sends keep-alives, so detecting a stopped daemon takes two calls, one interval apart.
+    /// sends keep-alives, so detecting a stopped daemon takes up to three calls, one interval apart.
     pub fn now(&self) -> QuorumState {
         self.inner.source().now()
     }

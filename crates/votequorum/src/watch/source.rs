@@ -45,8 +45,7 @@ pub(super) struct VoteSource {
 
 impl VoteSource {
     pub(super) async fn subscribe(client: &Client) -> Result<Self, Error> {
-        let reader =
-            client.inner.subscribe_with(TrackFlags::CHANGES, Begin::Snapshot, CAPACITY).await?;
+        let reader = subscribe(client).await?;
         Ok(Self {
             client: client.clone(),
             reader: SharedReader::new(reader),
@@ -206,6 +205,12 @@ impl Source for VoteSource {
     }
 }
 
+/// Returns a reader whose events only announce that its view has changed.
+async fn subscribe(client: &Client) -> Result<Reader<Votequorum>, Error> {
+    let reader = client.inner.subscribe_with(TrackFlags::CHANGES, Begin::Now, CAPACITY).await?;
+    Ok(reader.without_event_fd())
+}
+
 async fn fetch(client: Client, check: bool) -> Result<Fetched, Error> {
     let info = client.local_info().await?;
     // Without a quorum device, corosync decides within one exchange of messages.
@@ -310,10 +315,8 @@ impl Checker {
 }
 
 async fn run_checker(client: Client, latest: Latest) {
-    let untimed = client.inner.with_timeout(None);
-    let subscribed = untimed.subscribe_with(TrackFlags::CHANGES, Begin::Snapshot, CAPACITY).await;
     // Without a deadline, this fails only for reasons that also end the watch.
-    let Ok(mut reader) = subscribed else { return };
+    let Ok(mut reader) = subscribe(&client.with_timeout(None)).await else { return };
     loop {
         let checked = latest.lock().as_ref().map(|(epoch, _)| *epoch);
         match client.inner.epoch() {

@@ -61,7 +61,8 @@ pub(super) struct Reader<S: Service> {
     pub(super) begin: Begin,
     /// Its index in the subscription's list of readers, until it ends.
     pub(super) position: Option<usize>,
-    /// Whether the open subscription covers its topic. If not, it waits for the next one.
+    /// Whether it gets events. If not, it waits for a subscription that covers its topic, or for a
+    /// silent daemon.
     pub(super) attached: bool,
     /// The call that waits for the initial state.
     pub(super) call: Option<Ticket>,

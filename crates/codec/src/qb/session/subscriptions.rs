@@ -283,6 +283,7 @@ impl<S: Service> Subscriptions<S> {
         begin: Begin,
         capacity: Capacity,
         deadline: Option<Instant>,
+        is_silent: bool,
         calls: &mut Calls<S>,
     ) -> (ReaderId, Ticket) {
         let id = match S::SUBSCRIPTIONS {
@@ -301,11 +302,15 @@ impl<S: Service> Subscriptions<S> {
         let subscription =
             self.by_id.entry(id).or_insert_with(|| Box::new(Subscription::new(topic)));
         let is_open = subscription.phase.is_live();
+        // The state of a silent daemon may be stale, so a reader that starts with it has to wait.
+        let waits = is_silent && begin == Begin::Snapshot && subscription.phase.is_complete();
         self.link_reader(id, reader);
         if is_open {
             // The subscription now stays open, so those who wait for it to close are done.
             self.complete_closers(id, Ok(()), calls);
-            self.attach_late(id, reader, calls);
+            if !waits {
+                self.attach_late(id, reader, calls);
+            }
         }
         self.reconcile(id, calls);
         (reader, call)
@@ -328,6 +333,16 @@ impl<S: Service> Subscriptions<S> {
         }
         if is_complete {
             self.initial_state_complete(key, calls);
+        }
+    }
+
+    /// Attaches the readers that have waited for a silent daemon.
+    fn attach_waiting(&mut self, id: SubscriptionId, calls: &mut Calls<S>) {
+        let Some(subscription) = self.by_id.get(&id) else { return };
+        for key in subscription.readers.clone() {
+            if self.readers.get(key).is_some_and(|reader| !reader.attached) {
+                self.attach_late(id, key, calls);
+            }
         }
     }
 
@@ -722,6 +737,9 @@ impl<S: Service> Subscriptions<S> {
                 Some(subscription) if matches!(subscription.phase, Phase::Draining) => {
                     subscription.phase = Phase::Idle;
                 }
+                Some(subscription) if subscription.phase.is_complete() => {
+                    self.attach_waiting(id, calls)
+                }
                 _ => self.check_complete(id, calls),
             }
             self.reconcile(id, calls);
@@ -784,6 +802,16 @@ impl<S: Service> Subscriptions<S> {
         }
         self.unlink_reader(key);
         self.notify(key);
+    }
+
+    /// Handles the first message of a daemon that was silent. Readers that have waited for it are attached
+    /// once its pending events are received.
+    #[cold]
+    pub(super) fn silence_ended(&mut self) {
+        let complete =
+            self.by_id.iter().filter(|(_, subscription)| subscription.phase.is_complete());
+        self.settling.extend(complete.map(|(id, _)| id));
+        self.notify_all();
     }
 
     /// Reports every active reader as readable, because the daemon has gone silent or recovered.

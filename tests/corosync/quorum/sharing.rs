@@ -1,0 +1,168 @@
+//! Tracks, watches and devices that share a client, of the quorum service and of votequorum.
+
+use std::os::fd::AsFd;
+use std::time::Duration;
+
+use futures::FutureExt;
+use quorate::quorum::{Error, ErrorKind, Event, TrackFlags};
+use quorate_fixtures::corosync::engine::Config;
+use quorate_fixtures::live::{Signal, wait_until};
+use quorate_tests::fake::{self, Fake};
+use quorate_tests::runtime::{block_on, current_thread, run_on};
+use quorate_tests::testbed::{Setup, THREE, Testbed};
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use tokio::time::sleep;
+use votequorum::{QuorumDevice, Vote};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// A client of each service, with a watch.
+struct Clients {
+    quorum: quorate::quorum::Client,
+    votes: votequorum::Client,
+    quorum_watch: quorate::quorum::Watch,
+    _votes_watch: votequorum::Watch,
+}
+
+impl Clients {
+    async fn connect(bed: &Testbed, keep_alive: Option<Duration>) -> Self {
+        let quorum = bed.quorum(1).keep_alive(keep_alive).connect().await.unwrap();
+        let votes = bed.votequorum(1).keep_alive(keep_alive).connect().await.unwrap();
+        let quorum_watch = quorum.watch().await.unwrap();
+        let _votes_watch = votes.watch().await.unwrap();
+        Self { quorum, votes, quorum_watch, _votes_watch }
+    }
+
+    /// Returns whether a new track of each client starts with a quorate state.
+    async fn quorate(&self, flags: TrackFlags) -> [Result<bool, ErrorKind>; 2] {
+        let quorum = async {
+            match &self.quorum.track(flags).await?.try_take_all()?[..] {
+                [_, Event::Quorum(state), ..] => Ok(state.quorate),
+                events => panic!("{events:?}"),
+            }
+        };
+        let votes = async {
+            match &self.votes.track(flags, 0).await?.try_take_all()?[..] {
+                [_, votequorum::Event::Quorum(state), ..] => Ok(state.quorate),
+                events => panic!("{events:?}"),
+            }
+        };
+        let outcomes: [Result<bool, Error>; 2] = tokio::join!(quorum, votes).into();
+        outcomes.map(|outcome| outcome.map_err(|error| error.kind()))
+    }
+}
+
+fn is_readable(fd: &impl AsFd) -> bool {
+    poll(&mut [PollFd::new(fd, PollFlags::IN)], Some(&Timespec::default())) == Ok(1)
+}
+
+fn threaded_fake() -> Testbed {
+    Fake::start(fake::builder(Config::new([1, 2, 3]))).into()
+}
+
+fn wait_for_quorate(bed: &Testbed, quorate: bool) {
+    let ask = async || Clients::connect(bed, None).await.quorate(TrackFlags::CURRENT).await;
+    wait_until("other clients see the state", || block_on(ask()) == [Ok(quorate); 2]);
+}
+
+fn kill(bed: &Testbed) {
+    bed.signal(1, Signal::KILL);
+    wait_until("the connections are closed", || bed.fake().clients() == 0);
+    // The fake has one thread, so it has also closed their sockets once it answers this.
+    block_on(bed.quorum(2).connect()).unwrap();
+}
+
+#[test]
+fn new_track_is_current_although_the_runtime_was_idle() {
+    for flags in [TrackFlags::CURRENT, TrackFlags::CHANGES] {
+        let bed = threaded_fake();
+        let runtime = current_thread();
+        let clients = run_on(&runtime, Clients::connect(&bed, None));
+        assert_eq!(run_on(&runtime, clients.quorate(flags)), [Ok(true); 2]);
+        bed.isolate(1);
+        wait_for_quorate(&bed, false);
+        assert_eq!(run_on(&runtime, clients.quorate(flags)), [Ok(false); 2]);
+        kill(&bed);
+        assert_eq!(run_on(&runtime, clients.quorate(flags)), [Err(ErrorKind::Closed); 2]);
+    }
+}
+
+#[test]
+fn watch_does_not_report_the_quorum_of_a_daemon_that_has_ended() {
+    let bed = threaded_fake();
+    bed.isolate(1);
+    wait_for_quorate(&bed, false);
+    let runtime = current_thread();
+    let mut clients = run_on(&runtime, Clients::connect(&bed, None));
+    bed.merge();
+    wait_for_quorate(&bed, true);
+    kill(&bed);
+    assert!(run_on(&runtime, clients.quorum_watch.changed()).unwrap_err().is_closed());
+}
+
+#[test]
+fn new_track_waits_for_a_daemon_that_misses_keep_alives() {
+    for flags in [TrackFlags::CURRENT, TrackFlags::CHANGES] {
+        Setup { token: 100 * SECOND, ..THREE }.on_fake(async |bed| {
+            let clients = Clients::connect(bed, Some(SECOND)).await;
+            bed.signal(1, Signal::STOP);
+            sleep(3 * SECOND).await;
+            assert_eq!(clients.quorate(flags).await, [Err(ErrorKind::Timeout); 2]);
+            assert_eq!(clients.quorum.watch().await.unwrap().now().known(), None);
+            let resume = sleep(SECOND).map(|()| bed.signal(1, Signal::CONT));
+            assert_eq!(tokio::join!(clients.quorate(flags), resume).0, [Ok(true); 2]);
+        });
+    }
+}
+
+#[test]
+fn event_fd_is_readable_only_for_tracks() {
+    Setup { device: true, ..THREE }.on_fake(async |bed| {
+        let clients = Clients::connect(bed, None).await;
+        let mut quorum = clients.quorum.track(TrackFlags::CHANGES).await.unwrap();
+        let mut votes = clients.votes.track(TrackFlags::CHANGES, 0).await.unwrap();
+        let fds = [clients.quorum.event_fd().unwrap(), clients.votes.event_fd().unwrap()];
+        bed.signal(3, Signal::KILL);
+        let dispatch = async {
+            // During the registration, and after the membership change.
+            for delay in [SECOND, 5 * SECOND] {
+                sleep(delay).await;
+                assert_eq!(fds.each_ref().map(is_readable), [true; 2]);
+                assert!(!quorum.try_take_all().unwrap().is_empty());
+                assert!(!votes.try_take_all().unwrap().is_empty());
+                assert_eq!(fds.each_ref().map(is_readable), [false; 2]);
+            }
+        };
+        QuorumDevice::new("Q")
+            .run(&clients.votes, dispatch, |_| async { Vote::Yes })
+            .await
+            .unwrap();
+    });
+}
+
+#[test]
+fn short_queue_yields_the_same_events_or_reports_a_lag() {
+    for capacity in 1..=4 {
+        THREE.on_fake(async |bed| {
+            let mut tracks = Vec::new();
+            for capacity in [capacity, 100] {
+                let client = bed.quorum(1).event_capacity(capacity).connect().await.unwrap();
+                let mut track = client.track(TrackFlags::CHANGES).await.unwrap();
+                assert_eq!(track.try_take_all().unwrap().len(), 2, "the initial state has no lag");
+                tracks.push(track);
+            }
+            bed.signal(3, Signal::TERM);
+            sleep(5 * SECOND).await;
+            bed.start(3);
+            sleep(5 * SECOND).await;
+            let short = tracks[0].try_take_all().unwrap();
+            let all = tracks[1].try_take_all().unwrap();
+            assert_eq!(all.len(), 4);
+            if capacity < all.len() {
+                assert!(matches!(short[0], Event::Lagged { missed: 1.. }), "{short:?}");
+            } else {
+                assert_eq!(short, all);
+            }
+        });
+    }
+}
