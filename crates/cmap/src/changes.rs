@@ -95,7 +95,8 @@ pub struct Change {
 /// closes, the stream yields the reason as an error, then `None`. Dropping the stream unsubscribes.
 ///
 /// Up to [`event_capacity`](crate::Builder::event_capacity) changes are buffered. Beyond that, the
-/// oldest are replaced by an [`Event::Lagged`].
+/// oldest are replaced by an [`Event::Lagged`]. If the connection ends before its values can be read, the
+/// newer changes are dropped too, so that [`Event::Lost`] or the error marks the gap.
 ///
 /// # Examples
 ///
@@ -128,6 +129,8 @@ pub struct Changes {
     target: Target,
     /// Whether [`Event::Lost`] has been yielded, and [`Event::Restored`] has not followed yet.
     is_lost: bool,
+    /// Whether changes were missed, and no event has reported that yet. Later changes are skipped.
+    has_gap: bool,
     reading: Option<Reading>,
     backoff: Option<Timer>,
     has_ended: bool,
@@ -216,6 +219,7 @@ impl Changes {
             reader,
             target,
             is_lost: false,
+            has_gap: false,
             reading: None,
             backoff: None,
             has_ended: false,
@@ -307,11 +311,17 @@ impl Changes {
 
     fn handle(&mut self, item: Item<Wire>) -> Option<Event> {
         match item {
-            Item::Event(Wire::Notify(notify)) => return Some(Event::Changed(notify.into())),
+            Item::Event(Wire::Notify(notify)) if !self.has_gap => {
+                return Some(Event::Changed(notify.into()));
+            }
             Item::Event(_) => {}
-            Item::Lagged { missed } => self.read(Some(missed)),
+            Item::Lagged { missed } => {
+                self.has_gap = true;
+                self.read(Some(missed));
+            }
             // An outage lasts until the values have been read, and is reported once.
             Item::Lost { reason } => {
+                self.has_gap = false;
                 return (!std::mem::replace(&mut self.is_lost, true))
                     .then_some(Event::Lost { reason });
             }
@@ -323,6 +333,7 @@ impl Changes {
     /// Turns the result of a read into an event, or starts another read.
     fn finish_read(&mut self, values: Result<Vec<Entry>, Error>) -> Result<Option<Event>, Error> {
         let missed = self.reading.take().and_then(|reading| reading.missed);
+        self.has_gap &= values.is_err();
         match (values, missed) {
             (Ok(now), Some(missed)) => Ok(Some(Event::Lagged { missed, now })),
             (Ok(now), None) => {

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use quorate::cmap::{Changes, Client, Event, Reconnect};
-use quorate_fixtures::corosync::FakeCorosync;
 use quorate_fixtures::corosync::engine::{Config, ServiceName};
+use quorate_fixtures::corosync::{FakeCorosync, Fault};
 use quorate_tests::fake::on_fakes;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use tokio::time::{sleep, timeout};
@@ -27,18 +27,37 @@ async fn lagging(fake: &FakeCorosync) -> (Client, Changes) {
 #[tokio::test(start_paused = true)]
 async fn an_outage_is_reported_at_once() {
     on_fakes(Config::new([1]), async |fake| {
-        let (_client, mut changes) = lagging(fake).await;
+        let (client, mut changes) = lagging(fake).await;
         fake.crash(1).unwrap();
         sleep(IDLE).await;
-        let event = loop {
-            match timeout(IDLE, changes.next()).await.expect("it does not wait for the daemon") {
-                Some(Ok(Event::Changed(_))) => {}
-                event => break event,
-            }
-        };
+        let event = timeout(IDLE, changes.next()).await.expect("it does not wait for the daemon");
         assert!(matches!(event, Some(Ok(Event::Lost { .. }))), "{event:?}");
         fake.join(1).unwrap();
         assert!(matches!(changes.next().await, Some(Ok(Event::Restored { .. }))));
+        client.set("app.count", 0_u32).await.unwrap();
+        assert!(matches!(changes.next().await, Some(Ok(Event::Changed(_)))));
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_outage_during_the_read_is_reported_at_the_gap() {
+    on_fakes(Config::new([1]), async |fake| {
+        let (_client, mut changes) = lagging(fake).await;
+        fake.inject(Fault::CloseOnRequest);
+        let event = changes.next().await;
+        assert!(matches!(event, Some(Ok(Event::Lost { .. }))), "{event:?}");
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_stream_of_a_closed_client_ends_at_the_gap() {
+    on_fakes(Config::new([1]), async |fake| {
+        let (client, mut changes) = lagging(fake).await;
+        client.close().await.unwrap();
+        assert!(changes.try_next().unwrap_err().is_closed());
+        assert!(changes.next().await.is_none());
     })
     .await;
 }
