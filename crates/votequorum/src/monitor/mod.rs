@@ -54,8 +54,8 @@ pub use self::builder::MonitorBuilder;
 /// # Limits
 ///
 /// A verdict expires with its evidence. The age is computed on each read, from a clock that also runs
-/// during suspend, so a process that was stopped gets unknown on its first read. By default a node
-/// without a token turns unknown within the token timeout plus the consensus timeout plus 2 s.
+/// during suspend, so a process that was stopped gets unknown on its first read. A node without a
+/// token turns unknown at the first check after [`MonitorBuilder::max_age`].
 ///
 /// **Another node's fault can make a healthy node's verdict unknown.** The default limits usually
 /// outlast the failure of one node. They can expire if that node returns or fails again while the new
