@@ -28,14 +28,14 @@ const TOKEN: &str = "correct horse";
 const SECRET: &[u8] = b"battery staple";
 
 /// A fake with an access check, behind a proxy.
-struct Recorded {
-    fake: FakeConfd,
-    proxy: Proxy,
-    directory: TempDir,
+pub(super) struct Recorded {
+    pub(super) fake: FakeConfd,
+    pub(super) proxy: Proxy,
+    pub(super) directory: TempDir,
 }
 
 impl Recorded {
-    async fn start() -> Self {
+    pub(super) async fn start() -> Self {
         let directory = tempfile::tempdir().unwrap();
         let fake = start_fake(directory.path()).await;
         let daemon = Place::Unix(directory.path().join("daemon"));
@@ -48,17 +48,17 @@ impl Recorded {
         self.directory.path().join("proxy")
     }
 
-    fn builder(&self) -> Builder {
+    pub(super) fn builder(&self) -> Builder {
         Client::builder().unix(self.path()).token(TOKEN).access_secret(SECRET)
     }
 }
 
-async fn start_fake(directory: &Path) -> FakeConfd {
+pub(super) async fn start_fake(directory: &Path) -> FakeConfd {
     let builder = FakeConfd::builder().unix(directory.join("daemon")).access_secret(SECRET);
     builder.peer(Node::new("node1", Ipv4Addr::new(10, 0, 0, 1))).start().await.unwrap()
 }
 
-fn builder_for(playback: &Playback) -> Builder {
+pub(super) fn builder_for(playback: &Playback) -> Builder {
     Client::builder().unix(playback.confd(1).unwrap()).token("any")
 }
 

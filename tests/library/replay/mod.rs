@@ -10,6 +10,8 @@ mod of_c;
 mod payloads;
 mod playback;
 mod read_only;
+mod reconnects;
+mod subscribers;
 mod verify;
 mod votequorum_calls;
 
