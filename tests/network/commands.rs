@@ -18,7 +18,8 @@ fn short_faults() {
         join_that_the_daemon_has_read_outlasts_a_reset(),
         abandoned_read_only_request_is_not_retransmitted(),
         abandoned_promotion_is_not_retransmitted_after_a_drop(),
-        abandoned_join_is_not_retransmitted_after_a_drop(),
+        abandoned_join_is_not_retransmitted(Ending::Drop),
+        abandoned_join_is_not_retransmitted(Ending::Reconnect),
         join_without_waiting_is_delivered_after_a_drop(),
     ];
 }
@@ -97,13 +98,21 @@ async fn abandoned_promotion_is_not_retransmitted_after_a_drop(site: Site) {
     assert_eq!(site.daemon().status().state, HaState::None);
 }
 
-async fn abandoned_join_is_not_retransmitted_after_a_drop(site: Site) {
+enum Ending {
+    Drop,
+    Reconnect,
+}
+
+async fn abandoned_join_is_not_retransmitted(site: Site, ending: Ending) {
     let client = site.client().await.with_timeout(2 * SECOND);
     for port in site.ports() {
         site.filter(&format!("tcp sport {port} drop"));
     }
     assert!(client.be_secondary_joined("n1", primary()).await.unwrap_err().may_have_executed());
-    drop(client);
+    match ending {
+        Ending::Drop => drop(client),
+        Ending::Reconnect => client.reconnect().await.unwrap(),
+    }
     heal_and_wait(&site).await;
     assert_eq!(site.daemon().status().state, HaState::None);
 }

@@ -356,9 +356,10 @@ impl Builder {
     ///
     /// A client that sees another controller take over is [`Evicted`](crate::ErrorKind::Evicted), and
     /// does not reconnect. It cannot see a takeover while it is disconnected: in a partition of more
-    /// than about 20 s, while a tunnel is down, or after the daemon has restarted. **It then
-    /// reconnects, and evicts the new controller.** If you have a standby controller, leave this off,
-    /// and call [`Client::reconnect`] after checking that you are still in charge.
+    /// than about 20 s, while a tunnel is down, after a firewall has dropped its connections, or
+    /// after the daemon has restarted. **It then reconnects, and evicts the new controller.**
+    /// If you have a standby controller, leave this off, and call
+    /// [`Client::reconnect`] after checking that you are still in charge.
     ///
     /// # Failed hosts
     ///

@@ -84,9 +84,9 @@ use crate::{Address, Error, Hint};
 /// the command may still be executed. The client discards its reply before sending the next
 /// command, within that command's deadline, and remains usable.
 ///
-/// In a partition, TCP retransmits such a command for up to 30 s. To stop that, call
-/// [`reconnect`](Self::reconnect) or drop every clone of the client: both reset the connection. A
-/// join with [`Wait::No`] is still delivered, unless another command was abandoned after it.
+/// In a partition, TCP retransmits such a command for up to 30 s. To stop that, drop every clone of
+/// the client, or call [`reconnect`](Self::reconnect) while no other command is in flight: both reset
+/// the connection. A join with [`Wait::No`] is still delivered, unless a later command was abandoned.
 ///
 /// To use a command in a `select!` loop, create the future once, outside the loop:
 ///

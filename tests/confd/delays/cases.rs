@@ -196,3 +196,40 @@ async fn report_from_before_a_restart_does_not_count_after_it() {
     world.settle().await;
     assert!(!world.is_n2_ready());
 }
+
+#[tokio::test(start_paused = true)]
+async fn secondary_stays_ready_if_the_promotion_is_repeated_after_an_outage() {
+    let world = promoted().await;
+    world.move_n2(1, NO_COPY).await;
+    world.settle().await;
+    world.events.delay(400..=400);
+    world.n1.close_event_sockets();
+    world.n1.close_ha_socket();
+    world.client.lost().await;
+    world.client.be_primary("n1").await.unwrap();
+    world.settle().await;
+    assert!(world.is_n2_ready());
+}
+
+#[tokio::test(start_paused = true)]
+async fn report_causes_no_query_while_the_node_is_not_primary() {
+    let world = World::start(0).await;
+    world.move_n2(3, NO_COPY).await;
+    world.client.be_primary("n1").await.unwrap();
+    world.move_n2(1, HOUR).await;
+    world.settle().await;
+    assert_eq!((world.is_n2_ready(), statuses(&world)), (false, 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn repeated_join_makes_an_unconfirmed_secondary_ready() {
+    let world = promoted().await;
+    world.commands.delay(2000..=2000);
+    world.events.delay(2000..=2000);
+    world.move_n2(1, NO_COPY).await;
+    world.settle().await;
+    assert!(!world.is_n2_ready());
+    world.n2_client.be_secondary_joined("n2", node(1)).await.unwrap();
+    world.settle().await;
+    assert!(world.is_n2_ready());
+}

@@ -25,7 +25,6 @@ pub(crate) struct History {
     ended: Stamp,
     /// The value of `ended` when the newest HA socket opened.
     replaced: Stamp,
-    /// When the daemon was last found to be gone.
     lost: Stamp,
 }
 
@@ -72,10 +71,9 @@ impl History {
         self.replaced > time
     }
 
-    /// Whether the daemon may have restarted since `time`, and was then told to be primary.
-    pub(crate) fn has_promoted_anew_since(&self, time: Stamp) -> bool {
-        let mut after_loss = self.entries.iter().filter(|entry| entry.sent > self.lost);
-        self.lost > time && after_loss.any(|entry| entry.effect == Effect::IsPrimary)
+    /// When the daemon was last found to be gone.
+    pub(crate) fn lost(&self) -> Stamp {
+        self.lost
     }
 
     /// Moves `cursor` past the oldest command that can have caused `event`. Returns whether there is
@@ -99,6 +97,11 @@ impl History {
         let mut effects = self.after(cursor).map(|entry| entry.effect);
         let last = effects.rfind(|effect| matches!(effect, Effect::Unreported | Effect::IsPrimary));
         last == Some(Effect::Unreported)
+    }
+
+    /// Whether the event of a promotion may still follow `cursor`.
+    pub(crate) fn has_promotion_after(&self, cursor: Cursor) -> bool {
+        self.after(cursor).any(|entry| entry.effect == Effect::IsPrimary)
     }
 
     /// How many joins can report their result after `cursor`.

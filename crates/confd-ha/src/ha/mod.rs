@@ -157,7 +157,7 @@ impl Driver {
             Poll::Ready(Ok(answered)) => {
                 if let Some(in_flight) = &self.in_flight {
                     self.record(&in_flight.order, |history| {
-                        history.answered(&in_flight.order, &answered)
+                        history.answered(&in_flight.order, &answered);
                     });
                 }
                 self.finish(Ok(Some(answered)));
@@ -170,7 +170,11 @@ impl Driver {
             Poll::Pending => self.witness.poll(cx, &self.options, socket),
         }
         if !self.reconnects.is_empty() {
-            if self.in_flight.as_ref().is_some_and(InFlight::is_abandoned) {
+            let is_abandoned = match &self.in_flight {
+                Some(in_flight) => in_flight.is_abandoned(),
+                None => socket.has_abandoned_join(),
+            };
+            if is_abandoned {
                 debug!("no longer waiting for the outstanding reply");
                 socket.fail_joins(&Cause::Replaced.into());
                 self.history.send_modify(History::socket_ended);

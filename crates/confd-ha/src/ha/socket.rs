@@ -89,9 +89,16 @@ impl HaSocket {
                 pending.order.answer() != Answer::Nothing || pending.undelivered.is_some();
             self.set_reset_on_close(is_awaited);
         }
-        self.joins.retain(|caller| !caller.is_closed());
-        self.joins.extend(pending.undelivered.take());
+        if let Some(caller) = pending.undelivered.take() {
+            self.joins.retain(|earlier| !earlier.is_closed());
+            self.joins.push(caller);
+        }
         Ok(())
+    }
+
+    /// Whether the last join may be undelivered, and its caller has stopped waiting.
+    pub(super) fn has_abandoned_join(&self) -> bool {
+        self.resets_on_close && self.joins.last().is_some_and(oneshot::Sender::is_closed)
     }
 
     /// Records that the daemon has read every order that was sent.
@@ -196,7 +203,7 @@ impl HaSocket {
         let was_reset =
             cause.as_ref().is_some_and(|cause| cause.kind() != io::ErrorKind::BrokenPipe);
         let are_both_forgotten = was_reset && self.suspicion.is_some();
-        if are_both_forgotten || witness.is_daemon_gone(&options.endpoint, was_reset).await {
+        if are_both_forgotten || witness.daemon_has_gone(&options.endpoint, was_reset).await {
             Cause::Lost(cause).into()
         } else {
             Cause::Evicted { answered: self.answered }.into()

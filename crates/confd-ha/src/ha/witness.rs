@@ -73,7 +73,7 @@ impl Witness {
     }
 
     /// After the peer has closed or reset the HA socket, returns whether the daemon has gone.
-    pub(super) async fn is_daemon_gone(self, endpoint: &Endpoint, was_reset: bool) -> bool {
+    pub(super) async fn daemon_has_gone(self, endpoint: &Endpoint, was_reset: bool) -> bool {
         let mut events = match self {
             Self::Absent => return !is_alive(endpoint).await,
             Self::Opening(opening) => match timeout(CLOSE_WINDOW, opening).await {

@@ -95,6 +95,9 @@ pub use self::monitor::Monitor;
 /// applying events, so it can report a primary that the new controller has since told to join
 /// another node. A [`Monitor`] is unknown after an eviction: use one to act on a loss of the role.
 ///
+/// An evicted client cannot query the status. Once its watch needs one, as after missed heartbeats,
+/// the state is unknown until an event reveals the role or the client reconnects.
+///
 /// # Status queries
 ///
 /// A status query needs the HA socket, and opening another would evict the controller and replace

@@ -28,6 +28,9 @@ pub(super) struct Model {
     rests_on_cursor: bool,
     /// The history's last invalidation that has been applied.
     invalidated: Stamp,
+    /// When the client last lost the daemon. If that has restarted, no earlier report counts, and only
+    /// a status that precedes the secondary's next join shows it.
+    lost: Stamp,
     peers: Vec<Peer>,
 }
 
@@ -72,14 +75,18 @@ impl Model {
 
     /// Whether only a status can show which primary a secondary's report is about.
     pub(super) fn needs_confirmation(&self, now: Instant) -> bool {
-        self.peers.iter().any(|peer| peer.needs_status(now))
+        self.peers.iter().any(|peer| peer.needs_status(now) || peer.was_verified_before(self.lost))
     }
 
     /// Checks the secondaries' reports against a status, which was requested at `asked`.
     pub(super) fn confirm(&mut self, asked: Stamp, status: &Status, now: Instant) {
         for peer in &mut self.peers {
             let mut secondaries = status.nodes.iter().skip(is_secondary(status.state).into());
-            peer.confirm(asked, secondaries.any(|node| node.id == peer.id), now);
+            let is_listed = secondaries.any(|node| node.id == peer.id);
+            peer.confirm(asked, is_listed, now);
+            if asked > self.lost && peer.was_verified_before(self.lost) {
+                peer.verify(asked, is_listed);
+            }
         }
     }
 
@@ -89,14 +96,21 @@ impl Model {
     }
 
     /// Doubts whatever the client's commands and connections have made obsolete.
-    pub(super) fn review(&mut self, history: &History) {
+    pub(super) fn review(&mut self, client: ClientState<'_>) {
+        let history = client.history;
         let is_superseded = self.rests_on_cursor && history.is_superseded(self.cursor);
         if is_superseded || self.invalidated != history.invalidated() {
             self.invalidated = history.invalidated();
             self.doubt();
         }
-        for peer in &mut self.peers {
-            peer.discard_report_if(|received| history.has_promoted_anew_since(received));
+        self.lost = history.lost();
+        let cannot_have_secondaries =
+            matches!(self.role(), Some(HaState::None | HaState::Secondary))
+                && !self.doubted
+                && !history.has_promotion_after(self.cursor);
+        // After an eviction, the history lacks the other controller's commands.
+        if cannot_have_secondaries && client.can_query {
+            self.peers.iter_mut().for_each(Peer::reject_early_report);
         }
     }
 
@@ -206,7 +220,7 @@ impl Model {
         for peer in &mut self.peers {
             match event {
                 HaEvent::SecondaryArrived(node) if node.id == peer.id => {
-                    peer.arrived(now, can_query)
+                    peer.arrived(now, can_query);
                 }
                 HaEvent::SecondaryDied(node) if node.id == peer.id => peer.departed(),
                 HaEvent::IsNone | HaEvent::NoPrimary { .. } => peer.departed(),

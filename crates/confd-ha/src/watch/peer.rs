@@ -29,8 +29,8 @@ pub(super) struct Peer {
     connection: Connection,
     synchronised: Synchronised,
     early_report: Option<EarlyReport>,
-    /// When the last report arrived, unless the primary's next event may show it to be wrong.
-    reported: Option<Stamp>,
+    /// When the node was last known to be in sync with this primary.
+    verified: Option<Stamp>,
     /// Whether a heartbeat is missing.
     silent: bool,
 }
@@ -64,7 +64,7 @@ impl Peer {
             connection: Connection::Unknown,
             synchronised: Synchronised::Unknown,
             early_report: None,
-            reported: None,
+            verified: None,
             silent: false,
         }
     }
@@ -109,7 +109,7 @@ impl Peer {
             Connection::Reported => Synchronised::Yes,
             Connection::Absent | Connection::Unknown => Synchronised::Unknown,
         };
-        self.reported = None;
+        self.verified = None;
         self.early_report =
             Some(EarlyReport { received, at: now, is_confirmed: false, is_announced: false });
     }
@@ -131,10 +131,10 @@ impl Peer {
         self.connection = Connection::AwaitingReport;
         let Some(report) = &mut self.early_report else { return };
         let received = report.received;
-        let window = if can_query { ARRIVAL_WINDOW } else { UNCONFIRMED_ARRIVAL_WINDOW };
-        if now > report.at + window {
+        let delay = now - report.at;
+        if delay > ARRIVAL_WINDOW {
             self.reset(Synchronised::No);
-        } else if report.is_confirmed || !can_query {
+        } else if report.is_confirmed || (!can_query && delay <= UNCONFIRMED_ARRIVAL_WINDOW) {
             self.accept(received);
         } else {
             report.is_announced = true;
@@ -160,14 +160,18 @@ impl Peer {
             return;
         }
         if !is_listed {
-            self.early_report = None;
-            if self.connection != Connection::Reported {
-                self.synchronised = Synchronised::No;
-            }
+            self.reject_early_report();
         } else if is_awaited && report.is_announced {
             self.accept(received);
         } else if is_awaited {
             report.is_confirmed = true;
+        }
+    }
+
+    /// The early report, if there is one, was about another primary.
+    pub(super) fn reject_early_report(&mut self) {
+        if self.early_report.take().is_some() && self.connection != Connection::Reported {
+            self.synchronised = Synchronised::No;
         }
     }
 
@@ -186,28 +190,35 @@ impl Peer {
     /// Events of the primary may have been missed.
     pub(super) fn missed_events(&mut self) {
         self.connection = Connection::Unknown;
-        if self.synchronised == Synchronised::Yes && self.reported.is_none() {
+        if self.synchronised == Synchronised::Yes && self.verified.is_none() {
             self.synchronised = Synchronised::Unknown;
         }
     }
 
-    /// After missed events, discards a report for which `is_obsolete` holds.
-    pub(super) fn discard_report_if(&mut self, is_obsolete: impl FnOnce(Stamp) -> bool) {
-        let received = self.early_report.as_ref().map(|report| report.received).or(self.reported);
-        if self.connection == Connection::Unknown && received.is_some_and(is_obsolete) {
-            self.reset(Synchronised::Unknown);
+    /// Whether the node counts as in sync on evidence from before `time`.
+    pub(super) fn was_verified_before(&self, time: Stamp) -> bool {
+        self.synchronised == Synchronised::Yes
+            && self.verified.is_some_and(|verified| verified < time)
+    }
+
+    /// Checks that evidence against a status, which was requested at `asked`.
+    pub(super) fn verify(&mut self, asked: Stamp, is_listed: bool) {
+        if is_listed {
+            self.verified = Some(asked);
+        } else {
+            self.reset(Synchronised::No);
         }
     }
 
     fn accept(&mut self, report: Stamp) {
         self.reset(Synchronised::Yes);
         self.connection = Connection::Reported;
-        self.reported = Some(report);
+        self.verified = Some(report);
     }
 
     fn reset(&mut self, synchronised: Synchronised) {
         self.synchronised = synchronised;
         self.early_report = None;
-        self.reported = None;
+        self.verified = None;
     }
 }

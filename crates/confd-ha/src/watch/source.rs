@@ -235,24 +235,27 @@ impl Inner {
         while history_changed.as_mut().poll(&mut Context::from_waker(&self.waker)).is_ready() {
             *history_changed = Box::pin(unconstrained(client.link().history_changed()));
         }
-        self.model.review(&client.link().history());
+        let can_query = !client.link().is_closed();
+        self.model.review(ClientState { history: &client.link().history(), can_query });
     }
 }
 
 impl Controller {
     fn poll_status(&mut self, model: &mut Model, cx: &mut Context<'_>) {
         let now = Instant::now();
-        let request = || query(self.client.clone());
+        // Without a timeout, this query keeps its place in the queue throughout an outage.
+        let request = || query(self.client.with_timeout(None));
         while let Poll::Ready(status) =
             self.confirmation.poll(cx, (), model.needs_confirmation(now), request)
         {
             match status {
                 Ok((asked, status)) => model.confirm(asked, &status, now),
                 Err(failure) => {
-                    debug!(error = %failure.error, "a secondary's report is unconfirmed")
+                    debug!(error = %failure.error, "a secondary's report is unconfirmed");
                 }
             }
         }
+        let request = || query(self.client.clone());
         while let Poll::Ready(status) =
             self.fetch.poll(cx, model.version(), model.needs_status(), request)
         {
