@@ -30,7 +30,7 @@ pub fn without_tokio<T>(future: impl Future<Output = T>) -> T {
         match future.as_mut().poll(&mut Context::from_waker(&waker)) {
             Poll::Ready(output) => return output,
             Poll::Pending => {
-                wakes.recv_timeout(Duration::from_secs(60)).expect("the future is woken")
+                wakes.recv_timeout(Duration::from_secs(60)).expect("the future is woken");
             }
         }
     }

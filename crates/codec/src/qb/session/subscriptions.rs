@@ -738,7 +738,7 @@ impl<S: Service> Subscriptions<S> {
                     subscription.phase = Phase::Idle;
                 }
                 Some(subscription) if subscription.phase.is_complete() => {
-                    self.attach_waiting(id, calls)
+                    self.attach_waiting(id, calls);
                 }
                 _ => self.check_complete(id, calls),
             }

@@ -171,7 +171,7 @@ impl<V: Variant> Daemon<V> {
     pub fn answer_late(&mut self) {
         match self.late.take() {
             Some((number, Mood::Willing)) => {
-                self.reply(id::LATE, CsError::Ok, [number, 0], RESPONSE)
+                self.reply(id::LATE, CsError::Ok, [number, 0], RESPONSE);
             }
             Some(_) => self.reply(0, LATE_REFUSAL, [0; 2], 0),
             None => {}
