@@ -49,7 +49,7 @@ impl Watch {
     pub(crate) async fn start(client: &Client) -> Result<Self, Error> {
         let topic = TrackFlags::CHANGES;
         let reader = client.inner.subscribe_with(topic, Begin::Now, CAPACITY).await?;
-        let source = QuorumSource { client: client.clone(), reader: reader.without_event_fd() };
+        let source = QuorumSource { client: client.clone(), reader: reader.into_internal() };
         let initial = source.state();
         Ok(Self { inner: Watcher::new(source, initial) })
     }

@@ -21,7 +21,7 @@ struct Clients {
     quorum: quorate::quorum::Client,
     votes: votequorum::Client,
     quorum_watch: quorate::quorum::Watch,
-    _votes_watch: votequorum::Watch,
+    votes_watch: votequorum::Watch,
 }
 
 impl Clients {
@@ -29,8 +29,13 @@ impl Clients {
         let quorum = bed.quorum(1).keep_alive(keep_alive).connect().await.unwrap();
         let votes = bed.votequorum(1).keep_alive(keep_alive).connect().await.unwrap();
         let quorum_watch = quorum.watch().await.unwrap();
-        let _votes_watch = votes.watch().await.unwrap();
-        Self { quorum, votes, quorum_watch, _votes_watch }
+        let votes_watch = votes.watch().await.unwrap();
+        Self { quorum, votes, quorum_watch, votes_watch }
+    }
+
+    fn poll_watches(&mut self) {
+        assert!(self.quorum_watch.wait_for(|_| false).now_or_never().is_none());
+        assert!(self.votes_watch.wait_for(|_| false).now_or_never().is_none());
     }
 
     /// Returns whether a new track of each client starts with a quorate state.
@@ -116,9 +121,10 @@ fn new_track_waits_for_a_daemon_that_misses_keep_alives() {
 }
 
 #[test]
-fn event_fd_is_readable_only_for_tracks() {
+fn event_fd_is_not_readable_once_the_tracks_are_empty() {
     Setup { device: true, ..THREE }.on_fake(async |bed| {
-        let clients = Clients::connect(bed, None).await;
+        let mut clients = Clients::connect(bed, None).await;
+        clients.poll_watches();
         let mut quorum = clients.quorum.track(TrackFlags::CHANGES).await.unwrap();
         let mut votes = clients.votes.track(TrackFlags::CHANGES, 0).await.unwrap();
         let fds = [clients.quorum.event_fd().unwrap(), clients.votes.event_fd().unwrap()];
@@ -138,6 +144,27 @@ fn event_fd_is_readable_only_for_tracks() {
             .await
             .unwrap();
     });
+}
+
+#[test]
+fn event_fd_wakes_a_loop_that_polls_a_watch() {
+    for has_tracks in [false, true] {
+        THREE.on_fake(async |bed| {
+            let mut clients = Clients::connect(bed, None).await;
+            let fds = [clients.quorum.event_fd().unwrap(), clients.votes.event_fd().unwrap()];
+            clients.poll_watches();
+            assert_eq!(fds.each_ref().map(is_readable), [false; 2]);
+            bed.signal(3, Signal::TERM);
+            sleep(5 * SECOND).await;
+            assert_eq!(fds.each_ref().map(is_readable), [true; 2]);
+            if has_tracks {
+                assert_eq!(clients.quorate(TrackFlags::CHANGES).await, [Ok(true); 2]);
+            } else {
+                clients.poll_watches();
+            }
+            assert_eq!(fds.each_ref().map(is_readable), [false; 2]);
+        });
+    }
 }
 
 #[test]

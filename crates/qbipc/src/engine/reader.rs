@@ -163,11 +163,11 @@ impl<S: Service> Reader<S> {
         self.handle.shared().lock().snooze(self.id, is_waiting);
     }
 
-    /// Stops this reader from making the event descriptor readable, because the descriptor's user
+    /// Stops this reader from keeping the event descriptor readable, because the descriptor's user
     /// cannot take its items.
     #[doc(hidden)]
-    pub fn without_event_fd(self) -> Self {
-        self.handle.shared().lock().mute(self.id);
+    pub fn into_internal(self) -> Self {
+        self.handle.shared().lock().set_internal(self.id);
         self
     }
 

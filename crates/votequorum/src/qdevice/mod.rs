@@ -284,7 +284,7 @@ impl Voter<'_> {
             let topic = TrackFlags::CHANGES;
             match self.client.inner.subscribe_with(topic, Begin::Snapshot, CAPACITY).await {
                 Err(error) if error.is_retryable() => debug!(%error, "no membership yet"),
-                outcome => return outcome.map(Reader::without_event_fd),
+                outcome => return outcome.map(Reader::into_internal),
             }
             sleep(TRY_AGAIN_AFTER).await;
         }

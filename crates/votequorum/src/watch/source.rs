@@ -208,7 +208,7 @@ impl Source for VoteSource {
 /// Returns a reader whose events only announce that its view has changed.
 async fn subscribe(client: &Client) -> Result<Reader<Votequorum>, Error> {
     let reader = client.inner.subscribe_with(TrackFlags::CHANGES, Begin::Now, CAPACITY).await?;
-    Ok(reader.without_event_fd())
+    Ok(reader.into_internal())
 }
 
 async fn fetch(client: Client, check: bool) -> Result<Fetched, Error> {
