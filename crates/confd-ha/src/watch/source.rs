@@ -134,6 +134,8 @@ impl Source for RoleSource {
         inner.poll_events(cx)?;
         if let Some(controller) = &mut inner.controller {
             controller.poll_status(&mut inner.model, cx);
+            controller.review(&mut inner.model);
+            controller.poll_confirmation(&mut inner.model, cx);
         }
         Poll::Ready(Ok(inner.state()))
     }
@@ -231,30 +233,24 @@ impl Inner {
 
     /// Checks the model against the client's history, and registers for changes to that.
     fn review(&mut self) {
-        let Some(Controller { client, history_changed, .. }) = &mut self.controller else { return };
+        let Some(controller) = &mut self.controller else { return };
+        let Controller { client, history_changed, .. } = controller;
         while history_changed.as_mut().poll(&mut Context::from_waker(&self.waker)).is_ready() {
             *history_changed = Box::pin(unconstrained(client.link().history_changed()));
         }
-        let can_query = !client.link().is_closed();
-        self.model.review(ClientState { history: &client.link().history(), can_query });
+        controller.review(&mut self.model);
     }
 }
 
 impl Controller {
+    fn review(&self, model: &mut Model) {
+        let link = self.client.link();
+        let can_query = !link.is_closed();
+        model.review(ClientState { history: &link.history(), can_query });
+    }
+
     fn poll_status(&mut self, model: &mut Model, cx: &mut Context<'_>) {
         let now = Instant::now();
-        // Without a timeout, this query keeps its place in the queue throughout an outage.
-        let request = || query(self.client.with_timeout(None));
-        while let Poll::Ready(status) =
-            self.confirmation.poll(cx, (), model.needs_confirmation(now), request)
-        {
-            match status {
-                Ok((asked, status)) => model.confirm(asked, &status, now),
-                Err(failure) => {
-                    debug!(error = %failure.error, "a secondary's report is unconfirmed");
-                }
-            }
-        }
         let request = || query(self.client.clone());
         while let Poll::Ready(status) =
             self.fetch.poll(cx, model.version(), model.needs_status(), request)
@@ -269,6 +265,22 @@ impl Controller {
                     if failure.error.is_closed() {
                         model.rely_on_events();
                     }
+                }
+            }
+        }
+    }
+
+    fn poll_confirmation(&mut self, model: &mut Model, cx: &mut Context<'_>) {
+        let now = Instant::now();
+        // Without a timeout, this query keeps its place in the queue throughout an outage.
+        let request = || query(self.client.with_timeout(None));
+        while let Poll::Ready(status) =
+            self.confirmation.poll(cx, (), model.needs_confirmation(now), request)
+        {
+            match status {
+                Ok((asked, status)) => model.confirm(asked, &status, now),
+                Err(failure) => {
+                    debug!(error = %failure.error, "a secondary's report is unconfirmed");
                 }
             }
         }
