@@ -11,7 +11,7 @@ use confd_ha::{
 use qbipc::ConnectOptions;
 use quorate_codec::confd_ha::{OrderNumber, Refusal};
 use quorate_fixtures::captures::{Direction, Recording, programs};
-use quorate_fixtures::confd::{FakeConfd, Reaction};
+use quorate_fixtures::confd::{Cluster, FakeConfd, Reaction};
 use quorate_fixtures::corosync::FakeCorosync;
 use quorate_fixtures::record::Proxy;
 use quorate_fixtures::replay::{ConfdReplay, Place, Playback};
@@ -300,4 +300,50 @@ async fn one_capture_holds_corosync_and_confd_on_one_clock() {
     let playback = Playback::start(recording).unwrap();
     let verified = playback.verify(program(playback.service(), builder_for(&playback))).await;
     assert_eq!(verified.unwrap(), Some(()));
+}
+
+/// Like the watch of 0.1.8, the recorded program subscribes to the secondary but never queries for it.
+#[tokio::test(start_paused = true)]
+async fn status_after_a_secondarys_report_is_derived_from_the_events() {
+    let own = Node::new("a", "10.0.0.1");
+    let other = Node::new("c", "10.0.0.3");
+    let program = async |paths: [PathBuf; 2], is_replay: bool| {
+        let [a, b] = paths.map(|path| Client::builder().unix(path).token(TOKEN).connect());
+        let a = a.await.unwrap();
+        let b = b.await.unwrap();
+        let mut reports = Some(b.events().subscribe().await.unwrap());
+        let mut watch = a.watch().await.unwrap();
+        if let Some(reports) = reports.take_if(|_| is_replay) {
+            watch = watch.add_secondary("b", reports);
+        }
+        let monitor = confd_ha::Monitor::spawn(watch);
+        a.be_primary("a").await.unwrap();
+        for (primary, listed) in [(&other, 0), (&own, 1), (&other, 0)] {
+            sleep(3 * SECOND).await;
+            b.be_secondary("b", primary.clone(), Wait::ForSync).await.unwrap();
+            sleep(SECOND / 2).await;
+            if is_replay {
+                assert_eq!(monitor.now().known().unwrap().ready().count(), listed);
+                assert_eq!(a.status().await.unwrap().nodes.len(), listed);
+            }
+        }
+        sleep(3 * SECOND).await;
+        a.be_none().await.unwrap();
+    };
+    let directory = tempfile::tempdir().unwrap();
+    let paths = ["a", "b"].map(|name| directory.path().join(name));
+    let cluster = Cluster::new();
+    let mut proxy = Proxy::new();
+    let mut fakes = Vec::new();
+    for (path, address) in paths.iter().zip(["10.0.0.1", "10.0.0.2"]) {
+        let daemon = path.with_extension("daemon");
+        let fake = FakeConfd::builder().cluster(&cluster).ha_address(address).peer(other.clone());
+        fakes.push(fake.unix(&daemon).start().await.unwrap());
+        proxy.confd(Place::Unix(daemon), Place::Unix(path.clone())).await.unwrap();
+    }
+    program(paths, false).await;
+
+    let playback = Playback::start(saved(proxy.finish())).unwrap();
+    let paths = [1, 2].map(|number| playback.confd(number).unwrap().to_owned());
+    assert_eq!(playback.verify(program(paths, true)).await.unwrap(), Some(()));
 }
