@@ -145,6 +145,76 @@ async fn client_that_reconnects_sooner_sees_no_hang_beside_a_health_check() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn client_that_reconnects_during_a_short_subscription_sees_no_hang_after_it() {
+    let program = async |builder: confd_ha::Builder, pause| {
+        let check = async {
+            sleep(SECOND * 3 / 2).await;
+            let events = builder.clone().events().unwrap().heartbeat(SECOND);
+            let _events = events.subscribe().await.unwrap();
+            sleep(SECOND * 9 / 4).await;
+        };
+        tokio::join!(first_hang(builder.clone(), pause), Box::pin(check)).0
+    };
+    let recorded = Recorded::start().await;
+    tokio::join!(program(recorded.builder(), 6), async {
+        sleep(SECOND).await;
+        recorded.fake.close_event_sockets();
+    });
+    let playback = Playback::start(saved(recorded.proxy.finish())).unwrap();
+    assert_eq!(playback.verify(program(builder_for(&playback), 2)).await.unwrap(), Some(None));
+}
+
+#[tokio::test(start_paused = true)]
+async fn hang_that_made_a_reconnected_client_subscribe_again_is_replayed() {
+    let program = async |builder: confd_ha::Builder, pause| {
+        let subscribe = || builder.clone().events().unwrap().heartbeat(SECOND).subscribe();
+        let mut events = subscribe().await.unwrap();
+        while events.next().await.is_some() {}
+        sleep(pause).await;
+        let mut events = subscribe().await.unwrap();
+        while !matches!(events.next().await.unwrap().unwrap(), Event::Missed { .. }) {}
+        drop(events);
+        sleep(4 * SECOND).await;
+        subscribe().await.unwrap().next().await.unwrap().unwrap()
+    };
+    let recorded = Recorded::start().await;
+    tokio::join!(program(recorded.builder(), 2 * SECOND), async {
+        sleep(SECOND / 2).await;
+        recorded.fake.close_event_sockets();
+        sleep(SECOND * 9 / 2).await;
+        recorded.fake.hang();
+        sleep(3 * SECOND).await;
+        recorded.fake.recover();
+    });
+    let playback = Playback::start(saved(recorded.proxy.finish())).unwrap();
+    let verified = playback.verify(program(builder_for(&playback), SECOND)).await;
+    assert!(matches!(verified, Ok(Some(Event::Heartbeat))), "{verified:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn early_command_leaves_the_heartbeats_at_their_times() {
+    let program = async |builder: confd_ha::Builder, delay| {
+        let start = Instant::now();
+        let client = builder.connect().await.unwrap();
+        let mut events = client.events().heartbeat(SECOND).subscribe().await.unwrap();
+        sleep(delay).await;
+        client.be_primary("n2").await.unwrap();
+        let mut seconds = Vec::new();
+        while seconds.len() < 4 {
+            if matches!(events.next().await.unwrap().unwrap(), Event::Heartbeat) {
+                seconds.push(start.elapsed().as_secs());
+            }
+        }
+        seconds
+    };
+    let recorded = Recorded::start().await;
+    program(recorded.builder(), SECOND * 5 / 2).await;
+    let playback = Playback::start(saved(recorded.proxy.finish())).unwrap();
+    let verified = playback.verify(program(builder_for(&playback), SECOND / 4)).await;
+    assert_eq!(verified.unwrap().unwrap(), [1, 2, 3, 4]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn watch_that_reconnects_sooner_catches_up_with_the_next_subscription() {
     let program = async |service: &str| {
         connect(service).await.closed().await;

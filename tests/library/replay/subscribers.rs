@@ -427,3 +427,81 @@ async fn tracking_only_the_current_state_is_a_read() {
     })
     .await;
 }
+
+/// Verifies a program that has to reach its end without a warning about its subscriptions.
+async fn verify_quietly<T>(playback: &Playback, program: impl Future<Output = T>) -> T {
+    let warnings = Warnings::collect();
+    let output = playback.verify(Box::pin(program)).await.unwrap().unwrap();
+    assert_eq!(warnings.containing("may miss events"), [""; 0]);
+    output
+}
+
+#[tokio::test(start_paused = true)]
+async fn cpg_member_that_joins_again_sooner_gets_its_next_join() {
+    let program = async |service: &str, pause| {
+        let rejoin = async {
+            sleep(SECOND / 2).await;
+            member(service, 100, SECOND).await;
+            sleep(pause).await;
+            member(service, 100, SHORT).await
+        };
+        tokio::join!(Box::pin(rejoin), Box::pin(member(service, 200, LONG))).0
+    };
+    let mut live = Vec::new();
+    let recording = recording_of(async |fake, service| {
+        (live, ()) = tokio::join!(program(service, 2 * SECOND), async {
+            sleep(3 * SECOND).await;
+            visit_group(fake, 300).await;
+        });
+    })
+    .await;
+    for pause in [2 * SECOND, SECOND * 5 / 4, SECOND / 4] {
+        let playback = Playback::start(recording.clone()).unwrap();
+        assert_eq!(verify_quietly(&playback, program(playback.service(), pause)).await, live);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn watch_of_deletions_gets_no_warning_for_other_changes() {
+    let program = async |service: &str| {
+        let client = cmap_client(service).await;
+        let watched = cmap::Watched::prefix("app.").unwrap().kinds(cmap::ChangeKinds::DELETE);
+        let deletions = client.watch(watched).await.unwrap();
+        let mut changes = watch_prefix(&cmap_client(service).await, "app.").await;
+        let seen = collect(LONG, async || Some(format!("{:?}", changes.next().await?))).await;
+        // The recording has to end while the watch is open.
+        (seen.len(), deletions)
+    };
+    let mut open = None;
+    let recording = recording_of(async |fake, service| {
+        let changes = three_changes(async |count| set_count(fake, count).await);
+        open = Some(tokio::join!(program(service), changes));
+    });
+    let playback = Playback::start(recording.await).unwrap();
+    assert_eq!(verify_quietly(&playback, program(playback.service())).await.0, 3);
+}
+
+#[tokio::test(start_paused = true)]
+async fn late_watch_gets_no_warning_and_does_not_miss_a_change_before_its_start() {
+    let program = async |service: &str, delay, lifetime| {
+        let client = cmap_client(service).await;
+        let _wider = watch_prefix(&client, "app").await;
+        sleep(delay).await;
+        let changes = watch_prefix(&client, "app.").await;
+        sleep(lifetime).await;
+        changes.stop().await.unwrap();
+        sleep(LONG - delay - lifetime).await;
+    };
+    let recording = recording_of(async |fake, service| {
+        tokio::join!(program(service, Duration::ZERO, SHORT), async {
+            sleep(5 * SECOND).await;
+            set_count(fake, 1).await;
+        });
+    })
+    .await;
+    for (delay_ms, lifetime) in [(0, 3 * SECOND), (2000, SHORT), (5500, SHORT)] {
+        let playback = Playback::start(recording.clone()).unwrap();
+        let delay = Duration::from_millis(delay_ms);
+        verify_quietly(&playback, program(playback.service(), delay, lifetime)).await;
+    }
+}
