@@ -152,7 +152,6 @@ fn event_fd_wakes_a_loop_that_polls_a_watch() {
         THREE.on_fake(async |bed| {
             let mut clients = Clients::connect(bed, None).await;
             let fds = [clients.quorum.event_fd().unwrap(), clients.votes.event_fd().unwrap()];
-            clients.poll_watches();
             assert_eq!(fds.each_ref().map(is_readable), [false; 2]);
             bed.signal(3, Signal::TERM);
             sleep(5 * SECOND).await;
