@@ -159,3 +159,16 @@ async fn refusal_is_certain_only_if_no_earlier_join_is_outstanding() {
         assert!(error.is_retryable() && !error.may_have_executed(), "{error}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn reconnect_after_a_cancelled_join_spares_one_that_is_awaited() {
+    let daemon =
+        Daemon::on_stopped_clock(FakeConfd::builder().peer(node0()).sync_delay(LONG)).await;
+    let client = daemon.client().await;
+    let (joined, ()) = tokio::join!(client.be_secondary_joined("node1", node0()), async {
+        daemon.wait_for_orders(1).await;
+        client.with_timeout(SECOND).be_secondary_joined("node1", node0()).await.unwrap_err();
+        client.reconnect().await.unwrap();
+    });
+    joined.unwrap();
+}

@@ -233,3 +233,14 @@ async fn repeated_join_makes_an_unconfirmed_secondary_ready() {
     world.settle().await;
     assert!(world.is_n2_ready());
 }
+
+#[tokio::test(start_paused = true)]
+async fn unanswered_query_of_a_watch_does_not_disable_reconnect() {
+    let world = promoted().await;
+    world.n1.react(OrderNumber::Status, Reaction::Silent);
+    world.move_n2(3, NO_COPY).await;
+    sleep(SECOND / 2).await;
+    assert!(world.client.be_none().await.unwrap_err().is_timeout());
+    world.client.reconnect().await.unwrap();
+    world.client.be_none().await.unwrap();
+}

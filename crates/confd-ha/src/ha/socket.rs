@@ -96,9 +96,11 @@ impl HaSocket {
         Ok(())
     }
 
-    /// Whether the last join may be undelivered, and its caller has stopped waiting.
+    /// Whether a join may be undelivered, and no caller waits for one.
     pub(super) fn has_abandoned_join(&self) -> bool {
-        self.resets_on_close && self.joins.last().is_some_and(oneshot::Sender::is_closed)
+        self.resets_on_close
+            && !self.joins.is_empty()
+            && self.joins.iter().all(oneshot::Sender::is_closed)
     }
 
     /// Records that the daemon has read every order that was sent.

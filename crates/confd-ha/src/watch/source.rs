@@ -272,8 +272,14 @@ impl Controller {
 
     fn poll_confirmation(&mut self, model: &mut Model, cx: &mut Context<'_>) {
         let now = Instant::now();
-        // Without a timeout, this query keeps its place in the queue throughout an outage.
-        let request = || query(self.client.with_timeout(None));
+        let request = || {
+            let client = self.client.clone();
+            async move {
+                // After an outage, this has to be among the first commands, and not in a backoff.
+                client.restored().await?;
+                query(client).await
+            }
+        };
         while let Poll::Ready(status) =
             self.confirmation.poll(cx, (), model.needs_confirmation(now), request)
         {
