@@ -124,13 +124,20 @@ impl<S: Service> Shared<S> {
 
     /// Calls [`begin_close`](Self::begin_close), and waits up to `timeout` for the client to close.
     /// Returns whether all calls in flight were answered.
+    ///
+    /// The timer runs on the current runtime, so it needs no other task. Outside of any runtime, it
+    /// follows the clock of the driver's, which a test may have paused.
     pub(super) async fn close(&self, timeout: Option<Duration>) -> bool {
         self.begin_close();
         let Some(timeout) = timeout else {
             self.closed().await;
             return true;
         };
-        let drained = runtime::timeout(timeout, self.closed()).await.is_ok();
+        let closed = {
+            let _elsewhere = Runtime::try_current().is_err().then(|| self.runtime.enter());
+            runtime::timeout(timeout, self.closed())
+        };
+        let drained = closed.await.is_ok();
         if !drained {
             self.lock().terminate(CloseReason::Local);
         }
