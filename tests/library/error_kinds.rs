@@ -22,13 +22,15 @@ enum Request {
 /// Returns what the table says of `is_retryable` and `may_have_executed`.
 fn documented(kind: &str, daemon: &str, request: Request) -> (bool, bool) {
     let page = include_str!("../../docs/library/errors.md");
-    let row = page.lines().find(|line| line.starts_with(&format!("| `{kind}` |"))).expect(kind);
+    let starts = ["Both", daemon].map(|daemon| format!("| `{kind}` | {daemon} |"));
+    let is_row = |line: &&str| starts.iter().any(|start| line.starts_with(start));
+    let row = page.lines().find(is_row).expect(kind);
     let cells: Vec<_> = row.split('|').map(str::trim).collect();
-    assert!(["Both", daemon].contains(&cells[2]), "{row}");
     let holds = |cell| match cell {
         "Yes" => true,
         "No" => false,
         "If it was sent" => request != Request::Unsent,
+        "Unless it was sent" => request == Request::Unsent,
         "If the code is temporary" => request == Request::RefusedForNow,
         _ => panic!("{row}"),
     };
@@ -45,9 +47,8 @@ fn check_corosync(kind: &str, request: Request, error: &cpg::Error) {
 #[track_caller]
 fn check_confd(kind: &str, request: Request, error: &confd_ha::Error) {
     assert_eq!(format!("{:?}", error.kind()), kind, "{error}");
-    let (is_retryable, may_have_executed) = documented(kind, "ConfD", request);
     let actual = (error.is_retryable(), error.may_have_executed());
-    assert_eq!(actual, (is_retryable && !may_have_executed, may_have_executed), "{error}");
+    assert_eq!(actual, documented(kind, "ConfD", request), "{error}");
 }
 
 #[test]

@@ -17,7 +17,7 @@ async fn main() -> Result<(), Error> {
         quorum.wait_for(Verdict::is_quorate).await?;
         println!("quorate: the service starts");
         tokio::select! {
-            // Checks the quorum before each step of the service, and drops the service without it.
+            // Checks the quorum first, so that the service takes no step after it is lost.
             biased;
             lost = quorum.wait_for(|now| !now.is_quorate()) => lost?,
             () = serve() => return Ok(()),
