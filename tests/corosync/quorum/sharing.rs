@@ -3,7 +3,7 @@
 use std::os::fd::AsFd;
 use std::time::Duration;
 
-use futures::FutureExt;
+use futures::{FutureExt, StreamExt};
 use quorate::quorum::{Error, ErrorKind, Event, TrackFlags};
 use quorate_fixtures::corosync::engine::Config;
 use quorate_fixtures::live::{Signal, wait_until};
@@ -38,6 +38,17 @@ impl Clients {
         assert!(self.votes_watch.wait_for(|_| false).now_or_never().is_none());
     }
 
+    /// Returns whether the descriptor of each client is readable.
+    fn readable(&self) -> [bool; 2] {
+        [self.quorum.event_fd(), self.votes.event_fd()].map(|fd| is_readable(&fd.unwrap()))
+    }
+
+    async fn track(&self) -> Tracks {
+        let quorum = self.quorum.track(TrackFlags::CHANGES).await.unwrap();
+        let votes = self.votes.track(TrackFlags::CHANGES, 0).await.unwrap();
+        Tracks { quorum, votes }
+    }
+
     /// Returns whether a new track of each client starts with a quorate state.
     async fn quorate(&self, flags: TrackFlags) -> [Result<bool, ErrorKind>; 2] {
         let quorum = async {
@@ -55,6 +66,23 @@ impl Clients {
         let outcomes: [Result<bool, Error>; 2] = tokio::join!(quorum, votes).into();
         outcomes.map(|outcome| outcome.map_err(|error| error.kind()))
     }
+}
+
+struct Tracks {
+    quorum: quorate::quorum::Track,
+    votes: votequorum::Track,
+}
+
+impl Tracks {
+    fn empty(&mut self) {
+        assert!(!self.quorum.try_take_all().unwrap().is_empty());
+        assert!(!self.votes.try_take_all().unwrap().is_empty());
+    }
+}
+
+async fn stop(bed: &Testbed, node: u32) {
+    bed.signal(node, Signal::TERM);
+    sleep(5 * SECOND).await;
 }
 
 fn is_readable(fd: &impl AsFd) -> bool {
@@ -147,23 +175,63 @@ fn event_fd_is_not_readable_once_the_tracks_are_empty() {
 }
 
 #[test]
-fn event_fd_wakes_a_loop_that_polls_a_watch() {
-    for has_tracks in [false, true] {
-        THREE.on_fake(async |bed| {
-            let mut clients = Clients::connect(bed, None).await;
-            let fds = [clients.quorum.event_fd().unwrap(), clients.votes.event_fd().unwrap()];
-            assert_eq!(fds.each_ref().map(is_readable), [false; 2]);
-            bed.signal(3, Signal::TERM);
-            sleep(5 * SECOND).await;
-            assert_eq!(fds.each_ref().map(is_readable), [true; 2]);
-            if has_tracks {
-                assert_eq!(clients.quorate(TrackFlags::CHANGES).await, [Ok(true); 2]);
-            } else {
-                clients.poll_watches();
+fn event_fd_wakes_for_a_watch_despite_short_lived_tracks() {
+    THREE.on_fake(async |bed| {
+        let mut clients = Clients::connect(bed, None).await;
+        for (node, is_quorate) in [(3, true), (2, false)] {
+            assert_eq!(clients.readable(), [false; 2]);
+            stop(bed, node).await;
+            assert_eq!(clients.readable(), [true; 2]);
+            for flags in [TrackFlags::CURRENT, TrackFlags::CHANGES, TrackFlags::CHANGES] {
+                assert_eq!(clients.quorate(flags).await, [Ok(is_quorate); 2]);
+                assert_eq!(clients.readable(), [true; 2]);
             }
-            assert_eq!(fds.each_ref().map(is_readable), [false; 2]);
-        });
-    }
+            clients.poll_watches();
+        }
+    });
+}
+
+#[test]
+fn event_fd_wakes_for_a_change_between_polling_a_watch_and_emptying_a_track() {
+    THREE.on_fake(async |bed| {
+        let mut clients = Clients::connect(bed, None).await;
+        let mut tracks = [clients.track().await, clients.track().await];
+        for node in [3, 2] {
+            stop(bed, node).await;
+            tracks.iter_mut().for_each(Tracks::empty);
+            assert_eq!(clients.readable(), [true; 2]);
+            clients.poll_watches();
+            assert_eq!(clients.readable(), [false; 2]);
+        }
+    });
+}
+
+#[test]
+fn event_fd_wakes_for_a_watch_once_the_track_that_replaced_it_is_dropped() {
+    THREE.on_fake(async |bed| {
+        let clients = Clients::connect(bed, None).await;
+        let mut tracks = clients.track().await;
+        tracks.empty();
+        stop(bed, 3).await;
+        tracks.empty();
+        assert_eq!(clients.readable(), [false; 2]);
+        drop(tracks);
+        stop(bed, 2).await;
+        assert_eq!(clients.readable(), [true; 2]);
+    });
+}
+
+#[test]
+fn event_fd_wakes_for_a_watch_while_a_task_reads_a_track() {
+    THREE.on_fake(async |bed| {
+        let clients = Clients::connect(bed, None).await;
+        let Tracks { quorum, votes } = clients.track().await;
+        tokio::spawn(quorum.count());
+        tokio::spawn(votes.count());
+        stop(bed, 3).await;
+        stop(bed, 2).await;
+        assert_eq!(clients.readable(), [true; 2]);
+    });
 }
 
 #[test]
