@@ -307,7 +307,7 @@ async fn one_capture_holds_corosync_and_confd_on_one_clock() {
 async fn status_after_a_secondarys_report_is_derived_from_the_events() {
     let own = Node::new("a", "10.0.0.1");
     let other = Node::new("c", "10.0.0.3");
-    let program = async |paths: [PathBuf; 2], is_replay: bool| {
+    let program = async |paths: [PathBuf; 2], is_replay: bool, lag: Duration| {
         let [a, b] = paths.map(|path| Client::builder().unix(path).token(TOKEN).connect());
         let a = a.await.unwrap();
         let b = b.await.unwrap();
@@ -319,7 +319,7 @@ async fn status_after_a_secondarys_report_is_derived_from_the_events() {
         let monitor = confd_ha::Monitor::spawn(watch);
         a.be_primary("a").await.unwrap();
         for (primary, listed) in [(&other, 0), (&own, 1), (&other, 0)] {
-            sleep(3 * SECOND).await;
+            sleep(3 * SECOND + lag).await;
             b.be_secondary("b", primary.clone(), Wait::ForSync).await.unwrap();
             sleep(SECOND / 2).await;
             if is_replay {
@@ -341,9 +341,12 @@ async fn status_after_a_secondarys_report_is_derived_from_the_events() {
         fakes.push(fake.unix(&daemon).start().await.unwrap());
         proxy.confd(Place::Unix(daemon), Place::Unix(path.clone())).await.unwrap();
     }
-    program(paths, false).await;
+    program(paths, false, Duration::ZERO).await;
 
-    let playback = Playback::start(saved(proxy.finish())).unwrap();
-    let paths = [1, 2].map(|number| playback.confd(number).unwrap().to_owned());
-    assert_eq!(playback.verify(program(paths, true)).await.unwrap(), Some(()));
+    let recording = saved(proxy.finish());
+    for lag in [Duration::ZERO, 2 * SECOND] {
+        let playback = Playback::start(recording.clone()).unwrap();
+        let paths = [1, 2].map(|number| playback.confd(number).unwrap().to_owned());
+        assert_eq!(playback.verify(program(paths, true, lag)).await.unwrap(), Some(()));
+    }
 }
