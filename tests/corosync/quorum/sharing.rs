@@ -75,8 +75,8 @@ struct Tracks {
 
 impl Tracks {
     fn empty(&mut self) {
-        assert!(!self.quorum.try_take_all().unwrap().is_empty());
-        assert!(!self.votes.try_take_all().unwrap().is_empty());
+        self.quorum.try_take_all().unwrap();
+        self.votes.try_take_all().unwrap();
     }
 }
 
@@ -151,8 +151,7 @@ fn new_track_waits_for_a_daemon_that_misses_keep_alives() {
 #[test]
 fn event_fd_is_not_readable_once_the_tracks_are_empty() {
     Setup { device: true, ..THREE }.on_fake(async |bed| {
-        let mut clients = Clients::connect(bed, None).await;
-        clients.poll_watches();
+        let clients = Clients::connect(bed, None).await;
         let mut quorum = clients.quorum.track(TrackFlags::CHANGES).await.unwrap();
         let mut votes = clients.votes.track(TrackFlags::CHANGES, 0).await.unwrap();
         let fds = [clients.quorum.event_fd().unwrap(), clients.votes.event_fd().unwrap()];
@@ -178,6 +177,8 @@ fn event_fd_is_not_readable_once_the_tracks_are_empty() {
 fn event_fd_wakes_for_a_watch_despite_short_lived_tracks() {
     THREE.on_fake(async |bed| {
         let mut clients = Clients::connect(bed, None).await;
+        assert_eq!(clients.readable(), [true; 2], "the initial state");
+        clients.poll_watches();
         for (node, is_quorate) in [(3, true), (2, false)] {
             assert_eq!(clients.readable(), [false; 2]);
             stop(bed, node).await;
@@ -192,15 +193,36 @@ fn event_fd_wakes_for_a_watch_despite_short_lived_tracks() {
 }
 
 #[test]
-fn event_fd_wakes_for_a_change_between_polling_a_watch_and_emptying_a_track() {
+fn event_fd_wakes_for_a_polled_watch_although_the_tracks_are_empty() {
     THREE.on_fake(async |bed| {
         let mut clients = Clients::connect(bed, None).await;
         let mut tracks = [clients.track().await, clients.track().await];
+        clients.poll_watches();
         for node in [3, 2] {
+            (0..100).for_each(|_| tracks[0].empty());
             stop(bed, node).await;
-            tracks.iter_mut().for_each(Tracks::empty);
+            for _ in 0..3 {
+                tracks.iter_mut().for_each(Tracks::empty);
+            }
             assert_eq!(clients.readable(), [true; 2]);
             clients.poll_watches();
+            assert_eq!(clients.readable(), [false; 2]);
+        }
+    });
+}
+
+#[test]
+fn event_fd_stops_waking_for_a_watch_that_is_no_longer_polled() {
+    THREE.on_fake(async |bed| {
+        let mut clients = Clients::connect(bed, None).await;
+        clients.poll_watches();
+        let mut tracks = clients.track().await;
+        for (node, turns) in [(3, 16), (2, 1)] {
+            stop(bed, node).await;
+            for _ in 0..turns {
+                assert_eq!(clients.readable(), [true; 2]);
+                tracks.empty();
+            }
             assert_eq!(clients.readable(), [false; 2]);
         }
     });
@@ -225,9 +247,11 @@ fn event_fd_wakes_for_a_watch_once_the_track_that_replaced_it_is_dropped() {
 fn event_fd_wakes_for_a_watch_while_a_task_reads_a_track() {
     THREE.on_fake(async |bed| {
         let clients = Clients::connect(bed, None).await;
-        let Tracks { quorum, votes } = clients.track().await;
-        tokio::spawn(quorum.count());
-        tokio::spawn(votes.count());
+        let mut tracks = clients.track().await;
+        tracks.empty();
+        tracks.empty();
+        tokio::spawn(tracks.quorum.count());
+        tokio::spawn(tracks.votes.count());
         stop(bed, 3).await;
         stop(bed, 2).await;
         assert_eq!(clients.readable(), [true; 2]);

@@ -166,10 +166,8 @@ impl<S: Service> Reader<S> {
     /// Stops this reader from keeping the event descriptor readable, because the descriptor's user
     /// cannot take its items.
     #[doc(hidden)]
-    pub fn into_internal(mut self) -> Self {
+    pub fn into_internal(self) -> Self {
         self.handle.shared().lock().set_internal(self.id);
-        // The session announces new items only once the earlier ones have been taken.
-        self.fill();
         self
     }
 
