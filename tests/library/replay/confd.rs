@@ -344,7 +344,7 @@ async fn status_after_a_secondarys_report_is_derived_from_the_events() {
     program(paths, false, Duration::ZERO).await;
 
     let recording = saved(proxy.finish());
-    for lag in [Duration::ZERO, 2 * SECOND] {
+    for lag in [Duration::ZERO, 2 * SECOND, 4 * SECOND] {
         let playback = Playback::start(recording.clone()).unwrap();
         let paths = [1, 2].map(|number| playback.confd(number).unwrap().to_owned());
         assert_eq!(playback.verify(program(paths, true, lag)).await.unwrap(), Some(()));
