@@ -17,7 +17,7 @@ async fn main() -> Result<(), Error> {
         quorum.wait_for(Verdict::is_quorate).await?;
         println!("quorate: the service starts");
         tokio::select! {
-            // Checks the quorum first, so that the service takes no step after it is lost.
+            // Checks the quorum first, so that the service takes no step once a loss is known.
             biased;
             lost = quorum.wait_for(|now| !now.is_quorate()) => lost?,
             () = serve() => return Ok(()),
