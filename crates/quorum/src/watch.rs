@@ -154,6 +154,7 @@ impl Source for QuorumSource {
     }
 
     fn poll_current(&mut self, _: &mut Context<'_>) -> Poll<QuorumState> {
+        self.reader.note_polled();
         Poll::Ready(self.now())
     }
 }

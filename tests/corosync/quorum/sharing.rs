@@ -38,6 +38,11 @@ impl Clients {
         assert!(self.votes_watch.wait_for(|_| false).now_or_never().is_none());
     }
 
+    async fn wait_for_any_state(&mut self) {
+        self.quorum_watch.wait_for(|_| true).await.unwrap();
+        self.votes_watch.wait_for(|_| true).await.unwrap();
+    }
+
     /// Returns whether the descriptor of each client is readable.
     fn readable(&self) -> [bool; 2] {
         [self.quorum.event_fd(), self.votes.event_fd()].map(|fd| is_readable(&fd.unwrap()))
@@ -208,6 +213,26 @@ fn event_fd_wakes_for_a_polled_watch_although_the_tracks_are_empty() {
             clients.poll_watches();
             assert_eq!(clients.readable(), [false; 2]);
         }
+    });
+}
+
+#[test]
+fn event_fd_wakes_for_a_watch_whose_wait_for_returned_at_once() {
+    THREE.on_fake(async |bed| {
+        let mut clients = Clients::connect(bed, None).await;
+        let mut tracks = clients.track().await;
+        tracks.empty();
+        clients.wait_for_any_state().await;
+        stop(bed, 3).await;
+        stop(bed, 2).await;
+        tracks.empty();
+        assert_eq!(clients.readable(), [true; 2]);
+
+        for _ in 0..15 {
+            tracks.empty();
+            clients.wait_for_any_state().await;
+        }
+        assert_eq!(clients.readable(), [false; 2], "such a loop must not spin");
     });
 }
 

@@ -171,6 +171,12 @@ impl<S: Service> Reader<S> {
         self
     }
 
+    /// Tells the event descriptor that the owner of this internal reader was polled.
+    #[doc(hidden)]
+    pub fn note_polled(&self) {
+        self.handle.shared().lock().note_polled(self.id);
+    }
+
     /// Returns the daemon's handle for the subscription, while it is established.
     pub fn handle(&self) -> Option<S::Handle> {
         self.handle.shared().lock().session().handle(self.id).cloned()

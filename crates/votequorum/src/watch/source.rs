@@ -194,6 +194,7 @@ impl Source for VoteSource {
     }
 
     fn poll_current(&mut self, cx: &mut Context<'_>) -> Poll<QuorumState> {
+        self.reader.lock().note_polled();
         self.reader.lock().catch_up();
         match self.view() {
             None => Poll::Ready(QuorumState::Unknown),
