@@ -5,7 +5,8 @@
 //! `guard.rs` has the logic and **its limits**. `cargo test --example read_only` replays an incident.
 //!
 //! - Do not run it beside the Pacemaker agent.
-//! - Under systemd, add `ExecStopPost=quorate confd read-only on`, which also covers SIGKILL.
+//! - Under systemd, add `ExecStopPost=quorate confd read-only on`, which also covers SIGKILL. Add an
+//!   empty `Delegate=` too: without it, some kernels kill that command after `systemctl kill -s KILL`.
 //! - To keep a restarted ConfD from taking writes, start it in phases. Enter phase 2 only after this
 //!   program has printed `read-only` or `writable`.
 //! - A copy needs `quorate` and `tokio`. Its test also needs `quorate-fixtures`, and tokio's feature
