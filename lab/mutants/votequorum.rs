@@ -7,6 +7,7 @@ mod votequorum {
     mod monitor;
     mod monitor_limits;
     mod patience;
+    mod registration;
     #[expect(dead_code, reason = "other tests use the rest")]
     mod support;
     mod undecided;
