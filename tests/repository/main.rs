@@ -5,3 +5,4 @@ mod citations;
 mod documents;
 mod migration;
 mod packages;
+mod units;
