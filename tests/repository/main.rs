@@ -1,6 +1,7 @@
 //! Checks of the repository's files: documents, manifests and dependencies between crates.
 
 mod arrows;
+mod benchmark;
 mod citations;
 mod documents;
 mod migration;

@@ -8,8 +8,9 @@ use crate::Outcome;
 use crate::contender::{Contender, Programs, Sample};
 use crate::host::Host;
 use crate::load::{MAX_BUSY_CORES, OtherProcesses};
-use crate::row::{Metric, Row};
-use crate::workloads::is_documented;
+use crate::row::{Metric, Row, TIME, median};
+use crate::spread::Spread;
+use crate::workloads::{C_LOOP, is_documented};
 
 /// The first argument of `ours`, in the order of the table's columns.
 const RUNTIMES: [&str; 2] = ["multi", "current"];
@@ -20,6 +21,7 @@ pub(crate) struct Bench<'a> {
     selection: Selection,
     section: &'static str,
     rows: Vec<Row>,
+    spread: Spread,
     samples: Map<String, Value>,
     /// The workloads that ran while other processes were busy.
     disturbed: Vec<String>,
@@ -47,6 +49,7 @@ impl<'a> Bench<'a> {
             selection,
             section: "",
             rows: Vec::new(),
+            spread: Spread::default(),
             samples: Map::new(),
             disturbed: Vec::new(),
         }
@@ -70,8 +73,8 @@ impl<'a> Bench<'a> {
         Err(format!("the file is unchanged, because other processes were busy: {workloads}").into())
     }
 
-    pub(crate) fn finish(self) -> (Vec<Row>, Map<String, Value>) {
-        (self.rows, self.samples)
+    pub(crate) fn finish(self) -> (Vec<Row>, Spread, Map<String, Value>) {
+        (self.rows, self.spread, self.samples)
     }
 
     /// Returns whether only the documented workloads run.
@@ -117,6 +120,9 @@ impl<'a> Bench<'a> {
         let others = OtherProcesses::start()?;
         let pairs = RUNTIMES.map(pair);
         let all_samples = self.run_rounds(host, pairs.as_flattened())?;
+        if let Some(samples) = all_samples.get(&Contender::new(C_LOOP)) {
+            self.spread.add(self.section, median(samples.iter().map(TIME.of)));
+        }
         let mut runtimes = Vec::new();
         for (runtime, pair) in RUNTIMES.iter().zip(&pairs) {
             let samples = pair.each_ref().map(|contender| all_samples[contender].clone());

@@ -13,6 +13,7 @@ mod host;
 mod load;
 mod row;
 mod setting;
+mod spread;
 mod wake_up;
 mod workloads;
 
@@ -83,11 +84,11 @@ fn run() -> Outcome<()> {
     let completed = completed.and_then(|()| bench.check_undisturbed());
     let counted = update.is_none() && only.as_deref().is_none_or(|only| only == INSTRUCTIONS);
     let costs = if counted && completed.is_ok() { costs::all(&programs)? } else { Vec::new() };
-    let (rows, samples) = bench.finish();
+    let (rows, spread, samples) = bench.finish();
     if completed.is_ok() && rows.is_empty() && costs.is_empty() {
         return Err("--only matches no workload".into());
     }
-    let tables = format!("{setting}{}{}", row::tables(&rows), costs::table(&costs));
+    let tables = format!("{setting}{}{}", row::tables(&rows, &spread), costs::table(&costs));
     println!("{tables}");
     let results = json!({
         "setting": setting,

@@ -3,6 +3,7 @@
 use std::fmt::Write;
 
 use crate::contender::Sample;
+use crate::spread::Spread;
 
 /// The last section, which compares a long run of quorate with a short one.
 pub(crate) const MEMORY: &str = "Memory";
@@ -72,8 +73,8 @@ impl Row {
     }
 }
 
-/// Returns a Markdown table for each section.
-pub(crate) fn tables(rows: &[Row]) -> String {
+/// Returns a Markdown table for each section, with any warning below it.
+pub(crate) fn tables(rows: &[Row], spread: &Spread) -> String {
     let mut text = String::new();
     for rows in rows.chunk_by(|a, b| a.section == b.section) {
         let section = rows[0].section;
@@ -85,6 +86,9 @@ pub(crate) fn tables(rows: &[Row]) -> String {
         let _ = writeln!(text, "\n### {section}\n\n| Workload | {columns} |\n{rule}|");
         for row in rows {
             let _ = writeln!(text, "| {} |", row.cells.join(" | "));
+        }
+        if let Some(warning) = spread.warning(section) {
+            let _ = writeln!(text, "\n{warning}");
         }
     }
     text

@@ -49,6 +49,9 @@ use crate::row::{CPU, MEMORY, Metric, TIME, median};
 
 const NODES: usize = 3;
 
+/// One call after another in C. Several rows compare quorate with this same loop.
+pub(crate) const C_LOOP: &str = "client rtt 10000";
+
 const SUSTAINED: &str = "Sustained events";
 const EVERY_MILLISECOND: &str = "One message every millisecond";
 const CONFD: &str = "ConfD";
@@ -186,19 +189,23 @@ fn every_millisecond(bench: &mut Bench<'_>, host: &Host, title: &str) -> Outcome
 }
 
 fn calls(bench: &mut Bench<'_>, host: &Host) -> Outcome<()> {
-    const C: &str = "client rtt 10000";
-    bench.versus(host, "one call, busy-polling", [C, "rtt 10000"], &[TIME, CPU])?;
-    bench.versus(host, "one call, not busy-polling", [C, "rtt-parking 10000"], &[TIME, CPU])?;
-    let in_main = |runtime: &str| [C.into(), format!("ours {runtime}-main rtt 10000")];
+    bench.versus(host, "one call, busy-polling", [C_LOOP, "rtt 10000"], &[TIME, CPU])?;
+    bench.versus(
+        host,
+        "one call, not busy-polling",
+        [C_LOOP, "rtt-parking 10000"],
+        &[TIME, CPU],
+    )?;
+    let in_main = |runtime: &str| [C_LOOP.into(), format!("ours {runtime}-main rtt 10000")];
     let in_main = |runtime: &str| in_main(runtime).map(Contender::new);
     bench.compare(host, "one call, in `main`", in_main, &[TIME])?;
-    bench.versus(host, "one call, no engine", [C, "rtt-bare 10000"], &[TIME])?;
+    bench.versus(host, "one call, no engine", [C_LOOP, "rtt-bare 10000"], &[TIME])?;
     let binding = ["rust-corosync rtt 10000", "rtt 10000"];
     bench.versus(host, "one call vs rust-corosync", binding, &[TIME])?;
-    bench.versus(host, "two joined calls", [C, "pairs 10000"], &[TIME, CPU])?;
-    bench.versus(host, "128 calls in flight", [C, "pipeline 100000"], &[TIME, CPU])?;
+    bench.versus(host, "two joined calls", [C_LOOP, "pairs 10000"], &[TIME, CPU])?;
+    bench.versus(host, "128 calls in flight", [C_LOOP, "pipeline 100000"], &[TIME, CPU])?;
     let title = "32 calls in flight from one task";
-    bench.versus(host, title, [C, "buffered 100000"], &[TIME, CPU])?;
+    bench.versus(host, title, [C_LOOP, "buffered 100000"], &[TIME, CPU])?;
     bench.versus(host, "cmap get", ["map get 20000", "map-get 20000"], &[TIME])?;
     bench.versus(
         host,
