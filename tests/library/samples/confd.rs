@@ -134,6 +134,137 @@ mod primary_example {
     }
 }
 
+mod primary {
+    use std::time::Duration;
+
+    use confd_ha::{Client, ErrorCode, ErrorKind, Node};
+    use quorate_fixtures::confd::FakeConfd;
+    use tokio::time::{Instant, sleep};
+
+    use crate::samples::harness::{OnFake, Program, SETTLED, evict, fake_confd};
+
+    quorate_tests::from_page! { "docs/library/confd.md",
+        use confd_ha::{Builder, Error, HaState, Monitor, WatchState};
+
+        async fn lead(confd: Builder) -> Result<WatchState, Error> {
+            let client = confd.clone().connect().await?;
+            client.be_primary("n1").await?;
+            confd.set_read_only(false).await?;
+            let mut role = Monitor::spawn(client.watch().await?);
+            role.wait_for(|now| now.known().is_none_or(|view| view.role != HaState::Primary)).await
+        }
+    }
+
+    fn builder() -> Builder {
+        Client::builder().on_fake().token("secret")
+    }
+
+    /// Starts a daemon that is read-only, as `follow` leaves it.
+    async fn read_only_confd() -> FakeConfd {
+        let confd = fake_confd().start().await.unwrap();
+        builder().set_read_only(true).await.unwrap();
+        confd
+    }
+
+    async fn leading() -> (FakeConfd, Program<'static, Result<WatchState, Error>>) {
+        let confd = read_only_confd().await;
+        let mut program = Program::new(lead(builder()));
+        program.settle().await;
+        assert_eq!(confd.status().state, HaState::Primary);
+        (confd, program)
+    }
+
+    /// Also gives any task that the sample has left behind the time to act.
+    async fn assert_left_alone(confd: &FakeConfd) {
+        sleep(SETTLED).await;
+        assert_eq!(confd.orders(), []);
+        assert!(confd.is_read_only());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn accepts_writes_and_goes_on_while_secondaries_come_and_go() {
+        let (confd, mut program) = leading().await;
+        assert_eq!(confd.write("key", "value"), Ok(()));
+        confd.arrive(Node::new("n2", "10.0.0.2"));
+        program.settle().await;
+        confd.lose_all(ErrorCode::HaNoTick);
+        program.settle().await;
+        assert_eq!(confd.status().state, HaState::Primary);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn fails_without_a_daemon_and_does_not_promote_one_that_starts_later() {
+        let error = Program::new(lead(builder())).finish().await.unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::Unavailable);
+        assert_left_alone(&read_only_confd().await).await;
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn returns_after_a_restart_and_does_not_promote_the_new_daemon() {
+        let (confd, program) = leading().await;
+        confd.stop().await;
+        let confd = read_only_confd().await;
+        assert_eq!(program.finish().await.unwrap(), WatchState::Unknown);
+        assert_left_alone(&confd).await;
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn does_not_repeat_a_promotion_that_a_restart_has_interrupted() {
+        let confd = read_only_confd().await;
+        confd.hold_orders(true);
+        let mut program = Program::new(lead(builder()));
+        program.run_for(Duration::from_secs(1)).await;
+        confd.stop().await;
+        let confd = read_only_confd().await;
+        assert!(program.finish().await.unwrap_err().may_have_executed());
+        assert_left_alone(&confd).await;
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn returns_within_15_s_of_a_hang_after_which_confd_accepts_writes() {
+        let (confd, program) = leading().await;
+        confd.hang();
+        confd.hold_orders(true);
+        let hung = Instant::now();
+        assert_eq!(program.finish().await.unwrap(), WatchState::Unknown);
+        // The paused clock is exact, but for the rounding of timers.
+        assert!(hung.elapsed().as_secs() <= 15, "{:?}", hung.elapsed());
+        confd.recover();
+        confd.hold_orders(false);
+        assert_eq!(confd.write("key", "value"), Ok(()));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn does_not_allow_writes_if_the_promotion_times_out() {
+        let confd = read_only_confd().await;
+        confd.hold_orders(true);
+        let error = Program::new(lead(builder())).finish().await.unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::Timeout);
+        assert!(error.may_have_executed());
+        confd.hold_orders(false);
+        sleep(SETTLED).await;
+        assert!(confd.is_read_only());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn returns_after_an_eviction_and_leaves_the_daemon_to_the_new_controller() {
+        let (confd, program) = leading().await;
+        let operator = evict().await;
+        assert_eq!(program.finish().await.unwrap(), WatchState::Unknown);
+        sleep(SETTLED).await;
+        assert_eq!(operator.status().await.unwrap().state, HaState::Primary);
+        assert_eq!(confd.write("key", "value"), Ok(()));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn returns_when_the_daemon_reports_that_the_role_has_ended() {
+        let (confd, program) = leading().await;
+        confd.emit(confd_ha::HaEvent::IsNone);
+        let state = program.finish().await.unwrap();
+        assert_eq!(state.known().map(|view| view.role), Some(HaState::None));
+    }
+}
+
 mod secondary {
     use confd_ha::{Client, ErrorCode, HaState, Reconnect};
     use quorate_fixtures::confd::{self, FakeConfd, Quirk};
