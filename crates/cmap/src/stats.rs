@@ -25,6 +25,9 @@ use crate::{Error, FromValue, StatsBuilder};
 ///
 /// The statistics are a separate map, so they need their own connection, which clones share.
 ///
+/// **[`keys`](Self::keys) and [`entries`](Self::entries) can crash corosync before 3.1.4**, if another
+/// client disconnects during the listing.
+///
 /// | prefix | statistics |
 /// |---|---|
 /// | `stats.srp.` | the token and the membership protocol |
