@@ -77,6 +77,7 @@ impl Builder {
             nso: false,
             named_nso: None,
             guesses_nso_socket: false,
+            listener_uids: None,
             token: None,
             secret: None,
             access_check: AccessCheck::Md5,
@@ -226,6 +227,14 @@ impl Builder {
             }
         }
         Ok(())
+    }
+
+    /// Sends nothing on a Unix socket unless one of these users listens there. Every connection is
+    /// checked; see [`Error::rejected_listener`].
+    #[doc(hidden)]
+    pub fn listener_uids(mut self, uids: Vec<u32>) -> Self {
+        self.options.listener_uids = Some(uids);
+        self
     }
 
     /// Sets the cluster's shared token, which [`connect`](Self::connect) requires.
@@ -531,6 +540,8 @@ pub(crate) struct Options {
     pub(crate) named_nso: Option<Arc<NamedNso>>,
     /// Whether `endpoint` has NSO's default socket, although the user has not named that path.
     pub(crate) guesses_nso_socket: bool,
+    /// The users that may listen at a Unix socket. `None` admits all.
+    pub(crate) listener_uids: Option<Vec<u32>>,
     pub(crate) token: Option<Secret>,
     pub(crate) secret: Option<Secret>,
     pub(crate) access_check: AccessCheck,

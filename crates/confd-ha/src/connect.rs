@@ -81,6 +81,13 @@ async fn handshake(
     if options.guesses_nso_socket {
         check_guessed_socket(&socket).await?;
     }
+    if let (Some(uids), Socket::Right(stream)) = (&options.listener_uids, &socket) {
+        let uid =
+            stream.peer_cred().map_err(|error| Error::connect(place, error, options.nso))?.uid();
+        if !uids.contains(&uid) {
+            return Err(Cause::RejectedListener { endpoint: place.clone(), uid }.into());
+        }
+    }
     let mut framed = Framed::new(socket, Handshake::new());
     // A daemon that rejects the client may close before a message is written. The next read then
     // returns its reply, or the failure.

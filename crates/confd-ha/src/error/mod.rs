@@ -169,6 +169,16 @@ impl Error {
         }
     }
 
+    /// Returns the uid of a listener that is not among the
+    /// [`listener_uids`](crate::Builder::listener_uids).
+    #[doc(hidden)]
+    pub fn rejected_listener(&self) -> Option<u32> {
+        match &*self.cause {
+            Cause::RejectedListener { uid, .. } => Some(*uid),
+            _ => None,
+        }
+    }
+
     fn refusal(&self) -> Option<&Refusal> {
         match &*self.cause {
             Cause::Refused { refusal, .. } => Some(refusal),
@@ -349,6 +359,11 @@ pub(crate) enum Cause {
     AmbiguousNso {
         uid: u32,
     },
+    /// This user listens in the daemon's place.
+    RejectedListener {
+        endpoint: Endpoint,
+        uid: u32,
+    },
     Handshake {
         failure: HandshakeFailure,
         request: HandshakeRequest,
@@ -433,9 +448,9 @@ impl Cause {
                 HandshakeFailure::Unavailable => ErrorKind::Unavailable,
                 _ => ErrorKind::Protocol,
             },
-            Self::ClosedInHandshake { .. } | Self::ClosedInSubscription(_) => {
-                ErrorKind::Unavailable
-            }
+            Self::RejectedListener { .. }
+            | Self::ClosedInHandshake { .. }
+            | Self::ClosedInSubscription(_) => ErrorKind::Unavailable,
             Self::Refused { .. } => ErrorKind::Refused,
             Self::Malformed(_)
             | Self::MalformedAnswer { .. }
@@ -526,6 +541,7 @@ impl fmt::Display for Cause {
                 Endpoint::NSO_LOCAL_SOCKET,
                 Endpoint::localhost(NSO_PORT),
             ),
+            Self::RejectedListener { endpoint, uid } => write!(f, "the listener at {endpoint} has uid {uid}, which is not the daemon's; nothing was sent"),
             Self::Handshake { failure, request } => fmt_handshake(failure, request, f),
             Self::ClosedInHandshake { endpoint, .. } => write!(f, "the daemon at {endpoint} closed the connection without a reply"),
             Self::ClosedInSubscription(error) => {
