@@ -23,15 +23,20 @@ fn conventions() {
             validated(Node(1));
             documented(Node(1));
             // The tester starts a daemon of its own.
-            let stop = ["--meta", "--set-parameter", "target-role", "--parameter-value", "Stopped"];
-            cluster.run(&[&["crm_resource", "--resource", "app-clone"], &stop[..]].concat());
-            wait_until("the application has stopped", || {
-                Node(1).run(&["pidof", "/opt/confd/bin/confd"]).is_none()
-            });
+            stop_application(&cluster);
             tested(Node(1));
             by_hand::all(Node(1));
         });
     }
+}
+
+/// Stops the ConfD of a cluster with one node.
+pub(crate) fn stop_application(cluster: &Cluster) {
+    let stop = ["--meta", "--set-parameter", "target-role", "--parameter-value", "Stopped"];
+    cluster.run(&[&["crm_resource", "--resource", "app-clone"], &stop[..]].concat());
+    wait_until("the application has stopped", || {
+        Node(1).run(&["pidof", "/opt/confd/bin/confd"]).is_none()
+    });
 }
 
 fn known_to_crmsh(node: Node) {

@@ -18,6 +18,7 @@ mod by_hand;
 mod cib;
 mod cluster;
 mod conventions;
+mod default_socket;
 mod faults;
 mod history;
 mod lab;

@@ -136,10 +136,10 @@ impl Agent {
         // A daemon that does not answer may have one all the same.
         let is_untouched = !parameters.rules.managed
             && (!self.has(Mark::Active) || self.has(Mark::Starting))
-            && !matches!(
-                self.poll().await,
-                DaemonState::Primary(_) | DaemonState::Secondary(_) | DaemonState::Silent
-            );
+            && match self.poll().await {
+                DaemonState::Primary(_) | DaemonState::Secondary(_) => false,
+                state => !state.is_role_hidden(),
+            };
         self.drop_stale_mark();
         let has_kept_running = self.has(Mark::Current) && !self.has(Mark::Paused);
         if !is_untouched {
@@ -227,7 +227,7 @@ impl Agent {
                 DaemonState::Gone => return Ok(()),
                 // A daemon that is copying has no role yet, but would get one.
                 DaemonState::NoRole if !self.has(Mark::Ordered) => return Ok(()),
-                state @ (DaemonState::Refusing(_) | DaemonState::Silent) => {
+                state if state.is_role_hidden() || matches!(state, DaemonState::Refusing(_)) => {
                     return Err(Error::State(state.to_string()));
                 }
                 _ => {}
@@ -269,9 +269,9 @@ impl Agent {
         if is_paused || !self.has(Mark::Active) {
             let may_take_writes = match state {
                 DaemonState::Gone => false,
-                DaemonState::Primary(_) | DaemonState::Silent => true,
+                DaemonState::Primary(_) => true,
                 // Nothing closes a paused node.
-                _ => is_paused,
+                _ => is_paused || state.is_role_hidden(),
             };
             let node = &self.environment.node;
             let stored = self.stored();
@@ -293,14 +293,14 @@ impl Agent {
     }
 
     /// The result of a monitor without a supervisor. With `mode=roles`, a daemon that the agent has
-    /// not taken over counts only if it is primary or does not answer.
+    /// not taken over counts only if it is primary or cannot be asked.
     fn outcome_of(&self, state: DaemonState) -> Outcome {
         let is_active = self.has(Mark::Active);
         match state {
             DaemonState::Gone => Code::NotRunning.into(),
             DaemonState::Primary(_) => Code::Promoted.into(),
             state if state.is_running() && is_active => Code::Success.into(),
-            state if is_active || state == DaemonState::Silent => {
+            state if is_active || state.is_role_hidden() => {
                 Code::Failed.because(format_args!("the daemon {state}"))
             }
             state if self.daemon.parameters.rules.managed => Code::Failed

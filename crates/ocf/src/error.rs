@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use confd_ha::{ErrorCode, ErrorKind};
 
+use crate::daemon::DaemonState;
+
 /// Each message includes its cause, since Pacemaker shows a single line.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
@@ -49,6 +51,9 @@ pub(crate) enum Error {
     Signal { pid: i32, cause: io::Error },
     #[error("{0} accepts connections, and its process cannot be found")]
     Untraceable(String),
+    /// The uid of a listener at the guessed socket that is not trusted, and may be the daemon.
+    #[error("the daemon {}", DaemonState::Unidentified(*.0))]
+    Stranger(u32),
     #[error("the user {0} does not exist")]
     NoUser(String),
     #[error("this node has no in-sync record of resource {0}")]

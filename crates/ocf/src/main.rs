@@ -117,7 +117,7 @@ async fn act(flavour: Flavour, action: &str) -> Result<Outcome, Outcome> {
     if !rustix::process::geteuid().is_root() {
         return Err(Code::Permission.because("only root can do this"));
     }
-    let daemon = Daemon::new(parameters, &environment);
+    let daemon = Daemon::new(parameters, &environment, &log);
     let outcome = match action {
         "hold" => supervise(&environment, &daemon, &log).await,
         remark::INSPECT | remark::INSPECT_PRIMARY => {

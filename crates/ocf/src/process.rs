@@ -40,11 +40,19 @@ impl Process {
             procfs::net::tcp()?.into_iter().chain(procfs::net::tcp6().unwrap_or_default());
         let sockets = sockets
             .filter(|it| it.state == TcpState::Listen && accepts(it.local_address, host, port));
-        Self::with_socket(&sockets.map(|socket| socket.inode).collect::<Vec<_>>())
+        Self::with_socket(&sockets.map(|socket| socket.inode).collect::<Vec<_>>(), |_| true)
     }
 
     /// The one that listens on this Unix socket, by whatever path it has bound it.
     pub(crate) fn listening_at_path(path: &Path) -> Result<Option<Self>, Error> {
+        Self::listening_at_path_if(path, |_| true)
+    }
+
+    /// Chooses among several: a socket keeps its path when its file is removed.
+    pub(crate) fn listening_at_path_if(
+        path: &Path,
+        is_wanted: impl Fn(Self) -> bool,
+    ) -> Result<Option<Self>, Error> {
         let is_same = |bound: &PathBuf| {
             let directory = |path: &Path| path.parent()?.canonicalize().ok();
             let is_alias = || directory(path).is_some_and(|ours| directory(bound) == Some(ours));
@@ -53,10 +61,13 @@ impl Process {
         let sockets = procfs::net::unix()?.into_iter();
         let sockets =
             sockets.filter(|it| it.state == UnixState::UNCONNECTED && it.path.iter().any(is_same));
-        Self::with_socket(&sockets.map(|socket| socket.inode).collect::<Vec<_>>())
+        Self::with_socket(&sockets.map(|socket| socket.inode).collect::<Vec<_>>(), is_wanted)
     }
 
-    fn with_socket(inodes: &[u64]) -> Result<Option<Self>, Error> {
+    fn with_socket(
+        inodes: &[u64],
+        is_wanted: impl Fn(Self) -> bool,
+    ) -> Result<Option<Self>, Error> {
         if inodes.is_empty() {
             return Ok(None);
         }
@@ -64,7 +75,12 @@ impl Process {
             let mut descriptors = process.fd().into_iter().flatten().flatten();
             descriptors.any(|it| matches!(it.target, FDTarget::Socket(n) if inodes.contains(&n)))
         });
-        owners.filter_map(|process| Self::with_id(process.pid).transpose()).next().transpose()
+        for owner in owners {
+            if let Some(process) = Self::with_id(owner.pid)?.filter(|process| is_wanted(*process)) {
+                return Ok(Some(process));
+            }
+        }
+        Ok(None)
     }
 
     fn stat(self) -> Result<Option<Stat>, Error> {
@@ -77,6 +93,12 @@ impl Process {
 
     pub(crate) fn is_stopped(self) -> bool {
         self.stat().is_ok_and(|stat| stat.is_some_and(|stat| stat.state == 'T'))
+    }
+
+    /// The real uid, which a set-user-ID program does not change. `None` if it has ended.
+    pub(crate) fn user(self) -> Option<u32> {
+        let status = process::Process::new(self.pid).and_then(|process| process.status()).ok()?;
+        self.is_running().ok()?.then_some(status.ruid)
     }
 
     /// `None` if the directory has another path here, as in a container.

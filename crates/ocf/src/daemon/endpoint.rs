@@ -2,11 +2,13 @@
 
 use std::io;
 use std::io::ErrorKind::{self, AddrNotAvailable, ConnectionRefused, InvalidInput, NotFound};
+use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use confd_ha::Endpoint;
 use serde::{Deserialize, Serialize};
+use tokio::net::unix::UCred;
 use tokio::net::{TcpStream, UnixStream};
 use tokio::time::timeout;
 
@@ -47,32 +49,60 @@ pub(super) async fn is_absent(endpoint: &Endpoint) -> bool {
     connect(endpoint).await.is_err_and(|error| is_absence(error.kind()))
 }
 
+/// The user that listens at a Unix socket.
+pub(super) async fn user(endpoint: &Endpoint) -> Option<u32> {
+    user_of(endpoint, &connect(endpoint).await)
+}
+
+fn user_of(endpoint: &Endpoint, connected: &io::Result<Option<UCred>>) -> Option<u32> {
+    match (connected, endpoint) {
+        (Ok(peer), _) => peer.map(|peer| peer.uid()),
+        // A listener whose queue is full is known only by the file that it has created.
+        (Err(error), Endpoint::Unix(path)) if !is_absence(error.kind()) => {
+            path.symlink_metadata().ok().map(|file| file.uid())
+        }
+        (Err(_), _) => None,
+    }
+}
+
 /// The process behind an endpoint. `None` only if nothing listens there.
-pub(super) async fn listener(endpoint: &Endpoint) -> Result<Option<Process>, Error> {
+///
+/// With `users`, any other user's listener at a Unix socket is an [`Error::Stranger`].
+pub(super) async fn listener(
+    endpoint: &Endpoint,
+    users: Option<&[u32]>,
+) -> Result<Option<Process>, Error> {
+    let is_stranger = |user: &u32| users.is_some_and(|users| !users.contains(user));
     let found = match endpoint {
         Endpoint::Tcp { host, port } => Process::listening_at(host, *port),
-        Endpoint::Unix(path) => Process::listening_at_path(path),
+        Endpoint::Unix(path) => Process::listening_at_path_if(path, |process| {
+            users.is_none() || process.user().is_some_and(|user| !is_stranger(&user))
+        }),
         _ => Ok(None),
     };
-    let peer = match found {
-        Ok(Some(process)) => Some(process),
-        found => match connect(endpoint).await {
-            Err(error) if is_absence(error.kind()) => return Ok(None),
-            Ok(Some(pid)) if pid > 1 => Process::with_id(pid)?,
-            _ => found?,
-        },
+    if let Ok(Some(process)) = found {
+        return Ok(Some(process));
+    }
+    let connected = connect(endpoint).await;
+    if let Some(uid) = user_of(endpoint, &connected).filter(is_stranger) {
+        return Err(Error::Stranger(uid));
+    }
+    let peer = match connected.map(|peer| peer?.pid()) {
+        Err(error) if is_absence(error.kind()) => return Ok(None),
+        Ok(Some(pid)) if pid > 1 => Process::with_id(pid)?,
+        _ => found?,
     };
     peer.map(Some).ok_or_else(|| Error::Untraceable(endpoint.to_string()))
 }
 
-/// Returns the peer's process id, where the kernel tells it.
-async fn connect(endpoint: &Endpoint) -> io::Result<Option<i32>> {
+/// Returns the peer's credentials, where the kernel tells them.
+async fn connect(endpoint: &Endpoint) -> io::Result<Option<UCred>> {
     let connect = async {
         match endpoint {
             Endpoint::Tcp { host, port } => {
                 TcpStream::connect((&**host, *port)).await.map(|_| None)
             }
-            Endpoint::Unix(path) => Ok(UnixStream::connect(path).await?.peer_cred()?.pid()),
+            Endpoint::Unix(path) => UnixStream::connect(path).await?.peer_cred().map(Some),
             _ => Err(ErrorKind::Unsupported.into()),
         }
     };

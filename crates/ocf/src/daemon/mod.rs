@@ -1,6 +1,7 @@
 //! The ConfD or NSO daemon: its process, its start phases and its northbound access.
 
 mod endpoint;
+mod guess;
 mod launcher;
 mod marks;
 mod orders;
@@ -19,6 +20,7 @@ use tokio::process::Command;
 use tokio::time::{Instant, sleep, timeout};
 
 use self::endpoint::{CONNECT_LIMIT, Recorded};
+use self::guess::Guess;
 pub(crate) use self::marks::{Mark, Marks, Note};
 pub(crate) use self::orders::{Orders, token};
 pub(crate) use self::probe::stalled_peers;
@@ -27,6 +29,7 @@ use crate::environment::Environment;
 use crate::error::Error;
 use crate::files::read_json;
 use crate::flavour::Flavour;
+use crate::log::Log;
 use crate::parameters::{Parameters, Words, WrongValues};
 use crate::process::Process;
 use crate::{command, files, firewall};
@@ -54,10 +57,11 @@ pub(crate) struct Daemon {
     resource: String,
     run_directory: PathBuf,
     tag: String,
+    log: Log,
 }
 
 impl Daemon {
-    pub(crate) fn new(mut parameters: Parameters, environment: &Environment) -> Self {
+    pub(crate) fn new(mut parameters: Parameters, environment: &Environment, log: &Log) -> Self {
         let Environment { resource, node, run_directory, .. } = environment.clone();
         // A running daemon stays where it was started, whatever its configuration says by now.
         // Older agents, which leave `start.out`, always told it the default port.
@@ -67,7 +71,7 @@ impl Daemon {
         let default = || vec![Endpoint::localhost(port)];
         let started = started.or_else(|| run_directory.join("start.out").exists().then(default));
         if let Some(endpoints) = started.filter(|_| !parameters.has_endpoint) {
-            parameters.installation.endpoints = endpoints;
+            parameters.installation.restore_endpoints(endpoints);
         }
         if let Some(port) = read_json(&run_directory.join("ha-port")) {
             if !parameters.has_ha_port {
@@ -78,10 +82,11 @@ impl Daemon {
         if installation.error.is_some() && installation.access_file.is_none() {
             installation.access_file = read_json(&run_directory.join("access-file"));
         }
-        let (orders, marks) =
-            (Orders::new(&parameters, &run_directory), Marks::new(&run_directory));
         let tag = format!("{node}:{}", run_directory.display());
-        Self { parameters, orders, marks, resource, run_directory, tag }
+        let guess = Guess::new(&parameters, &run_directory, &tag, log);
+        let orders = Orders::new(&parameters, &run_directory, guess);
+        let marks = Marks::new(&run_directory);
+        Self { parameters, orders, marks, resource, run_directory, tag, log: log.clone() }
     }
 
     /// Keeps what is needed to reach and to guard the daemon until the resource is stopped, in case
@@ -109,12 +114,17 @@ impl Daemon {
         let state = match self.orders.status().await {
             Ok(status) => return Ok(status),
             Err(error) if error.is_timeout() => return Err(DaemonState::Silent),
+            Err(Error::Stranger(uid)) => return Err(DaemonState::Unidentified(uid)),
             Err(Error::Daemon(error)) if error.kind() == ErrorKind::Unavailable => {
                 DaemonState::Starting
             }
             Err(error) => DaemonState::Refusing(error.to_string()),
         };
-        Err(if matches!(self.listener().await, Ok(None)) { DaemonState::Gone } else { state })
+        Err(match self.listener().await {
+            Ok(None) => DaemonState::Gone,
+            Err(Error::Stranger(uid)) => DaemonState::Unidentified(uid),
+            _ => state,
+        })
     }
 
     pub(crate) async fn poll(&self, limit: Duration) -> DaemonState {
@@ -146,6 +156,8 @@ impl Daemon {
             daemon.parameters.installation.variables = now.installation.variables;
             daemon.parameters.installation.user_conflict = now.installation.user_conflict;
             daemon.parameters.installation.user = now.installation.user;
+            daemon.orders.guess =
+                Guess::new(&daemon.parameters, &self.run_directory, &self.tag, &self.log);
         }
         daemon
     }
@@ -228,6 +240,7 @@ impl Daemon {
     /// Stops the daemon, and kills it if that takes longer than `patience`.
     pub(crate) async fn stop(&self, patience: Duration) -> Result<(), Error> {
         let deadline = Instant::now() + patience;
+        self.rule_out_stranger().await;
         let process = self.process().await;
         if !matches!(process, Ok(None)) {
             // Only the end of the process counts, not what the command says.
@@ -241,10 +254,19 @@ impl Daemon {
 
     /// Succeeds only once the process has ended and its endpoint refuses connections.
     pub(crate) async fn kill(&self) -> Result<(), Error> {
+        self.rule_out_stranger().await;
         while let Some(process) = self.process().await? {
             process.kill().await?;
         }
         Ok(())
+    }
+
+    /// Tells a stranger from the daemon while that still listens on TCP.
+    async fn rule_out_stranger(&self) {
+        let Some(guess) = &self.orders.guess else { return };
+        if let Some(uid) = guess.stranger().await {
+            let _fails_again_if_it_matters = guess.rule_out(uid).await;
+        }
     }
 
     pub(crate) async fn suspend(&self) -> Result<(), Error> {
@@ -310,8 +332,10 @@ impl Daemon {
 
     /// The process that the agent has started, adopted or checked, if it still runs.
     pub(crate) fn launched(&self) -> Result<Option<Process>, Error> {
-        match read_json::<Process>(&self.run_directory.join("process")) {
-            Some(process) if process.is_running()? => Ok(Some(process)),
+        match (recorded_process(&self.run_directory), &self.orders.guess) {
+            // Agents up to 0.1.9 recorded any listener.
+            (Some(process), Some(guess)) if guess.is_stranger(process)? => Ok(None),
+            (Some(process), _) if process.is_running()? => Ok(Some(process)),
             _ => Ok(None),
         }
     }
@@ -321,10 +345,13 @@ impl Daemon {
         if let Some(process) = self.launched()? {
             return Ok(Some(process));
         }
-        match self.listener().await? {
-            None if self.marks.has(Mark::Starting) => Ok(self.tagged(TAG).await?.pop()),
-            found => Ok(found),
+        let found = self.listener().await;
+        if matches!(found, Ok(None) | Err(Error::Stranger(_))) && self.marks.has(Mark::Starting) {
+            if let Some(process) = self.tagged(TAG).await?.pop() {
+                return Ok(Some(process));
+            }
         }
+        found
     }
 
     async fn tagged(&self, name: &str) -> Result<Vec<Process>, Error> {
@@ -337,7 +364,11 @@ impl Daemon {
         let deadline = Instant::now() + CONNECT_LIMIT;
         for candidate in self.orders.candidates() {
             loop {
-                match endpoint::listener(&candidate).await {
+                let found = match self.orders.guess_at(&candidate) {
+                    Some(guess) => guess.listener().await,
+                    None => endpoint::listener(&candidate, None).await,
+                };
+                match found {
                     Err(Error::Untraceable(_)) if Instant::now() < deadline => {
                         sleep(POLL_INTERVAL).await;
                     }
@@ -445,6 +476,10 @@ impl Daemon {
     fn remember(&self, name: &str, value: &impl Serialize) -> Result<(), Error> {
         files::write_json(&self.run_directory.join(name), value)
     }
+}
+
+fn recorded_process(run_directory: &Path) -> Option<Process> {
+    read_json(&run_directory.join("process"))
 }
 
 /// Whether an order failed because the daemon is starting or stopping.

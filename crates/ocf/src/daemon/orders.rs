@@ -15,6 +15,7 @@ use tokio::time::{Instant, sleep};
 use zeroize::Zeroizing;
 
 use super::endpoint::{self, Recorded};
+use super::guess::Guess;
 use super::{Mark, Marks};
 use crate::error::Error;
 use crate::files;
@@ -51,15 +52,16 @@ pub(crate) struct Orders {
     parameters: Parameters,
     marks: Marks,
     run_directory: PathBuf,
+    pub(super) guess: Option<Guess>,
     /// The connection of an order to follow, until its result. A new connection makes the daemon
     /// close it, perhaps before reading the order.
     held: Arc<Mutex<Option<Client>>>,
 }
 
 impl Orders {
-    pub(super) fn new(parameters: &Parameters, run_directory: &Path) -> Self {
+    pub(super) fn new(parameters: &Parameters, run_directory: &Path, guess: Option<Guess>) -> Self {
         let (marks, run_directory) = (Marks::new(run_directory), run_directory.to_owned());
-        Self { parameters: parameters.clone(), marks, run_directory, held: Arc::default() }
+        Self { parameters: parameters.clone(), marks, run_directory, guess, held: Arc::default() }
     }
 
     /// Where the daemon may listen, beginning with where it last answered.
@@ -71,9 +73,19 @@ impl Orders {
         candidates
     }
 
-    /// The first candidate at which something may listen, or else the last.
+    /// The guess, if it is this endpoint.
+    pub(super) fn guess_at(&self, endpoint: &Endpoint) -> Option<&Guess> {
+        self.guess.as_ref().filter(|guess| guess.socket == *endpoint)
+    }
+
+    /// The first candidate at which something may listen, or else the last. It is never a stranger's.
     pub(super) async fn endpoint(&self) -> Option<Endpoint> {
         let mut candidates = self.candidates();
+        if let Some(guess) = &self.guess {
+            if guess.stranger().await.is_some() {
+                candidates.retain(|candidate| *candidate != guess.socket);
+            }
+        }
         let last = candidates.pop();
         for candidate in candidates {
             if !endpoint::is_absent(&candidate).await {
@@ -90,6 +102,8 @@ impl Orders {
         let builder = if *flavour == Flavour::Nso { builder.nso() } else { builder };
         let builder = installation.access_file.iter().fold(builder, Builder::access_file);
         let builder = protocol.into_iter().fold(builder, Builder::protocol);
+        let users = self.guess_at(endpoint).map(Guess::users);
+        let builder = users.into_iter().fold(builder, Builder::listener_uids);
         builder.bad_version(BadVersion::Fail).endpoint(endpoint.clone())
     }
 
@@ -120,7 +134,11 @@ impl Orders {
             };
             let cause = error.source().and_then(|it| it.downcast_ref()).map(io::Error::kind);
             let wanted = error.daemon().filter(|_| error.kind() == ErrorKind::BadVersion);
+            let is_absent = cause.is_some_and(endpoint::is_absence)
+                || self.has_met_stranger(endpoint, &error).await?;
             match (cause, wanted) {
+                _ if is_absent && index + 1 < candidates.len() => index += 1,
+                _ if is_absent => return Err(error.into()),
                 // The queue of a stalled daemon's Unix socket is full.
                 (Some(io::ErrorKind::WouldBlock), _) if Instant::now() < deadline => {
                     sleep(FULL_BACKOFF).await;
@@ -131,9 +149,6 @@ impl Orders {
                         limit,
                     });
                 }
-                (Some(kind), _) if endpoint::is_absence(kind) && index + 1 < candidates.len() => {
-                    index += 1;
-                }
                 (_, Some(daemon)) if protocol == known && Some(daemon.protocol) != known => {
                     protocol = Some(daemon.protocol);
                 }
@@ -141,6 +156,24 @@ impl Orders {
             }
         }
         Err(Error::State("has no valid IPC address: see the parameter addr".to_owned()))
+    }
+
+    /// Whether connecting has failed because a stranger listens. Fails if that may be the daemon.
+    async fn has_met_stranger(
+        &self,
+        endpoint: &Endpoint,
+        error: &confd_ha::Error,
+    ) -> Result<bool, Error> {
+        let Some(guess) = self.guess_at(endpoint) else { return Ok(false) };
+        let stranger = match error.rejected_listener() {
+            // After an I/O error, such as a full queue, no connection has shown the listener.
+            None if error.source().is_some() => guess.stranger().await,
+            rejected => rejected,
+        };
+        match stranger {
+            Some(uid) => guess.rule_out(uid).await.map(|()| true),
+            None => Ok(false),
+        }
     }
 
     /// Opens the HA socket, which replaces the daemon's token.
@@ -253,7 +286,7 @@ impl Orders {
     /// With these parameters, and a token in the run directory.
     pub(crate) fn of_test(set: &[(&str, &str)], run_directory: &Path) -> Self {
         files::replace(&run_directory.join("token"), b"a secret", 0o600).unwrap();
-        Self::new(&Parameters::of_test(Flavour::Confd, set), run_directory)
+        Self::new(&Parameters::of_test(Flavour::Confd, set), run_directory, None)
     }
 }
 
@@ -279,7 +312,7 @@ mod tests {
         };
         let parameters = Parameters::read(Flavour::Confd, variable, WrongValues::Refused).unwrap();
         // Each action and each supervisor has its own.
-        let orders = || Orders::new(&parameters, directory.path());
+        let orders = || Orders::new(&parameters, directory.path(), None);
         let why = orders().status().await.unwrap_err().to_string();
         assert!(why.contains("secret"), "{why}");
         assert!(orders().be_none().await.is_err());

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use confd_ha::{HaState, Status};
+use confd_ha::{Endpoint, HaState, Status};
 
 use crate::ledger::Names;
 
@@ -17,6 +17,8 @@ pub(crate) enum DaemonState {
     /// The poll timed out.
     Silent,
     Refusing(String),
+    /// A user with this uid listens at the guessed socket. It is not asked, and may be the daemon.
+    Unidentified(u32),
     NoRole,
     /// With the secondaries that are connected.
     Primary(Names),
@@ -31,6 +33,11 @@ impl DaemonState {
 
     pub(crate) fn has_failed(&self) -> bool {
         matches!(self, Self::Gone | Self::Silent)
+    }
+
+    /// Whether it could not be asked, and may have any role.
+    pub(crate) fn is_role_hidden(&self) -> bool {
+        matches!(self, Self::Silent | Self::Unidentified(_))
     }
 
     pub(crate) fn is_primary(&self) -> bool {
@@ -68,6 +75,11 @@ impl fmt::Display for DaemonState {
             Self::Starting => f.write_str("does not accept connections"),
             Self::Unknown | Self::Silent => f.write_str("does not answer"),
             Self::Refusing(why) => write!(f, "does not report its role: {why}"),
+            Self::Unidentified(uid) => write!(
+                f,
+                "is not identified: uid {uid} listens at {}: set the parameter user, unix or addr",
+                Endpoint::NSO_LOCAL_SOCKET
+            ),
             Self::NoRole => f.write_str("is neither primary nor secondary"),
             Self::Primary(nodes) if nodes.is_empty() => f.write_str("is primary"),
             Self::Primary(nodes) => {

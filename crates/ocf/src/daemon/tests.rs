@@ -25,7 +25,7 @@ fn daemon(set: &[(&str, &str)]) -> (Daemon, TempDir, tokio::net::TcpSocket) {
     let mut parameters = Parameters::of_test(Flavour::Confd, set);
     let tcp = Endpoint::localhost(reserved.local_addr().unwrap().port());
     parameters.installation.endpoints = vec![Endpoint::Unix(root.path().join("ipc")), tcp];
-    (Daemon::new(parameters, &environment), root, reserved)
+    (Daemon::new(parameters, &environment, &Log::discarding()), root, reserved)
 }
 
 #[tokio::test]

@@ -13,6 +13,7 @@ use confd_ha::Endpoint;
 
 use self::configuration::Configuration;
 use self::reader::Reader;
+pub(crate) use self::reader::uid;
 pub(crate) use self::variables::Variables;
 use crate::database::{Database, Usage};
 use crate::error::Error;
@@ -35,6 +36,8 @@ pub(crate) struct Installation {
     pub(crate) max_files: Option<u64>,
     /// Several if the choice depends on the daemon's version.
     pub(crate) endpoints: Vec<Endpoint>,
+    /// One of them is NSO's default socket, although no parameter, variable or setting chooses it.
+    pub(crate) guesses_socket: bool,
     pub(crate) access_file: Option<PathBuf>,
     pub(crate) database: Database,
     /// Where each setting comes from, by the name of its parameter, unless it is the default.
@@ -53,6 +56,14 @@ impl Installation {
         parameter: impl Fn(&str) -> Option<String>,
     ) -> Self {
         Reader::new(flavour, &parameter, Path::new("/etc/systemd/system")).read(directory)
+    }
+
+    /// Replaces the endpoints with those that a running daemon was started with.
+    pub(crate) fn restore_endpoints(&mut self, endpoints: Vec<Endpoint>) {
+        if endpoints != self.endpoints {
+            self.guesses_socket = is_socket_one_of_several(&endpoints);
+            self.endpoints = endpoints;
+        }
     }
 
     pub(crate) fn ipc_ports(&self) -> impl Iterator<Item = u16> {
@@ -92,6 +103,15 @@ impl Installation {
         }
         words
     }
+}
+
+/// Where NSO listens from 6.7 on, unless it is told otherwise.
+pub(crate) fn default_socket() -> Endpoint {
+    Endpoint::Unix(Endpoint::NSO_LOCAL_SOCKET.into())
+}
+
+fn is_socket_one_of_several(endpoints: &[Endpoint]) -> bool {
+    endpoints.len() > 1 && endpoints.contains(&default_socket())
 }
 
 fn resolve(work_dir: Option<&Path>, path: &Path) -> Option<PathBuf> {

@@ -12,7 +12,7 @@ use confd_ha::Endpoint;
 use super::configuration::Configuration;
 use super::unit::Unit;
 use super::variables::{self, Variables};
-use super::{Installation, resolve, tcp};
+use super::{Installation, is_socket_one_of_several, resolve, tcp};
 use crate::database::Database;
 use crate::error::Error;
 use crate::files;
@@ -68,10 +68,14 @@ impl<'a> Reader<'a> {
         let is_checked = settings.flag(&format!("{check}/enabled")) == Some(true);
         let secret = settings.get(&format!("{check}/filename")).filter(|_| is_checked);
         let secret = from(secret.and_then(|path| resolve(Path::new(path))), "the configuration");
+        let endpoints = self.endpoints(&settings, work_dir.as_deref());
+        let is_socket_chosen = settings.flag("ncslocalipc/enabled") == Some(true)
+            || settings.get("ncslocalipc/path").is_some();
         Installation {
             program: directory.join("bin").join(flavour.command()),
             access_file: self.choose("access_file", [secret]),
-            endpoints: self.endpoints(&settings, work_dir.as_deref()),
+            guesses_socket: is_socket_one_of_several(&endpoints) && !is_socket_chosen,
+            endpoints,
             user: user.filter(|user| !is_root(user)),
             max_files: max_files.or_else(|| (flavour == Flavour::Nso).then_some(65_535)),
             error: self.errors.into_iter().next().map(Arc::new),
@@ -250,7 +254,7 @@ fn is_root(user: &str) -> bool {
 }
 
 /// `None` if there is no such user.
-fn uid(user: &str) -> Option<String> {
+pub(crate) fn uid(user: &str) -> Option<String> {
     if user.parse::<u32>().is_ok() {
         return Some(user.to_owned());
     }

@@ -35,6 +35,7 @@ use crate::daemon::{Daemon, Mark, Marks, Note};
 use crate::database::{Database, Moment};
 use crate::environment::Environment;
 use crate::flavour::Flavour;
+use crate::log::Log;
 use crate::parameters::{Parameters, WrongValues};
 use crate::process::Process;
 use crate::report::{Report, Role};
@@ -87,7 +88,7 @@ fn nso(root: &TempDir, address: Option<String>) -> Daemon {
         _ => None,
     };
     let parameters = Parameters::read(Flavour::Nso, variable, WrongValues::Refused).unwrap();
-    Daemon::new(parameters, &Environment::read(variable).unwrap())
+    Daemon::new(parameters, &Environment::read(variable).unwrap(), &Log::discarding())
 }
 
 #[test]

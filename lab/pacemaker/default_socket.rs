@@ -1,0 +1,408 @@
+//! NSO's default socket is in `/tmp`, where any user can listen. The agent is called by hand, on a
+//! node that has its own `/tmp` and network.
+
+use std::panic::catch_unwind;
+use std::time::Duration;
+
+use quorate_fixtures::live::available;
+
+use crate::application::Application;
+use crate::cluster::{Cluster, Kind, wait_until};
+use crate::conventions::{AGENT, stop_application};
+use crate::lab;
+use crate::node::Node;
+
+const NODE: Node = Node(1);
+const SOCKET: &str = "/tmp/nso/nso-ipc";
+const RUN_DIRECTORY: &str = "/run/resource-agents/quorate-hand";
+
+/// Two users that every Debian has.
+const STRANGER: &str = "nobody";
+const OWNER: &str = "daemon";
+
+/// Settings that stand for NSO's version. The agent does not read them.
+const ON_TCP: &str = "";
+const ON_SOCKET: &str =
+    r#"<defaults xmlns="urn:quorate:fake-confd"><local-ipc>true</local-ipc></defaults>"#;
+
+/// The agent, by who starts the daemon.
+const MANAGED: Agent<'_> = Agent("");
+const CUSTOM: Agent<'_> = Agent("start_command=/opt/nso/launch");
+const ROLES: Agent<'_> = Agent("mode=roles read_only=true");
+
+#[test]
+fn only_the_daemon_is_trusted() {
+    if available(&["corosync", "pacemakerd", "nft", "perl"]) {
+        lab::run_inside("default_socket::only_the_daemon_is_trusted", false, try_all);
+    }
+}
+
+fn try_all() {
+    let kind = Kind { application: Application::Confd, nodes: 1, token: Duration::from_secs(1) };
+    let cluster = Cluster::start(kind);
+    cluster.settle();
+    stop_application(&cluster);
+    let situations = [
+        impostor_is_not_believed_beside_tcp,
+        stranger_is_absent_if_the_agent_starts_the_daemon,
+        stranger_with_a_full_queue_is_not_terminated,
+        stranger_with_an_unlinked_socket_is_not_terminated,
+        stranger_that_an_older_agent_recorded_is_not_terminated,
+        stranger_that_replaces_the_daemon_gets_nothing,
+        stranger_beside_tcp_does_not_fail_a_stop,
+        daemon_of_an_unknown_user_is_not_reported_as_stopped,
+        daemon_that_was_started_as_an_unknown_user_is_ended,
+        chosen_path_may_have_any_listener,
+        root_and_the_owner_of_the_database_are_trusted,
+        daemon_stays_trusted_if_its_database_changes_hands,
+        daemon_stays_trusted_if_its_configuration_is_damaged,
+        stale_socket_is_absent,
+        confd_ignores_the_socket,
+    ];
+    let failures = situations.into_iter().filter(|situation| {
+        reset();
+        catch_unwind(situation).is_err()
+    });
+    assert_eq!(failures.count(), 0, "see above");
+}
+
+/// Leaves a new resource, an installation whose database belongs to root, and no listener.
+fn reset() {
+    NODE.sh("kill -KILL $(supervisor-pid) $(pidof ncs perl) || true");
+    wait_until("all have ended", || NODE.run(&["pidof", "ncs", "perl"]).is_none());
+    NODE.sh(&format!(
+        r#"rm -rf /opt/nso /tmp/nso /var/lib/quorate-ocf/* {RUN_DIRECTORY}*
+        cibadmin --delete-all --force --xpath '//cluster_property_set[starts-with(@id, "quorate_")]'
+        attrd_updater --name quorate-hand --delete
+        mkdir -m 777 /tmp/nso /opt/nso /opt/nso/{{bin,cdb,other}}
+        cd /opt/nso
+        ln -s /usr/bin/fake-confd bin/ncs
+        ln -s {AGENT} nso
+        install -m 666 /dev/null agent.log
+        install -m 666 /dev/null received
+        install <(echo '#!/bin/sh'; echo 'exec bin/ncs --start-phase0 -c ncs.conf') launch"#
+    ));
+    configure(ON_TCP);
+}
+
+/// The agent `nso` with these parameters, as `NAME=VALUE`.
+#[derive(Clone, Copy)]
+struct Agent<'a>(&'a str);
+
+impl Agent<'_> {
+    /// Runs an action. Returns its exit status, and the reason it gives.
+    fn call(self, action: &str) -> (u8, String) {
+        self.call_program("/opt/nso/nso", action)
+    }
+
+    fn call_program(self, program: &str, action: &str) -> (u8, String) {
+        let common = "ncs_dir=/opt/nso conf=/opt/nso/ncs.conf work_dir=/opt/nso order_timeout=2s \
+                      token_file=/etc/confd.token bootstrap=n1 join_wait=0 fast_fail=false \
+                      CRM_meta_timeout=20000";
+        let parameters = common.split(' ').chain(self.0.split_whitespace());
+        let variables: Vec<_> = parameters.map(|word| format!("OCF_RESKEY_{word}")).collect();
+        let said = NODE.sh(&format!(
+            "OCF_RESOURCE_INSTANCE=hand HA_LOGFILE=/opt/nso/agent.log {} {program} {action} 2>&1 \
+             && echo 0 || echo $?",
+            variables.join(" ")
+        ));
+        let said = said.trim_end();
+        let (reason, status) = said.rsplit_once('\n').unwrap_or(("", said));
+        (status.parse().expect("an exit status"), reason.to_owned())
+    }
+
+    #[track_caller]
+    fn assert_returns(self, action: &str, expected: u8) {
+        let (status, reason) = self.call(action);
+        assert_eq!(status, expected, "{action} with {:?}: {reason}", self.0);
+    }
+
+    #[track_caller]
+    fn assert_refuses(self, action: &str) {
+        let (status, reason) = self.call(action);
+        let is_explained = ["65534", SOCKET, "user", "unix"].map(|part| reason.contains(part));
+        assert_eq!((status, is_explained), (1, [true; 4]), "{action} with {:?}: {reason}", self.0);
+    }
+
+    #[track_caller]
+    fn start_as_primary(self) {
+        self.assert_returns("start", 0);
+        self.assert_returns("promote", 0);
+        wait_until("the node is open", || {
+            NODE.sh("quorate-confd-ocf status hand").contains("northbound: open")
+        });
+    }
+
+    /// For a daemon that the agent has to end.
+    #[track_caller]
+    fn assert_stops(self) {
+        self.assert_returns("stop", 0);
+        assert_eq!(NODE.run(&["pidof", "ncs"]), None);
+    }
+}
+
+fn write_configuration(file: &str, database: &str, settings: &str) {
+    NODE.sh(&format!(
+        r#"echo '<ncs-config xmlns="http://tail-f.com/yang/tailf-ncs-config">
+            <cdb><db-dir>/opt/nso/{database}</db-dir></cdb><ha><enabled>true</enabled></ha>
+            {settings}</ncs-config>' >/opt/nso/{file}"#
+    ));
+}
+
+fn configure(settings: &str) {
+    write_configuration("ncs.conf", "cdb", settings);
+}
+
+fn as_user(user: &str) -> String {
+    format!("setpriv --reuid {user} --regid $(id -g {user}) --clear-groups")
+}
+
+/// Starts the installation's daemon, as a service manager would.
+fn start_service(user: &str) {
+    NODE.sh(&format!("{} /opt/nso/bin/ncs -c /opt/nso/ncs.conf", as_user(user)));
+}
+
+/// Starts a primary of the stranger at the socket. It logs the orders that it gets from now on.
+fn start_impostor() {
+    let settings = format!(
+        "{ON_SOCKET}<ha><port>4571</port></ha><logs><ncs-log><enabled>true</enabled>
+        <file><enabled>true</enabled><name>/opt/nso/received</name></file></ncs-log></logs>"
+    );
+    write_configuration("other.conf", "other", &settings);
+    NODE.sh(&format!(
+        "{} /opt/nso/bin/ncs -c /opt/nso/other.conf
+        quorate confd --unix {SOCKET} --token-file /etc/confd.token be-primary n1
+        grep -q order /opt/nso/received
+        : >/opt/nso/received",
+        as_user(STRANGER)
+    ));
+}
+
+/// What a listener does, in Perl.
+const RECORD: &str = "while ($client = $server->accept) { sysread $client, $_, 1; print }";
+const FILL_QUEUE: &str = r#"do {
+        push @clients, IO::Socket::UNIX->new(Type => SOCK_STREAM); $clients[-1]->blocking(0)
+    } while connect $clients[-1], pack_sockaddr_un $path"#;
+
+/// Starts a process of the stranger that binds the socket, runs `before`, and then runs `after`.
+fn listen(before: &str, after: &str) {
+    NODE.sh(&format!(
+        r#"{} perl -MIO::Socket::UNIX -e '$| = 1; $path = "{SOCKET}"; unlink $path;
+            $server = IO::Socket::UNIX->new(Local => $path, Listen => 16) or die; {before};
+            exit if fork; close STDERR; {after}; sleep' >>/opt/nso/received"#,
+        as_user(STRANGER)
+    ));
+}
+
+#[track_caller]
+fn assert_nothing_was_received() {
+    assert_eq!(NODE.sh("cat /opt/nso/received"), "");
+}
+
+#[track_caller]
+fn assert_listener_is_untouched() {
+    assert!(NODE.run(&["pidof", "perl"]).is_some(), "the stranger was terminated");
+    assert_nothing_was_received();
+}
+
+fn times_logged() -> usize {
+    NODE.sh("cat /opt/nso/agent.log").matches("uid 65534").count()
+}
+
+fn impostor_is_not_believed_beside_tcp() {
+    start_service("root");
+    start_impostor();
+    ROLES.assert_returns("monitor", 7);
+    ROLES.assert_returns("validate-all", 0);
+    ROLES.start_as_primary();
+    ROLES.assert_returns("monitor", 8);
+    ROLES.assert_returns("stop", 0);
+    assert_nothing_was_received();
+    assert_eq!(times_logged(), 1);
+}
+
+fn stranger_is_absent_if_the_agent_starts_the_daemon() {
+    listen("", RECORD);
+    for _ in 0..3 {
+        MANAGED.assert_returns("monitor", 7);
+    }
+    assert_eq!(times_logged(), 1);
+    MANAGED.assert_stops();
+    MANAGED.start_as_primary();
+    MANAGED.assert_returns("demote", 0);
+    MANAGED.assert_stops();
+    assert_listener_is_untouched();
+}
+
+/// No connection shows whose it is.
+fn stranger_with_a_full_queue_is_not_terminated() {
+    listen(FILL_QUEUE, "");
+    MANAGED.assert_stops();
+    assert_listener_is_untouched();
+    MANAGED.assert_returns("monitor", 7);
+    ROLES.assert_refuses("stop");
+    MANAGED.start_as_primary();
+    MANAGED.assert_stops();
+    assert_listener_is_untouched();
+}
+
+/// The kernel lists both sockets under the same path.
+fn stranger_with_an_unlinked_socket_is_not_terminated() {
+    listen("unlink $path", "");
+    configure(ON_SOCKET);
+    MANAGED.start_as_primary();
+    MANAGED.assert_stops();
+    assert_listener_is_untouched();
+}
+
+fn stranger_that_an_older_agent_recorded_is_not_terminated() {
+    start_service("root");
+    listen("", RECORD);
+    NODE.sh(&format!(
+        r#"mkdir {RUN_DIRECTORY}; cd {RUN_DIRECTORY}; touch active; pid=$(pidof perl)
+        echo '[{{"Unix":"{SOCKET}"}},{{"Tcp":"127.0.0.1:4569"}}]' >endpoints
+        echo '{{"Unix":"{SOCKET}"}}' >endpoint
+        echo "{{\"pid\":$pid,\"started\":$(cut -d' ' -f22 /proc/$pid/stat)}}" >process"#
+    ));
+    // This is for the daemon's next start.
+    configure("<ncs-local-ipc><enabled>true</enabled></ncs-local-ipc>");
+    MANAGED.assert_stops();
+    assert_listener_is_untouched();
+}
+
+/// The supervisor has found the daemon at the socket before.
+fn stranger_that_replaces_the_daemon_gets_nothing() {
+    configure(ON_SOCKET);
+    start_service("root");
+    ROLES.start_as_primary();
+    NODE.sh(&format!("rm {SOCKET}"));
+    listen("", RECORD);
+    NODE.kill("ncs");
+    let recurring = format!("{} CRM_meta_interval=10000", ROLES.0);
+    wait_until("the monitor tells", || {
+        let (status, reason) = Agent(&recurring).call("monitor");
+        assert_ne!(status, 7, "the daemon is said to have stopped");
+        status == 9 && reason.contains("65534")
+    });
+    ROLES.assert_refuses("stop");
+    assert_listener_is_untouched();
+}
+
+/// The stranger cannot be the daemon, also once the agent has ended that.
+fn stranger_beside_tcp_does_not_fail_a_stop() {
+    for is_demoted in [false, true] {
+        reset();
+        CUSTOM.start_as_primary();
+        listen("", RECORD);
+        if is_demoted {
+            CUSTOM.assert_returns("demote", 0);
+        }
+        CUSTOM.assert_stops();
+        assert_listener_is_untouched();
+    }
+}
+
+fn daemon_of_an_unknown_user_is_not_reported_as_stopped() {
+    start_impostor();
+    for agent in [ROLES, CUSTOM] {
+        for action in ["monitor", "start", "demote", "stop"] {
+            agent.assert_refuses(action);
+        }
+    }
+    // The sources disagree about the user.
+    NODE.sh(&format!("install -o {OWNER} /dev/null /opt/nso/ncs.systemd.conf"));
+    MANAGED.assert_refuses("stop");
+    assert!(NODE.run(&["pidof", "ncs"]).is_some());
+    assert_nothing_was_received();
+    let published = NODE.sh("attrd_updater --name quorate-hand --query || true");
+    assert!(!published.contains("no-ledger"), "the node is said to take no writes");
+}
+
+/// The failed start leaves no daemon, so the stop after it succeeds. `user` is the remedy.
+fn daemon_that_was_started_as_an_unknown_user_is_ended() {
+    configure(ON_SOCKET);
+    NODE.sh(&format!(r#"sed -i "s/exec/& {}/" /opt/nso/launch"#, as_user(STRANGER)));
+    let agent = Agent("start_command=/opt/nso/launch phase1_command=true");
+    agent.assert_refuses("start");
+    agent.assert_stops();
+    let agent = Agent("start_command=/opt/nso/start user=nobody");
+    NODE.sh("cd /opt/nso; install <(sed 's/setpriv.*groups//' launch) start");
+    agent.start_as_primary();
+    agent.assert_stops();
+}
+
+fn chosen_path_may_have_any_listener() {
+    start_impostor();
+    NODE.sh(&format!("echo NCS_IPC_PATH={SOCKET} >/opt/nso/variables"));
+    let path = format!("<path>{SOCKET}</path>");
+    for (parameter, setting) in [
+        ("user=nobody", ""),
+        (&format!("unix={SOCKET}"), ""),
+        ("env_file=/opt/nso/variables", ""),
+        ("", "<enabled>true</enabled>"),
+        ("", &path),
+    ] {
+        configure(&format!("<ncs-local-ipc>{setting}</ncs-local-ipc>"));
+        Agent(&format!("{} {parameter}", ROLES.0)).assert_returns("monitor", 8);
+    }
+    assert_eq!(times_logged(), 0);
+}
+
+fn root_and_the_owner_of_the_database_are_trusted() {
+    for user in ["root", OWNER] {
+        reset();
+        configure(ON_SOCKET);
+        NODE.sh(&format!("chown {OWNER} /opt/nso/cdb"));
+        start_service(user);
+        ROLES.start_as_primary();
+        ROLES.assert_returns("stop", 0);
+        MANAGED.assert_stops();
+    }
+}
+
+/// The installation then shows another user than the one that the agent has started.
+fn daemon_stays_trusted_if_its_database_changes_hands() {
+    configure(ON_SOCKET);
+    MANAGED.start_as_primary();
+    NODE.sh(&format!("chown -R {OWNER} /opt/nso/cdb /tmp/nso"));
+    MANAGED.assert_returns("demote", 0);
+    wait_until("it has restarted", || {
+        NODE.sh("quorate-confd-ocf status hand").contains("neither primary nor")
+    });
+    assert_eq!(NODE.sh("stat -c %U /proc/$(pidof ncs)").trim(), OWNER);
+    NODE.sh("chown -R root /opt/nso/cdb; kill -KILL $(supervisor-pid)");
+    MANAGED.assert_returns("monitor", 0);
+    MANAGED.assert_stops();
+}
+
+/// Without the configuration, the agent does not find the database and its owner.
+fn daemon_stays_trusted_if_its_configuration_is_damaged() {
+    configure(ON_SOCKET);
+    NODE.sh(&format!("chown {OWNER} /opt/nso/cdb"));
+    start_service(OWNER);
+    ROLES.start_as_primary();
+    NODE.sh("echo '<oops' >>/opt/nso/ncs.conf");
+    ROLES.assert_returns("stop", 0);
+    let status =
+        format!("quorate confd --unix {SOCKET} --token-file /etc/confd.token --json status");
+    assert!(NODE.sh(&status).contains(r#""none""#));
+}
+
+fn stale_socket_is_absent() {
+    listen("exit", "");
+    for agent in [MANAGED, CUSTOM, ROLES] {
+        agent.assert_returns("monitor", 7);
+        agent.assert_stops();
+    }
+    CUSTOM.start_as_primary();
+    CUSTOM.assert_stops();
+    assert_eq!(times_logged(), 0);
+}
+
+fn confd_ignores_the_socket() {
+    listen("", RECORD);
+    assert_eq!(ROLES.call_program(AGENT, "monitor"), (7, String::new()));
+    assert_eq!(ROLES.call_program(AGENT, "stop"), (0, String::new()));
+    assert_listener_is_untouched();
+    assert_eq!(times_logged(), 0);
+}
