@@ -52,6 +52,7 @@ fn try_all() {
         stranger_beside_tcp_does_not_fail_a_stop,
         daemon_of_an_unknown_user_is_not_reported_as_stopped,
         daemon_that_was_started_as_an_unknown_user_is_ended,
+        daemon_that_cannot_be_traced_fails_its_start,
         chosen_path_may_have_any_listener,
         root_and_the_owner_of_the_database_are_trusted,
         daemon_stays_trusted_if_its_database_changes_hands,
@@ -329,6 +330,22 @@ fn daemon_that_was_started_as_an_unknown_user_is_ended() {
     NODE.sh("cd /opt/nso; install <(sed 's/setpriv.*groups//' launch) start");
     agent.start_as_primary();
     agent.assert_stops();
+}
+
+/// As after `su -`, nothing shows that the agent has started it. Only `stop_command` can end it.
+fn daemon_that_cannot_be_traced_fails_its_start() {
+    configure(ON_SOCKET);
+    NODE.sh(&format!(
+        r#"cd /opt/nso; sed -i "s/exec/& {} env -i/" launch
+        install <(echo '#!/bin/sh'; echo 'exec env -i bin/ncs --stop') halt"#,
+        as_user(STRANGER)
+    ));
+    let agent = Agent("start_command=/opt/nso/launch phase1_command=true");
+    agent.assert_refuses("start");
+    // The database that it has created would show its user.
+    NODE.sh("chown -R root /opt/nso/cdb");
+    agent.assert_refuses("stop");
+    Agent("start_command=/opt/nso/launch stop_command=/opt/nso/halt").assert_stops();
 }
 
 fn chosen_path_may_have_any_listener() {

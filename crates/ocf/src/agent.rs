@@ -209,7 +209,7 @@ impl Agent {
         if [Mark::Silent, Mark::Suspended, Mark::Starting].into_iter().any(|mark| self.has(mark)) {
             return daemon.kill().await;
         }
-        if self.poll().await.has_failed() {
+        if matches!(self.poll().await, DaemonState::Gone | DaemonState::Silent) {
             return daemon.kill().await;
         }
         self.warn(daemon.close().await);

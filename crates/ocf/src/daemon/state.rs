@@ -32,7 +32,7 @@ impl DaemonState {
     }
 
     pub(crate) fn has_failed(&self) -> bool {
-        matches!(self, Self::Gone | Self::Silent)
+        *self == Self::Gone || self.is_role_hidden()
     }
 
     /// Whether it could not be asked, and may have any role.
