@@ -18,6 +18,7 @@ mod read_only;
 mod reconnect;
 mod refusals;
 mod replay;
+mod resubscribe;
 mod secondary;
 mod sync;
 mod watch;

@@ -10,7 +10,7 @@ use quorate_codec::confd_ha::{
     BePrimary, BeSecondary, ErrorCode, HaEvent, Node, NodeId, Order, Refusal, Reply, SecondaryDead,
     Status, StatusReply, Wait,
 };
-use quorate_support::timer::timeout_at;
+use quorate_support::timer::{timeout, timeout_at};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 use tracing::{Instrument, debug_span, warn};
@@ -18,7 +18,7 @@ use tracing::{Instrument, debug_span, warn};
 use crate::builder::{Builder, Options};
 use crate::connect::connect_first;
 use crate::error::Cause;
-use crate::events::{Event, Events, EventsBuilder};
+use crate::events::{Event, Events, EventsBuilder, Resubscribers};
 use crate::ha::{Command, Cursor, Driver, HaSocket, Link, Pending};
 use crate::stamp::Stamp;
 use crate::watch::Watch;
@@ -123,6 +123,7 @@ struct Shared {
     daemon: HandshakeReply,
     commands: mpsc::UnboundedSender<Command>,
     link: Link,
+    resubscribers: Resubscribers,
 }
 
 impl Client {
@@ -137,7 +138,8 @@ impl Client {
         let socket = connect_first(options.reconnect, open).instrument(span).await?;
         let daemon = socket.daemon;
         let (commands, link) = Driver::spawn(Arc::clone(&options), socket);
-        let shared = Shared { options, daemon, commands, link };
+        let shared =
+            Shared { options, daemon, commands, link, resubscribers: Resubscribers::new() };
         Ok(Self { shared: Arc::new(shared), timeout: None })
     }
 
@@ -357,7 +359,14 @@ impl Client {
 
     /// Reopens the HA socket if it is closed or has a cancelled command outstanding.
     ///
-    /// Otherwise this returns immediately, even while a command is in flight.
+    /// Otherwise this keeps the socket, and does not test it. That includes the time while a command
+    /// is in flight, even the status query of a [`Watch`]. Success therefore does not prove that the
+    /// daemon answers; call [`status`](Self::status) for that.
+    ///
+    /// Once the HA socket has been replaced, each watch of this client needs a new subscription. This
+    /// method waits for those, up to the [connect timeout](Builder::connect_timeout), so that they see
+    /// the events of every later command. If a subscription fails, this call still succeeds, and the
+    /// watch treats that as the [loss of its event socket](Watch#reconnection).
     ///
     /// Reconnecting evicts any controller that has taken over, so call this only when this
     /// controller should be in charge.
@@ -373,7 +382,12 @@ impl Client {
     pub async fn reconnect(&self) -> Result<(), Error> {
         let (reply, result) = oneshot::channel();
         self.command(Command::Reconnect(reply))?;
-        result.await.unwrap_or_else(|_| Err(Error::runtime_gone()))
+        result.await.unwrap_or_else(|_| Err(Error::runtime_gone()))?;
+        let replaced = self.link().history().replaced();
+        let renewed = self.resubscribers().renew_older_than(replaced);
+        // The attempts go on, and a watch is unknown until its own has succeeded.
+        let _elapsed = timeout(self.shared.options.connect_timeout, renewed).await;
+        Ok(())
     }
 
     /// Makes the node a secondary of `primary` and waits for the result, leaving the HA socket free
@@ -464,6 +478,10 @@ impl Client {
 
     pub(crate) fn link(&self) -> &Link {
         &self.shared.link
+    }
+
+    pub(crate) fn resubscribers(&self) -> &Resubscribers {
+        &self.shared.resubscribers
     }
 
     /// Waits for the result of a join that was sent after `events` had subscribed.

@@ -66,9 +66,9 @@ impl History {
         self.invalidated
     }
 
-    /// Whether the HA socket has ended since `time`, and a new one has opened.
-    pub(crate) fn has_reconnected_since(&self, time: Stamp) -> bool {
-        self.replaced > time
+    /// When the last HA socket ended that a new one has replaced.
+    pub(crate) fn replaced(&self) -> Stamp {
+        self.replaced
     }
 
     /// When the daemon was last found to be gone.

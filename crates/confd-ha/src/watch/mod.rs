@@ -98,6 +98,16 @@ pub use self::monitor::Monitor;
 /// An evicted client cannot query the status. Once its watch needs one, as after missed heartbeats,
 /// the state is unknown until an event reveals the role or the client reconnects.
 ///
+/// # Reconnection
+///
+/// Once its client has a new HA socket, a watch replaces its subscription and queries the status.
+/// [`Client::reconnect`] waits for the new subscription, so the watch sees the events of every later
+/// command, however rarely it is polled.
+///
+/// If a watch loses its event socket, as when the daemon restarts, it ends unless
+/// [reconnection](crate::Builder::reconnect) is enabled. `Client::reconnect` does not revive it:
+/// create a new watch.
+///
 /// # Status queries
 ///
 /// A status query needs the HA socket, and opening another would evict the controller and replace

@@ -121,6 +121,10 @@ impl Model {
     pub(super) fn resubscribing(&mut self) {
         self.doubt();
         self.connected = false;
+    }
+
+    /// Events may have been lost with a socket.
+    pub(super) fn missed_events(&mut self) {
         self.peers.iter_mut().for_each(Peer::missed_events);
     }
 
@@ -169,7 +173,7 @@ impl Model {
     pub(super) fn forget(&mut self) {
         self.version += 1;
         self.view = None;
-        self.peers.iter_mut().for_each(Peer::missed_events);
+        self.missed_events();
     }
 
     /// There is no HA socket to ask for a status over.

@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use futures_core::Stream;
 use quorate_codec::confd_ha::{NodeId, Status};
-use quorate_support::timer::is_in_live_runtime;
 use quorate_support::watch::{Refetch, Source};
 use tokio::task::unconstrained;
 use tokio::time::Instant;
@@ -70,6 +69,7 @@ impl RoleSource {
             fetch: Refetch::new(RETRY_DELAY),
             confirmation: Refetch::new(RETRY_DELAY),
         });
+        inner.events.register(client.resubscribers());
         inner.model.subscribed(inner.events.subscribed().unwrap_or_default());
         // Events alone do not show that a role has ended.
         inner.model.doubt();
@@ -169,6 +169,7 @@ impl Inner {
     /// Applies the events that the runtime has noticed, and registers for more.
     fn poll_events(&mut self, cx: &mut Context<'_>) -> Result<(), Error> {
         self.waker.clone_from(cx.waker());
+        self.replace_subscription();
         while let Poll::Ready(item) = Pin::new(&mut self.events).poll_next(cx) {
             self.apply(item.ok_or_else(|| self.error.clone().unwrap_or_else(Error::events_ended))?);
         }
@@ -178,35 +179,53 @@ impl Inner {
             }
         }
         self.review();
-        if self.is_subscription_stale() && is_in_live_runtime() {
-            self.events.resubscribe();
-            self.model.resubscribing();
+        // After an automatic reconnection, nobody else starts the replacement.
+        let Some(controller) = &self.controller else { return Ok(()) };
+        let replaced = controller.client.link().history().replaced();
+        if self.events.renew_if_older_than(replaced) {
             return self.poll_events(cx);
         }
         Ok(())
     }
 
-    /// Whether the event socket has outlived an HA socket. It may then lead to a host that has lost
-    /// power, or still carry the events of another controller.
-    fn is_subscription_stale(&self) -> bool {
-        let Some(controller) = &self.controller else { return false };
-        let Some(subscribed) = self.events.subscribed() else { return false };
-        controller.client.link().history().has_reconnected_since(subscribed)
+    /// Moves to the event socket that was opened after the client's reconnection, if there is one.
+    fn replace_subscription(&mut self) {
+        let Some(replacement) = self.events.take_replacement(&self.waker) else { return };
+        self.drain_own();
+        self.events.replace(replacement);
+        self.model.resubscribing();
+        // Both sockets can hold the same announcement, which has to precede its report. A report that
+        // has already arrived is judged by those announcements, and needs no status.
+        self.drain_own();
+        self.drain_peers();
+        self.model.missed_events();
     }
 
     /// Applies the events waiting in the sockets, without the runtime. Returns whether that was all.
     fn catch_up(&mut self) -> bool {
-        let (items, mut complete) = self.events.drain(&self.waker);
+        self.replace_subscription();
+        let is_own_drained = self.drain_own();
+        let are_peers_drained = self.drain_peers();
+        self.review();
+        is_own_drained && are_peers_drained
+    }
+
+    fn drain_own(&mut self) -> bool {
+        let (items, is_drained) = self.events.drain(&self.waker);
         items.into_iter().for_each(|item| self.apply(item));
+        is_drained
+    }
+
+    fn drain_peers(&mut self) -> bool {
+        let mut are_drained = true;
         for (index, events) in self.peers.iter_mut().enumerate() {
-            let (items, drained) = events.drain(&self.waker);
-            complete &= drained;
+            let (items, is_drained) = events.drain(&self.waker);
+            are_drained &= is_drained;
             for item in items {
                 self.model.apply_peer(index, item.as_ref().ok(), Instant::now());
             }
         }
-        self.review();
-        complete
+        are_drained
     }
 
     fn apply(&mut self, item: Result<Event, Error>) {

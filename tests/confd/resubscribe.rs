@@ -1,0 +1,209 @@
+//! A watch whose subscription is replaced, after `Client::reconnect` or an outage.
+
+use std::time::Duration;
+
+use confd_ha::{
+    Client, ErrorCode, HaState, HaView, Monitor, Node, Reconnect, Synchronised, Wait, Watch,
+    WatchState,
+};
+use quorate_codec::confd_ha::Refusal;
+use quorate_fixtures::confd::{Cluster, FakeConfd, Reaction};
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::common::{Daemon, LONG, node0};
+
+const SECOND: Duration = Duration::from_secs(1);
+const MINUTE: Duration = Duration::from_secs(60);
+const HOUR: Duration = Duration::from_secs(3600);
+
+/// A schedule whose pause is longer than any window for a report, and shorter than two minutes.
+fn slow() -> Reconnect {
+    Reconnect::new().first_pause(MINUTE).longest_pause(MINUTE)
+}
+
+async fn evict_and_reconnect(daemon: &Daemon, client: &Client) {
+    let _rival = daemon.client().await;
+    client.lost().await;
+    client.reconnect().await.unwrap();
+}
+
+/// Polls the watch for some time, and returns its view.
+async fn view_after(watch: &mut Watch, time: Duration) -> HaView {
+    timeout(time, watch.wait_for(|_| false)).await.expect_err("the watch goes on");
+    watch.now().known().expect("the role is known").clone()
+}
+
+fn assert_in_sync(view: &HaView) {
+    assert_eq!((view.role, view.synchronised), (HaState::Secondary, Synchronised::Yes));
+}
+
+#[tokio::test(start_paused = true)]
+async fn watch_sees_a_join_during_which_it_is_not_polled() {
+    for copy in [2 * SECOND, MINUTE] {
+        for is_evicted in [true, false] {
+            let fake = FakeConfd::builder().peer(node0()).sync_delay(copy);
+            let daemon = Daemon::on_stopped_clock(fake).await;
+            let client = daemon.client().await;
+            let mut watch = client.watch().await.unwrap();
+            if is_evicted {
+                evict_and_reconnect(&daemon, &client).await;
+            } else {
+                let hasty = client.with_timeout(SECOND);
+                hasty.be_secondary("node1", node0(), Wait::ForSync).await.unwrap_err();
+                client.reconnect().await.unwrap();
+            }
+            assert_eq!(watch.changed().await.unwrap(), WatchState::Unknown);
+            client.be_secondary("node1", node0(), Wait::ForSync).await.unwrap();
+            assert_in_sync(&view_after(&mut watch, LONG).await);
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn monitor_sees_a_join_that_is_quicker_than_a_subscription() {
+    let daemon = Daemon::on_stopped_clock(FakeConfd::builder().peer(node0())).await;
+    let client = daemon.client().await;
+    let monitor = Monitor::spawn(client.watch().await.unwrap());
+    daemon.react_to_subscriptions(Some(Reaction::Delay(SECOND)));
+    evict_and_reconnect(&daemon, &client).await;
+    client.be_secondary("node1", node0(), Wait::ForSync).await.unwrap();
+    sleep(LONG).await;
+    assert_in_sync(monitor.now().known().unwrap());
+    assert_eq!(daemon.subscriptions().len(), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn reconnect_ends_the_backoff_of_a_watch() {
+    let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+    let path = daemon.unix_path().unwrap().to_owned();
+    let client = daemon.builder().reconnect(slow()).connect().await.unwrap();
+    let monitor = Monitor::spawn(client.watch().await.unwrap());
+    let mut watch = client.watch().await.unwrap();
+    let mut fake = daemon.fake;
+    for _ in 0..2 {
+        fake.stop().await;
+        client.lost().await;
+        fake = FakeConfd::builder().peer(node0()).unix(&path).start().await.unwrap();
+        client.reconnect().await.unwrap();
+        client.be_secondary("node1", node0(), Wait::ForSync).await.unwrap();
+        assert_in_sync(&view_after(&mut watch, SECOND).await);
+        assert_in_sync(monitor.now().known().unwrap());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn reconnect_subscribes_only_for_a_watch_that_needs_it() {
+    let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+    let client = daemon.client().await;
+    let mut ended = client.watch().await.unwrap();
+    daemon.close_event_sockets();
+    ended.wait_for(|_| false).await.unwrap_err();
+    drop(client.watch().await.unwrap());
+    let _unpolled = client.watch().await.unwrap();
+    client.reconnect().await.unwrap();
+    assert_eq!(daemon.subscriptions().len(), 3);
+
+    for evictions in 1..=3 {
+        evict_and_reconnect(&daemon, &client).await;
+        client.reconnect().await.unwrap();
+        assert_eq!(daemon.subscriptions().len(), 3 + evictions);
+        // The watch has its first socket, and the newest.
+        timeout(LONG, daemon.wait_for_subscribers(2)).await.unwrap();
+    }
+    ended.changed().await.unwrap_err();
+}
+
+#[tokio::test(start_paused = true)]
+async fn reconnect_succeeds_even_if_a_watch_cannot_subscribe() {
+    for reaction in [Reaction::Silent, Reaction::Refuse(Refusal::new(ErrorCode::BadState))] {
+        let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+        let client = daemon.builder().connect_timeout(SECOND).connect().await.unwrap();
+        let events = daemon.builder().connect_timeout(HOUR).events().unwrap();
+        let mut watch = Watch::new(events.subscribe().await.unwrap()).ask(&client);
+        daemon.react_to_subscriptions(Some(reaction));
+        let start = Instant::now();
+        evict_and_reconnect(&daemon, &client).await;
+        assert!(start.elapsed() < 2 * SECOND);
+        client.be_primary("node1").await.unwrap();
+        assert!(watch.wait_for(|state| state.known().is_some()).await.unwrap_err().is_closed());
+    }
+}
+
+/// A watched node 1, and node 2, whose reports the watch receives.
+struct Pair {
+    n1: Daemon,
+    n2: Daemon,
+    client: Client,
+    n2_client: Client,
+    watch: Watch,
+}
+
+impl Pair {
+    async fn start() -> Self {
+        let cluster = Cluster::new();
+        let fake = |address| FakeConfd::builder().cluster(&cluster).ha_address(address);
+        let n1 = Daemon::on_stopped_clock(fake("192.0.2.1").peer(node0())).await;
+        let n2 = Daemon::on_stopped_clock(fake("192.0.2.2").peer(node0())).await;
+        let client = n1.client().await;
+        let n2_client = n2.client().await;
+        let events = client.events().reconnect(slow()).subscribe().await.unwrap();
+        let mut watch = Watch::new(events).ask(&client).add_secondary("n2", n2.events().await);
+        watch.refresh().await.unwrap();
+        Self { n1, n2, client, n2_client, watch }
+    }
+
+    async fn promoted() -> Self {
+        let pair = Self::start().await;
+        pair.client.be_primary("n1").await.unwrap();
+        pair
+    }
+
+    /// Node 2 is ready on a report that follows no announcement, because the watch has read two of
+    /// its joins in one backlog.
+    async fn joined_twice() -> Self {
+        let mut pair = Self::promoted().await;
+        pair.join().await;
+        pair.client.secondary_dead("n2").await.unwrap();
+        pair.join().await;
+        assert_eq!(pair.n2_after(SECOND).await, Some(Synchronised::Yes));
+        pair
+    }
+
+    async fn join(&self) {
+        self.n2_client.be_secondary("n2", node1(), Wait::ForSync).await.unwrap();
+        sleep(SECOND).await;
+    }
+
+    /// Starts a copy that outlasts the test. Node 2 reports nothing.
+    async fn start_copy(&self, primary: Node) {
+        self.n2.set_sync_delay(HOUR);
+        self.n2_client.be_secondary("n2", primary, Wait::No).await.unwrap();
+        sleep(SECOND / 10).await;
+    }
+
+    async fn n2_after(&mut self, time: Duration) -> Option<Synchronised> {
+        let view = view_after(&mut self.watch, time).await;
+        view.secondary(&"n2".into()).map(|secondary| secondary.synchronised)
+    }
+}
+
+fn node1() -> Node {
+    Node::new("n1", "192.0.2.1")
+}
+
+/// The old subscription and the new one both carry the announcement.
+#[tokio::test(start_paused = true)]
+async fn secondary_that_joins_before_the_watch_is_polled_again_is_ready() {
+    for is_before_reconnect in [true, false] {
+        let mut pair = Pair::promoted().await;
+        if is_before_reconnect {
+            pair.join().await;
+        }
+        evict_and_reconnect(&pair.n1, &pair.client).await;
+        pair.join().await;
+        assert_eq!(pair.watch.now(), WatchState::Unknown);
+        // No status can confirm the report any more.
+        sleep(LONG).await;
+        assert_eq!(pair.n2_after(LONG).await, Some(Synchronised::Yes));
+    }
+}
