@@ -207,3 +207,83 @@ async fn secondary_that_joins_before_the_watch_is_polled_again_is_ready() {
         assert_eq!(pair.n2_after(LONG).await, Some(Synchronised::Yes));
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn secondary_that_joins_long_before_the_watch_resubscribes_is_ready() {
+    let mut pair = Pair::promoted().await;
+    pair.n1.close_event_sockets();
+    sleep(SECOND).await;
+    pair.join().await;
+    assert_eq!(pair.n2_after(2 * MINUTE).await, Some(Synchronised::Yes));
+}
+
+#[tokio::test(start_paused = true)]
+async fn secondary_of_a_relay_stays_ready_after_a_reconnect() {
+    let mut pair = Pair::start().await;
+    pair.client.be_secondary("n1", node0(), Wait::ForSync).await.unwrap();
+    pair.client.be_relay().await.unwrap();
+    pair.watch.set_refresh_interval(SECOND);
+    assert_eq!(pair.n2_after(LONG).await, None);
+    pair.join().await;
+    assert_eq!(pair.n2_after(LONG).await, Some(Synchronised::Yes));
+    evict_and_reconnect(&pair.n1, &pair.client).await;
+    assert_eq!(pair.n2_after(LONG).await, Some(Synchronised::Yes));
+}
+
+#[tokio::test(start_paused = true)]
+async fn confirmed_report_outlasts_a_reconnect_but_not_another_announcement() {
+    let mut pair = Pair::joined_twice().await;
+    sleep(LONG).await;
+    evict_and_reconnect(&pair.n1, &pair.client).await;
+    assert_eq!(pair.n2_after(SECOND).await, Some(Synchronised::Yes));
+    pair.start_copy(node0()).await;
+    pair.start_copy(node1()).await;
+    assert_eq!(pair.n2_after(SECOND).await, Some(Synchronised::No));
+}
+
+#[tokio::test(start_paused = true)]
+async fn confirmed_report_does_not_count_for_a_node_that_left_and_returned_unannounced() {
+    // The node leaves while its announcement may still be late, or long after that.
+    for pause in [Duration::ZERO, LONG] {
+        let mut pair = Pair::joined_twice().await;
+        sleep(pause).await;
+        pair.start_copy(node0()).await;
+        assert_eq!(pair.n2_after(SECOND).await, None);
+        pair.n1.close_event_sockets();
+        sleep(SECOND).await;
+        pair.start_copy(node1()).await;
+        assert_eq!(pair.n2_after(2 * MINUTE).await, Some(Synchronised::No));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn confirmed_report_does_not_count_after_a_status_without_the_node() {
+    let mut pair = Pair::joined_twice().await;
+    pair.n1.close_event_sockets();
+    sleep(SECOND).await;
+    pair.start_copy(node0()).await;
+    assert_eq!(pair.watch.refresh().await.unwrap(), WatchState::Unknown);
+    pair.start_copy(node1()).await;
+    assert_eq!(pair.n2_after(2 * MINUTE).await, Some(Synchronised::No));
+}
+
+#[tokio::test(start_paused = true)]
+async fn confirmed_report_does_not_count_after_a_restart() {
+    let mut pair = Pair::joined_twice().await;
+    // Only the primary reports this, and the watch never receives that.
+    pair.n1.close_event_sockets();
+    sleep(SECOND).await;
+    pair.start_copy(node0()).await;
+    let path = pair.n1.unix_path().unwrap().to_owned();
+    pair.n1.fake.stop().await;
+    pair.client.lost().await;
+    pair.n1.fake = FakeConfd::builder().unix(path).start().await.unwrap();
+    // The watch queries the status, but its subscription is not restored yet.
+    pair.n1.react_to_subscriptions(Some(Reaction::Close));
+    pair.client.reconnect().await.unwrap();
+    timeout(5 * SECOND, pair.watch.wait_for(|_| false)).await.unwrap_err();
+    pair.n1.react_to_subscriptions(None);
+    pair.client.be_primary("n1").await.unwrap();
+    pair.n1.arrive(Node::new("n2", "192.0.2.2"));
+    assert_eq!(pair.n2_after(2 * MINUTE).await, Some(Synchronised::No));
+}

@@ -27,10 +27,7 @@ const UNCONFIRMED_ARRIVAL_WINDOW: Duration = Duration::from_millis(250);
 pub(super) struct Peer {
     pub(super) id: NodeId,
     connection: Connection,
-    synchronised: Synchronised,
-    early_report: Option<EarlyReport>,
-    /// When the node was last known to be in sync with this primary.
-    verified: Option<Stamp>,
+    report: Report,
     /// Whether a heartbeat is missing.
     silent: bool,
 }
@@ -45,83 +42,89 @@ enum Connection {
     Reported,
 }
 
-/// A report that fits no announced connection. Either the announcement is late, or the report is
-/// about another primary.
-#[derive(Debug)]
-struct EarlyReport {
-    received: Stamp,
-    at: Instant,
-    /// A status has listed the node since.
-    is_confirmed: bool,
-    /// The primary has announced the node since.
-    is_announced: bool,
+/// What the node's last report shows. `at` is when it was read, and `verified` is when the node was
+/// last known to be in sync with this primary.
+#[derive(Clone, Copy, Debug)]
+enum Report {
+    Unknown,
+    /// The node has lost its role, or its report was about another connection.
+    Obsolete,
+    /// The report fits no announced connection. Either the announcement is late, or the report is
+    /// about another primary.
+    Early {
+        received: Stamp,
+        at: Instant,
+        /// The primary has announced the node since.
+        is_announced: bool,
+    },
+    /// A status has listed the node after an early report. The announcement may still follow, but a
+    /// relay never sends one.
+    Confirmed {
+        verified: Stamp,
+        at: Instant,
+        /// The primary has reported the end of a connection since, which may be an earlier one.
+        has_departed: bool,
+    },
+    /// The report is about a connection that needs no further announcement.
+    Accepted {
+        verified: Stamp,
+    },
 }
 
 impl Peer {
     pub(super) fn new(id: NodeId) -> Self {
-        Self {
-            id,
-            connection: Connection::Unknown,
-            synchronised: Synchronised::Unknown,
-            early_report: None,
-            verified: None,
-            silent: false,
-        }
+        Self { id, connection: Connection::Unknown, report: Report::Unknown, silent: false }
     }
 
     pub(super) fn synchronised(&self) -> Synchronised {
-        match &self.early_report {
+        match self.report {
             _ if self.silent => Synchronised::Unknown,
-            // A relay never announces its secondaries.
-            Some(report) if report.is_confirmed => Synchronised::Yes,
-            _ => self.synchronised,
+            // The node has reconnected, and the primary's events for that are late.
+            Report::Early { .. } if self.connection == Connection::Reported => Synchronised::Yes,
+            Report::Unknown | Report::Early { .. } => Synchronised::Unknown,
+            Report::Obsolete => Synchronised::No,
+            Report::Confirmed { .. } | Report::Accepted { .. } => Synchronised::Yes,
         }
     }
 
     pub(super) fn needs_status(&self, now: Instant) -> bool {
-        let report = self.early_report.as_ref();
-        report.is_some_and(|report| !report.is_confirmed && now <= report.at + STATUS_WINDOW)
+        matches!(self.report, Report::Early { at, .. } if now <= at + STATUS_WINDOW)
     }
 
     /// Applies an event of the node's own daemon, or an error of its stream (`None`).
     pub(super) fn apply(&mut self, event: Option<&Event>, now: Instant) {
         self.silent = matches!(event, Some(Event::Missed { .. }));
         match event {
-            None | Some(Event::Lost { .. }) => self.reset(Synchronised::Unknown),
+            None | Some(Event::Lost { .. }) => self.report = Report::Unknown,
             Some(Event::Ha { event, .. }) => match event {
-                HaEvent::SecondaryInitialized(_) => self.report(now),
-                HaEvent::BeSecondaryResult(Ok(())) => self.repeat_report(now),
+                HaEvent::SecondaryInitialized(_) => self.reported(now),
+                HaEvent::BeSecondaryResult(Ok(())) => self.reported_again(now),
                 HaEvent::NoPrimary { .. }
                 | HaEvent::IsNone
                 | HaEvent::IsPrimary
-                | HaEvent::BeSecondaryResult(Err(_)) => self.reset(Synchronised::No),
+                | HaEvent::BeSecondaryResult(Err(_)) => self.report = Report::Obsolete,
                 _ => {}
             },
             Some(_) => {}
         }
     }
 
-    fn report(&mut self, now: Instant) {
+    fn reported(&mut self, now: Instant) {
         let received = Stamp::now();
-        self.synchronised = match self.connection {
-            Connection::AwaitingReport => return self.accept(received),
-            // The node has reconnected, and the primary's events for that are late.
-            Connection::Reported => Synchronised::Yes,
-            Connection::Absent | Connection::Unknown => Synchronised::Unknown,
-        };
-        self.verified = None;
-        self.early_report =
-            Some(EarlyReport { received, at: now, is_confirmed: false, is_announced: false });
+        match self.connection {
+            Connection::AwaitingReport => self.accept(received),
+            _ => self.report = Report::Early { received, at: now, is_announced: false },
+        }
     }
 
     /// The result of a join follows the report, and also answers a join that changed nothing.
-    fn repeat_report(&mut self, now: Instant) {
+    fn reported_again(&mut self, now: Instant) {
         if self.synchronised() == Synchronised::Yes || self.needs_status(now) {
             return;
         }
         match self.connection {
             Connection::Reported => self.accept(Stamp::now()),
-            _ => self.report(now),
+            _ => self.reported(now),
         }
     }
 
@@ -129,60 +132,73 @@ impl Peer {
     pub(super) fn arrived(&mut self, now: Instant, can_query: bool) {
         self.departed();
         self.connection = Connection::AwaitingReport;
-        let Some(report) = &mut self.early_report else { return };
-        let received = report.received;
-        let delay = now - report.at;
-        if delay > ARRIVAL_WINDOW {
-            self.reset(Synchronised::No);
-        } else if report.is_confirmed || (!can_query && delay <= UNCONFIRMED_ARRIVAL_WINDOW) {
-            self.accept(received);
-        } else {
-            report.is_announced = true;
-            self.synchronised = Synchronised::Unknown;
+        match self.report {
+            Report::Early { at, .. } | Report::Confirmed { at, .. }
+                if now - at > ARRIVAL_WINDOW =>
+            {
+                self.report = Report::Obsolete;
+            }
+            Report::Confirmed { verified, .. } => self.accept(verified),
+            Report::Early { received, at, .. } => {
+                if !can_query && now - at <= UNCONFIRMED_ARRIVAL_WINDOW {
+                    self.accept(received);
+                } else {
+                    self.report = Report::Early { received, at, is_announced: true };
+                }
+            }
+            _ => {}
         }
     }
 
     /// The primary's connection to the node has ended.
     pub(super) fn departed(&mut self) {
         self.connection = Connection::Absent;
-        self.early_report.take_if(|report| report.is_announced);
-        if self.synchronised == Synchronised::Yes {
-            self.synchronised = Synchronised::No;
+        match &mut self.report {
+            Report::Early { is_announced: true, .. } => self.report = Report::Unknown,
+            Report::Confirmed { has_departed, .. } => *has_departed = true,
+            Report::Accepted { .. } => self.report = Report::Obsolete,
+            _ => {}
         }
     }
 
     /// Checks an early report against a status, which was requested at `asked`.
     pub(super) fn confirm(&mut self, asked: Stamp, is_listed: bool, now: Instant) {
-        let is_awaited = self.needs_status(now);
-        let Some(report) = &mut self.early_report else { return };
-        let received = report.received;
-        if asked < received {
-            return;
-        }
-        if !is_listed {
-            self.reject_early_report();
-        } else if is_awaited && report.is_announced {
-            self.accept(received);
-        } else if is_awaited {
-            report.is_confirmed = true;
+        match self.report {
+            Report::Early { received: time, .. } | Report::Confirmed { verified: time, .. }
+                if asked < time => {}
+            _ if !is_listed => self.reject_early_report(),
+            Report::Early { received, at, is_announced } if self.needs_status(now) => {
+                if is_announced {
+                    self.accept(received);
+                } else {
+                    self.report = Report::Confirmed { verified: received, at, has_departed: false };
+                }
+            }
+            _ => {}
         }
     }
 
     /// The early report, if there is one, was about another primary.
     pub(super) fn reject_early_report(&mut self) {
-        if self.early_report.take().is_some() && self.connection != Connection::Reported {
-            self.synchronised = Synchronised::No;
+        if matches!(self.report, Report::Early { .. } | Report::Confirmed { .. }) {
+            self.report = Report::Obsolete;
+            // Otherwise the result of that join would count for this connection.
+            if self.connection == Connection::Reported {
+                self.connection = Connection::Absent;
+            }
         }
     }
 
     /// Applies a list of the primary's secondaries that is at least as new as its events.
     pub(super) fn set_listed(&mut self, is_listed: bool, now: Instant) {
-        match self.connection {
+        match (self.connection, self.report) {
             _ if !is_listed => self.departed(),
-            Connection::Unknown if self.synchronised == Synchronised::Yes => {
-                self.connection = Connection::Reported;
-            }
-            Connection::Unknown => self.arrived(now, true),
+            (
+                Connection::Unknown,
+                Report::Accepted { verified }
+                | Report::Confirmed { verified, has_departed: false, .. },
+            ) => self.accept(verified),
+            (Connection::Unknown, _) => self.arrived(now, true),
             _ => {}
         }
     }
@@ -190,35 +206,28 @@ impl Peer {
     /// Events of the primary may have been missed.
     pub(super) fn missed_events(&mut self) {
         self.connection = Connection::Unknown;
-        if self.synchronised == Synchronised::Yes && self.verified.is_none() {
-            self.synchronised = Synchronised::Unknown;
-        }
     }
 
     /// Whether the node counts as in sync on evidence from before `time`.
     pub(super) fn was_verified_before(&self, time: Stamp) -> bool {
-        self.synchronised == Synchronised::Yes
-            && self.verified.is_some_and(|verified| verified < time)
+        match self.report {
+            Report::Confirmed { verified, .. } | Report::Accepted { verified } => verified < time,
+            _ => false,
+        }
     }
 
     /// Checks that evidence against a status, which was requested at `asked`.
     pub(super) fn verify(&mut self, asked: Stamp, is_listed: bool) {
-        if is_listed {
-            self.verified = Some(asked);
-        } else {
-            self.reset(Synchronised::No);
+        match &mut self.report {
+            Report::Confirmed { verified, .. } | Report::Accepted { verified } if is_listed => {
+                *verified = asked;
+            }
+            _ => self.report = Report::Obsolete,
         }
     }
 
-    fn accept(&mut self, report: Stamp) {
-        self.reset(Synchronised::Yes);
+    fn accept(&mut self, verified: Stamp) {
         self.connection = Connection::Reported;
-        self.verified = Some(report);
-    }
-
-    fn reset(&mut self, synchronised: Synchronised) {
-        self.synchronised = synchronised;
-        self.early_report = None;
-        self.verified = None;
+        self.report = Report::Accepted { verified };
     }
 }
