@@ -160,6 +160,46 @@ async fn refusal_is_certain_only_if_no_earlier_join_is_outstanding() {
     }
 }
 
+/// Each call receives the result of the join before its own.
+#[tokio::test(start_paused = true)]
+async fn refusal_after_an_ambiguous_one_may_have_executed() {
+    let daemon = Daemon::on_stopped_clock(FakeConfd::builder().peer(node0())).await;
+    let client = daemon.client().await;
+    daemon.react_always(OrderNumber::BeSecondary, Some(Reaction::Delay(2 * SECOND)));
+    client.with_timeout(SECOND).be_secondary_joined("node1", absent()).await.unwrap_err();
+    for primary in [absent(), absent(), node0()] {
+        let error = client.be_secondary_joined("node1", primary).await.unwrap_err();
+        assert_eq!((error.status(), error.may_have_executed()), (Some(ErrorCode::HaConnect), true));
+    }
+    daemon.wait_for_status(|status| status.state == HaState::Secondary).await;
+
+    client.be_none().await.unwrap();
+    let error = client.be_secondary_joined("node1", absent()).await.unwrap_err();
+    assert!(!error.may_have_executed(), "{error}");
+}
+
+/// A tunnel that closes every connection looks like a restart, but the earlier join goes on.
+#[tokio::test(start_paused = true)]
+async fn refusal_after_an_outage_may_have_executed() {
+    let daemon =
+        Daemon::on_stopped_clock(FakeConfd::builder().peer(node0()).sync_delay(LONG)).await;
+    let client = daemon.builder().reconnect(Reconnect::new()).connect().await.unwrap();
+    client.with_timeout(SECOND).be_secondary_joined("node1", node0()).await.unwrap_err();
+    daemon.close_event_sockets();
+    daemon.close_ha_socket();
+    assert_eq!(client.lost().await.kind(), ErrorKind::Lost);
+    client.restored().await.unwrap();
+
+    daemon.react(OrderNumber::BeSecondary, Reaction::Delay(2 * SECOND));
+    let (joined, ()) = tokio::join!(client.be_secondary_joined("node1", node0()), async {
+        daemon.wait_for_orders(2).await;
+        daemon.lose_primary(ErrorCode::HaClosed);
+    });
+    let error = joined.unwrap_err();
+    assert_eq!((error.status(), error.may_have_executed()), (Some(ErrorCode::HaClosed), true));
+    daemon.wait_for_status(|status| status.state == HaState::Secondary).await;
+}
+
 #[tokio::test(start_paused = true)]
 async fn reconnect_after_a_cancelled_join_spares_one_that_is_awaited() {
     let daemon =

@@ -400,7 +400,12 @@ impl Client {
     /// The event does not identify its command, so the result of an earlier command that is still
     /// in progress may be mistaken for this one's. A refusal therefore has
     /// [`Error::may_have_executed`] set if this client has not seen its previous join end, or if the
-    /// code is `HA_ABORT`. To be certain of the result, call [`be_none`](Self::be_none) first.
+    /// code is `HA_ABORT`.
+    ///
+    /// Such a call has not seen its own join end either, so every later refusal has the flag too. That
+    /// lasts until the daemon acknowledges a command that sets the role, or a status shows a role
+    /// other than none. It outlasts a restart of the daemon, which the client cannot tell from an
+    /// outage of the network. To be certain of the result, call [`be_none`](Self::be_none) first.
     ///
     /// # Errors
     ///
