@@ -45,18 +45,22 @@ pub use self::monitor::Monitor;
 /// # }
 /// ```
 ///
-/// Wait until a secondary has copied the database:
+/// Wait until a secondary has copied the database. Limit the wait, because a watch can
+/// [miss that](Self::add_secondary):
 ///
 /// ```no_run
 /// # async fn example(client: confd_ha::Client) -> Result<(), confd_ha::Error> {
-/// use confd_ha::{Client, HaState};
+/// use std::time::Duration;
+///
+/// use confd_ha::Client;
 ///
 /// let node2 = Client::builder().tcp("10.0.0.2:4565").events()?.subscribe().await?;
 /// let mut watch = client.watch().await?.add_secondary("node2", node2);
-/// let state = watch
-///     .wait_for(|state| state.known().is_some_and(|view| view.ready().count() > 0))
-///     .await?;
-/// println!("there is a secondary to fall back to: {state}");
+/// let ready = watch.wait_for(|state| state.known().is_some_and(|view| view.ready().count() > 0));
+/// match tokio::time::timeout(Duration::from_secs(600), ready).await {
+///     Ok(state) => println!("there is a secondary to fall back to: {}", state?),
+///     Err(_elapsed) => println!("node2 is not known to be in sync: repeat its join"),
+/// }
 /// # Ok(())
 /// # }
 /// ```
@@ -153,7 +157,11 @@ impl Watch {
     ///
     /// A secondary's report does not name its primary. If it arrives before this daemon has announced
     /// the secondary, it counts only if a status lists the secondary within 1 s. A watch without a
-    /// client instead needs the announcement within 250 ms. To have a secondary report again, repeat
+    /// client instead needs the announcement within 250 ms.
+    ///
+    /// A secondary that is in sync can therefore stay [`Synchronised::Unknown`]. That happens if it
+    /// joins a restarted primary before the client has reconnected, or if its report comes first and
+    /// the watch is then not polled for a second. Limit any wait for it. To have it report again, repeat
     /// its join with [`be_secondary_joined`](Client::be_secondary_joined).
     pub fn add_secondary(mut self, id: impl Into<NodeId>, events: Events) -> Self {
         self.inner.source_mut().add_secondary(id.into(), events);

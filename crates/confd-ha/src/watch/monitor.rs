@@ -25,8 +25,8 @@ use crate::ha::Link;
 ///
 /// # Cost
 ///
-/// [`now`](Self::now) reads the event socket under a lock that all clones share. That takes one or two
-/// microseconds, and several while threads contend. `docs/library/performance.md` has the figures.
+/// [`now`](Self::now) reads the event socket under a lock that all clones share.
+/// `docs/library/performance.md` has the figures.
 ///
 /// # Eviction
 ///
@@ -36,6 +36,10 @@ use crate::ha::Link;
 /// If the watch's client is [evicted](crate::ErrorKind::Evicted) or closed, the monitor logs a
 /// warning with the cause. Its state is then unknown until you call
 /// [`Client::reconnect`](crate::Client::reconnect). Even `quorate confd status` evicts the client.
+///
+/// That call helps only while the watch has not ended. Without
+/// [reconnection](crate::Builder::reconnect), a restart of the daemon ends the watch too, and the
+/// state stays unknown. Reconnect the client then, and spawn a new monitor with a new watch.
 ///
 /// A watch [without a client](Watch::new) only repeats the last role that an event reported, which
 /// may be stale. Do not base a health endpoint on it.
