@@ -2,7 +2,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use futures_core::Stream;
-use qbipc::engine::{Begin, Reader};
+use qbipc::engine::{Begin, Observer, Reader};
 use quorate_codec::corosync::TrackFlags;
 use quorate_codec::quorum::Quorum;
 use quorate_support::watch::{Source, Watcher};
@@ -49,7 +49,9 @@ impl Watch {
     pub(crate) async fn start(client: &Client) -> Result<Self, Error> {
         let topic = TrackFlags::CHANGES;
         let reader = client.inner.subscribe_with(topic, Begin::Now, CAPACITY).await?;
-        let source = QuorumSource { client: client.clone(), reader: reader.into_internal() };
+        let reader = reader.into_internal();
+        let source =
+            QuorumSource { client: client.clone(), reader, observer: client.inner.observer() };
         let initial = source.state();
         Ok(Self { inner: Watcher::new(source, initial) })
     }
@@ -112,10 +114,12 @@ impl Stream for Watch {
 struct QuorumSource {
     client: Client,
     reader: Reader<Quorum>,
+    observer: Observer<Quorum>,
 }
 
 impl QuorumSource {
     fn now(&self) -> QuorumState {
+        self.observer.peek();
         self.reader.catch_up();
         self.state()
     }
@@ -142,6 +146,7 @@ impl Source for QuorumSource {
         cx: &mut Context<'_>,
         last: &QuorumState,
     ) -> Poll<Result<QuorumState, Error>> {
+        self.observer.take(cx.waker());
         self.drain(cx)?;
         let state = self.state();
         if state == *last || !state.is_quorate() {
@@ -154,7 +159,6 @@ impl Source for QuorumSource {
     }
 
     fn poll_current(&mut self, _: &mut Context<'_>) -> Poll<QuorumState> {
-        self.reader.note_polled();
         Poll::Ready(self.now())
     }
 }

@@ -1,5 +1,6 @@
 //! The client of the quorum service against real corosyncs, and against `corosync-quorumtool`.
 
+mod event_loops;
 mod faults;
 mod sharing;
 mod single;

@@ -154,7 +154,7 @@ fn new_track_waits_for_a_daemon_that_misses_keep_alives() {
 }
 
 #[test]
-fn event_fd_is_not_readable_once_the_tracks_are_empty() {
+fn event_fd_stops_waking_a_loop_that_only_empties_its_tracks() {
     Setup { device: true, ..THREE }.on_fake(async |bed| {
         let clients = Clients::connect(bed, None).await;
         let mut quorum = clients.quorum.track(TrackFlags::CHANGES).await.unwrap();
@@ -168,6 +168,10 @@ fn event_fd_is_not_readable_once_the_tracks_are_empty() {
                 assert_eq!(fds.each_ref().map(is_readable), [true; 2]);
                 assert!(!quorum.try_take_all().unwrap().is_empty());
                 assert!(!votes.try_take_all().unwrap().is_empty());
+                for _ in 1..16 {
+                    assert!(quorum.try_take_all().unwrap().is_empty());
+                    assert!(votes.try_take_all().unwrap().is_empty());
+                }
                 assert_eq!(fds.each_ref().map(is_readable), [false; 2]);
             }
         };
@@ -254,13 +258,14 @@ fn event_fd_stops_waking_for_a_watch_that_is_no_longer_polled() {
 }
 
 #[test]
-fn event_fd_wakes_for_a_watch_once_the_track_that_replaced_it_is_dropped() {
+fn event_fd_wakes_for_a_watch_that_the_loop_has_ignored() {
     THREE.on_fake(async |bed| {
         let clients = Clients::connect(bed, None).await;
+        assert_eq!(clients.readable(), [true; 2], "the initial state");
         let mut tracks = clients.track().await;
         tracks.empty();
         stop(bed, 3).await;
-        tracks.empty();
+        (0..16).for_each(|_| tracks.empty());
         assert_eq!(clients.readable(), [false; 2]);
         drop(tracks);
         stop(bed, 2).await;

@@ -11,7 +11,7 @@ use super::lifecycle::WaitFor;
 use super::reader::Reader;
 use super::shared::Handle;
 use super::state::{Direct, Operation, now};
-use super::{Builder, Error, EventFd};
+use super::{Builder, Error, EventFd, Observer};
 use crate::ConnectOptions;
 use crate::runtime::{self, Arc, Connection};
 
@@ -313,6 +313,18 @@ impl<S: Service> Client<S> {
     /// Fails if the descriptor limit is reached.
     pub fn event_fd(&self) -> io::Result<EventFd> {
         self.handle.shared().lock().event_fd()
+    }
+
+    /// Returns a handle that makes the event descriptor readable for the views of internal readers.
+    #[doc(hidden)]
+    pub fn observer(&self) -> Observer<S> {
+        Observer::new(self.handle.shared())
+    }
+
+    /// Tells all observers of a change that no event has caused.
+    #[doc(hidden)]
+    pub fn notify_observers(&self) {
+        self.handle.shared().lock().notify_observers();
     }
 
     /// Waits for the calls in flight to complete, then closes the client.

@@ -135,6 +135,7 @@ mod hint;
 mod io;
 mod lifecycle;
 mod linger;
+mod observer;
 mod reader;
 mod shared;
 mod spin;
@@ -148,6 +149,8 @@ pub use self::client::{Client, Transport};
 pub use self::error::{Error, ErrorKind};
 pub use self::event_fd::EventFd;
 pub use self::hint::{Hint, Setting};
+#[doc(hidden)]
+pub use self::observer::Observer;
 pub use self::reader::Reader;
 
 pub use quorate_codec::qb::service::{self, Epoch, Service};

@@ -164,17 +164,11 @@ impl<S: Service> Reader<S> {
     }
 
     /// Stops this reader from keeping the event descriptor readable, because the descriptor's user
-    /// cannot take its items.
+    /// cannot take its items. They notify the client's observers instead.
     #[doc(hidden)]
     pub fn into_internal(self) -> Self {
         self.handle.shared().lock().set_internal(self.id);
         self
-    }
-
-    /// Tells the event descriptor that the owner of this internal reader was polled.
-    #[doc(hidden)]
-    pub fn note_polled(&self) {
-        self.handle.shared().lock().note_polled(self.id);
     }
 
     /// Returns the daemon's handle for the subscription, while it is established.

@@ -33,7 +33,7 @@ impl<S: Service> Handle<S> {
         Self { shared, event_capacity, options }
     }
 
-    pub(super) fn shared(&self) -> &Shared<S> {
+    pub(super) fn shared(&self) -> &Arc<Shared<S>> {
         &self.shared
     }
 }

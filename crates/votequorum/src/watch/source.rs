@@ -7,7 +7,7 @@ use std::task::{Context, Poll, Wake, Waker, ready};
 use std::time::Duration;
 
 use futures_core::Stream;
-use qbipc::engine::{Begin, Epoch, Reader};
+use qbipc::engine::{Begin, Epoch, Observer, Reader};
 use quorate_codec::votequorum::{NodeInfo, StateView, TrackFlags, Votequorum};
 use quorate_support::watch::{Failure, Refetch, Source};
 use tokio::sync::Notify;
@@ -36,6 +36,7 @@ type Fetched = (NodeInfo, Option<Decided>);
 pub(super) struct VoteSource {
     client: Client,
     reader: SharedReader,
+    observer: Observer<Votequorum>,
     info: Option<(Version, NodeInfo)>,
     /// The result of checking a connection's initial snapshot.
     checked: Option<Checked>,
@@ -49,6 +50,7 @@ impl VoteSource {
         Ok(Self {
             client: client.clone(),
             reader: SharedReader::new(reader),
+            observer: client.inner.observer(),
             info: None,
             checked: None,
             checker: Checker::default(),
@@ -57,6 +59,7 @@ impl VoteSource {
     }
 
     pub(super) fn now(&self) -> QuorumState {
+        self.observer.peek();
         // Read the check's result first, so that the view is at least as new.
         let background = self.checker.latest();
         self.reader.lock().catch_up();
@@ -167,6 +170,9 @@ impl Source for VoteSource {
         cx: &mut Context<'_>,
         last: &QuorumState,
     ) -> Poll<Result<QuorumState, Error>> {
+        self.observer.take(cx.waker());
+        let fetch_waker = self.observer.waker();
+        let fetch_cx = &mut Context::from_waker(&fetch_waker);
         loop {
             if let Poll::Ready(error) = self.reader.poll_end(cx) {
                 return Poll::Ready(Err(error.unwrap_or_else(|| self.client.inner.close_error())));
@@ -177,7 +183,7 @@ impl Source for VoteSource {
             };
             let check = self.is_unchecked(version, &view);
             let stale = self.info(version).is_none();
-            match self.fetch.poll(cx, version, stale, || fetch(self.client.clone(), check)) {
+            match self.fetch.poll(fetch_cx, version, stale, || fetch(self.client.clone(), check)) {
                 Poll::Ready(Ok(fetched)) => self.store(version, check, fetched),
                 Poll::Ready(Err(failure)) => self.failed(&failure),
                 Poll::Pending => {
@@ -194,7 +200,7 @@ impl Source for VoteSource {
     }
 
     fn poll_current(&mut self, cx: &mut Context<'_>) -> Poll<QuorumState> {
-        self.reader.lock().note_polled();
+        self.observer.peek();
         self.reader.lock().catch_up();
         match self.view() {
             None => Poll::Ready(QuorumState::Unknown),
@@ -323,7 +329,10 @@ async fn run_checker(client: Client, latest: Latest) {
         match client.inner.epoch() {
             Some(epoch) if Some(epoch) != checked => {
                 match Box::pin(Decided::fetch(&client, true)).await {
-                    Ok(decided) => *latest.lock() = Some((epoch, decided)),
+                    Ok(decided) => {
+                        *latest.lock() = Some((epoch, decided));
+                        client.inner.notify_observers();
+                    }
                     Err(_) => sleep(RETRY_DELAY).await,
                 }
             }

@@ -821,6 +821,12 @@ impl<S: Service> Subscriptions<S> {
         self.output.extend(self.readers.keys().filter(is_active).map(Output::Readable));
     }
 
+    pub(super) fn rearm(&mut self, key: ReaderId) {
+        if let Some(reader) = self.readers.get_mut(key) {
+            reader.notified = false;
+        }
+    }
+
     /// Reports that a reader has something to take.
     fn notify(&mut self, key: ReaderId) {
         let Some(reader) = self.readers.get_mut(key) else { return };

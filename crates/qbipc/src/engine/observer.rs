@@ -1,0 +1,204 @@
+//! Wakes an event loop for state that it reads instead of taking events, such as a quorum watch's.
+//!
+//! The descriptor cannot tell when its loop waits, so it counts the loop's reads. A change keeps it
+//! readable for more reads than one turn makes: the loop is woken wherever in a turn the change
+//! arrives, and does not spin if it ignores the state.
+
+use std::fmt;
+use std::task::{Wake, Waker};
+use std::thread::{self, ThreadId};
+use std::time::{Duration, Instant};
+
+use quorate_codec::qb::service::Service;
+use slab::Slab;
+
+use super::shared::Shared;
+use crate::runtime::Arc;
+
+/// For about how many turns of the loop a change keeps the descriptor readable.
+const TURNS: usize = 16;
+
+/// How long a change is reserved for its observer's [`Follower`]. Meanwhile other reads of a state do
+/// not count, because a program can make any number of them during one turn, even on other threads.
+const RESERVATION: Duration = Duration::from_secs(1);
+
+/// Makes the event descriptor readable when the view of an internal reader changes.
+///
+/// Each clone counts separately, so that reading one does not hide a change from another.
+#[doc(hidden)]
+pub struct Observer<S: Service> {
+    slot: Arc<Slot<S>>,
+}
+
+/// An observer's place in the client's state. As a waker it can outlive the observer, and then
+/// causes a spurious wake-up at worst.
+struct Slot<S: Service> {
+    shared: Arc<Shared<S>>,
+    key: usize,
+}
+
+impl<S: Service> Observer<S> {
+    /// Returns an observer whose initial state counts as a change.
+    pub(super) fn new(shared: &Arc<Shared<S>>) -> Self {
+        let mut state = shared.lock();
+        let key = state.signal().add_observer(None);
+        state.notify_observer(key);
+        Self { slot: Arc::new(Slot { shared: Arc::clone(shared), key }) }
+    }
+
+    /// Counts a read that leaves the change pending, like `Watch::now`. Call it before reading.
+    pub fn peek(&self) {
+        self.slot.shared.lock().signal().peek(self.slot.key);
+    }
+
+    /// Counts a read that takes the change, like a poll of `Watch::changed`. Call it before reading.
+    ///
+    /// `task` is woken for the next change too, since the descriptor stays readable until that is
+    /// taken.
+    pub fn take(&self, task: &Waker) {
+        // Cloning or dropping a waker can run user code, so both happen outside the lock.
+        let task = task.clone();
+        let previous = self.slot.shared.lock().signal().take(self.slot.key, task);
+        drop(previous);
+    }
+
+    /// Returns the waker for a reply or a timer that the state waits for. It wakes both the event
+    /// loop and the task of the last [`take`](Self::take).
+    pub fn waker(&self) -> Waker {
+        Waker::from(Arc::clone(&self.slot))
+    }
+}
+
+impl<S: Service> Clone for Observer<S> {
+    fn clone(&self) -> Self {
+        let shared = Arc::clone(&self.slot.shared);
+        let key = shared.lock().signal().add_observer(Some(self.slot.key));
+        Self { slot: Arc::new(Slot { shared, key }) }
+    }
+}
+
+impl<S: Service> Drop for Observer<S> {
+    fn drop(&mut self) {
+        let task = self.slot.shared.lock().signal().remove_observer(self.slot.key);
+        // Dropped after the lock is released.
+        drop(task);
+    }
+}
+
+impl<S: Service> fmt::Debug for Observer<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Observer").finish_non_exhaustive()
+    }
+}
+
+impl<S: Service> Wake for Slot<S> {
+    fn wake(self: Arc<Self>) {
+        self.shared.lock().notify_observer(self.key);
+    }
+}
+
+/// The state of a client's observers, by key.
+#[derive(Debug, Default)]
+pub(super) struct Observers(Slab<Entry>);
+
+#[derive(Debug, Default)]
+struct Entry {
+    /// For how many more reads it keeps the descriptor readable.
+    reads_left: usize,
+    /// It has changed since it was last read.
+    is_unread: bool,
+    follower: Option<Follower>,
+    /// Set from a change until the follower reads it.
+    reserved_until: Option<Instant>,
+    task: Option<Waker>,
+}
+
+/// Who is expected to read an observer's next change.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Follower {
+    Peeks(ThreadId),
+    Takes,
+}
+
+impl Observers {
+    pub(super) fn keys(&self) -> Vec<usize> {
+        self.0.iter().map(|(key, _)| key).collect()
+    }
+
+    pub(super) fn is_pending(&self) -> bool {
+        self.0.iter().any(|(_, entry)| entry.reads_left > 0)
+    }
+
+    /// Adds an observer, which inherits the pending change of `original`.
+    pub(super) fn insert(&mut self, original: Option<usize>) -> usize {
+        let original = original.and_then(|key| self.0.get(key));
+        let reads_left = original.map_or(0, |entry| entry.reads_left);
+        self.0.insert(Entry { reads_left, ..Entry::default() })
+    }
+
+    /// Removes an observer, and returns the waker of its task.
+    pub(super) fn remove(&mut self, key: usize) -> Option<Waker> {
+        self.0.try_remove(key)?.task
+    }
+
+    /// Replaces the waker of an observer's task, and returns the waker to drop or to wake.
+    pub(super) fn swap_task(&mut self, key: usize, task: Option<Waker>) -> Option<Waker> {
+        let Some(entry) = self.0.get_mut(key) else { return task };
+        std::mem::replace(&mut entry.task, task)
+    }
+
+    /// Records a change. `readers` is the number that the loop may empty in a turn.
+    pub(super) fn notify(&mut self, key: usize, readers: usize) {
+        // After its read of one observer, a turn may still read every other handle.
+        let other_handles = (readers + self.0.len()).saturating_sub(1);
+        let reads = TURNS * other_handles.max(1);
+        let Some(entry) = self.0.get_mut(key) else { return };
+        // An unread change is either still pending, or the loop ignores this observer.
+        entry.reads_left = if entry.is_unread { entry.reads_left.max(1) } else { reads };
+        entry.is_unread = true;
+        if entry.follower.is_some() {
+            entry.reserved_until.get_or_insert_with(|| Instant::now() + RESERVATION);
+        }
+    }
+
+    pub(super) fn peek(&mut self, key: usize) {
+        let Some(entry) = self.0.get_mut(key) else { return };
+        entry.is_unread = false;
+        let will_be_taken = entry.follower == Some(Follower::Takes)
+            && !entry.reserved_until.is_some_and(has_passed);
+        if !will_be_taken {
+            entry.follower = Some(Follower::Peeks(thread::current().id()));
+            entry.reserved_until = None;
+        }
+    }
+
+    pub(super) fn take(&mut self, key: usize) {
+        let Some(entry) = self.0.get_mut(key) else { return };
+        entry.reads_left = 0;
+        entry.is_unread = false;
+        entry.follower = Some(Follower::Takes);
+        entry.reserved_until = None;
+    }
+
+    /// Counts a read of any observer, by the current thread.
+    pub(super) fn count_read(&mut self) {
+        let caller = Some(Follower::Peeks(thread::current().id()));
+        for (_, entry) in &mut self.0 {
+            if entry.follower == caller || entry.reserved_until.is_none_or(has_passed) {
+                entry.reads_left = entry.reads_left.saturating_sub(1);
+            }
+        }
+    }
+
+    /// Counts that a reader was found empty without waiting, as only an event loop does.
+    pub(super) fn count_emptied(&mut self) {
+        for (_, entry) in &mut self.0 {
+            entry.reads_left = entry.reads_left.saturating_sub(1);
+        }
+    }
+}
+
+/// Uses real time, which is what a spinning loop wastes.
+fn has_passed(deadline: Instant) -> bool {
+    deadline <= Instant::now()
+}

@@ -1,0 +1,484 @@
+//! Event loops on `event_fd` that read a quorum `Watch`, of the quorum service and of votequorum.
+
+use std::os::fd::OwnedFd;
+use std::time::Duration;
+
+use futures::{FutureExt, StreamExt};
+use quorate::quorum::{self, EventFd, Reconnect, TrackFlags};
+use quorate_fixtures::live::{QbIpcType, Signal};
+use quorate_tests::seeds::{Seeds, Tally};
+use quorate_tests::testbed::{Setup, THREE, Testbed};
+use quorate_tests::thorough::scaled;
+use rustix::event::Timespec;
+use rustix::event::epoll::{self, CreateFlags, EventData, EventFlags};
+use tokio::io::Interest;
+use tokio::io::unix::AsyncFd;
+use tokio::task::yield_now;
+use tokio::time::{sleep, timeout};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// Longer than the cluster, the keep-alive and a reconnection take to settle.
+const QUIET: Duration = Duration::from_secs(15);
+
+/// Whether the cluster is quorate and how many members it has, or `None` if that is unknown.
+type Belief = Option<(bool, usize)>;
+
+const WHOLE: Belief = Some((true, 3));
+const ALONE: Belief = Some((false, 1));
+
+enum Client {
+    Quorum(quorum::Client),
+    Votes(votequorum::Client),
+}
+
+enum Watch {
+    Quorum(quorum::Watch),
+    Votes(votequorum::Watch),
+}
+
+enum Track {
+    Quorum(quorum::Track),
+    Votes(votequorum::Track),
+}
+
+impl Client {
+    async fn connect(bed: &Testbed, is_votequorum: bool) -> Self {
+        if is_votequorum {
+            let builder = bed.votequorum(1).keep_alive(SECOND).reconnect(Reconnect::new());
+            Self::Votes(builder.connect().await.unwrap())
+        } else {
+            let builder = bed.quorum(1).keep_alive(SECOND).reconnect(Reconnect::new());
+            Self::Quorum(builder.connect().await.unwrap())
+        }
+    }
+
+    fn event_fd(&self) -> EventFd {
+        match self {
+            Self::Quorum(client) => client.event_fd().unwrap(),
+            Self::Votes(client) => client.event_fd().unwrap(),
+        }
+    }
+
+    async fn watch(&self) -> Watch {
+        match self {
+            Self::Quorum(client) => Watch::Quorum(client.watch().await.unwrap()),
+            Self::Votes(client) => Watch::Votes(client.watch().await.unwrap()),
+        }
+    }
+
+    /// Returns a clone of `watch` if the service has clones, and otherwise a new watch.
+    async fn clone_watch(&self, watch: &Watch) -> Watch {
+        match watch {
+            Watch::Quorum(_) => self.watch().await,
+            Watch::Votes(watch) => Watch::Votes(watch.clone()),
+        }
+    }
+
+    async fn track(&self) -> Track {
+        match self {
+            Self::Quorum(client) => Track::Quorum(client.track(TrackFlags::CHANGES).await.unwrap()),
+            Self::Votes(client) => {
+                Track::Votes(client.track(TrackFlags::CHANGES, 0).await.unwrap())
+            }
+        }
+    }
+}
+
+fn quorum_belief(state: &quorum::QuorumState) -> Belief {
+    state.known().map(|view| (view.quorate, view.members.len()))
+}
+
+fn votes_belief(state: &votequorum::QuorumState) -> Belief {
+    state.known().map(|view| (view.quorate, view.members.len()))
+}
+
+impl Watch {
+    fn now(&self) -> Belief {
+        match self {
+            Self::Quorum(watch) => quorum_belief(&watch.now()),
+            Self::Votes(watch) => votes_belief(&watch.now()),
+        }
+    }
+
+    /// Polls `changed` once.
+    fn try_changed(&mut self) -> Option<Belief> {
+        Some(match self {
+            Self::Quorum(watch) => quorum_belief(&watch.changed().now_or_never()?.unwrap()),
+            Self::Votes(watch) => votes_belief(&watch.changed().now_or_never()?.unwrap()),
+        })
+    }
+
+    fn follow_in_task(self) {
+        match self {
+            Self::Quorum(watch) => tokio::spawn(watch.count()),
+            Self::Votes(watch) => tokio::spawn(watch.count()),
+        };
+    }
+}
+
+impl Track {
+    fn empty(&mut self) {
+        match self {
+            Self::Quorum(track) => drop(track.try_take_all().unwrap()),
+            Self::Votes(track) => drop(track.try_take_all().unwrap()),
+        }
+    }
+}
+
+/// An epoll instance, like that of an event loop. The runtime runs while it waits.
+struct Poller(AsyncFd<OwnedFd>);
+
+impl Poller {
+    fn new(fd: &EventFd, is_edge_triggered: bool) -> Self {
+        let trigger = if is_edge_triggered { EventFlags::ET } else { EventFlags::empty() };
+        let epoll = epoll::create(CreateFlags::CLOEXEC).unwrap();
+        epoll::add(&epoll, fd, EventData::new_u64(0), EventFlags::IN | trigger).unwrap();
+        #[expect(deprecated, reason = "it owns the descriptor, and its successor is unsafe")]
+        let epoll = AsyncFd::with_interest(epoll, Interest::READABLE).unwrap();
+        Self(epoll)
+    }
+
+    fn is_ready(&self) -> bool {
+        let mut events = Vec::with_capacity(1);
+        let buffer = rustix::buffer::spare_capacity(&mut events);
+        epoll::wait(&self.0, buffer, Some(&Timespec::default())).unwrap() > 0
+    }
+
+    /// Returns whether the loop is woken within `limit`.
+    async fn wait(&self, limit: Duration) -> bool {
+        let woken = async {
+            while !self.is_ready() {
+                self.0.readable().await.unwrap().clear_ready();
+            }
+        };
+        timeout(limit, woken).await.is_ok()
+    }
+}
+
+/// One call in a turn of the loop.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Call {
+    Now,
+    /// Polls `changed` once.
+    Changed,
+    /// Polls `changed` until it is pending.
+    AllChanges,
+    EmptyTrack(usize),
+    /// Calls `now` of the second watch.
+    OtherNow,
+}
+
+/// What becomes of a second watch of the loop's client.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Other {
+    Dropped,
+    Unread,
+    ReadInLoop,
+    ReadInTask,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Event {
+    Loss,
+    Regain,
+    Hang,
+    Resume,
+    Stop,
+    Start,
+}
+
+/// The state of node 1, whose daemon the loop uses.
+#[derive(Default)]
+struct Node {
+    is_isolated: bool,
+    /// The event that ends the daemon's outage.
+    recovery: Option<Event>,
+}
+
+impl Node {
+    fn apply_random_event(&mut self, bed: &Testbed, random: &mut fastrand::Rng) -> Event {
+        let partition = if self.is_isolated { Event::Regain } else { Event::Loss };
+        let possible = [partition, partition, Event::Hang, Event::Stop];
+        let event = self.recovery.take().or_else(|| random.choice(possible)).unwrap();
+        match event {
+            Event::Loss => bed.isolate(1),
+            Event::Regain => bed.merge(),
+            Event::Hang => bed.signal(1, Signal::STOP),
+            Event::Resume => bed.signal(1, Signal::CONT),
+            Event::Stop => bed.signal(1, Signal::KILL),
+            Event::Start => bed.start(1),
+        }
+        match event {
+            Event::Loss | Event::Regain => self.is_isolated = event == Event::Loss,
+            Event::Hang => self.recovery = Some(Event::Resume),
+            Event::Stop => self.recovery = Some(Event::Start),
+            Event::Resume | Event::Start => {}
+        }
+        event
+    }
+
+    fn truth(&self) -> Belief {
+        match self.recovery {
+            Some(_) => None,
+            None if self.is_isolated => ALONE,
+            None => WHOLE,
+        }
+    }
+}
+
+struct EventLoop {
+    calls: Vec<Call>,
+    watch: Watch,
+    other: Option<Watch>,
+    tracks: Vec<Track>,
+    belief: Belief,
+}
+
+impl EventLoop {
+    async fn draw(client: &Client, random: &mut fastrand::Rng, tally: &Tally) -> Self {
+        let track_count = random.choice([0, 0, 1, 1, 2, 20]).unwrap();
+        let mut calls: Vec<_> = (0..track_count).map(Call::EmptyTrack).collect();
+        let mut tracks = Vec::new();
+        for _ in 0..track_count {
+            tracks.push(client.track().await);
+        }
+        if calls.is_empty() || random.u8(..8) > 0 {
+            calls.extend(random.choice([Call::Now, Call::Now, Call::Changed, Call::AllChanges]));
+        }
+
+        let watch = client.watch().await;
+        let second =
+            if random.bool() { client.watch().await } else { client.clone_watch(&watch).await };
+        let fate = [Other::Dropped, Other::Unread, Other::ReadInLoop, Other::ReadInTask];
+        let fate = random.choice(fate).unwrap();
+        let mut other = None;
+        match fate {
+            Other::Dropped => {}
+            Other::Unread | Other::ReadInLoop => other = Some(second),
+            Other::ReadInTask => second.follow_in_task(),
+        }
+        calls.extend((fate == Other::ReadInLoop).then_some(Call::OtherNow));
+        random.shuffle(&mut calls);
+        println!("{calls:?}, second watch: {fate:?}");
+        tally.reach([format!("{track_count} tracks"), format!("{fate:?}")]);
+        let belief = watch.now();
+        Self { calls, watch, other, tracks, belief }
+    }
+
+    /// Returns the position of the call that reads the watch, if the loop reads it.
+    fn read_position(&self) -> Option<usize> {
+        let is_read = |call: &Call| matches!(call, Call::Now | Call::Changed | Call::AllChanges);
+        self.calls.iter().position(is_read)
+    }
+
+    fn call(&mut self, position: usize) {
+        match self.calls[position] {
+            Call::Now => self.belief = self.watch.now(),
+            Call::Changed => self.belief = self.watch.try_changed().unwrap_or(self.belief),
+            Call::AllChanges => {
+                while let Some(belief) = self.watch.try_changed() {
+                    self.belief = belief;
+                }
+            }
+            Call::EmptyTrack(index) => self.tracks[index].empty(),
+            Call::OtherNow => _ = self.other.as_ref().unwrap().now(),
+        }
+    }
+}
+
+/// Lets the runtime and the cluster run, as they do while the loop is busy.
+async fn be_busy(random: &mut fastrand::Rng) {
+    match random.choice([0, 0, 0, 5, 5, 3000]).unwrap() {
+        0 => {
+            for _ in 0..random.u8(..8) {
+                yield_now().await;
+            }
+        }
+        millis => sleep(Duration::from_millis(millis)).await,
+    }
+}
+
+/// Makes a watch of votequorum check each new connection, although the device then stays silent.
+async fn show_a_device(
+    client: &votequorum::Client,
+    draw: impl AsyncFnOnce() -> EventLoop,
+) -> EventLoop {
+    client.qdevice_register("Q").await.unwrap();
+    let event_loop = draw().await;
+    client.qdevice_unregister("Q").await.unwrap();
+    event_loop
+}
+
+async fn run_generated_loop(
+    bed: &Testbed,
+    setup: Setup,
+    random: &mut fastrand::Rng,
+    tally: &Tally,
+) {
+    let is_votequorum = setup.device || random.bool();
+    let client = Client::connect(bed, is_votequorum).await;
+    let mut draw = async || EventLoop::draw(&client, random, tally).await;
+    let mut event_loop = match &client {
+        Client::Votes(client) if setup.device => show_a_device(client, draw).await,
+        _ => draw().await,
+    };
+    let is_edge_triggered = random.bool();
+    let fd = client.event_fd();
+    let poller = Poller::new(&fd, is_edge_triggered);
+    println!("{setup:?}, votequorum: {is_votequorum}, edge-triggered: {is_edge_triggered}");
+
+    let read_position = event_loop.read_position();
+    let mut node = Node::default();
+    for _ in 0..8 {
+        // The first event finds the loop asleep. A second one can arrive anywhere in a turn.
+        let mut events = vec![node.apply_random_event(bed, random)];
+        let mut arrival =
+            random.bool().then(|| (random.usize(..3), random.usize(..event_loop.calls.len())));
+        let mut turns = 0;
+        while poller.wait(QUIET).await {
+            for position in 0..event_loop.calls.len() {
+                event_loop.call(position);
+                if arrival.take_if(|arrival| *arrival == (turns, position)).is_some() {
+                    events.push(node.apply_random_event(bed, random));
+                    let is_late = read_position.is_some_and(|read| read <= position);
+                    tally.reach([if is_late { "after the read" } else { "before the read" }]);
+                    be_busy(random).await;
+                } else if random.usize(..2 * event_loop.calls.len()) == 0 {
+                    be_busy(random).await;
+                }
+            }
+            turns += 1;
+            assert!(turns < 400, "the loop spins after {events:?}");
+        }
+        println!("{events:?} took {turns} turns");
+        let Some(read_position) = read_position else {
+            tally.reach(["never read"]);
+            continue;
+        };
+        assert_eq!(event_loop.belief, node.truth(), "the loop sleeps after {events:?}");
+        let read = event_loop.calls[read_position];
+        let last_event = events.last().unwrap();
+        tally.reach([case(is_votequorum, is_edge_triggered, read == Call::Now, *last_event)]);
+        tally.count("a restart with a device", setup.device && *last_event == Event::Start);
+    }
+}
+
+fn case(is_votequorum: bool, is_edge_triggered: bool, calls_now: bool, event: Event) -> String {
+    let service = if is_votequorum { "votequorum" } else { "quorum" };
+    let trigger = if is_edge_triggered { "edge" } else { "level" };
+    let read = if calls_now { "now" } else { "changed" };
+    format!("{service}, {trigger}, {read}, {event:?}")
+}
+
+#[test]
+fn generated_loops_neither_spin_nor_sleep_on_an_old_state() {
+    let mut seeds = Seeds::new(scaled(24, 150))
+        .require(["before the read", "after the read", "never read", "a restart with a device"])
+        .require(["0 tracks", "1 tracks", "20 tracks"])
+        .require(["Dropped", "Unread", "ReadInLoop", "ReadInTask"]);
+    let all = [Event::Loss, Event::Regain, Event::Hang, Event::Resume, Event::Stop, Event::Start];
+    for &event in scaled(&all[..1], &all) {
+        let kinds = (0..8).map(|bits| case(bits & 1 > 0, bits & 2 > 0, bits & 4 > 0, event));
+        seeds = seeds.require(kinds);
+    }
+    seeds.run(|seed, tally| {
+        let mut random = fastrand::Rng::with_seed(seed);
+        let transport = random.choice([QbIpcType::Shm, QbIpcType::Socket]).unwrap();
+        let setup = Setup { device: random.u8(..3) == 0, transport, ..THREE };
+        setup.on_fake(async |bed| run_generated_loop(bed, setup, &mut random, tally).await);
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn loop_wakes_when_the_check_for_a_quorum_device_ends() {
+    // The daemon has settled when the client reconnects, so no event follows the check.
+    let reconnect = Reconnect::new().first_pause(2 * SECOND);
+    Setup { nodes: 1, device: true, ..THREE }.on_both(async |bed| {
+        let builder = bed.votequorum(1).reconnect(reconnect.clone());
+        let client = bed.spawn(1, async move { builder.connect().await }).await.unwrap().unwrap();
+        client.qdevice_register("Q").await.unwrap();
+        let mut track = client.track(TrackFlags::CHANGES, 0).await.unwrap();
+        let watching = client.clone();
+        let watch = bed.spawn(1, async move { watching.watch().await }).await.unwrap().unwrap();
+        let poller = Poller::new(&client.event_fd().unwrap(), true);
+        for _ in 0..3 {
+            bed.signal(1, Signal::TERM);
+            bed.start(1);
+            for is_known in [false, true] {
+                loop {
+                    assert!(poller.wait(QUIET).await, "the loop sleeps, on {:?}", watch.now());
+                    track.try_take_all().unwrap();
+                    if watch.now().known().is_some() == is_known {
+                        break;
+                    }
+                }
+            }
+        }
+    });
+}
+
+#[test]
+fn reads_of_another_thread_do_not_hide_a_change() {
+    for is_votequorum in [false, true] {
+        THREE.on_fake(async |bed| {
+            let client = Client::connect(bed, is_votequorum).await;
+            let mut watch = client.watch().await;
+            let mut other = client.clone_watch(&watch).await;
+            let poller = Poller::new(&client.event_fd(), false);
+            assert_eq!(watch.try_changed(), None);
+            bed.isolate(1);
+            sleep(QUIET).await;
+            std::thread::scope(|scope| {
+                scope.spawn(|| {
+                    for _ in 0..100 {
+                        assert_eq!(other.now(), ALONE);
+                        other.try_changed();
+                    }
+                });
+            });
+            assert!(poller.is_ready());
+            assert_eq!(watch.try_changed(), Some(ALONE));
+        });
+    }
+}
+
+#[test]
+fn calls_of_now_do_not_hide_a_change_from_a_loop_on_changed() {
+    for is_votequorum in [false, true] {
+        THREE.on_fake(async |bed| {
+            let client = Client::connect(bed, is_votequorum).await;
+            let mut watch = client.watch().await;
+            let poller = Poller::new(&client.event_fd(), false);
+            assert_eq!(watch.try_changed(), None);
+            bed.isolate(1);
+            sleep(QUIET).await;
+            (0..100).for_each(|_| assert_eq!(watch.now(), ALONE));
+            assert!(poller.is_ready());
+            assert_eq!(watch.try_changed(), Some(ALONE));
+        });
+    }
+}
+
+#[test]
+fn watch_that_another_thread_has_abandoned_stops_waking_the_loop() {
+    THREE.on_fake(async |bed| {
+        let client = Client::connect(bed, true).await;
+        let watch = client.watch().await;
+        let abandoned = client.clone_watch(&watch).await;
+        let poller = Poller::new(&client.event_fd(), false);
+        std::thread::scope(|scope| _ = scope.spawn(|| abandoned.now()));
+        bed.isolate(1);
+        sleep(QUIET).await;
+        quorate_fixtures::live::wait_until("the loop sleeps", || {
+            (0..100).for_each(|_| assert_eq!(watch.now(), ALONE));
+            !poller.is_ready()
+        });
+
+        bed.merge();
+        sleep(QUIET).await;
+        (0..100).for_each(|_| assert_eq!(watch.now(), WHOLE));
+        assert!(!poller.is_ready(), "later changes do not wait for that thread again");
+    });
+}
