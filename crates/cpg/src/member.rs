@@ -245,7 +245,10 @@ impl Member {
         }
     }
 
-    /// Leaves the group, and waits until that has taken effect. Sends on clones then fail.
+    /// Leaves the group, and waits until that has taken effect.
+    ///
+    /// A send on any clone either precedes the leave, or fails with
+    /// [`Closed`](crate::ErrorKind::Closed) and is not delivered.
     ///
     /// The [`Events`](crate::Events) yield everything that was ordered before, and end with the
     /// configuration in which this member has left. They need not be read meanwhile. If this call
@@ -314,7 +317,9 @@ impl Member {
         let (group, pid) = (self.group.clone(), self.us.pid);
         let topic = Topic { group: group.clone(), pid, flags: JoinFlags::empty() };
         let reader = self.client.subscribe(topic, Begin::Now).await?;
-        self.client.send(Call::Request(Request::Leave(Leave { group, pid }))).await?;
+        // The daemon silently drops messages that follow a LEAVE. Another thread may have passed
+        // `admit` already, so the engine has to reject them too.
+        self.client.send_last(Call::Request(Request::Leave(Leave { group, pid }))).await?;
         Ok(reader)
     }
 
@@ -364,7 +369,6 @@ impl Member {
         if len > most {
             return Err(Error::invalid_input(PayloadTooLong { len, most }));
         }
-        // The daemon silently drops messages that follow a LEAVE.
         if self.confirmations.has_left() {
             return Err(self.client.close_error());
         }

@@ -51,7 +51,9 @@ impl<'a, S: Service> Call<'a, S> {
         timeout: Option<Duration>,
     ) -> Self {
         let name = match &operation {
-            Operation::Request(request) | Operation::RequestIn(_, request) => request.name(),
+            Operation::Request(request)
+            | Operation::RequestIn(_, request)
+            | Operation::LastRequest(request) => request.name(),
             Operation::Subscribe { .. } => "subscribe",
             Operation::Unsubscribe(_) => "unsubscribe",
         };

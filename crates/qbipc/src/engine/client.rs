@@ -139,6 +139,13 @@ impl<S: Service> Client<S> {
         }
     }
 
+    /// Like [`send`](Self::send), but every later call fails as if the client were closed. Earlier
+    /// calls and readers continue.
+    #[doc(hidden)]
+    pub async fn send_last(&self, request: S::Request) -> Result<(), Error> {
+        self.run(Operation::LastRequest(request)).await.map(drop)
+    }
+
     /// Like [`send`](Self::send), for a caller that may exit next, and so would close the connection.
     ///
     /// While a late reply is [awaited](Service::AWAITS_LATE_REPLY), to this request or an earlier

@@ -55,6 +55,8 @@ pub(super) enum Phase {
 pub(super) struct Lifecycle {
     phase: Phase,
     reconnects: bool,
+    /// Whether the last call has been submitted.
+    is_sealed: bool,
     /// Why the last connection was lost.
     loss: Option<CloseReason>,
     /// The error that started the draining.
@@ -63,7 +65,7 @@ pub(super) struct Lifecycle {
 
 impl Lifecycle {
     pub(super) fn new(reconnects: bool) -> Self {
-        Self { phase: Phase::default(), reconnects, loss: None, cause: None }
+        Self { phase: Phase::default(), reconnects, is_sealed: false, loss: None, cause: None }
     }
 
     pub(super) fn phase(&self) -> &Phase {
@@ -87,10 +89,20 @@ impl Lifecycle {
         }
     }
 
-    /// Whether calls are accepted.
+    /// Whether the client is neither closing nor closed.
     #[inline]
     pub(super) fn is_open(&self) -> bool {
         matches!(self.phase, Phase::Connecting | Phase::Up)
+    }
+
+    #[inline]
+    pub(super) fn accepts_calls(&self) -> bool {
+        self.is_open() && !self.is_sealed
+    }
+
+    /// Stops accepting calls, but keeps the client open for its readers.
+    pub(super) fn seal(&mut self) {
+        self.is_sealed = true;
     }
 
     /// Whether the client is waiting for replies before it closes.
