@@ -3,7 +3,7 @@ use std::time::Duration;
 use std::{fmt, mem};
 
 use bytes::Bytes;
-use qbipc::engine::{Begin, Hint, Item, Reader, Transport};
+use qbipc::engine::{Hint, Item, Reader, Transport};
 use quorate_codec::cpg::{
     Address, Call, Cpg, Event, Fragments, GroupName, JoinFlags, Leave, MAX_PAYLOAD, Mcast,
     PayloadTooLong, Request, Sent, Topic,
@@ -313,10 +313,11 @@ impl Member {
     }
 
     /// Returns a second reader of the member's subscription, because nobody may be reading the first.
+    /// It skips messages when it falls behind, but always yields the latest configuration.
     async fn request_leave(&self) -> Result<Reader<Cpg>, Error> {
         let (group, pid) = (self.group.clone(), self.us.pid);
         let topic = Topic { group: group.clone(), pid, flags: JoinFlags::empty() };
-        let reader = self.client.subscribe(topic, Begin::Now).await?;
+        let reader = self.client.subscribe_latest(topic).await?;
         // The daemon silently drops messages that follow a LEAVE. Another thread may have passed
         // `admit` already, so the engine has to reject them too.
         self.client.send_last(Call::Request(Request::Leave(Leave { group, pid }))).await?;

@@ -54,7 +54,7 @@ impl<'a, S: Service> Call<'a, S> {
             Operation::Request(request)
             | Operation::RequestIn(_, request)
             | Operation::LastRequest(request) => request.name(),
-            Operation::Subscribe { .. } => "subscribe",
+            Operation::Subscribe { .. } | Operation::SubscribeLatest(_) => "subscribe",
             Operation::Unsubscribe(_) => "unsubscribe",
         };
         let stage = Stage::New(operation);

@@ -282,6 +282,13 @@ impl<S: Service> Client<S> {
         Reader::subscribe(&self.handle, topic, begin, capacity.into(), self.timeout).await
     }
 
+    /// Adds a reader of later events that keeps only the newest. It [lags](super::Item::Lagged) instead
+    /// of overflowing, even if the service allows no gaps, and never pauses the client.
+    #[doc(hidden)]
+    pub async fn subscribe_latest(&self, topic: S::Topic) -> Result<Reader<S>, Error> {
+        Reader::subscribe_latest(&self.handle, topic, self.timeout).await
+    }
+
     /// Queues a request on the connection of `epoch`, and discards its reply. This does not wait,
     /// so a destructor can use it to release a resource in the daemon. The request is dropped if
     /// the connection is lost.

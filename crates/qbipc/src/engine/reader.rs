@@ -70,11 +70,27 @@ impl<S: Service> Reader<S> {
             handle.shared().lock().refresh_views();
         }
         let operation = Operation::Subscribe { topic, begin, capacity };
+        Self::start(handle, operation, capacity.events.clamp(1, MAX_EVENTS), timeout).await
+    }
+
+    pub(super) async fn subscribe_latest(
+        handle: &Arc<Handle<S>>,
+        topic: S::Topic,
+        timeout: Option<Duration>,
+    ) -> Result<Self, Error> {
+        Self::start(handle, Operation::SubscribeLatest(topic), 1, timeout).await
+    }
+
+    async fn start(
+        handle: &Arc<Handle<S>>,
+        operation: Operation<S>,
+        refill: usize,
+        timeout: Option<Duration>,
+    ) -> Result<Self, Error> {
         let mut call = Call::new(handle.shared(), operation, timeout);
         (&mut call).await?;
         let Some(id) = call.reader else { return Err(Error::unexpected_reply("subscribe")) };
         let (handle, batch) = (Arc::clone(handle), VecDeque::new());
-        let refill = capacity.events.clamp(1, MAX_EVENTS);
         Ok(Self { handle, id, timeout, refill, batch, end: None, over: false })
     }
 

@@ -74,6 +74,7 @@ pub(super) struct Reader<S: Service> {
     /// Whether it was reported readable since its items were last taken.
     pub(super) notified: bool,
     capacity: Capacity,
+    pub(super) overflow: Overflow,
     pub(super) grace: Grace,
     /// The limit that ended it.
     pub(super) exceeded: Option<QueueLimit>,
@@ -140,6 +141,7 @@ impl<S: Service> Reader<S> {
             end: None,
             notified: false,
             capacity,
+            overflow: S::OVERFLOW,
             grace: Grace::default(),
             exceeded: None,
             events: 0,
@@ -198,7 +200,7 @@ impl<S: Service> Reader<S> {
 
     /// Returns `false` if the reader has ended instead.
     fn make_room(&mut self) -> bool {
-        match S::OVERFLOW {
+        match self.overflow {
             Overflow::Lag => self.drop_oldest(),
             Overflow::End => {
                 let by_count = self.events >= self.capacity.events || self.bytes == 0;

@@ -202,6 +202,12 @@ impl<S: Service> Subscriptions<S> {
         self.readers.get(reader).is_none_or(|reader| reader.notified)
     }
 
+    pub(super) fn allow_lag(&mut self, reader: ReaderId) {
+        if let Some(reader) = self.readers.get_mut(reader) {
+            reader.overflow = Overflow::Lag;
+        }
+    }
+
     pub(super) fn exceeded(&self, reader: ReaderId) -> Option<QueueLimit> {
         self.readers.get(reader)?.exceeded
     }
