@@ -8,7 +8,7 @@ use quorate_codec::cpg::{
     Address, Call, Cpg, Event, Fragments, GroupName, JoinFlags, Leave, MAX_PAYLOAD, Mcast,
     PayloadTooLong, Request, Sent, Topic,
 };
-use quorate_support::timer::timeout;
+use quorate_support::timer::{Timer, timeout};
 use tokio::runtime::Handle;
 
 use crate::Error;
@@ -261,8 +261,10 @@ impl Member {
     ///
     /// Returns [`Closed`](crate::ErrorKind::Closed) if the membership ends for another reason before the
     /// leave has taken effect, and [`Timeout`](crate::ErrorKind::Timeout) if the deadline passes first.
-    /// Messages that this member has sent may then be lost. The member leaves even on error, because
-    /// its connection is closed.
+    /// Messages that this member has sent may then be lost, and sends that are still waiting fail.
+    ///
+    /// The member leaves even on error, because its connection is closed. If the daemon has not read
+    /// its messages yet, the connection may linger in the background for as long as the deadline again.
     ///
     /// # Cancel safety
     ///
@@ -272,7 +274,9 @@ impl Member {
     /// the last configuration nor an error.
     #[doc(alias = "cpg_leave")]
     pub async fn leave(self) -> Result<(), Error> {
-        self.leave_and_close(async { self.confirm_leave(self.request_leave().await?).await }).await
+        let deadline = self.deadline();
+        let leaving = async { self.confirm_leave(self.request_leave().await?, &deadline).await };
+        self.leave_and_close(leaving).await
     }
 
     /// Like [`leave`](Self::leave), but succeeds if the daemon has accepted the request, even if that
@@ -287,8 +291,9 @@ impl Member {
     /// See [`leave`](Self::leave).
     #[doc(hidden)]
     pub async fn leave_unconfirmed(self) -> Result<(), Error> {
+        let deadline = self.deadline();
         let leaving = async {
-            let _ = self.confirm_leave(self.request_leave().await?).await;
+            let _ = self.confirm_leave(self.request_leave().await?, &deadline).await;
             Ok(())
         };
         self.leave_and_close(leaving).await
@@ -309,7 +314,14 @@ impl Member {
         if let Err(error) = &left {
             self.client.close_with(error.clone());
         }
-        left.and(self.client.close().await)
+        // Waiting for the calls in flight would take a second deadline. The connection lingers for that
+        // long instead, because closing it would discard the messages that the daemon has not read.
+        self.client.abort(self.client.timeout().unwrap_or_default());
+        left
+    }
+
+    fn deadline(&self) -> Timer {
+        Timer::after(self.client.timeout().unwrap_or(Duration::MAX))
     }
 
     /// Returns a second reader of the member's subscription, because nobody may be reading the first.
@@ -320,12 +332,13 @@ impl Member {
         let reader = self.client.subscribe_latest(topic).await?;
         // The daemon silently drops messages that follow a LEAVE. Another thread may have passed
         // `admit` already, so the engine has to reject them too.
-        self.client.send_last(Call::Request(Request::Leave(Leave { group, pid }))).await?;
+        let leave = Call::Request(Request::Leave(Leave { group, pid }));
+        self.client.send_last(leave).await.map_err(left_anyway)?;
         Ok(reader)
     }
 
     /// Waits for the configuration in which this member has left.
-    async fn confirm_leave(&self, mut reader: Reader<Cpg>) -> Result<(), Error> {
+    async fn confirm_leave(&self, mut reader: Reader<Cpg>, deadline: &Timer) -> Result<(), Error> {
         let left = async {
             while let Some(item) = reader.next().await {
                 if matches!(item?, Item::Event(Event::Confchg(now)) if !now.members.contains(&self.us))
@@ -335,11 +348,10 @@ impl Member {
             }
             Err(self.client.close_error())
         };
-        let within = self.client.timeout();
-        timeout(within.unwrap_or(Duration::MAX), left)
+        timeout(deadline.remaining(), left)
             .await
-            .unwrap_or_else(|_| Err(Error::not_answered("LEAVE", within)))
-            .map_err(|error| error.with_may_have_executed(true).with_retryable(false))
+            .unwrap_or_else(|_| Err(Error::not_answered("LEAVE", self.client.timeout())))
+            .map_err(left_anyway)
     }
 
     /// Returns whether the membership has ended.
@@ -398,6 +410,11 @@ pub(crate) fn explain_timeout(error: Error) -> Error {
     )
     .with_setting(crate::Setting::CallTimeout);
     if error.is_timeout() { error.with_hint(HINT) } else { error }
+}
+
+/// Marks the error of a leave that has begun. The member leaves even if the request was never sent.
+pub(crate) fn left_anyway(error: Error) -> Error {
+    error.with_may_have_executed(true).with_retryable(false)
 }
 
 /// Returns the longest payload that fits into both a request and an event, assuming that the

@@ -3,9 +3,11 @@
 use std::time::Duration;
 
 use corosync_cpg::{Builder, Client, Configuration, Event, Events, Message};
+use quorate_fixtures::corosync::Fault;
 use quorate_fixtures::live::{Config, Namespace, QbIpcType, available, c_program};
 use quorate_tests::live::{Cluster, time_shared};
 use quorate_tests::process::Running;
+use quorate_tests::testbed::Testbed;
 
 /// Runs a case on clusters of `count` nodes, over one transport after the other: with twice as many
 /// daemons at a time, two processors are too few to keep a ring together.
@@ -64,6 +66,12 @@ pub(crate) async fn until_members(events: &mut Events, count: usize) -> Configur
             return now;
         }
     }
+}
+
+/// Injects a fault into the fake's newest connection, and lets it take effect.
+pub(crate) async fn inject(bed: &Testbed, fault: Fault) {
+    bed.fake().inject_newest(fault);
+    tokio::time::sleep(Duration::from_millis(10)).await;
 }
 
 /// Joins a group as soon as the last membership has ended, however that was.

@@ -13,6 +13,7 @@ use quorate_support::timer::{is_in_live_runtime, sleep, timeout};
 use super::connection::{Connection, Pending};
 use super::protocol::Protocol;
 use super::{Builder, Event, SendError, View, ViewId};
+use crate::member::left_anyway;
 use crate::{Address, Bytes, ConnectOptions, Error, ErrorKind, GroupName, Hint};
 
 const STALLED: Hint = Hint::new("a member is not responding, or a new ring is forming");
@@ -149,7 +150,8 @@ impl Group {
     ///
     /// Fails if the view ends or the [deadline](crate::Builder::call_timeout) passes first, which
     /// leaves the outcome of the unconfirmed messages unknown. Also fails if the daemon does not
-    /// accept the request to leave. The member leaves even on error.
+    /// accept the request to leave, which has a deadline of its own. The member leaves even
+    /// on error.
     ///
     /// # Cancel safety
     ///
@@ -159,15 +161,14 @@ impl Group {
         let flush = async {
             while self.unconfirmed > 0 {
                 if let None | Some(Event::Ended) = self.next().await.transpose()? {
-                    let error = Error::missed("the view ended before all messages were confirmed");
-                    return Err(error.with_may_have_executed(true));
+                    return Err(Error::missed("the view ended before all messages were confirmed"));
                 }
             }
             Ok(())
         };
         let flushed = timeout(deadline.unwrap_or(Duration::MAX), flush).await;
-        let flushed =
-            flushed.map_err(|_| Error::not_answered("MCAST", deadline).with_hint(STALLED))?;
+        let timed_out = |_| left_anyway(Error::not_answered("MCAST", deadline).with_hint(STALLED));
+        let flushed = flushed.map_err(timed_out)?.map_err(left_anyway);
         match &self.state {
             State::Joined(connection) => {
                 flushed.and(connection.member.clone().leave_unconfirmed().await)

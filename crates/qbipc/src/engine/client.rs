@@ -377,6 +377,15 @@ impl<S: Service> Client<S> {
         self.handle.shared().lock().drain(WaitFor::AllCalls, Some(&cause));
     }
 
+    /// Closes the client at once, and fails the calls in flight.
+    ///
+    /// If the daemon may not have read all one-way requests, the connection stays open in the
+    /// background until it has, for up to `extra` longer than usual.
+    #[doc(hidden)]
+    pub fn abort(&self, extra: Duration) {
+        self.handle.shared().lock().abort(extra);
+    }
+
     /// Returns whether the client is closed.
     pub fn is_closed(&self) -> bool {
         self.handle.shared().close_reason().is_some()
