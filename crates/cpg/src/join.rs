@@ -36,7 +36,9 @@ pub(crate) async fn join(builder: &Builder, group: GroupName) -> Result<(Member,
     let client = engine.keep_alive(builder.keep_alive).connect().await?;
     let topic = Topic { group, pid: builder.pid, flags: builder.flags };
     let reader = subscribe(&client, &topic).await.map_err(|error| error.with_request("JOIN"))?;
-    let Some(us) = reader.handle() else { return Err(client.close_error()) };
+    let Some(us) = reader.handle() else {
+        return Err(client.close_error().with_may_have_executed(true));
+    };
     let confirmations = Arc::<Confirmations>::default();
     let events = Events::new(client.clone(), reader, us, builder, Arc::clone(&confirmations));
     Ok((Member::new(client, topic.group, us, confirmations, builder.bounds.message), events))
@@ -65,7 +67,10 @@ async fn subscribe(client: &Client<Cpg>, topic: &Topic) -> Result<Reader<Cpg>, E
     };
     let outcome = timeout(client.timeout().unwrap_or(Duration::MAX), attempts).await;
     outcome.unwrap_or_else(|_| match refused {
-        Some((error, since)) if since.elapsed() < CLOSE_GRACE + RETRY_DELAY => Err(error),
+        // A further attempt may be in flight, and succeed.
+        Some((error, since)) if since.elapsed() < CLOSE_GRACE + RETRY_DELAY => {
+            Err(error.with_may_have_executed(true))
+        }
         _ => Err(explain_timeout(Error::not_answered("JOIN", client.timeout()))),
     })
 }

@@ -165,7 +165,8 @@ impl Member {
     ///
     /// # Errors
     ///
-    /// See [`TrySendError`]. On error the message is never delivered.
+    /// See [`TrySendError`]. On error the message is not delivered, unless the connection ends while
+    /// it is written: see [`Error::may_have_executed`].
     #[doc(alias = "cpg_flow_control_state_get")]
     #[doc(alias = "cpg_flow_control_state_t")]
     #[doc(alias = "CPG_FLOW_CONTROL_ENABLED")]
@@ -212,8 +213,8 @@ impl Member {
     /// # Errors
     ///
     /// See [`send`](Self::send). The deadline also covers delivery. After
-    /// [`Timeout`](crate::ErrorKind::Timeout) the message may still be delivered, so a retry can
-    /// duplicate it: see [`Error::may_have_executed`]. Returns
+    /// [`Timeout`](crate::ErrorKind::Timeout) or [`Closed`](crate::ErrorKind::Closed) the message may
+    /// still be delivered, so a retry can duplicate it: see [`Error::may_have_executed`]. Returns
     /// [`Protocol`](crate::ErrorKind::Protocol) if the daemon delivers a different message in its
     /// place, which means that it dropped this or an earlier one.
     ///
@@ -233,7 +234,7 @@ impl Member {
             match (&mut confirmation.outcome).await {
                 Ok(Some(delivered)) => Ok(delivered),
                 Ok(None) => Err(Error::unexpected_reply("MCAST")),
-                Err(_) => Err(self.client.closed().await),
+                Err(_) => Err(self.client.closed().await.with_may_have_executed(true)),
             }
         };
         match self.client.timeout() {
