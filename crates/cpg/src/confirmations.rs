@@ -23,9 +23,9 @@ pub struct Delivered {
 /// which they were sent, so the n-th echo belongs to the n-th message. Until a message is sent,
 /// only a local id identifies it: its *mark*.
 ///
-/// Fragmented messages cannot be counted in this way. If a send is cancelled while its last
-/// fragment is in flight, the client does not learn whether the daemon accepted the message. Their
-/// echoes arrive as a different kind of event, so they are matched in a separate queue.
+/// The daemon can reject a fragmented message after its last fragment was sent, so those cannot be
+/// counted in this way. Their echoes arrive as a different kind of event, and are matched in a separate
+/// queue. A rejected message leaves that queue before the next one enters it.
 #[derive(Debug, Default)]
 pub(crate) struct Confirmations {
     state: Mutex<State>,
@@ -58,16 +58,13 @@ struct Waiting {
 #[derive(Debug)]
 struct SentParts {
     mark: u64,
-    /// The payload to compare with the echo. Released when the daemon accepts a message that needs
-    /// no confirmation; `None` matches any echo.
-    payload: Option<Bytes>,
-    accepted: bool,
-    outcome: Option<oneshot::Sender<Option<Delivered>>>,
+    /// `None` if the message needs no confirmation, or no longer does.
+    waiting: Option<Waiting>,
 }
 
 /// A handle for awaiting the echo of one message.
 ///
-/// Dropping it unregisters the message, unless the message has already been sent.
+/// Dropping it unregisters the message. One that has been sent keeps its place in the order.
 #[derive(Debug)]
 pub(crate) struct Confirmation {
     confirmations: Arc<Confirmations>,
@@ -96,19 +93,9 @@ impl Confirmations {
 
     /// Handles the echo of a fragmented message.
     pub(crate) fn echo_of_parts(&self, payload: &Bytes, delivered: Delivered) {
-        loop {
-            let Some(sent) = self.lock().parts.pop_front() else { return };
-            let is_it = sent.payload.as_ref().is_none_or(|sent| sent == payload);
-            if let Some(outcome) = sent.outcome {
-                let _ = outcome.send(is_it.then_some(delivered));
-            }
-            // If the payload differs and the daemon is not known to have accepted the message, it
-            // was rejected, so try the next entry. A rejected message with the same payload as a
-            // later one consumes that one's echo. The later one is then confirmed by the next echo,
-            // or never.
-            if is_it || sent.accepted {
-                return;
-            }
+        let waiting = self.lock().parts.pop_front().and_then(|sent| sent.waiting);
+        if let Some(Waiting { payload: expected, outcome }) = waiting {
+            let _ = outcome.send((expected == *payload).then_some(delivered));
         }
     }
 
@@ -177,27 +164,20 @@ impl Sent for Confirmations {
         }
     }
 
-    fn last_part_sent(&self, mark: u64, payload: &Bytes) {
+    fn last_part_sent(&self, mark: u64, _payload: &Bytes) {
         let mut state = self.lock();
-        let outcome = state.queued.remove(&mark).map(|waiting| waiting.outcome);
-        let payload = Some(payload.clone());
-        state.parts.push_back(SentParts { mark, payload, accepted: false, outcome });
+        let waiting = state.queued.remove(&mark);
+        state.parts.push_back(SentParts { mark, waiting });
     }
 
     fn last_part_answered(&self, mark: u64, accepted: bool) {
+        if accepted {
+            return;
+        }
         let mut state = self.lock();
         let Some(at) = state.parts.iter().rposition(|sent| sent.mark == mark) else { return };
-        if accepted {
-            if let Some(sent) = state.parts.get_mut(at) {
-                sent.accepted = true;
-                // The call still holds a reference to the payload, so dropping this one cannot run
-                // a user's destructor under the lock.
-                sent.payload.take_if(|_| sent.outcome.is_none());
-            }
-        } else if let Some(SentParts { payload: Some(payload), outcome: Some(outcome), .. }) =
-            state.parts.remove(at)
-        {
-            state.queued.insert(mark, Waiting { payload, outcome });
+        if let Some(waiting) = state.parts.remove(at).and_then(|sent| sent.waiting) {
+            state.queued.insert(mark, waiting);
         }
     }
 }
@@ -208,11 +188,17 @@ impl State {
         self.next_mark += 1;
         mark
     }
+
+    /// Takes a confirmation that is queued, or that a rejection would queue again.
+    fn withdraw(&mut self, mark: u64) -> Option<Waiting> {
+        let queued = self.queued.remove(&mark);
+        queued.or_else(|| self.parts.iter_mut().find(|sent| sent.mark == mark)?.waiting.take())
+    }
 }
 
 impl Drop for Confirmation {
     fn drop(&mut self) {
-        let waiting = self.confirmations.lock().queued.remove(&self.mark);
+        let waiting = self.confirmations.lock().withdraw(self.mark);
         // Drop the payload after unlocking, because that can run a user's destructor.
         drop(waiting);
     }
@@ -303,22 +289,22 @@ mod tests {
     }
 
     #[test]
-    fn whether_a_message_in_parts_was_accepted_may_not_be_known() {
-        let (confirmations, mut all) = waiting(2);
-        let other = Bytes::from_static(b"other");
-        for (number, comes_back) in [(0, true), (1, false)] {
-            // This send is cancelled while its last fragment is in flight.
-            confirmations.last_part_sent(confirmations.mark(), &other);
-            let waiting = &mut all[number];
-            let same = Bytes::from_static(b"same");
-            confirmations.last_part_sent(waiting.mark, &same);
-            confirmations.last_part_answered(waiting.mark, true);
-            if comes_back {
-                confirmations.echo_of_parts(&other, FIRST);
+    fn a_cancelled_message_in_parts_takes_an_echo_only_if_it_was_accepted() {
+        let same = Bytes::from_static(b"same");
+        for accepted in [true, false] {
+            let (confirmations, mut all) = waiting(2);
+            let cancelled = all[0].mark;
+            confirmations.last_part_sent(cancelled, &same);
+            drop(all.remove(0));
+            confirmations.last_part_answered(cancelled, accepted);
+            confirmations.last_part_sent(all[0].mark, &same);
+            if accepted {
+                confirmations.echo_of_parts(&same, Delivered { position: 1, ..FIRST });
             }
-            assert!(waiting.outcome.try_recv().is_err());
+            assert!(all[0].outcome.try_recv().is_err());
             confirmations.echo_of_parts(&same, FIRST);
-            assert_eq!(waiting.outcome.try_recv(), Ok(Some(FIRST)));
+            assert_eq!(all[0].outcome.try_recv(), Ok(Some(FIRST)));
+            assert!(confirmations.lock().queued.is_empty());
         }
     }
 

@@ -71,7 +71,7 @@ pub trait Sent: Debug + Send + Sync {
     fn last_part_sent(&self, mark: u64, payload: &Bytes);
 
     /// Called with whether the daemon accepted the last fragment. If not, the message is resent or
-    /// the call fails. Not called for a cancelled call.
+    /// the call fails. This is also called if the call was cancelled or timed out meanwhile.
     fn last_part_answered(&self, mark: u64, accepted: bool);
 }
 
@@ -244,6 +244,11 @@ impl crate::qb::service::Request<Cpg> for Call {
             }
             _ => Advance::Done,
         }
+    }
+
+    /// The reply to the last fragment says whether the message is delivered.
+    fn needs_reply(&self) -> bool {
+        matches!(self, Self::Fragments(parts, ..) if parts.kind() == FragmentType::Last)
     }
 
     fn sent(&self) {

@@ -36,6 +36,8 @@ pub(super) struct Calls<S: Service> {
     one_way: OneWay,
     /// User calls whose outcome can be taken.
     completed: VecDeque<Ticket>,
+    /// Requests in flight that [need their reply](Request::needs_reply), but whose call has ended.
+    orphans: Vec<(Ticket, S::Request)>,
     garbage: Vec<S::Request>,
 }
 
@@ -62,6 +64,7 @@ impl<S: Service> Default for Calls<S> {
             stopped: false,
             one_way: OneWay::default(),
             completed: VecDeque::new(),
+            orphans: Vec::new(),
             garbage: Vec::new(),
         }
     }
@@ -538,8 +541,13 @@ impl<S: Service> Calls<S> {
         let Some(Call { stage: Stage::Request(outgoing), owner, .. }) = call else {
             // The call was cancelled or has timed out.
             self.owed.pop();
-            if status.is_ok() {
-                S::decode_reply(header.id, message).iter().for_each(|reply| self.undo(reply));
+            match status.map(|()| S::decode_reply(header.id, message)) {
+                Ok(Ok(reply)) => {
+                    self.undo(&reply);
+                    self.answer_orphan(ticket, &Ok(reply));
+                }
+                Ok(Err(_malformed)) => {}
+                Err(error) => self.answer_orphan(ticket, &Err(error)),
             }
             return Ok(None);
         };
@@ -566,6 +574,16 @@ impl<S: Service> Calls<S> {
             queue.paused_until = Some(now + RETRY_DELAY);
         }
         Ok(None)
+    }
+
+    /// Passes a reply to its request, if that was kept after its call had ended.
+    #[cold]
+    fn answer_orphan(&mut self, ticket: Ticket, answer: &Answered<S>) {
+        if let Some(index) = self.orphans.iter().position(|(orphan, _)| *orphan == ticket) {
+            let (_, mut request) = self.orphans.swap_remove(index);
+            request.advance(answer);
+            self.discard(request);
+        }
     }
 
     /// Reverts the effect of a reply that no caller will receive.
@@ -616,9 +634,15 @@ impl<S: Service> Calls<S> {
             }
             &Stage::Request(Outgoing { lane, sent, ref request }) => {
                 if request.is_users() {
-                    let before = std::mem::replace(&mut call.stage, Stage::Done(outcome));
-                    if let Stage::Request(outgoing) = before {
-                        self.garbage.push(outgoing.request);
+                    let is_owed = matches!(outcome, Err(CallError::Timeout { sent: true }));
+                    match std::mem::replace(&mut call.stage, Stage::Done(outcome)) {
+                        Stage::Request(Outgoing { request, .. })
+                            if is_owed && request.needs_reply() =>
+                        {
+                            self.orphans.push((ticket, request));
+                        }
+                        Stage::Request(outgoing) => self.garbage.push(outgoing.request),
+                        Stage::Waiting(_) | Stage::Done(_) => {}
                     }
                 } else {
                     call.stage = Stage::Done(outcome);
@@ -637,7 +661,11 @@ impl<S: Service> Calls<S> {
         match stage {
             Stage::Request(Outgoing { lane, sent, request }) => {
                 self.detach(ticket, deadline, Some((lane, sent)));
-                self.discard(request);
+                if sent && request.needs_reply() {
+                    self.orphans.push((ticket, request));
+                } else {
+                    self.discard(request);
+                }
             }
             Stage::Waiting(_) => self.detach(ticket, deadline, None),
             Stage::Done(_) => {}
@@ -670,6 +698,7 @@ impl<S: Service> Calls<S> {
 
     /// Fails all calls that have a request, sent or not.
     fn fail_all(&mut self, error: impl Fn(bool) -> CallError) {
+        self.garbage.extend(self.orphans.drain(..).map(|(_, request)| request));
         self.owed.release();
         while let Some(owed) = self.owed.pop() {
             self.complete(owed.call, Err(error(true)));
