@@ -87,7 +87,8 @@ impl Client {
     /// Returns [`InvalidInput`](crate::ErrorKind::InvalidInput) for an invalid name, and
     /// [`Refused`](crate::ErrorKind::Refused) with [`CsError::Exist`] if a
     /// local member with the same [`pid`](Builder::pid) is still in the group after two seconds. A
-    /// [`Timeout`](crate::ErrorKind::Timeout) is safe to retry. See also [`Builder::connect`].
+    /// [`Timeout`](crate::ErrorKind::Timeout) can be retried, but while the daemon is congested, the
+    /// retry can fail with `Exist` because of the first attempt. See also [`Builder::connect`].
     ///
     /// # Cancel safety
     ///

@@ -41,6 +41,8 @@ pub enum Event {
     },
     /// The daemon has not answered a [keep-alive](crate::Builder::keep_alive): it hangs, or is
     /// waiting for a quorum device. The other members may be continuing without this one.
+    ///
+    /// A healthy daemon causes this too, if its flow control lasts longer than two intervals.
     Unresponsive,
     /// The daemon is responding again. If the others continued without this member, configurations
     /// follow.

@@ -29,6 +29,8 @@ pub enum Event {
     Ended,
     /// The view has been waiting for these members for two seconds or more, although the ring delivers
     /// messages. [`Group::stalled`](super::Group::stalled) reports when the stall ends.
+    ///
+    /// Each join or leave restarts the two seconds, so more frequent ones hide a stall.
     Stalled(Vec<Address>),
     /// The membership was lost, or an attempt to rejoin failed. Another attempt follows.
     Disconnected(Error),

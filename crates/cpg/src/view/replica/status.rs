@@ -77,6 +77,8 @@ pub enum Status {
     #[error("the replicas are synchronizing")]
     Syncing,
     /// These members have not responded for two seconds or more, although the ring delivers messages.
+    ///
+    /// Each join or leave restarts the two seconds, so more frequent ones hide a stall.
     #[error("no response from {}", list(.0))]
     Stalled(Vec<Address>),
     /// This side of a partition has no quorum.
