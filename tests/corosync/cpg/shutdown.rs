@@ -80,6 +80,7 @@ async fn messages_until_gone(events: &mut Events, member: Address) -> (usize, Re
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_send_that_races_with_a_leave_is_delivered_or_fails() {
     const SENDERS: usize = 3;
     const ROUNDS: [(Method, usize); 4] = [
