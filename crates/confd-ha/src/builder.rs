@@ -372,8 +372,8 @@ impl Builder {
     ///
     /// # Failed hosts
     ///
-    /// TCP ends a connection after about 30 s of silence, and a command that is sent meanwhile
-    /// restarts that time. A tunnel or proxy answers in the host's place. Behind one, only
+    /// TCP's keep-alive probes end a silent connection; `docs/library/errors.md` says how soon.
+    /// A tunnel or proxy answers in the host's place. Behind one, only
     /// [heartbeats](EventsBuilder::heartbeat) show the failure, as [`Missed`](crate::Event::Missed),
     /// and nothing reconnects until the proxy closes. A proxy's idle timeout looks like an eviction.
     pub fn reconnect(mut self, schedule: Reconnect) -> Self {

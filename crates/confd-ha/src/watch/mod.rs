@@ -137,6 +137,9 @@ impl Watch {
     /// Creates a watch that relies on `events` alone.
     ///
     /// The state is [`WatchState::Unknown`] until an event reveals the role.
+    ///
+    /// No event marks the start of a join. This watch therefore goes on reporting a primary that its
+    /// controller has told to become a secondary.
     pub fn new(events: Events) -> Self {
         Self { inner: Watcher::new(RoleSource::new(events), WatchState::Unknown) }
     }
@@ -335,6 +338,10 @@ impl HaView {
     /// - before its last report had arrived and was [confirmed](Watch::add_secondary);
     /// - while the watch was not polled; or
     /// - while the primary's events were late or lost.
+    ///
+    /// It can also include such a node if that node's daemon sends a successful `BeSecondaryResult`
+    /// before the end of the copy. The check `be-secondary-result` of `quorate confd conformance`
+    /// tests your daemon for that.
     pub fn ready(&self) -> impl Iterator<Item = &Node> {
         let ready = |secondary: &&Secondary| secondary.synchronised == Synchronised::Yes;
         self.secondaries.iter().filter(ready).map(|secondary| &secondary.node)
