@@ -264,8 +264,9 @@ impl Member {
     /// leave has taken effect, and [`Timeout`](crate::ErrorKind::Timeout) if the deadline passes first.
     /// Messages that this member has sent may then be lost, and sends that are still waiting fail.
     ///
-    /// The member leaves even on error, because its connection is closed. If the daemon has not read
-    /// its messages yet, the connection may linger in the background for as long as the deadline again.
+    /// The member leaves even on error, because its connection is closed. That would discard any
+    /// messages that the daemon has not read yet. Only if there may be such messages, the call can
+    /// outlast its deadline, by as long again.
     ///
     /// # Cancel safety
     ///
@@ -315,9 +316,7 @@ impl Member {
         if let Err(error) = &left {
             self.client.close_with(error.clone());
         }
-        // Waiting for the calls in flight would take a second deadline. The connection lingers for that
-        // long instead, because closing it would discard the messages that the daemon has not read.
-        self.client.abort(self.client.timeout().unwrap_or_default());
+        self.client.close_promptly().await;
         left
     }
 

@@ -205,17 +205,31 @@ fn a_leave_that_has_taken_effect_does_not_wait_for_a_keep_alive() {
 }
 
 #[test]
-fn unread_messages_outlive_a_leave_that_has_timed_out() {
+fn a_leave_has_one_deadline_if_the_daemon_has_read_its_messages() {
+    for fault in [Fault::Congest, Fault::OversizeEvent] {
+        THREE.on_fake(async |bed| {
+            let (member, mut events) = bed.join(1, "g", |builder| builder).await.unwrap();
+            member.send("read").await.unwrap();
+            next_message(&mut events).await;
+            inject(bed, fault).await;
+            let _either =
+                tokio::join!(biased; member.send("later"), assert_leave_times_out(&member));
+        });
+    }
+}
+
+/// The process may exit as soon as the call returns, and the daemon would then drop the message.
+#[test]
+fn a_leave_that_has_timed_out_waits_until_its_messages_are_read() {
     THREE.on_fake(async |bed| {
         let (_witness, mut witnessed) = bed.join(2, "g", |builder| builder).await.unwrap();
         let (member, _events) = bed.join(1, "g", |builder| builder).await.unwrap();
         inject(bed, Fault::StopReading).await;
         member.send("unread").await.unwrap();
-        assert_leave_times_out(&member).await;
-        // Connections linger in real time, and usually for one second.
-        std::thread::sleep(SECOND * 3 / 2);
-        sleep(SECOND).await;
+        let mut leave = pin!(member.with_timeout(DEADLINE).leave());
+        timeout(DEADLINE * 3 / 2, &mut leave).await.expect_err("the message is still unread");
         inject(bed, Fault::ResumeReading).await;
+        assert!(leave.await.unwrap_err().is_timeout());
         assert_eq!(messages_until_gone(&mut witnessed, member.address()).await, (1, Reason::Leave));
     });
 }

@@ -379,11 +379,13 @@ impl<S: Service> Client<S> {
 
     /// Closes the client at once, and fails the calls in flight.
     ///
-    /// If the daemon may not have read all one-way requests, the connection stays open in the
-    /// background until it has, for up to `extra` longer than usual.
+    /// If that could discard one-way requests that the daemon has not read, this waits as
+    /// [`close`](Self::close) does instead, because the process may exit next.
     #[doc(hidden)]
-    pub fn abort(&self, extra: Duration) {
-        self.handle.shared().lock().abort(extra);
+    pub async fn close_promptly(&self) {
+        let shared = self.handle.shared();
+        shared.lock().terminate_unless_unread();
+        shared.close(self.timeout).await;
     }
 
     /// Returns whether the client is closed.

@@ -110,6 +110,13 @@ impl Link {
         self.received
     }
 
+    /// Returns whether the daemon may not have read all requests. Only shared memory shows that it has.
+    pub(super) fn may_have_unread(&self) -> bool {
+        self.connection.as_ref().is_some_and(|connection| {
+            connection.connection_type() == ConnectionType::Socket || connection.has_unread()
+        })
+    }
+
     pub(super) fn open(&mut self, connection: Connection) {
         self.connection = Some(connection);
     }

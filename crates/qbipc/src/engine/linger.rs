@@ -69,14 +69,6 @@ impl Closing {
         self
     }
 
-    /// Gives the daemon more time than usual.
-    pub(super) fn with_extra_time(mut self, extra: Duration) -> Self {
-        if let Some(last) = &mut self.last {
-            last.until = last.until.checked_add(extra).unwrap_or(last.until);
-        }
-        self
-    }
-
     /// Keeps the connection open until all replies have arrived or the daemon closes it, however long
     /// that takes.
     pub(super) fn with_late_reply(mut self) -> Self {
