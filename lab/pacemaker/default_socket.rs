@@ -57,6 +57,9 @@ fn try_all() {
         root_and_the_owner_of_the_database_are_trusted,
         daemon_stays_trusted_if_its_database_changes_hands,
         daemon_stays_trusted_if_its_configuration_is_damaged,
+        adopted_daemon_stays_trusted_if_nothing_shows_its_user_any_more,
+        daemon_is_trusted_once_its_database_shows_its_user,
+        named_user_is_trusted_although_the_database_belongs_to_root,
         stale_socket_is_absent,
         confd_ignores_the_socket,
     ];
@@ -152,6 +155,12 @@ fn write_configuration(file: &str, database: &str, settings: &str) {
 
 fn configure(settings: &str) {
     write_configuration("ncs.conf", "cdb", settings);
+}
+
+/// The database that the agent knows of then does not show the user of `start_command`'s daemon.
+fn launch_with_another_database() {
+    write_configuration("other.conf", "other", ON_SOCKET);
+    NODE.sh("sed -i s/ncs.conf/other.conf/ /opt/nso/launch");
 }
 
 fn as_user(user: &str) -> String {
@@ -323,9 +332,11 @@ fn daemon_of_an_unknown_user_is_not_reported_as_stopped() {
 fn daemon_that_was_started_as_an_unknown_user_is_ended() {
     configure(ON_SOCKET);
     NODE.sh(&format!(r#"sed -i "s/exec/& {}/" /opt/nso/launch"#, as_user(STRANGER)));
-    let agent = Agent("start_command=/opt/nso/launch phase1_command=true");
-    agent.assert_refuses("start");
-    agent.assert_stops();
+    launch_with_another_database();
+    for agent in [CUSTOM, Agent("start_command=/opt/nso/launch phase1_command=true")] {
+        agent.assert_refuses("start");
+        agent.assert_stops();
+    }
     let agent = Agent("start_command=/opt/nso/start user=nobody");
     NODE.sh("cd /opt/nso; install <(sed 's/setpriv.*groups//' launch) start");
     agent.start_as_primary();
@@ -335,6 +346,7 @@ fn daemon_that_was_started_as_an_unknown_user_is_ended() {
 /// As after `su -`, nothing shows that the agent has started it. Only `stop_command` can end it.
 fn daemon_that_cannot_be_traced_fails_its_start() {
     configure(ON_SOCKET);
+    launch_with_another_database();
     NODE.sh(&format!(
         r#"cd /opt/nso; sed -i "s/exec/& {} env -i/" launch
         install <(echo '#!/bin/sh'; echo 'exec env -i bin/ncs --stop') halt"#,
@@ -342,8 +354,6 @@ fn daemon_that_cannot_be_traced_fails_its_start() {
     ));
     let agent = Agent("start_command=/opt/nso/launch phase1_command=true");
     agent.assert_refuses("start");
-    // The database that it has created would show its user.
-    NODE.sh("chown -R root /opt/nso/cdb");
     agent.assert_refuses("stop");
     Agent("start_command=/opt/nso/launch stop_command=/opt/nso/halt").assert_stops();
 }
@@ -403,6 +413,40 @@ fn daemon_stays_trusted_if_its_configuration_is_damaged() {
     let status =
         format!("quorate confd --unix {SOCKET} --token-file /etc/confd.token --json status");
     assert!(NODE.sh(&status).contains(r#""none""#));
+}
+
+fn adopted_daemon_stays_trusted_if_nothing_shows_its_user_any_more() {
+    for (agent, slip) in
+        [(ROLES, "mv cdb moved"), (ROLES, "rm ncs.conf"), (MANAGED, "mv cdb moved")]
+    {
+        reset();
+        configure(ON_SOCKET);
+        NODE.sh(&format!("chown {OWNER} /opt/nso/cdb"));
+        start_service(OWNER);
+        let command = format!("quorate confd --unix {SOCKET} --token-file /etc/confd.token --json");
+        NODE.sh(&format!("{command} be-primary n1"));
+        agent.assert_returns("monitor", 8);
+        NODE.sh(&format!("cd /opt/nso; {slip}"));
+        agent.assert_returns("stop", 0);
+        let status = NODE.sh(&format!("{command} status || true"));
+        assert!(!status.contains(r#""primary""#), "{:?}, {slip}: {status}", agent.0);
+    }
+}
+
+/// On a new node, the directory is empty and belongs to root.
+fn daemon_is_trusted_once_its_database_shows_its_user() {
+    configure(ON_SOCKET);
+    NODE.sh(&format!(r#"sed -i "s/exec/& {} env -i/" /opt/nso/launch"#, as_user(OWNER)));
+    CUSTOM.start_as_primary();
+    CUSTOM.assert_stops();
+}
+
+fn named_user_is_trusted_although_the_database_belongs_to_root() {
+    configure(ON_SOCKET);
+    NODE.sh(&format!("install -o {OWNER} /dev/null /opt/nso/ncs.systemd.conf"));
+    start_service(OWNER);
+    NODE.sh("chown -R root /opt/nso/cdb");
+    ROLES.assert_returns("monitor", 7);
 }
 
 fn stale_socket_is_absent() {

@@ -67,16 +67,16 @@ fn user_of(endpoint: &Endpoint, connected: &io::Result<Option<UCred>>) -> Option
 
 /// The process behind an endpoint. `None` only if nothing listens there.
 ///
-/// With `users`, any other user's listener at a Unix socket is an [`Error::Stranger`].
+/// A listener at a Unix socket whose user `is_trusted` rejects is an [`Error::Stranger`].
 pub(super) async fn listener(
     endpoint: &Endpoint,
-    users: Option<&[u32]>,
+    is_trusted: Option<&(dyn Fn(u32) -> bool + Sync)>,
 ) -> Result<Option<Process>, Error> {
-    let is_stranger = |user: &u32| users.is_some_and(|users| !users.contains(user));
+    let is_stranger = |user: &u32| is_trusted.is_some_and(|is_trusted| !is_trusted(*user));
     let found = match endpoint {
         Endpoint::Tcp { host, port } => Process::listening_at(host, *port),
         Endpoint::Unix(path) => Process::listening_at_path_if(path, |process| {
-            users.is_none() || process.user().is_some_and(|user| !is_stranger(&user))
+            is_trusted.is_none() || process.user().is_some_and(|user| !is_stranger(&user))
         }),
         _ => Ok(None),
     };

@@ -10,12 +10,16 @@ use confd_ha::Endpoint;
 
 use super::{TAG, endpoint, recorded_process};
 use crate::error::Error;
-use crate::installation;
+use crate::flavour::Flavour;
 use crate::log::Log;
-use crate::parameters::Parameters;
+use crate::parameters::{Parameters, WrongValues};
 use crate::process::Process;
+use crate::{files, installation};
 
 const ROOT: u32 = 0;
+
+/// The file of the users that have been found to be the daemon's.
+const USERS: &str = "users";
 
 /// Tells the daemon from a stranger at the guessed socket.
 #[derive(Clone, Debug)]
@@ -50,10 +54,10 @@ impl Guess {
         let socket = installation::default_socket();
         let ports = installation.endpoints.iter().filter(|endpoint| **endpoint != socket);
         let user = match &installation.user {
-            Some(name) => installation::uid(name).and_then(|uid| uid.parse().ok()),
+            Some(name) => uid(name),
             None => Some(ROOT),
         };
-        let is_damaged = installation.error.is_some() && installation.conf.exists();
+        let is_damaged = installation.error.is_some() && installation.program.exists();
         Some(Self {
             ports: ports.cloned().collect(),
             socket,
@@ -69,9 +73,37 @@ impl Guess {
         })
     }
 
-    /// The users that may listen at the socket.
+    /// The users that are known to be root or the daemon's.
     pub(super) fn users(&self) -> Vec<u32> {
-        [Some(ROOT), self.user, self.previous_user()].into_iter().flatten().collect()
+        let known = [Some(ROOT), self.user, self.previous_user()].into_iter().flatten();
+        known.chain(self.remembered_users()).collect()
+    }
+
+    /// Whether this user may listen at the socket. If so, it is among the [`users`](Self::users) until
+    /// the resource is stopped.
+    pub(super) fn admit(&self, user: u32) -> bool {
+        let is_trusted = self.users().contains(&user) || is_shown_now(user);
+        if is_trusted {
+            self.remember(user);
+        }
+        is_trusted
+    }
+
+    /// Goes on trusting the daemon's user, in case the files that show it are changed or removed.
+    pub(super) fn remember_user(&self) {
+        self.user.into_iter().for_each(|user| self.remember(user));
+    }
+
+    fn remember(&self, user: u32) {
+        let mut users = self.remembered_users();
+        if user != ROOT && !users.contains(&user) {
+            users.push(user);
+            let _not_kept = files::write_json(&self.run_directory.join(USERS), &users);
+        }
+    }
+
+    fn remembered_users(&self) -> Vec<u32> {
+        files::read_json(&self.run_directory.join(USERS)).unwrap_or_default()
     }
 
     /// The user of a daemon that has been running since before the installation changed.
@@ -86,7 +118,7 @@ impl Guess {
 
     /// Whether this process is a stranger that has bound the socket.
     pub(super) fn is_stranger(&self, process: Process) -> Result<bool, Error> {
-        if process.user().is_none_or(|user| self.users().contains(&user)) {
+        if process.user().is_none_or(|user| self.admit(user)) {
             return Ok(false);
         }
         let path = Path::new(Endpoint::NSO_LOCAL_SOCKET);
@@ -95,12 +127,12 @@ impl Guess {
 
     /// The uid of the stranger that listens now, if there is one.
     pub(super) async fn stranger(&self) -> Option<u32> {
-        endpoint::user(&self.socket).await.filter(|user| !self.users().contains(user))
+        endpoint::user(&self.socket).await.filter(|user| !self.admit(*user))
     }
 
     /// The daemon's process, if it listens at the socket.
     pub(super) async fn listener(&self) -> Result<Option<Process>, Error> {
-        match endpoint::listener(&self.socket, Some(&self.users())).await {
+        match endpoint::listener(&self.socket, Some(&|user| self.admit(user))).await {
             Err(Error::Stranger(uid)) => self.rule_out(uid).await.map(|()| None),
             found => found,
         }
@@ -137,4 +169,18 @@ impl Guess {
         }
         false
     }
+}
+
+/// Whether the installation shows or names this user by now. On a new node, only the database that the
+/// daemon creates may show it.
+fn is_shown_now(user: u32) -> bool {
+    let variable = |name: &str| std::env::var(name).ok();
+    Parameters::read(Flavour::Nso, variable, WrongValues::Ignored).is_ok_and(|parameters| {
+        let names = [parameters.installation.user, parameters.installation.named_user];
+        names.iter().flatten().any(|name| uid(name) == Some(user))
+    })
+}
+
+fn uid(name: &str) -> Option<u32> {
+    installation::uid(name)?.parse().ok()
 }

@@ -177,7 +177,11 @@ impl Daemon {
         command.env(TAG, &self.tag).env_remove("OCF_RESKEY_token");
         self.run(command, start.as_ref(), limit).await?;
         self.start_hook(self.parameters.after_phase0.as_ref(), limit).await?;
-        self.control(phase1.as_ref(), "--start-phase1", limit).await?;
+        if let Err(error) = self.control(phase1.as_ref(), "--start-phase1", limit).await {
+            // The command was not pointed at a stranger's socket, which may be why it has failed.
+            self.rule_out_stranger().await?;
+            return Err(error);
+        }
         self.await_phase1(limit).await?;
         self.remember_process().await?;
         self.set_read_only(true).await?;
@@ -240,7 +244,7 @@ impl Daemon {
     /// Stops the daemon, and kills it if that takes longer than `patience`.
     pub(crate) async fn stop(&self, patience: Duration) -> Result<(), Error> {
         let deadline = Instant::now() + patience;
-        self.rule_out_stranger().await;
+        let _fails_again_if_it_matters = self.rule_out_stranger().await;
         let process = self.process().await;
         if !matches!(process, Ok(None)) {
             // Only the end of the process counts, not what the command says.
@@ -254,18 +258,20 @@ impl Daemon {
 
     /// Succeeds only once the process has ended and its endpoint refuses connections.
     pub(crate) async fn kill(&self) -> Result<(), Error> {
-        self.rule_out_stranger().await;
+        let _fails_again_if_it_matters = self.rule_out_stranger().await;
         while let Some(process) = self.process().await? {
             process.kill().await?;
         }
         Ok(())
     }
 
-    /// Tells a stranger from the daemon while that still listens on TCP.
-    async fn rule_out_stranger(&self) {
-        let Some(guess) = &self.orders.guess else { return };
-        if let Some(uid) = guess.stranger().await {
-            let _fails_again_if_it_matters = guess.rule_out(uid).await;
+    /// Fails if a stranger listens that may be the daemon. Call this before ending a daemon, whose TCP
+    /// port tells the two apart.
+    async fn rule_out_stranger(&self) -> Result<(), Error> {
+        let Some(guess) = &self.orders.guess else { return Ok(()) };
+        match guess.stranger().await {
+            Some(uid) => guess.rule_out(uid).await,
+            None => Ok(()),
         }
     }
 

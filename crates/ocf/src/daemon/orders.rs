@@ -120,6 +120,7 @@ impl Orders {
         while let Some(endpoint) = candidates.get(index) {
             let error = match connect(self.builder(endpoint, protocol)).await {
                 Ok(connected) => {
+                    self.guess_at(endpoint).into_iter().for_each(Guess::remember_user);
                     if index > 0 {
                         let path = self.run_directory.join(ENDPOINT);
                         let _not_kept = files::write_json(&path, &Recorded::new(endpoint));
@@ -132,6 +133,9 @@ impl Orders {
                 }
                 Err(error) => error,
             };
+            if self.has_rejected_daemon(endpoint, &error) {
+                continue;
+            }
             let cause = error.source().and_then(|it| it.downcast_ref()).map(io::Error::kind);
             let wanted = error.daemon().filter(|_| error.kind() == ErrorKind::BadVersion);
             let is_absent = cause.is_some_and(endpoint::is_absence)
@@ -156,6 +160,12 @@ impl Orders {
             }
         }
         Err(Error::State("has no valid IPC address: see the parameter addr".to_owned()))
+    }
+
+    /// Whether connecting has failed because of a user that the next connection will accept.
+    fn has_rejected_daemon(&self, endpoint: &Endpoint, error: &confd_ha::Error) -> bool {
+        let rejected = self.guess_at(endpoint).zip(error.rejected_listener());
+        rejected.is_some_and(|(guess, user)| guess.admit(user) && guess.users().contains(&user))
     }
 
     /// Whether connecting has failed because a stranger listens. Fails if that may be the daemon.

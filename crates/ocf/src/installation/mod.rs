@@ -31,7 +31,9 @@ pub(crate) struct Installation {
     pub(crate) work_dir: Option<PathBuf>,
     /// A name or a uid; `None` for root.
     pub(crate) user: Option<String>,
-    /// Why the daemon must not be started as that user or any other.
+    /// The user that the unit or the owner of its settings names. The database's owner overrides it.
+    pub(crate) named_user: Option<String>,
+    /// Why the daemon must not be started as `user` or any other.
     pub(crate) user_conflict: Option<String>,
     pub(crate) max_files: Option<u64>,
     /// Several if the choice depends on the daemon's version.

@@ -60,7 +60,8 @@ impl<'a> Reader<'a> {
             volatile: settings.volatile_by().is_some(),
             usage: None,
         };
-        let (user, user_conflict) = self.user(&conf, &database);
+        let named = self.named_user(&conf);
+        let (user, user_conflict) = self.user(named.clone(), &database);
         let of_unit = from(self.unit.max_files.clone(), self.unit.path.display());
         let max_files = self.choose("max_files", [of_unit]);
         let max_files = max_files.and_then(|text: String| text.split(':').next()?.parse().ok());
@@ -77,6 +78,7 @@ impl<'a> Reader<'a> {
             guesses_socket: is_socket_one_of_several(&endpoints) && !is_socket_chosen,
             endpoints,
             user: user.filter(|user| !is_root(user)),
+            named_user: named.map(|(user, _)| user),
             max_files: max_files.or_else(|| (flavour == Flavour::Nso).then_some(65_535)),
             error: self.errors.into_iter().next().map(Arc::new),
             configuration: settings,
@@ -158,21 +160,21 @@ impl<'a> Reader<'a> {
         self.choose("work_dir", candidates.into_iter().filter(|_| is_ours))
     }
 
-    /// The user, and why the daemon must not be started if the sources disagree. Any other user than
-    /// the owner of the data could not write it, or would spoil it.
-    fn user(&mut self, conf: &Path, database: &Database) -> (Option<String>, Option<String>) {
-        let owner = |path: PathBuf| {
-            from(
-                path.metadata().ok().map(|it| it.uid().to_string()),
-                format_args!("the owner of {}", path.display()),
-            )
-        };
-        let of_data = database.sample().and_then(owner);
+    fn named_user(&self, conf: &Path) -> Candidate<String> {
         // Root owns files of settings for whichever user.
         let of_file = owner(systemd_conf(conf)).filter(|(user, _)| !is_root(user));
-        let named =
-            from(self.unit.user.clone(), format_args!("User in {}", self.unit.path.display()))
-                .or(of_file);
+        from(self.unit.user.clone(), format_args!("User in {}", self.unit.path.display()))
+            .or(of_file)
+    }
+
+    /// The user, and why the daemon must not be started if the sources disagree. Any other user than
+    /// the owner of the data could not write it, or would spoil it.
+    fn user(
+        &mut self,
+        named: Candidate<String>,
+        database: &Database,
+    ) -> (Option<String>, Option<String>) {
+        let of_data = database.sample().and_then(owner);
         let is_derived = self.is_ours() && (self.parameter)("user").is_none();
         let conflict = of_data.as_ref().zip(named.as_ref()).filter(|_| is_derived);
         let conflict = conflict.filter(|((owner, _), (user, _))| match uid(user) {
@@ -243,6 +245,11 @@ impl<'a> Reader<'a> {
         self.origins.insert("addr", source);
         endpoints
     }
+}
+
+fn owner(path: PathBuf) -> Candidate<String> {
+    let uid = path.metadata().ok().map(|file| file.uid().to_string());
+    from(uid, format_args!("the owner of {}", path.display()))
 }
 
 fn systemd_conf(conf: &Path) -> PathBuf {
