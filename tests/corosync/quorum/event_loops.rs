@@ -32,6 +32,7 @@ enum Client {
     Votes(votequorum::Client),
 }
 
+#[expect(clippy::large_enum_variant, reason = "a test has two")]
 enum Watch {
     Quorum(quorum::Watch),
     Votes(votequorum::Watch),
@@ -396,7 +397,7 @@ fn loop_wakes_when_the_check_for_a_quorum_device_ends() {
     // The daemon has settled when the client reconnects, so no event follows the check.
     let reconnect = Reconnect::new().first_pause(2 * SECOND);
     Setup { nodes: 1, device: true, ..THREE }.on_both(async |bed| {
-        let builder = bed.votequorum(1).reconnect(reconnect.clone());
+        let builder = bed.votequorum(1).reconnect(reconnect);
         let client = bed.spawn(1, async move { builder.connect().await }).await.unwrap().unwrap();
         client.qdevice_register("Q").await.unwrap();
         let mut track = client.track(TrackFlags::CHANGES, 0).await.unwrap();
@@ -420,27 +421,27 @@ fn loop_wakes_when_the_check_for_a_quorum_device_ends() {
 }
 
 #[test]
-fn reads_of_another_thread_do_not_hide_a_change() {
+fn reads_of_another_watch_do_not_hide_a_change() {
     for is_votequorum in [false, true] {
-        THREE.on_fake(async |bed| {
-            let client = Client::connect(bed, is_votequorum).await;
-            let mut watch = client.watch().await;
-            let mut other = client.clone_watch(&watch).await;
-            let poller = Poller::new(&client.event_fd(), false);
-            assert_eq!(watch.try_changed(), None);
-            bed.isolate(1);
-            sleep(QUIET).await;
-            std::thread::scope(|scope| {
-                scope.spawn(|| {
-                    for _ in 0..100 {
-                        assert_eq!(other.now(), ALONE);
-                        other.try_changed();
-                    }
-                });
+        for calls_now in [false, true] {
+            THREE.on_fake(async |bed| {
+                let client = Client::connect(bed, is_votequorum).await;
+                let mut watch = client.watch().await;
+                let mut other = client.clone_watch(&watch).await;
+                let poller = Poller::new(&client.event_fd(), false);
+                let mut read = || if calls_now { Some(watch.now()) } else { watch.try_changed() };
+                read();
+                bed.isolate(1);
+                sleep(QUIET).await;
+                for _ in 0..100 {
+                    assert_eq!(other.now(), ALONE);
+                    other.try_changed();
+                }
+                drop(other);
+                assert!(poller.is_ready());
+                assert_eq!(read(), Some(ALONE));
             });
-            assert!(poller.is_ready());
-            assert_eq!(watch.try_changed(), Some(ALONE));
-        });
+        }
     }
 }
 
@@ -462,23 +463,18 @@ fn calls_of_now_do_not_hide_a_change_from_a_loop_on_changed() {
 }
 
 #[test]
-fn watch_that_another_thread_has_abandoned_stops_waking_the_loop() {
+fn idle_clones_do_not_add_to_the_wake_ups() {
     THREE.on_fake(async |bed| {
-        let client = Client::connect(bed, true).await;
-        let watch = client.watch().await;
-        let abandoned = client.clone_watch(&watch).await;
-        let poller = Poller::new(&client.event_fd(), false);
-        std::thread::scope(|scope| _ = scope.spawn(|| abandoned.now()));
+        let client = bed.votequorum(1).connect().await.unwrap();
+        let watch = client.watch().await.unwrap();
+        let _idle = vec![watch.clone(); 1000];
+        let poller = Poller::new(&client.event_fd().unwrap(), false);
         bed.isolate(1);
         sleep(QUIET).await;
-        quorate_fixtures::live::wait_until("the loop sleeps", || {
-            (0..100).for_each(|_| assert_eq!(watch.now(), ALONE));
-            !poller.is_ready()
-        });
-
-        bed.merge();
-        sleep(QUIET).await;
-        (0..100).for_each(|_| assert_eq!(watch.now(), WHOLE));
-        assert!(!poller.is_ready(), "later changes do not wait for that thread again");
+        for _ in 0..16 {
+            assert!(poller.is_ready());
+            assert!(!watch.now().is_quorate());
+        }
+        assert!(!poller.is_ready());
     });
 }

@@ -3,11 +3,12 @@
 //! The descriptor cannot tell when its loop waits, so it counts the loop's reads. A change keeps it
 //! readable for more reads than one turn makes: the loop is woken wherever in a turn the change
 //! arrives, and does not spin if it ignores the state.
+//!
+//! A program can read a state any number of times in one turn, or on other threads. Such reads
+//! therefore never count against a change that another handle or method is expected to read.
 
 use std::fmt;
 use std::task::{Wake, Waker};
-use std::thread::{self, ThreadId};
-use std::time::{Duration, Instant};
 
 use quorate_codec::qb::service::Service;
 use slab::Slab;
@@ -17,10 +18,6 @@ use crate::runtime::Arc;
 
 /// For about how many turns of the loop a change keeps the descriptor readable.
 const TURNS: usize = 16;
-
-/// How long a change is reserved for its observer's [`Follower`]. Meanwhile other reads of a state do
-/// not count, because a program can make any number of them during one turn, even on other threads.
-const RESERVATION: Duration = Duration::from_secs(1);
 
 /// Makes the event descriptor readable when the view of an internal reader changes.
 ///
@@ -105,19 +102,19 @@ pub(super) struct Observers(Slab<Entry>);
 struct Entry {
     /// For how many more reads it keeps the descriptor readable.
     reads_left: usize,
+    /// How the next change is expected to be read. `None` until the first read.
+    expected: Option<Read>,
     /// It has changed since it was last read.
     is_unread: bool,
-    follower: Option<Follower>,
-    /// Set from a change until the follower reads it.
-    reserved_until: Option<Instant>,
+    /// The loop has only emptied its readers since a change, so later ones wake it just once.
+    is_ignored: bool,
     task: Option<Waker>,
 }
 
-/// Who is expected to read an observer's next change.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Follower {
-    Peeks(ThreadId),
-    Takes,
+pub(super) enum Read {
+    Peek,
+    Take,
 }
 
 impl Observers {
@@ -149,56 +146,51 @@ impl Observers {
 
     /// Records a change. `readers` is the number that the loop may empty in a turn.
     pub(super) fn notify(&mut self, key: usize, readers: usize) {
-        // After its read of one observer, a turn may still read every other handle.
-        let other_handles = (readers + self.0.len()).saturating_sub(1);
-        let reads = TURNS * other_handles.max(1);
         let Some(entry) = self.0.get_mut(key) else { return };
-        // An unread change is either still pending, or the loop ignores this observer.
-        entry.reads_left = if entry.is_unread { entry.reads_left.max(1) } else { reads };
+        entry.reads_left = if entry.is_ignored { 1 } else { TURNS * readers.max(1) };
         entry.is_unread = true;
-        if entry.follower.is_some() {
-            entry.reserved_until.get_or_insert_with(|| Instant::now() + RESERVATION);
-        }
     }
 
-    pub(super) fn peek(&mut self, key: usize) {
-        let Some(entry) = self.0.get_mut(key) else { return };
-        entry.is_unread = false;
-        let will_be_taken = entry.follower == Some(Follower::Takes)
-            && !entry.reserved_until.is_some_and(has_passed);
-        if !will_be_taken {
-            entry.follower = Some(Follower::Peeks(thread::current().id()));
-            entry.reserved_until = None;
+    /// Records a read of one observer, and counts it for all that do not wait for a read of their own.
+    pub(super) fn count_read(&mut self, key: usize, read: Read) {
+        if let Some(entry) = self.0.get_mut(key) {
+            entry.mark_read(read);
         }
-    }
-
-    pub(super) fn take(&mut self, key: usize) {
-        let Some(entry) = self.0.get_mut(key) else { return };
-        entry.reads_left = 0;
-        entry.is_unread = false;
-        entry.follower = Some(Follower::Takes);
-        entry.reserved_until = None;
-    }
-
-    /// Counts a read of any observer, by the current thread.
-    pub(super) fn count_read(&mut self) {
-        let caller = Some(Follower::Peeks(thread::current().id()));
-        for (_, entry) in &mut self.0 {
-            if entry.follower == caller || entry.reserved_until.is_none_or(has_passed) {
-                entry.reads_left = entry.reads_left.saturating_sub(1);
-            }
-        }
+        let entries = self.0.iter_mut().map(|(_, entry)| entry);
+        entries.filter(|entry| !entry.awaits_own_read()).for_each(Entry::count);
     }
 
     /// Counts that a reader was found empty without waiting, as only an event loop does.
     pub(super) fn count_emptied(&mut self) {
         for (_, entry) in &mut self.0 {
-            entry.reads_left = entry.reads_left.saturating_sub(1);
+            entry.is_ignored |= entry.is_unread && entry.reads_left == 1;
+            entry.count();
         }
     }
 }
 
-/// Uses real time, which is what a spinning loop wastes.
-fn has_passed(deadline: Instant) -> bool {
-    deadline <= Instant::now()
+impl Entry {
+    fn mark_read(&mut self, read: Read) {
+        self.is_unread = false;
+        self.is_ignored = false;
+        match read {
+            Read::Peek => _ = self.expected.get_or_insert(Read::Peek),
+            Read::Take => {
+                self.expected = Some(Read::Take);
+                self.reads_left = 0;
+            }
+        }
+    }
+
+    fn awaits_own_read(&self) -> bool {
+        match self.expected {
+            None => false,
+            Some(Read::Peek) => self.is_unread,
+            Some(Read::Take) => true,
+        }
+    }
+
+    fn count(&mut self) {
+        self.reads_left = self.reads_left.saturating_sub(1);
+    }
 }
