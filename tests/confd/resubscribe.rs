@@ -1,5 +1,6 @@
 //! A watch whose subscription is replaced, after `Client::reconnect` or an outage.
 
+use std::pin::pin;
 use std::time::Duration;
 
 use confd_ha::{
@@ -129,6 +130,59 @@ async fn reconnect_succeeds_even_if_a_watch_cannot_subscribe() {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn now_acknowledges_the_events_of_a_new_synchronous_subscription() {
+    let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+    let client = daemon.client().await;
+    let watch = Watch::new(client.events().sync().subscribe().await.unwrap()).ask(&client);
+    evict_and_reconnect(&daemon, &client).await;
+    let commands = async {
+        client.be_primary("node1").await.unwrap();
+        client.be_none().await.unwrap();
+        client.be_primary("node1").await.unwrap();
+    };
+    let reader = async {
+        loop {
+            watch.now();
+            sleep(SECOND / 10).await;
+        }
+    };
+    tokio::select! {
+        finished = timeout(LONG, commands) => finished.expect("the daemon is not blocked"),
+        () = reader => {}
+    }
+}
+
+#[test]
+fn new_subscription_does_not_depend_on_the_runtime_of_the_client() {
+    let has_role =
+        |role| move |state: &WatchState| state.known().is_some_and(|view| view.role == role);
+    for is_dropped in [false, true] {
+        let home = quorate_tests::runtime::multi_thread(1);
+        let other = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let daemon = home.block_on(Daemon::start(FakeConfd::builder().peer(node0())));
+        let client = other.block_on(daemon.client());
+        let events = home.block_on(daemon.events());
+        let mut watch = Watch::new(events).ask(&client);
+        other.block_on(async {
+            client.be_secondary("node1", node0(), Wait::ForSync).await.unwrap();
+            evict_and_reconnect(&daemon, &client).await;
+        });
+        let resubscribed = home.spawn(async move {
+            watch.wait_for(has_role(HaState::Secondary)).await.unwrap();
+            watch
+        });
+        let mut watch = other.block_on(resubscribed).unwrap();
+        let _idle = (!is_dropped).then_some(other);
+        home.block_on(async {
+            let mut waiting = pin!(timeout(LONG, watch.wait_for(has_role(HaState::None))));
+            assert!(futures::poll!(&mut waiting).is_pending());
+            daemon.lose_primary(ErrorCode::HaNoTick);
+            waiting.await.expect("the event wakes the watch").unwrap();
+        });
+    }
+}
+
 /// A watched node 1, and node 2, whose reports the watch receives.
 struct Pair {
     n1: Daemon,
@@ -209,12 +263,49 @@ async fn secondary_that_joins_before_the_watch_is_polled_again_is_ready() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn secondary_that_joins_long_before_the_watch_resubscribes_is_ready() {
+async fn secondary_whose_join_is_read_without_a_poll_is_ready() {
+    let mut pair = Pair::promoted().await;
+    evict_and_reconnect(&pair.n1, &pair.client).await;
+    pair.n2.set_sync_delay(3 * SECOND);
+    pair.n2_client.be_secondary("n2", node1(), Wait::No).await.unwrap();
+    // The first read finds the announcement, and the second the report.
+    for _ in 0..2 {
+        sleep(SECOND).await;
+        assert_eq!(pair.watch.now(), WatchState::Unknown);
+        sleep(LONG).await;
+    }
+    assert_eq!(pair.n2_after(LONG).await, Some(Synchronised::Yes));
+}
+
+#[tokio::test(start_paused = true)]
+async fn report_from_before_a_reconnect_does_not_count_for_a_later_announcement() {
     let mut pair = Pair::promoted().await;
     pair.n1.close_event_sockets();
-    sleep(SECOND).await;
-    pair.join().await;
-    assert_eq!(pair.n2_after(2 * MINUTE).await, Some(Synchronised::Yes));
+    pair.n2_client.be_secondary("n2", node0(), Wait::ForSync).await.unwrap();
+    evict_and_reconnect(&pair.n1, &pair.client).await;
+    pair.start_copy(node1()).await;
+    assert!(futures::poll!(pin!(pair.watch.changed())).is_pending());
+    // No status can confirm the report any more.
+    sleep(LONG).await;
+    assert_eq!(pair.n2_after(LONG).await, Some(Synchronised::No));
+}
+
+/// The watch cannot tell this from a node that has stayed.
+#[tokio::test(start_paused = true)]
+async fn confirmed_report_does_not_count_for_a_node_that_returned_during_an_outage() {
+    for is_confirmed_before in [true, false] {
+        let mut pair =
+            if is_confirmed_before { Pair::joined_twice().await } else { Pair::promoted().await };
+        pair.n1.close_event_sockets();
+        sleep(SECOND).await;
+        if !is_confirmed_before {
+            pair.join().await;
+        }
+        timeout(SECOND, pair.watch.wait_for(|_| false)).await.unwrap_err();
+        pair.start_copy(node0()).await;
+        pair.start_copy(node1()).await;
+        assert_eq!(pair.n2_after(2 * MINUTE).await, Some(Synchronised::No));
+    }
 }
 
 #[tokio::test(start_paused = true)]

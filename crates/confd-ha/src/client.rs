@@ -364,9 +364,10 @@ impl Client {
     /// daemon answers; call [`status`](Self::status) for that.
     ///
     /// Once the HA socket has been replaced, each watch of this client needs a new subscription. This
-    /// method waits for those, up to the [connect timeout](Builder::connect_timeout), so that they see
-    /// the events of every later command. If a subscription fails, this call still succeeds, and the
-    /// watch treats that as the [loss of its event socket](Watch#reconnection).
+    /// method waits for those, up to the [connect timeout](Builder::connect_timeout), so that they
+    /// receive the events of later commands; see [`Watch`](Watch#reconnection) for the limits. If a
+    /// subscription fails, this call still succeeds, and the watch treats that as the loss of its event
+    /// socket.
     ///
     /// Reconnecting evicts any controller that has taken over, so call this only when this
     /// controller should be in charge.

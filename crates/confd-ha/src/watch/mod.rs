@@ -105,8 +105,10 @@ pub use self::monitor::Monitor;
 /// # Reconnection
 ///
 /// Once its client has a new HA socket, a watch replaces its subscription and queries the status.
-/// [`Client::reconnect`] waits for the new subscription, so the watch sees the events of every later
-/// command, however rarely it is polled.
+/// [`Client::reconnect`] waits for the new subscription, up to the
+/// [connect timeout](crate::Builder::connect_timeout). From then on, the node's events wait for the
+/// watch's next poll. Poll it between two reconnections, because the second discards a subscription
+/// that has not been read.
 ///
 /// If a watch loses its event socket, as when the daemon restarts, it ends unless
 /// [reconnection](crate::Builder::reconnect) is enabled. `Client::reconnect` does not revive it:
@@ -164,8 +166,10 @@ impl Watch {
     ///
     /// A secondary that is in sync can therefore stay [`Synchronised::Unknown`]. That happens if it
     /// joins a restarted primary before the client has reconnected, or if its report comes first and
-    /// the watch is then not polled for a second. Limit any wait for it. To have it report again, repeat
-    /// its join with [`be_secondary_joined`](Client::be_secondary_joined).
+    /// the watch is then not polled for a second. It can stay [`Synchronised::No`] if it joins more than
+    /// 5 s before the watch has restored a lost event socket, because it may have left and returned
+    /// since. Limit any wait for it. To have it report again, repeat its join with
+    /// [`be_secondary_joined`](Client::be_secondary_joined).
     pub fn add_secondary(mut self, id: impl Into<NodeId>, events: Events) -> Self {
         self.inner.source_mut().add_secondary(id.into(), events);
         self

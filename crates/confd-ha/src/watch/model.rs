@@ -32,6 +32,8 @@ pub(super) struct Model {
     /// a status that precedes the secondary's next join shows it.
     lost: Stamp,
     peers: Vec<Peer>,
+    /// Whether events change only the view, and count as missed for the peers.
+    ignores_announcements: bool,
 }
 
 /// The state of the watch's client.
@@ -106,7 +108,10 @@ impl Model {
             self.invalidated = history.invalidated();
             self.doubt();
         }
-        self.lost = history.lost();
+        if self.lost != history.lost() {
+            self.lost = history.lost();
+            self.peers.iter_mut().for_each(Peer::suspect_departure);
+        }
         let cannot_have_secondaries =
             matches!(self.role(), Some(HaState::None | HaState::Secondary))
                 && !self.doubted
@@ -121,11 +126,12 @@ impl Model {
     pub(super) fn resubscribing(&mut self) {
         self.doubt();
         self.connected = false;
+        self.peers.iter_mut().for_each(Peer::missed_events);
     }
 
-    /// Events may have been lost with a socket.
-    pub(super) fn missed_events(&mut self) {
-        self.peers.iter_mut().for_each(Peer::missed_events);
+    /// Sets whether the events that follow are withheld from the peers.
+    pub(super) fn ignore_announcements(&mut self, ignore: bool) {
+        self.ignores_announcements = ignore;
     }
 
     /// Whether the view may be wrong.
@@ -173,7 +179,10 @@ impl Model {
     pub(super) fn forget(&mut self) {
         self.version += 1;
         self.view = None;
-        self.missed_events();
+        for peer in &mut self.peers {
+            peer.missed_events();
+            peer.suspect_departure();
+        }
     }
 
     /// There is no HA socket to ask for a status over.
@@ -224,6 +233,9 @@ impl Model {
     }
 
     fn tell_peers(&mut self, event: &HaEvent, can_query: bool, now: Instant) {
+        if self.ignores_announcements {
+            return;
+        }
         for peer in &mut self.peers {
             match event {
                 HaEvent::SecondaryArrived(node) if node.id == peer.id => {

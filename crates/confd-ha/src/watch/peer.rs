@@ -62,8 +62,9 @@ enum Report {
     Confirmed {
         verified: Stamp,
         at: Instant,
-        /// The primary has reported the end of a connection since, which may be an earlier one.
-        has_departed: bool,
+        /// The primary has since reported the end of a connection, which may be an earlier one, or
+        /// an outage may have hidden that.
+        may_have_departed: bool,
     },
     /// The report is about a connection that needs no further announcement.
     Accepted {
@@ -153,11 +154,18 @@ impl Peer {
     /// The primary's connection to the node has ended.
     pub(super) fn departed(&mut self) {
         self.connection = Connection::Absent;
-        match &mut self.report {
+        self.suspect_departure();
+        match self.report {
             Report::Early { is_announced: true, .. } => self.report = Report::Unknown,
-            Report::Confirmed { has_departed, .. } => *has_departed = true,
             Report::Accepted { .. } => self.report = Report::Obsolete,
             _ => {}
+        }
+    }
+
+    /// The connection that a status has confirmed may have ended.
+    pub(super) fn suspect_departure(&mut self) {
+        if let Report::Confirmed { may_have_departed, .. } = &mut self.report {
+            *may_have_departed = true;
         }
     }
 
@@ -171,7 +179,8 @@ impl Peer {
                 if is_announced {
                     self.accept(received);
                 } else {
-                    self.report = Report::Confirmed { verified: received, at, has_departed: false };
+                    let may_have_departed = self.connection == Connection::Unknown;
+                    self.report = Report::Confirmed { verified: received, at, may_have_departed };
                 }
             }
             _ => {}
@@ -196,7 +205,7 @@ impl Peer {
             (
                 Connection::Unknown,
                 Report::Accepted { verified }
-                | Report::Confirmed { verified, has_departed: false, .. },
+                | Report::Confirmed { verified, may_have_departed: false, .. },
             ) => self.accept(verified),
             (Connection::Unknown, _) => self.arrived(now, true),
             _ => {}

@@ -192,18 +192,21 @@ impl Inner {
     fn replace_subscription(&mut self) {
         let Some(replacement) = self.events.take_replacement(&self.waker) else { return };
         self.drain_own();
+        self.drain_peers();
         self.events.replace(replacement);
         self.model.resubscribing();
-        // Both sockets can hold the same announcement, which has to precede its report. A report that
-        // has already arrived is judged by those announcements, and needs no status.
+        // The new socket's backlog may repeat the old one's, and cannot be ordered with the reports.
+        self.model.ignore_announcements(true);
         self.drain_own();
-        self.drain_peers();
-        self.model.missed_events();
+        self.model.ignore_announcements(false);
     }
 
     /// Applies the events waiting in the sockets, without the runtime. Returns whether that was all.
     fn catch_up(&mut self) -> bool {
-        self.replace_subscription();
+        // A replacement needs a status, so it waits for a poll, unless the daemon waits for its reader.
+        if self.events.is_synchronous() {
+            self.replace_subscription();
+        }
         let is_own_drained = self.drain_own();
         let are_peers_drained = self.drain_peers();
         self.review();
