@@ -279,15 +279,17 @@ async fn secondary_whose_join_is_read_without_a_poll_is_ready() {
 
 #[tokio::test(start_paused = true)]
 async fn report_from_before_a_reconnect_does_not_count_for_a_later_announcement() {
-    let mut pair = Pair::promoted().await;
-    pair.n1.close_event_sockets();
-    pair.n2_client.be_secondary("n2", node0(), Wait::ForSync).await.unwrap();
-    evict_and_reconnect(&pair.n1, &pair.client).await;
-    pair.start_copy(node1()).await;
-    assert!(futures::poll!(pin!(pair.watch.changed())).is_pending());
-    // No status can confirm the report any more.
-    sleep(LONG).await;
-    assert_eq!(pair.n2_after(LONG).await, Some(Synchronised::No));
+    // A status lists the node in time, or too late.
+    for pause in [Duration::ZERO, LONG] {
+        let mut pair = Pair::promoted().await;
+        pair.n1.close_event_sockets();
+        pair.n2_client.be_secondary("n2", node0(), Wait::ForSync).await.unwrap();
+        evict_and_reconnect(&pair.n1, &pair.client).await;
+        pair.start_copy(node1()).await;
+        assert!(futures::poll!(pin!(pair.watch.changed())).is_pending());
+        sleep(pause).await;
+        assert_eq!(pair.n2_after(2 * MINUTE).await, Some(Synchronised::No));
+    }
 }
 
 /// The watch cannot tell this from a node that has stayed.
