@@ -282,7 +282,7 @@ impl GroupView {
 }
 
 impl View<Cpg> for GroupView {
-    #[inline]
+    #[inline(always)]
     fn fold(&mut self, event: &Event) {
         match event {
             Event::Confchg(confchg) => self.confchg = Some(confchg.clone()),
