@@ -110,6 +110,14 @@ impl Watch {
         })
     }
 
+    /// Polls for a change once, as a task does that has other work too.
+    async fn poll_as_task(&mut self) {
+        match self {
+            Self::Quorum(watch) => _ = futures::poll!(watch.next()),
+            Self::Votes(watch) => _ = futures::poll!(watch.next()),
+        }
+    }
+
     fn follow_in_task(self) {
         match self {
             Self::Quorum(watch) => tokio::spawn(watch.count()),
@@ -427,7 +435,8 @@ fn reads_of_another_watch_do_not_hide_a_change() {
             THREE.on_fake(async |bed| {
                 let client = Client::connect(bed, is_votequorum).await;
                 let mut watch = client.watch().await;
-                let mut other = client.clone_watch(&watch).await;
+                let mut other = client.watch().await;
+                let mut clone = client.clone_watch(&watch).await;
                 let poller = Poller::new(&client.event_fd(), false);
                 let mut read = || if calls_now { Some(watch.now()) } else { watch.try_changed() };
                 read();
@@ -436,8 +445,10 @@ fn reads_of_another_watch_do_not_hide_a_change() {
                 for _ in 0..100 {
                     assert_eq!(other.now(), ALONE);
                     other.try_changed();
+                    assert_eq!(clone.now(), ALONE);
+                    clone.poll_as_task().await;
                 }
-                drop(other);
+                drop((other, clone));
                 assert!(poller.is_ready());
                 assert_eq!(read(), Some(ALONE));
             });
@@ -460,6 +471,27 @@ fn calls_of_now_do_not_hide_a_change_from_a_loop_on_changed() {
             assert_eq!(watch.try_changed(), Some(ALONE));
         });
     }
+}
+
+#[test]
+fn loop_on_changed_does_not_wait_for_a_clone_that_is_no_longer_read() {
+    THREE.on_fake(async |bed| {
+        let client = Client::connect(bed, true).await;
+        let mut watch = client.watch().await;
+        let poller = Poller::new(&client.event_fd(), false);
+        let mut clones = [client.clone_watch(&watch).await, client.clone_watch(&watch).await];
+        assert_eq!(clones[0].now(), WHOLE);
+        clones[1].poll_as_task().await;
+        bed.isolate(1);
+        let mut belief = WHOLE;
+        let mut turns = 0;
+        while poller.wait(QUIET).await {
+            belief = watch.try_changed().unwrap_or(belief);
+            turns += 1;
+            assert!(turns < 100, "the loop spins");
+        }
+        assert_eq!(belief, ALONE);
+    });
 }
 
 #[test]

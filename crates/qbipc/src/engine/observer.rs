@@ -2,10 +2,11 @@
 //!
 //! The descriptor cannot tell when its loop waits, so it counts the loop's reads. A change keeps it
 //! readable for more reads than one turn makes: the loop is woken wherever in a turn the change
-//! arrives, and does not spin if it ignores the state.
+//! arrives, and does not spin if it never reads the state.
 //!
 //! A program can read a state any number of times in one turn, or on other threads. Such reads
-//! therefore never count against a change that another handle or method is expected to read.
+//! therefore do not count against a change that another handle or method is expected to read. Only
+//! what an event loop alone does counts then: emptying a reader, or polling a clone without a waker.
 
 use std::fmt;
 use std::task::{Wake, Waker};
@@ -21,7 +22,7 @@ const TURNS: usize = 16;
 
 /// Makes the event descriptor readable when the view of an internal reader changes.
 ///
-/// Each clone counts separately, so that reading one does not hide a change from another.
+/// Each clone counts separately, so that a task that follows one hides no change from the loop.
 #[doc(hidden)]
 pub struct Observer<S: Service> {
     slot: Arc<Slot<S>>,
@@ -108,6 +109,8 @@ struct Entry {
     is_unread: bool,
     /// The loop has only emptied its readers since a change, so later ones wake it just once.
     is_ignored: bool,
+    /// Identifies an observer and its clones.
+    family: Arc<()>,
     task: Option<Waker>,
 }
 
@@ -130,7 +133,8 @@ impl Observers {
     pub(super) fn insert(&mut self, original: Option<usize>) -> usize {
         let original = original.and_then(|key| self.0.get(key));
         let reads_left = original.map_or(0, |entry| entry.reads_left);
-        self.0.insert(Entry { reads_left, ..Entry::default() })
+        let family = original.map(|entry| Arc::clone(&entry.family)).unwrap_or_default();
+        self.0.insert(Entry { reads_left, family, ..Entry::default() })
     }
 
     /// Removes an observer, and returns the waker of its task.
@@ -158,6 +162,16 @@ impl Observers {
         }
         let entries = self.0.iter_mut().map(|(_, entry)| entry);
         entries.filter(|entry| !entry.awaits_own_read()).for_each(Entry::count);
+    }
+
+    /// Counts that the loop has polled an observer, for its clones that wait for a read of their own.
+    pub(super) fn count_for_clones(&mut self, key: usize) {
+        let Some(family) = self.0.get(key).map(|entry| Arc::clone(&entry.family)) else { return };
+        for (_, entry) in &mut self.0 {
+            if Arc::ptr_eq(&entry.family, &family) && entry.awaits_own_read() {
+                entry.count();
+            }
+        }
     }
 
     /// Counts that a reader was found empty without waiting, as only an event loop does.
