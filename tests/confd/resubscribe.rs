@@ -74,22 +74,18 @@ async fn monitor_sees_a_join_that_is_quicker_than_a_subscription() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn reconnect_ends_the_backoff_of_a_watch() {
+async fn reconnect_leaves_the_backoff_of_a_watch_alone() {
     let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
     let path = daemon.unix_path().unwrap().to_owned();
     let client = daemon.builder().reconnect(slow()).connect().await.unwrap();
-    let monitor = Monitor::spawn(client.watch().await.unwrap());
     let mut watch = client.watch().await.unwrap();
-    let mut fake = daemon.fake;
-    for _ in 0..2 {
-        fake.stop().await;
-        client.lost().await;
-        fake = FakeConfd::builder().peer(node0()).unix(&path).start().await.unwrap();
-        client.reconnect().await.unwrap();
-        client.be_secondary("node1", node0(), Wait::ForSync).await.unwrap();
-        assert_in_sync(&view_after(&mut watch, SECOND).await);
-        assert_in_sync(monitor.now().known().unwrap());
-    }
+    daemon.fake.stop().await;
+    assert_eq!(watch.changed().await.unwrap(), WatchState::Unknown);
+    let _restarted = FakeConfd::builder().unix(&path).start().await.unwrap();
+    client.reconnect().await.unwrap();
+    client.be_primary("n1").await.unwrap();
+    timeout(SECOND, watch.changed()).await.expect_err("the role stays unknown");
+    assert_eq!(view_after(&mut watch, 2 * MINUTE).await.role, HaState::Primary);
 }
 
 #[tokio::test(start_paused = true)]

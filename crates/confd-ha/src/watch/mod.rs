@@ -108,8 +108,8 @@ pub use self::monitor::Monitor;
 /// [`Client::reconnect`] waits for the new subscription, up to the
 /// [connect timeout](crate::Builder::connect_timeout). From then on, the node's events wait for the
 /// watch's next poll. Poll it between two reconnections, because the second discards a subscription
-/// that has not been read. A watch that has lost its event socket also discards it, and keeps to its
-/// backoff, if a [secondary's report](Self::add_secondary) is waiting for confirmation.
+/// that has not been read. A watch that has lost its event socket also discards it, and can miss a
+/// join until its own backoff has ended.
 ///
 /// If a watch loses its event socket, as when the daemon restarts, it ends unless
 /// [reconnection](crate::Builder::reconnect) is enabled. `Client::reconnect` does not revive it:

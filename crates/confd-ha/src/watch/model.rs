@@ -77,14 +77,10 @@ impl Model {
 
     /// Whether only a status can show which primary a secondary's report is about.
     pub(super) fn needs_confirmation(&self, now: Instant) -> bool {
+        let has_early_report = self.peers.iter().any(|peer| peer.needs_status(now));
         // The status that the view needs may settle that too.
-        (self.has_early_report(now) && !self.needs_status())
+        (has_early_report && !self.needs_status())
             || self.peers.iter().any(|peer| peer.was_verified_before(self.lost))
-    }
-
-    /// Whether a status can still confirm a report that fits no announcement.
-    pub(super) fn has_early_report(&self, now: Instant) -> bool {
-        self.peers.iter().any(|peer| peer.needs_status(now))
     }
 
     /// Checks the secondaries' reports against a status, which was requested at `asked`.

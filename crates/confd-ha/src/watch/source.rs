@@ -193,12 +193,10 @@ impl Inner {
         let Some(replacement) = self.events.take_replacement(&self.waker) else { return };
         self.drain_own();
         self.drain_peers();
-        // A report from an outage may be about another primary, and an early end of the backoff would
-        // let it count for a later join.
-        if self.events.is_reconnecting() && self.model.has_early_report(Instant::now()) {
+        // A backoff runs its course. Otherwise a report from the outage could count for a later join.
+        if !self.events.replace(replacement) {
             return;
         }
-        self.events.replace(replacement);
         self.model.resubscribing();
         // The new socket's backlog may repeat the old one's, and cannot be ordered with the reports.
         self.model.ignore_announcements(true);
