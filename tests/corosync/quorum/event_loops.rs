@@ -489,6 +489,8 @@ fn loop_on_changed_does_not_wait_for_a_clone_that_is_no_longer_read() {
             belief = watch.try_changed().unwrap_or(belief);
             turns += 1;
             assert!(turns < 100, "the loop spins");
+            // The runtime shares this thread.
+            yield_now().await;
         }
         assert_eq!(belief, ALONE);
     });
