@@ -141,6 +141,14 @@ impl<S: Service> Client<S> {
 
     /// Like [`send`](Self::send), but every later call fails as if the client were closed. Earlier
     /// calls and readers continue.
+    ///
+    /// # Errors
+    ///
+    /// See [`send`](Self::send).
+    ///
+    /// # Cancel safety
+    ///
+    /// Once the future has been polled, later calls fail even if it is dropped.
     #[doc(hidden)]
     pub async fn send_last(&self, request: S::Request) -> Result<(), Error> {
         self.run(Operation::LastRequest(request)).await.map(drop)
@@ -284,6 +292,14 @@ impl<S: Service> Client<S> {
 
     /// Adds a reader of later events that keeps only the newest. It [lags](super::Item::Lagged) instead
     /// of overflowing, even if the service allows no gaps, and never pauses the client.
+    ///
+    /// # Errors
+    ///
+    /// See [`subscribe`](Self::subscribe).
+    ///
+    /// # Cancel safety
+    ///
+    /// See [`subscribe`](Self::subscribe).
     #[doc(hidden)]
     pub async fn subscribe_latest(&self, topic: S::Topic) -> Result<Reader<S>, Error> {
         Reader::subscribe_latest(&self.handle, topic, self.timeout).await
@@ -381,6 +397,10 @@ impl<S: Service> Client<S> {
     ///
     /// If that could discard one-way requests that the daemon has not read, this waits as
     /// [`close`](Self::close) does instead, because the process may exit next.
+    ///
+    /// # Cancel safety
+    ///
+    /// See [`close`](Self::close).
     #[doc(hidden)]
     pub async fn close_promptly(&self) {
         let shared = self.handle.shared();
