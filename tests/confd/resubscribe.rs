@@ -288,6 +288,24 @@ async fn report_from_before_a_reconnect_does_not_count_for_a_later_announcement(
     }
 }
 
+/// The first status lacks the node, and the announcement overtakes it. The second lists the node.
+#[tokio::test(start_paused = true)]
+async fn report_that_was_read_before_a_join_does_not_count_for_it() {
+    for is_evicted_again in [false, true] {
+        let mut pair = Pair::promoted().await;
+        assert_eq!(pair.n2_after(SECOND).await, None);
+        pair.n2_client.be_secondary("n2", node0(), Wait::ForSync).await.unwrap();
+        evict_and_reconnect(&pair.n1, &pair.client).await;
+        assert_eq!(pair.watch.changed().await.unwrap(), WatchState::Unknown);
+        sleep(SECOND / 10).await;
+        if is_evicted_again {
+            evict_and_reconnect(&pair.n1, &pair.client).await;
+        }
+        pair.start_copy(node1()).await;
+        assert_eq!(pair.n2_after(MINUTE).await, Some(Synchronised::No));
+    }
+}
+
 /// The watch cannot tell this from a node that has stayed.
 #[tokio::test(start_paused = true)]
 async fn confirmed_report_does_not_count_for_a_node_that_returned_during_an_outage() {

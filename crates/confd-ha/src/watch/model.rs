@@ -20,6 +20,8 @@ pub(super) struct Model {
     silent: bool,
     /// Whether the view may be wrong, as only a status can show.
     doubted: bool,
+    /// Whether the subscription has been replaced since the last status.
+    is_resuming: bool,
     /// How many events were about the role.
     version: u64,
     /// How far the events have come in the client's history.
@@ -78,8 +80,9 @@ impl Model {
     /// Whether only a status can show which primary a secondary's report is about.
     pub(super) fn needs_confirmation(&self, now: Instant) -> bool {
         let has_early_report = self.peers.iter().any(|peer| peer.needs_status(now));
-        // The status that the view needs may settle that too.
-        (has_early_report && !self.needs_status())
+        // The status that the view needs may settle that too, unless the commands that follow a
+        // reconnection overtake it.
+        (has_early_report && (self.is_resuming || !self.needs_status()))
             || self.peers.iter().any(|peer| peer.was_verified_before(self.lost))
     }
 
@@ -126,7 +129,12 @@ impl Model {
     pub(super) fn resubscribing(&mut self) {
         self.doubt();
         self.connected = false;
+        self.is_resuming = true;
         self.peers.iter_mut().for_each(Peer::missed_events);
+    }
+
+    pub(super) fn is_resuming(&self) -> bool {
+        self.is_resuming
     }
 
     /// Sets whether the events that follow are withheld from the peers.
@@ -172,6 +180,7 @@ impl Model {
         }
         self.view = Some(view);
         self.doubted = false;
+        self.is_resuming = false;
         self.rests_on_cursor = false;
     }
 

@@ -133,6 +133,10 @@ impl Source for RoleSource {
         let inner = self.inner();
         inner.poll_events(cx)?;
         if let Some(controller) = &mut inner.controller {
+            // The sooner this query is sent, the less likely it is to list a later join.
+            if inner.model.is_resuming() {
+                controller.poll_confirmation(&mut inner.model, cx);
+            }
             controller.poll_status(&mut inner.model, cx);
             controller.review(&mut inner.model);
             controller.poll_confirmation(&mut inner.model, cx);
