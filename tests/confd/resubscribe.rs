@@ -7,7 +7,7 @@ use confd_ha::{
     Client, ErrorCode, HaState, HaView, Monitor, Node, Reconnect, Synchronised, Wait, Watch,
     WatchState,
 };
-use quorate_codec::confd_ha::Refusal;
+use quorate_codec::confd_ha::{OrderNumber, Refusal};
 use quorate_fixtures::confd::{Cluster, FakeConfd, Reaction};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -61,6 +61,22 @@ async fn watch_sees_a_join_during_which_it_is_not_polled() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn status_that_failed_before_a_reconnect_does_not_hide_a_join() {
+    let daemon = Daemon::on_stopped_clock(FakeConfd::builder().peer(node0())).await;
+    let client = daemon.client().await;
+    let mut watch = client.watch().await.unwrap();
+    client.be_secondary("node1", node0(), Wait::ForSync).await.unwrap();
+    let _rival = daemon.client().await;
+    client.lost().await;
+    // This queries the status, and leaves the failure for the next poll.
+    assert_eq!(watch.changed().await.unwrap(), WatchState::Unknown);
+    client.reconnect().await.unwrap();
+    client.be_none().await.unwrap();
+    client.be_secondary("node1", node0(), Wait::ForSync).await.unwrap();
+    assert_in_sync(&view_after(&mut watch, SECOND / 10).await);
+}
+
+#[tokio::test(start_paused = true)]
 async fn monitor_sees_a_join_that_is_quicker_than_a_subscription() {
     let daemon = Daemon::on_stopped_clock(FakeConfd::builder().peer(node0())).await;
     let client = daemon.client().await;
@@ -86,6 +102,26 @@ async fn reconnect_leaves_the_backoff_of_a_watch_alone() {
     client.be_primary("n1").await.unwrap();
     timeout(SECOND, watch.changed()).await.expect_err("the role stays unknown");
     assert_eq!(view_after(&mut watch, 2 * MINUTE).await.role, HaState::Primary);
+}
+
+/// `reconnect` would replace a socket with a cancelled query, and so cause the next cancellation.
+#[tokio::test(start_paused = true)]
+async fn periodic_query_on_the_new_socket_is_not_cancelled() {
+    let daemon =
+        Daemon::on_stopped_clock(FakeConfd::builder().peer(node0()).sync_delay(HOUR)).await;
+    let client = daemon.client().await;
+    let mut watch = client.watch().await.unwrap();
+    watch.set_refresh_interval(SECOND);
+    let hasty = client.with_timeout(2 * SECOND);
+    hasty.be_secondary("node1", node0(), Wait::ForSync).await.unwrap_err();
+    // The query waits for the cancelled join, and then goes to the new socket.
+    timeout(SECOND / 10, watch.wait_for(|_| false)).await.unwrap_err();
+    daemon.react(OrderNumber::Status, Reaction::Delay(SECOND));
+    client.reconnect().await.unwrap();
+    timeout(SECOND / 10, watch.wait_for(|_| false)).await.unwrap_err();
+    let connections = daemon.connections();
+    client.reconnect().await.unwrap();
+    assert_eq!(daemon.connections(), connections);
 }
 
 #[tokio::test(start_paused = true)]

@@ -23,6 +23,7 @@ pub(crate) struct History {
     invalidated: Stamp,
     /// When an HA socket last ended.
     ended: Stamp,
+    opened: Stamp,
     /// The value of `ended` when the newest HA socket opened.
     replaced: Stamp,
     lost: Stamp,
@@ -64,6 +65,11 @@ impl History {
     /// When the role may last have changed without an event.
     pub(crate) fn invalidated(&self) -> Stamp {
         self.invalidated
+    }
+
+    /// When the newest HA socket opened.
+    pub(crate) fn opened(&self) -> Stamp {
+        self.opened
     }
 
     /// When the last HA socket ended that a new one has replaced.
@@ -182,7 +188,8 @@ impl History {
     /// Another controller may have set the role since the previous socket ended.
     pub(super) fn socket_opened(&mut self) {
         self.replaced = self.ended;
-        self.invalidated = Stamp::now();
+        self.opened = Stamp::now();
+        self.invalidated = self.opened;
     }
 
     fn push(&mut self, effect: Effect) {

@@ -43,7 +43,7 @@ struct Controller {
     client: Client,
     history_changed: Pin<Box<dyn Future<Output = ()> + Send + Sync>>,
     /// Queries the status for the view.
-    fetch: Refetch<u64, (Stamp, Status), Error>,
+    fetch: Refetch<u64, (Stamp, Status), (Stamp, Error)>,
     /// Queries it for a secondary's report. There, the first answer counts even if events overtake
     /// it, because a later one may show a later move.
     confirmation: Refetch<(), (Stamp, Status), Error>,
@@ -280,7 +280,11 @@ impl Controller {
 
     fn poll_status(&mut self, model: &mut Model, cx: &mut Context<'_>) {
         let now = Instant::now();
-        let request = || query(self.client.clone());
+        let request = || {
+            let created = Stamp::now();
+            let reply = query(self.client.clone());
+            async move { reply.await.map_err(|error| (created, error)) }
+        };
         while let Poll::Ready(status) =
             self.fetch.poll(cx, model.version(), model.needs_status(), request)
         {
@@ -290,8 +294,13 @@ impl Controller {
                     model.status(status, now);
                 }
                 Err(failure) => {
-                    debug!(error = %failure.error, "retrying the status request");
-                    if failure.error.is_closed() {
+                    let (created, error) = failure.error;
+                    debug!(%error, "retrying the status request");
+                    let has_reconnected = created < self.client.link().history().opened();
+                    if error.is_closed() && has_reconnected {
+                        // The failure says nothing about the new socket, so skip the backoff.
+                        self.fetch.cancel();
+                    } else if error.is_closed() {
                         model.rely_on_events();
                     }
                 }
