@@ -124,6 +124,23 @@ async fn periodic_query_on_the_new_socket_is_not_cancelled() {
     assert_eq!(daemon.connections(), connections);
 }
 
+/// That socket may lead to a host that has lost power since.
+#[tokio::test(start_paused = true)]
+async fn attempt_that_began_before_a_reconnect_is_replaced() {
+    let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+    let client = daemon.client().await;
+    let events = client.events().reconnect(Reconnect::new()).subscribe().await.unwrap();
+    let mut watch = Watch::new(events).ask(&client);
+    daemon.react_to_subscriptions(Some(Reaction::Delay(2 * SECOND)));
+    daemon.close_event_sockets();
+    timeout(SECOND, watch.wait_for(|_| false)).await.unwrap_err();
+    evict_and_reconnect(&daemon, &client).await;
+    // The first subscription, the watch's attempt, and the replacement that the watch discards.
+    assert_eq!(daemon.subscriptions().len(), 3);
+    assert_eq!(view_after(&mut watch, LONG).await.role, HaState::None);
+    assert_eq!(daemon.subscriptions().len(), 4);
+}
+
 #[tokio::test(start_paused = true)]
 async fn reconnect_subscribes_only_for_a_watch_that_needs_it() {
     let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;

@@ -100,10 +100,13 @@ impl Resubscriber {
         true
     }
 
-    /// Records a subscription that the stream has opened.
+    /// Records a subscription that the stream has opened. It may be older than a replacement that the
+    /// stream has discarded.
     pub(super) fn subscribed(&self, time: Stamp) {
         let mut state = lock(&self.state);
-        state.newest = state.newest.max(time);
+        if state.replacement.is_none() {
+            state.newest = time;
+        }
     }
 
     /// Takes the replacement, if there is one, and registers `waker` for the next.
