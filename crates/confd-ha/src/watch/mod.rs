@@ -169,7 +169,10 @@ impl Watch {
     /// joins a restarted primary before the client has reconnected, or if its report comes first and
     /// the watch is then not polled for a second. It can stay [`Synchronised::No`] if it joins more than
     /// 5 s before the watch has restored a lost event socket, because it may have left and returned
-    /// since. Limit any wait for it. To have it report again, repeat its join with
+    /// since. Either can also happen if it joins straight after [`Client::reconnect`], and its copy is
+    /// quicker than the daemon's events or replies.
+    ///
+    /// Limit any wait for it. To have it report again, repeat its join with
     /// [`be_secondary_joined`](Client::be_secondary_joined).
     pub fn add_secondary(mut self, id: impl Into<NodeId>, events: Events) -> Self {
         self.inner.source_mut().add_secondary(id.into(), events);
