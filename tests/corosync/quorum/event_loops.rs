@@ -149,9 +149,15 @@ impl Poller {
     }
 
     fn is_ready(&self) -> bool {
+        self.block(Duration::ZERO)
+    }
+
+    /// Returns whether the loop is woken within `limit` of real time, without the runtime.
+    fn block(&self, limit: Duration) -> bool {
         let mut events = Vec::with_capacity(1);
         let buffer = rustix::buffer::spare_capacity(&mut events);
-        epoll::wait(&self.0, buffer, Some(&Timespec::default())).unwrap() > 0
+        let limit = Timespec::try_from(limit).unwrap();
+        epoll::wait(&self.0, buffer, Some(&limit)).unwrap() > 0
     }
 
     /// Returns whether the loop is woken within `limit`.
@@ -494,6 +500,91 @@ fn loop_on_changed_does_not_wait_for_a_clone_that_is_no_longer_read() {
         }
         assert_eq!(belief, ALONE);
     });
+}
+
+/// Such a loop cannot be told from a task, so it is woken again after a backoff.
+#[test]
+fn loop_with_a_real_waker_does_not_spin_beside_a_clone_that_is_no_longer_read() {
+    for watch_count in [1, 2] {
+        THREE.on_fake(async |bed| {
+            let client = Client::connect(bed, true).await;
+            let poller = Poller::new(&client.event_fd(), false);
+            let mut watches = Vec::new();
+            let mut clones = Vec::new();
+            for _ in 0..watch_count {
+                let watch = client.watch().await;
+                let mut pair = [client.clone_watch(&watch).await, client.clone_watch(&watch).await];
+                assert_eq!(pair[0].now(), WHOLE);
+                pair[1].poll_as_task().await;
+                watches.push(watch);
+                clones.push(pair);
+            }
+            bed.isolate(1);
+            sleep(QUIET).await;
+            for _ in 0..3 {
+                assert!(poller.block(QUIET));
+                let mut turns = 0;
+                while poller.is_ready() {
+                    for watch in &mut watches {
+                        watch.poll_as_task().await;
+                        assert_eq!(watch.now(), ALONE);
+                    }
+                    turns += 1;
+                    assert!(turns < 100, "the loop spins");
+                    yield_now().await;
+                }
+            }
+            drop(clones);
+            assert!(!poller.block(SECOND / 4));
+        });
+    }
+}
+
+#[test]
+fn polls_of_a_clone_in_a_task_never_hide_a_change() {
+    for is_edge_triggered in [false, true] {
+        THREE.on_fake(async |bed| {
+            let client = Client::connect(bed, true).await;
+            let fd = client.event_fd();
+            let watch = client.watch().await;
+            let mut clone = client.clone_watch(&watch).await;
+            assert_eq!(watch.now(), WHOLE);
+            bed.isolate(1);
+            sleep(QUIET).await;
+            for polls in 1..40 {
+                clone.poll_as_task().await;
+                yield_now().await;
+                let poller = Poller::new(&fd, is_edge_triggered);
+                assert!(poller.block(QUIET), "the loop sleeps after {polls} polls");
+            }
+        });
+    }
+}
+
+#[test]
+fn loop_on_a_track_does_not_spin_after_any_number_of_polls_in_a_task() {
+    for polls in 14..20 {
+        THREE.on_fake(async |bed| {
+            let client = Client::connect(bed, true).await;
+            let poller = Poller::new(&client.event_fd(), false);
+            let mut track = client.track().await;
+            let mut watch = client.watch().await;
+            let clone = client.clone_watch(&watch).await;
+            assert_eq!(clone.now(), WHOLE);
+            bed.isolate(1);
+            sleep(QUIET).await;
+            for _ in 0..polls {
+                watch.poll_as_task().await;
+                yield_now().await;
+            }
+            let mut turns = 0;
+            while poller.block(SECOND / 4) {
+                track.empty();
+                turns += 1;
+                assert!(turns < 100, "the loop spins after {polls} polls");
+            }
+        });
+    }
 }
 
 #[test]

@@ -7,6 +7,9 @@
 //! A program can read a state any number of times in one turn, or on other threads. Such reads
 //! therefore do not count against a change that another handle or method is expected to read. Only
 //! what an event loop alone does counts then: emptying a reader, or polling a clone without a waker.
+//!
+//! Polls of a clone with a waker may come from a task or from a loop that spins. They never use up a
+//! change, but snooze it after as many turns, until the next such poll or the end of a backoff.
 
 use std::fmt;
 use std::task::{Wake, Waker};
@@ -97,7 +100,11 @@ impl<S: Service> Wake for Slot<S> {
 
 /// The state of a client's observers, by key.
 #[derive(Debug, Default)]
-pub(super) struct Observers(Slab<Entry>);
+pub(super) struct Observers {
+    entries: Slab<Entry>,
+    /// The polls with a waker that have passed over every pending change, since a change or a snooze.
+    idle_polls: usize,
+}
 
 #[derive(Debug, Default)]
 struct Entry {
@@ -109,6 +116,8 @@ struct Entry {
     is_unread: bool,
     /// The loop has only emptied its readers since a change, so later ones wake it just once.
     is_ignored: bool,
+    /// A clone has been polled with a waker since the change.
+    is_passed_over: bool,
     /// Identifies an observer and its clones.
     family: Arc<()>,
     task: Option<Waker>,
@@ -122,61 +131,78 @@ pub(super) enum Read {
 
 impl Observers {
     pub(super) fn keys(&self) -> Vec<usize> {
-        self.0.iter().map(|(key, _)| key).collect()
+        self.entries.iter().map(|(key, _)| key).collect()
     }
 
     pub(super) fn is_pending(&self) -> bool {
-        self.0.iter().any(|(_, entry)| entry.reads_left > 0)
+        self.entries.iter().any(|(_, entry)| entry.reads_left > 0)
+    }
+
+    pub(super) fn is_snoozed(&self) -> bool {
+        self.idle_polls == TURNS && self.is_pending()
     }
 
     /// Adds an observer, which inherits the pending change of `original`.
     pub(super) fn insert(&mut self, original: Option<usize>) -> usize {
-        let original = original.and_then(|key| self.0.get(key));
+        let original = original.and_then(|key| self.entries.get(key));
         let reads_left = original.map_or(0, |entry| entry.reads_left);
         let family = original.map(|entry| Arc::clone(&entry.family)).unwrap_or_default();
-        self.0.insert(Entry { reads_left, family, ..Entry::default() })
+        self.entries.insert(Entry { reads_left, family, ..Entry::default() })
     }
 
     /// Removes an observer, and returns the waker of its task.
     pub(super) fn remove(&mut self, key: usize) -> Option<Waker> {
-        self.0.try_remove(key)?.task
+        self.entries.try_remove(key)?.task
     }
 
     /// Replaces the waker of an observer's task, and returns the waker to drop or to wake.
     pub(super) fn swap_task(&mut self, key: usize, task: Option<Waker>) -> Option<Waker> {
-        let Some(entry) = self.0.get_mut(key) else { return task };
+        let Some(entry) = self.entries.get_mut(key) else { return task };
         std::mem::replace(&mut entry.task, task)
     }
 
     /// Records a change. `readers` is the number that the loop may empty in a turn.
     pub(super) fn notify(&mut self, key: usize, readers: usize) {
-        let Some(entry) = self.0.get_mut(key) else { return };
+        let Some(entry) = self.entries.get_mut(key) else { return };
         entry.reads_left = if entry.is_ignored { 1 } else { TURNS * readers.max(1) };
         entry.is_unread = true;
+        entry.is_passed_over = false;
+        self.idle_polls = 0;
     }
 
     /// Records a read of one observer, and counts it for all that do not wait for a read of their own.
     pub(super) fn count_read(&mut self, key: usize, read: Read) {
-        if let Some(entry) = self.0.get_mut(key) {
+        if let Some(entry) = self.entries.get_mut(key) {
             entry.mark_read(read);
         }
-        let entries = self.0.iter_mut().map(|(_, entry)| entry);
+        let entries = self.entries.iter_mut().map(|(_, entry)| entry);
         entries.filter(|entry| !entry.awaits_own_read()).for_each(Entry::count);
     }
 
     /// Counts that the loop has polled an observer, for its clones that wait for a read of their own.
     pub(super) fn count_for_clones(&mut self, key: usize) {
-        let Some(family) = self.0.get(key).map(|entry| Arc::clone(&entry.family)) else { return };
-        for (_, entry) in &mut self.0 {
-            if Arc::ptr_eq(&entry.family, &family) && entry.awaits_own_read() {
-                entry.count();
-            }
-        }
+        self.waiting_clones(key).for_each(Entry::count);
+    }
+
+    /// Counts that a task or the loop has polled an observer, towards a snooze.
+    pub(super) fn pass_over_clones(&mut self, key: usize) {
+        self.waiting_clones(key).for_each(|entry| entry.is_passed_over = true);
+        let is_idle =
+            self.entries.iter().all(|(_, entry)| entry.reads_left == 0 || entry.is_passed_over);
+        self.idle_polls = if is_idle && self.idle_polls < TURNS { self.idle_polls + 1 } else { 0 };
+    }
+
+    fn waiting_clones(&mut self, key: usize) -> impl Iterator<Item = &mut Entry> {
+        let family = self.entries.get(key).map(|entry| Arc::as_ptr(&entry.family));
+        let entries = self.entries.iter_mut().map(|(_, entry)| entry);
+        entries.filter(move |entry| {
+            Some(Arc::as_ptr(&entry.family)) == family && entry.awaits_own_read()
+        })
     }
 
     /// Counts that a reader was found empty without waiting, as only an event loop does.
     pub(super) fn count_emptied(&mut self) {
-        for (_, entry) in &mut self.0 {
+        for (_, entry) in &mut self.entries {
             entry.is_ignored |= entry.is_unread && entry.reads_left == 1;
             entry.count();
         }
