@@ -7,7 +7,7 @@ use quorate_codec::confd_ha::{Order, OrderNumber, Refusal};
 use quorate_fixtures::confd::Reaction;
 use tokio::time::{sleep, timeout};
 
-use super::{ABSENT, HOUR, SECOND, World, node};
+use super::{ABSENT, HOUR, SECOND, World, node, reconnecting};
 use crate::common::builder;
 
 const NO_COPY: Duration = Duration::ZERO;
@@ -243,4 +243,43 @@ async fn unanswered_query_of_a_watch_does_not_disable_reconnect() {
     assert!(world.client.be_none().await.unwrap_err().is_timeout());
     world.client.reconnect().await.unwrap();
     world.client.be_none().await.unwrap();
+}
+
+async fn evict_and_reconnect(world: &World) {
+    let _rival = builder(&world.n1).connect().await.unwrap();
+    world.client.lost().await;
+    world.client.reconnect().await.unwrap();
+}
+
+/// A status lists the node before a new subscription could announce it.
+#[tokio::test(start_paused = true)]
+async fn secondary_that_joins_straight_after_a_reconnect_is_ready() {
+    let world = promoted().await;
+    world.commands.delay(10..=10);
+    world.events.delay(100..=100);
+    evict_and_reconnect(&world).await;
+    world.move_n2(1, NO_COPY).await;
+    world.settle().await;
+    assert!(world.is_n2_ready());
+}
+
+/// At some of these times, the old subscription has announced the node, and a new one has not yet.
+#[tokio::test(start_paused = true)]
+async fn secondary_that_joins_between_a_reconnect_and_the_next_poll_is_ready() {
+    for milliseconds in 30..50 {
+        let world = World::start(milliseconds).await;
+        let subscribe = |name| reconnecting(world.directory.path().join(name)).events().unwrap();
+        let mut watch = Watch::new(subscribe("events").subscribe().await.unwrap())
+            .ask(&world.client)
+            .add_secondary("n2", subscribe("reports").subscribe().await.unwrap());
+        watch.refresh().await.unwrap();
+        world.events.delay(0..=50);
+        evict_and_reconnect(&world).await;
+        world.client.be_primary("n1").await.unwrap();
+        world.move_n2(1, NO_COPY).await;
+        sleep(Duration::from_millis(milliseconds)).await;
+        timeout(10 * SECOND, watch.wait_for(|_| false)).await.unwrap_err();
+        let ready = watch.now().known().map(|view| view.ready().count());
+        assert_eq!(ready, Some(1), "after {milliseconds} ms");
+    }
 }

@@ -28,11 +28,13 @@ impl Resubscribers {
         Self { runtime: Handle::current(), all: Mutex::default() }
     }
 
-    /// Replaces each subscription from before `time`, and waits until those attempts have ended.
+    /// Replaces each subscription from before `time` that is not lazy, and waits until those attempts
+    /// have ended.
     pub(crate) async fn renew_older_than(&self, time: Stamp) {
         let all: Vec<_> = lock(&self.all).iter().filter_map(Weak::upgrade).collect();
         let attempts: Vec<_> = all
             .into_iter()
+            .filter(|resubscriber| !lock(&resubscriber.state).is_lazy)
             .filter_map(|resubscriber| {
                 resubscriber.renew_if_older_than(time);
                 lock(&resubscriber.state).running.clone()
@@ -44,7 +46,7 @@ impl Resubscribers {
     }
 
     pub(super) fn add(&self, settings: Arc<EventsBuilder>, subscribed: Stamp) -> Arc<Resubscriber> {
-        let state = State { newest: subscribed, replacement: None, running: None, stream: None };
+        let state = State { newest: subscribed, ..State::default() };
         let runtime = self.runtime.clone();
         let resubscriber = Arc::new(Resubscriber { settings, runtime, state: Mutex::new(state) });
         let mut all = lock(&self.all);
@@ -62,10 +64,12 @@ pub(super) struct Resubscriber {
     state: Mutex<State>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct State {
     /// When the stream's newest subscription, or the attempt at it, began.
     newest: Stamp,
+    /// Whether only the stream starts an attempt, and not `Client::reconnect`.
+    is_lazy: bool,
     replacement: Option<Replacement>,
     /// Closes when the last attempt has ended, even if the stream has taken it.
     running: Option<watch::Receiver<()>>,
@@ -109,17 +113,30 @@ impl Resubscriber {
         }
     }
 
-    /// Takes the replacement, if there is one, and registers `waker` for the next.
-    pub(super) fn take(&self, waker: &Waker) -> Option<Replacement> {
+    /// Sets whether only the stream starts an attempt. Becoming lazy discards an earlier attempt.
+    pub(super) fn set_lazy(&self, is_lazy: bool) {
+        let mut state = lock(&self.state);
+        if is_lazy && !state.is_lazy && state.replacement.take().is_some() {
+            state.newest = Stamp::default();
+        }
+        state.is_lazy = is_lazy;
+    }
+
+    /// Returns whether there is a replacement to take, and registers `waker` for the next.
+    pub(super) fn has_replacement(&self, waker: &Waker) -> bool {
         let mut state = lock(&self.state);
         state.stream.get_or_insert_with(|| waker.clone()).clone_from(waker);
-        state.replacement.take()
+        state.replacement.is_some()
+    }
+
+    pub(super) fn take(&self) -> Option<Replacement> {
+        lock(&self.state).replacement.take()
     }
 }
 
 /// An attempt to subscribe, which may have ended. Dropping it closes its socket.
 #[derive(Debug)]
-pub(crate) struct Replacement(JoinSet<Result<Open, Error>>);
+pub(super) struct Replacement(JoinSet<Result<Open, Error>>);
 
 impl Replacement {
     pub(super) fn poll_outcome(&mut self, cx: &mut Context<'_>) -> Poll<Result<Open, Error>> {

@@ -111,6 +111,10 @@ pub use self::monitor::Monitor;
 /// that has not been read. A watch that has lost its event socket also discards it, and can miss a
 /// join until its own backoff has ended.
 ///
+/// A primary's watch with [`add_secondary`](Self::add_secondary) instead subscribes at its next poll,
+/// and `reconnect` need not wait for that. If that node itself joins a primary before the subscription
+/// is complete, its [`synchronised`](HaView::synchronised) can stay unknown.
+///
 /// If a watch loses its event socket, as when the daemon restarts, it ends unless
 /// [reconnection](crate::Builder::reconnect) is enabled. `Client::reconnect` does not revive it:
 /// create a new watch.
@@ -169,8 +173,8 @@ impl Watch {
     /// joins a restarted primary before the client has reconnected, or if its report comes first and
     /// the watch is then not polled for a second. It can stay [`Synchronised::No`] if it joins more than
     /// 5 s before the watch has restored a lost event socket, because it may have left and returned
-    /// since. Either can also happen if it joins straight after [`Client::reconnect`], and its copy is
-    /// quicker than the daemon's events or replies.
+    /// since. Either can also happen around a new subscription: if its copy is quicker than the daemon's
+    /// events or replies, or if it joins twice before the watch has read that subscription.
     ///
     /// Limit any wait for it. To have it report again, repeat its join with
     /// [`be_secondary_joined`](Client::be_secondary_joined).

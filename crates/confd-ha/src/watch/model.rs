@@ -142,6 +142,14 @@ impl Model {
         self.ignores_announcements = ignore;
     }
 
+    /// Whether the daemon announces the peers' joins, or `None` if its role is unknown.
+    pub(super) fn expects_announcements(&self, history: &History) -> Option<bool> {
+        if self.peers.is_empty() {
+            return Some(false);
+        }
+        Some(history.has_promotion_after(self.cursor) || self.role()? == HaState::Primary)
+    }
+
     /// Whether the view may be wrong.
     pub(super) fn is_doubted(&self) -> bool {
         self.doubted

@@ -194,11 +194,14 @@ impl Inner {
 
     /// Moves to the event socket that was opened after the client's reconnection, if there is one.
     fn replace_subscription(&mut self) {
-        let Some(replacement) = self.events.take_replacement(&self.waker) else { return };
+        if !self.events.has_replacement(&self.waker) {
+            return;
+        }
         self.drain_own();
         self.drain_peers();
+        self.choose_when_to_resubscribe();
         // A backoff runs its course. Otherwise a report from the outage could count for a later join.
-        if !self.events.replace(replacement) {
+        if !self.events.replace() {
             return;
         }
         self.model.resubscribing();
@@ -206,6 +209,16 @@ impl Inner {
         self.model.ignore_announcements(true);
         self.drain_own();
         self.model.ignore_announcements(false);
+    }
+
+    /// Keeps a primary from subscribing before `Client::reconnect` returns. The new socket would
+    /// announce a join that the old one or the first status shows too, which looks like a second copy.
+    fn choose_when_to_resubscribe(&self) {
+        let Some(controller) = &self.controller else { return };
+        let is_lazy = self.model.expects_announcements(&controller.client.link().history());
+        if let Some(is_lazy) = is_lazy {
+            self.events.set_lazy(is_lazy);
+        }
     }
 
     /// Applies the events waiting in the sockets, without the runtime. Returns whether that was all.
@@ -268,6 +281,7 @@ impl Inner {
             *history_changed = Box::pin(unconstrained(client.link().history_changed()));
         }
         controller.review(&mut self.model);
+        self.choose_when_to_resubscribe();
     }
 }
 
