@@ -2,11 +2,12 @@
 
 use std::error::Error as _;
 use std::path::PathBuf;
+use std::pin::pin;
 use std::time::Duration;
 
 use confd_ha::ErrorKind::{Closed, Evicted, Protocol, Refused, Timeout};
 use confd_ha::{Client, Error, ErrorCode, ErrorKind, Node, Wait};
-use quorate_codec::confd_ha::{OrderNumber, Refusal};
+use quorate_codec::confd_ha::{HaEvent, OrderNumber, Refusal};
 use quorate_fixtures::confd::{FakeConfd, Reaction};
 
 use self::Outcome::{Answered, Ends, EndsAfterwards, Fails};
@@ -171,7 +172,7 @@ async fn check((transport, order, row): Case, root: PathBuf) {
             daemon.fake.wait_for_orders(1).await;
             check_next_order(&client, reaction, case).await;
         }
-        Order::BeSecondaryJoined => check_join(&client, reaction, case).await,
+        Order::BeSecondaryJoined => check_join(&daemon, &client, reaction, case).await,
         _ => check_outcome(&daemon, &client, order, &row, case).await,
     }
     // The daemon has to accept a new controller after any outcome.
@@ -250,18 +251,42 @@ async fn check_next_order(client: &Client, reaction: &Reaction, case: &str) {
 }
 
 /// Checks an order whose result is an event.
-async fn check_join(client: &Client, reaction: &Reaction, case: &str) {
-    let (timeout, kind) = match reaction {
+async fn check_join(daemon: &Daemon, client: &Client, reaction: &Reaction, case: &str) {
+    // A short timeout would expire during the subscription, before the order is sent.
+    let client = client.with_timeout(LONG);
+    let mut join = pin!(patiently(Order::BeSecondaryJoined.send(&client), case));
+    match reaction {
         // The event arrives, and reports that there is no such primary.
-        Reaction::Refuse(_)
-        | Reaction::Delay(SHORT)
-        | Reaction::AnswerAnyway
-        | Reaction::Repeat(_) => (LONG, Refused),
-        // A fault on the HA socket does not prove that no event will follow.
-        _ => (SHORT, Timeout),
-    };
-    let client = client.with_timeout(timeout);
-    expect(patiently(Order::BeSecondaryJoined.send(&client), case).await, kind, case);
+        Reaction::Refuse(_) | Reaction::Delay(SHORT) | Reaction::Repeat(_) => {
+            expect(join.await, Refused, case);
+        }
+        // That event races with the unsolicited reply, on another socket.
+        Reaction::AnswerAnyway => {
+            let error = join.await.expect_err(case);
+            assert!(matches!(error.kind(), Refused | Protocol), "{case}: {error}");
+        }
+        // Neither silence nor an eviction proves that no event will follow.
+        Reaction::Silent | Reaction::Delay(_) | Reaction::Close => {
+            let fault = async {
+                daemon.fake.wait_for_orders(1).await;
+                if *reaction == Reaction::Close {
+                    assert_eq!(client.lost().await.kind(), Evicted, "{case}");
+                }
+                tokio::time::sleep(SHORT).await;
+            };
+            tokio::select! {
+                result = &mut join => panic!("{case}: {result:?} without an event"),
+                () = fault => daemon.fake.emit(HaEvent::BeSecondaryResult(Ok(()))),
+            }
+            join.await.unwrap_or_else(|error| panic!("{case}: {error}"));
+        }
+        // The order has no reply, so any byte closes the HA socket.
+        _ => {
+            let error = expect(join.await, Protocol, case);
+            assert!(error.is_closed() && error.may_have_executed(), "{case}: {error}");
+        }
+    }
+    assert_eq!(daemon.fake.orders().len(), 1, "{case}: the daemon must receive the order once");
 }
 
 /// Returns the text of an error, followed by that of its source.
