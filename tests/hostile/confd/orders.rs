@@ -184,7 +184,6 @@ async fn check((transport, order, row): Case, root: PathBuf) {
 /// Sends an order that has a reply, and compares the result with its row.
 async fn check_outcome(daemon: &Daemon, client: &Client, order: Order, row: &Row, case: &str) {
     let (_, outcome, texts) = *row;
-    let connections = daemon.fake.connections();
     let result = patiently(order.send(client), case).await;
     let description = result.as_ref().err().map(describe).unwrap_or_default();
     for text in texts {
@@ -200,12 +199,13 @@ async fn check_outcome(daemon: &Daemon, client: &Client, order: Order, row: &Row
         Fails(kind) => {
             assert!(!expect(result, kind, case).is_closed(), "{case}");
             next_order().await.unwrap_or_else(|error| panic!("{case}: then {error}"));
-            assert_eq!(daemon.fake.connections(), connections, "{case}: the client reconnected");
+            // The client's and the subscriber's.
+            assert_eq!(daemon.fake.connections(), 2, "{case}: the client reconnected");
         }
         Ends(kind, later_kind) => {
             let error = expect(result, kind, case);
             // After a short timeout, the daemon may not have read the order yet.
-            daemon.fake.wait_for_orders(1).await;
+            patiently(daemon.fake.wait_for_orders(1), case).await;
             // The order may have been executed.
             assert!(!error.is_retryable(), "{case}: {error}");
             for _ in 0..2 {
@@ -217,9 +217,13 @@ async fn check_outcome(daemon: &Daemon, client: &Client, order: Order, row: &Row
         }
         EndsAfterwards => {
             assert!(is_answered(&result), "{case}: {result:?}");
-            // A surplus reply that arrives late enough passes for that of the next order.
+            // A surplus reply that arrives late enough passes for that of the next order. If it has
+            // the wrong shape, only that order fails.
             let mut result = next_order().await;
-            while is_answered(&result) {
+            while !result.as_ref().is_err_and(Error::is_closed) {
+                if !is_answered(&result) {
+                    expect(result, Protocol, case);
+                }
                 result = next_order().await;
             }
             expect(result, Protocol, case);
