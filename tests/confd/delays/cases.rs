@@ -283,3 +283,22 @@ async fn secondary_that_joins_between_a_reconnect_and_the_next_poll_is_ready() {
         assert_eq!(ready, Some(1), "after {milliseconds} ms");
     }
 }
+
+/// The events are the same as if the node had rejoined at once and finished its copy.
+#[tokio::test(start_paused = true)]
+async fn secondary_that_returns_before_a_new_subscription_is_read_is_not_ready_while_it_copies() {
+    let world = promoted().await;
+    let reports = builder(&world.n2).events().unwrap().subscribe().await.unwrap();
+    let mut watch = world.client.watch().await.unwrap().add_secondary("n2", reports);
+    evict_and_reconnect(&world).await;
+    assert!(watch.changed().await.unwrap().known().is_none());
+    sleep(SECOND).await;
+    world.move_n2(1, NO_COPY).await;
+    world.n2_client.be_none().await.unwrap();
+    world.move_n2(3, NO_COPY).await;
+    world.move_n2(1, HOUR).await;
+    timeout(10 * SECOND, watch.changed()).await.unwrap().unwrap();
+    timeout(10 * SECOND, watch.wait_for(|_| false)).await.unwrap_err();
+    let counts = watch.now().known().map(|view| (view.secondaries.len(), view.ready().count()));
+    assert_eq!(counts, Some((1, 0)));
+}
