@@ -365,9 +365,11 @@ impl Client {
     ///
     /// Once the HA socket has been replaced, each watch of this client needs a new subscription. This
     /// method waits for those, up to the [connect timeout](Builder::connect_timeout), so that they
-    /// receive the events of later commands; see [`Watch`](Watch#reconnection) for the limits. If a
-    /// subscription fails, this call still succeeds, and the watch treats that as the loss of its event
-    /// socket.
+    /// receive the events of later commands. If a subscription fails, this call still succeeds, and
+    /// the watch treats that as the loss of its event socket.
+    ///
+    /// It need not wait for a primary's watch with [`add_secondary`](Watch::add_secondary), which
+    /// subscribes at its next poll. See [`Watch`](Watch#reconnection) for the other limits.
     ///
     /// Reconnecting evicts any controller that has taken over, so call this only when this
     /// controller should be in charge.
