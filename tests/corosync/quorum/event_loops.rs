@@ -1,4 +1,6 @@
 //! Event loops on `event_fd` that read a quorum `Watch`, of the quorum service and of votequorum.
+//!
+//! Snoozes ignore the paused clock, so a test that may have caused one blocks in real time.
 
 use std::os::fd::OwnedFd;
 use std::time::Duration;
@@ -20,6 +22,9 @@ const SECOND: Duration = Duration::from_secs(1);
 
 /// Longer than the cluster, the keep-alive and a reconnection take to settle.
 const QUIET: Duration = Duration::from_secs(15);
+
+/// More turns than any burst of spurious wake-ups takes, whatever its jitter.
+pub(super) const MAX_TURNS: usize = 2000;
 
 /// Whether the cluster is quorate and how many members it has, or `None` if that is unknown.
 type Belief = Option<(bool, usize)>;
@@ -118,6 +123,13 @@ impl Watch {
         }
     }
 
+    async fn wait_for_quorum(&mut self) {
+        match self {
+            Self::Quorum(watch) => _ = watch.wait_for(|state| state.is_quorate()).await.unwrap(),
+            Self::Votes(watch) => _ = watch.wait_for(|state| state.is_quorate()).await.unwrap(),
+        }
+    }
+
     fn follow_in_task(self) {
         match self {
             Self::Quorum(watch) => tokio::spawn(watch.count()),
@@ -169,6 +181,19 @@ impl Poller {
         };
         timeout(limit, woken).await.is_ok()
     }
+
+    /// Runs the turns of a level-triggered loop until the descriptor is not readable, and counts them.
+    async fn run_burst(&self, mut turn: impl AsyncFnMut()) -> usize {
+        let mut turns = 0;
+        while self.is_ready() {
+            turn().await;
+            turns += 1;
+            assert!(turns < MAX_TURNS, "the loop spins");
+            // The runtime shares this thread.
+            yield_now().await;
+        }
+        turns
+    }
 }
 
 /// One call in a turn of the loop.
@@ -180,8 +205,28 @@ enum Call {
     /// Polls `changed` until it is pending.
     AllChanges,
     EmptyTrack(usize),
-    /// Calls `now` of the second watch.
-    OtherNow,
+    /// Serves so many requests, and calls `now` before each. The loop's belief does not change.
+    Serve(usize),
+    /// The same, with `now` of the second watch.
+    ServeWithOther(usize),
+}
+
+impl Call {
+    fn serves_requests(self) -> bool {
+        matches!(self, Self::Serve(_) | Self::ServeWithOther(_))
+    }
+
+    fn reads(self) -> usize {
+        match self {
+            Self::Now | Self::Changed | Self::EmptyTrack(_) => 1,
+            Self::AllChanges => 2,
+            Self::Serve(requests) | Self::ServeWithOther(requests) => requests,
+        }
+    }
+}
+
+fn draw_requests(random: &mut fastrand::Rng) -> usize {
+    if random.bool() { 1 } else { random.usize(1..=200) }
 }
 
 /// What becomes of a second watch of the loop's client.
@@ -244,6 +289,8 @@ impl Node {
 
 struct EventLoop {
     calls: Vec<Call>,
+    /// It only serves requests in a turn in which the descriptor was not reported.
+    reads_only_if_reported: bool,
     watch: Watch,
     other: Option<Watch>,
     tracks: Vec<Track>,
@@ -273,12 +320,18 @@ impl EventLoop {
             Other::Unread | Other::ReadInLoop => other = Some(second),
             Other::ReadInTask => second.follow_in_task(),
         }
-        calls.extend((fate == Other::ReadInLoop).then_some(Call::OtherNow));
+        if fate == Other::ReadInLoop {
+            calls.push(Call::ServeWithOther(draw_requests(random)));
+        }
+        if random.bool() {
+            calls.push(Call::Serve(draw_requests(random)));
+        }
         random.shuffle(&mut calls);
-        println!("{calls:?}, second watch: {fate:?}");
+        let reads_only_if_reported = random.bool();
+        println!("{calls:?}, second watch: {fate:?}, only if reported: {reads_only_if_reported}");
         tally.reach([format!("{track_count} tracks"), format!("{fate:?}")]);
         let belief = watch.now();
-        Self { calls, watch, other, tracks, belief }
+        Self { calls, reads_only_if_reported, watch, other, tracks, belief }
     }
 
     /// Returns the position of the call that reads the watch, if the loop reads it.
@@ -287,8 +340,32 @@ impl EventLoop {
         self.calls.iter().position(is_read)
     }
 
-    fn call(&mut self, position: usize) {
-        match self.calls[position] {
+    fn is_out_of_date(&self, node: &Node) -> bool {
+        self.read_position().is_some() && self.belief != node.truth()
+    }
+
+    /// Whether one turn, and a few polls of a task, can make the 16 reads that a snooze needs.
+    fn can_cause_a_snooze(&self) -> bool {
+        self.calls.iter().map(|call| call.reads()).sum::<usize>() > 8
+    }
+
+    /// Counts the batches that follow an event which has arrived after the read.
+    fn tally_batches_after(&self, position: usize, tally: &Tally) {
+        for call in &self.calls[position + 1..] {
+            match call {
+                Call::Serve(32..) => tally.reach(["a batch on the loop's watch"]),
+                Call::ServeWithOther(32..) => tally.reach(["a batch on another watch"]),
+                _ => {}
+            }
+        }
+    }
+
+    fn call(&mut self, position: usize, is_reported: bool) {
+        let call = self.calls[position];
+        if self.reads_only_if_reported && !is_reported && !call.serves_requests() {
+            return;
+        }
+        match call {
             Call::Now => self.belief = self.watch.now(),
             Call::Changed => self.belief = self.watch.try_changed().unwrap_or(self.belief),
             Call::AllChanges => {
@@ -297,7 +374,10 @@ impl EventLoop {
                 }
             }
             Call::EmptyTrack(index) => self.tracks[index].empty(),
-            Call::OtherNow => _ = self.other.as_ref().unwrap().now(),
+            Call::Serve(requests) => (0..requests).for_each(|_| _ = self.watch.now()),
+            Call::ServeWithOther(requests) => {
+                (0..requests).for_each(|_| _ = self.other.as_ref().unwrap().now());
+            }
         }
     }
 }
@@ -346,32 +426,49 @@ async fn run_generated_loop(
     let read_position = event_loop.read_position();
     let mut node = Node::default();
     for _ in 0..8 {
-        // The first event finds the loop asleep. A second one can arrive anywhere in a turn.
+        // The first event finds the loop between turns. A second one can arrive anywhere in a turn.
         let mut events = vec![node.apply_random_event(bed, random)];
         let mut arrival =
             random.bool().then(|| (random.usize(..3), random.usize(..event_loop.calls.len())));
+        let turns_for_requests = random.choice([0, 0, 1, 4]).unwrap();
         let mut turns = 0;
-        while poller.wait(QUIET).await {
+        loop {
+            let mut is_reported = true;
+            if turns < turns_for_requests {
+                is_reported = poller.is_ready();
+                tally.count(
+                    "a turn without a read",
+                    event_loop.reads_only_if_reported && !is_reported,
+                );
+            } else if !poller.wait(QUIET).await {
+                if !event_loop.is_out_of_date(&node) {
+                    break;
+                }
+                assert!(event_loop.can_cause_a_snooze(), "the loop is late after {events:?}");
+                assert!(poller.block(QUIET), "the loop sleeps after {events:?}");
+            }
             for position in 0..event_loop.calls.len() {
-                event_loop.call(position);
+                event_loop.call(position, is_reported);
                 if arrival.take_if(|arrival| *arrival == (turns, position)).is_some() {
                     events.push(node.apply_random_event(bed, random));
                     let is_late = read_position.is_some_and(|read| read <= position);
                     tally.reach([if is_late { "after the read" } else { "before the read" }]);
+                    if is_late {
+                        event_loop.tally_batches_after(position, tally);
+                    }
                     be_busy(random).await;
                 } else if random.usize(..2 * event_loop.calls.len()) == 0 {
                     be_busy(random).await;
                 }
             }
             turns += 1;
-            assert!(turns < 400, "the loop spins after {events:?}");
+            assert!(turns < MAX_TURNS, "the loop spins after {events:?}");
         }
         println!("{events:?} took {turns} turns");
         let Some(read_position) = read_position else {
             tally.reach(["never read"]);
             continue;
         };
-        assert_eq!(event_loop.belief, node.truth(), "the loop sleeps after {events:?}");
         let read = event_loop.calls[read_position];
         let last_event = events.last().unwrap();
         tally.reach([case(is_votequorum, is_edge_triggered, read == Call::Now, *last_event)]);
@@ -391,6 +488,11 @@ fn generated_loops_neither_spin_nor_sleep_on_an_old_state() {
     let mut seeds = Seeds::new(scaled(24, 150))
         .require(["before the read", "after the read", "never read", "a restart with a device"])
         .require(["0 tracks", "1 tracks", "20 tracks"])
+        .require([
+            "a batch on the loop's watch",
+            "a batch on another watch",
+            "a turn without a read",
+        ])
         .require(["Dropped", "Unread", "ReadInLoop", "ReadInTask"]);
     let all = [Event::Loss, Event::Regain, Event::Hang, Event::Resume, Event::Stop, Event::Start];
     for &event in scaled(&all[..1], &all) {
@@ -455,7 +557,7 @@ fn reads_of_another_watch_do_not_hide_a_change() {
                     clone.poll_as_task().await;
                 }
                 drop((other, clone));
-                assert!(poller.is_ready());
+                assert!(poller.block(QUIET));
                 assert_eq!(read(), Some(ALONE));
             });
         }
@@ -473,14 +575,84 @@ fn calls_of_now_do_not_hide_a_change_from_a_loop_on_changed() {
             bed.isolate(1);
             sleep(QUIET).await;
             (0..100).for_each(|_| assert_eq!(watch.now(), ALONE));
-            assert!(poller.is_ready());
+            assert!(poller.block(QUIET));
             assert_eq!(watch.try_changed(), Some(ALONE));
         });
     }
 }
 
+/// The reads may be those of a batch of requests, or of workers that share the loop's watch.
 #[test]
-fn loop_on_changed_does_not_wait_for_a_clone_that_is_no_longer_read() {
+fn calls_of_now_do_not_hide_a_change_from_a_loop_on_now() {
+    for is_votequorum in [false, true] {
+        for is_edge_triggered in [false, true] {
+            THREE.on_fake(async |bed| {
+                let client = Client::connect(bed, is_votequorum).await;
+                let watch = client.watch().await;
+                let fd = client.event_fd();
+                let poller = Poller::new(&fd, is_edge_triggered);
+                assert!(poller.is_ready(), "the initial state");
+                assert_eq!(watch.now(), WHOLE);
+                bed.isolate(1);
+                sleep(QUIET).await;
+                Poller::new(&fd, false).run_burst(async || assert_eq!(watch.now(), ALONE)).await;
+                assert!(poller.block(QUIET));
+            });
+        }
+    }
+}
+
+#[test]
+fn other_reads_do_not_hide_a_change_from_a_watch_that_was_read_before_event_fd() {
+    for is_votequorum in [false, true] {
+        THREE.on_fake(async |bed| {
+            let client = Client::connect(bed, is_votequorum).await;
+            let watch = client.watch().await;
+            let mut other = client.watch().await;
+            assert_eq!(watch.now(), WHOLE);
+            let poller = Poller::new(&client.event_fd(), false);
+            bed.isolate(1);
+            sleep(QUIET).await;
+            poller.run_burst(async || other.poll_as_task().await).await;
+            assert!(poller.block(QUIET));
+        });
+    }
+}
+
+#[test]
+fn loop_that_leaves_a_change_pending_backs_off() {
+    for is_votequorum in [false, true] {
+        for has_track in [false, true] {
+            THREE.on_fake(async |bed| {
+                let client = Client::connect(bed, is_votequorum).await;
+                let poller = Poller::new(&client.event_fd(), false);
+                let mut watch = client.watch().await;
+                let mut track = if has_track { Some(client.track().await) } else { None };
+                bed.isolate(1);
+                sleep(QUIET).await;
+                bed.merge();
+                watch.wait_for_quorum().await;
+                bed.signal(3, Signal::TERM);
+                sleep(QUIET).await;
+
+                let mut turn = async || match &mut track {
+                    Some(track) => track.empty(),
+                    None => assert_eq!(watch.now(), Some((true, 2))),
+                };
+                let mut bursts = 0;
+                while poller.block(SECOND / 6) {
+                    poller.run_burst(&mut turn).await;
+                    bursts += 1;
+                    assert!(bursts < 10, "the snoozes do not grow");
+                }
+                assert!(poller.block(QUIET), "the change is still pending");
+            });
+        }
+    }
+}
+
+#[test]
+fn loop_on_changed_does_not_spin_beside_a_clone_that_is_no_longer_read() {
     THREE.on_fake(async |bed| {
         let client = Client::connect(bed, true).await;
         let mut watch = client.watch().await;
@@ -489,23 +661,16 @@ fn loop_on_changed_does_not_wait_for_a_clone_that_is_no_longer_read() {
         assert_eq!(clones[0].now(), WHOLE);
         clones[1].poll_as_task().await;
         bed.isolate(1);
+        sleep(QUIET).await;
         let mut belief = WHOLE;
-        let mut turns = 0;
-        while poller.wait(QUIET).await {
-            belief = watch.try_changed().unwrap_or(belief);
-            turns += 1;
-            assert!(turns < 100, "the loop spins");
-            // The runtime shares this thread.
-            yield_now().await;
-        }
+        poller.run_burst(async || belief = watch.try_changed().unwrap_or(belief)).await;
         assert_eq!(belief, ALONE);
     });
 }
 
-/// Such a loop cannot be told from a task, so it is woken again after a backoff.
 #[test]
 fn loop_with_a_real_waker_does_not_spin_beside_a_clone_that_is_no_longer_read() {
-    for watch_count in [1, 2] {
+    for watch_count in [1, 2, 17] {
         THREE.on_fake(async |bed| {
             let client = Client::connect(bed, true).await;
             let poller = Poller::new(&client.event_fd(), false);
@@ -523,19 +688,23 @@ fn loop_with_a_real_waker_does_not_spin_beside_a_clone_that_is_no_longer_read() 
             sleep(QUIET).await;
             for _ in 0..3 {
                 assert!(poller.block(QUIET));
-                let mut turns = 0;
-                while poller.is_ready() {
+                let turn = async || {
                     for watch in &mut watches {
                         watch.poll_as_task().await;
                         assert_eq!(watch.now(), ALONE);
                     }
-                    turns += 1;
-                    assert!(turns < 100, "the loop spins");
-                    yield_now().await;
-                }
+                };
+                poller.run_burst(turn).await;
             }
             drop(clones);
-            assert!(!poller.block(SECOND / 4));
+            // The watches still wait for replies, each of which is a change.
+            for _ in 0..3 {
+                sleep(SECOND).await;
+                for watch in &mut watches {
+                    watch.poll_as_task().await;
+                }
+            }
+            assert!(!poller.block(SECOND / 4), "every change has been taken");
         });
     }
 }
@@ -562,32 +731,6 @@ fn polls_of_a_clone_in_a_task_never_hide_a_change() {
 }
 
 #[test]
-fn loop_on_a_track_does_not_spin_after_any_number_of_polls_in_a_task() {
-    for polls in 14..20 {
-        THREE.on_fake(async |bed| {
-            let client = Client::connect(bed, true).await;
-            let poller = Poller::new(&client.event_fd(), false);
-            let mut track = client.track().await;
-            let mut watch = client.watch().await;
-            let clone = client.clone_watch(&watch).await;
-            assert_eq!(clone.now(), WHOLE);
-            bed.isolate(1);
-            sleep(QUIET).await;
-            for _ in 0..polls {
-                watch.poll_as_task().await;
-                yield_now().await;
-            }
-            let mut turns = 0;
-            while poller.block(SECOND / 4) {
-                track.empty();
-                turns += 1;
-                assert!(turns < 100, "the loop spins after {polls} polls");
-            }
-        });
-    }
-}
-
-#[test]
 fn idle_clones_do_not_add_to_the_wake_ups() {
     THREE.on_fake(async |bed| {
         let client = bed.votequorum(1).connect().await.unwrap();
@@ -596,10 +739,7 @@ fn idle_clones_do_not_add_to_the_wake_ups() {
         let poller = Poller::new(&client.event_fd().unwrap(), false);
         bed.isolate(1);
         sleep(QUIET).await;
-        for _ in 0..16 {
-            assert!(poller.is_ready());
-            assert!(!watch.now().is_quorate());
-        }
-        assert!(!poller.is_ready());
+        let turns = poller.run_burst(async || assert!(!watch.now().is_quorate())).await;
+        assert!((1..100).contains(&turns), "{turns} turns");
     });
 }

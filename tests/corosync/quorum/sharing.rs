@@ -4,7 +4,7 @@ use std::os::fd::AsFd;
 use std::time::Duration;
 
 use futures::{FutureExt, StreamExt};
-use quorate::quorum::{Error, ErrorKind, Event, TrackFlags};
+use quorate::quorum::{Error, ErrorKind, Event, EventFd, TrackFlags};
 use quorate_fixtures::corosync::engine::Config;
 use quorate_fixtures::live::{Signal, wait_until};
 use quorate_tests::fake::{self, Fake};
@@ -13,6 +13,8 @@ use quorate_tests::testbed::{Setup, THREE, Testbed};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use tokio::time::sleep;
 use votequorum::{QuorumDevice, Vote};
+
+use super::event_loops::MAX_TURNS;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -43,9 +45,13 @@ impl Clients {
         self.votes_watch.wait_for(|_| true).await.unwrap();
     }
 
+    fn event_fds(&self) -> [EventFd; 2] {
+        [self.quorum.event_fd().unwrap(), self.votes.event_fd().unwrap()]
+    }
+
     /// Returns whether the descriptor of each client is readable.
     fn readable(&self) -> [bool; 2] {
-        [self.quorum.event_fd(), self.votes.event_fd()].map(|fd| is_readable(&fd.unwrap()))
+        self.event_fds().each_ref().map(is_readable)
     }
 
     async fn track(&self) -> Tracks {
@@ -92,6 +98,18 @@ async fn stop(bed: &Testbed, node: u32) {
 
 fn is_readable(fd: &impl AsFd) -> bool {
     poll(&mut [PollFd::new(fd, PollFlags::IN)], Some(&Timespec::default())) == Ok(1)
+}
+
+/// Runs the turns of a loop until each descriptor has been unreadable once.
+async fn assert_does_not_spin(fds: [EventFd; 2], mut turn: impl AsyncFnMut()) {
+    for fd in fds {
+        let mut turns = 0;
+        while is_readable(&fd) {
+            turn().await;
+            turns += 1;
+            assert!(turns < MAX_TURNS, "the loop spins");
+        }
+    }
 }
 
 fn threaded_fake() -> Testbed {
@@ -154,12 +172,12 @@ fn new_track_waits_for_a_daemon_that_misses_keep_alives() {
 }
 
 #[test]
-fn event_fd_stops_waking_a_loop_that_only_empties_its_tracks() {
+fn event_fd_snoozes_for_a_loop_that_only_empties_its_tracks() {
     Setup { device: true, ..THREE }.on_fake(async |bed| {
         let clients = Clients::connect(bed, None).await;
         let mut quorum = clients.quorum.track(TrackFlags::CHANGES).await.unwrap();
         let mut votes = clients.votes.track(TrackFlags::CHANGES, 0).await.unwrap();
-        let fds = [clients.quorum.event_fd().unwrap(), clients.votes.event_fd().unwrap()];
+        let fds = clients.event_fds();
         bed.signal(3, Signal::KILL);
         let dispatch = async {
             // During the registration, and after the membership change.
@@ -168,11 +186,11 @@ fn event_fd_stops_waking_a_loop_that_only_empties_its_tracks() {
                 assert_eq!(fds.each_ref().map(is_readable), [true; 2]);
                 assert!(!quorum.try_take_all().unwrap().is_empty());
                 assert!(!votes.try_take_all().unwrap().is_empty());
-                for _ in 1..16 {
+                let turn = async || {
                     assert!(quorum.try_take_all().unwrap().is_empty());
                     assert!(votes.try_take_all().unwrap().is_empty());
-                }
-                assert_eq!(fds.each_ref().map(is_readable), [false; 2]);
+                };
+                assert_does_not_spin(fds.clone(), turn).await;
             }
         };
         QuorumDevice::new("Q")
@@ -232,27 +250,25 @@ fn event_fd_wakes_for_a_watch_whose_wait_for_returned_at_once() {
         tracks.empty();
         assert_eq!(clients.readable(), [true; 2]);
 
-        for _ in 0..15 {
+        let fds = clients.event_fds();
+        let turn = async || {
             tracks.empty();
             clients.wait_for_any_state().await;
-        }
-        assert_eq!(clients.readable(), [false; 2], "such a loop must not spin");
+        };
+        assert_does_not_spin(fds, turn).await;
     });
 }
 
 #[test]
-fn event_fd_stops_waking_for_a_watch_that_is_no_longer_polled() {
+fn event_fd_snoozes_a_watch_that_is_no_longer_polled() {
     THREE.on_fake(async |bed| {
         let mut clients = Clients::connect(bed, None).await;
         clients.poll_watches();
         let mut tracks = clients.track().await;
-        for (node, turns) in [(3, 16), (2, 1)] {
+        for node in [3, 2] {
             stop(bed, node).await;
-            for _ in 0..turns {
-                assert_eq!(clients.readable(), [true; 2]);
-                tracks.empty();
-            }
-            assert_eq!(clients.readable(), [false; 2]);
+            assert_eq!(clients.readable(), [true; 2]);
+            assert_does_not_spin(clients.event_fds(), async || tracks.empty()).await;
         }
     });
 }
@@ -265,8 +281,7 @@ fn event_fd_wakes_for_a_watch_that_the_loop_has_ignored() {
         let mut tracks = clients.track().await;
         tracks.empty();
         stop(bed, 3).await;
-        (0..16).for_each(|_| tracks.empty());
-        assert_eq!(clients.readable(), [false; 2]);
+        assert_does_not_spin(clients.event_fds(), async || tracks.empty()).await;
         drop(tracks);
         stop(bed, 2).await;
         assert_eq!(clients.readable(), [true; 2]);

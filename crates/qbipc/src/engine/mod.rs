@@ -125,6 +125,7 @@
 
 mod builder;
 mod call;
+mod changes;
 mod client;
 mod client_methods;
 mod connect;
