@@ -202,6 +202,62 @@ async fn now_acknowledges_the_events_of_a_new_synchronous_subscription() {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn synchronous_watch_whose_socket_has_ended_does_not_block_a_restarted_daemon() {
+    for is_in_backoff in [false, true] {
+        let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+        let path = daemon.unix_path().unwrap().to_owned();
+        let client = daemon.client().await;
+        let events = client.events().sync();
+        let events = if is_in_backoff { events.reconnect(slow()) } else { events };
+        let watch = Watch::new(events.subscribe().await.unwrap()).ask(&client);
+        daemon.fake.stop().await;
+        client.lost().await;
+        if is_in_backoff {
+            assert_eq!(watch.now(), WatchState::Unknown);
+        }
+        let restarted = FakeConfd::builder().unix(&path).peer(node0()).start().await.unwrap();
+        client.reconnect().await.unwrap();
+        let joined = timeout(LONG, client.be_secondary_joined("node1", node0())).await;
+        joined.expect("the daemon is not blocked").unwrap();
+        assert_eq!(restarted.subscriptions().len(), 1, "only the join subscribes");
+    }
+}
+
+/// The watch has no socket between its old subscription and a new one that it has not read.
+#[tokio::test(start_paused = true)]
+async fn reconnect_subscribes_for_a_synchronous_watch_that_is_resubscribing() {
+    let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+    let client = daemon.builder().connect_timeout(SECOND).connect().await.unwrap();
+    let events = daemon.builder().connect_timeout(HOUR).events().unwrap();
+    let watch = Watch::new(events.sync().subscribe().await.unwrap()).ask(&client);
+    daemon.react_to_subscriptions(Some(Reaction::Silent));
+    evict_and_reconnect(&daemon, &client).await;
+    assert_eq!(watch.now(), WatchState::Unknown);
+    daemon.react_to_subscriptions(None);
+    let before = daemon.subscriptions().len();
+    evict_and_reconnect(&daemon, &client).await;
+    assert_eq!(daemon.subscriptions().len(), before + 1);
+}
+
+#[test]
+fn reconnect_keeps_its_time_limit_in_a_runtime_without_timers() {
+    let home = quorate_tests::runtime::multi_thread(1);
+    let daemon = home.block_on(Daemon::start(FakeConfd::builder()));
+    let client = home.block_on(daemon.builder().connect_timeout(SECOND).connect()).unwrap();
+    let events = daemon.builder().connect_timeout(HOUR).events().unwrap();
+    let _watch = Watch::new(home.block_on(events.subscribe()).unwrap()).ask(&client);
+    daemon.react_to_subscriptions(Some(Reaction::Silent));
+    let _rival = home.block_on(daemon.client());
+
+    let without_timers = tokio::runtime::Builder::new_current_thread().build().unwrap();
+    without_timers.block_on(async {
+        client.lost().await;
+        client.reconnect().await.unwrap();
+        client.be_primary("node1").await.unwrap();
+    });
+}
+
 #[test]
 fn new_subscription_does_not_depend_on_the_runtime_of_the_client() {
     let has_role =

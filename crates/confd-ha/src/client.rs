@@ -10,7 +10,7 @@ use quorate_codec::confd_ha::{
     BePrimary, BeSecondary, ErrorCode, HaEvent, Node, NodeId, Order, Refusal, Reply, SecondaryDead,
     Status, StatusReply, Wait,
 };
-use quorate_support::timer::{timeout, timeout_at};
+use quorate_support::timer::timeout_at;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 use tracing::{Instrument, debug_span, warn};
@@ -371,6 +371,10 @@ impl Client {
     /// It need not wait for a primary's watch with [`add_secondary`](Watch::add_secondary), which
     /// subscribes at its next poll. See [`Watch`](Watch#reconnection) for the other limits.
     ///
+    /// The new subscription of a [synchronous](EventsBuilder::sync) watch blocks the daemon at its first
+    /// event, so poll or drop that watch. It gets none if the daemon has closed its old one, which a
+    /// host that has lost power does not do.
+    ///
     /// Reconnecting evicts any controller that has taken over, so call this only when this
     /// controller should be in charge.
     ///
@@ -387,9 +391,7 @@ impl Client {
         self.command(Command::Reconnect(reply))?;
         result.await.unwrap_or_else(|_| Err(Error::runtime_gone()))?;
         let replaced = self.link().history().replaced();
-        let renewed = self.resubscribers().renew_older_than(replaced);
-        // The attempts go on, and a watch is unknown until its own has succeeded.
-        let _elapsed = timeout(self.shared.options.connect_timeout, renewed).await;
+        self.resubscribers().renew_older_than(replaced, self.shared.options.connect_timeout).await;
         Ok(())
     }
 

@@ -6,11 +6,14 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::task::{Context, Poll, Waker};
+use std::time::Duration;
 
+use quorate_support::timer::timeout;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::task::{JoinError, JoinSet};
 
+use super::ack::Link;
 use super::{EventsBuilder, Open};
 use crate::Error;
 use crate::stamp::Stamp;
@@ -28,27 +31,35 @@ impl Resubscribers {
         Self { runtime: Handle::current(), all: Mutex::default() }
     }
 
-    /// Replaces each subscription from before `time` that is not lazy, and waits until those attempts
-    /// have ended.
-    pub(crate) async fn renew_older_than(&self, time: Stamp) {
+    /// Replaces each subscription from before `time` that is not left to its stream, and waits up to
+    /// `limit` for those attempts to end.
+    pub(crate) async fn renew_older_than(&self, time: Stamp, limit: Duration) {
         let all: Vec<_> = lock(&self.all).iter().filter_map(Weak::upgrade).collect();
         let attempts: Vec<_> = all
             .into_iter()
-            .filter(|resubscriber| !lock(&resubscriber.state).is_lazy)
+            .filter(|resubscriber| !resubscriber.is_left_to_stream())
             .filter_map(|resubscriber| {
                 resubscriber.renew_if_older_than(time);
                 lock(&resubscriber.state).running.clone()
             })
             .collect();
-        for mut running in attempts {
-            let _ended = running.changed().await;
-        }
+        let all_ended = async {
+            for mut running in attempts {
+                let _ended = running.changed().await;
+            }
+        };
+        let limited = {
+            // The caller's runtime may have no timers.
+            let _entered = self.runtime.enter();
+            timeout(limit, all_ended)
+        };
+        // The attempts go on, and a watch is unknown until its own has succeeded.
+        let _elapsed = limited.await;
     }
 
-    pub(super) fn add(&self, settings: Arc<EventsBuilder>, subscribed: Stamp) -> Arc<Resubscriber> {
-        let state = State { newest: subscribed, ..State::default() };
+    pub(super) fn add(&self, settings: Arc<EventsBuilder>) -> Arc<Resubscriber> {
         let runtime = self.runtime.clone();
-        let resubscriber = Arc::new(Resubscriber { settings, runtime, state: Mutex::new(state) });
+        let resubscriber = Arc::new(Resubscriber { settings, runtime, state: Mutex::default() });
         let mut all = lock(&self.all);
         all.retain(|other| other.strong_count() > 0);
         all.push(Arc::downgrade(&resubscriber));
@@ -70,6 +81,8 @@ struct State {
     newest: Stamp,
     /// Whether only the stream starts an attempt, and not `Client::reconnect`.
     is_lazy: bool,
+    /// The stream's last socket, until the stream takes a replacement.
+    socket: Option<Weak<Link>>,
     replacement: Option<Replacement>,
     /// Closes when the last attempt has ended, even if the stream has taken it.
     running: Option<watch::Receiver<()>>,
@@ -78,6 +91,16 @@ struct State {
 }
 
 impl Resubscriber {
+    /// Whether `Client::reconnect` starts no attempt. A stream whose socket has ended would discard the
+    /// replacement, and until then a synchronous one would block the daemon.
+    fn is_left_to_stream(&self) -> bool {
+        let state = lock(&self.state);
+        let has_ended = |socket: &Weak<Link>| socket.upgrade().is_none_or(|link| link.has_ended());
+        let would_block =
+            self.settings.is_synchronous() && state.socket.as_ref().is_some_and(has_ended);
+        state.is_lazy || would_block
+    }
+
     /// Starts an attempt, unless the stream has subscribed or tried to since `time`. Returns whether
     /// there is a replacement to take.
     pub(super) fn renew_if_older_than(&self, time: Stamp) -> bool {
@@ -106,10 +129,11 @@ impl Resubscriber {
 
     /// Records a subscription that the stream has opened. It may be older than a replacement that the
     /// stream has discarded.
-    pub(super) fn subscribed(&self, time: Stamp) {
+    pub(super) fn subscribed(&self, open: &Open) {
         let mut state = lock(&self.state);
+        state.socket = Some(Arc::downgrade(&open.link));
         if state.replacement.is_none() {
-            state.newest = time;
+            state.newest = open.subscribed;
         }
     }
 
@@ -130,7 +154,10 @@ impl Resubscriber {
     }
 
     pub(super) fn take(&self) -> Option<Replacement> {
-        lock(&self.state).replacement.take()
+        let mut state = lock(&self.state);
+        let replacement = state.replacement.take()?;
+        state.socket = None;
+        Some(replacement)
     }
 }
 
