@@ -23,7 +23,7 @@ const USERS: &str = "users";
 
 /// Tells the daemon from a stranger at the guessed socket.
 #[derive(Clone, Debug)]
-pub(super) struct Guess {
+pub(crate) struct Guess {
     pub(super) socket: Endpoint,
     /// The daemon's other endpoints.
     ports: Vec<Endpoint>,
@@ -41,7 +41,7 @@ pub(super) struct Guess {
 
 impl Guess {
     /// Returns `None` if no endpoint is a guess.
-    pub(super) fn new(
+    pub(crate) fn new(
         parameters: &Parameters,
         run_directory: &Path,
         tag: &str,
@@ -74,7 +74,7 @@ impl Guess {
     }
 
     /// The users that are known to be root or the daemon's.
-    pub(super) fn users(&self) -> Vec<u32> {
+    pub(crate) fn users(&self) -> Vec<u32> {
         let known = [Some(ROOT), self.user, self.previous_user()].into_iter().flatten();
         known.chain(self.remembered_users()).collect()
     }
@@ -90,7 +90,7 @@ impl Guess {
     }
 
     /// Goes on trusting the daemon's user, in case the files that show it are changed or removed.
-    pub(super) fn remember_user(&self) {
+    pub(crate) fn remember_user(&self) {
         self.user.into_iter().for_each(|user| self.remember(user));
     }
 
@@ -139,7 +139,7 @@ impl Guess {
     }
 
     /// Succeeds if this stranger cannot be the daemon, so that the socket counts as absent.
-    pub(super) async fn rule_out(&self, uid: u32) -> Result<(), Error> {
+    pub(crate) async fn rule_out(&self, uid: u32) -> Result<(), Error> {
         if File::create_new(self.run_directory.join(format!("stranger-{uid}"))).is_ok() {
             self.log.note(format_args!(
                 "nothing is sent to {}: its listener has uid {uid}, and is neither root nor the \

@@ -20,7 +20,7 @@ use tokio::process::Command;
 use tokio::time::{Instant, sleep, timeout};
 
 use self::endpoint::{CONNECT_LIMIT, Recorded};
-use self::guess::Guess;
+pub(crate) use self::guess::Guess;
 pub(crate) use self::marks::{Mark, Marks, Note};
 pub(crate) use self::orders::{Orders, token};
 pub(crate) use self::probe::stalled_peers;

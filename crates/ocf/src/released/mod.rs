@@ -20,20 +20,27 @@
 //! `n2` after the pause, when neither can be promoted. `state` and `attribute` are those of `n1` after
 //! a stop, and `secondary` is the state of `n2`.
 //!
+//! `1a910f1a` ran on one node. `run` has only its new files: NSO has listened at the default socket with
+//! uid 1, and then on TCP, beside a stranger with uid 65534.
+//!
 //! The help and the meta-data only grow, so those of `030d3ec5` stand for the other releases.
 
+use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsString;
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use confd_ha::ProtocolVersion;
+use confd_ha::{Endpoint, ProtocolVersion};
 use quorate_fixtures::confd::{FakeConfd, Greeting};
 use serde_json::{Value, json};
 use tempfile::TempDir;
+use tokio::net::TcpSocket;
 
-use crate::daemon::{Daemon, Mark, Marks, Note};
+use crate::daemon::{Daemon, Guess, Mark, Marks, Note};
 use crate::database::{Database, Moment};
 use crate::environment::Environment;
+use crate::error::Error;
 use crate::flavour::Flavour;
 use crate::log::Log;
 use crate::parameters::{Parameters, WrongValues};
@@ -301,6 +308,45 @@ async fn the_run_directory_opens_whole() {
     // No parameter names a token.
     let fake = FakeConfd::builder().tcp("127.0.0.1:0").start().await.unwrap();
     assert!(daemon(fake.tcp_addr().map(|it| it.to_string())).status().await.is_ok());
+}
+
+/// The check of the default socket, for an NSO that `start_command` starts as `user`. Its TCP port
+/// refuses connections until the returned socket listens.
+fn guess(root: &TempDir, user: Option<&str>) -> (Guess, TcpSocket) {
+    let port = TcpSocket::new_v4().unwrap();
+    port.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+    let mut parameters = nso(root, None).parameters;
+    parameters.start = Some(vec!["launch".to_owned()]);
+    parameters.installation.user = user.map(str::to_owned);
+    parameters.installation.endpoints =
+        vec![Endpoint::localhost(port.local_addr().unwrap().port())];
+    let directory = root.path().join("quorate-app");
+    (Guess::new(&parameters, &directory, "", &Log::discarding()).unwrap(), port)
+}
+
+#[tokio::test]
+async fn the_users_and_strangers_of_the_default_socket_keep_their_meaning() {
+    let root = copy("1a910f1a", &[("run", "quorate-app")]);
+    let (guess, _closed) = guess(&root, None);
+    assert_eq!(BTreeSet::from_iter(guess.users()), [0, 1].into());
+    assert!(guess.rule_out(65534).await.is_ok(), "it was seen beside the TCP port");
+    fs::remove_file(root.path().join("quorate-app/stranger-65534-beside-tcp")).unwrap();
+    assert!(matches!(guess.rule_out(65534).await, Err(Error::Stranger(65534))));
+}
+
+#[tokio::test]
+async fn the_users_and_strangers_of_the_default_socket_are_written_alike() {
+    let contents = |directory: &Path| -> BTreeMap<OsString, String> {
+        let files = fs::read_dir(directory).unwrap().map(Result::unwrap);
+        files.map(|file| (file.file_name(), fs::read_to_string(file.path()).unwrap())).collect()
+    };
+    let root = tempfile::tempdir().unwrap();
+    let (guess, port) = guess(&root, Some("1"));
+    let _open = port.listen(1).unwrap();
+    guess.remember_user();
+    guess.rule_out(65534).await.unwrap();
+    let released = contents(&Path::new(FILES).join("1a910f1a/run"));
+    assert_eq!(contents(&root.path().join("quorate-app")), released);
 }
 
 #[test]
