@@ -223,7 +223,7 @@ impl Checked {
 
 /// Returns `true` if cmap implies knet, but knet does not run: a reload deletes `totem.transport`
 /// along with its line.
-async fn hides_transport(cluster: &Cluster, map: &Map) -> bool {
+pub(crate) async fn hides_transport(cluster: &Cluster, map: &Map) -> bool {
     let is_possible = map.text("totem.transport").is_none() && map.was_reloaded();
     let local = map.number("runtime.votequorum.this_node_id");
     let Some(local) = local.filter(|_| is_possible) else { return false };

@@ -7,6 +7,7 @@ mod agreement;
 mod answers;
 mod delivery;
 mod differences;
+mod encryption;
 mod expected;
 mod file;
 mod finding;
@@ -198,7 +199,9 @@ async fn examine(
     match &file {
         Ok(file) => findings.extend(file::check(cluster, file, adviser)),
         Err(why) => {
-            findings.extend(adviser.and_then(|adviser| file::running_secauth(adviser.running.map)));
+            if let Some(running) = answers.running() {
+                findings.extend(encryption::check_running(cluster, running).await);
+            }
             let unread = |why| Finding::not_checked(Check::Config, why).about("corosync.conf is");
             findings.extend(why.as_ref().map(unread));
         }

@@ -76,6 +76,14 @@ impl Report {
         format!("{} -> {}", finding["what"], finding["remedy"])
     }
 
+    /// Returns the remedy of the finding of a check that has these words.
+    pub(crate) fn remedy(&self, check: &str, words: &str) -> &str {
+        let mut findings = self.findings.iter().filter(|found| found["check"] == check);
+        let finding = findings.find(|found| found.to_string().contains(words));
+        let remedy = finding.and_then(|found| found["remedy"].as_str());
+        remedy.unwrap_or_else(|| panic!("no remedy for {words:?}: {:?}", self.findings))
+    }
+
     /// Whether a finding of a check has these words.
     pub(crate) fn says(&self, check: &str, words: &str) -> bool {
         self.findings

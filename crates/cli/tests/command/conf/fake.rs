@@ -185,6 +185,18 @@ fn doctor_says_how_to_apply_each_difference() {
     fake.assert_problems(&["quorum.wait_for_all (line 40: 1; running: 0)", "needs a restart"]);
 }
 
+/// corosync 2 encrypts on every transport, unless `secauth` is `off`.
+#[test]
+fn encryption_is_not_judged_on_corosync_2() {
+    let text = edited(&sample("links"), "secauth: on", "secauth: yes");
+    let fake = Configured::start("conf-secauth", &text, "");
+    let is_blamed = || Report::of(&fake.run("doctor --json")).says("config", "not encrypted");
+    assert!(is_blamed());
+    // It is recognised by the keys that its cmap lacks.
+    assert!(fake.run("cmap delete --prefix runtime.members.").status.success());
+    assert!(!is_blamed());
+}
+
 #[test]
 fn a_reload_that_knet_cannot_apply_fails() {
     let fake = Configured::start("conf-knet", &sample("pcs"), "--head");

@@ -1,6 +1,7 @@
 //! corosync.conf: its reader, `doctor`, `reload` and `fake corosync --config`.
 
 mod effects;
+mod encryption;
 mod fake;
 mod live;
 mod pair;

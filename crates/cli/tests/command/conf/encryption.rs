@@ -1,0 +1,125 @@
+//! What `doctor` says about encryption, compared with the packets of real daemons.
+
+use std::net::UdpSocket;
+use std::time::Duration;
+
+use quorate_tests::live::{has_corosync, skip_unless};
+use rustix::net::{AddressFamily, SocketFlags, SocketType, ipproto, socket_with};
+
+use super::pair::Pair;
+use crate::doctor::Report;
+
+/// Debian's corosync.conf has these two lines.
+const DEBIAN: &str = "totem.crypto_cipher=none; totem.crypto_hash=none";
+
+const KEY: &str = "totem.keyfile=/run/node/authkey";
+
+/// Whether a message of node 1 can be read in the packets that node 2 receives.
+fn is_readable(pair: &Pair) -> bool {
+    const MESSAGE: &str = "a-message-in-the-clear";
+    let open = || {
+        socket_with(AddressFamily::INET, SocketType::RAW, SocketFlags::CLOEXEC, Some(ipproto::UDP))
+    };
+    let tap = UdpSocket::from(pair.node(2).namespace().run(open).unwrap());
+    tap.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
+    std::thread::scope(|scope| {
+        let sender = scope.spawn(|| {
+            pair.run(1, &format!("quorate cpg send --timeout 1min test {MESSAGE}"));
+            // Messages are ordered, so node 2 has received the first once it delivers its own.
+            pair.run(2, "quorate cpg send --timeout 1min test done");
+        });
+        let mut packet = vec![0; 1 << 16];
+        let mut packets = Vec::new();
+        while let Ok(length) = tap.recv(&mut packet) {
+            packets.extend(&packet[..length]);
+            tap.set_nonblocking(sender.is_finished()).unwrap();
+        }
+        sender.join().unwrap();
+        assert!(!packets.is_empty());
+        String::from_utf8_lossy(&packets).contains(MESSAGE)
+    })
+}
+
+/// Writes the settings that a finding's remedy quotes. Each replaces the line that is to be removed.
+fn follow_advice(pair: &mut Pair, report: &Report, check: &str, words: &str) {
+    let to_write = report.remedy(check, words).split("remove").next().unwrap();
+    let quoted = to_write.split('`').skip(1).step_by(2);
+    for (name, value) in quoted.filter_map(|setting| setting.split_once(": ")) {
+        pair.edit_both(&format!("totem.{name}={value}"));
+    }
+}
+
+/// `doctor` finds the file by the daemon's process, which it does not see here.
+fn doctor_without_file(pair: &Pair) -> Report {
+    let doctor = "unshare --pid --fork --mount-proc quorate doctor --json --timeout 1min";
+    let report = Report::of(&pair.output(1, doctor));
+    assert!(report.says("config", "corosync.conf is not checked"), "{report:?}");
+    report
+}
+
+#[test]
+fn advice_for_debians_file_encrypts_the_traffic() {
+    skip_unless!(has_corosync());
+    let mut pair = Pair::start(&format!("{DEBIAN}; {KEY}"));
+    assert!(is_readable(&pair));
+    let report = pair.doctor(1);
+    report.assert(0, &[]);
+
+    follow_advice(&mut pair, &report, "version", "a default build");
+    assert_eq!(pair.doctor(1).plan(), ["reload"]);
+    assert!(pair.reload(1));
+    assert!(!is_readable(&pair));
+    let report = pair.doctor(1);
+    report.assert(0, &[]);
+    assert!(!report.says("version", "a default build"), "{report:?}");
+}
+
+#[test]
+fn secauth_that_debians_lines_override_is_a_problem() {
+    skip_unless!(has_corosync());
+    let mut pair = Pair::start(&format!("{DEBIAN}; {KEY}; totem.secauth=on"));
+    assert!(is_readable(&pair));
+    pair.doctor(1).assert(1, &["config"]);
+    let report = doctor_without_file(&pair);
+    report.assert(1, &["config"]);
+
+    follow_advice(&mut pair, &report, "config", "not encrypted");
+    assert!(pair.reload(1));
+    assert!(!is_readable(&pair));
+    pair.doctor(1).assert(0, &[]);
+    doctor_without_file(&pair).assert(0, &[]);
+}
+
+#[test]
+fn secauth_false_beside_debians_lines_is_no_problem() {
+    skip_unless!(has_corosync());
+    let pair = Pair::start(&format!("{DEBIAN}; totem.secauth=false"));
+    pair.doctor(1).assert(0, &[]);
+    doctor_without_file(&pair).assert(0, &[]);
+}
+
+/// A reload copies the cipher to cmap, and keeps the transport.
+#[test]
+#[ignore = "slow"]
+fn udpu_is_a_problem_until_the_restart_that_encrypts() {
+    skip_unless!(has_corosync());
+    let mut pair = Pair::start(&format!("{KEY}; totem.transport=udpu; totem.secauth=yes"));
+    let report = doctor_without_file(&pair);
+    follow_advice(&mut pair, &report, "config", "not encrypted");
+    assert_eq!(pair.doctor(1).plan(), ["full_restart"]);
+
+    // Without its line, cmap no longer shows the transport.
+    for edit in ["", "totem.transport="] {
+        pair.edit_both(edit);
+        assert!(pair.reload(1));
+        assert!(is_readable(&pair));
+        let report = doctor_without_file(&pair);
+        assert!(report.has_problem("config", "only knet encrypts"), "{edit}: {report:?}");
+    }
+
+    pair.restart(1);
+    pair.restart(2);
+    pair.wait_until_joined();
+    assert!(!is_readable(&pair));
+    assert!(!doctor_without_file(&pair).problems().contains(&"config"));
+}
