@@ -27,6 +27,7 @@ mod node;
 mod plan;
 mod results;
 mod trial;
+mod user_directory;
 mod writers;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};

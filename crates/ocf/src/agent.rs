@@ -36,13 +36,14 @@ pub(crate) struct Agent {
 
 impl Agent {
     pub(crate) fn new(environment: Environment, daemon: Daemon, log: Log) -> Self {
+        let deadline = Instant::now() + environment.time();
         Self {
             supervisor: SupervisorClient::new(&environment.run_directory),
             pacemaker: Pacemaker::new(&environment),
             store: Store::new(&environment.resource),
-            deadline: Instant::now() + environment.time(),
+            daemon: daemon.with_deadline(deadline),
+            deadline,
             environment,
-            daemon,
             log,
         }
     }
@@ -140,7 +141,7 @@ impl Agent {
                 DaemonState::Primary(_) | DaemonState::Secondary(_) => false,
                 state => !state.is_role_hidden(),
             };
-        self.drop_stale_mark();
+        self.drop_stale_mark().await;
         let has_kept_running = self.has(Mark::Current) && !self.has(Mark::Paused);
         if !is_untouched {
             self.shut_down(self.remaining() * 2 / 3).await?;
@@ -167,8 +168,8 @@ impl Agent {
     }
 
     /// Clears [`Mark::Current`] if its process has ended while no supervisor watched.
-    fn drop_stale_mark(&self) {
-        let is_same = matches!(self.daemon.launched(), Ok(Some(_)));
+    async fn drop_stale_mark(&self) {
+        let is_same = matches!(self.daemon.launched().await, Ok(Some(_)));
         let is_restarting = self.has(Mark::Starting) && !self.has(Mark::Paused);
         if !is_same && !is_restarting {
             self.daemon.marks.clear(Mark::Current);
@@ -370,13 +371,15 @@ impl Agent {
     }
 
     async fn replace_supervisor(&self) -> Result<(), Error> {
+        // The old supervisor goes on guarding the node during a slow lookup.
+        self.daemon.identify_listener().await;
         self.supervisor.kill().await?;
-        self.drop_stale_mark();
+        self.drop_stale_mark().await;
         let marks = &self.daemon.marks;
         if marks.has(Mark::Paused) {
             // The operator may have restarted the daemon, up to any phase, or changed the firewall.
             marks.set(Mark::Opening)?;
-            if self.daemon.launched()?.is_none() {
+            if self.daemon.launched().await?.is_none() {
                 marks.clear(Mark::Phase2);
             }
             marks.clear(Mark::Open);
@@ -393,6 +396,7 @@ impl Agent {
     }
 
     async fn poll(&self) -> DaemonState {
+        self.daemon.identify_listener().await;
         self.daemon.poll(self.remaining() / 2).await
     }
 

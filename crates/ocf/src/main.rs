@@ -22,6 +22,7 @@ mod inspection;
 mod installation;
 mod ledger;
 mod log;
+mod lookup;
 mod man;
 mod meta_data;
 mod notification;
@@ -122,7 +123,7 @@ async fn act(flavour: Flavour, action: &str) -> Result<Outcome, Outcome> {
         "hold" => supervise(&environment, &daemon, &log).await,
         remark::INSPECT | remark::INSPECT_PRIMARY => {
             let as_primary = action == remark::INSPECT_PRIMARY;
-            let remark = remark::inspect(environment, &daemon, as_primary).await;
+            let remark = remark::inspect(environment, daemon, as_primary).await;
             print!("{}", remark.unwrap_or_default());
             Ok(Code::Success.into())
         }

@@ -40,19 +40,18 @@ impl Process {
             procfs::net::tcp()?.into_iter().chain(procfs::net::tcp6().unwrap_or_default());
         let sockets = sockets
             .filter(|it| it.state == TcpState::Listen && accepts(it.local_address, host, port));
-        Self::with_socket(&sockets.map(|socket| socket.inode).collect::<Vec<_>>(), |_| true)
+        Self::with_sockets(sockets.map(|socket| socket.inode).collect())?.next().transpose()
     }
 
     /// The one that listens on this Unix socket, by whatever path it has bound it.
     pub(crate) fn listening_at_path(path: &Path) -> Result<Option<Self>, Error> {
-        Self::listening_at_path_if(path, |_| true)
+        Self::all_listening_at_path(path)?.next().transpose()
     }
 
-    /// Chooses among several: a socket keeps its path when its file is removed.
-    pub(crate) fn listening_at_path_if(
+    /// There can be several: a socket keeps its path when its file is removed.
+    pub(crate) fn all_listening_at_path(
         path: &Path,
-        is_wanted: impl Fn(Self) -> bool,
-    ) -> Result<Option<Self>, Error> {
+    ) -> Result<impl Iterator<Item = Result<Self, Error>>, Error> {
         let is_same = |bound: &PathBuf| {
             let directory = |path: &Path| path.parent()?.canonicalize().ok();
             let is_alias = || directory(path).is_some_and(|ours| directory(bound) == Some(ours));
@@ -61,26 +60,17 @@ impl Process {
         let sockets = procfs::net::unix()?.into_iter();
         let sockets =
             sockets.filter(|it| it.state == UnixState::UNCONNECTED && it.path.iter().any(is_same));
-        Self::with_socket(&sockets.map(|socket| socket.inode).collect::<Vec<_>>(), is_wanted)
+        Self::with_sockets(sockets.map(|socket| socket.inode).collect())
     }
 
-    fn with_socket(
-        inodes: &[u64],
-        is_wanted: impl Fn(Self) -> bool,
-    ) -> Result<Option<Self>, Error> {
-        if inodes.is_empty() {
-            return Ok(None);
-        }
-        let owners = all_processes()?.flatten().filter(has_program).filter(|process| {
+    fn with_sockets(inodes: Vec<u64>) -> Result<impl Iterator<Item = Result<Self, Error>>, Error> {
+        let listing = if inodes.is_empty() { None } else { Some(all_processes()?) };
+        let processes = listing.into_iter().flatten().flatten();
+        let owners = processes.filter(has_program).filter(move |process| {
             let mut descriptors = process.fd().into_iter().flatten().flatten();
             descriptors.any(|it| matches!(it.target, FDTarget::Socket(n) if inodes.contains(&n)))
         });
-        for owner in owners {
-            if let Some(process) = Self::with_id(owner.pid)?.filter(|process| is_wanted(*process)) {
-                return Ok(Some(process));
-            }
-        }
-        Ok(None)
+        Ok(owners.filter_map(|owner| Self::with_id(owner.pid).transpose()))
     }
 
     fn stat(self) -> Result<Option<Stat>, Error> {

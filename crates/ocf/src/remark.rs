@@ -6,7 +6,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use crate::command;
 use crate::daemon::{Daemon, Mark, token};
@@ -44,9 +44,10 @@ pub(crate) async fn inspect_in_child(
 /// The first thing that is wrong.
 pub(crate) async fn inspect(
     mut environment: Environment,
-    daemon: &Daemon,
+    daemon: Daemon,
     as_primary: bool,
 ) -> Option<String> {
+    let daemon = &daemon.with_deadline(Instant::now() + INSPECTION_LIMIT);
     let Daemon { parameters, marks, .. } = daemon;
     // The clone may have changed since the action that started the supervisor.
     environment.is_notified = !marks.has(Mark::Unnotified);

@@ -3,7 +3,7 @@
 use std::io;
 use std::io::ErrorKind::{self, AddrNotAvailable, ConnectionRefused, InvalidInput, NotFound};
 use std::os::unix::fs::MetadataExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use confd_ha::Endpoint;
@@ -12,6 +12,7 @@ use tokio::net::unix::UCred;
 use tokio::net::{TcpStream, UnixStream};
 use tokio::time::timeout;
 
+use super::guess::Guess;
 use crate::error::Error;
 use crate::process::Process;
 
@@ -67,25 +68,25 @@ fn user_of(endpoint: &Endpoint, connected: &io::Result<Option<UCred>>) -> Option
 
 /// The process behind an endpoint. `None` only if nothing listens there.
 ///
-/// A listener at a Unix socket whose user `is_trusted` rejects is an [`Error::Stranger`].
+/// A listener at a Unix socket whose user `guess` does not admit is an [`Error::Stranger`].
 pub(super) async fn listener(
     endpoint: &Endpoint,
-    is_trusted: Option<&(dyn Fn(u32) -> bool + Sync)>,
+    guess: Option<&Guess>,
 ) -> Result<Option<Process>, Error> {
-    let is_stranger = |user: &u32| is_trusted.is_some_and(|is_trusted| !is_trusted(*user));
-    let found = match endpoint {
-        Endpoint::Tcp { host, port } => Process::listening_at(host, *port),
-        Endpoint::Unix(path) => Process::listening_at_path_if(path, |process| {
-            is_trusted.is_none() || process.user().is_some_and(|user| !is_stranger(&user))
-        }),
+    let found = match (endpoint, guess) {
+        (Endpoint::Tcp { host, port }, _) => Process::listening_at(host, *port),
+        (Endpoint::Unix(path), Some(guess)) => admitted_holder(path, guess).await,
+        (Endpoint::Unix(path), None) => Process::listening_at_path(path),
         _ => Ok(None),
     };
     if let Ok(Some(process)) = found {
         return Ok(Some(process));
     }
     let connected = connect(endpoint).await;
-    if let Some(uid) = user_of(endpoint, &connected).filter(is_stranger) {
-        return Err(Error::Stranger(uid));
+    if let Some((guess, uid)) = guess.zip(user_of(endpoint, &connected)) {
+        if !guess.admit(uid).await {
+            return Err(Error::Stranger(uid));
+        }
     }
     let peer = match connected.map(|peer| peer?.pid()) {
         Err(error) if is_absence(error.kind()) => return Ok(None),
@@ -93,6 +94,18 @@ pub(super) async fn listener(
         _ => found?,
     };
     peer.map(Some).ok_or_else(|| Error::Untraceable(endpoint.to_string()))
+}
+
+/// The first process that has bound this path, and whose user `guess` admits.
+async fn admitted_holder(path: &Path, guess: &Guess) -> Result<Option<Process>, Error> {
+    for holder in Process::all_listening_at_path(path)? {
+        let holder = holder?;
+        let Some(user) = holder.user() else { continue };
+        if guess.admit(user).await {
+            return Ok(Some(holder));
+        }
+    }
+    Ok(None)
 }
 
 /// Returns the peer's credentials, where the kernel tells them.

@@ -2,9 +2,14 @@
 //!
 //! Any user can listen there. A listener that is neither root nor the daemon's user is a *stranger*:
 //! it is sent nothing, and is never signalled.
+//!
+//! A name is looked up only when a user that is not yet trusted listens there, so that a stalled
+//! directory service does not hold up a healthy node.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use confd_ha::Endpoint;
 
@@ -12,7 +17,8 @@ use super::{TAG, endpoint, recorded_process};
 use crate::error::Error;
 use crate::flavour::Flavour;
 use crate::log::Log;
-use crate::parameters::{Parameters, WrongValues};
+use crate::lookup::Lookups;
+use crate::parameters::Parameters;
 use crate::process::Process;
 use crate::{files, installation};
 
@@ -27,16 +33,27 @@ pub(crate) struct Guess {
     pub(super) socket: Endpoint,
     /// The daemon's other endpoints.
     ports: Vec<Endpoint>,
-    /// The daemon's user as the installation shows it, if that user exists.
-    user: Option<u32>,
-    /// The user cannot be looked up, or a file that may name another cannot be read.
-    is_user_in_doubt: bool,
+    /// The daemon's user as the installation shows it: a name or a uid, and `None` for root.
+    user: Option<String>,
+    uid: Arc<Mutex<Uid>>,
+    pub(super) lookups: Lookups,
+    /// A file that may name another user cannot be read.
+    is_damaged: bool,
     /// The agent starts the daemon with the vendor's command, and as that user.
     starts_as_user: bool,
     is_managed: bool,
     run_directory: PathBuf,
     tag: String,
     log: Log,
+}
+
+/// What is known about the uid of the daemon's user.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Uid {
+    NotLookedUp,
+    /// There is no such user, or the directory has not answered in time.
+    Unresolved,
+    Known(u32),
 }
 
 impl Guess {
@@ -53,16 +70,17 @@ impl Guess {
         }
         let socket = installation::default_socket();
         let ports = installation.endpoints.iter().filter(|endpoint| **endpoint != socket);
-        let user = match &installation.user {
-            Some(name) => uid(name),
-            None => Some(ROOT),
+        let uid = match &installation.user {
+            Some(user) => user.parse().map_or(Uid::NotLookedUp, Uid::Known),
+            None => Uid::Known(ROOT),
         };
-        let is_damaged = installation.error.is_some() && installation.program.exists();
         Some(Self {
             ports: ports.cloned().collect(),
             socket,
-            user,
-            is_user_in_doubt: user.is_none() || is_damaged,
+            user: installation.user.clone(),
+            uid: Arc::new(Mutex::new(uid)),
+            lookups: Lookups::Supervisor,
+            is_damaged: installation.error.is_some() && installation.program.exists(),
             starts_as_user: rules.managed
                 && start.is_none()
                 && installation.user_conflict.is_none(),
@@ -75,23 +93,50 @@ impl Guess {
 
     /// The users that are known to be root or the daemon's.
     pub(crate) fn users(&self) -> Vec<u32> {
-        let known = [Some(ROOT), self.user, self.previous_user()].into_iter().flatten();
+        let known = [Some(ROOT), self.known_uid(), self.previous_user()].into_iter().flatten();
         known.chain(self.remembered_users()).collect()
     }
 
     /// Whether this user may listen at the socket. If so, it is among the [`users`](Self::users) until
     /// the resource is stopped.
-    pub(super) fn admit(&self, user: u32) -> bool {
-        let is_trusted = self.users().contains(&user) || is_shown_now(user);
+    pub(super) async fn admit(&self, user: u32) -> bool {
+        let is_known = || self.users().contains(&user);
+        // A lookup that fails adds the previous user to the known ones.
+        let is_trusted = is_known() || self.is_shown(user).await || is_known();
         if is_trusted {
             self.remember(user);
         }
         is_trusted
     }
 
+    /// Whether the installation showed this user, or shows or names it by now. On a new node, only the
+    /// database that the daemon creates may show it.
+    async fn is_shown(&self, user: u32) -> bool {
+        let now = Parameters::read_users(Flavour::Nso, |name| std::env::var(name).ok());
+        // Uids, which need no lookup, sort before names.
+        for shown in BTreeSet::from_iter(self.user.iter().chain(&now)) {
+            let uid = self.lookups.uid(shown).await;
+            if Some(shown) == self.user.as_ref() && self.known_uid().is_none() {
+                *self.uid() = uid.map_or(Uid::Unresolved, Uid::Known);
+            }
+            if uid == Some(user) {
+                return true;
+            }
+        }
+        false
+    }
+
+    fn uid(&self) -> MutexGuard<'_, Uid> {
+        self.uid.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn known_uid(&self) -> Option<u32> {
+        if let Uid::Known(uid) = *self.uid() { Some(uid) } else { None }
+    }
+
     /// Goes on trusting the daemon's user, in case the files that show it are changed or removed.
     pub(crate) fn remember_user(&self) {
-        self.user.into_iter().for_each(|user| self.remember(user));
+        self.known_uid().into_iter().for_each(|user| self.remember(user));
     }
 
     fn remember(&self, user: u32) {
@@ -111,34 +156,50 @@ impl Guess {
     /// The record of its process is not enough, because agents up to 0.1.9 recorded any listener.
     fn previous_user(&self) -> Option<u32> {
         let process = recorded_process(&self.run_directory)?;
-        let user = process.user().filter(|user| *user != ROOT && Some(*user) != self.user)?;
+        let user =
+            process.user().filter(|user| *user != ROOT && Some(*user) != self.known_uid())?;
+        let is_in_doubt = self.is_damaged || *self.uid() == Uid::Unresolved;
         let is_tagged = || process.variables().any(|(name, tag)| name == TAG && tag == self.tag);
-        (self.is_user_in_doubt || is_tagged()).then_some(user)
+        (is_in_doubt || is_tagged()).then_some(user)
     }
 
     /// Whether this process is a stranger that has bound the socket.
-    pub(super) fn is_stranger(&self, process: Process) -> Result<bool, Error> {
-        if process.user().is_none_or(|user| self.admit(user)) {
+    pub(super) async fn is_stranger(&self, process: Process) -> Result<bool, Error> {
+        let Some(user) = process.user() else { return Ok(false) };
+        if self.users().contains(&user) {
+            self.remember(user);
             return Ok(false);
         }
-        let path = Path::new(Endpoint::NSO_LOCAL_SOCKET);
-        Ok(Process::listening_at_path_if(path, |holder| holder == process)?.is_some())
+        let holders = Process::all_listening_at_path(Path::new(Endpoint::NSO_LOCAL_SOCKET));
+        let has_bound = holders.map(|holders| holders.flatten().any(|holder| holder == process));
+        if matches!(has_bound, Ok(false)) || self.admit(user).await { Ok(false) } else { has_bound }
     }
 
     /// The uid of the stranger that listens now, if there is one.
     pub(super) async fn stranger(&self) -> Option<u32> {
-        endpoint::user(&self.socket).await.filter(|user| !self.admit(*user))
+        let user = endpoint::user(&self.socket).await?;
+        (!self.admit(user).await).then_some(user)
+    }
+
+    /// The uid of the listener, if it takes more than [`users`](Self::users) to trust it.
+    pub(super) async fn unknown_listener(&self) -> Option<u32> {
+        endpoint::user(&self.socket).await.filter(|user| !self.users().contains(user))
     }
 
     /// The daemon's process, if it listens at the socket.
     pub(super) async fn listener(&self) -> Result<Option<Process>, Error> {
-        match endpoint::listener(&self.socket, Some(&|user| self.admit(user))).await {
+        match endpoint::listener(&self.socket, Some(self)).await {
             Err(Error::Stranger(uid)) => self.rule_out(uid).await.map(|()| None),
             found => found,
         }
     }
 
-    /// Succeeds if this stranger cannot be the daemon, so that the socket counts as absent.
+    /// Succeeds if this user, which was not admitted, cannot be the daemon, so that the socket counts
+    /// as absent.
+    ///
+    /// That is so beside an open TCP port, and if the agent starts the daemon as another user. The
+    /// latter needs the vendor's command, sources that agree on the user, a name that resolves, and
+    /// files that can be read.
     pub(crate) async fn rule_out(&self, uid: u32) -> Result<(), Error> {
         if File::create_new(self.run_directory.join(format!("stranger-{uid}"))).is_ok() {
             self.log.note(format_args!(
@@ -147,18 +208,31 @@ impl Guess {
                 self.socket
             ));
         }
-        // The finding has to outlast a daemon that the agent ends or restarts.
-        let beside_tcp = self.run_directory.join(format!("stranger-{uid}-beside-tcp"));
-        if self.has_open_port().await {
-            let _not_kept = File::create(beside_tcp);
+        if self.record_if_beside_tcp(uid).await {
             return Ok(());
         }
-        let is_user_known = self.starts_as_user && !self.is_user_in_doubt;
-        if is_user_known || (self.is_managed && beside_tcp.exists()) {
+        // Another task's lookup may have succeeded since this user was refused.
+        let is_other_user = self.known_uid().is_some_and(|own| own != uid);
+        let starts_as_other_user = self.starts_as_user && is_other_user && !self.is_damaged;
+        if starts_as_other_user || (self.is_managed && self.beside_tcp(uid).exists()) {
             Ok(())
         } else {
             Err(Error::Stranger(uid))
         }
+    }
+
+    /// Whether a TCP port is open beside this user's socket. The finding has to outlast a daemon that
+    /// the agent ends or restarts.
+    pub(super) async fn record_if_beside_tcp(&self, uid: u32) -> bool {
+        let is_beside_tcp = self.has_open_port().await;
+        if is_beside_tcp {
+            let _not_kept = File::create(self.beside_tcp(uid));
+        }
+        is_beside_tcp
+    }
+
+    fn beside_tcp(&self, uid: u32) -> PathBuf {
+        self.run_directory.join(format!("stranger-{uid}-beside-tcp"))
     }
 
     async fn has_open_port(&self) -> bool {
@@ -169,18 +243,4 @@ impl Guess {
         }
         false
     }
-}
-
-/// Whether the installation shows or names this user by now. On a new node, only the database that the
-/// daemon creates may show it.
-fn is_shown_now(user: u32) -> bool {
-    let variable = |name: &str| std::env::var(name).ok();
-    Parameters::read(Flavour::Nso, variable, WrongValues::Ignored).is_ok_and(|parameters| {
-        let names = [parameters.installation.user, parameters.installation.named_user];
-        names.iter().flatten().any(|name| uid(name) == Some(user))
-    })
-}
-
-fn uid(name: &str) -> Option<u32> {
-    installation::uid(name)?.parse().ok()
 }

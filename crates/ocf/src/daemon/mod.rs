@@ -30,6 +30,7 @@ use crate::error::Error;
 use crate::files::read_json;
 use crate::flavour::Flavour;
 use crate::log::Log;
+use crate::lookup::Lookups;
 use crate::parameters::{Parameters, Words, WrongValues};
 use crate::process::Process;
 use crate::{command, files, firewall};
@@ -89,6 +90,14 @@ impl Daemon {
         Self { parameters, orders, marks, resource, run_directory, tag, log: log.clone() }
     }
 
+    /// For an action, whose lookups of users have to end before `deadline`.
+    pub(crate) fn with_deadline(mut self, deadline: Instant) -> Self {
+        if let Some(guess) = &mut self.orders.guess {
+            guess.lookups = Lookups::of_action(deadline);
+        }
+        self
+    }
+
     /// Keeps what is needed to reach and to guard the daemon until the resource is stopped, in case
     /// its configuration is edited or damaged meanwhile.
     pub(crate) fn remember_settings(&self) -> Result<(), Error> {
@@ -103,7 +112,7 @@ impl Daemon {
 
     /// Keeps the process that listens, so that it is found whatever becomes of its socket.
     pub(crate) async fn remember_process(&self) -> Result<(), Error> {
-        if self.launched()?.is_some() {
+        if self.launched().await?.is_some() {
             return Ok(());
         }
         self.remember("process", &self.listener().await?)
@@ -125,6 +134,15 @@ impl Daemon {
             Err(Error::Stranger(uid)) => DaemonState::Unidentified(uid),
             _ => state,
         })
+    }
+
+    /// Does any lookup that it takes to reach the daemon. Within a [`poll`](Self::poll), a slow
+    /// directory would be taken for a silent daemon.
+    pub(crate) async fn identify_listener(&self) {
+        let Some(guess) = &self.orders.guess else { return };
+        if guess.unknown_listener().await.is_some() {
+            self.orders.endpoint().await;
+        }
     }
 
     pub(crate) async fn poll(&self, limit: Duration) -> DaemonState {
@@ -244,7 +262,7 @@ impl Daemon {
     /// Stops the daemon, and kills it if that takes longer than `patience`.
     pub(crate) async fn stop(&self, patience: Duration) -> Result<(), Error> {
         let deadline = Instant::now() + patience;
-        let _fails_again_if_it_matters = self.rule_out_stranger().await;
+        self.record_listener_beside_tcp().await;
         let process = self.process().await;
         if !matches!(process, Ok(None)) {
             // Only the end of the process counts, not what the command says.
@@ -258,15 +276,23 @@ impl Daemon {
 
     /// Succeeds only once the process has ended and its endpoint refuses connections.
     pub(crate) async fn kill(&self) -> Result<(), Error> {
-        let _fails_again_if_it_matters = self.rule_out_stranger().await;
+        self.record_listener_beside_tcp().await;
         while let Some(process) = self.process().await? {
             process.kill().await?;
         }
         Ok(())
     }
 
-    /// Fails if a stranger listens that may be the daemon. Call this before ending a daemon, whose TCP
-    /// port tells the two apart.
+    /// Call this before ending a daemon, whose TCP port tells it from a stranger. Ending it may be
+    /// what closes the node, so this waits for no lookup.
+    async fn record_listener_beside_tcp(&self) {
+        let Some(guess) = &self.orders.guess else { return };
+        if let Some(uid) = guess.unknown_listener().await {
+            guess.record_if_beside_tcp(uid).await;
+        }
+    }
+
+    /// Fails if a stranger listens that may be the daemon.
     async fn rule_out_stranger(&self) -> Result<(), Error> {
         let Some(guess) = &self.orders.guess else { return Ok(()) };
         match guess.stranger().await {
@@ -337,10 +363,10 @@ impl Daemon {
     }
 
     /// The process that the agent has started, adopted or checked, if it still runs.
-    pub(crate) fn launched(&self) -> Result<Option<Process>, Error> {
+    pub(crate) async fn launched(&self) -> Result<Option<Process>, Error> {
         match (recorded_process(&self.run_directory), &self.orders.guess) {
             // Agents up to 0.1.9 recorded any listener.
-            (Some(process), Some(guess)) if guess.is_stranger(process)? => Ok(None),
+            (Some(process), Some(guess)) if guess.is_stranger(process).await? => Ok(None),
             (Some(process), _) if process.is_running()? => Ok(Some(process)),
             _ => Ok(None),
         }
@@ -348,7 +374,7 @@ impl Daemon {
 
     /// The daemon's process. `None` only if there certainly is none.
     pub(crate) async fn process(&self) -> Result<Option<Process>, Error> {
-        if let Some(process) = self.launched()? {
+        if let Some(process) = self.launched().await? {
             return Ok(Some(process));
         }
         let found = self.listener().await;

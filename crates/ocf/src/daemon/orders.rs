@@ -80,19 +80,22 @@ impl Orders {
 
     /// The first candidate at which something may listen, or else the last. It is never a stranger's.
     pub(super) async fn endpoint(&self) -> Option<Endpoint> {
-        let mut candidates = self.candidates();
-        if let Some(guess) = &self.guess {
-            if guess.stranger().await.is_some() {
-                candidates.retain(|candidate| *candidate != guess.socket);
+        let mut candidates = self.candidates().into_iter().peekable();
+        let mut last = None;
+        while let Some(candidate) = candidates.next() {
+            if self.stranger_at(&candidate).await.is_some() {
+                continue;
             }
-        }
-        let last = candidates.pop();
-        for candidate in candidates {
-            if !endpoint::is_absent(&candidate).await {
+            if candidates.peek().is_none() || !endpoint::is_absent(&candidate).await {
                 return Some(candidate);
             }
+            last = Some(candidate);
         }
         last
+    }
+
+    async fn stranger_at(&self, endpoint: &Endpoint) -> Option<u32> {
+        self.guess_at(endpoint)?.stranger().await
     }
 
     fn builder(&self, endpoint: &Endpoint, protocol: Option<ProtocolVersion>) -> Builder {
@@ -133,7 +136,7 @@ impl Orders {
                 }
                 Err(error) => error,
             };
-            if self.has_rejected_daemon(endpoint, &error) {
+            if self.has_rejected_daemon(endpoint, &error).await {
                 continue;
             }
             let cause = error.source().and_then(|it| it.downcast_ref()).map(io::Error::kind);
@@ -163,9 +166,10 @@ impl Orders {
     }
 
     /// Whether connecting has failed because of a user that the next connection will accept.
-    fn has_rejected_daemon(&self, endpoint: &Endpoint, error: &confd_ha::Error) -> bool {
+    async fn has_rejected_daemon(&self, endpoint: &Endpoint, error: &confd_ha::Error) -> bool {
         let rejected = self.guess_at(endpoint).zip(error.rejected_listener());
-        rejected.is_some_and(|(guess, user)| guess.admit(user) && guess.users().contains(&user))
+        let Some((guess, user)) = rejected else { return false };
+        guess.admit(user).await && guess.users().contains(&user)
     }
 
     /// Whether connecting has failed because a stranger listens. Fails if that may be the daemon.

@@ -13,12 +13,13 @@ use confd_ha::Endpoint;
 
 use self::configuration::Configuration;
 use self::reader::Reader;
-pub(crate) use self::reader::uid;
 pub(crate) use self::variables::Variables;
 use crate::database::{Database, Usage};
 use crate::error::Error;
 use crate::flavour::Flavour;
 use crate::process::Process;
+
+const UNITS: &str = "/etc/systemd/system";
 
 #[derive(Clone, Debug)]
 pub(crate) struct Installation {
@@ -31,8 +32,6 @@ pub(crate) struct Installation {
     pub(crate) work_dir: Option<PathBuf>,
     /// A name or a uid; `None` for root.
     pub(crate) user: Option<String>,
-    /// The user that the unit or the owner of its settings names. The database's owner overrides it.
-    pub(crate) named_user: Option<String>,
     /// Why the daemon must not be started as `user` or any other.
     pub(crate) user_conflict: Option<String>,
     pub(crate) max_files: Option<u64>,
@@ -57,7 +56,20 @@ impl Installation {
         directory: &Path,
         parameter: impl Fn(&str) -> Option<String>,
     ) -> Self {
-        Reader::new(flavour, &parameter, Path::new("/etc/systemd/system")).read(directory)
+        Reader::new(flavour, &parameter, Path::new(UNITS)).read(directory)
+    }
+
+    /// The users other than root that the daemon may run as, each a name or a uid. Unlike
+    /// [`read`](Self::read), this looks no name up.
+    ///
+    /// One is the parameter `user`, or else the owner of the database. The other is `User` in the
+    /// unit, or else the owner of `ncs.systemd.conf`.
+    pub(crate) fn read_users(
+        flavour: Flavour,
+        directory: &Path,
+        parameter: impl Fn(&str) -> Option<String>,
+    ) -> Vec<String> {
+        Reader::new(flavour, &parameter, Path::new(UNITS)).read_users(directory)
     }
 
     /// Replaces the endpoints with those that a running daemon was started with.

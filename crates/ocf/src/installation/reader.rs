@@ -49,19 +49,11 @@ impl<'a> Reader<'a> {
     pub(super) fn read(mut self, directory: &Path) -> Installation {
         let flavour = self.flavour;
         let conf = self.read_variables(directory);
-        let settings =
-            Configuration::read(&conf, &self.variables).map_err(|it| self.errors.push(it));
-        let settings = settings.unwrap_or_default();
+        let settings = self.settings(&conf);
         let work_dir = self.work_dir(&conf, &settings);
         let resolve = |path: &Path| resolve(work_dir.as_deref(), path);
-        let database = Database {
-            parameter: self.choose("db_dir", []),
-            configured: settings.db_dirs().filter_map(resolve).collect(),
-            volatile: settings.volatile_by().is_some(),
-            usage: None,
-        };
-        let named = self.named_user(&conf);
-        let (user, user_conflict) = self.user(named.clone(), &database);
+        let database = self.database(&settings, work_dir.as_deref());
+        let (user, user_conflict) = self.user(self.named_user(&conf), &database);
         let of_unit = from(self.unit.max_files.clone(), self.unit.path.display());
         let max_files = self.choose("max_files", [of_unit]);
         let max_files = max_files.and_then(|text: String| text.split(':').next()?.parse().ok());
@@ -78,7 +70,6 @@ impl<'a> Reader<'a> {
             guesses_socket: is_socket_one_of_several(&endpoints) && !is_socket_chosen,
             endpoints,
             user: user.filter(|user| !is_root(user)),
-            named_user: named.map(|(user, _)| user),
             max_files: max_files.or_else(|| (flavour == Flavour::Nso).then_some(65_535)),
             error: self.errors.into_iter().next().map(Arc::new),
             configuration: settings,
@@ -90,6 +81,16 @@ impl<'a> Reader<'a> {
             user_conflict,
             database,
         }
+    }
+
+    pub(super) fn read_users(mut self, directory: &Path) -> Vec<String> {
+        let conf = self.read_variables(directory);
+        let settings = self.settings(&conf);
+        let work_dir = self.work_dir(&conf, &settings);
+        let database = self.database(&settings, work_dir.as_deref());
+        let shown = self.choose("user", [database.sample().and_then(owner)]);
+        let named = self.named_user(&conf).map(|(user, _)| user);
+        shown.into_iter().chain(named).filter(|user| !is_root(user)).collect()
     }
 
     /// The parameter, or else the first candidate that has a value.
@@ -141,6 +142,20 @@ impl<'a> Reader<'a> {
             self.variable_files.push(path);
         }
         conf
+    }
+
+    fn settings(&mut self, conf: &Path) -> Configuration {
+        let settings = Configuration::read(conf, &self.variables);
+        settings.map_err(|error| self.errors.push(error)).unwrap_or_default()
+    }
+
+    fn database(&mut self, settings: &Configuration, work_dir: Option<&Path>) -> Database {
+        Database {
+            parameter: self.choose("db_dir", []),
+            configured: settings.db_dirs().filter_map(|path| resolve(work_dir, path)).collect(),
+            volatile: settings.volatile_by().is_some(),
+            usage: None,
+        }
     }
 
     fn work_dir(&mut self, conf: &Path, settings: &Configuration) -> Option<PathBuf> {
@@ -260,8 +275,9 @@ fn is_root(user: &str) -> bool {
     user == "0" || user == "root"
 }
 
-/// `None` if there is no such user.
-pub(crate) fn uid(user: &str) -> Option<String> {
+/// `None` if there is no such user. It waits for as long as the directory takes, because giving up
+/// would report a conflict, and refuse a start.
+fn uid(user: &str) -> Option<String> {
     if user.parse::<u32>().is_ok() {
         return Some(user.to_owned());
     }

@@ -37,6 +37,7 @@ pub(crate) struct Parameters {
     pub(crate) ha_address: Option<String>,
     pub(crate) order_timeout: Duration,
     pub(crate) ports: Option<Ports>,
+    /// If it blocks only input, a waiting commit is still acknowledged to its client later.
     pub(crate) north_down: Option<Words>,
     pub(crate) north_up: Option<Words>,
     pub(crate) rules: Rules,
@@ -99,10 +100,8 @@ impl Parameters {
         wrong_values: WrongValues,
     ) -> Result<Self, Outcome> {
         let values = Values { flavour, variable, wrong_values };
-        let name = format!("{}_dir", flavour.command());
-        let directory = values.text(&name).or_else(|| (values.variable)(&name.to_uppercase()));
-        let directory = PathBuf::from(directory.unwrap_or_else(|| flavour.directory().to_owned()));
-        let installation = Installation::read(flavour, &directory, |name| values.text(name));
+        let installation =
+            Installation::read(flavour, &values.directory(), |name| values.text(name));
         values.parse::<u64>("max_files")?;
 
         let managed = values.choice("mode")? == "managed";
@@ -167,6 +166,15 @@ impl Parameters {
         }
     }
 
+    /// Reads only the [users](Installation::read_users) of the installation.
+    pub(crate) fn read_users(
+        flavour: Flavour,
+        variable: impl Fn(&str) -> Option<String>,
+    ) -> Vec<String> {
+        let values = Values { flavour, variable, wrong_values: WrongValues::Ignored };
+        Installation::read_users(flavour, &values.directory(), |name| values.text(name))
+    }
+
     #[cfg(test)]
     pub(crate) fn of_test(flavour: Flavour, set: &[(&str, &str)]) -> Self {
         let variable = |name: &str| {
@@ -209,6 +217,13 @@ impl<F: Fn(&str) -> Option<String>> Values<F> {
             let default = definition(name).default(self.flavour);
             (!default.is_empty()).then(|| default.to_owned())
         })
+    }
+
+    /// Where the daemon is installed.
+    fn directory(&self) -> PathBuf {
+        let name = format!("{}_dir", self.flavour.command());
+        let directory = self.text(&name).or_else(|| (self.variable)(&name.to_uppercase()));
+        PathBuf::from(directory.unwrap_or_else(|| self.flavour.directory().to_owned()))
     }
 
     /// Splits as a shell does. Without matching quotes, only blanks are special.

@@ -162,14 +162,18 @@ fn files_that_appear_in_a_directory_marked_as_empty_are_a_new_database() {
     }
 }
 
-#[test]
-fn the_run_directory_of_a_paused_service_opens_whole() {
+#[tokio::test]
+async fn the_run_directory_of_a_paused_service_opens_whole() {
     let files = [("run", "quorate-app"), ("beside/failure", "quorate-app:failure")];
     let root = copy("030d3ec5", &files);
     let daemon = nso(&root, None);
     assert_eq!(daemon.marks.all(), [Mark::Active, Mark::Current, Mark::Paused].into());
     assert_eq!(daemon.marks.noted(Note::Failure), Some(released("030d3ec5", "beside/failure")));
-    assert_eq!(daemon.launched().unwrap(), None, "the mark `current` is for no known process");
+    assert_eq!(
+        daemon.launched().await.unwrap(),
+        None,
+        "the mark `current` is for no known process"
+    );
     daemon.remember_settings().unwrap();
     for name in ["endpoints", "ha-port", "access-file"] {
         let written = fs::read_to_string(root.path().join("quorate-app").join(name)).unwrap();

@@ -1,0 +1,55 @@
+//! Looks users up by name, in a directory that may be slow or stall.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::Mutex;
+use tokio::time::Instant;
+
+use crate::command;
+use crate::error::Error;
+
+/// Longer than the 45 s after which nss-systemd gives up on one source, and asks the next.
+const LIMIT: Duration = Duration::from_secs(60);
+
+/// The lookups of one process.
+#[derive(Clone, Debug)]
+pub(crate) enum Lookups {
+    /// The supervisor outlives outages and changes of the directory, so it asks again each time.
+    Supervisor,
+    /// An action asks once for each name, and keeps a quarter of its remaining time for its work.
+    Action { deadline: Instant, answers: Arc<Mutex<BTreeMap<String, Option<u32>>>> },
+}
+
+impl Lookups {
+    pub(crate) fn of_action(deadline: Instant) -> Self {
+        Self::Action { deadline, answers: Arc::default() }
+    }
+
+    /// Returns `None` if there is no such user, or no answer in time.
+    pub(crate) async fn uid(&self, user: &str) -> Option<u32> {
+        let Self::Action { deadline, answers } = self else {
+            return uid(user, LIMIT).await.ok();
+        };
+        let mut answers = answers.lock().await;
+        if let Some(answer) = answers.get(user) {
+            return *answer;
+        }
+        let remaining = deadline.duration_since(Instant::now());
+        let answer = uid(user, LIMIT.min(remaining * 3 / 4)).await.ok();
+        answers.insert(user.to_owned(), answer);
+        answer
+    }
+}
+
+/// Resolves a name. A number needs no lookup.
+///
+/// The lookup's process is killed if it exceeds `limit`, or if the future is dropped.
+pub(crate) async fn uid(user: &str, limit: Duration) -> Result<u32, Error> {
+    if let Ok(uid) = user.parse() {
+        return Ok(uid);
+    }
+    let printed = command::run(command::new(&["id", "-u", "--", user]), limit).await?;
+    printed.parse().map_err(|_| Error::NoUser(user.to_owned()))
+}

@@ -1,0 +1,306 @@
+//! NSO's user may come from a directory service that is slow or stalls. The agent is called by hand,
+//! with an `id` in its `PATH` that waits and logs its calls.
+
+use std::panic::catch_unwind;
+use std::time::Duration;
+
+use quorate_fixtures::live::available;
+
+use crate::application::Application;
+use crate::cluster::{Cluster, Kind, wait_until};
+use crate::conventions::{AGENT, stop_application};
+use crate::lab;
+use crate::node::Node;
+
+const NODE: Node = Node(1);
+const SOCKET: &str = "/tmp/nso/nso-ipc";
+const RUN_DIRECTORY: &str = "/run/resource-agents/quorate-hand";
+const UNIT: &str = "/etc/systemd/system/ncs.service";
+
+/// Settings that stand for NSO's version. The agent does not read them.
+const ON_TCP: &str = "";
+const ON_SOCKET: &str =
+    r#"<defaults xmlns="urn:quorate:fake-confd"><local-ipc>true</local-ipc></defaults>"#;
+
+/// Parameters of the agent. Every Debian has the user `daemon`.
+const MANAGED: &str = "user=daemon";
+const ROLES: &str = "user=daemon mode=roles north_down=true north_up=true";
+const RECURRING: &str = "CRM_meta_interval=10000";
+const SHORT_TIMEOUT: &str = "CRM_meta_timeout=10000";
+
+#[test]
+fn names_are_looked_up_only_for_unknown_listeners() {
+    if available(&["corosync", "pacemakerd", "nft", "perl"]) {
+        let test = "user_directory::names_are_looked_up_only_for_unknown_listeners";
+        lab::run_inside(test, false, try_all);
+    }
+}
+
+fn try_all() {
+    let kind = Kind { application: Application::Confd, nodes: 1, token: Duration::from_secs(1) };
+    let cluster = Cluster::start(kind);
+    cluster.settle();
+    stop_application(&cluster);
+    let situations = [
+        daemon_on_tcp_needs_no_lookup,
+        root_at_the_socket_needs_no_lookup,
+        remembered_user_needs_no_lookup,
+        slow_directory_does_not_fail_a_probe,
+        listener_stays_in_doubt_if_the_directory_stalls,
+        stranger_beside_tcp_is_looked_up_once,
+        supervisor_answers_during_a_lookup,
+        supervisor_kills_the_daemon_before_a_lookup,
+        daemon_whose_socket_was_removed_is_ended,
+        daemon_that_an_older_agent_recorded_is_trusted_in_doubt,
+        stranger_that_an_older_agent_recorded_gets_nothing,
+        user_is_trusted_although_it_cannot_be_remembered,
+    ];
+    let failures = situations.into_iter().filter(|situation| {
+        reset();
+        catch_unwind(situation).is_err()
+    });
+    assert_eq!(failures.count(), 0, "see above");
+}
+
+/// Leaves a new resource, a directory that answers at once, and no listener.
+fn reset() {
+    NODE.sh("kill -KILL $(supervisor-pid) $(pidof nso ncs perl stall) || true");
+    wait_until("all have ended", || NODE.run(&["pidof", "ncs", "perl", "stall"]).is_none());
+    NODE.sh(&format!(
+        r#"rm -rf /opt/nso /tmp/nso /var/lib/quorate-ocf/* {RUN_DIRECTORY}* {UNIT}
+        cibadmin --delete-all --force --xpath '//cluster_property_set[starts-with(@id, "quorate_")]'
+        attrd_updater --name quorate-hand --delete
+        mkdir -m 777 /tmp/nso /opt/nso /opt/nso/{{bin,cdb,path}}
+        cd /opt/nso
+        ln -s /usr/bin/fake-confd bin/ncs
+        ln -s {AGENT} nso
+        cp /bin/sleep stall
+        install -m 666 /dev/null received
+        install <(echo '#!/bin/sh
+            echo $PPID >>/opt/nso/lookups
+            /opt/nso/stall $(cat /opt/nso/delay) && exec /usr/bin/id "$@"') path/id"#
+    ));
+    delay_lookups("0");
+}
+
+/// Also empties the log of lookups.
+fn delay_lookups(seconds: &str) {
+    NODE.sh(&format!("echo {seconds} >/opt/nso/delay; : >/opt/nso/lookups"));
+}
+
+fn stall_lookups() {
+    delay_lookups("infinity");
+}
+
+/// The processes that have looked a name up, once for each lookup.
+fn lookups() -> Vec<String> {
+    NODE.sh("cat /opt/nso/lookups").lines().map(str::to_owned).collect()
+}
+
+/// Runs an action with these parameters, and returns the reason it gives. An action that hangs
+/// returns 124.
+#[track_caller]
+fn assert_returns(parameters: &[&str], action: &str, expected: u8) -> String {
+    let common = "ncs_dir=/opt/nso conf=/opt/nso/ncs.conf work_dir=/opt/nso bootstrap=n1 \
+                  token_file=/etc/confd.token join_wait=0 fast_fail=false CRM_meta_timeout=30000";
+    let words =
+        [common].into_iter().chain(parameters.iter().copied()).flat_map(str::split_whitespace);
+    let variables: Vec<_> = words.map(|word| format!("OCF_RESKEY_{word}")).collect();
+    let said = NODE.sh(&format!(
+        "PATH=/opt/nso/path:$PATH OCF_RESOURCE_INSTANCE=hand {} timeout 30 /opt/nso/nso {action} \
+         2>&1 && echo 0 || echo $?",
+        variables.join(" ")
+    ));
+    let said = said.trim_end();
+    let (reason, status) = said.rsplit_once('\n').unwrap_or(("", said));
+    assert_eq!(status, expected.to_string(), "{action} with {parameters:?}: {reason}");
+    reason.to_owned()
+}
+
+#[track_caller]
+fn start_as_primary(parameters: &[&str]) {
+    assert_returns(parameters, "start", 0);
+    assert_returns(parameters, "promote", 0);
+    wait_until("the node is open", || {
+        NODE.sh("quorate-confd-ocf status hand").contains("northbound: open")
+    });
+}
+
+/// The remaining actions of a primary with `mode=roles`.
+#[track_caller]
+fn monitor_and_stop() {
+    assert_returns(&[ROLES, RECURRING], "monitor", 8);
+    assert_returns(&[ROLES], "demote", 0);
+    assert_returns(&[ROLES], "stop", 0);
+}
+
+fn configure(settings: &str) {
+    NODE.sh(&format!(
+        r#"echo '<ncs-config xmlns="http://tail-f.com/yang/tailf-ncs-config">
+            <cdb><db-dir>/opt/nso/cdb</db-dir></cdb><ha><enabled>true</enabled></ha>
+            {settings}</ncs-config>' >/opt/nso/ncs.conf"#
+    ));
+}
+
+fn as_user(user: &str) -> String {
+    format!("setpriv --reuid {user} --regid $(id -g {user}) --clear-groups")
+}
+
+/// Starts the daemon, as a service manager would.
+fn start_service(user: &str, settings: &str) {
+    configure(settings);
+    NODE.sh(&format!("{} /opt/nso/bin/ncs -c /opt/nso/ncs.conf", as_user(user)));
+}
+
+/// Starts a listener of `nobody` at the socket, which records what it receives.
+fn start_stranger() {
+    NODE.sh(&format!(
+        r#"{} perl -MIO::Socket::UNIX -e '$| = 1;
+            $server = IO::Socket::UNIX->new(Local => "{SOCKET}", Listen => 16) or die;
+            exit if fork; close STDERR;
+            while ($client = $server->accept) {{ sysread $client, $_, 1; print }}' >>/opt/nso/received"#,
+        as_user("nobody")
+    ));
+}
+
+#[track_caller]
+fn assert_stranger_is_untouched() {
+    assert!(NODE.run(&["pidof", "perl"]).is_some(), "the stranger was terminated");
+    assert_eq!(NODE.sh("cat /opt/nso/received"), "");
+}
+
+fn wait_until_no_lookup_is_left() {
+    wait_until("no lookup is left", || NODE.run(&["pidof", "stall"]).is_none());
+}
+
+/// Leaves the run directory of an agent that took this program for the daemon, and knew no users.
+fn record_as_an_older_agent(program: &str) {
+    NODE.sh(&format!(
+        r#"mkdir {RUN_DIRECTORY}; cd {RUN_DIRECTORY}; touch active; pid=$(pidof {program})
+        echo '[{{"Unix":"{SOCKET}"}},{{"Tcp":"127.0.0.1:4569"}}]' >endpoints
+        echo "{{\"pid\":$pid,\"started\":$(cut -d' ' -f22 /proc/$pid/stat)}}" >process"#
+    ));
+}
+
+fn daemon_on_tcp_needs_no_lookup() {
+    start_service("daemon", ON_TCP);
+    stall_lookups();
+    assert_returns(&[ROLES], "monitor", 7);
+    start_as_primary(&[ROLES]);
+    monitor_and_stop();
+    assert_eq!(lookups().len(), 0);
+}
+
+fn root_at_the_socket_needs_no_lookup() {
+    start_service("root", ON_SOCKET);
+    stall_lookups();
+    start_as_primary(&[ROLES]);
+    monitor_and_stop();
+    assert_eq!(lookups().len(), 0);
+}
+
+fn remembered_user_needs_no_lookup() {
+    start_service("daemon", ON_SOCKET);
+    start_as_primary(&[ROLES]);
+    stall_lookups();
+    NODE.signal_supervisor("KILL");
+    monitor_and_stop();
+    assert_eq!(lookups().len(), 0);
+}
+
+/// The lookup takes longer than the daemon may take to answer.
+fn slow_directory_does_not_fail_a_probe() {
+    start_service("daemon", ON_SOCKET);
+    delay_lookups("14");
+    assert_returns(&[ROLES], "monitor", 7);
+    assert_eq!(lookups().len(), 1);
+}
+
+fn listener_stays_in_doubt_if_the_directory_stalls() {
+    configure(ON_TCP);
+    start_stranger();
+    assert_returns(&[MANAGED], "monitor", 7);
+    for (agent, action) in [(MANAGED, "monitor"), (ROLES, "stop")] {
+        stall_lookups();
+        let reason = assert_returns(&[agent, SHORT_TIMEOUT], action, 1);
+        assert!(reason.contains("uid 65534"), "{reason}");
+        assert_eq!(lookups().len(), 1);
+        wait_until_no_lookup_is_left();
+    }
+    assert_stranger_is_untouched();
+}
+
+/// Once the daemon has answered on TCP, not even a hook waits for a lookup.
+fn stranger_beside_tcp_is_looked_up_once() {
+    start_service("daemon", ON_TCP);
+    start_stranger();
+    stall_lookups();
+    assert_returns(&[ROLES, SHORT_TIMEOUT], "monitor", 7);
+    start_as_primary(&[ROLES]);
+    monitor_and_stop();
+    assert_eq!(lookups().len(), 1);
+    assert_stranger_is_untouched();
+}
+
+/// Starts a primary on TCP whose user the unit names, and then a stranger. The directory stalls.
+/// Returns the supervisor's process id.
+fn stall_beside_a_primary() -> String {
+    configure(ON_TCP);
+    NODE.sh(&format!("chown daemon /opt/nso/cdb; echo User=daemon >{UNIT}"));
+    start_as_primary(&[]);
+    stall_lookups();
+    start_stranger();
+    NODE.sh("supervisor-pid").trim().to_owned()
+}
+
+fn supervisor_answers_during_a_lookup() {
+    let supervisor = stall_beside_a_primary();
+    NODE.kill("ncs");
+    wait_until("the supervisor looks the user up", || lookups().contains(&supervisor));
+    NODE.sh("quorate-confd-ocf status hand");
+    assert_stranger_is_untouched();
+}
+
+/// Without a firewall, a demotion closes the node by ending its daemon.
+fn supervisor_kills_the_daemon_before_a_lookup() {
+    let supervisor = stall_beside_a_primary();
+    let daemon = NODE.sh("pidof ncs");
+    // With a uid as `user`, only the supervisor needs the directory.
+    NODE.sh("OCF_RESOURCE_INSTANCE=hand OCF_RESKEY_user=1 OCF_RESKEY_CRM_meta_timeout=600000 \
+         OCF_RESKEY_ncs_dir=/opt/nso /opt/nso/nso demote >/dev/null 2>&1 &");
+    wait_until("the supervisor looks the user up", || lookups().contains(&supervisor));
+    assert_ne!(NODE.run(&["pidof", "ncs"]), Some(daemon));
+}
+
+/// No connection shows its user.
+fn daemon_whose_socket_was_removed_is_ended() {
+    start_service("daemon", ON_SOCKET);
+    NODE.sh(&format!("rm {SOCKET}"));
+    assert_returns(&[MANAGED, SHORT_TIMEOUT], "stop", 0);
+    assert_eq!(NODE.run(&["pidof", "ncs"]), None);
+}
+
+fn daemon_that_an_older_agent_recorded_is_trusted_in_doubt() {
+    start_service("daemon", ON_SOCKET);
+    record_as_an_older_agent("ncs");
+    stall_lookups();
+    assert_returns(&[ROLES, SHORT_TIMEOUT], "monitor", 0);
+    assert_returns(&[ROLES], "stop", 0);
+    assert_eq!(lookups().len(), 1);
+}
+
+/// A name that has not been looked up yet is not in doubt.
+fn stranger_that_an_older_agent_recorded_gets_nothing() {
+    configure(ON_TCP);
+    start_stranger();
+    record_as_an_older_agent("perl");
+    assert_returns(&[MANAGED], "stop", 0);
+    assert_stranger_is_untouched();
+}
+
+fn user_is_trusted_although_it_cannot_be_remembered() {
+    start_service("daemon", ON_SOCKET);
+    NODE.sh(&format!("mkdir -p {RUN_DIRECTORY}/users"));
+    start_as_primary(&[ROLES]);
+    monitor_and_stop();
+}
