@@ -2,14 +2,17 @@
 
 use std::fmt::Display;
 use std::path::Path;
+use std::time::Duration;
 
 use crate::flavour::Flavour;
 use crate::outcome::Outcome;
 use crate::parameters::{PARAMETERS, Parameters, WrongValues};
-use crate::validate;
+use crate::{lookup, validate};
+
+const LOOKUP_LIMIT: Duration = Duration::from_secs(10);
 
 /// Returns the table, and why a start would be refused. `words` are parameters, as `NAME=VALUE`.
-pub(crate) fn inspect(
+pub(crate) async fn inspect(
     flavour: Flavour,
     words: &[&str],
 ) -> Result<(String, Option<Outcome>), String> {
@@ -24,7 +27,15 @@ pub(crate) fn inspect(
     let parameters =
         Parameters::read(flavour, variable, WrongValues::Refused).map_err(|it| it.reason)?;
     let is_set = |name: &str| variable(&format!("OCF_RESKEY_{name}")).is_some();
-    Ok((table(&parameters, is_set), validate::installation(&parameters).err()))
+    let note = unresolved_user(&parameters).await.unwrap_or_default();
+    Ok((table(&parameters, is_set) + &note, validate::installation(&parameters).err()))
+}
+
+/// Only a note: with `mode=roles`, the agent needs the user only at NSO's default socket.
+async fn unresolved_user(parameters: &Parameters) -> Option<String> {
+    let user = parameters.installation.user.as_ref()?;
+    let error = lookup::uid(user, LOOKUP_LIMIT).await.err()?;
+    Some(format!("user {user} does not resolve: {error}\n"))
 }
 
 fn table(parameters: &Parameters, is_set: impl Fn(&str) -> bool) -> String {
@@ -76,8 +87,8 @@ fn list(values: impl IntoIterator<Item = impl Display>) -> String {
 mod tests {
     use super::*;
 
-    #[test]
-    fn each_value_has_its_source() {
+    #[tokio::test]
+    async fn each_value_has_its_source() {
         let directory = tempfile::tempdir().unwrap();
         let conf = directory.path().join("confd.conf");
         std::fs::write(&conf, "<c><ha><ip>192.0.2.7</ip></ha></c>").unwrap();
@@ -85,7 +96,8 @@ mod tests {
             format!("conf={}", conf.display()),
             format!("confd_dir={}", directory.path().display()),
         );
-        let (table, problem) = inspect(Flavour::Confd, &[&conf, &root, "addr=[::1]"]).unwrap();
+        let (table, problem) =
+            inspect(Flavour::Confd, &[&conf, &root, "addr=[::1]"]).await.unwrap();
         for line in [
             "ha_address: 192.0.2.7 (from the configuration)",
             "IPC endpoints: [::1]:4565 (from the parameter)",
@@ -94,6 +106,20 @@ mod tests {
             assert!(table.lines().any(|it| it == line), "{table}");
         }
         assert!(problem.unwrap().reason.contains("bin/confd"));
-        assert!(inspect(Flavour::Confd, &["colour=red"]).unwrap_err().contains("colour"));
+        assert!(inspect(Flavour::Confd, &["colour=red"]).await.unwrap_err().contains("colour"));
+    }
+
+    #[tokio::test]
+    async fn a_user_that_does_not_resolve_is_reported() {
+        for (user, resolves) in [("no-such-user", false), ("nobody", true), ("54321", true)] {
+            let parameters = [&format!("user={user}"), "mode=roles", "read_only=true"];
+            let (table, _) = inspect(Flavour::Nso, &parameters).await.unwrap();
+            assert!(table.contains(&format!("user: {user} (from the parameter)\n")), "{table}");
+            assert_eq!(
+                table.contains(&format!("user {user} does not resolve")),
+                !resolves,
+                "{table}"
+            );
+        }
     }
 }

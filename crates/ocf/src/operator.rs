@@ -57,7 +57,8 @@ pub(crate) async fn run(words: &[String]) -> Option<ExitCode> {
         ["discard", resource] if !is_started(resource) => exit(Store::new(resource).discard()),
         ["discard", resource] => ask(resource, Request::Discard).await,
         ["installation", agent @ ("confd" | "nso"), parameters @ ..] => {
-            exit(inspect(Flavour::of(Path::new(agent)), parameters).and_then(|(table, problem)| {
+            let inspected = inspect(Flavour::of(Path::new(agent)), parameters).await;
+            exit(inspected.and_then(|(table, problem)| {
                 print!("{table}");
                 problem.map_or(Ok(()), |it| Err(format!("a start would fail: {}", it.reason)))
             }))
