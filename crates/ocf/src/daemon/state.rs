@@ -77,7 +77,7 @@ impl fmt::Display for DaemonState {
             Self::Refusing(why) => write!(f, "does not report its role: {why}"),
             Self::Unidentified(uid) => write!(
                 f,
-                "is not identified: uid {uid} listens at {}: set the parameter user, unix or addr",
+                "is not identified: uid {uid} listens at {}: set the parameter unix, addr or user",
                 Endpoint::NSO_LOCAL_SOCKET
             ),
             Self::NoRole => f.write_str("is neither primary nor secondary"),
@@ -87,5 +87,17 @@ impl fmt::Display for DaemonState {
             }
             Self::Secondary(primary) => write!(f, "is secondary of {primary}"),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// `user` also changes who runs `start_command`.
+    #[test]
+    fn user_is_the_last_remedy_for_an_unidentified_listener() {
+        let text = DaemonState::Unidentified(1).to_string();
+        assert!(text.ends_with("set the parameter unix, addr or user"), "{text}");
     }
 }
