@@ -111,6 +111,9 @@ impl Database {
     }
 
     /// The directory to check, by the best evidence that there is.
+    ///
+    /// Without `db_dir`, that is the configuration, and the running daemon's open files, working
+    /// directory and environment.
     pub(crate) fn locate<'a>(&'a self, known: Option<&'a Identity>) -> Option<Directory<'a>> {
         if let Some(path) = &self.parameter {
             return Some(Directory(path));

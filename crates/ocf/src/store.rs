@@ -68,6 +68,9 @@ impl Stored {
     }
 
     /// The position of a node that is paused. That of a primary becomes unknown.
+    ///
+    /// If it is restarted or loses its role, it may have taken writes without its secondaries, or it
+    /// may have come back with an older database, and the agent cannot tell which.
     pub(crate) fn paused_position(&self, node: &str, position: Position) -> Position {
         match &self.ledger {
             Some(ledger) if position == Position::end_of(ledger.epoch) => position,

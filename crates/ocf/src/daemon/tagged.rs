@@ -35,7 +35,8 @@ const LISTINGS: usize = 3;
 ///
 /// # Errors
 ///
-/// If the environment of a process cannot be read in time, and nothing else rules it out.
+/// If the environment of a process cannot be read for [`READ_LIMIT`], unless the process is older than
+/// the resource's start or belongs to another program's session. The error names the process.
 pub(super) async fn find(
     name: &str,
     value: &str,

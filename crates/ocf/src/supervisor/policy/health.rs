@@ -188,6 +188,7 @@ fn missing(view: &View) -> String {
 }
 
 /// A primary drops a secondary after three silent ticks, of which an idle link may have used one.
+/// With too short a tick timeout, a partitioned primary can drop its secondaries before it loses quorum.
 fn unsafe_tick(view: &View) -> Option<String> {
     let tick = view.rules.tick.filter(|tick| !tick.is_zero() && view.cluster.size() > 1)?;
     let detection = view.cluster.topology.as_ref()?.detection;
