@@ -6,7 +6,8 @@ use std::net::Ipv4Addr;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use confd_ha::{Event, HaEvent, Node};
+use confd_ha::{Event, HaEvent, HaState, Monitor, Node};
+use futures::future::join_all;
 use qbipc::ConnectOptions;
 use quorate_fixtures::captures::Recording;
 use quorate_fixtures::corosync::FakeCorosync;
@@ -15,9 +16,10 @@ use quorate_fixtures::live::{Network, Signal, available, wait_until};
 use quorate_fixtures::record::Proxy;
 use quorate_fixtures::replay::Playback;
 use quorate_tests::live::skip_unless;
-use quorate_tests::runtime::paused;
+use quorate_tests::runtime::{multi_thread, paused, run_on};
 use quorate_tests::thorough::repetitions;
 use quorate_tests::warnings::Warnings;
+use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use votequorum::{Client, Reconnect};
@@ -56,6 +58,44 @@ async fn controller_that_joins_again_after_a_restart_takes_over_every_time() {
         let playback = Playback::start(recording.clone()).unwrap();
         let verified = playback.verify(Box::pin(program(builder_for(&playback)))).await;
         assert!(matches!(verified, Ok(Some(4))), "run {run}: {verified:?}");
+    }
+}
+
+/// A monitor that runs during a join queries the status, which races with the join's events. The
+/// recordings run at once and in real time, so that they delay each other.
+#[test]
+fn monitor_that_is_spawned_after_a_join_replays_every_recording() {
+    let program = async |builder: confd_ha::Builder, started: &Notify| {
+        let client = builder.connect().await.unwrap();
+        let monitor = Monitor::spawn(client.watch().await.unwrap());
+        started.notify_one();
+        client.lost().await;
+        drop(monitor);
+        client.reconnect().await.unwrap();
+        let primary = Node::new("node1", Ipv4Addr::new(10, 0, 0, 1));
+        client.be_secondary_joined("node2", primary).await.unwrap();
+        let monitor = Monitor::spawn(client.watch().await.unwrap());
+        monitor.now().known().map(|view| view.role)
+    };
+    let record = async || {
+        let recorded = Recorded::start().await;
+        let started = Notify::new();
+        let evict = async {
+            started.notified().await;
+            let daemon = recorded.directory.path().join("daemon");
+            recorded.builder().unix(daemon).connect().await.unwrap()
+        };
+        let (role, _rival) = tokio::join!(program(recorded.builder(), &started), evict);
+        assert_eq!(role, Some(HaState::Secondary));
+        saved(recorded.proxy.finish())
+    };
+    let recordings = (0..repetitions(40)).map(|_| record());
+    for recording in run_on(&multi_thread(2), join_all(recordings)) {
+        let role = run_on(&paused(), async {
+            let playback = Playback::start(recording).unwrap();
+            playback.verify(Box::pin(program(builder_for(&playback), &Notify::new()))).await
+        });
+        assert_eq!(role.unwrap(), Some(Some(HaState::Secondary)));
     }
 }
 
