@@ -227,6 +227,36 @@ fn a_confd_watch_refreshes_and_retries_outside_a_runtime() {
 }
 
 #[test]
+fn a_confd_watch_loses_its_event_socket_with_the_runtime_in_which_it_resubscribed() {
+    let is_primary = |state: &confd_ha::WatchState| {
+        state.known().is_some_and(|view| view.role == confd_ha::HaState::Primary)
+    };
+    for reconnects in [false, true] {
+        let daemons = Daemons::start();
+        let home = multi_thread(1);
+        let builder = daemons.confd();
+        let builder = if reconnects { builder.reconnect(Reconnect::new()) } else { builder };
+        let client = run_on(&home, builder.connect()).unwrap();
+        let mut watch = run_on(&home, client.watch()).unwrap();
+        runtime::block_on(async {
+            let _rival = daemons.confd().connect().await.unwrap();
+            client.lost().await;
+            client.reconnect().await.unwrap();
+            client.be_primary("node1").await.unwrap();
+            watch.wait_for(is_primary).await.unwrap();
+        });
+        run_on(&home, async {
+            if reconnects {
+                assert_eq!(watch.changed().await.unwrap(), confd_ha::WatchState::Unknown);
+                watch.wait_for(is_primary).await.unwrap();
+            } else {
+                assert!(error_of(watch).await.is_closed());
+            }
+        });
+    }
+}
+
+#[test]
 fn a_confd_client_and_its_watch_and_monitor_end() {
     let start = async |daemons: &Daemons| {
         let client = daemons.confd().connect().await.unwrap();
