@@ -10,8 +10,8 @@ use tokio::time::Instant;
 use crate::command;
 use crate::error::Error;
 
-/// Longer than the 45 s after which nss-systemd gives up on one source, and asks the next.
-const LIMIT: Duration = Duration::from_secs(60);
+/// As long as it takes to give up on a silent NSO, by default.
+const SUPERVISOR_LIMIT: Duration = Duration::from_secs(60);
 
 /// The lookups of one process.
 #[derive(Clone, Debug)]
@@ -30,14 +30,14 @@ impl Lookups {
     /// Returns `None` if there is no such user, or no answer in time.
     pub(crate) async fn uid(&self, user: &str) -> Option<u32> {
         let Self::Action { deadline, answers } = self else {
-            return uid(user, LIMIT).await.ok();
+            return uid(user, SUPERVISOR_LIMIT).await.ok();
         };
         let mut answers = answers.lock().await;
         if let Some(answer) = answers.get(user) {
             return *answer;
         }
         let remaining = deadline.duration_since(Instant::now());
-        let answer = uid(user, LIMIT.min(remaining * 3 / 4)).await.ok();
+        let answer = uid(user, remaining * 3 / 4).await.ok();
         answers.insert(user.to_owned(), answer);
         answer
     }
