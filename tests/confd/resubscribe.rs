@@ -203,41 +203,26 @@ async fn now_acknowledges_the_events_of_a_new_synchronous_subscription() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn synchronous_watch_whose_socket_has_ended_does_not_block_a_restarted_daemon() {
-    for is_in_backoff in [false, true] {
+async fn synchronous_watch_blocks_a_restarted_daemon_only_until_it_is_read_or_dropped() {
+    for is_dropped in [false, true] {
         let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
         let path = daemon.unix_path().unwrap().to_owned();
         let client = daemon.client().await;
-        let events = client.events().sync();
-        let events = if is_in_backoff { events.reconnect(slow()) } else { events };
-        let watch = Watch::new(events.subscribe().await.unwrap()).ask(&client);
+        let watch = Watch::new(client.events().sync().subscribe().await.unwrap()).ask(&client);
         daemon.fake.stop().await;
         client.lost().await;
-        if is_in_backoff {
+        let _restarted = FakeConfd::builder().unix(&path).peer(node0()).start().await.unwrap();
+        client.reconnect().await.unwrap();
+
+        let mut joined = pin!(client.be_secondary_joined("node1", node0()));
+        timeout(SECOND, &mut joined).await.expect_err("nobody acknowledges the events");
+        if is_dropped {
+            drop(watch);
+        } else {
             assert_eq!(watch.now(), WatchState::Unknown);
         }
-        let restarted = FakeConfd::builder().unix(&path).peer(node0()).start().await.unwrap();
-        client.reconnect().await.unwrap();
-        let joined = timeout(LONG, client.be_secondary_joined("node1", node0())).await;
-        joined.expect("the daemon is not blocked").unwrap();
-        assert_eq!(restarted.subscriptions().len(), 1, "only the join subscribes");
+        timeout(LONG, joined).await.expect("the daemon goes on").unwrap();
     }
-}
-
-/// The watch has no socket between its old subscription and a new one that it has not read.
-#[tokio::test(start_paused = true)]
-async fn reconnect_subscribes_for_a_synchronous_watch_that_is_resubscribing() {
-    let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
-    let client = daemon.builder().connect_timeout(SECOND).connect().await.unwrap();
-    let events = daemon.builder().connect_timeout(HOUR).events().unwrap();
-    let watch = Watch::new(events.sync().subscribe().await.unwrap()).ask(&client);
-    daemon.react_to_subscriptions(Some(Reaction::Silent));
-    evict_and_reconnect(&daemon, &client).await;
-    assert_eq!(watch.now(), WatchState::Unknown);
-    daemon.react_to_subscriptions(None);
-    let before = daemon.subscriptions().len();
-    evict_and_reconnect(&daemon, &client).await;
-    assert_eq!(daemon.subscriptions().len(), before + 1);
 }
 
 #[test]

@@ -371,9 +371,9 @@ impl Client {
     /// It need not wait for a primary's watch with [`add_secondary`](Watch::add_secondary), which
     /// subscribes at its next poll. See [`Watch`](Watch#reconnection) for the other limits.
     ///
-    /// The new subscription of a [synchronous](EventsBuilder::sync) watch blocks the daemon at its first
-    /// event, so poll or drop that watch. It gets none if the daemon has closed its old one, which a
-    /// host that has lost power does not do.
+    /// **First drop any [synchronous](EventsBuilder::sync) watch that you are not polling.** It gets a
+    /// new subscription even if its socket has ended, as after a restart. The daemon then blocks at its
+    /// first event, and a join hangs, until the watch is read or dropped.
     ///
     /// Reconnecting evicts any controller that has taken over, so call this only when this
     /// controller should be in charge.

@@ -7,7 +7,7 @@ use bytes::{Buf, BytesMut};
 use quorate_codec::confd_ha::session::EventSession;
 use tokio_util::either::Either;
 
-use crate::socket::{self, WriteHalf};
+use crate::socket::WriteHalf;
 
 /// A guard that blocks the daemon's HA subsystem until an event is acknowledged (`HA_INFO_SYNC`).
 ///
@@ -85,10 +85,6 @@ struct Outgoing {
 impl Link {
     pub(super) fn new(socket: WriteHalf) -> Self {
         Self { socket, outgoing: Mutex::new(Outgoing::default()) }
-    }
-
-    pub(super) fn has_ended(&self) -> bool {
-        socket::has_ended(&self.socket)
     }
 
     /// Sends an acknowledgement at once, or as soon as the stream is polled and there is room.

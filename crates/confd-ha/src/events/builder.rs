@@ -89,10 +89,6 @@ impl EventsBuilder {
         self
     }
 
-    pub(super) fn is_synchronous(&self) -> bool {
-        self.subscription.mask.contains(EventMask::HA_INFO_SYNC)
-    }
-
     /// Requests a notification when the daemon is [about to stop](super::Event::SystemGoingDown).
     ///
     /// This lets a controller step down cleanly before its connections close. Only newer daemons

@@ -13,7 +13,6 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::task::{JoinError, JoinSet};
 
-use super::ack::Link;
 use super::{EventsBuilder, Open};
 use crate::Error;
 use crate::stamp::Stamp;
@@ -31,13 +30,13 @@ impl Resubscribers {
         Self { runtime: Handle::current(), all: Mutex::default() }
     }
 
-    /// Replaces each subscription from before `time` that is not left to its stream, and waits up to
-    /// `limit` for those attempts to end.
+    /// Replaces each subscription from before `time` that is not lazy, and waits up to `limit` for those
+    /// attempts to end.
     pub(crate) async fn renew_older_than(&self, time: Stamp, limit: Duration) {
         let all: Vec<_> = lock(&self.all).iter().filter_map(Weak::upgrade).collect();
         let attempts: Vec<_> = all
             .into_iter()
-            .filter(|resubscriber| !resubscriber.is_left_to_stream())
+            .filter(|resubscriber| !lock(&resubscriber.state).is_lazy)
             .filter_map(|resubscriber| {
                 resubscriber.renew_if_older_than(time);
                 lock(&resubscriber.state).running.clone()
@@ -57,9 +56,10 @@ impl Resubscribers {
         let _elapsed = limited.await;
     }
 
-    pub(super) fn add(&self, settings: Arc<EventsBuilder>) -> Arc<Resubscriber> {
+    pub(super) fn add(&self, settings: Arc<EventsBuilder>, subscribed: Stamp) -> Arc<Resubscriber> {
+        let state = State { newest: subscribed, ..State::default() };
         let runtime = self.runtime.clone();
-        let resubscriber = Arc::new(Resubscriber { settings, runtime, state: Mutex::default() });
+        let resubscriber = Arc::new(Resubscriber { settings, runtime, state: Mutex::new(state) });
         let mut all = lock(&self.all);
         all.retain(|other| other.strong_count() > 0);
         all.push(Arc::downgrade(&resubscriber));
@@ -81,8 +81,6 @@ struct State {
     newest: Stamp,
     /// Whether only the stream starts an attempt, and not `Client::reconnect`.
     is_lazy: bool,
-    /// The stream's last socket, until the stream takes a replacement.
-    socket: Option<Weak<Link>>,
     replacement: Option<Replacement>,
     /// Closes when the last attempt has ended, even if the stream has taken it.
     running: Option<watch::Receiver<()>>,
@@ -91,16 +89,6 @@ struct State {
 }
 
 impl Resubscriber {
-    /// Whether `Client::reconnect` starts no attempt. A stream whose socket has ended would discard the
-    /// replacement, and until then a synchronous one would block the daemon.
-    fn is_left_to_stream(&self) -> bool {
-        let state = lock(&self.state);
-        let has_ended = |socket: &Weak<Link>| socket.upgrade().is_none_or(|link| link.has_ended());
-        let would_block =
-            self.settings.is_synchronous() && state.socket.as_ref().is_some_and(has_ended);
-        state.is_lazy || would_block
-    }
-
     /// Starts an attempt, unless the stream has subscribed or tried to since `time`. Returns whether
     /// there is a replacement to take.
     pub(super) fn renew_if_older_than(&self, time: Stamp) -> bool {
@@ -129,11 +117,10 @@ impl Resubscriber {
 
     /// Records a subscription that the stream has opened. It may be older than a replacement that the
     /// stream has discarded.
-    pub(super) fn subscribed(&self, open: &Open) {
+    pub(super) fn subscribed(&self, time: Stamp) {
         let mut state = lock(&self.state);
-        state.socket = Some(Arc::downgrade(&open.link));
         if state.replacement.is_none() {
-            state.newest = open.subscribed;
+            state.newest = time;
         }
     }
 
@@ -154,10 +141,7 @@ impl Resubscriber {
     }
 
     pub(super) fn take(&self) -> Option<Replacement> {
-        let mut state = lock(&self.state);
-        let replacement = state.replacement.take()?;
-        state.socket = None;
-        Some(replacement)
+        lock(&self.state).replacement.take()
     }
 }
 
