@@ -46,6 +46,7 @@ fn try_all() {
         root_at_the_socket_needs_no_lookup,
         remembered_user_needs_no_lookup,
         slow_directory_does_not_fail_a_probe,
+        one_failed_lookup_does_not_fail_an_action,
         listener_stays_in_doubt_if_the_directory_stalls,
         stranger_beside_tcp_is_looked_up_once,
         supervisor_answers_during_a_lookup,
@@ -78,6 +79,7 @@ fn reset() {
         install -m 666 /dev/null received
         install <(echo '#!/bin/sh
             echo $PPID >>/opt/nso/lookups
+            rm /opt/nso/fail-once 2>/dev/null && exit 1
             /opt/nso/stall $(cat /opt/nso/delay) && exec /usr/bin/id "$@"') path/id"#
     ));
     delay_lookups("0");
@@ -214,6 +216,16 @@ fn slow_directory_does_not_fail_a_probe() {
     delay_lookups("14");
     assert_returns(&[ROLES], "monitor", 7);
     assert_eq!(lookups().len(), 1);
+}
+
+/// A directory service fails at once while it restarts.
+fn one_failed_lookup_does_not_fail_an_action() {
+    start_service("daemon", ON_SOCKET);
+    for (action, expected) in [("monitor", 7), ("stop", 0), ("start", 0)] {
+        NODE.sh(&format!("rm -f {RUN_DIRECTORY}/users; touch /opt/nso/fail-once"));
+        assert_returns(&[ROLES], action, expected);
+        NODE.sh("test ! -e /opt/nso/fail-once");
+    }
 }
 
 fn listener_stays_in_doubt_if_the_directory_stalls() {

@@ -18,7 +18,8 @@ const SUPERVISOR_LIMIT: Duration = Duration::from_secs(60);
 pub(crate) enum Lookups {
     /// The supervisor outlives outages and changes of the directory, so it asks again each time.
     Supervisor,
-    /// An action asks once for each name, and keeps a quarter of its remaining time for its work.
+    /// An action keeps a quarter of its remaining time for its work. It does not ask again after an
+    /// answer or a timeout. Another failure may be a brief outage.
     Action { deadline: Instant, answers: Arc<Mutex<BTreeMap<String, Option<u32>>>> },
 }
 
@@ -27,7 +28,7 @@ impl Lookups {
         Self::Action { deadline, answers: Arc::default() }
     }
 
-    /// Returns `None` if there is no such user, or no answer in time.
+    /// Returns `None` if there is no such user, or if the lookup fails or times out.
     pub(crate) async fn uid(&self, user: &str) -> Option<u32> {
         let Self::Action { deadline, answers } = self else {
             return uid(user, SUPERVISOR_LIMIT).await.ok();
@@ -37,7 +38,11 @@ impl Lookups {
             return *answer;
         }
         let remaining = deadline.duration_since(Instant::now());
-        let answer = uid(user, remaining * 3 / 4).await.ok();
+        let answer = match uid(user, remaining * 3 / 4).await {
+            Ok(uid) => Some(uid),
+            Err(Error::Timeout { .. }) => None,
+            Err(_) => return None,
+        };
         answers.insert(user.to_owned(), answer);
         answer
     }
