@@ -105,7 +105,8 @@ mod tests {
 
     const OFF: [&str; 9] =
         ["off", "Off", "false", "no", "NO", "0", "disabled", "\"off\"", "off # on later"];
-    const NOT_OFF: [&str; 8] = ["on", "On", "yes", "true", "1", "\"on\"", "on # not off", "enabled"];
+    const NOT_OFF: [&str; 8] =
+        ["on", "On", "yes", "true", "1", "\"on\"", "on # not off", "enabled"];
 
     /// The settings of `totem` that decide on encryption.
     #[derive(Clone, Debug, Default)]
