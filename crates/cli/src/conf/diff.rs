@@ -470,8 +470,8 @@ impl Difference {
         matches!(self.apart, Apart::Disagree | Apart::CutOff)
     }
 
-    /// Returns `true` if a reload cuts off the members that lack this change.
-    pub(crate) fn cuts_off(&self) -> bool {
+    /// Returns `true` for the settings of the cipher, hash and key.
+    pub(crate) fn is_of_crypto(&self) -> bool {
         (self.takes, self.apart) == (Takes::Reload, Apart::CutOff)
     }
 

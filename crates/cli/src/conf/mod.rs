@@ -1,5 +1,6 @@
 //! corosync.conf: whether corosync would start with it, and how it differs from what runs.
 
+pub(crate) mod crypto;
 mod device;
 mod diff;
 mod dry_run;
@@ -41,6 +42,8 @@ pub(crate) struct Checked {
     pub(crate) mistakes: Vec<String>,
     /// Describes a name that the file moves from one node to another.
     pub(crate) moved_name: Option<String>,
+    /// Whether the differences change the cipher, hash or key in effect.
+    pub(crate) changes_crypto: bool,
 }
 
 impl Checked {
@@ -64,6 +67,7 @@ impl Checked {
             differences: Vec::new(),
             mistakes: Vec::new(),
             moved_name: None,
+            changes_crypto: false,
         }
     }
 
@@ -133,6 +137,7 @@ impl Checked {
     pub(crate) fn compare_with(&mut self, running: Running<'_>) {
         let Ok(conf) = &self.conf else { return };
         self.differences = diff::find(conf, &self.host, running);
+        self.changes_crypto = crypto::changes(conf, &self.differences, running);
         self.mistakes = mistakes::find(conf, &self.host, Some(running));
         self.moved_name = mistakes::moved_name(conf, running);
     }
@@ -153,14 +158,34 @@ impl Checked {
         }
     }
 
-    /// Whether a reload is sure to change the key or the encryption.
-    pub(crate) fn changes_key(&self) -> bool {
-        self.differences.iter().any(Difference::cuts_off)
+    /// Whether a reload may change the cipher, hash or key in effect.
+    pub(crate) fn may_change_crypto(&self, running: Running<'_>) -> bool {
+        self.changes_crypto || self.key_doubt(running).is_some()
     }
 
-    /// Whether a reload may change the key or the encryption.
-    pub(crate) fn may_change_key(&self, running: Running<'_>) -> bool {
-        self.changes_key() || self.key_doubt(running).is_some()
+    /// Whether a reload may depend on a key that another node lacks.
+    pub(crate) fn needs_same_key(&self, running: Running<'_>) -> bool {
+        self.uses_key() && self.may_change_crypto(running)
+    }
+
+    pub(crate) fn uses_key(&self) -> bool {
+        self.conf.as_ref().is_ok_and(Conf::uses_key)
+    }
+
+    /// What to know before a reload that changes the cipher, hash or key in effect.
+    pub(crate) fn crypto_warnings(&self, running: Running<'_>) -> Vec<String> {
+        if !self.changes_crypto {
+            return Vec::new();
+        }
+        crypto::precautions(Some(running), self.uses_key()).into_iter().map(Into::into).collect()
+    }
+
+    /// The same as a sentence to append, if only [the key is in doubt](Self::key_doubt).
+    pub(crate) fn key_caveat(&self, running: Running<'_>) -> Option<String> {
+        let is_in_doubt = !self.changes_crypto && self.key_doubt(running).is_some();
+        let precautions = crypto::precautions(Some(running), true);
+        (is_in_doubt && !precautions.is_empty())
+            .then(|| format!(". If the key is new: {}", precautions.join("; ")))
     }
 
     /// Whether quorum options need a restart of all nodes, and no other setting does.
@@ -193,9 +218,10 @@ impl Checked {
             ));
         }
         if let Some(doubt) = self.key_doubt(running) {
+            let caveat = self.key_caveat(running).unwrap_or_default();
             doubts.push(format!(
                 "whether the key changes: {doubt}. A member with another key is cut off, so compare \
-                 the key files of all nodes first"
+                 the key files of all nodes first{caveat}"
             ));
         }
         doubts.extend(self.host.users.as_ref().and_then(|users| users::doubt(users, running)));

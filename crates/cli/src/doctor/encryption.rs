@@ -7,15 +7,18 @@ use quorate_codec::cmap::conf::Conf;
 
 use super::finding::{Check, Finding};
 use crate::cluster::Cluster;
+use crate::conf::crypto::{Algorithms, precautions};
 use crate::conf::hides_transport;
 use crate::state::Running;
 
 /// The settings that decide whether messages are encrypted.
 pub(super) struct Encryption<'a> {
     secauth: Option<&'a str>,
-    cipher: Option<&'a str>,
     hash: Option<&'a str>,
+    has_cipher: bool,
     is_knet: bool,
+    /// `None` unless cmap answers.
+    running: Option<Running<'a>>,
 }
 
 /// Checks the running configuration, where the file cannot be read.
@@ -25,20 +28,26 @@ pub(super) async fn check_running(cluster: &Cluster, running: Running<'_>) -> Op
         return None;
     }
     let is_knet = running.transport() == "knet" && !hides_transport(cluster, running.map).await;
-    Encryption::new(|key| running.map.text(key), is_knet).check("the running configuration")
+    Encryption::new(|key| running.map.text(key), is_knet, Some(running))
+        .check("the running configuration")
 }
 
 impl<'a> Encryption<'a> {
-    pub(super) fn of_file(conf: &'a Conf) -> Self {
-        Self::new(|key| conf.text(key), conf.transport() == "knet")
+    pub(super) fn of_file(conf: &'a Conf, running: Option<Running<'a>>) -> Self {
+        Self::new(|key| conf.text(key), conf.transport() == "knet", running)
     }
 
-    fn new(text: impl Fn(&str) -> Option<&'a str>, is_knet: bool) -> Self {
+    fn new(
+        text: impl Fn(&str) -> Option<&'a str>,
+        is_knet: bool,
+        running: Option<Running<'a>>,
+    ) -> Self {
         Self {
             secauth: text("totem.secauth"),
-            cipher: text("totem.crypto_cipher"),
             hash: text("totem.crypto_hash"),
+            has_cipher: Algorithms::new(text).has_cipher(),
             is_knet,
+            running,
         }
     }
 
@@ -48,7 +57,7 @@ impl<'a> Encryption<'a> {
             Finding::problem(Check::Config, format!("{cause}: messages are not encrypted"), remedy)
         };
         let turn_on = format!("to encrypt, {}", self.how_to_turn_on());
-        if self.has_cipher() {
+        if self.has_cipher {
             // corosync does not start like this, but it accepts such a reload.
             let cause = format!("{place} selects a cipher, but only knet encrypts");
             return (!self.is_knet).then(|| problem(cause, turn_on));
@@ -63,11 +72,16 @@ impl<'a> Encryption<'a> {
     /// Does not rely on `secauth`, which corosync before 3.0.2 ignores.
     pub(super) fn how_to_turn_on(&self) -> String {
         let transport = if self.is_knet { "" } else { "`transport: knet`, " };
-        format!(
+        let edit = format!(
             "write {transport}`crypto_cipher: aes256` and `crypto_hash: sha256`, and remove any \
-             `crypto_cipher: none` and `crypto_hash: none`. All nodes need the same authkey, and \
+             `crypto_cipher: none` and `crypto_hash: none`. That needs an authkey, and \
              `quorate reload --dry-run` shows how to apply the change"
-        )
+        );
+        let costs = match self.is_knet {
+            true => precautions(self.running, true),
+            false => vec!["all nodes have to restart together, with the same key"],
+        };
+        if costs.is_empty() { edit } else { format!("{edit}. Cost: {}", costs.join("; ")) }
     }
 
     /// Keeps the hash that `secauth` implies, which authenticates the messages.
@@ -76,11 +90,6 @@ impl<'a> Encryption<'a> {
             (Some("on"), None) => "write `secauth: off` and `crypto_hash: sha256`",
             _ => "write `secauth: off`",
         }
-    }
-
-    fn has_cipher(&self) -> bool {
-        let by_default = self.secauth == Some("on");
-        self.cipher.map_or(by_default, |cipher| cipher != "none")
     }
 }
 
@@ -210,7 +219,7 @@ mod tests {
 
         fn findings_in_cmap(&self) -> Vec<Finding> {
             let text = |key: &str| self.get(key.strip_prefix("totem.")?);
-            Vec::from_iter(Encryption::new(text, self.is_knet()).check("cmap"))
+            Vec::from_iter(Encryption::new(text, self.is_knet(), None).check("cmap"))
         }
     }
 

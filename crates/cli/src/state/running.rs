@@ -52,6 +52,11 @@ impl Running<'_> {
         }
     }
 
+    /// Whether corosync is known to be 3.1.1 or later, the first version that reports its links.
+    pub(crate) fn is_recent(&self) -> bool {
+        self.links.is_some()
+    }
+
     pub(crate) fn transport(&self) -> &str {
         self.config.transport.as_deref().unwrap_or("knet")
     }

@@ -289,6 +289,7 @@ fn restart_with_a_key_in_doubt_is_a_step_only_after_the_reload_of_a_problem() {
     let report = operator.doctor(1);
     assert_eq!(report.plan(), [""; 0], "{report:?}");
     assert!(report.has_problem("config", "restarts with a new key is cut off"), "{report:?}");
+    assert!(report.has_problem("config", "suspend fencing first"), "{report:?}");
 
     edit(&operator, "token: 1000", "token: 1500");
     assert_eq!(operator.doctor(1).plan(), ["reload", "restart"]);

@@ -7,6 +7,7 @@ use quorate_tests::live::{has_corosync, skip_unless};
 use rustix::net::{AddressFamily, SocketFlags, SocketType, ipproto, socket_with};
 
 use super::pair::Pair;
+use super::verdicts::assert_verdict;
 use crate::doctor::Report;
 
 /// Debian's corosync.conf has these two lines.
@@ -67,6 +68,11 @@ fn advice_for_debians_file_encrypts_the_traffic() {
 
     follow_advice(&mut pair, &report, "version", "a default build");
     assert_eq!(pair.doctor(1).plan(), ["reload"]);
+    // The key file is older than the daemon.
+    let dry_run = pair.dry_run(1);
+    assert_verdict(&dry_run, "risky", "every member needs the same key");
+    assert_verdict(&dry_run, "risky", "suspend fencing first");
+    assert!(!dry_run.to_string().contains("before corosync 3.1"), "{dry_run}");
     assert!(pair.reload(1));
     assert!(!is_readable(&pair));
     let report = pair.doctor(1);
@@ -88,6 +94,27 @@ fn secauth_that_debians_lines_override_is_a_problem() {
     assert!(!is_readable(&pair));
     pair.doctor(1).assert(0, &[]);
     doctor_without_file(&pair).assert(0, &[]);
+}
+
+#[test]
+fn edit_of_an_overridden_secauth_on_one_node_keeps_the_ring() {
+    skip_unless!(has_corosync());
+    let mut pair = Pair::start(&format!("{DEBIAN}; totem.secauth=on"));
+    pair.edit(1, "totem.secauth=off");
+    assert_verdict(&pair.dry_run(1), "unknown", "keeps the encryption in effect");
+    assert!(pair.reload(1));
+    assert!(is_readable(&pair));
+    pair.doctor(1).assert(0, &[]);
+}
+
+#[test]
+fn settings_that_a_refused_reload_has_deleted_may_be_in_effect() {
+    skip_unless!(has_corosync());
+    let mut pair = Pair::start(&format!("{KEY}; totem.secauth=on"));
+    pair.edit(1, "totem.secauth=; totem.crypto_cipher=aes256");
+    assert!(!pair.reload(1));
+    pair.edit(1, DEBIAN);
+    assert_verdict(&pair.dry_run(1), "risky", "is cut off");
 }
 
 #[test]

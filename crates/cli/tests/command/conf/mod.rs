@@ -5,6 +5,7 @@ mod encryption;
 mod fake;
 mod live;
 mod pair;
+mod precautions;
 mod reader;
 mod values;
 mod verdicts;

@@ -129,6 +129,7 @@ fn new_key_is_a_change() {
     wait_until_healthy(pair.node(1));
     // From now on, nothing tells whether the file is newer than the last reload.
     assert_verdict(&pair.dry_run(1), "unknown", "whether the key changes");
+    assert_verdict(&pair.dry_run(1), "unknown", "suspend fencing first");
     assert!(pair.doctor(1).says("config", "the key is not checked"));
     pair.restart(1);
     pair.wait_until_joined();
