@@ -19,6 +19,7 @@ mod patience;
 mod qdevice;
 mod quorum_device;
 mod reconnect;
+mod recovery;
 mod registration;
 mod support;
 mod three_nodes;
