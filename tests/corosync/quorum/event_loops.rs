@@ -7,15 +7,17 @@ use std::time::Duration;
 
 use futures::{FutureExt, StreamExt};
 use quorate::quorum::{self, EventFd, Reconnect, TrackFlags};
+use quorate_fixtures::corosync::engine::Config;
 use quorate_fixtures::live::{QbIpcType, Signal};
+use quorate_tests::fake::{self, Fake};
 use quorate_tests::seeds::{Seeds, Tally};
 use quorate_tests::testbed::{Setup, THREE, Testbed};
 use quorate_tests::thorough::scaled;
-use rustix::event::Timespec;
 use rustix::event::epoll::{self, CreateFlags, EventData, EventFlags};
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
-use tokio::task::yield_now;
+use tokio::task::{unconstrained, yield_now};
 use tokio::time::{sleep, timeout};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -66,6 +68,13 @@ impl Client {
         }
     }
 
+    fn is_closed(&self) -> bool {
+        match self {
+            Self::Quorum(client) => client.is_closed(),
+            Self::Votes(client) => client.is_closed(),
+        }
+    }
+
     async fn watch(&self) -> Watch {
         match self {
             Self::Quorum(client) => Watch::Quorum(client.watch().await.unwrap()),
@@ -113,6 +122,13 @@ impl Watch {
             Self::Quorum(watch) => quorum_belief(&watch.changed().now_or_never()?.unwrap()),
             Self::Votes(watch) => votes_belief(&watch.changed().now_or_never()?.unwrap()),
         })
+    }
+
+    async fn changed(&mut self) -> Result<(), quorum::Error> {
+        match self {
+            Self::Quorum(watch) => watch.changed().await.map(drop),
+            Self::Votes(watch) => watch.changed().await.map(drop),
+        }
     }
 
     /// Polls for a change once, as a task does that has other work too.
@@ -742,4 +758,49 @@ fn idle_clones_do_not_add_to_the_wake_ups() {
         let turns = poller.run_burst(async || assert!(!watch.now().is_quorate())).await;
         assert!((1..100).contains(&turns), "{turns} turns");
     });
+}
+
+/// Runs the loop of `EventFd`'s example inside `block_on`, where it never yields. A node leaves and
+/// joins 300 times in all, which exceeds tokio's cooperative budget, and then the daemon stops.
+fn run_advised_loop(connect: impl AsyncFnOnce(&Testbed) -> Client + Send) {
+    let bed = Testbed::from(Fake::start(fake::builder(Config::new([1, 2, 3]))));
+    bed.block_on_multi_thread(async || {
+        let client = connect(&bed).await;
+        let mut watch = client.watch().await;
+        let fd = client.event_fd();
+        let limit = Timespec::try_from(super::LONG).unwrap();
+        let mut changes = 0;
+        let mut turns_after_end = 0;
+        loop {
+            let change = unconstrained(watch.changed()).now_or_never();
+            let belief = watch.now();
+            if let Some(Err(error)) = change {
+                assert_eq!((changes, belief), (301, None), "{error}");
+                break;
+            }
+            if belief == Some((true, 3 - changes % 2)) {
+                match changes {
+                    300 => bed.signal(1, Signal::KILL),
+                    _ if changes % 2 == 0 => bed.signal(3, Signal::TERM),
+                    _ => bed.start(3),
+                }
+                changes += 1;
+            }
+            turns_after_end += usize::from(client.is_closed());
+            assert!(turns_after_end < MAX_TURNS, "the loop spins");
+            let mut fds = [PollFd::new(&fd, PollFlags::IN)];
+            let ready = rustix::io::retry_on_intr(|| poll(&mut fds, Some(&limit)));
+            assert_eq!(ready, Ok(1), "the loop sleeps through change {changes}");
+        }
+    });
+}
+
+#[test]
+fn advised_loop_on_the_quorum_service_ends_with_the_daemon() {
+    run_advised_loop(async |bed| Client::Quorum(bed.quorum(1).connect().await.unwrap()));
+}
+
+#[test]
+fn advised_loop_on_votequorum_ends_with_the_daemon() {
+    run_advised_loop(async |bed| Client::Votes(bed.votequorum(1).connect().await.unwrap()));
 }
