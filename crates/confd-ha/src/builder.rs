@@ -246,6 +246,10 @@ impl Builder {
     /// Pass the cluster's token even if you only query the status. To monitor a daemon, use
     /// [events](Self::events), which need no token.
     ///
+    /// The daemon does not acknowledge the token. After connecting or [reconnecting](Client::reconnect)
+    /// to a primary, await [`Client::status`] before a secondary joins it, or the join can still meet
+    /// the previous token.
+    ///
     /// The token is sent in cleartext. It is omitted from `Debug` output, and zeroed when the last
     /// client is dropped.
     pub fn token(mut self, token: impl AsRef<[u8]>) -> Self {

@@ -361,7 +361,7 @@ impl Client {
     ///
     /// Otherwise this keeps the socket, and does not test it. That includes the time while a command
     /// is in flight, even the status query of a [`Watch`]. Success therefore does not prove that the
-    /// daemon answers; call [`status`](Self::status) for that.
+    /// daemon answers, or has read the [token](Builder::token); call [`status`](Self::status) for that.
     ///
     /// Once the HA socket has been replaced, each watch of this client needs a new subscription. This
     /// method waits for those, up to the [connect timeout](Builder::connect_timeout), so that they

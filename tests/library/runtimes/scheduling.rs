@@ -117,3 +117,16 @@ fn connecting_outside_a_runtime_fails_or_panics() {
     assert!(panics(daemons.confd().connect()));
     assert!(panics(daemons.confd().set_read_only(true)));
 }
+
+#[test]
+fn call_from_a_runtime_without_timers_panics_only_for_corosync() {
+    let daemons = Daemons::start();
+    let home = multi_thread(1);
+    let votes = run_on(&home, daemons.votequorum().connect()).unwrap();
+    let confd = run_on(&home, daemons.confd().connect()).unwrap();
+    let other = tokio::runtime::Builder::new_current_thread().build().unwrap();
+    other.block_on(confd.status()).unwrap();
+    // Only a call that has to wait needs a timer.
+    daemons.corosync.pause(1).unwrap();
+    assert!(catch_unwind(AssertUnwindSafe(|| other.block_on(votes.local_info()))).is_err());
+}
