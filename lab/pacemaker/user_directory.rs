@@ -1,7 +1,7 @@
-//! NSO's user may come from a directory service that is slow or stalls. The agent is called by hand,
-//! with an `id` in its `PATH` that waits and logs its calls.
+//! NSO's user may come from a directory service that is slow, stalls or fails. The agent is called by
+//! hand, with an `id` and a `getent` in its `PATH` that log their calls, and wait or fail.
 
-use std::panic::catch_unwind;
+use std::panic::{UnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use quorate_fixtures::live::available;
@@ -25,13 +25,14 @@ const ON_SOCKET: &str =
 /// Parameters of the agent. Every Debian has the user `daemon`.
 const MANAGED: &str = "user=daemon";
 const ROLES: &str = "user=daemon mode=roles north_down=true north_up=true";
+const FIREWALLED: &str = "user=daemon mode=roles northbound_ports=2022";
 const RECURRING: &str = "CRM_meta_interval=10000";
 const SHORT_TIMEOUT: &str = "CRM_meta_timeout=10000";
 
 #[test]
-fn names_are_looked_up_only_for_unknown_listeners() {
+fn agent_survives_faults_of_the_directory() {
     if available(&["corosync", "pacemakerd", "nft", "perl"]) {
-        let test = "user_directory::names_are_looked_up_only_for_unknown_listeners";
+        let test = "user_directory::agent_survives_faults_of_the_directory";
         lab::run_inside(test, false, try_all);
     }
 }
@@ -55,12 +56,30 @@ fn try_all() {
         daemon_that_an_older_agent_recorded_is_trusted_in_doubt,
         stranger_that_an_older_agent_recorded_gets_nothing,
         user_is_trusted_although_it_cannot_be_remembered,
+        user_that_never_listened_is_not_trusted_after_a_change,
+        managed_start_uses_the_uid_that_the_supervisor_knows,
+        attempts_share_one_time_limit,
+        || any_one_lookup_may_fail_in_a_start_after_a_stop(MANAGED),
     ];
-    let failures = situations.into_iter().filter(|situation| {
-        reset();
-        catch_unwind(situation).is_err()
-    });
-    assert_eq!(failures.count(), 0, "see above");
+    let with_either_closing = [
+        directory_fails_before_the_daemon_starts,
+        directory_fails_before_the_daemon_moves_to_the_socket,
+        any_one_lookup_may_fail_in_a_start_after_a_stop,
+        directory_stalls_beside_a_primary,
+        directory_stalls_at_a_stop,
+    ];
+    let mut failures = situations.into_iter().filter(|situation| fails(situation)).count();
+    for situation in with_either_closing {
+        for agent in [ROLES, FIREWALLED] {
+            failures += usize::from(fails(|| situation(agent)));
+        }
+    }
+    assert_eq!(failures, 0, "see above");
+}
+
+fn fails(situation: impl FnOnce() + UnwindSafe) -> bool {
+    reset();
+    catch_unwind(situation).is_err()
 }
 
 /// Leaves a new resource, a directory that answers at once, and no listener.
@@ -78,9 +97,14 @@ fn reset() {
         cp /bin/sleep stall
         install -m 666 /dev/null received
         install <(echo '#!/bin/sh
-            echo $PPID >>/opt/nso/lookups
-            rm /opt/nso/fail-once 2>/dev/null && exit 1
-            /opt/nso/stall $(cat /opt/nso/delay) && exec /usr/bin/id "$@"') path/id"#
+            cd /opt/nso
+            program=${{0##*/}}
+            count=$(flock lookups sh -c "echo $PPID >>lookups; wc -l <lookups")
+            ./stall $(cat delay) || exit
+            echo $count $program | grep -qEf failing && exit 1
+            exec /usr/bin/$program "$@"') path/id
+        ln path/id path/getent
+        touch failing"#
     ));
     delay_lookups("0");
 }
@@ -92,6 +116,12 @@ fn delay_lookups(seconds: &str) {
 
 fn stall_lookups() {
     delay_lookups("infinity");
+}
+
+/// Fails the lookups that match `pattern`, which is compared with their number and program, as in
+/// `1 id`. Also empties the log of lookups.
+fn fail_lookups(pattern: &str) {
+    NODE.sh(&format!("echo '{pattern}' >/opt/nso/failing; : >/opt/nso/lookups"));
 }
 
 /// The processes that have looked a name up, once for each lookup.
@@ -128,12 +158,30 @@ fn start_as_primary(parameters: &[&str]) {
     });
 }
 
+fn supervisor() -> String {
+    NODE.sh("supervisor-pid").trim().to_owned()
+}
+
 /// The remaining actions of a primary with `mode=roles`.
 #[track_caller]
-fn monitor_and_stop() {
+fn monitor_and_stop(agent: &str) {
+    assert_returns(&[agent, RECURRING], "monitor", 8);
+    assert_returns(&[agent], "demote", 0);
+    assert_returns(&[agent], "stop", 0);
+}
+
+/// Runs the remaining actions of a primary whose supervisor's first lookup stalls. Returns the number
+/// of all other lookups.
+#[track_caller]
+fn monitor_and_stop_in_a_stall() -> usize {
     assert_returns(&[ROLES, RECURRING], "monitor", 8);
-    assert_returns(&[ROLES], "demote", 0);
-    assert_returns(&[ROLES], "stop", 0);
+    let supervisor = supervisor();
+    wait_until("the supervisor's lookup stalls", || {
+        lookups().contains(&supervisor) && NODE.run(&["pidof", "stall"]).is_some()
+    });
+    monitor_and_stop(ROLES);
+    wait_until_no_lookup_is_left();
+    lookups().len() - 1
 }
 
 fn configure(settings: &str) {
@@ -172,7 +220,7 @@ fn assert_stranger_is_untouched() {
 }
 
 fn wait_until_no_lookup_is_left() {
-    wait_until("no lookup is left", || NODE.run(&["pidof", "stall"]).is_none());
+    wait_until("no lookup is left", || NODE.run(&["pidof", "-x", "stall", "id"]).is_none());
 }
 
 /// Leaves the run directory of an agent that took this program for the daemon, and knew no users.
@@ -189,25 +237,23 @@ fn daemon_on_tcp_needs_no_lookup() {
     stall_lookups();
     assert_returns(&[ROLES], "monitor", 7);
     start_as_primary(&[ROLES]);
-    monitor_and_stop();
-    assert_eq!(lookups().len(), 0);
+    assert_eq!(monitor_and_stop_in_a_stall(), 0);
 }
 
 fn root_at_the_socket_needs_no_lookup() {
     start_service("root", ON_SOCKET);
     stall_lookups();
     start_as_primary(&[ROLES]);
-    monitor_and_stop();
-    assert_eq!(lookups().len(), 0);
+    assert_eq!(monitor_and_stop_in_a_stall(), 0);
 }
 
 fn remembered_user_needs_no_lookup() {
     start_service("daemon", ON_SOCKET);
     start_as_primary(&[ROLES]);
+    wait_until_no_lookup_is_left();
     stall_lookups();
     NODE.signal_supervisor("KILL");
-    monitor_and_stop();
-    assert_eq!(lookups().len(), 0);
+    assert_eq!(monitor_and_stop_in_a_stall(), 0);
 }
 
 /// The lookup takes longer than the daemon may take to answer.
@@ -222,9 +268,10 @@ fn slow_directory_does_not_fail_a_probe() {
 fn one_failed_lookup_does_not_fail_an_action() {
     start_service("daemon", ON_SOCKET);
     for (action, expected) in [("monitor", 7), ("stop", 0), ("start", 0)] {
-        NODE.sh(&format!("rm -f {RUN_DIRECTORY}/users; touch /opt/nso/fail-once"));
+        NODE.sh(&format!("rm -f {RUN_DIRECTORY}/users"));
+        fail_lookups("^1 ");
         assert_returns(&[ROLES], action, expected);
-        NODE.sh("test ! -e /opt/nso/fail-once");
+        assert!(lookups().len() > 1);
     }
 }
 
@@ -249,8 +296,7 @@ fn stranger_beside_tcp_is_looked_up_once() {
     stall_lookups();
     assert_returns(&[ROLES, SHORT_TIMEOUT], "monitor", 7);
     start_as_primary(&[ROLES]);
-    monitor_and_stop();
-    assert_eq!(lookups().len(), 1);
+    assert_eq!(monitor_and_stop_in_a_stall(), 1);
     assert_stranger_is_untouched();
 }
 
@@ -260,9 +306,11 @@ fn stall_beside_a_primary() -> String {
     configure(ON_TCP);
     NODE.sh(&format!("chown daemon /opt/nso/cdb; echo User=daemon >{UNIT}"));
     start_as_primary(&[]);
+    // Only the lookups for the stranger count here, not those for the daemon's commands.
+    NODE.sh("rm /opt/nso/path/getent");
     stall_lookups();
     start_stranger();
-    NODE.sh("supervisor-pid").trim().to_owned()
+    supervisor()
 }
 
 fn supervisor_answers_during_a_lookup() {
@@ -314,5 +362,104 @@ fn user_is_trusted_although_it_cannot_be_remembered() {
     start_service("daemon", ON_SOCKET);
     NODE.sh(&format!("mkdir -p {RUN_DIRECTORY}/users"));
     start_as_primary(&[ROLES]);
-    monitor_and_stop();
+    monitor_and_stop(ROLES);
+}
+
+/// The unit named `nobody` when the first supervisor started, but that user never ran the daemon.
+fn user_that_never_listened_is_not_trusted_after_a_change() {
+    let agent = "mode=roles northbound_ports=2022 db_dir=/opt/nso/empty";
+    NODE.sh(&format!("echo User=nobody >{UNIT}"));
+    start_service("daemon", ON_TCP);
+    assert_returns(&[agent], "start", 0);
+    wait_until_no_lookup_is_left();
+    NODE.sh(&format!("echo User=daemon >{UNIT}"));
+    assert_returns(&[agent], "reload-agent", 0);
+    start_stranger();
+    NODE.kill("ncs");
+    let reason = assert_returns(&[agent, SHORT_TIMEOUT], "stop", 1);
+    assert!(reason.contains("uid 65534"), "{reason}");
+    assert_stranger_is_untouched();
+}
+
+/// The vendor's command needs `getent`, but the listener needs no second `id`.
+fn managed_start_uses_the_uid_that_the_supervisor_knows() {
+    configure(ON_SOCKET);
+    NODE.sh(r#"install <(echo '#!/bin/sh
+        while pidof -x id; do sleep 0.1; done
+        echo id >/opt/nso/failing
+        exec /opt/nso/ncs "$@"') /opt/nso/wrapper
+        cd /opt/nso; chmod 666 failing; mv bin/ncs ncs; mv wrapper bin/ncs"#);
+    start_as_primary(&[MANAGED]);
+    monitor_and_stop(MANAGED);
+}
+
+/// The second attempt would succeed, and rule the stranger out, if it had a limit of its own.
+fn attempts_share_one_time_limit() {
+    configure(ON_TCP);
+    start_stranger();
+    delay_lookups("4");
+    fail_lookups("^1 ");
+    let reason = assert_returns(&[MANAGED, SHORT_TIMEOUT], "monitor", 1);
+    assert!(reason.contains("uid 65534"), "{reason}");
+    assert_eq!(lookups().len(), 2);
+}
+
+fn directory_fails_before_the_daemon_starts(agent: &str) {
+    configure(ON_SOCKET);
+    std::thread::scope(|scope| {
+        scope.spawn(|| start_as_primary(&[agent]));
+        wait_until("the supervisor answers", || {
+            let status = NODE.run(&["quorate-confd-ocf", "status", "hand"]);
+            status.is_some_and(|status| status.contains("northbound:"))
+        });
+        wait_until_no_lookup_is_left();
+        fail_lookups(".");
+        start_service("daemon", ON_SOCKET);
+    });
+    monitor_and_stop(agent);
+}
+
+fn directory_fails_before_the_daemon_moves_to_the_socket(agent: &str) {
+    start_service("daemon", ON_TCP);
+    start_as_primary(&[agent]);
+    wait_until_no_lookup_is_left();
+    fail_lookups(".");
+    NODE.kill("ncs");
+    wait_until("the daemon has ended", || NODE.run(&["pidof", "ncs"]).is_none());
+    start_service("daemon", ON_SOCKET);
+    assert_returns(&[agent], "demote", 0);
+    assert_returns(&[agent], "stop", 0);
+}
+
+fn any_one_lookup_may_fail_in_a_start_after_a_stop(agent: &str) {
+    start_service("daemon", ON_SOCKET);
+    for number in 1.. {
+        fail_lookups("none");
+        assert_returns(&[agent], "stop", 0);
+        fail_lookups(&format!("^{number} "));
+        assert_returns(&[agent], "start", 0);
+        wait_until_no_lookup_is_left();
+        if lookups().len() < number {
+            assert!(number > 1, "no lookup has failed");
+            break;
+        }
+    }
+}
+
+fn directory_stalls_beside_a_primary(agent: &str) {
+    start_service("daemon", ON_SOCKET);
+    start_as_primary(&[agent]);
+    wait_until_no_lookup_is_left();
+    stall_lookups();
+    monitor_and_stop(agent);
+    assert_eq!(lookups().len(), 0);
+}
+
+fn directory_stalls_at_a_stop(agent: &str) {
+    start_service("daemon", ON_SOCKET);
+    start_as_primary(&[agent]);
+    wait_until_no_lookup_is_left();
+    stall_lookups();
+    assert_returns(&[agent], "stop", 0);
+    assert_eq!(lookups().len(), 0);
 }

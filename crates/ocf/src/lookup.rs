@@ -55,6 +55,22 @@ pub(crate) async fn uid(user: &str, limit: Duration) -> Result<u32, Error> {
     if let Ok(uid) = user.parse() {
         return Ok(uid);
     }
-    let printed = command::run(command::new(&["id", "-u", "--", user]), limit).await?;
+    let printed = run(&["id", "-u", "--", user], limit).await?;
     printed.parse().map_err(|_| Error::NoUser(user.to_owned()))
+}
+
+/// Returns the user's line in the format of passwd(5).
+pub(crate) async fn passwd_entry(user: &str, limit: Duration) -> Result<String, Error> {
+    run(&["getent", "passwd", user], limit).await
+}
+
+/// Runs a lookup, and repeats it once if it fails. Both attempts share `limit`.
+async fn run(words: &[&str], limit: Duration) -> Result<String, Error> {
+    let started = Instant::now();
+    match command::run(command::new(words), limit).await {
+        Err(Error::Exit { .. }) => {
+            command::run(command::new(words), limit.saturating_sub(started.elapsed())).await
+        }
+        result => result,
+    }
 }

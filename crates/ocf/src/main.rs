@@ -146,5 +146,6 @@ async fn supervise(
         tokio::net::UnixListener::from_std(listener)
     };
     let listener = listen().map_err(Error::file(Path::new("/dev/stdin")))?;
+    daemon.prefetch_user();
     match supervisor::run(environment, daemon, listener, log).await? {}
 }

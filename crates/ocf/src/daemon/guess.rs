@@ -3,8 +3,8 @@
 //! Any user can listen there. A listener that is neither root nor the daemon's user is a *stranger*:
 //! it is sent nothing, and is never signalled.
 //!
-//! A name is looked up only when a user that is not yet trusted listens there, so that a stalled
-//! directory service does not hold up a healthy node.
+//! Nothing waits for the lookup of a name unless a user that is not yet trusted listens there, so that
+//! a stalled directory service does not hold up a healthy node.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -124,6 +124,24 @@ impl Guess {
             }
         }
         false
+    }
+
+    /// Learns the uid of the daemon's user, in case the directory fails before the daemon listens.
+    ///
+    /// Other processes trust that uid only once it is [admitted](Self::admit): the name may stand for
+    /// another user by then.
+    pub(super) async fn prefetch_user(self) {
+        let Some(user) = &self.user else { return };
+        if let Some(uid) = self.lookups.uid(user).await {
+            *self.uid() = Uid::Known(uid);
+        }
+    }
+
+    /// Shares what `earlier` knows about the uid, if it is for the same user.
+    pub(super) fn share_uid_with(&mut self, earlier: &Self) {
+        if self.user == earlier.user {
+            self.uid = Arc::clone(&earlier.uid);
+        }
     }
 
     fn uid(&self) -> MutexGuard<'_, Uid> {

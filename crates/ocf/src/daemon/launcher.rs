@@ -7,10 +7,10 @@ use rustix::fs::Mode;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit, umask};
 use tokio::process::Command;
 
-use crate::command;
 use crate::error::Error;
 use crate::installation::Installation;
 use crate::parameters::Parameters;
+use crate::{command, lookup};
 
 const LOOKUP_LIMIT: Duration = Duration::from_secs(10);
 
@@ -48,8 +48,7 @@ pub(super) async fn as_daemon(
         command.envs(variables);
         return Ok(command);
     };
-    let entry = command::run(command::new(&["getent", "passwd", user]), LOOKUP_LIMIT).await;
-    let entry = entry.unwrap_or_default();
+    let entry = lookup::passwd_entry(user, LOOKUP_LIMIT).await.unwrap_or_default();
     let [name, _, uid, gid, _, home, ..] = entry.split(':').collect::<Vec<_>>()[..] else {
         return Err(Error::NoUser(user.clone()));
     };

@@ -98,6 +98,13 @@ impl Daemon {
         self
     }
 
+    /// Looks the daemon's user up in the background. Nothing waits for that.
+    pub(crate) fn prefetch_user(&self) {
+        if let Some(guess) = self.orders.guess.clone() {
+            tokio::spawn(guess.prefetch_user());
+        }
+    }
+
     /// Keeps what is needed to reach and to guard the daemon until the resource is stopped, in case
     /// its configuration is edited or damaged meanwhile.
     pub(crate) fn remember_settings(&self) -> Result<(), Error> {
@@ -176,6 +183,9 @@ impl Daemon {
             daemon.parameters.installation.user = now.installation.user;
             daemon.orders.guess =
                 Guess::new(&daemon.parameters, &self.run_directory, &self.tag, &self.log);
+            if let (Some(guess), Some(earlier)) = (&mut daemon.orders.guess, &self.orders.guess) {
+                guess.share_uid_with(earlier);
+            }
         }
         daemon
     }
