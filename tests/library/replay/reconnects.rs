@@ -10,6 +10,7 @@ use confd_ha::{Event, HaEvent, HaState, Monitor, Node};
 use futures::future::join_all;
 use qbipc::ConnectOptions;
 use quorate_fixtures::captures::Recording;
+use quorate_fixtures::confd::FakeConfd;
 use quorate_fixtures::corosync::FakeCorosync;
 use quorate_fixtures::corosync::engine::{Config, Device, ServiceName};
 use quorate_fixtures::live::{Network, Signal, available, wait_until};
@@ -65,12 +66,17 @@ async fn controller_that_joins_again_after_a_restart_takes_over_every_time() {
 /// recordings run at once and in real time, so that they delay each other.
 #[test]
 fn monitor_that_is_spawned_after_a_join_replays_every_recording() {
-    let program = async |builder: confd_ha::Builder, started: &Notify| {
+    let program = async |builder: confd_ha::Builder, started: &Notify, fake: Option<&FakeConfd>| {
         let client = builder.connect().await.unwrap();
         let monitor = Monitor::spawn(client.watch().await.unwrap());
         started.notify_one();
         client.lost().await;
         drop(monitor);
+        // Its task ends a moment later, on another thread. Until then `reconnect` would subscribe for
+        // it, and the abandoned handshake would be recorded as one that the daemon never answered.
+        if let Some(fake) = fake {
+            fake.wait_for_subscribers(0).await;
+        }
         client.reconnect().await.unwrap();
         let primary = Node::new("node1", Ipv4Addr::new(10, 0, 0, 1));
         client.be_secondary_joined("node2", primary).await.unwrap();
@@ -85,7 +91,8 @@ fn monitor_that_is_spawned_after_a_join_replays_every_recording() {
             let daemon = recorded.directory.path().join("daemon");
             recorded.builder().unix(daemon).connect().await.unwrap()
         };
-        let (role, _rival) = tokio::join!(program(recorded.builder(), &started), evict);
+        let (role, _rival) =
+            tokio::join!(program(recorded.builder(), &started, Some(&recorded.fake)), evict);
         assert_eq!(role, Some(HaState::Secondary));
         saved(recorded.proxy.finish())
     };
@@ -93,7 +100,7 @@ fn monitor_that_is_spawned_after_a_join_replays_every_recording() {
     for recording in run_on(&multi_thread(2), join_all(recordings)) {
         let role = run_on(&paused(), async {
             let playback = Playback::start(recording).unwrap();
-            playback.verify(Box::pin(program(builder_for(&playback), &Notify::new()))).await
+            playback.verify(Box::pin(program(builder_for(&playback), &Notify::new(), None))).await
         });
         assert_eq!(role.unwrap(), Some(Some(HaState::Secondary)));
     }
