@@ -8,6 +8,7 @@ mod confd {
     mod controller;
     mod deadlines;
     mod delays;
+    mod diagnosis;
     mod display;
     mod events;
     mod eviction;
@@ -19,6 +20,7 @@ mod confd {
     mod reconnect;
     mod refusals;
     mod replay;
+    mod resubscribe;
     mod secondary;
     mod sync;
     mod watch;

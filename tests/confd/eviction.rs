@@ -1,9 +1,11 @@
 //! Eviction by another controller, and how it differs from a daemon that has stopped.
 
-use confd_ha::{ErrorKind, HaState, Reconnect};
-use quorate_codec::confd_ha::OrderNumber;
+use std::time::Duration;
+
+use confd_ha::{ErrorCode, ErrorKind, HaState, Reconnect};
+use quorate_codec::confd_ha::{OrderNumber, Refusal};
 use quorate_fixtures::confd::{FakeConfd, Reaction};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use crate::common::{Daemon, LONG};
 
@@ -18,6 +20,7 @@ async fn a_second_controller_evicts_the_first() {
     // The client notices the eviction without sending an order.
     let reason = timeout(LONG, first.lost()).await.unwrap();
     assert_eq!(reason.kind(), ErrorKind::Evicted, "{reason}");
+    assert!(!reason.to_string().contains("HA may not be enabled"), "{reason}");
     assert_eq!(first.restored().await.unwrap_err().kind(), ErrorKind::Evicted);
     // The daemon keeps its role.
     assert_eq!(second.status().await.unwrap().state, HaState::Primary);
@@ -96,5 +99,21 @@ async fn only_the_order_in_flight_at_an_eviction_may_have_executed() {
     for (result, executed) in [(in_flight, true), (client.be_none().await, false)] {
         let error = result.unwrap_err();
         assert_eq!((error.kind(), error.may_have_executed()), (ErrorKind::Evicted, executed));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn liveness_connection_is_retried_after_a_pause_unless_it_is_refused() {
+    let refuse = Reaction::Refuse(Refusal::new(ErrorCode::NoExists));
+    for (reaction, attempts) in [(Reaction::Silent, 4..=6), (refuse, 1..=1)] {
+        let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+        daemon.react_to_subscriptions(Some(reaction));
+        let builder = daemon.builder().connect_timeout(Duration::from_secs(1));
+        let client = builder.reconnect(Reconnect::new()).connect().await.unwrap();
+        sleep(Duration::from_secs(10)).await;
+        let made = daemon.connections() - 1;
+        assert!(attempts.contains(&made), "{made} attempts");
+        let _rival = daemon.client().await;
+        assert_eq!(client.lost().await.kind(), ErrorKind::Evicted);
     }
 }

@@ -6,6 +6,7 @@ mod connecting;
 mod controller;
 mod deadlines;
 mod delays;
+mod diagnosis;
 mod display;
 mod environment;
 mod events;

@@ -161,6 +161,10 @@ async fn reconnect_subscribes_only_for_a_watch_that_needs_it() {
         timeout(LONG, daemon.wait_for_subscribers(2)).await.unwrap();
     }
     ended.changed().await.unwrap_err();
+
+    let _newer_than_the_socket = client.watch().await.unwrap();
+    client.reconnect().await.unwrap();
+    assert_eq!(daemon.subscriptions().len(), 7);
 }
 
 #[tokio::test(start_paused = true)]

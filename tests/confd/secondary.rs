@@ -160,6 +160,20 @@ async fn refusal_is_certain_only_if_no_earlier_join_is_outstanding() {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn replies_that_set_no_role_leave_a_join_outstanding() {
+    let daemon =
+        Daemon::on_stopped_clock(FakeConfd::builder().peer(node0()).sync_delay(LONG)).await;
+    let client = daemon.client().await;
+    client.be_secondary("node1", node0(), Wait::No).await.unwrap();
+    assert_eq!(client.status().await.unwrap().state, HaState::None);
+    daemon.react(OrderNumber::SecondaryDead, Reaction::Send(b"\0\0\0\x06\x83d\0\x02ok".into()));
+    client.secondary_dead("node2").await.unwrap();
+    daemon.react(OrderNumber::BeSecondary, Reaction::Refuse(Refusal::new(ErrorCode::HaBadToken)));
+    let error = client.be_secondary_joined("node1", node0()).await.unwrap_err();
+    assert_eq!((error.status(), error.may_have_executed()), (Some(ErrorCode::HaBadToken), true));
+}
+
 /// Each call receives the result of the join before its own.
 #[tokio::test(start_paused = true)]
 async fn refusal_after_an_ambiguous_one_may_have_executed() {

@@ -344,3 +344,12 @@ async fn state_is_unknown_while_a_secondarys_events_are_backed_up() {
     // block the second.
     assert!([watch.now(), watch.now()].contains(&WatchState::Unknown));
 }
+
+#[tokio::test(start_paused = true)]
+async fn watch_ends_with_the_error_that_ended_its_events() {
+    let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+    let mut watch = daemon.client().await.watch().await.unwrap();
+    daemon.inject_newest_subscriber(EventFault::HugeLength);
+    let error = watch.wait_for(|_| false).await.unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::Protocol, "{error}");
+}

@@ -248,20 +248,71 @@ impl End {
 
 #[cfg(test)]
 mod tests {
+    use std::task::Waker;
+
+    use quorate_codec::confd_ha::{BeSecondary, Node, Wait};
     use quorate_fixtures::confd::FakeConfd;
+    use rustix::net::sockopt::tcp_keepidle;
 
     use super::*;
     use crate::Client;
 
-    /// Only a real network can cause this error.
-    #[tokio::test]
-    async fn network_failure_is_no_eviction_even_if_the_daemon_is_reachable_again() {
+    async fn open() -> (FakeConfd, Arc<Options>, HaSocket) {
         let daemon = FakeConfd::builder().tcp("127.0.0.1:0").start().await.unwrap();
         let builder = Client::builder().tcp(daemon.tcp_addr().unwrap().to_string());
         let options = builder.into_options().unwrap();
         let socket = HaSocket::open(&options).await.unwrap();
+        (daemon, options, socket)
+    }
+
+    /// Only a real network can cause this error.
+    #[tokio::test]
+    async fn network_failure_is_no_eviction_even_if_the_daemon_is_reachable_again() {
+        let (_daemon, options, socket) = open().await;
         let end = End::Io(io::ErrorKind::TimedOut.into());
         let reason = socket.diagnose(end, options, Witness::Absent).await;
         assert_eq!(reason.kind(), ErrorKind::Lost, "{reason}");
+    }
+
+    /// The close has to arrive between the driver's read and its write.
+    #[tokio::test]
+    async fn broken_pipe_is_an_eviction_even_if_the_socket_is_suspect() {
+        let (_daemon, options, mut socket) = open().await;
+        socket.suspect(&mut Context::from_waker(Waker::noop()));
+        let end = End::Io(io::ErrorKind::BrokenPipe.into());
+        let reason = socket.diagnose(end, options, Witness::Absent).await;
+        assert_eq!(reason.kind(), ErrorKind::Evicted, "{reason}");
+    }
+
+    #[tokio::test]
+    async fn socket_is_probed_often_only_while_it_is_suspect() {
+        let (_daemon, _, mut ha) = open().await;
+        let idle = |ha: &HaSocket| tcp_keepidle(socket::fd(ha.framed.get_ref())).unwrap();
+        let usual = idle(&ha);
+        ha.suspect(&mut Context::from_waker(Waker::noop()));
+        assert!(idle(&ha) < PROBE_WINDOW);
+        ha.delivered();
+        assert_eq!(idle(&ha), usual);
+    }
+
+    #[tokio::test]
+    async fn cancelled_joins_do_not_accumulate() {
+        let (_daemon, _, mut socket) = open().await;
+        for _ in 0..10 {
+            let primary = Node::new("n1", "192.0.2.1");
+            let mut join = Pending {
+                order: Order::BeSecondary(BeSecondary {
+                    node: "n2".into(),
+                    primary,
+                    wait: Wait::No,
+                }),
+                name: "be-secondary",
+                deadline: None,
+                reply: oneshot::channel().0,
+                undelivered: Some(oneshot::channel().0),
+            };
+            socket.begin(&mut join).unwrap();
+        }
+        assert_eq!(socket.joins.len(), 1);
     }
 }

@@ -119,3 +119,30 @@ async fn is_alive(endpoint: &Endpoint) -> bool {
     // A running daemon stays silent. One that is starting sends a byte.
     timeout(EXIT_GRACE, probe.read_u8()).await.is_err()
 }
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt;
+    use quorate_fixtures::confd::FakeConfd;
+    use rustix::net::sockopt::{tcp_keepidle, tcp_user_timeout};
+
+    use super::*;
+    use crate::Client;
+
+    /// Only a real network shows the effect of these options.
+    #[tokio::test]
+    async fn connection_outlasts_the_ha_socket_and_is_probed_only_after_a_reset() {
+        let daemon = FakeConfd::builder().tcp("127.0.0.1:0").start().await.unwrap();
+        let builder = Client::builder().tcp(daemon.tcp_addr().unwrap().to_string());
+        let options = builder.into_options().unwrap();
+        for was_reset in [false, true] {
+            let events = subscribe(Arc::clone(&options)).await.unwrap();
+            let fd = events.fd().unwrap().try_clone_to_owned().unwrap();
+            let limit = Duration::from_millis(tcp_user_timeout(&fd).unwrap().into());
+            assert!(limit > 2 * SILENCE_LIMIT);
+            let witness = Witness::Open(Box::new(events));
+            assert_eq!(witness.daemon_has_gone(&options.endpoint, was_reset).now_or_never(), None);
+            assert_eq!(tcp_keepidle(&fd).unwrap() < PROBE_WINDOW, was_reset);
+        }
+    }
+}
