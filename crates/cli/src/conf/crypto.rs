@@ -69,8 +69,9 @@ pub(crate) fn precautions(running: Option<Running<'_>>, uses_key: bool) -> Vec<&
              right, so suspend fencing first",
         );
     }
-    if has_peers && uses_key {
-        precautions.push("every member needs the same key, however old its key file is");
+    let lists_peers = running.is_some_and(|running| running.config.nodes.len() > 1);
+    if uses_key && (has_peers || lists_peers) {
+        precautions.push("every node needs the same key, however old its key file is");
     }
     if !running.is_some_and(|running| running.is_recent()) {
         precautions.push(

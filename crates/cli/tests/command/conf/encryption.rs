@@ -3,8 +3,10 @@
 use std::net::UdpSocket;
 use std::time::Duration;
 
+use quorate_fixtures::live::Signal;
 use quorate_tests::live::{has_corosync, skip_unless};
 use rustix::net::{AddressFamily, SocketFlags, SocketType, ipproto, socket_with};
+use serde_json::json;
 
 use super::pair::Pair;
 use super::verdicts::assert_verdict;
@@ -70,7 +72,7 @@ fn advice_for_debians_file_encrypts_the_traffic() {
     assert_eq!(pair.doctor(1).plan(), ["reload"]);
     // The key file is older than the daemon.
     let dry_run = pair.dry_run(1);
-    assert_verdict(&dry_run, "risky", "every member needs the same key");
+    assert_verdict(&dry_run, "risky", "every node needs the same key");
     assert_verdict(&dry_run, "risky", "suspend fencing first");
     assert!(!dry_run.to_string().contains("before corosync 3.1"), "{dry_run}");
     assert!(pair.reload(1));
@@ -115,6 +117,28 @@ fn settings_that_a_refused_reload_has_deleted_may_be_in_effect() {
     assert!(!pair.reload(1));
     pair.edit(1, DEBIAN);
     assert_verdict(&pair.dry_run(1), "risky", "is cut off");
+}
+
+#[test]
+fn key_in_doubt_is_not_said_to_keep_the_encryption() {
+    skip_unless!(has_corosync());
+    let mut pair = Pair::start(&format!("{KEY}; totem.secauth=on"));
+    assert!(pair.reload(1));
+    std::fs::write(pair.directory(1).join("authkey"), [9; 256]).unwrap();
+    let dry_run = pair.dry_run_of(1, "totem.crypto_cipher=aes256");
+    assert_verdict(&dry_run, "unknown", "whether the key changes");
+    assert!(!dry_run.to_string().contains("keeps the encryption"), "{dry_run}");
+}
+
+#[test]
+fn fix_on_the_only_member_asks_for_the_same_key_on_the_missing_node() {
+    skip_unless!(has_corosync());
+    let pair = Pair::start(&format!("{DEBIAN}; totem.secauth=on"));
+    pair.node(2).end(Signal::TERM);
+    pair.node(1).wait_until("it is alone", || pair.members(1) == json!([1]));
+    let report = pair.doctor(1);
+    let fix = report.remedy("config", "not encrypted");
+    assert!(fix.contains("needs the same key") && !fix.contains("fencing"), "{fix}");
 }
 
 #[test]

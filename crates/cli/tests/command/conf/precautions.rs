@@ -9,7 +9,7 @@ use crate::doctor::Report;
 use crate::support::{quorate, service, start_fake_with};
 
 const FENCING: &str = "suspend fencing first";
-const SAME_KEY: &str = "every member needs the same key";
+const SAME_KEY: &str = "every node needs the same key";
 const RESTART: &str = "before corosync 3.1";
 
 const NONE: &str = "crypto_cipher: none\ncrypto_hash: none";
