@@ -12,14 +12,14 @@ use quorate_codec::confd_ha::Notification;
 use quorate_fixtures::live::wait_until;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::task::{JoinHandle, spawn_blocking, yield_now};
-use tokio::time::advance;
+use tokio::time::{advance, timeout};
 
 use self::Step::{
     Answer, Block, Cancel, Close, CloseAndReset, CloseMidFrame, Command, EndLiveness, Event, Join,
     JoinResult, OneWay, Pass, Query, RenewLiveness, Reset,
 };
-use crate::common::node0;
 use crate::common::script::{OK, Peer, STATUS_NONE, Script};
+use crate::common::{LONG, node0};
 
 const SECOND: Duration = Duration::from_secs(1);
 const HOUR: Duration = Duration::from_secs(3600);
@@ -72,8 +72,17 @@ struct World {
 impl World {
     async fn after(reconnects: bool, steps: &[Step]) -> Self {
         println!("{steps:?}");
+        let mut world = timeout(HOUR, Self::connect(reconnects)).await.expect("it connects");
+        for step in steps {
+            timeout(HOUR, world.take(*step)).await.expect("the step ends");
+        }
+        world
+    }
+
+    async fn connect(reconnects: bool) -> Self {
         let (clock, held) = mpsc::channel();
-        spawn_blocking(move || held.recv());
+        // If a step hangs, the clock runs on to its timeout.
+        spawn_blocking(move || held.recv_timeout(2 * LONG));
         let script = Script::start().await;
         let mut builder = Client::builder().tcp(script.address()).token("t");
         if reconnects {
@@ -82,7 +91,7 @@ impl World {
         let (client, mut ha) = tokio::join!(builder.connect(), script.accept());
         ha.frame().await;
         let liveness = if reconnects { Some(accept_subscriber(&script).await) } else { None };
-        let mut world = Self {
+        Self {
             script,
             client: client.unwrap().with_timeout(None),
             ha: Some(ha),
@@ -90,11 +99,7 @@ impl World {
             joins: Vec::new(),
             calls: Vec::new(),
             _clock: clock,
-        };
-        for step in steps {
-            world.take(*step).await;
         }
-        world
     }
 
     async fn take(&mut self, step: Step) {

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use confd_ha::{ErrorCode, ErrorKind, HaState, Reconnect};
+use confd_ha::{ErrorCode, ErrorKind, HaState, Reconnect, Wait};
 use quorate_codec::confd_ha::{OrderNumber, Refusal};
 use quorate_fixtures::confd::{FakeConfd, Reaction};
 use tokio::time::{sleep, timeout};
 
-use crate::common::{Daemon, LONG};
+use crate::common::{Daemon, LONG, node0};
 
 #[tokio::test]
 async fn a_second_controller_evicts_the_first() {
@@ -100,6 +100,25 @@ async fn only_the_order_in_flight_at_an_eviction_may_have_executed() {
         let error = result.unwrap_err();
         assert_eq!((error.kind(), error.may_have_executed()), (ErrorKind::Evicted, executed));
     }
+}
+
+/// Closing a Unix socket with an unread order resets it, but no host has forgotten anything.
+#[tokio::test(start_paused = true)]
+async fn reset_of_a_unix_socket_is_an_eviction_unless_both_connections_end_at_once() {
+    const APART: Duration = Duration::from_secs(2);
+    let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+    let client = daemon.builder().reconnect(Reconnect::new()).connect().await.unwrap();
+    daemon.react(OrderNumber::BeSecondary, Reaction::Delay(LONG));
+    for _ in 0..2 {
+        client.be_secondary("node1", node0(), Wait::No).await.unwrap();
+        sleep(APART).await;
+    }
+    daemon.close_event_sockets();
+    sleep(APART).await;
+    daemon.close_ha_socket();
+    sleep(APART).await;
+    daemon.close_event_sockets();
+    assert_eq!(timeout(LONG, client.lost()).await.unwrap().kind(), ErrorKind::Evicted);
 }
 
 #[tokio::test(start_paused = true)]

@@ -149,7 +149,7 @@ async fn reconnect_subscribes_only_for_a_watch_that_needs_it() {
     daemon.close_event_sockets();
     ended.wait_for(|_| false).await.unwrap_err();
     drop(client.watch().await.unwrap());
-    let _unpolled = client.watch().await.unwrap();
+    let unpolled = client.watch().await.unwrap();
     client.reconnect().await.unwrap();
     assert_eq!(daemon.subscriptions().len(), 3);
 
@@ -157,7 +157,9 @@ async fn reconnect_subscribes_only_for_a_watch_that_needs_it() {
         evict_and_reconnect(&daemon, &client).await;
         client.reconnect().await.unwrap();
         assert_eq!(daemon.subscriptions().len(), 3 + evictions);
-        // The watch has its first socket, and the newest.
+        // Until it is polled, the watch has its first socket, and the newest.
+        assert_eq!(unpolled.now(), WatchState::Unknown);
+        sleep(SECOND).await;
         timeout(LONG, daemon.wait_for_subscribers(2)).await.unwrap();
     }
     ended.changed().await.unwrap_err();
@@ -181,6 +183,17 @@ async fn reconnect_succeeds_even_if_a_watch_cannot_subscribe() {
         client.be_primary("node1").await.unwrap();
         assert!(watch.wait_for(|state| state.known().is_some()).await.unwrap_err().is_closed());
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn refresh_waits_for_a_subscription_that_outlasts_the_reconnect() {
+    let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+    let client = daemon.builder().connect_timeout(SECOND).connect().await.unwrap();
+    let events = daemon.builder().connect_timeout(HOUR).events().unwrap();
+    let mut watch = Watch::new(events.subscribe().await.unwrap()).ask(&client);
+    daemon.react_to_subscriptions(Some(Reaction::Delay(MINUTE)));
+    evict_and_reconnect(&daemon, &client).await;
+    assert_eq!(watch.refresh().await.unwrap().known().unwrap().role, HaState::None);
 }
 
 #[tokio::test(start_paused = true)]

@@ -13,7 +13,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixListener;
 use tokio::time::timeout;
 
-use crate::common::{Daemon, LONG, next};
+use crate::common::{Daemon, LONG, next, on_every_transport};
 
 async fn blocking(daemon: &Daemon) -> Events {
     daemon.builder().events().unwrap().sync().subscribe().await.unwrap()
@@ -107,13 +107,14 @@ async fn without_sync_there_is_nothing_to_acknowledge() {
 
 #[tokio::test]
 async fn dropping_a_guard_after_the_daemon_stopped_is_harmless() {
-    let daemon = Daemon::start(FakeConfd::builder()).await;
-    let mut events = blocking(&daemon).await;
-    daemon.emit(HaEvent::IsNone);
-    let event = next(&mut events).await;
-    daemon.fake.stop().await;
-    drop(event);
-    events.next().await.unwrap().unwrap_err();
+    for daemon in on_every_transport(FakeConfd::builder).await {
+        let mut events = blocking(&daemon).await;
+        daemon.emit(HaEvent::IsNone);
+        let event = next(&mut events).await;
+        daemon.fake.stop().await;
+        drop(event);
+        events.next().await.unwrap().unwrap_err();
+    }
 }
 
 /// Unsent acknowledgements have to be buffered, so their number is limited.

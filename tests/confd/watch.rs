@@ -347,9 +347,24 @@ async fn state_is_unknown_while_a_secondarys_events_are_backed_up() {
 
 #[tokio::test(start_paused = true)]
 async fn watch_ends_with_the_error_that_ended_its_events() {
+    for fault in [EventFault::HugeLength, EventFault::Close, EventFault::CloseMidFrame] {
+        let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+        let mut events = daemon.events().await;
+        daemon.inject_newest_subscriber(fault);
+        let expected = events.next().await.unwrap().unwrap_err();
+
+        let mut watch = daemon.client().await.watch().await.unwrap();
+        daemon.inject_newest_subscriber(fault);
+        sleep(SECOND).await;
+        let error = watch.wait_for(|_| false).await.unwrap_err();
+        assert_eq!((error.kind(), error.to_string()), (expected.kind(), expected.to_string()));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn now_reads_the_heartbeats_of_hours_at_once() {
     let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
-    let mut watch = daemon.client().await.watch().await.unwrap();
-    daemon.inject_newest_subscriber(EventFault::HugeLength);
-    let error = watch.wait_for(|_| false).await.unwrap_err();
-    assert_eq!(error.kind(), ErrorKind::Protocol, "{error}");
+    let watch = daemon.client().await.watch().await.unwrap();
+    daemon.inject_newest_subscriber(EventFault::Flood(1000));
+    assert_eq!(view_after(&watch, &daemon, HaEvent::IsPrimary).await.role, HaState::Primary);
 }

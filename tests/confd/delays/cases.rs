@@ -97,6 +97,47 @@ async fn without_a_fault_only_a_join_causes_a_status_query() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn late_events_are_not_believed_during_the_next_join() {
+    for (is_promoted_between, id, primary) in [(false, "n1", 4), (false, "n5", 3), (true, "n1", 3)]
+    {
+        let world = World::start(0).await;
+        world.events.delay(3000..=3000);
+        world.client.be_secondary("n1", node(3), Wait::ForSync).await.unwrap();
+        if is_promoted_between {
+            world.client.be_primary("n1").await.unwrap();
+        }
+        world.n1.set_sync_delay(HOUR);
+        world.client.be_secondary(id, node(primary), Wait::No).await.unwrap();
+        world.settle().await;
+        assert_eq!(world.role(), Some(HaState::None), "{id} joins node {primary}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn join_that_is_repeated_during_its_copy_casts_no_doubt_on_its_end() {
+    let world = World::start(0).await;
+    world.n1.set_sync_delay(5 * SECOND);
+    for _ in 0..2 {
+        world.client.be_secondary("n1", node(3), Wait::No).await.unwrap();
+        sleep(SECOND).await;
+    }
+    assert_eq!(roles_after(&world, async {}).await, [Some(HaState::Secondary)]);
+    assert_eq!(statuses(&world), 3);
+}
+
+#[tokio::test(start_paused = true)]
+async fn primary_is_unknown_once_the_client_has_lost_its_daemon() {
+    let world = promoted().await;
+    let events = reconnecting(world.directory.path().join("events")).events().unwrap();
+    let mut watch = Watch::new(events.subscribe().await.unwrap()).ask(&world.client);
+    assert_eq!(watch.refresh().await.unwrap().known().unwrap().role, HaState::Primary);
+    world.events.delay(60_000..=60_000);
+    world.n1.stop().await;
+    world.client.lost().await;
+    assert_eq!(watch.now(), WatchState::Unknown);
+}
+
+#[tokio::test(start_paused = true)]
 async fn event_that_a_test_emits_is_believed_after_a_join() {
     let world = promoted().await;
     fail_to_join(&world).await;

@@ -199,3 +199,90 @@ impl History {
         self.entries.push_back(Entry { effect, sent: Stamp::now(), finished: None });
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use quorate_codec::confd_ha::{BePrimary, CdbInitialized, ErrorCode, Node, Refusal};
+
+    use super::*;
+
+    const INITIALIZED: HaEvent = HaEvent::SecondaryInitialized(CdbInitialized::ByCopy);
+
+    fn join(wait: Wait) -> Order {
+        let primary = Node::new("n1", "192.0.2.1");
+        Order::BeSecondary(BeSecondary { node: "n2".into(), primary, wait })
+    }
+
+    fn promotion() -> Order {
+        Order::BePrimary(BePrimary { node: "n2".into() })
+    }
+
+    fn after(orders: &[Order]) -> History {
+        let mut history = History::default();
+        orders.iter().for_each(|order| history.sent(order));
+        history
+    }
+
+    /// Whether the role that the first join reports may have ended without an event.
+    fn is_first_join_superseded(history: &History) -> bool {
+        let mut cursor = Cursor::default();
+        assert!(history.advance(&mut cursor, &INITIALIZED));
+        history.is_superseded(cursor)
+    }
+
+    #[test]
+    fn equal_join_is_a_repetition_only_if_nobody_can_have_set_the_role_since() {
+        for (between, is_new) in [(Order::Status, false), (Order::BeNone, true)] {
+            let history = after(&[join(Wait::No), between, join(Wait::No)]);
+            assert_eq!(is_first_join_superseded(&history), is_new);
+        }
+        let mut history = after(&[join(Wait::No)]);
+        history.socket_ended();
+        history.sent(&join(Wait::No));
+        assert!(is_first_join_superseded(&history));
+    }
+
+    #[test]
+    fn promotion_reports_the_role_that_an_earlier_command_has_hidden() {
+        let mut history = after(&[join(Wait::No), Order::BeRelay]);
+        assert!(is_first_join_superseded(&history));
+        assert!(!history.has_promotion_after(Cursor::default()));
+        history.sent(&promotion());
+        assert!(!is_first_join_superseded(&history));
+        assert!(history.has_promotion_after(Cursor::default()));
+    }
+
+    #[test]
+    fn only_a_join_without_a_reply_explains_a_result() {
+        let history = after(&[join(Wait::ForSync), join(Wait::No)]);
+        let mut cursor = Cursor::default();
+        let result = HaEvent::BeSecondaryResult(Ok(()));
+        assert!(history.advance(&mut cursor, &result));
+        assert!(!history.advance(&mut cursor, &result));
+    }
+
+    #[test]
+    fn refused_join_explains_no_event() {
+        let mut history = after(&[join(Wait::ForSync)]);
+        let refusal = Reply::Refused(Refusal::new(ErrorCode::HaConnect));
+        history.answered(&join(Wait::ForSync), &Answered::Reply(refusal));
+        assert!(!history.advance(&mut Cursor::default(), &INITIALIZED));
+    }
+
+    #[test]
+    fn command_is_finished_by_the_first_evidence_that_follows_it() {
+        let mut history = after(&[join(Wait::No)]);
+        let received = Stamp::now();
+        history.sent(&join(Wait::No));
+        history.finished(received);
+        let subscriber = Cursor::new(Stamp::now());
+        assert_eq!(history.join_results_after(subscriber), 1);
+        history.finished(Stamp::now());
+        assert_eq!(history.join_results_after(subscriber), 1);
+    }
+
+    #[test]
+    fn history_is_bounded() {
+        assert_eq!(after(&vec![promotion(); 2 * CAPACITY]).entries.len(), CAPACITY);
+    }
+}
