@@ -20,6 +20,7 @@ mod confd {
     mod reconnect;
     mod refusals;
     mod replay;
+    mod reports;
     mod resubscribe;
     mod secondary;
     mod sync;

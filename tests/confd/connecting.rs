@@ -286,3 +286,14 @@ fn debug_output_hides_the_token_and_the_secret() {
     let shown = format!("{builder:?}");
     assert!(!shown.contains("hidden") && !shown.contains("104, 105"), "{shown}");
 }
+
+#[tokio::test]
+async fn listener_is_rejected_unless_its_user_is_listed() {
+    let directory = tempfile::tempdir().unwrap();
+    let fake = FakeConfd::builder().unix(directory.path().join("ipc")).start().await.unwrap();
+    let daemon = Daemon::from(fake);
+    let own = rustix::process::geteuid().as_raw();
+    let error = daemon.builder().listener_uids(vec![own + 1]).connect().await.unwrap_err();
+    assert_eq!(error.rejected_listener(), Some(own));
+    daemon.builder().listener_uids(vec![own]).connect().await.unwrap();
+}

@@ -19,6 +19,7 @@ mod read_only;
 mod reconnect;
 mod refusals;
 mod replay;
+mod reports;
 mod resubscribe;
 mod secondary;
 mod sync;

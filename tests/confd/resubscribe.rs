@@ -167,6 +167,8 @@ async fn reconnect_subscribes_only_for_a_watch_that_needs_it() {
     let _newer_than_the_socket = client.watch().await.unwrap();
     client.reconnect().await.unwrap();
     assert_eq!(daemon.subscriptions().len(), 7);
+    evict_and_reconnect(&daemon, &client).await;
+    assert_eq!(daemon.subscriptions().len(), 9);
 }
 
 #[tokio::test(start_paused = true)]

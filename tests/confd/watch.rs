@@ -368,3 +368,37 @@ async fn now_reads_the_heartbeats_of_hours_at_once() {
     daemon.inject_newest_subscriber(EventFault::Flood(1000));
     assert_eq!(view_after(&watch, &daemon, HaEvent::IsPrimary).await.role, HaState::Primary);
 }
+
+#[tokio::test(start_paused = true)]
+async fn secondary_that_is_added_during_its_copy_becomes_ready() {
+    let primary = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+    let secondary = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+    let watch = Watch::new(primary.events().await);
+    // A malformed first event does no harm either.
+    primary.inject_newest_subscriber(EventFault::WrongShape);
+    primary.emit(HaEvent::IsPrimary);
+    view_after(&watch, &primary, HaEvent::SecondaryArrived(node0())).await;
+    let watch = watch.add_secondary("node0", secondary.events().await);
+    assert_eq!(view_after(&watch, &secondary, INITIALIZED).await.ready().count(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn event_that_ends_a_silence_is_checked_against_the_status() {
+    let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+    let mut watch = daemon.client().await.watch().await.unwrap();
+    daemon.hang();
+    assert_eq!(watch.changed().await.unwrap(), WatchState::Unknown);
+    daemon.emit(HaEvent::IsPrimary);
+    daemon.recover();
+    assert_eq!(wait_for(&mut watch, |_| true).await.role, HaState::None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn commands_from_before_the_watch_cast_no_doubt_on_its_events() {
+    let daemon = Daemon::on_stopped_clock(FakeConfd::builder().peer(node0())).await;
+    let client = daemon.client().await;
+    client.be_primary("node1").await.unwrap();
+    client.be_secondary("node1", node0(), Wait::ForSync).await.unwrap();
+    let watch = client.watch().await.unwrap();
+    assert_eq!(view_after(&watch, &daemon, HaEvent::IsPrimary).await.role, HaState::Primary);
+}

@@ -142,6 +142,7 @@ async fn event_that_a_test_emits_is_believed_after_a_join() {
     let world = promoted().await;
     fail_to_join(&world).await;
     world.settle().await;
+    assert_eq!(roles_after(&world, async { world.n1.emit(HaEvent::IsNone) }).await, []);
     let roles = roles_after(&world, async { world.n1.emit(HaEvent::IsPrimary) }).await;
     assert_eq!(roles, [Some(HaState::Primary)]);
 }

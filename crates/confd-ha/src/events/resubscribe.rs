@@ -171,3 +171,19 @@ fn runtime_gone() -> Result<Open, Error> {
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Client;
+
+    #[tokio::test]
+    async fn dropped_watches_do_not_accumulate() {
+        let settings = Arc::new(Client::builder().events().unwrap());
+        let resubscribers = Resubscribers::new();
+        for _ in 0..10 {
+            resubscribers.add(Arc::clone(&settings), Stamp::now());
+        }
+        assert_eq!(lock(&resubscribers.all).len(), 1);
+    }
+}

@@ -482,6 +482,23 @@ mod tests {
     }
 
     #[test]
+    fn backlog_of_a_new_subscription_does_not_announce_a_secondary_twice() {
+        let now = Instant::now();
+        let mut model = Model::new();
+        model.add_peer("a".into(), now);
+        apply(&mut model, [HaEvent::IsPrimary, HaEvent::SecondaryArrived(node("a"))]);
+        model.apply_peer(0, Some(&ha(INITIALIZED)), now);
+        model.resubscribing();
+        model.ignore_announcements(true);
+        model.apply(&Event::Restored, None, now);
+        apply(&mut model, [HaEvent::SecondaryArrived(node("a"))]);
+        assert!(model.is_resuming());
+        model.status(Status::new(HaState::Primary, vec![node("a")]), now);
+        assert!(!model.is_resuming());
+        assert_eq!(model.now().known().unwrap().ready().count(), 1);
+    }
+
+    #[test]
     fn a_secondary_that_is_initialised_again_may_have_another_primary() {
         let mut model = Model::new();
         model.status(Status::new(HaState::Secondary, vec![node("p")]), Instant::now());
