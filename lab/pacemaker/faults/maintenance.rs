@@ -102,8 +102,13 @@ pub(super) fn paused_while_unmanaged(trial: &Trial<'_>) -> Vec<Hit> {
         sleep(ONE_MONITOR);
         assert_eq!(command(node, "status"), before, "the agent has changed the role");
         operator::set_meta(node, "is-managed", "true");
-        wait_until("the node has a role again", || command(node, "status") != before);
+        // From now on, a query of the daemon would race with the agent for the HA socket.
+        wait_until("the node has a role again", || {
+            let status = node.run(&["quorate-confd-ocf", "status", "app", "--json"]);
+            status.is_some_and(|status| status.contains(r#""role":"secondary""#))
+        });
     });
+    trial.wait_until_in_sync();
     vec![Hit::Service(node)]
 }
 
