@@ -8,6 +8,7 @@ mod leaving;
 mod membership;
 mod order;
 mod outcomes;
+mod overload;
 mod parts;
 pub(crate) mod released;
 mod replica;

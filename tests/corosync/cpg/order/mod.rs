@@ -9,7 +9,7 @@ use quorate_fixtures::live::{Signal, wait_until};
 
 use self::judge::{Fate, Told, judge};
 use self::members::Recorder;
-use crate::cpg::support::on_clusters;
+use crate::cpg::support::{dropped_messages, on_clusters};
 use quorate_tests::live::Cluster;
 use quorate_tests::thorough::repetitions;
 
@@ -96,7 +96,10 @@ impl<'a> Group<'a> {
         let all: Vec<_> = survived.chain(ended).collect();
         judge(&all).unwrap_or_else(|error| {
             all.iter().for_each(|told| println!("{told}"));
-            panic!("{error}");
+            // A gap can be the daemon's fault: see the module `overload`.
+            let nodes = self.cluster.nodes.iter();
+            let dropped: Vec<_> = nodes.map(|node| dropped_messages(node)).collect();
+            panic!("{error}; messages that each daemon has logged as dropped: {dropped:?}");
         });
     }
 }
