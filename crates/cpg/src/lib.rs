@@ -56,6 +56,18 @@
 //!
 //! [`view::Replica`] handles all of these. `examples/counter` is a replicated counter built on it.
 //!
+//! # Messages under overload
+//!
+//! **corosync can drop messages after [`send`](Member::send) has succeeded**, as it does with libcpg. While
+//! the ring is stalled, messages wait in a queue of 4 MiB that all processes of the node share. A
+//! message of about 1 MB or more can get past flow control and overflow that queue. corosync then drops
+//! unfragmented messages of any size until there is room, and only logs `No buffer space available`.
+//! No member receives them, and no event reports the gap.
+//!
+//! To detect this, number your messages, or use [`view`], which does.
+//! [`send_confirmed`](Member::send_confirmed) fails for a dropped message, unless a later one has the
+//! same payload. After a drop, it can also fail for messages that are delivered.
+//!
 //! # Messages over sockets
 //!
 //! With `system.qb_ipc_type: socket`, the kernel's `net.core.wmem_max` limits the size of a message: its

@@ -45,7 +45,7 @@ use crate::confirmations::{Confirmations, Delivered};
 /// # Order
 ///
 /// A member's messages are delivered to all members, including itself, in the order in which the
-/// sends were first polled.
+/// sends were first polled. An [overloaded](crate#messages-under-overload) daemon can drop some.
 #[derive(Clone)]
 pub struct Member {
     client: qbipc::engine::Client<Cpg>,
