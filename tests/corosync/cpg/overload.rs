@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use corosync_cpg::{ErrorKind, MAX_PAYLOAD, Member};
-use quorate_fixtures::live::{QbIpcType, Signal, available};
-use quorate_tests::live::{Cluster, time_shared};
+use quorate_fixtures::live::{QbIpcType, Signal};
+use quorate_tests::live::{Cluster, has_corosync, skip_unless, time_shared};
 use tokio::time::timeout;
 
 use crate::cpg::support::{client, dropped_messages, next_message};
@@ -24,12 +24,11 @@ async fn fill_the_queue(member: &Member) {
 
 #[test]
 fn a_message_that_the_daemon_drops_is_not_confirmed() {
-    if !available(&["corosync"]) {
-        return;
-    }
+    skip_unless!(has_corosync());
     let cluster = Cluster::start_with(2, QbIpcType::Shm, |config| time_shared(config).token(TOKEN));
     cluster.wait_for_cpg();
-    let (node, peer) = (&cluster.nodes[0], &cluster.nodes[1]);
+    let node = &cluster.nodes[0];
+    let peer = &cluster.nodes[1];
     node.run(async || {
         let client = client(1001, |builder| builder).await;
         let (member, mut events) = client.join("g").await.unwrap();
