@@ -59,8 +59,8 @@
 //! # Messages under overload
 //!
 //! **corosync can drop messages after [`send`](Member::send) has succeeded**, as it does with libcpg. While
-//! the ring is stalled, messages wait in a queue of 4 MiB that all processes of the node share. A
-//! message of about 1 MB or more can get past flow control and overflow that queue. corosync then drops
+//! the ring is stalled, messages wait in a queue that all processes of the node share.
+//! Large messages can get past flow control and overflow that queue. corosync then drops
 //! unfragmented messages of any size until there is room, and only logs `No buffer space available`.
 //! No member receives them, and no event reports the gap.
 //!
