@@ -12,6 +12,7 @@ mod environment;
 mod events;
 mod eviction;
 mod liveness;
+mod logging;
 mod monitor;
 mod newer_protocol;
 mod orders;

@@ -1,11 +1,12 @@
 //! Collects the warnings that the libraries log.
 
 use std::fmt::{Debug, Write};
+use std::ops::RangeInclusive;
 use std::sync::LazyLock;
 use std::time::Duration;
 
 use tokio::sync::watch;
-use tracing::field::Field;
+use tracing::field::{Field, Visit};
 use tracing::span::{Attributes, Id, Record};
 use tracing::subscriber::{DefaultGuard, set_default};
 use tracing::{Dispatch, Event, Level, Metadata, Subscriber};
@@ -18,12 +19,18 @@ pub struct Warnings {
 
 impl Warnings {
     pub fn collect() -> Self {
+        Self::collect_levels(Level::WARN..=Level::WARN)
+    }
+
+    /// Collects what is logged at these levels, of which `ERROR` is the lowest, instead of warnings.
+    pub fn collect_levels(levels: RangeInclusive<Level>) -> Self {
         // While there is only one subscriber, tracing lets the first thread that reaches a log
         // statement disable it for all threads.
-        static SECOND: LazyLock<Dispatch> = LazyLock::new(|| Collector::default().into());
+        static SECOND: LazyLock<Dispatch> =
+            LazyLock::new(|| Collector::new(Level::WARN..=Level::WARN).into());
         LazyLock::force(&SECOND);
-        let collector = Collector::default();
-        Self { lines: collector.0.subscribe(), _default: set_default(collector) }
+        let collector = Collector::new(levels);
+        Self { lines: collector.lines.subscribe(), _default: set_default(collector) }
     }
 
     /// Returns those that contain `text`.
@@ -44,23 +51,36 @@ impl Warnings {
     }
 }
 
-#[derive(Default)]
-struct Collector(watch::Sender<Vec<String>>);
+struct Collector {
+    levels: RangeInclusive<Level>,
+    lines: watch::Sender<Vec<String>>,
+}
+
+impl Collector {
+    fn new(levels: RangeInclusive<Level>) -> Self {
+        Self { levels, lines: watch::Sender::default() }
+    }
+
+    fn add(&self, record: impl FnOnce(&mut dyn Visit)) {
+        let mut line = String::new();
+        record(&mut |field: &Field, value: &dyn Debug| {
+            write!(line, "{field}={value:?} ").expect("a string grows");
+        });
+        self.lines.send_modify(|lines| lines.push(line));
+    }
+}
 
 impl Subscriber for Collector {
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-        *metadata.level() == Level::WARN
+        self.levels.contains(metadata.level())
     }
 
     fn event(&self, event: &Event<'_>) {
-        let mut line = String::new();
-        event.record(&mut |field: &Field, value: &dyn Debug| {
-            write!(line, "{field}={value:?} ").expect("a string grows");
-        });
-        self.0.send_modify(|lines| lines.push(line));
+        self.add(|visitor| event.record(visitor));
     }
 
-    fn new_span(&self, _: &Attributes<'_>) -> Id {
+    fn new_span(&self, span: &Attributes<'_>) -> Id {
+        self.add(|visitor| span.record(visitor));
         Id::from_u64(1)
     }
 

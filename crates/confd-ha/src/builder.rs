@@ -14,7 +14,7 @@ use quorate_codec::confd_ha::{CONFD_PORT, NSO_PORT};
 use quorate_codec::limits::MAX_FRAME;
 use quorate_support::timer::timeout;
 use tokio_util::codec::Framed;
-use tracing::warn;
+use tracing::{trace, warn};
 
 use crate::connect::{check_guessed_socket, connect, with_connect_timeout};
 use crate::environment::{Environment, NamedNso, has_confd_address};
@@ -374,6 +374,11 @@ impl Builder {
     /// If you have a standby controller, leave this off, and call
     /// [`Client::reconnect`] after checking that you are still in charge.
     ///
+    /// The opposite mistake is possible too. A daemon that stops or starts slowly looks like one that
+    /// has a new controller, if it closes the HA socket while other sockets stay open. **The client is
+    /// then `Evicted`, and stays closed until you call `Client::reconnect`.** The check
+    /// `restart-reconnect` of `quorate confd conformance` tests your daemon for that.
+    ///
     /// # Failed hosts
     ///
     /// TCP's keep-alive probes end a silent connection; `docs/library/errors.md` says how soon.
@@ -573,8 +578,10 @@ async fn request_read_only(
         _ => Cause::SessionEnded(Closed::EofInFrame),
     };
     socket::set_reset_on_close(framed.get_ref(), true);
+    trace!(order = ?request, "sending");
     socket::send(&mut framed, request).await.map_err(failed)?;
     let reply = socket::next(&mut framed).await.transpose().map_err(failed)?;
+    trace!(?reply, "received");
     socket::set_reset_on_close(framed.get_ref(), false);
     match reply {
         Some(ReadOnlyReply::Ok) => Ok(()),

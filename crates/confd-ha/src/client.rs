@@ -57,9 +57,10 @@ use crate::{Address, Error, Hint};
 /// [sees another controller take over](Builder::reconnect), it is
 /// [`Evicted`](crate::ErrorKind::Evicted) and does not reconnect.
 ///
-/// To tell the two apart, a reconnecting client also holds an event socket, which an eviction leaves
-/// open. If only the HA socket is closed or reset, it assumes an eviction. Other clients assume one
-/// if the daemon accepts connections immediately afterwards, even if its host has restarted.
+/// To tell the two apart, a reconnecting client also holds a *liveness connection*: an event socket,
+/// which an eviction leaves open. If only the HA socket is closed or reset, it assumes an eviction.
+/// Other clients assume one if the daemon accepts connections immediately afterwards, even if its
+/// host has restarted.
 ///
 /// # Command errors
 ///

@@ -67,6 +67,15 @@
 //! outcome. A database copy continues even if the controller disconnects. See
 //! [`Client`](Client#cancel-safety) for an example with `select!`.
 //!
+//! # Logging
+//!
+//! This crate logs with [`tracing`](https://docs.rs/tracing), under the target `confd_ha`.
+//!
+//! - `debug` has the evidence on which a client concludes that it was evicted or has lost the
+//!   daemon, each failure to open its [liveness connection](Client#disconnection), and why a watch
+//!   doubts its role.
+//! - `trace` has each command, reply and event. Of an [`Event::Other`], it has only the flag.
+//!
 //! # Feature flags
 //!
 //! `serde` makes [`HaView`], [`Status`] and their fields serializable. Field names are stable.
@@ -82,7 +91,10 @@
 //! # Limitations
 //!
 //! This crate is tested with traffic from the real C and Erlang clients, but not against a real
-//! daemon. Uncertain details are configurable: the [`protocol`](Builder::protocol) and
+//! daemon. It assumes how a daemon stops, starts and joins, and in which order it reports that. No
+//! setting changes those assumptions: `quorate confd conformance` checks them against your daemon.
+//!
+//! Uncertain details of the wire format are configurable: the [`protocol`](Builder::protocol) and
 //! [`library`](Builder::library) versions, the two [`sizes`](Builder::sizes), the [access
 //! check](Builder::access_check), the [subscription format](Builder::subscription_form), and a
 //! [trailing newline](TrailingNewline) in a secret file.

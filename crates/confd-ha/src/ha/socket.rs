@@ -16,7 +16,7 @@ use tokio::io::AsyncWriteExt;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, Sleep, sleep};
 use tokio_util::codec::Framed;
-use tracing::info;
+use tracing::{debug, info, trace};
 use zeroize::Zeroizing;
 
 use super::queue::Pending;
@@ -82,6 +82,7 @@ impl HaSocket {
     /// Returns [`End::TooLong`], and buffers nothing, if the order exceeds the frame limit.
     pub(super) fn begin(&mut self, pending: &mut Pending) -> Result<(), End> {
         Pin::new(&mut self.framed).start_send(&pending.order).map_err(End::of)?;
+        trace!(order = ?pending.order, "sending");
         self.has_sent = true;
         if !matches!(pending.order, Order::Status) {
             // A caller that waits for nothing relies on delivery, even if it drops the client.
@@ -153,6 +154,7 @@ impl HaSocket {
         self.poll_suspicion(cx);
         Pin::new(&mut self.framed).poll_next(cx).map(|item| match item {
             Some(Ok(answered)) => {
+                trace!(reply = ?answered, "received");
                 self.answered = true;
                 self.delivered();
                 Ok(answered)
@@ -197,15 +199,21 @@ impl HaSocket {
             End::Session(closed) => return Error::session(&closed),
             End::TooLong(len) => return Error::too_long("a command", len),
             // An eviction closes the socket; it causes no other I/O error.
-            End::Io(cause) if !is_hangup(&cause) => return Cause::Lost(Some(cause)).into(),
+            End::Io(cause) if !is_hangup(&cause) => {
+                debug!(%cause, "lost: the HA socket has failed");
+                return Cause::Lost(Some(cause)).into();
+            }
             End::Io(cause) => Some(cause),
             End::Eof => None,
         };
         // A broken pipe follows an orderly close.
         let was_reset =
             cause.as_ref().is_some_and(|cause| cause.kind() != io::ErrorKind::BrokenPipe);
-        let are_both_forgotten = was_reset && self.suspicion.is_some();
-        if are_both_forgotten || witness.daemon_has_gone(&options.endpoint, was_reset).await {
+        if was_reset && self.suspicion.is_some() {
+            debug!("lost: the HA socket was reset after the liveness connection had ended");
+            return Cause::Lost(cause).into();
+        }
+        if witness.daemon_has_gone(&options.endpoint, was_reset).await {
             Cause::Lost(cause).into()
         } else {
             Cause::Evicted { answered: self.answered }.into()

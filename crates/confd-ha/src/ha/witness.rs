@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use futures_core::Stream;
 use tokio::io::AsyncReadExt;
-use tokio::time::{Sleep, sleep, timeout};
+use tokio::time::{Instant, Sleep, sleep, timeout};
+use tracing::debug;
 
 use super::socket::HaSocket;
 use crate::builder::Options;
@@ -60,6 +61,7 @@ impl Witness {
                     Poll::Pending => return,
                     Poll::Ready(Some(_)) => continue,
                     Poll::Ready(None) => {
+                        debug!("the liveness connection has ended");
                         ha.suspect(cx);
                         Self::Ended(Box::pin(sleep(CLOSE_WINDOW)))
                     }
@@ -81,20 +83,31 @@ impl Witness {
                 _ => return !is_alive(endpoint).await,
             },
             Self::Open(events) => events,
-            Self::Ended(_) => return true,
+            Self::Ended(_) => {
+                debug!("lost: the liveness connection ended before the HA socket");
+                return true;
+            }
         };
         // After an orderly close, the host has not restarted. A probe could then only find a
         // firewall that has forgotten the connection, and hide the eviction.
         let is_probing = was_reset && events.fd().is_some_and(|fd| socket::probe_often(fd).is_ok());
         let window = if is_probing { PROBE_WINDOW } else { CLOSE_WINDOW };
         let end = async { while events.next().await.is_some() {} };
-        timeout(window, end).await.is_ok()
+        let start = Instant::now();
+        let has_ended = timeout(window, end).await.is_ok();
+        if has_ended {
+            debug!(after = ?start.elapsed(), "lost: the liveness connection has ended too");
+        } else {
+            debug!(?window, "evicted: the liveness connection stays open");
+        }
+        has_ended
     }
 }
 
 async fn subscribe(options: Arc<Options>) -> Result<Events, Error> {
     let events = loop {
-        match EventsBuilder::new(Arc::clone(&options)).once().subscribe().await {
+        let subscribed = EventsBuilder::new(Arc::clone(&options)).once().subscribe().await;
+        match subscribed.inspect_err(|error| debug!(%error, "cannot open a liveness connection")) {
             Err(error) if error.is_unreachable() => sleep(RETRY_DELAY).await,
             result => break result?,
         }
@@ -114,10 +127,16 @@ async fn is_alive(endpoint: &Endpoint) -> bool {
     const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
     const EXIT_GRACE: Duration = Duration::from_millis(200);
     let Ok(Ok((mut probe, _))) = timeout(CONNECT_TIMEOUT, socket::open(endpoint)).await else {
+        debug!("lost: no liveness connection is open, and the daemon accepts no connection");
         return false;
     };
     // A running daemon stays silent. One that is starting sends a byte.
-    timeout(EXIT_GRACE, probe.read_u8()).await.is_err()
+    let Ok(read) = timeout(EXIT_GRACE, probe.read_u8()).await else {
+        debug!(window = ?EXIT_GRACE, "evicted: no liveness connection is open, and a new connection stays open");
+        return true;
+    };
+    debug!(?read, "lost: no liveness connection is open, and the daemon rejects a new connection");
+    false
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use quorate_codec::confd_ha::{HaEvent, HaState, Node, NodeId, Status};
 use tokio::time::Instant;
+use tracing::debug;
 
 use super::peer::Peer;
 use super::{HaView, Secondary, Synchronised, WatchState};
@@ -107,9 +108,11 @@ impl Model {
     pub(super) fn review(&mut self, client: ClientState<'_>) {
         let history = client.history;
         let is_superseded = self.rests_on_cursor && history.is_superseded(self.cursor);
-        if is_superseded || self.invalidated != history.invalidated() {
+        if self.invalidated != history.invalidated() {
             self.invalidated = history.invalidated();
-            self.doubt();
+            self.doubt("the client has sent a join or be-relay, or its HA socket has changed");
+        } else if is_superseded {
+            self.doubt("the event that showed it may be older than a command");
         }
         if self.lost != history.lost() {
             self.lost = history.lost();
@@ -127,7 +130,7 @@ impl Model {
 
     /// The event socket is being replaced.
     pub(super) fn resubscribing(&mut self) {
-        self.doubt();
+        self.doubt("the event socket is being replaced");
         self.connected = false;
         self.is_resuming = true;
         self.peers.iter_mut().for_each(Peer::missed_events);
@@ -156,7 +159,8 @@ impl Model {
     }
 
     /// The role may have changed without an event. Events that arrive from now on may be older than that.
-    pub(super) fn doubt(&mut self) {
+    pub(super) fn doubt(&mut self, reason: &str) {
+        log_doubt(reason);
         self.version += 1;
         self.doubted = true;
         self.rests_on_cursor = false;
@@ -213,7 +217,7 @@ impl Model {
         let is_missed = matches!(event, Event::Missed { .. });
         if std::mem::replace(&mut self.silent, is_missed) && !is_missed {
             // What arrives after a silence may have been sent at its start.
-            self.doubt();
+            self.doubt("heartbeats were missed");
         }
         match event {
             Event::Ha { event, .. } => {
@@ -225,7 +229,9 @@ impl Model {
                     self.match_command(event, before, client.history);
                 }
             }
+            Event::Missed { .. } => log_doubt("a heartbeat is overdue"),
             Event::Lost { .. } => {
+                log_doubt("the event socket was lost");
                 self.forget();
                 self.connected = false;
             }
@@ -245,7 +251,7 @@ impl Model {
         let is_out_of_place =
             matches!(event, HaEvent::SecondaryArrived(_)) && self.role() != Some(HaState::Primary);
         if is_out_of_place && history.is_superseded(self.cursor) {
-            self.doubt();
+            self.doubt("a secondary has arrived at a node that is not known to be primary");
         }
     }
 
@@ -270,7 +276,10 @@ impl Model {
             // A primary starts without secondaries. One that was primary already has dropped them if it was
             // given another id, and has kept them if the order was a repeated one.
             HaEvent::IsPrimary => {
-                self.doubted |= self.role() == Some(HaState::Primary);
+                if self.role() == Some(HaState::Primary) {
+                    log_doubt("a primary was promoted again");
+                    self.doubted = true;
+                }
                 self.view = Some(HaView::new(HaState::Primary));
             }
             HaEvent::IsNone | HaEvent::NoPrimary { .. } => {
@@ -289,7 +298,10 @@ impl Model {
                 }
             }
             // What role an order leaves behind that failed is not documented.
-            HaEvent::BeSecondaryResult(Err(_)) => self.view = None,
+            HaEvent::BeSecondaryResult(Err(_)) => {
+                log_doubt("a join has failed");
+                self.view = None;
+            }
             HaEvent::SecondaryArrived(node) => {
                 if let Some(view) = &mut self.view {
                     view.secondaries.retain(|secondary| secondary.node.id != node.id);
@@ -315,6 +327,10 @@ impl Model {
     fn role(&self) -> Option<HaState> {
         self.view.as_ref().map(|view| view.role)
     }
+}
+
+fn log_doubt(reason: &str) {
+    debug!(reason, "the role is in doubt");
 }
 
 fn is_secondary(role: HaState) -> bool {

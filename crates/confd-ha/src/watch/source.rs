@@ -72,7 +72,7 @@ impl RoleSource {
         inner.events.register(client.resubscribers());
         inner.model.subscribed(inner.events.subscribed().unwrap_or_default());
         // Events alone do not show that a role has ended.
-        inner.model.doubt();
+        inner.model.doubt("no status has been queried yet");
     }
 
     /// Returns the state of the client's HA socket, if there is a client.
