@@ -20,6 +20,8 @@ use crate::seconds;
 /// Changes their roles and overwrites their databases. Daemons that have a role are refused, but
 /// asking for the role already disconnects their controller and replaces their token.
 ///
+/// An interrupted run lets --restart or --start-phase2 end before it resets the daemons.
+///
 /// The connection options select daemon 1; all but the address also apply to daemon 2.
 ///
 /// A run that skips silent-secondary, which needs --write and --pause, fails unless --only excludes
@@ -32,6 +34,12 @@ use crate::seconds;
 ///
 /// be-secondary-result fails if the result of a join comes before the secondary is initialised, or if
 /// --verify then misses a value that the primary has.
+///
+/// restart-reconnect and restart-lost report when the daemon closed an event socket and stopped taking
+/// connections, relative to its HA socket. A loaded daemon stops more slowly, so repeat them under load.
+///
+/// join-status asks for the status while the paused primary holds a join, and again during the copy. If
+/// the copy was too short for that, the report says so; repeat the check with a large database.
 ///
 /// wrong-token expects `HA_BADTOKEN`, but NSO may not use this code. Any other refusal passes if the same
 /// join then succeeds with the right token, and the report names its code.
@@ -66,7 +74,8 @@ pub(crate) struct Args {
     ///
     /// A run without shell commands can be replayed. Start `capture replay FILE --verify` with one
     /// --listen for each daemon. Then run the checks against those two addresses, with any token, the
-    /// recorded HA addresses and the same --only.
+    /// recorded HA addresses and the same --only. If an earlier release recorded all its checks, list
+    /// those of its report with --only.
     #[cfg(feature = "fake")]
     #[arg(long, value_name = "FILE")]
     pub(super) record: Option<PathBuf>,
@@ -121,6 +130,11 @@ pub(super) enum Action<'a> {
 }
 
 impl Commands {
+    /// Skips a check, before it sends anything, unless the command for `action` was given.
+    pub(super) fn require(&self, action: Action<'_>) -> Result<(), Finding> {
+        self.select(action).map(drop)
+    }
+
     /// Returns whether the command exited with 0. Its output goes to standard error.
     pub(super) async fn run(
         &self,
@@ -128,15 +142,11 @@ impl Commands {
         daemon: u8,
         limit: Duration,
     ) -> Result<bool, Finding> {
-        let (flag, script, value) = match action {
-            Action::Write(value) => ("--write", &self.write, value),
-            Action::Verify(value) => ("--verify", &self.verify, value),
-            Action::Pause => ("--pause", &self.pause, ""),
-            Action::Resume => ("--resume", &self.resume, ""),
-            Action::Restart => ("--restart", &self.restart, ""),
-            Action::StartPhase2 => ("--start-phase2", &self.start_phase2, ""),
+        let (flag, script) = self.select(action)?;
+        let value = match action {
+            Action::Write(value) | Action::Verify(value) => value,
+            _ => "",
         };
-        let script = script.as_ref().ok_or_else(|| Finding::Skipped(format!("needs {flag}")))?;
         let mut command = hook::command(&["sh", "-c", script].map(Into::into));
         command.stdout(io::stderr());
         command.env("QUORATE_DAEMON", daemon.to_string()).env("QUORATE_VALUE", value);
@@ -148,6 +158,20 @@ impl Commands {
                 Err(Finding::Inconclusive(format!("{flag} on daemon {daemon}: {problem}")))
             }
         }
+    }
+
+    /// Returns the option for `action`, and its command.
+    fn select(&self, action: Action<'_>) -> Result<(&'static str, &str), Finding> {
+        let (flag, script) = match action {
+            Action::Write(_) => ("--write", &self.write),
+            Action::Verify(_) => ("--verify", &self.verify),
+            Action::Pause => ("--pause", &self.pause),
+            Action::Resume => ("--resume", &self.resume),
+            Action::Restart => ("--restart", &self.restart),
+            Action::StartPhase2 => ("--start-phase2", &self.start_phase2),
+        };
+        let script = script.as_ref().ok_or_else(|| Finding::Skipped(format!("needs {flag}")))?;
+        Ok((flag, script))
     }
 }
 

@@ -1,4 +1,4 @@
-//! The assumptions about a daemon, and the check of each.
+//! The assumptions about a daemon, and the checks of its commands and its database.
 //!
 //! A failing `--write` counts as a refusal only after it has succeeded on the same daemon.
 
@@ -11,7 +11,8 @@ use tokio::time::timeout;
 
 use super::args::{Action, Args, fresh_value};
 use super::pair::{Observer, Pair, find, link, of_type};
-use super::report::{Finding, Outcome, ensure};
+use super::report::{Finding, Outcome, ensure, unless_skipped};
+use super::{disconnection, transitions};
 
 /// How long an acknowledgement is withheld: long enough for a slow daemon to change its role.
 const HOLD: Duration = Duration::from_secs(3);
@@ -69,6 +70,24 @@ pub(super) enum Check {
     StartRoles,
     /// Read-only mode can be set in start phase 1, and survives phase 2.
     StartReadOnly,
+    /// An eviction leaves event sockets and the listener open, so the evicted client stays away.
+    Eviction,
+    /// A client with reconnection, and its monitor, come back after a restart.
+    RestartReconnect,
+    /// A client without reconnection does not take a stop for an eviction.
+    RestartLost,
+    /// The status answers with the role none while a join is held, and while it copies.
+    JoinStatus,
+    /// A join sends neither IS_NONE nor NOPRIMARY as it leaves the previous role.
+    JoinEvents,
+    /// A repeated be-secondary without waiting sends BESECONDARY_RESULT too.
+    RepeatedJoin,
+    /// Promoting a secondary sends IS_PRIMARY, and neither NOPRIMARY nor IS_NONE after it.
+    Promotion,
+    /// The status shows a change of role as soon as a reply or an event has reported it.
+    StatusOrder,
+    /// The primary reports a secondary soon enough for a watch to list it as ready.
+    SecondaryReady,
 }
 
 impl Check {
@@ -106,6 +125,15 @@ impl Check {
                 silent_secondary_without_ticks(pair).await
             }
             Self::SilentSecondary => silent_secondary(pair).await,
+            Self::Eviction => disconnection::eviction(pair).await,
+            Self::RestartReconnect => disconnection::restart_reconnect(pair).await,
+            Self::RestartLost => disconnection::restart_lost(pair).await,
+            Self::JoinStatus => transitions::join_status(pair).await,
+            Self::JoinEvents => transitions::join_events(pair).await,
+            Self::RepeatedJoin => transitions::repeated_join(pair).await,
+            Self::Promotion => transitions::promotion(pair).await,
+            Self::StatusOrder => transitions::status_order(pair).await,
+            Self::SecondaryReady => transitions::secondary_ready(pair).await,
         }
     }
 }
@@ -290,7 +318,7 @@ async fn join_order(
     let initialized = async {
         match initialized_at {
             Some(time) => Ok(time),
-            None => events.expect(HaEventType::SecondaryInitialized).await.map(|_| Instant::now()),
+            None => events.time_of(HaEventType::SecondaryInitialized).await,
         }
     };
     let (initialized, has_data) = tokio::try_join!(initialized, has_data())?;
@@ -308,14 +336,6 @@ async fn join_order(
     let text = format!("the result came within {gap} s after SECONDARY_INITIALIZED; {data}");
     ensure(has_data != Some(false), &text)?;
     Ok(text)
-}
-
-/// Returns `None` if the shell command for this step was not given.
-fn unless_skipped<T>(step: Result<T, Finding>) -> Result<Option<T>, Finding> {
-    match step {
-        Err(Finding::Skipped(_)) => Ok(None),
-        step => step.map(Some),
-    }
 }
 
 async fn heartbeat(Pair { one, args, .. }: &Pair<'_>) -> Outcome {

@@ -2,19 +2,22 @@
 
 mod args;
 mod checks;
+mod disconnection;
 mod pair;
 #[cfg(feature = "fake")]
 mod record;
 mod report;
+mod transitions;
 
 use clap::ValueEnum;
 use confd_ha::Builder;
+use tokio::sync::Mutex;
 
 use self::checks::Check;
 use self::pair::Pair;
 use self::report::Report;
 use super::daemon::Daemon;
-use crate::ending::Ending;
+use crate::ending::interrupted;
 use crate::failure::{Exit, Failure};
 
 pub(crate) use self::args::Args;
@@ -35,13 +38,23 @@ pub(crate) async fn run(daemon: Daemon, args: &Args, json: bool) -> Result<(), F
 }
 
 async fn check_and_reset(builders: [Builder; 2], args: &Args, json: bool) -> Result<(), Failure> {
-    let mut pair = Pair::connect(builders, args).await?;
-    let mut ending = Ending::after(None)?;
-    let checked = ending.or(check(&mut pair, args, json)).await;
+    let start_lock = Mutex::new(());
+    let mut pair = Pair::connect(builders, args, &start_lock).await?;
+    let signal = interrupted()?;
+    let interruption = async {
+        signal.await;
+        // Killing a start halfway would leave a daemon that cannot be reset.
+        drop(start_lock.lock().await);
+    };
+    let checked = tokio::select! {
+        biased;
+        () = interruption => Err(Failure::without_code(Exit::Failed, "interrupted")),
+        checked = check(&mut pair, args, json) => checked,
+    };
     let reset = pair.reset().await;
     reset
         .map_err(|finding| Failure::without_code(Exit::Failed, finding).about("cleanup failed"))?;
-    checked.unwrap_or_else(|| Err(Failure::without_code(Exit::Failed, "interrupted")))
+    checked
 }
 
 async fn check(pair: &mut Pair<'_>, args: &Args, json: bool) -> Result<(), Failure> {

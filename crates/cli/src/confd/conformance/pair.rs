@@ -6,6 +6,7 @@ use confd_ha::{
     Builder, Client, Error, ErrorCode, ErrorKind, Event, Events, HaEvent, HaState, Node, Wait,
 };
 use quorate_codec::confd_ha::HaEventType;
+use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
 
 use super::args::{Action, Args, fresh_value};
@@ -13,13 +14,13 @@ use super::report::{Finding, ensure};
 use crate::confd::daemon::negotiate;
 use crate::failure::{Exit, Failure};
 
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// How many times `--wait` a start phase may take.
 const START_WAITS: u32 = 10;
 
 /// How long to watch for something that should not happen.
-const QUIET: Duration = Duration::from_secs(1);
+pub(super) const QUIET: Duration = Duration::from_secs(1);
 
 pub(super) struct Pair<'a> {
     pub(super) one: Member<'a>,
@@ -29,10 +30,16 @@ pub(super) struct Pair<'a> {
 
 impl<'a> Pair<'a> {
     /// Connects to two distinct daemons without a role. Sends only status requests.
-    pub(super) async fn connect(builders: [Builder; 2], args: &'a Args) -> Result<Self, Failure> {
+    ///
+    /// `start_lock` is held while a shell command restarts a daemon or completes its start.
+    pub(super) async fn connect(
+        builders: [Builder; 2],
+        args: &'a Args,
+        start_lock: &'a Mutex<()>,
+    ) -> Result<Self, Failure> {
         let [first, second] = builders;
-        let one = Member::connect(first, 1, args).await?;
-        let two = Member::connect(second, 2, args).await?;
+        let one = Member::connect(first, 1, args, start_lock).await?;
+        let two = Member::connect(second, 2, args, start_lock).await?;
         match one.client.status().await {
             Ok(_) => Ok(Self { one, two, args }),
             Err(error) if error.kind() == ErrorKind::Evicted => Err(Failure::usage(
@@ -79,10 +86,12 @@ pub(super) struct Member<'a> {
     pub(super) node: Node,
     number: u8,
     args: &'a Args,
-    /// This flag and the next two are set before the change is attempted, so that `reset` also
+    start_lock: &'a Mutex<()>,
+    /// This flag and the next are set before the change is attempted, so that `reset` also
     /// undoes an interrupted change.
     paused: bool,
     read_only: bool,
+    /// Whether the daemon has been restarted, and waits for phase 2.
     starting: bool,
 }
 
@@ -92,6 +101,7 @@ impl<'a> Member<'a> {
         builder: Builder,
         number: u8,
         args: &'a Args,
+        start_lock: &'a Mutex<()>,
     ) -> Result<Self, Failure> {
         let named = |error: Error| Failure::from(error).about(format_args!("daemon {number}"));
         let client = negotiate(&builder, Builder::connect).await.map_err(named)?;
@@ -108,6 +118,7 @@ impl<'a> Member<'a> {
             node,
             number,
             args,
+            start_lock,
             paused: false,
             read_only: false,
             starting: false,
@@ -174,10 +185,14 @@ impl<'a> Member<'a> {
 
     pub(super) async fn run(&self, action: Action<'_>) -> Result<bool, Finding> {
         let limit = match action {
-            Action::Restart | Action::StartPhase2 => self.args.wait.saturating_mul(START_WAITS),
+            Action::Restart | Action::StartPhase2 => self.start_limit(),
             _ => self.args.wait,
         };
         self.args.commands.run(action, self.number, limit).await
+    }
+
+    pub(super) fn start_limit(&self) -> Duration {
+        self.args.wait.saturating_mul(START_WAITS)
     }
 
     pub(super) async fn is_writable(&self) -> Result<bool, Finding> {
@@ -208,15 +223,9 @@ impl<'a> Member<'a> {
 
     /// Restarts the daemon into phase 1, and waits until it accepts orders, as the agent does.
     pub(super) async fn restart(&mut self) -> Result<(), Finding> {
-        self.starting = true;
-        let restarted = self.require("--restart", Action::Restart).await;
-        // A daemon that still has this connection did not stop, and has no start to complete.
-        self.starting = self.client.status().await.is_err();
-        restarted?;
-        if !self.starting {
-            let text = format!("--restart did not stop daemon {}", self.number);
-            return Err(Finding::Inconclusive(text));
-        }
+        let client = self.client.clone();
+        // A daemon that still has this connection did not stop.
+        self.run_restart(async move { client.status().await.is_err() }).await?;
         let connected = self.builder.clone().connect().await;
         self.client = connected.map_err(|error| Finding::from(error).in_setup())?;
         let start = Instant::now();
@@ -229,9 +238,26 @@ impl<'a> Member<'a> {
         Ok(())
     }
 
-    /// Enters phase 2 after [`restart`](Self::restart).
+    /// Runs `--restart`. Afterwards, `has_stopped` tells whether there is a start to complete.
+    pub(super) async fn run_restart(
+        &mut self,
+        has_stopped: impl Future<Output = bool>,
+    ) -> Result<(), Finding> {
+        let _uninterrupted = self.start_lock.lock().await;
+        let restarted = self.require("--restart", Action::Restart).await;
+        self.starting = has_stopped.await;
+        restarted?;
+        if !self.starting {
+            let text = format!("--restart did not stop daemon {}", self.number);
+            return Err(Finding::Inconclusive(text));
+        }
+        Ok(())
+    }
+
+    /// Enters phase 2 after a restart.
     pub(super) async fn finish_start(&mut self) -> Result<(), Finding> {
         if self.starting {
+            let _uninterrupted = self.start_lock.lock().await;
             self.require("--start-phase2", Action::StartPhase2).await?;
             self.starting = false;
         }
@@ -256,6 +282,24 @@ impl Observer {
     pub(super) async fn expect(&mut self, kind: HaEventType) -> Result<HaEvent, Finding> {
         let event = find(&mut self.events, self.limit, of_type(kind)).await?;
         event.ok_or_else(|| self.missing(kind))
+    }
+
+    /// Waits for an event of this type, and returns when it arrived.
+    pub(super) async fn time_of(&mut self, kind: HaEventType) -> Result<Instant, Finding> {
+        self.expect(kind).await.map(|_| Instant::now())
+    }
+
+    /// Returns the types of the events that are waiting or arrive soon.
+    pub(super) async fn collect(&mut self) -> Result<Vec<HaEventType>, Finding> {
+        let mut kinds = Vec::new();
+        let collect = |event| {
+            if let Event::Ha { event, .. } = event {
+                kinds.push(event.kind());
+            }
+            None::<()>
+        };
+        find(&mut self.events, QUIET, collect).await?;
+        Ok(kinds)
     }
 
     pub(super) fn missing(&self, kind: HaEventType) -> Finding {

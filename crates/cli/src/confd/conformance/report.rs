@@ -1,6 +1,7 @@
 //! The report. It holds no addresses, secrets, or text from a daemon or a command.
 
 use std::fmt;
+use std::time::Instant;
 
 use clap::ValueEnum;
 use confd_ha::{Error, HandshakeReply};
@@ -51,6 +52,22 @@ impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (Self::Failed(text) | Self::Inconclusive(text) | Self::Skipped(text)) = self;
         f.write_str(text)
+    }
+}
+
+/// Returns `None` if the shell command for this step was not given.
+pub(super) fn unless_skipped<T>(step: Result<T, Finding>) -> Result<Option<T>, Finding> {
+    match step {
+        Err(Finding::Skipped(_)) => Ok(None),
+        step => step.map(Some),
+    }
+}
+
+/// Formats how much later `time` is than `origin`, with a sign.
+pub(super) fn offset(origin: Instant, time: Instant) -> String {
+    match time.checked_duration_since(origin) {
+        Some(later) => format!("+{:.3} s", later.as_secs_f64()),
+        None => format!("-{:.3} s", (origin - time).as_secs_f64()),
     }
 }
 

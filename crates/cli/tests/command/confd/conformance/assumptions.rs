@@ -1,0 +1,287 @@
+//! The checks of what the client assumes about stops, evictions and changes of role.
+
+use std::sync::Arc;
+use std::thread;
+use std::time::Duration;
+
+use quorate_codec::confd_ha::{
+    ErrorCode, HaEventType, HaState, Order, OrderNumber, Refusal, Status,
+};
+use quorate_fixtures::confd::{FakeConfd, Quirk, Reaction, StartPhase};
+use quorate_fixtures::live::wait_until;
+use quorate_tests::process::{Running, json_lines, stderr};
+use quorate_tests::runtime;
+use serde_json::Value;
+
+use super::front::{Admission, Habits, Socket};
+use super::scratch::{Pair, WAIT, concurrently};
+
+const CHECKS: [&str; 9] = [
+    "eviction",
+    "restart-reconnect",
+    "restart-lost",
+    "join-status",
+    "join-events",
+    "repeated-join",
+    "promotion",
+    "status-order",
+    "secondary-ready",
+];
+
+/// Long enough for a check to tell a copy's stages apart on a busy machine.
+const LONG_COPY: Duration = Duration::from_secs(5);
+
+/// Runs the checks, and returns the line of each. The daemons must be reset afterwards.
+fn run(pair: &Pair, checks: &[&str]) -> Vec<Value> {
+    let words = format!("--timeout {WAIT} --wait {WAIT} --only {}", checks.join(","));
+    let output = pair.command(&words).output().unwrap();
+    let mut lines = json_lines(&output);
+    lines.retain(|line| line["check"].is_string());
+    assert_eq!(lines.len(), checks.len(), "{}", stderr(&output));
+    assert_eq!(output.status.success(), lines.iter().all(|line| line["result"] == "passed"));
+    assert_is_reset(pair);
+    lines
+}
+
+fn assert_is_reset(pair: &Pair) {
+    pair.assert_clean();
+    assert_eq!(pair.daemons[0].fake.start_phase(), StartPhase::Two);
+}
+
+/// Asserts that `check` fails with this detail, and that `others` pass after it.
+fn assert_fails_before(pair: &Pair, check: &str, detail: &str, others: &[&str]) -> String {
+    let lines = run(pair, &[&[check], others].concat());
+    let found = lines[0]["detail"].to_string();
+    assert!(lines[0]["result"] == "failed" && found.contains(detail), "{}", lines[0]);
+    for line in &lines[1..] {
+        assert_eq!(line["result"], "passed", "after {check}: {line}");
+    }
+    found
+}
+
+/// Asserts that `check` is the only one of these checks that fails.
+fn assert_only_failure(pair: &Pair, check: &str, detail: &str) -> String {
+    let others: Vec<_> = CHECKS.into_iter().filter(|other| *other != check).collect();
+    assert_fails_before(pair, check, detail, &others)
+}
+
+/// Returns the seconds that a detail gives after these words.
+fn seconds_after(detail: &str, words: &str) -> f64 {
+    let (_, rest) = detail.split_once(words).expect(detail);
+    rest.split_whitespace().next().unwrap().parse().expect(detail)
+}
+
+#[test]
+#[ignore = "slow"]
+fn each_quirk_fails_only_its_check() {
+    let shows = Quirk::StatusDuringJoin;
+    let cases = [
+        (
+            Quirk::EvictionClosesEvents,
+            "eviction",
+            "its event sockets too, so the evicted client took",
+        ),
+        (shows(HaState::Primary), "join-status", "was held, the status said primary"),
+        (shows(HaState::Secondary), "join-status", "was held, the status said secondary"),
+        (Quirk::JoinDelaysStatus, "join-status", "was held, the status got no answer"),
+        (Quirk::RepeatedJoinIsSilent, "repeated-join", "got no BESECONDARY_RESULT"),
+        (Quirk::JoinReportsLeaving, "join-events", "NOPRIMARY when a secondary joined"),
+        (Quirk::PromotionLosesPrimary, "promotion", "NOPRIMARY when it had sent IS_PRIMARY"),
+    ];
+    concurrently(cases, |(quirk, check, detail)| {
+        assert_only_failure(&Pair::restarting(Some(quirk), Habits::default()), check, detail);
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn each_slow_stop_or_start_fails_its_check() {
+    let late_listener = Habits::closing_late(Socket::Listener);
+    thread::scope(|scope| {
+        scope.spawn(|| {
+            let pair = Pair::restarting(None, Habits::closing_late(Socket::Events));
+            let detail = assert_only_failure(&pair, "restart-reconnect", "outlasted the HA socket");
+            let event_socket = seconds_after(&detail, "an event socket closed at");
+            assert!(event_socket > seconds_after(&detail, "the listener at"), "{detail}");
+        });
+        scope.spawn(|| {
+            let pair = Pair::restarting(None, late_listener);
+            let detail = assert_only_failure(&pair, "restart-lost", "still took connections");
+            let event_socket = seconds_after(&detail, "an event socket closed at");
+            assert!(event_socket < seconds_after(&detail, "the listener at"), "{detail}");
+        });
+        let drops_ha = Admission::CloseHaAfterHandshake;
+        let detail = "accepted an HA socket and then closed it";
+        scope.spawn(move || {
+            let pair = Pair::restarting(None, Habits::starting(drops_ha));
+            assert_only_failure(&pair, "restart-reconnect", detail);
+        });
+        let pair = Pair::restarting(None, Habits { stopping: drops_ha, ..late_listener });
+        assert_fails_before(&pair, "restart-reconnect", detail, &["be-secondary"]);
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn daemon_that_is_merely_different_passes() {
+    let cases = [
+        // The longest backoff is 5 s by default.
+        Habits { down: Duration::from_secs(7), ..Habits::default() },
+        Habits::closing_late(Socket::Ha),
+        Habits::starting(Admission::Close),
+        Habits::starting(Admission::Hold),
+        Habits::starting(Admission::Ignore),
+    ];
+    concurrently(cases, |habits| {
+        let lines = run(&Pair::restarting(None, habits), &CHECKS);
+        assert!(lines.iter().all(|line| line["result"] == "passed"), "{habits:?}: {lines:#?}");
+        if habits.closes[2].1 == Socket::Ha {
+            let detail = lines[1]["detail"].to_string();
+            assert!(seconds_after(&detail, "an event socket closed at") < 0.0, "{detail}");
+        }
+    });
+}
+
+/// Calls `during` with `true` when daemon 2 begins a long copy, and with `false` when that ends.
+fn during_copy(pair: &Pair, during: impl Fn(&FakeConfd, bool) + Send + 'static) {
+    let [one, two] = pair.daemons.each_ref().map(|daemon| Arc::clone(&daemon.fake));
+    two.set_sync_delay(LONG_COPY);
+    thread::spawn(move || {
+        runtime::block_on(one.wait_for_status(|status| !status.nodes.is_empty()));
+        during(&two, true);
+        let ended = async {
+            let secondary = two.wait_for_status(|status| status.state == HaState::Secondary);
+            tokio::select! {
+                () = secondary => {}
+                () = one.wait_for_status(|status| status.nodes.is_empty()) => {}
+            }
+        };
+        runtime::block_on(ended);
+        during(&two, false);
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn status_is_checked_during_the_copy_too() {
+    let cases = [
+        (Some(HaState::Primary), "during the copy, the status said primary"),
+        (Some(HaState::Secondary), "before the copy ended"),
+        (None, "for the copy to end"),
+    ];
+    concurrently(cases, |(shown, detail)| {
+        let pair = Pair::restarting(None, Habits::default());
+        during_copy(&pair, move |fake, is_copying| match shown {
+            Some(role) => fake.report(is_copying.then(|| Status::new(role, Vec::new()))),
+            None => fake.hold_orders(is_copying),
+        });
+        assert_fails_before(&pair, "join-status", detail, &["be-primary"]);
+    });
+    let pair = Pair::restarting(None, Habits::default());
+    pair.daemons[1].fake.set_sync_delay(LONG_COPY);
+    let line = run(&pair, &["join-status"]).remove(0);
+    let is_checked = line["detail"].to_string().contains("answers during a copy");
+    assert!(line["result"] == "passed" && is_checked, "{line}");
+}
+
+#[test]
+#[ignore = "slow"]
+fn late_or_missing_reports_fail_their_checks() {
+    let late = |seconds| {
+        let habits = Habits { event_delay: Duration::from_secs(seconds), ..Habits::default() };
+        Pair::restarting(None, habits)
+    };
+    let next = &["be-secondary"];
+    thread::scope(|scope| {
+        scope.spawn(|| {
+            assert_fails_before(&late(8), "secondary-ready", "a watch missed", &["switchover"])
+        });
+        scope.spawn(|| {
+            assert_fails_before(&late(2), "secondary-ready", "missed the secondary", next)
+        });
+        scope.spawn(|| {
+            let omits = Quirk::OmitsEvent(HaEventType::IsPrimary);
+            let pair = Pair::restarting(Some(omits), Habits::default());
+            assert_fails_before(&pair, "promotion", "daemon 2 sent no HA_INFO_IS_PRIMARY", next);
+        });
+        let pair = Pair::restarting(None, Habits::default());
+        let fake = &pair.daemons[0].fake;
+        fake.report(Some(Status::new(HaState::None, Vec::new())));
+        scope.spawn({
+            let fake = Arc::clone(fake);
+            move || {
+                // Only the first status after the promotion lags.
+                wait_until("a status follows be-primary", || {
+                    fake.orders()
+                        .iter()
+                        .skip_while(|order| !matches!(order, Order::BePrimary(_)))
+                        .count()
+                        > 2
+                });
+                fake.report(None);
+            }
+        });
+        assert_fails_before(&pair, "status-order", "to be-primary, the status said none", next);
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn join_of_a_primary_is_checked_even_if_a_secondary_cannot_change_its_id() {
+    let cases = [
+        (None, "passed", "unknown for a secondary"),
+        (Some(Quirk::JoinReportsLeaving), "failed", "IS_NONE when a primary joined"),
+    ];
+    concurrently(cases, |(quirk, result, detail)| {
+        let pair = Pair::restarting(quirk, Habits::default());
+        let refusal = Reaction::Refuse(Refusal::new(ErrorCode::BadState));
+        for reaction in [Reaction::Delay(Duration::ZERO), refusal] {
+            pair.daemons[1].fake.react(OrderNumber::BeSecondary, reaction);
+        }
+        let line = run(&pair, &["join-events"]).remove(0);
+        assert!(line["result"] == result && line["detail"].to_string().contains(detail), "{line}");
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn broken_shell_commands_make_the_checks_inconclusive() {
+    let cases = [
+        ("restart-lost --restart true", "did not stop daemon 1"),
+        ("restart-reconnect --restart false", "--restart failed"),
+        ("join-status --pause true --resume true", "check --pause"),
+    ];
+    concurrently(cases, |(words, detail)| {
+        let pair = Pair::restarting(None, Habits::default());
+        pair.assert_finds(words, "inconclusive", detail);
+        assert_is_reset(&pair);
+    });
+    let pair = Pair::restarting(None, Habits::default());
+    let refusal = Reaction::Refuse(Refusal::new(ErrorCode::HaConnect));
+    pair.daemons[1].fake.react(OrderNumber::BeSecondary, refusal);
+    pair.assert_finds("join-status", "inconclusive", "the join failed");
+}
+
+#[test]
+#[ignore = "slow"]
+fn interrupted_checks_reset_the_daemons() {
+    // Each shell command prints a line. The second one of join-status is --pause.
+    let cases =
+        [("restart-reconnect", 1), ("restart-lost", 1), ("start-read-only", 2), ("join-status", 2)];
+    concurrently(cases, |(check, commands)| {
+        let pair = Pair::restarting(None, Habits::default());
+        let restart = format!("{} && sleep 3 && {}", pair.script("stop"), pair.script("start"));
+        let mut command = pair.bare(&format!("--overwrite-databases --only {check}"));
+        command.env("PATH", "/usr/bin:/bin").args(["--restart", &restart]);
+        for name in ["write", "pause", "resume", "start-phase2"] {
+            command.args([format!("--{name}"), pair.script(name)]);
+        }
+        let mut running = Running::start_with_stderr(&mut command);
+        for _ in 0..commands {
+            assert_eq!(running.stderr_line().as_deref(), Some("private"));
+        }
+        running.terminate();
+        assert_eq!(running.wait(), Some(1));
+        assert_is_reset(&pair);
+    });
+}
