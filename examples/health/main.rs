@@ -13,9 +13,11 @@
 //! | corosync or ConfD stops | at once |
 //! | corosync hangs | after up to 4 s |
 //! | A partition leaves the node without quorum | after about 8 s |
-//! | ConfD hangs | after up to 15 s, as long as this program's runtime is not blocked |
+//! | ConfD hangs completely | after up to 15 s, as long as this program's runtime is not blocked |
 //! | Another program takes ConfD's HA socket, even `quorate confd status` | at once |
 //! | This program restarts, or is paused for 3 s | at once |
+//!
+//! A ConfD that hangs only in part may keep sending heartbeats, and the answer then stays 200.
 //!
 //! A fault of **another node** can do so too, by making this node's quorum unknown. That can happen
 //! if the other node loses its network for about 5 s, is in a crash loop, or crashes while this node

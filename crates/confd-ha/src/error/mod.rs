@@ -70,8 +70,8 @@ pub enum ErrorKind {
     Closed,
     /// The client is closed, because another controller took over.
     ///
-    /// This is inferred when the daemon closes the HA socket but keeps running. A proxy or a
-    /// firewall that closes only that socket looks the same.
+    /// This is inferred when the daemon closes the HA socket but keeps running. A daemon that stops
+    /// or starts slowly looks the same, and so does a proxy or a firewall that closes only that socket.
     Evicted,
     /// The daemon rejected a command or subscription. [`Error::status`] returns its error code.
     Refused,
@@ -574,11 +574,13 @@ impl fmt::Display for Cause {
             Self::Replaced => f.write_str("the client reconnected before the daemon had answered"),
             Self::ResultLost(error) => write!(f, "the event socket was lost before the result arrived ({})", error.cause),
             Self::Evicted { answered: true } => f.write_str(
-                "the daemon closed the HA socket but is still running: another controller has taken over",
+                "the daemon closed the HA socket but is still running: another controller has taken over, \
+                 or the daemon is stopping or starting slowly",
             ),
             Self::Evicted { answered: false } => f.write_str(
                 "the daemon closed the HA socket before answering any command: HA may not be enabled \
-                 in its configuration, or another controller has taken over",
+                 in its configuration, or another controller has taken over, or the daemon is stopping or \
+                 starting slowly",
             ),
             Self::RuntimeGone => f.write_str("the client's runtime has shut down"),
             Self::AlreadyClosed(first) => write!(f, "the connection is already closed ({})", first.cause),

@@ -91,8 +91,8 @@ impl EventsBuilder {
 
     /// Requests a notification when the daemon is [about to stop](super::Event::SystemGoingDown).
     ///
-    /// This lets a controller step down cleanly before its connections close. Only newer daemons
-    /// support the notification, and it is not known how older ones respond to the request.
+    /// The daemon may stop before a controller can react. Only newer daemons support the
+    /// notification, and it is not known how older ones respond to the request.
     ///
     /// # Examples
     ///

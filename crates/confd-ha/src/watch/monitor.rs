@@ -115,8 +115,10 @@ impl Monitor {
     /// [`WatchState::Unknown`] while the daemon is down or misses heartbeats, while the client has
     /// [no HA socket](Self#eviction), and while a status query is outstanding.
     ///
-    /// With [`Client::watch`](crate::Client::watch), a hung daemon keeps its last role for up to
-    /// 15 s. If the monitor's runtime is blocked, that time starts when the last heartbeat is read.
+    /// With [`Client::watch`](crate::Client::watch), a daemon keeps its last role for up to 15 s after
+    /// its heartbeats stop. If the monitor's runtime is blocked, that time starts when the last
+    /// heartbeat is read. The vendor promises that heartbeats stop only if the daemon hangs completely,
+    /// so one that hangs in part can keep its role indefinitely.
     pub fn now(&self) -> WatchState {
         state(&lock(&self.watch), self.link.as_ref())
     }
