@@ -206,11 +206,15 @@ async fn a_daemon_without_statistics_is_unknown_by_default() {
     let cmap = cmap.server_uids([old.uid()]).connect().await.unwrap();
     cmap.delete("runtime.members.1.status").await.unwrap();
     for (fake, kind) in [(without_cmap, ErrorKind::Unavailable), (old, ErrorKind::NotSupported)] {
-        let mut strict = builder(&fake).connect().await.unwrap();
-        holds(&mut strict, 5 * SECOND, |now| *now == Verdict::Unknown(Reason::TokenUnreadable))
-            .await;
-        let lenient = quorate(builder(&fake).allow_unknown_age(true)).await;
-        for monitor in [strict, lenient] {
+        let mut monitors = Vec::new();
+        for strict in [builder(&fake), builder(&fake).allow_unknown_age(false)] {
+            let mut strict = strict.connect().await.unwrap();
+            holds(&mut strict, 5 * SECOND, |now| *now == Verdict::Unknown(Reason::TokenUnreadable))
+                .await;
+            monitors.push(strict);
+        }
+        monitors.push(quorate(builder(&fake).allow_unknown_age(true)).await);
+        for monitor in monitors {
             assert_eq!((monitor.token_age(), monitor.last_error().unwrap().kind()), (None, kind));
         }
     }
