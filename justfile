@@ -87,6 +87,10 @@ quick-api:
 api:
     .ci/run api
 
+# Programs of every release, in one group with today's
+older-releases:
+    .ci/run older-releases
+
 # Every fuzz target for 15 seconds
 fuzzing:
     .ci/run fuzzing

@@ -36,6 +36,7 @@ jobs:
           - lints
           - features
           - api
+          - older-releases
           - documentation
           - book
           - samples

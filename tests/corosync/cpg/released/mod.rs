@@ -18,6 +18,12 @@ use crate::cpg::views::{settle, step};
 
 const DIR: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/released-cpg");
 
+/// Returns the newest of these releases, or all with `QUORATE_ALL_RELEASES`, since each takes a build.
+pub(crate) fn selected<'a>(releases: &'a [&'a str]) -> &'a [&'a str] {
+    let runs_all = std::env::var_os("QUORATE_ALL_RELEASES").is_some();
+    if runs_all { releases } else { &releases[releases.len() - 1..] }
+}
+
 /// Builds a program of this directory against a released commit, and returns its path. This is slow.
 pub(crate) fn build(commit: &str, program: &str) -> String {
     static BUILDING: Mutex<()> = Mutex::new(());
@@ -86,10 +92,11 @@ async fn old_and_new_members_work_in_one_group() {
 #[test]
 #[ignore = "slow"]
 fn a_released_client_connects_to_a_fake_and_a_playback_in_its_process() {
-    for commit in [
+    let releases = [
         "79e64332", "2d6c2629", "fb165888", "cbe8efd8", "6dfc9a0e", "8706abbb", "1a910f1a",
         "2d4b888f", "105efbb9",
-    ] {
+    ];
+    for commit in selected(&releases) {
         skip_unless!(has_commit(commit));
         let path = build(commit, "fixtures");
         let lock = std::fs::read_to_string(format!("{DIR}/fixtures-{commit}/Cargo.lock")).unwrap();

@@ -13,7 +13,7 @@ use quorate_tests::testbed::Testbed;
 use tokio::time::timeout;
 
 use super::program::{Program, write_on};
-use crate::cpg::released::build;
+use crate::cpg::released::{build, selected};
 use crate::cpg::voter::Voter;
 
 /// The releases that have `Replica`: the last 0.1.0, and 0.1.1 to 0.1.12.
@@ -24,12 +24,13 @@ const RELEASES: [&str; 13] = [
 
 const PATIENCE: Duration = Duration::from_secs(120);
 
-/// Runs a scenario with the program of each release, at the same time.
+/// Runs a scenario with the program of each [`selected`] release, at the same time.
 fn with_each_release(scenario: impl AsyncFn(&str, &str) + Sync) {
-    skip_unless!(RELEASES.into_iter().all(has_commit));
-    let paths = RELEASES.map(|commit| build(commit, "replica"));
+    let releases = selected(&RELEASES);
+    skip_unless!(releases.iter().all(|commit| has_commit(commit)));
+    let paths: Vec<_> = releases.iter().map(|commit| build(commit, "replica")).collect();
     std::thread::scope(|scope| {
-        for (commit, path) in RELEASES.into_iter().zip(&paths) {
+        for (commit, path) in releases.iter().copied().zip(&paths) {
             let scenario = &scenario;
             let run = move || {
                 let scenario = async { timeout(PATIENCE, Box::pin(scenario(commit, path))).await };
