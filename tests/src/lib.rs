@@ -4,6 +4,7 @@
 //! |---|---|
 //! | Run a scenario on the fake and on corosync | `testbed`: `THREE.on_both(async \|bed\| ..)` |
 //! | Use only the fake, or only corosync | `fake::Fake`, which has a thread of its own; `live::Cluster` |
+//! | Make corosync drop messages | `overload`: `skip_unless!(fill_send_queue(node, peer))` |
 //! | Run a test with many seeds | `seeds::Seeds`: `Seeds::new(100).require(["failover"]).run(\|seed, tally\| ..)` |
 //! | Do less in a default run | `thorough`: `repetitions`, `scaled`, `sample`, `includes` |
 //! | Start a process and read its output | `process::Running` |
@@ -42,6 +43,7 @@ pub mod host;
 pub mod live;
 pub mod loopback;
 pub mod manual;
+pub mod overload;
 pub mod process;
 pub mod random;
 pub mod reload;

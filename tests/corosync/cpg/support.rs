@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use corosync_cpg::{Builder, Client, Configuration, Event, Events, Message};
 use quorate_fixtures::corosync::Fault;
-use quorate_fixtures::live::{Config, Corosync, Namespace, QbIpcType, available, c_program};
+use quorate_fixtures::live::{Config, Namespace, QbIpcType, available, c_program};
 use quorate_tests::live::{Cluster, time_shared};
 use quorate_tests::process::Running;
 use quorate_tests::testbed::Testbed;
@@ -66,11 +66,6 @@ pub(crate) async fn until_members(events: &mut Events, count: usize) -> Configur
             return now;
         }
     }
-}
-
-/// Returns how many messages a daemon has dropped because its send queue was full. It logs each one.
-pub(crate) fn dropped_messages(node: &Corosync) -> usize {
-    node.stderr().matches("(2:2 - 1) No buffer space available").count()
 }
 
 /// Injects a fault into the fake's newest connection, and lets it take effect.

@@ -9,8 +9,9 @@ use quorate_fixtures::live::{Signal, wait_until};
 
 use self::judge::{Fate, Told, judge};
 use self::members::Recorder;
-use crate::cpg::support::{dropped_messages, on_clusters};
+use crate::cpg::support::on_clusters;
 use quorate_tests::live::Cluster;
+use quorate_tests::overload::dropped_messages;
 use quorate_tests::thorough::repetitions;
 
 /// How many messages each member receives before and between faults, in a thorough test.
