@@ -8,6 +8,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use quorate_fixtures::live::Namespace;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
@@ -159,6 +160,14 @@ impl Drop for Running {
             assert!(thread::panicking(), "process {} ignored SIGTERM", self.id());
         }
     }
+}
+
+/// Starts corosync-qdevice or corosync-qnetd with its own `/run`.
+pub fn start_daemon(namespace: &Namespace, program: &str, arguments: &str) -> Running {
+    let script = format!(
+        "mount -t tmpfs none /run && mkdir /run/{program} && exec {program} -f {arguments}"
+    );
+    Running::redirected(namespace.command("sh").args(["-c", &script]).stderr(Stdio::null()))
 }
 
 /// The lines of a pipe. They are read on demand, so a writer blocks once the pipe is full.

@@ -1,13 +1,12 @@
 //! Real clusters with a faulty network or quorum device.
 
 use std::os::unix::fs::symlink;
-use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_fixtures::live::{Config, Corosync, Namespace, Network, QbIpcType, Signal, available};
 use quorate_tests::live::{Node, skip_unless};
-use quorate_tests::process::{Running, json_lines};
+use quorate_tests::process::{Running, json_lines, start_daemon};
 use serde_json::json;
 
 use crate::doctor::Report;
@@ -47,14 +46,6 @@ pub(crate) fn two_nodes(
 pub(crate) fn udpu(network: &Network) -> [Corosync; 2] {
     let config = Config::cluster(QbIpcType::Shm, 2).token(Duration::from_secs(3));
     two_nodes(network, &config, &[("knet", "udpu"), ("aes256", "none"), ("sha256", "none")])
-}
-
-/// Starts corosync-qdevice or corosync-qnetd with its own `/run`.
-pub(crate) fn start_daemon(namespace: &Namespace, program: &str, arguments: &str) -> Running {
-    let script = format!(
-        "mount -t tmpfs none /run && mkdir /run/{program} && exec {program} -f {arguments}"
-    );
-    Running::redirected(namespace.command("sh").args(["-c", &script]).stderr(Stdio::null()))
 }
 
 /// Two nodes with corosync-qdevice, and qnetd on a third host.

@@ -8,13 +8,12 @@ use std::time::Duration;
 
 use quorate_fixtures::live::{Signal, available};
 use quorate_tests::live::skip_unless;
-use quorate_tests::process::Running;
+use quorate_tests::process::{Running, start_daemon};
 use rustix::process::getpriority_process;
 use serde_json::json;
 
 use self::table::{Apart, LINK, NODE, TABLE, Takes, effect, matches};
 use super::pair::{Edits, Pair, SECOND_LINK, THIRD_NODE, with_own_hosts};
-use crate::broken_clusters::start_daemon;
 
 /// Nodes that can join do so in about a second.
 const TIME_TO_JOIN: Duration = Duration::from_millis(2500);

@@ -4,11 +4,11 @@ use std::fs;
 
 use quorate_fixtures::live::{Config, Corosync, Namespace, QbIpcType, Signal, available};
 use quorate_tests::live::{has_corosync, skip_unless};
-use quorate_tests::process::{json_lines, stderr, stdout};
+use quorate_tests::process::{json_lines, start_daemon, stderr, stdout};
 use serde_json::{Value, json};
 
 use super::pair::{Pair, SECOND_LINK, THIRD_NODE, with_own_hosts};
-use crate::broken_clusters::{start_daemon, wait_for_problem, wait_until_healthy};
+use crate::broken_clusters::{wait_for_problem, wait_until_healthy};
 use crate::doctor::Report;
 use crate::remedies::{follow, shell};
 
