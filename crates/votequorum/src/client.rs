@@ -16,7 +16,7 @@ use quorate_codec::votequorum::{
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 
-use crate::{Builder, Corosync3, Error, ExtraInfo, Track, Watch};
+use crate::{Builder, Corosync3, CsError, Error, ExtraInfo, Track, Watch};
 
 /// A client of the votequorum service of the local corosync.
 ///
@@ -149,7 +149,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// - [`CsError::NotExist`](crate::CsError::NotExist): the cluster has never seen the node.
+    /// - [`CsError::NotExist`]: the cluster has never seen the node.
     /// - [`ErrorKind::InvalidInput`](crate::ErrorKind::InvalidInput): `node` is 0, the daemon's alias for the
     ///   local node; see [`local_info`](Self::local_info).
     ///
@@ -241,6 +241,17 @@ impl Client {
     /// Returns before the change has propagated to all nodes; an
     /// [`Event::ExpectedVotes`](crate::Event::ExpectedVotes) reports when it has.
     ///
+    /// Success does not mean that corosync keeps the value, or that the node is quorate. To find out,
+    /// call [`local_info`](Self::local_info) after that event; before it, the daemon shows the value
+    /// that was asked for. corosync then raises the value:
+    ///
+    /// - to the votes of the members and the quorum device, **even if the device does not vote**. The
+    ///   members then need more votes than the device has, and with `wait_for_all` none are enough. If
+    ///   the missing nodes are off, remove `device` from corosync.conf on the others, reload, and call
+    ///   this again.
+    /// - with `expected_votes_tracking` or `allow_downscale`, to the highest value that the daemon has
+    ///   seen. Restart it without these options first.
+    ///
     /// **With fewer than the configured votes, two partitions can be quorate at once.** First make
     /// sure that the missing nodes are off, and stay off.
     ///
@@ -248,10 +259,12 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// - [`CsError::InvalidParam`](crate::CsError::InvalidParam): the value is below the votes
-    ///   present, or so high that a quorate cluster would lose quorum.
-    /// - [`CsError::NoResources`](crate::CsError::NoResources): the daemon could not send the
-    ///   change to the cluster.
+    /// - [`CsError::InvalidParam`]: the value is below the votes
+    ///   present, or so high that a quorate cluster would lose quorum. Before corosync 2.4.3, this node
+    ///   keeps the refused value, although [`Error::may_have_executed`] is `false`.
+    /// - [`CsError::NoResources`]: the daemon could not send the
+    ///   change to the other nodes, but [may have applied it](Error::may_have_executed) itself. Repeat
+    ///   the call, so that the nodes agree. corosync 2 reports success instead.
     /// - [`ErrorKind::InvalidInput`](crate::ErrorKind::InvalidInput): `u32::MAX - 1` or more, which
     ///   overflows in the daemon.
     ///
@@ -266,7 +279,7 @@ impl Client {
                 "expected votes must be less than u32::MAX - 1: larger values overflow in the daemon",
             ));
         }
-        self.inner.send(Request::SetExpected(SetExpected { expected_votes })).await
+        self.change_votes(Request::SetExpected(SetExpected { expected_votes })).await
     }
 
     /// Sets the votes of a node.
@@ -278,12 +291,13 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// - [`CsError::NameNotFound`](crate::CsError::NameNotFound): the cluster has never seen the
+    /// - [`CsError::NameNotFound`]: the cluster has never seen the
     ///   node.
-    /// - [`CsError::InvalidParam`](crate::CsError::InvalidParam): the resulting quorum would be
+    /// - [`CsError::InvalidParam`]: the resulting quorum would be
     ///   less than half of the votes present, or more than all of them.
-    /// - [`CsError::NoResources`](crate::CsError::NoResources): the daemon could not send the
-    ///   change to the cluster.
+    /// - [`CsError::NoResources`]: the daemon could not send the
+    ///   change to the other nodes, but [may have applied it](Error::may_have_executed) itself. Repeat
+    ///   the call, so that the nodes agree. corosync 2 reports success instead.
     /// - [`ErrorKind::InvalidInput`](crate::ErrorKind::InvalidInput): node 0, which is the
     ///   quorum device here; see [`set_qdevice_votes`](Self::set_qdevice_votes).
     ///
@@ -300,7 +314,7 @@ impl Client {
                  `set_qdevice_votes`",
             ));
         }
-        self.inner.send(Request::SetVotes(SetVotes { node, votes })).await
+        self.change_votes(Request::SetVotes(SetVotes { node, votes })).await
     }
 
     /// Sets the votes of the quorum device.
@@ -315,13 +329,21 @@ impl Client {
     ///
     /// See [`Client`].
     pub async fn set_qdevice_votes(&self, votes: u32) -> Result<(), Error> {
-        self.inner.send(Request::SetVotes(SetVotes { node: NodeId::QDEVICE, votes })).await
+        self.change_votes(Request::SetVotes(SetVotes { node: NodeId::QDEVICE, votes })).await
     }
 
     /// Returns a handle to the extra information of quorum devices. **The daemon has to be
     /// corosync 3.0 or later**: see [`Corosync3`].
     pub fn extra_info(&self, _version: Corosync3) -> ExtraInfo<'_> {
         ExtraInfo { client: self }
+    }
+
+    /// The daemon changes its own copy before it sends the change, and keeps that if sending fails.
+    async fn change_votes(&self, request: Request) -> Result<(), Error> {
+        self.inner.send(request).await.map_err(|error| match error.status() {
+            Some(CsError::NoResources) => error.with_may_have_executed(true),
+            _ => error,
+        })
     }
 
     async fn info(&self, node: Option<NodeId>) -> Result<NodeInfo, Error> {
@@ -337,6 +359,9 @@ impl Client {
 /// A device is registered with the daemon, not with the connection: it stays registered when the
 /// connection closes, and any connection may poll in its name. A name must be 1 to 254 bytes long,
 /// without NUL. Invalid names are rejected before anything is sent.
+///
+/// A refusal of these calls changes nothing. Except for a registration, they succeed even if the daemon's
+/// send queue is full; the other nodes then miss the change, and a new name is lost.
 impl Client {
     /// Registers a quorum device.
     ///
@@ -357,9 +382,10 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// - [`CsError::Exist`](crate::CsError::Exist): a device with a different name is registered, here or on another node.
-    /// - [`CsError::TryAgain`](crate::CsError::TryAgain): another registration is in progress on this node.
-    /// - [`CsError::Access`](crate::CsError::Access): the daemon's device configuration is not valid.
+    /// - [`CsError::Exist`]: a device with a different name is registered, here or on another node.
+    /// - [`CsError::TryAgain`]: another registration is in progress on this node, or the daemon's
+    ///   send queue is full.
+    /// - [`CsError::Access`]: the daemon's device configuration is not valid.
     ///
     /// # Cancel safety
     ///
@@ -376,8 +402,8 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// - [`CsError::NotExist`](crate::CsError::NotExist): no device is registered.
-    /// - [`CsError::InvalidParam`](crate::CsError::InvalidParam): the registered device has a different name.
+    /// - [`CsError::NotExist`]: no device is registered.
+    /// - [`CsError::InvalidParam`]: the registered device has a different name.
     ///
     /// # Cancel safety
     ///
@@ -396,8 +422,8 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// - [`CsError::NotExist`](crate::CsError::NotExist): no device is registered.
-    /// - [`CsError::InvalidParam`](crate::CsError::InvalidParam): the registered device is not named `old_name`.
+    /// - [`CsError::NotExist`]: no device is registered.
+    /// - [`CsError::InvalidParam`]: the registered device is not named `old_name`.
     ///
     /// # Cancel safety
     ///
@@ -420,10 +446,10 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// - [`CsError::NotExist`](crate::CsError::NotExist): no device is registered.
-    /// - [`CsError::MessageError`](crate::CsError::MessageError): `ring_id` is not the current one.
-    /// - [`CsError::InvalidParam`](crate::CsError::InvalidParam): the registered device has a different name.
-    /// - [`CsError::Access`](crate::CsError::Access): the daemon's device configuration is not valid.
+    /// - [`CsError::NotExist`]: no device is registered.
+    /// - [`CsError::MessageError`]: `ring_id` is not the current one.
+    /// - [`CsError::InvalidParam`]: the registered device has a different name.
+    /// - [`CsError::Access`]: the daemon's device configuration is not valid.
     ///
     /// # Cancel safety
     ///
@@ -440,9 +466,9 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// - [`CsError::NotExist`](crate::CsError::NotExist): no device is registered.
-    /// - [`CsError::InvalidParam`](crate::CsError::InvalidParam): the registered device has a different name.
-    /// - [`CsError::Access`](crate::CsError::Access): the daemon's device configuration is not valid.
+    /// - [`CsError::NotExist`]: no device is registered.
+    /// - [`CsError::InvalidParam`]: the registered device has a different name.
+    /// - [`CsError::Access`]: the daemon's device configuration is not valid.
     ///
     /// # Cancel safety
     ///

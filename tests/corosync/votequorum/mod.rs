@@ -15,6 +15,7 @@ mod monitor;
 mod monitor_limits;
 mod monitor_live;
 mod options;
+mod overload;
 mod patience;
 mod qdevice;
 mod quorum_device;

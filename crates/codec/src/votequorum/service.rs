@@ -209,7 +209,9 @@ fn explain_status(request: &'static str, status: CsError) -> Option<&'static str
         }
         (R::TrackStop, CsError::NotExist) => "nothing was tracked",
         (R::QdeviceRegister, CsError::Exist) => "a device of another name is registered",
-        (R::QdeviceRegister, CsError::TryAgain) => "another registration is in progress",
+        (R::QdeviceRegister, CsError::TryAgain) => {
+            "another registration is in progress, or the cluster's message queue is full"
+        }
         (
             R::QdeviceUnregister
             | R::QdeviceUpdate
@@ -226,6 +228,10 @@ fn explain_status(request: &'static str, status: CsError) -> Option<&'static str
             "this is not the current ring id; take it from the latest nodelist notification"
         }
         (_, CsError::Access) => "the quorum device configuration of this daemon is not valid",
+        (R::SetExpected | R::SetVotes, CsError::NoResources) => {
+            "the cluster's message queue is full, so this node may have applied the change, but not \
+             the others: repeat it"
+        }
         (_, CsError::NoResources) => "the cluster's message queue is full; try again",
         _ => return None,
     })
