@@ -1,10 +1,13 @@
 //! `quorate votes`: how many votes nodes have, and how many a complete cluster has.
 
+mod read_back;
+
 use std::time::Duration;
 
 use quorate_codec::qb::CsError;
-use votequorum::NodeId;
+use votequorum::{Error, NodeId};
 
+use self::read_back::{ReadBack, unreadable};
 use crate::cluster::{Cluster, Target};
 use crate::consequences::{Change, Refusal, predict};
 use crate::failure::Failure;
@@ -15,7 +18,8 @@ use crate::{explain, log};
 
 /// Sets the votes of nodes, and the expected votes.
 ///
-/// Changes apply to the whole cluster until corosync restarts or reloads corosync.conf.
+/// Changes apply to the whole cluster until corosync restarts or reloads corosync.conf. The command reads
+/// the result back, and warns if corosync keeps another value, or if lower expected votes give no quorum.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(flatten)]
@@ -50,20 +54,38 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
     };
     let client = cluster.votequorum().connect().await?;
     let change = node.map_or(Change::ExpectedVotes(votes), |node| Change::Votes(node, votes));
-    let (reason, warnings) = Box::pin(consequences(&cluster, change)).await;
+    let observed = Box::pin(Observed::read(&cluster, Duration::ZERO)).await;
+    let (reason, warnings) = consequences(observed.as_ref(), change);
+    let is_tracking = observed.is_ok_and(|observed| observed.map.is_tracking());
+    let read_back = ReadBack::start(&cluster, &client, is_tracking).await;
+
     let changed = match node {
         None => client.set_expected(votes).await,
         Some(NodeId::QDEVICE) => client.set_qdevice_votes(votes).await,
         Some(node) => client.set_votes(node, votes).await,
     };
+    // After a change that only this node has applied, a repetition may no longer predict them.
+    if changed.as_ref().err().is_none_or(Error::may_have_executed) {
+        warn(warnings);
+    }
     changed.map_err(|error| match (error.status(), reason) {
         (Some(CsError::InvalidParam), Some(reason)) => Failure::from(error).advise(reason),
         _ => error.into(),
     })?;
+
+    let checked = match (read_back, node) {
+        (Ok(read_back), None) => read_back.check_expected(votes).await,
+        (Ok(read_back), Some(node)) => read_back.check_votes(node, votes).await,
+        (Err(error), _) => Err(error),
+    };
+    warn(checked.unwrap_or_else(|error| Some(unreadable(&error))));
+    done(json)
+}
+
+fn warn(warnings: impl IntoIterator<Item = String>) {
     for warning in warnings {
         log::warn(format_args!("warning: {warning}"));
     }
-    done(json)
 }
 
 async fn voter(node: &NodeArg, cluster: &Cluster) -> Result<NodeId, Failure> {
@@ -76,15 +98,18 @@ async fn voter(node: &NodeArg, cluster: &Cluster) -> Result<NodeId, Failure> {
 }
 
 /// Returns why corosync would refuse the change, and what to warn of if it does not.
-async fn consequences(cluster: &Cluster, change: Change<'_>) -> (Option<String>, Vec<String>) {
+fn consequences(
+    observed: Result<&Observed, &Error>,
+    change: Change<'_>,
+) -> (Option<String>, Vec<String>) {
     let unknown = |why: &str| {
         format!("whether two partitions can now be quorate (split brain) is unknown: {why}")
     };
-    let observed = match Observed::read(cluster, Duration::ZERO).await {
+    let observed = match observed {
         Ok(observed) => observed,
-        Err(error) => return (None, vec![unknown(&explain::text(&error))]),
+        Err(error) => return (None, vec![unknown(&explain::text(error))]),
     };
-    let running = Running::from(&observed);
+    let running = Running::from(observed);
     let consequences = predict(running, change);
     match &consequences.refusal {
         Refusal::Certain(reason) => {

@@ -7,3 +7,4 @@ mod maintenance;
 mod observed;
 mod operator;
 mod tie_breaker;
+mod votes;
