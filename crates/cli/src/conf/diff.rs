@@ -17,6 +17,8 @@ use crate::state::{Ballot, Device, Rules, Running};
 /// How many differences a message lists.
 const LISTED: usize = 8;
 
+const NOT_SET: &str = "not set";
+
 const TIE_BREAKER: &str = "quorum.auto_tie_breaker";
 const TIE_BREAKER_NODE: &str = "quorum.auto_tie_breaker_node";
 
@@ -57,7 +59,9 @@ impl Takes {
 }
 
 /// A value as text, and its line if it is from the file.
-type Settings = BTreeMap<String, (String, Option<usize>)>;
+type Entry = (String, Option<usize>);
+
+type Settings = BTreeMap<String, Entry>;
 
 /// The settings of a file or a daemon. Those of nodes are separate, since their order is irrelevant.
 #[derive(Default)]
@@ -121,7 +125,7 @@ impl Comparison<'_> {
 
     fn setting(&self, key: &str) -> Option<Difference> {
         let new = self.file.settings.get(key);
-        let mut difference = Difference::of(key, key, new, self.cmap.settings.get(key))?;
+        let mut difference = self.compare(key, new, self.cmap.settings.get(key))?;
         let is_multicast = self.running.map.text("totem.transport") == Some("udp");
         match (link_key(key), difference.takes) {
             // corosync derives these.
@@ -151,6 +155,19 @@ impl Comparison<'_> {
             _ => {}
         }
         Some(difference)
+    }
+
+    /// Like [`Difference::of`], but shows no default of a quorum device for a side that has none.
+    fn compare(&self, key: &str, new: Option<&Entry>, old: Option<&Entry>) -> Option<Difference> {
+        let difference = Difference::of(key, key, new, old)?;
+        if !key.starts_with("quorum.device.") {
+            return Some(difference);
+        }
+        let not_set = (NOT_SET.to_owned(), None);
+        let placeholder = |side: &Side| (!side.has_device()).then_some(&not_set);
+        let new = new.or_else(|| placeholder(&self.file));
+        let old = old.or_else(|| placeholder(&self.cmap));
+        Difference::of(key, key, new, old)
     }
 
     /// Whether a quorum device may run now, and is to go on running.
@@ -336,7 +353,7 @@ impl Comparison<'_> {
         self.host.device.iter().flatten().filter_map(|(key, in_use)| {
             let new = self.file.settings.get(*key);
             let new = new.map(|(text, line)| (device::canonical(key, text), *line));
-            Difference::of(key, key, new.as_ref(), Some(&(in_use.clone(), None)))
+            self.compare(key, new.as_ref(), Some(&(in_use.clone(), None)))
         })
     }
 
@@ -422,6 +439,10 @@ impl Side {
         side
     }
 
+    fn has_device(&self) -> bool {
+        self.settings.contains_key("quorum.device.model")
+    }
+
     fn has_link(&self, link: u32) -> bool {
         self.nodes.values().any(|node| node.contains_key(&format!("ring{link}_addr")))
     }
@@ -475,12 +496,7 @@ impl Difference {
         (self.takes, self.apart) == (Takes::Reload, Apart::CutOff)
     }
 
-    fn of(
-        key: &str,
-        label: &str,
-        new: Option<&(String, Option<usize>)>,
-        old: Option<&(String, Option<usize>)>,
-    ) -> Option<Self> {
+    fn of(key: &str, label: &str, new: Option<&Entry>, old: Option<&Entry>) -> Option<Self> {
         let line = new.and_then(|(_, line)| *line);
         let place = line.map_or_else(|| "file".into(), |line| format!("line {line}"));
         let [new, old] =
@@ -491,7 +507,7 @@ impl Difference {
         let [new, old] = [new, old].map(|text| match text {
             Some(_) if key == "totem.key" => "a secret".into(),
             Some(text) => text,
-            None => "not set".into(),
+            None => NOT_SET.into(),
         });
         let text = format!("{label} ({place}: {new}; running: {old})");
         Some(Self::new(key, text))

@@ -94,6 +94,28 @@ fn fake_logs_the_settings_that_it_substitutes() {
 }
 
 #[test]
+fn defaults_of_the_quorum_device_are_shown_only_where_there_is_one() {
+    let with_device = edited(&sample("device"), "tls: on", "tls: off");
+    let (before, device) = with_device.split_once("    device {").unwrap();
+    let without_device = format!("{before}}}\n{}", device.split_once("\n}\n").unwrap().1);
+    let with_default = edited(&with_device, "tls: off", "");
+    for (index, (old, new, difference)) in [
+        (&with_device, &without_device, "tls (file: not set; running: off)"),
+        (&without_device, &with_device, "tls (line 32: off; running: not set)"),
+        (&with_device, &with_default, "tls (file: on; running: off)"),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        let fake = Configured::start(&format!("conf-defaults-{index}"), old, "");
+        fs::write(&fake.path, new).unwrap();
+        let output = fake.run(&format!("reload --dry-run --json --config {}", fake.path.display()));
+        let changes = json_lines(&output)[0]["changes"].to_string();
+        assert!(changes.contains(difference), "{changes}");
+    }
+}
+
+#[test]
 fn a_reload_applies_the_file() {
     let mut fake = Configured::start("conf-reload", &sample("proxmox"), "");
     let named = fake.process.stderr_line().unwrap();
