@@ -59,6 +59,7 @@ fn try_all() {
         user_that_never_listened_is_not_trusted_after_a_change,
         managed_start_uses_the_uid_that_the_supervisor_knows,
         attempts_share_one_time_limit,
+        stop_needs_unix_or_a_uid_if_the_directory_has_never_answered,
         || any_one_lookup_may_fail_in_a_start_after_a_stop(MANAGED),
     ];
     let with_either_closing = [
@@ -377,7 +378,7 @@ fn user_that_never_listened_is_not_trusted_after_a_change() {
     start_stranger();
     NODE.kill("ncs");
     let reason = assert_returns(&[agent, SHORT_TIMEOUT], "stop", 1);
-    assert!(reason.contains("uid 65534"), "{reason}");
+    assert!(reason.contains("uid 65534") && reason.contains("unix, addr or user"), "{reason}");
     assert_stranger_is_untouched();
 }
 
@@ -402,6 +403,19 @@ fn attempts_share_one_time_limit() {
     let reason = assert_returns(&[MANAGED, SHORT_TIMEOUT], "monitor", 1);
     assert!(reason.contains("uid 65534"), "{reason}");
     assert_eq!(lookups().len(), 2);
+}
+
+fn stop_needs_unix_or_a_uid_if_the_directory_has_never_answered() {
+    start_service("daemon", ON_SOCKET);
+    fail_lookups(".");
+    for action in ["monitor", "stop"] {
+        let reason = assert_returns(&[ROLES, SHORT_TIMEOUT], action, 1);
+        assert!(reason.ends_with("set the parameter unix or addr"), "{reason}");
+    }
+    for remedy in [&format!("unix={SOCKET}"), "user=1"] {
+        assert_returns(&[ROLES, remedy], "monitor", 7);
+        assert_returns(&[ROLES, remedy], "stop", 0);
+    }
 }
 
 fn directory_fails_before_the_daemon_starts(agent: &str) {

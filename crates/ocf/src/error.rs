@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use confd_ha::{ErrorCode, ErrorKind};
 
-use crate::daemon::DaemonState;
+use crate::daemon::{DaemonState, Stranger};
 
 /// Each message includes its cause, since Pacemaker shows a single line.
 #[derive(Debug, thiserror::Error)]
@@ -51,9 +51,9 @@ pub(crate) enum Error {
     Signal { pid: i32, cause: io::Error },
     #[error("{0} accepts connections, and its process cannot be found")]
     Untraceable(String),
-    /// The uid of a listener at the guessed socket that is not trusted, and may be the daemon.
+    /// A listener at the guessed socket that is not trusted, and may be the daemon.
     #[error("the daemon {}", DaemonState::Unidentified(*.0))]
-    Stranger(u32),
+    Stranger(Stranger),
     #[error("the user {0} does not exist")]
     NoUser(String),
     #[error("this node has no in-sync record of resource {0}")]

@@ -85,7 +85,7 @@ pub(super) async fn listener(
     let connected = connect(endpoint).await;
     if let Some((guess, uid)) = guess.zip(user_of(endpoint, &connected)) {
         if !guess.admit(uid).await {
-            return Err(Error::Stranger(uid));
+            return Err(guess.refusal(uid));
         }
     }
     let peer = match connected.map(|peer| peer?.pid()) {

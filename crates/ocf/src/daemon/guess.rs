@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use confd_ha::Endpoint;
 
-use super::{TAG, endpoint, recorded_process};
+use super::{Stranger, TAG, endpoint, recorded_process};
 use crate::error::Error;
 use crate::flavour::Flavour;
 use crate::log::Log;
@@ -35,6 +35,8 @@ pub(crate) struct Guess {
     ports: Vec<Endpoint>,
     /// The daemon's user as the installation shows it: a name or a uid, and `None` for root.
     user: Option<String>,
+    /// The parameter `user` is set.
+    has_user: bool,
     uid: Arc<Mutex<Uid>>,
     pub(super) lookups: Lookups,
     /// A file that may name another user cannot be read.
@@ -78,6 +80,7 @@ impl Guess {
             ports: ports.cloned().collect(),
             socket,
             user: installation.user.clone(),
+            has_user: parameters.has_user,
             uid: Arc::new(Mutex::new(uid)),
             lookups: Lookups::Supervisor,
             is_damaged: installation.error.is_some() && installation.program.exists(),
@@ -207,7 +210,7 @@ impl Guess {
     /// The daemon's process, if it listens at the socket.
     pub(super) async fn listener(&self) -> Result<Option<Process>, Error> {
         match endpoint::listener(&self.socket, Some(self)).await {
-            Err(Error::Stranger(uid)) => self.rule_out(uid).await.map(|()| None),
+            Err(Error::Stranger(stranger)) => self.rule_out(stranger.uid).await.map(|()| None),
             found => found,
         }
     }
@@ -235,8 +238,13 @@ impl Guess {
         if starts_as_other_user || (self.is_managed && self.beside_tcp(uid).exists()) {
             Ok(())
         } else {
-            Err(Error::Stranger(uid))
+            Err(self.refusal(uid))
         }
+    }
+
+    /// The error for a listener with this uid, which was not admitted.
+    pub(super) fn refusal(&self, uid: u32) -> Error {
+        Error::Stranger(Stranger { uid, has_user: self.has_user })
     }
 
     /// Whether a TCP port is open beside this user's socket. The finding has to outlast a daemon that

@@ -24,7 +24,7 @@ pub(crate) use self::guess::Guess;
 pub(crate) use self::marks::{Mark, Marks, Note};
 pub(crate) use self::orders::{Orders, token};
 pub(crate) use self::probe::stalled_peers;
-pub(crate) use self::state::DaemonState;
+pub(crate) use self::state::{DaemonState, Stranger};
 use crate::environment::Environment;
 use crate::error::Error;
 use crate::files::read_json;
@@ -130,7 +130,7 @@ impl Daemon {
         let state = match self.orders.status().await {
             Ok(status) => return Ok(status),
             Err(error) if error.is_timeout() => return Err(DaemonState::Silent),
-            Err(Error::Stranger(uid)) => return Err(DaemonState::Unidentified(uid)),
+            Err(Error::Stranger(stranger)) => return Err(DaemonState::Unidentified(stranger)),
             Err(Error::Daemon(error)) if error.kind() == ErrorKind::Unavailable => {
                 DaemonState::Starting
             }
@@ -138,7 +138,7 @@ impl Daemon {
         };
         Err(match self.listener().await {
             Ok(None) => DaemonState::Gone,
-            Err(Error::Stranger(uid)) => DaemonState::Unidentified(uid),
+            Err(Error::Stranger(stranger)) => DaemonState::Unidentified(stranger),
             _ => state,
         })
     }

@@ -17,13 +17,21 @@ pub(crate) enum DaemonState {
     /// The poll timed out.
     Silent,
     Refusing(String),
-    /// A user with this uid listens at the guessed socket. It is not asked, and may be the daemon.
-    Unidentified(u32),
+    /// The listener at the guessed socket is not asked, and may be the daemon.
+    Unidentified(Stranger),
     NoRole,
     /// With the secondaries that are connected.
     Primary(Names),
     /// With its primary.
     Secondary(String),
+}
+
+/// A listener at the guessed socket that is not trusted.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) struct Stranger {
+    pub(super) uid: u32,
+    /// The parameter `user` is set, and so is no remedy.
+    pub(super) has_user: bool,
 }
 
 impl DaemonState {
@@ -75,10 +83,11 @@ impl fmt::Display for DaemonState {
             Self::Starting => f.write_str("does not accept connections"),
             Self::Unknown | Self::Silent => f.write_str("does not answer"),
             Self::Refusing(why) => write!(f, "does not report its role: {why}"),
-            Self::Unidentified(uid) => write!(
+            Self::Unidentified(Stranger { uid, has_user }) => write!(
                 f,
-                "is not identified: uid {uid} listens at {}: set the parameter unix, addr or user",
-                Endpoint::NSO_LOCAL_SOCKET
+                "is not identified: uid {uid} listens at {}: set the parameter {}",
+                Endpoint::NSO_LOCAL_SOCKET,
+                if *has_user { "unix or addr" } else { "unix, addr or user" }
             ),
             Self::NoRole => f.write_str("is neither primary nor secondary"),
             Self::Primary(nodes) if nodes.is_empty() => f.write_str("is primary"),
@@ -97,7 +106,13 @@ mod tests {
     /// `user` also changes who runs `start_command`.
     #[test]
     fn user_is_the_last_remedy_for_an_unidentified_listener() {
-        let text = DaemonState::Unidentified(1).to_string();
+        let text = DaemonState::Unidentified(Stranger { uid: 1, has_user: false }).to_string();
         assert!(text.ends_with("set the parameter unix, addr or user"), "{text}");
+    }
+
+    #[test]
+    fn user_is_no_remedy_once_it_is_set() {
+        let text = DaemonState::Unidentified(Stranger { uid: 1, has_user: true }).to_string();
+        assert!(text.ends_with("set the parameter unix or addr"), "{text}");
     }
 }

@@ -335,7 +335,8 @@ async fn the_users_and_strangers_of_the_default_socket_keep_their_meaning() {
     assert_eq!(BTreeSet::from_iter(guess.users()), [0, 1].into());
     assert!(guess.rule_out(65534).await.is_ok(), "it was seen beside the TCP port");
     fs::remove_file(root.path().join("quorate-app/stranger-65534-beside-tcp")).unwrap();
-    assert!(matches!(guess.rule_out(65534).await, Err(Error::Stranger(65534))));
+    let error = guess.rule_out(65534).await.unwrap_err();
+    assert!(matches!(error, Error::Stranger(_)) && error.to_string().contains("uid 65534 "));
 }
 
 #[tokio::test]
