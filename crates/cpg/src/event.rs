@@ -119,7 +119,7 @@ impl Configuration {
     /// corosync up to 3.1.10 can keep the member of a node that joined and died within one
     /// synchronization. Such a member never responds. Between a configuration and its ring event, members
     /// of newly joined nodes are returned too. Ghosts on nodes of the ring are not; [`view`](crate::view)
-    /// excludes both kinds.
+    /// [normally](crate::view::Replica#ghosts) excludes both kinds.
     pub fn ghosts<'a>(&'a self, ring: &'a TotemConfchg) -> impl Iterator<Item = Address> + 'a {
         self.members.iter().copied().filter(|member| !ring.nodes.contains(&member.node))
     }

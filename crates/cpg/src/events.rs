@@ -21,11 +21,11 @@ use crate::{Builder, Configuration, Error, Event, Message};
 /// When the membership ends, it yields the reason as an error, then `None`. After a successful
 /// [`leave`](crate::Member::leave) it ends without an error. Dropping it leaves the group.
 ///
-/// # Gaps are reported
+/// # Gaps
 ///
-/// Missing a message ends the membership: the stream yields everything before the gap, then
-/// [`Overflowed`](crate::ErrorKind::Overflowed), and ends. Join again, and copy the state from another
-/// member. The causes are:
+/// Missing a message that the daemon has delivered ends the membership: the stream yields everything
+/// before the gap, then [`Overflowed`](crate::ErrorKind::Overflowed), and ends. Join again, and copy the
+/// state from another member. The causes are:
 ///
 /// - The event queue, which fills whether or not it is read, exceeds
 ///   [`event_capacity`](crate::Builder::event_capacity) or [`event_bytes`](crate::Builder::event_bytes).
@@ -35,6 +35,9 @@ use crate::{Builder, Configuration, Error, Event, Message};
 ///
 /// A fragmented message that began before this member joined does not end the membership. It is
 /// reported as [`Event::Missed`].
+///
+/// Nothing reports a message that the daemon itself drops, [under overload](crate#messages-under-overload)
+/// or [over sockets](crate#messages-over-sockets).
 ///
 /// Every configuration contains this member, except the last one after it has left. If the daemon
 /// removes it unexpectedly, the stream ends with [`Overflowed`](crate::ErrorKind::Overflowed) too.

@@ -41,7 +41,8 @@
 //!   limits ([`Builder::max_message`]). A member that joins in the middle of one gets [`Event::Missed`].
 //! - A member that reads too slowly, receives more than its limits allow, or loses its connection
 //!   leaves the group, and its event stream ends with an error.
-//! - Requests that would crash the daemon, or stop it from delivering events, cannot be sent.
+//! - An empty group name, or a request that is too long for the daemon, cannot be sent. Valid messages
+//!   can still [crash an overloaded daemon](#messages-under-overload).
 //!
 //! # Replicated state
 //!
@@ -58,15 +59,29 @@
 //!
 //! # Messages under overload
 //!
-//! **corosync can drop messages after [`send`](Member::send) has succeeded**, as it does with libcpg. While
-//! the ring is stalled, messages wait in a queue that all processes of the node share.
-//! Large messages can get past flow control and overflow that queue. corosync then drops
-//! unfragmented messages of any size until there is room, and only logs `No buffer space available`.
-//! No member receives them, and no event reports the gap.
+//! A node's messages wait for the ring in a send queue of 4 MiB, which all its processes share. Flow
+//! control does not always protect that queue:
 //!
-//! To detect this, number your messages, or use [`view`], which does.
-//! [`send_confirmed`](Member::send_confirmed) fails for a dropped message, unless a later one has the
-//! same payload. After a drop, it can also fail for messages that are delivered.
+//! - It lapses after a synchronization, and when a message fills the queue exactly. Messages of about
+//!   1 MB can then overflow the queue, typically while a failed node stalls the ring.
+//! - It misses a connection that is opened while it is on. A libcpg program that connects then can
+//!   overflow the queue for everybody, with short messages too, and even on a healthy ring.
+//!
+//! A full queue has these effects, with this crate as with libcpg:
+//!
+//! - **corosync drops messages after [`send`](Member::send) has succeeded.** It drops unfragmented
+//!   messages of any size until there is room, and only logs `No buffer space available`. No member
+//!   receives them, and no event reports the gap. To detect it, number your messages, or use [`view`],
+//!   which does. [`send_confirmed`](Member::send_confirmed) fails for a dropped message, unless a later
+//!   one has the same payload. It can then [keep timing out](Member::send_confirmed) for
+//!   messages that are delivered, until the member joins again.
+//! - **corosync loses the leave of a process that exits.** All nodes go on listing it, which
+//!   [stalls every replica](view::Replica#ghosts) of its group until corosync is restarted on its node.
+//! - **corosync can abort.** It underestimates the room that a message needs, and fails an assertion
+//!   if the message then does not fit. A few messages of about 1 MB on a stalled ring can be enough.
+//!
+//! This crate cannot see how full the queue is. To leave room in it, limit the bytes that each member has
+//! sent and not yet received back, so that their sum on a node stays below about 2 MB.
 //!
 //! # Messages over sockets
 //!

@@ -218,6 +218,10 @@ impl Member {
     /// [`Protocol`](crate::ErrorKind::Protocol) if the daemon delivers a different message in its
     /// place, which means that it dropped this or an earlier one.
     ///
+    /// If messages arrive but confirmations keep timing out, corosync has
+    /// [dropped one](crate#messages-under-overload), and each delivery is taken for that of an earlier
+    /// message. More time does not help: [`leave`](Self::leave), and join again.
+    ///
     /// # Cancel safety
     ///
     /// See [`send`](Self::send).
@@ -242,7 +246,7 @@ impl Member {
             Some(within) => timeout(within, confirmed)
                 .await
                 .unwrap_or_else(|_| Err(Error::not_answered("MCAST", Some(within))))
-                .map_err(explain_timeout),
+                .map_err(explain_unconfirmed),
         }
     }
 
@@ -407,6 +411,17 @@ impl Member {
 pub(crate) fn explain_timeout(error: Error) -> Error {
     const HINT: Hint = Hint::new(
         "a new ring may be forming, or the daemon is stopped or overloaded; allow more time",
+    )
+    .with_setting(crate::Setting::CallTimeout);
+    if error.is_timeout() { error.with_hint(HINT) } else { error }
+}
+
+/// Like [`explain_timeout`], for a confirmation, which also times out after a dropped message.
+fn explain_unconfirmed(error: Error) -> Error {
+    const HINT: Hint = Hint::new(
+        "if messages arrive but confirmations keep timing out, corosync has dropped one, so leave \
+         the group and join again; otherwise a new ring may be forming, or the daemon is stopped or \
+         overloaded, so allow more time",
     )
     .with_setting(crate::Setting::CallTimeout);
     if error.is_timeout() { error.with_hint(HINT) } else { error }

@@ -4,9 +4,10 @@
 //! [`Request`]s are answered in order, except for [`Mcast`], which has no reply. Its [`Event`]s are
 //! the members' messages and membership changes.
 //!
-//! Requests that would harm the daemon cannot be constructed: a [`GroupName`] has 1 to 127 bytes,
-//! an [`Mcast`] or [`PartialMcast`] has at most [`MAX_PAYLOAD`] bytes, and zero-copy requests such
-//! as `ZC_ALLOC` are not supported.
+//! The types rule out some requests that harm the daemon: a [`GroupName`] has 1 to 127 bytes, an
+//! [`Mcast`] or [`PartialMcast`] has at most [`MAX_PAYLOAD`] bytes, and zero-copy requests such as
+//! `ZC_ALLOC` are not supported. A valid message can still crash a daemon whose send queue is nearly
+//! full: see "Messages under overload" in the documentation of `corosync-cpg`.
 
 mod address;
 mod assembler;

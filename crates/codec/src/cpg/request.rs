@@ -96,8 +96,8 @@ impl Request {
 
     /// Decodes a request.
     ///
-    /// A payload that would harm the daemon is treated as malformed. Trailing bytes of a request
-    /// without a payload are ignored.
+    /// A payload that these types cannot hold, such as an empty group name, is treated as malformed.
+    /// Trailing bytes of a request without a payload are ignored.
     ///
     /// # Errors
     ///

@@ -1,11 +1,14 @@
 //! Which of the processes that the daemon lists are alive. No I/O.
 //!
-//! corosync can list a *ghost*, a process that no longer exists, in two ways:
+//! corosync can list a *ghost*, a process that no longer exists. Two kinds can be recognized:
 //!
 //! - Its node joined and died within one synchronization. The node is then not in the ring.
 //! - It exited while a ring synchronized. The other nodes deliver its leave, and then add it again
 //!   from the list that its node had sent before. Members see that sequence, or see that their daemons
 //!   disagree, and tell each other.
+//!
+//! An overloaded daemon can also lose a leave altogether. All daemons then agree that the process
+//! exists, so nothing here can exclude it.
 //!
 //! Silence alone is no evidence. A stopped process is silent too, and if the group went on without it,
 //! its daemon would buffer the group's traffic without a limit.

@@ -204,9 +204,14 @@ pub trait StateMachine: Send + 'static {
 /// # Ghosts
 ///
 /// corosync sometimes keeps listing a member whose process has exited. The replicas normally
-/// exclude such a ghost. A ghost stalls the group only if no member saw the process exit, and no
-/// member runs on the ghost's node. The stall ends when you start a member on that node, or when a
-/// new ring forms.
+/// exclude such a ghost. In two cases they cannot, and [`Status::Stalled`] names it:
+///
+/// - No member saw the process exit, and no member runs on the ghost's node. The stall ends when you
+///   start a member on that node, or when a new ring forms.
+/// - The process exited while its daemon was [overloaded](crate#messages-under-overload), and
+///   `corosync-cpgtool` lists it even on its own node. Neither a new member nor a new ring helps.
+///   Restart corosync on that node, after stopping what depends on it, such as Pacemaker. Leave the
+///   replicas running: they keep the state.
 ///
 /// # Retrying a command
 ///
