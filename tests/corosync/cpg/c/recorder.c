@@ -21,17 +21,32 @@
 /* Milliseconds from one message to the next. */
 #define EVERY 4
 
+/* The most bytes that are sent and have not come back yet, so that corosync's send queue does not overflow. */
+#define WINDOW 1100000
+
 /* A message, and up to 2 KiB more, so that many sizes occur. One of many is sent in parts. */
 struct message {
 	uint32_t number, last;
-	char more[1100000];
+	char more[1048000];
 };
 
 static struct message message;
 
+/* The number of the first message that has not come back yet. */
+static uint32_t delivered;
+
 static size_t length(uint32_t number)
 {
-	return number % 200 == 49 ? sizeof message : 8 + number * 7 % 2048;
+	uint32_t limit = number % 9 == 0 ? 2048 : 128;
+	return number % 200 == 49 ? sizeof message : 8 + number * 7 % limit;
+}
+
+static int next_message_fits(void)
+{
+	size_t undelivered = 0;
+	for (uint32_t number = delivered; number <= message.number; number++)
+		undelivered += length(number);
+	return undelivered <= WINDOW;
 }
 
 static void deliver(cpg_handle_t handle, const struct cpg_name *group, uint32_t node, uint32_t pid,
@@ -41,6 +56,9 @@ static void deliver(cpg_handle_t handle, const struct cpg_name *group, uint32_t 
 	(void)handle, (void)group;
 	if (len != length(told->number))
 		exit(1);
+	/* All nodes share one space of pids. */
+	if (pid == (uint32_t)getpid())
+		delivered = told->number + 1;
 	printf("m %u %u %u %u\n", node, pid, told->number, told->last);
 }
 
@@ -104,7 +122,7 @@ int main(int argc, char **argv)
 		struct pollfd fds[] = { { .fd = fd, .events = POLLIN },
 					{ .fd = asked_to_end ? -1 : STDIN_FILENO, .events = POLLIN } };
 		cs_error_t error;
-		if (!message.last && milliseconds() >= next) {
+		if (!message.last && milliseconds() >= next && next_message_fits()) {
 			struct iovec part = { &message, length(message.number) };
 			message.last = asked_to_end && message.number + 1 >= count;
 			error = cpg_mcast_joined(handle, CPG_TYPE_AGREED, &part, 1);

@@ -7,14 +7,15 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use corosync_cpg::{Address, Member, NodeId};
+use corosync_cpg::{Address, Event, Member, NodeId};
 use quorate_fixtures::live::Corosync;
 use quorate_tests::process::Running;
 use quorate_tests::runtime::block_on;
 use quorate_tests::thorough::is_thorough;
+use tokio::sync::watch;
 use tokio::time::{MissedTickBehavior, interval};
 
-use super::record::Record;
+use super::record::{Record, word};
 use crate::cpg::support::{client, program};
 
 /// Returns how many messages each member sends at least. With fewer than 50, none would be fragmented.
@@ -24,6 +25,13 @@ pub(super) fn least_messages() -> u32 {
 
 /// The interval between messages, as in the C program.
 const INTERVAL: Duration = Duration::from_millis(4);
+
+/// The most bytes that a member has sent and not yet received back, as in the C program.
+///
+/// A node's two members then fill only half of corosync's send queue, which drops messages if it
+/// overflows. There is room for a fragmented message and the short ones before it, so that a stalled
+/// ring gets one too.
+const WINDOW: usize = 1_100_000;
 
 /// The pid that the members in this process report.
 const OWN_PID: u32 = 1;
@@ -144,12 +152,18 @@ async fn record_and_send(
     };
     let client = client(OWN_PID, adapt).await;
     let (member, mut events) = client.join(group).await.unwrap();
-    let sender = tokio::spawn(send_all(member.clone(), ending));
+    let (report_delivered, delivered) = watch::channel(0);
+    let sender = tokio::spawn(send_all(member.clone(), ending, delivered));
     let mut ticks = interval(INTERVAL);
     while !over.load(Ordering::Relaxed) {
         tokio::select! {
             event = events.next() => match event {
-                Some(Ok(event)) => record.event(&event),
+                Some(Ok(event)) => {
+                    record.event(&event);
+                    if let Some(number) = own_number(&event, member.address()) {
+                        report_delivered.send_replace(number + 1);
+                    }
+                }
                 // Its daemon has ended.
                 Some(Err(error)) => assert!(error.is_closed(), "{error}"),
                 None => break,
@@ -160,13 +174,25 @@ async fn record_and_send(
     sender.abort();
 }
 
+/// Returns the number of a message that `us` has sent.
+fn own_number(event: &Event, us: Address) -> Option<u32> {
+    match event {
+        Event::Message(message) if message.from == us => Some(word(&message.payload, 0)),
+        _ => None,
+    }
+}
+
 /// Sends messages of many lengths. The first words are their number and whether it is the last.
-async fn send_all(member: Member, ending: Arc<AtomicBool>) {
+///
+/// `delivered` is the number of the first message that has not come back yet.
+async fn send_all(member: Member, ending: Arc<AtomicBool>, mut delivered: watch::Receiver<u32>) {
     let least = least_messages();
     let mut ticks = interval(INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     for number in 0_u32.. {
         ticks.tick().await;
+        let fits = |first: &u32| (*first..=number).map(length).sum::<usize>() <= WINDOW;
+        delivered.wait_for(fits).await.expect("the member reads until this task is aborted");
         let is_last = number + 1 >= least && ending.load(Ordering::Relaxed);
         let mut bytes = [number.to_ne_bytes(), u32::from(is_last).to_ne_bytes()].concat();
         bytes.resize(length(number), 0);
@@ -180,5 +206,6 @@ async fn send_all(member: Member, ending: Arc<AtomicBool>) {
 
 /// Returns the length of a message, as in the C program. One in 200 is fragmented.
 pub(super) fn length(number: u32) -> usize {
-    if number % 200 == 49 { 8 + 1_100_000 } else { 8 + number as usize * 7 % 2048 }
+    let limit = if number % 9 == 0 { 2048 } else { 128 };
+    if number % 200 == 49 { 8 + 1_048_000 } else { 8 + number as usize * 7 % limit }
 }

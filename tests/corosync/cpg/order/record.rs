@@ -59,10 +59,9 @@ impl Record {
                 self.push(Step::Ring(*ring_id, nodes.to_vec()));
             }
             Event::Message(message) => {
-                let number =
-                    |at: usize| u32::from_ne_bytes(message.payload[at..at + 4].try_into().unwrap());
-                assert_eq!(message.payload.len(), length(number(0)), "it is whole");
-                self.message(message.from, number(0), number(4) != 0);
+                let number = word(&message.payload, 0);
+                assert_eq!(message.payload.len(), length(number), "it is whole");
+                self.message(message.from, number, word(&message.payload, 4) != 0);
             }
             // libcpg drops these silently, so they are not steps that members can be compared by.
             Event::Missed { from, len, .. } => {
@@ -169,6 +168,11 @@ impl Record {
     fn told(&self) -> MutexGuard<'_, Told> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Returns the word at an offset of a message.
+pub(super) fn word(payload: &[u8], at: usize) -> u32 {
+    u32::from_ne_bytes(payload[at..at + 4].try_into().unwrap())
 }
 
 /// `NODE:PID` or `NODE:PID:REASON`, each.
