@@ -19,6 +19,7 @@ use self::report::Report;
 use super::daemon::Daemon;
 use crate::ending::interrupted;
 use crate::failure::{Exit, Failure};
+use crate::log;
 
 pub(crate) use self::args::Args;
 
@@ -44,7 +45,10 @@ async fn check_and_reset(builders: [Builder; 2], args: &Args, json: bool) -> Res
     let interruption = async {
         signal.await;
         // Killing a start halfway would leave a daemon that cannot be reset.
-        drop(start_lock.lock().await);
+        if start_lock.try_lock().is_err() {
+            log::warn("waiting for --restart or --start-phase2 to end");
+            drop(start_lock.lock().await);
+        }
     };
     let checked = tokio::select! {
         biased;

@@ -281,6 +281,10 @@ fn interrupted_checks_reset_the_daemons() {
             assert_eq!(running.stderr_line().as_deref(), Some("private"));
         }
         running.terminate();
+        if check != "join-status" {
+            let mut lines = std::iter::from_fn(|| running.stderr_line());
+            assert!(lines.any(|line| line.contains("waiting for --restart")), "{check}");
+        }
         assert_eq!(running.wait(), Some(1));
         assert_is_reset(&pair);
     });
