@@ -116,7 +116,8 @@ impl<'a> ReadBack<'a> {
         } else if self.is_tracking {
             let steps = format!(
                 "remove these options from corosync.conf on the remaining nodes, restart corosync \
-                 there, and run `quorate votes set-expected {asked}`"
+                 there after stopping what depends on it, such as Pacemaker, and run \
+                 `quorate votes set-expected {asked}`"
             );
             (TRACKING, if_nodes_are_off(&steps))
         } else {
