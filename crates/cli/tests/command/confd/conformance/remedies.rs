@@ -11,7 +11,7 @@ use quorate_codec::confd_ha::HaEventType;
 use quorate_fixtures::confd::Quirk;
 use quorate_tests::runtime;
 use tokio::task::spawn_blocking;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use super::front::{Admission, Habits, Socket};
 use super::scratch::{Pair, Scratch, concurrently};
@@ -117,9 +117,13 @@ fn waiting_for_the_copy_keeps_a_monitor_unknown_whatever_the_status_would_say() 
 
 #[test]
 fn be_none_makes_a_repeated_join_report_its_result() {
-    with_clients(&with_quirk(Quirk::RepeatedJoinIsSilent), async |_, client, primary| {
+    with_clients(&with_quirk(Quirk::RepeatedJoinIsSilent), async |other, client, primary| {
         for _ in 0..2 {
             client.be_none().await.unwrap();
+            // Until the primary has dropped the old connection, it refuses the id as a duplicate.
+            while !other.status().await.unwrap().nodes.is_empty() {
+                sleep(Duration::from_millis(10)).await;
+            }
             client.be_secondary_joined("n2", primary.clone()).await.unwrap();
         }
     });
