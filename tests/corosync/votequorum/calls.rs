@@ -224,9 +224,7 @@ fn unknown_requests_get_invalid_param() {
             transmit.push(&request, &[]).unwrap();
             transmit.finish().unwrap();
             let mut response = BytesMut::new();
-            while !connection.pop_response(&mut response).unwrap() {
-                std::future::poll_fn(|cx| connection.poll_rung(cx)).await.unwrap();
-            }
+            connection.recv_response(&mut response).await.unwrap();
             assert_eq!(response.len(), header::RESPONSE_LEN);
             assert_eq!(response[0..4], 0i32.to_ne_bytes());
             assert_eq!(response[16..20], CsError::InvalidParam.code().to_ne_bytes());
