@@ -91,6 +91,10 @@ api:
 older-releases:
     .ci/run older-releases
 
+# The longest tests that need no daemon, with their full counts
+long-tests:
+    .ci/run long-tests
+
 # Every fuzz target for 15 seconds
 fuzzing:
     .ci/run fuzzing

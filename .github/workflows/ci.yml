@@ -41,6 +41,7 @@ jobs:
           - book
           - samples
           - tests
+          - long-tests
           - stranger
           - conformance-script
           - resource-agent

@@ -43,6 +43,7 @@ jobs:
             command: |
               status=0
               QUORATE_SEED="$FRESH_SEED" .ci/run tests || status=1
+              QUORATE_SEED="$FRESH_SEED" .ci/run long-tests || status=1
               lab/pacemaker/run --trials 1 --seed "$FRESH_SEED" --faults "random faults"
               exit "$status"
           - name: mutants of the agent
