@@ -6,12 +6,13 @@ use std::time::Duration;
 use bytes::BytesMut;
 use quorate_codec::qb::header;
 use quorate_fixtures::corosync::engine::{self, ServiceName};
+use quorate_fixtures::corosync::{FakeCorosync, Fault};
 use quorate_fixtures::live::{Config, QbIpcType, Version, wait_until};
 use quorate_tests::live::for_both_transports;
 use quorate_tests::testbed::Testbed;
 use votequorum::{
-    Corosync3, CsError, ErrorKind, NodeId, NodeInfoFlags, NodeState, RingId, TrackFlags, Transport,
-    Vote,
+    Client, Corosync3, CsError, ErrorKind, NodeId, NodeInfoFlags, NodeState, RingId, TrackFlags,
+    Transport, Vote,
 };
 
 use crate::votequorum::support::{
@@ -73,6 +74,16 @@ fn get_info_agrees_with_quorumtool() {
     });
 }
 
+#[tokio::test(start_paused = true)]
+async fn ping_returns_the_round_trip_time() {
+    let fake = FakeCorosync::start([1]).unwrap();
+    let client = connect(Client::builder().connect_options(fake.node(1).connect_options())).await;
+    fake.inject(Fault::DelayReplies(Duration::from_secs(2)));
+    assert_eq!(client.ping().await.unwrap().as_secs(), 2);
+    fake.inject(Fault::StopReading);
+    assert!(client.ping().await.unwrap_err().is_timeout());
+}
+
 #[test]
 fn get_info_fails_for_unknown_nodes() {
     on_every_daemon(async |bed| {
@@ -123,8 +134,10 @@ fn set_expected_refuses_invalid_votes() {
             assert_eq!(error.status(), Some(CsError::InvalidParam), "{refused}");
         }
         // The daemon would accept it, and expect no votes at all.
-        let error = client.set_expected(u32::MAX).await.unwrap_err();
-        assert_eq!((error.kind(), error.status()), (ErrorKind::InvalidInput, None));
+        for overflowing in [u32::MAX - 1, u32::MAX] {
+            let error = client.set_expected(overflowing).await.unwrap_err();
+            assert_eq!((error.kind(), error.status()), (ErrorKind::InvalidInput, None));
+        }
         assert_eq!(client.get_info(1).await.unwrap().expected_votes, 1);
     });
 }

@@ -14,6 +14,7 @@ mod idle;
 mod monitor;
 mod monitor_limits;
 mod monitor_live;
+mod monitor_waking;
 mod options;
 mod overload;
 mod patience;

@@ -7,8 +7,10 @@ use std::time::Duration;
 
 use futures_core::Stream;
 use qbipc::server::ListenOptions;
+use quorate_fixtures::captures::Recording;
 use quorate_fixtures::corosync::engine::{Config, Device, Direction, ServiceName};
 use quorate_fixtures::corosync::{FakeCorosync, Fault};
+use quorate_fixtures::record::Proxy;
 use quorate_tests::warnings::Warnings;
 use tokio::task::yield_now;
 use tokio::time::{Instant, advance, sleep, timeout};
@@ -22,6 +24,8 @@ pub(super) const TICK: Duration = Duration::from_millis(2);
 pub(super) const TOKEN: Duration = Duration::from_millis(3650);
 /// The token plus the consensus timeout.
 pub(super) const DETECTION: Duration = Duration::from_millis(8030);
+/// A daemon without this key passes for corosync 2.
+pub(super) const MEMBER_STATUS: &str = "runtime.members.1.status";
 
 fn start(config: Config) -> FakeCorosync {
     let builder = FakeCorosync::builder(config.realistic_timing());
@@ -38,6 +42,11 @@ pub(super) fn builder(fake: &FakeCorosync) -> MonitorBuilder {
 
 async fn client(fake: &FakeCorosync) -> Client {
     Client::builder().service(fake.service()).server_uids([fake.uid()]).connect().await.unwrap()
+}
+
+pub(super) async fn cmap(fake: &FakeCorosync) -> corosync_cmap::Client {
+    let builder = corosync_cmap::Client::builder().service(fake.name_of(ServiceName::Cmap));
+    builder.server_uids([fake.uid()]).connect().await.unwrap()
 }
 
 pub(super) async fn quorate(builder: MonitorBuilder) -> Monitor {
@@ -202,9 +211,7 @@ async fn a_daemon_without_statistics_is_unknown_by_default() {
     // corosync 2 is recognized by the keys it lacks. This fake has statistics, so a verdict or an age
     // would show that they were requested.
     let old = three();
-    let cmap = corosync_cmap::Client::builder().service(old.name_of(ServiceName::Cmap));
-    let cmap = cmap.server_uids([old.uid()]).connect().await.unwrap();
-    cmap.delete("runtime.members.1.status").await.unwrap();
+    cmap(&old).await.delete(MEMBER_STATUS).await.unwrap();
     for (fake, kind) in [(without_cmap, ErrorKind::Unavailable), (old, ErrorKind::NotSupported)] {
         let mut monitors = Vec::new();
         for strict in [builder(&fake), builder(&fake).allow_unknown_age(false)] {
@@ -238,10 +245,13 @@ async fn a_slow_quorum_device_does_not_interrupt_the_survivor() {
 async fn a_partition_that_cannot_win_does_not_wait_for_the_device() {
     let (fake, _client) = with_device(4).await;
     let mut monitor = quorate(builder(&fake)).await;
+    let start = Instant::now();
     fake.partition(&[vec![1], vec![2, 3, 4]]).unwrap();
+    until(&mut monitor, |now| now.known().is_some_and(|view| view.forming.is_some())).await;
     let (verdict, after) = loss(&mut monitor).await;
     assert_eq!(verdict, Verdict::Unknown(Reason::Undecided));
-    assert!(after < 10 * SECOND, "{after:?}");
+    assert!(start.elapsed() < 10 * SECOND, "{:?}", start.elapsed());
+    assert!(after >= SECOND / 10, "an ordinary decision gets only {after:?}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -351,20 +361,6 @@ async fn daemon_that_hung_while_the_monitor_connected_needs_a_new_token() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn renewed_verdict_wakes_no_waiter() {
-    let fake = three();
-    let mut monitor = quorate(builder(&fake)).await;
-    let mut changed = pin!(monitor.changed());
-    let mut polls = 0;
-    let counting = poll_fn(|cx| {
-        polls += 1;
-        changed.as_mut().poll(cx)
-    });
-    assert!(timeout(3 * SECOND, counting).await.is_err());
-    assert_eq!(polls, 2, "once at the start, and once at the timeout");
-}
-
-#[tokio::test(start_paused = true)]
 async fn monitor_prints_its_verdict() {
     let fake = three();
     let mut monitor = quorate(builder(&fake)).await;
@@ -374,17 +370,6 @@ async fn monitor_prints_its_verdict() {
     fake.leave(2).unwrap();
     assert_eq!(loss(&mut monitor).await.0.to_string(), "not quorate");
     assert_eq!(Verdict::Unknown(Reason::Silent).to_string(), "unknown: corosync does not answer");
-}
-
-#[tokio::test(start_paused = true)]
-async fn wait_for_returns_after_news_that_changes_nothing() {
-    let fake = three();
-    let mut monitor = quorate(builder(&fake)).await;
-    fake.inject(Fault::Flood(1));
-    yield_now().await;
-    let start = Instant::now();
-    until(&mut monitor, Verdict::is_quorate).await;
-    assert!(start.elapsed() <= TICK);
 }
 
 #[tokio::test(start_paused = true)]
@@ -412,4 +397,42 @@ async fn monitor_can_be_polled_outside_of_a_runtime() {
     let mut monitor = quorate(builder(&fake)).await;
     let poll = move || pin!(monitor.changed()).poll(&mut Context::from_waker(Waker::noop()));
     assert!(std::thread::spawn(poll).join().unwrap().is_pending());
+}
+
+/// corosync 2 aborts on that request.
+#[tokio::test]
+async fn only_corosync_3_is_asked_to_select_its_statistics() {
+    for is_old in [false, true] {
+        let fake = three();
+        if is_old {
+            cmap(&fake).await.delete(MEMBER_STATUS).await.unwrap();
+        }
+        let name = format!("{}-proxy", fake.service());
+        let mut proxy = Proxy::new();
+        proxy.corosync(fake.node(1).connect_options(), &name).await.unwrap();
+        drop(builder(&fake).service(name).call_timeout(MINUTE).connect().await.unwrap());
+        let Recording::Corosync(capture) = proxy.finish() else { panic!("it is of corosync") };
+        let messages = capture.decode().unwrap();
+        let names = Vec::from_iter(messages.iter().map(|decoded| &decoded.message().name));
+        assert_eq!(names.iter().any(|name| name.contains("SET_CURRENT_MAP")), !is_old, "{names:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn corosync_3_is_not_taken_for_corosync_2_later() {
+    let fake = three();
+    let mut monitor = quorate(builder(&fake)).await;
+    cmap(&fake).await.delete(MEMBER_STATUS).await.unwrap();
+    holds(&mut monitor, 2 * DETECTION, Verdict::is_quorate).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn daemon_that_was_stopped_reports_the_ring_that_it_has_missed() {
+    let fake = three();
+    let mut monitor = quorate(builder(&fake)).await;
+    fake.pause(1).unwrap();
+    sleep(20 * SECOND).await;
+    assert!(monitor.last_error().is_none());
+    fake.resume(1).unwrap();
+    until(&mut monitor, |now| now.known().is_some_and(|view| view.missed_rings > 0)).await;
 }

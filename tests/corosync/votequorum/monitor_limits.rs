@@ -3,13 +3,14 @@
 use std::time::Duration;
 
 use quorate_codec::qb::auth::ConnectionType;
-use quorate_fixtures::corosync::engine::{Config, Direction, ServiceName};
-use quorate_fixtures::corosync::{FakeCorosync, Fault};
+use quorate_fixtures::corosync::Fault;
+use quorate_fixtures::corosync::engine::{Config, Direction};
 use tokio::time::{Instant, advance, sleep};
-use votequorum::{Monitor, Reason, Verdict};
+use votequorum::{CsError, Monitor, Reason, Verdict};
 
 use super::monitor::{
-    DETECTION, MINUTE, SECOND, TICK, TOKEN, builder, holds, loss, quorate, three, with_device,
+    DETECTION, MEMBER_STATUS, MINUTE, SECOND, TICK, TOKEN, builder, cmap, holds, loss, quorate,
+    three, with_device,
 };
 use super::support::announce_ring;
 
@@ -21,11 +22,6 @@ async fn assert_expires(monitor: &mut Monitor, reason: Reason, limit: Duration) 
     let (verdict, after) = loss(monitor).await;
     assert_eq!(verdict, Verdict::Unknown(reason));
     assert!((limit - SECOND / 2 - TICK..=limit + TICK).contains(&after), "{after:?} of {limit:?}");
-}
-
-async fn cmap(fake: &FakeCorosync) -> corosync_cmap::Client {
-    let builder = corosync_cmap::Client::builder().service(fake.name_of(ServiceName::Cmap));
-    builder.server_uids([fake.uid()]).connect().await.unwrap()
 }
 
 #[tokio::test(start_paused = true)]
@@ -160,6 +156,32 @@ async fn deleted_sync_timeout_counts_until_a_reload_succeeds() {
     }
 }
 
+/// A new membership suspends the connection to cmap, so the monitor makes another.
+#[tokio::test(start_paused = true)]
+async fn deleted_sync_timeout_outlasts_the_connection_that_has_read_it() {
+    let (fake, _client) = with_device(2).await;
+    let cmap = cmap(&fake).await;
+    cmap.set(SYNC_TIMEOUT, 5000_u32).await.unwrap();
+    let mut monitor = quorate(builder(&fake)).await;
+    cmap.set("config.reload_status", 7_i32).await.unwrap();
+    cmap.delete(SYNC_TIMEOUT).await.unwrap();
+    fake.crash(2).unwrap();
+    monitor.wait_for(|now| now.known().is_some_and(|view| view.forming.is_some())).await.unwrap();
+    assert_expires(&mut monitor, Reason::Undecided, TOKEN_OF_TWO + 5 * SECOND).await;
+}
+
+/// The poll that renews the verdict follows the announcement, and does not wait for its interval.
+#[tokio::test(start_paused = true)]
+async fn announcement_renews_the_verdict() {
+    let fake = three();
+    let mut monitor = builder(&fake).connect().await.unwrap();
+    sleep(SECOND / 4).await;
+    fake.inject(Fault::Flood(1));
+    sleep(SECOND / 10).await;
+    fake.pause(1).unwrap();
+    holds(&mut monitor, TOKEN - SECOND / 5, Verdict::is_quorate).await;
+}
+
 /// The announcement is dated at most a second after the last answer.
 #[tokio::test(start_paused = true)]
 async fn stall_counts_towards_the_undecided_time() {
@@ -170,16 +192,25 @@ async fn stall_counts_towards_the_undecided_time() {
     assert_expires(&mut monitor, Reason::Undecided, 2 * SECOND).await;
 }
 
-/// Without this key the daemon passes for corosync 2, so the verdict shows when it is read.
+/// The verdict shows when `MEMBER_STATUS` is read.
 #[tokio::test(start_paused = true)]
 async fn configuration_is_read_every_two_seconds_instead_of_at_each_poll() {
-    const KEY: &str = "runtime.members.1.status";
     let fake = three();
     let cmap = cmap(&fake).await;
-    cmap.delete(KEY).await.unwrap();
+    cmap.delete(MEMBER_STATUS).await.unwrap();
     let mut monitor = builder(&fake).start().await;
-    cmap.set(KEY, "joined").await.unwrap();
+    cmap.set(MEMBER_STATUS, "joined").await.unwrap();
     holds(&mut monitor, 7 * SECOND / 4, |now| !now.is_quorate()).await;
     sleep(SECOND / 2).await;
     assert!(monitor.now().is_quorate());
+}
+
+/// cmap refuses to return a value that is longer than the monitor expects.
+#[tokio::test(start_paused = true)]
+async fn setting_that_cannot_be_read_does_not_count_as_absent() {
+    let (fake, _client) = with_device(2).await;
+    cmap(&fake).await.set(SYNC_TIMEOUT, "0".repeat(10_000).as_str()).await.unwrap();
+    let monitor = builder(&fake).start().await;
+    assert_eq!(monitor.now(), Verdict::Unknown(Reason::TokenUnreadable));
+    assert_eq!(monitor.last_error().unwrap().status(), Some(CsError::InvalidParam));
 }

@@ -2,10 +2,13 @@
 
 use std::time::Duration;
 
+use quorate_fixtures::corosync::{FakeCorosync, Fault};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::process::Signal;
 use tokio::time::timeout;
-use votequorum::{Client, Event, EventFd, NodeId, NodeState, Track, TrackFlags};
+use votequorum::{
+    Client, Event, EventFd, LossReason, NodeId, NodeState, Reconnect, Track, TrackFlags,
+};
 
 use crate::votequorum::support::{TIMEOUT, connect, on_every_daemon};
 
@@ -245,4 +248,30 @@ fn the_event_fd_wakes_a_foreign_event_loop() {
             assert!(track.try_next().unwrap_err().is_closed());
         }
     });
+}
+
+async fn reconnecting() -> (FakeCorosync, Client) {
+    let fake = FakeCorosync::start([1]).unwrap();
+    let builder = Client::builder().connect_options(fake.node(1).connect_options());
+    let client = connect(builder.reconnect(Reconnect::new())).await;
+    (fake, client)
+}
+
+#[tokio::test(start_paused = true)]
+async fn track_keeps_its_flags_and_context_across_a_reconnection() {
+    let (fake, client) = reconnecting().await;
+    let mut track = client.track(TrackFlags::CHANGES_ONLY, 7).await.unwrap();
+    fake.inject(Fault::Die);
+    assert_eq!(next(&mut track).await, Event::Lost { reason: LossReason::Disconnected });
+    expect_current(&mut track, 7).await;
+    assert_eq!(next(&mut track).await, Event::Restored);
+    assert_eq!((track.flags(), track.context()), (TrackFlags::CHANGES_ONLY, 7));
+}
+
+#[tokio::test(start_paused = true)]
+async fn stop_waits_for_the_daemon() {
+    let (fake, client) = reconnecting().await;
+    let track = client.track(TrackFlags::CHANGES, 0).await.unwrap();
+    fake.inject(Fault::StopReading);
+    assert!(track.stop().await.unwrap_err().is_timeout());
 }

@@ -48,10 +48,41 @@ fn suspended(mut read: impl FnMut(ClockId) -> Duration) -> Duration {
     least
 }
 
-/// A test cannot suspend the machine.
 #[cfg(test)]
 mod tests {
+    use std::env;
+    use std::process::Command;
+
+    use quorate_fixtures::live::skip;
+
     use super::*;
+
+    const SUSPENDED_SECONDS: &str = "QUORATE_SUSPENDED_SECONDS";
+
+    /// A time namespace advances the boot time alone, as a suspend does.
+    #[test]
+    fn first_reading_after_a_suspend_includes_it() {
+        let in_namespace = || {
+            let mut command = Command::new("unshare");
+            command.args(["--time", "--boottime=3600"]).env(SUSPENDED_SECONDS, "3600");
+            command
+        };
+        if !in_namespace().arg("true").output().is_ok_and(|output| output.status.success()) {
+            return skip("a time namespace needs root, unshare and Linux 5.6");
+        }
+        let test = ["--ignored", "child_body_reads_the_clock"];
+        let output = in_namespace().arg(env::current_exe().unwrap()).args(test).output().unwrap();
+        let report = String::from_utf8_lossy(&output.stdout);
+        assert!(report.contains("ok. 1 passed"), "{report}");
+    }
+
+    #[test]
+    #[ignore = "the body of a child process"]
+    fn child_body_reads_the_clock() {
+        let Ok(seconds) = env::var(SUSPENDED_SECONDS) else { return };
+        let suspended = Duration::from_secs(seconds.parse().unwrap());
+        assert!(Clock::new().now() > START + suspended / 2);
+    }
 
     #[test]
     fn suspended_time_counts_and_is_never_lowered() {
@@ -70,5 +101,12 @@ mod tests {
             Duration::from_micros(awake_us.next().unwrap() + asleep_us)
         };
         assert_eq!(suspended(read), Duration::from_millis(7));
+    }
+
+    #[test]
+    fn least_reading_counts_if_all_are_preempted() {
+        let mut readings_ms = [0, 3, 3, 3, 4, 4, 4, 6, 6].into_iter();
+        let read = |_| Duration::from_millis(readings_ms.next().unwrap());
+        assert_eq!(suspended(read), Duration::from_millis(1));
     }
 }

@@ -330,6 +330,14 @@ mod tests {
     }
 
     #[test]
+    fn daemon_without_statistics_is_polled_at_the_usual_interval() {
+        let mut evidence = Evidence::new(Limits::default());
+        evidence.connected(view(None), at(0), at(0));
+        evidence.unreadable(Error::unexpected_reply("GET"), true);
+        assert_eq!(evidence.poll_interval(at(0)), POLL_INTERVAL);
+    }
+
+    #[test]
     fn token_expires_during_allowed_silence_only_within_two_polls_of_an_answer() {
         let limits = Limits { silence: Some(Duration::from_secs(60)), ..Limits::default() };
         for (answered, expiry) in [(5599, 65_599), (5600, 6600)] {
@@ -411,6 +419,13 @@ mod tests {
         assert!(evidence.is_provisional());
         evidence.mark_quorum_unreachable(ring(12));
         assert_eq!(evidence.verdict(at(0)).0, Verdict::Unknown(Reason::Undecided));
+    }
+
+    #[test]
+    fn no_is_not_provisional() {
+        let mut evidence = quorate(Limits::default());
+        evidence.announced(QuorumView { quorate: false, ..view(Some(ring(8))) }, at(0));
+        assert!(!evidence.is_provisional());
     }
 
     #[test]
