@@ -2,18 +2,32 @@
 
 #[path = "../../tests/corosync/votequorum"]
 mod votequorum {
+    mod calls;
     mod device_settings;
     mod device_voting;
+    mod display;
+    mod extra_info;
+    mod faults;
     mod monitor;
     mod monitor_limits;
+    mod monitor_waking;
+    mod options;
+    mod overload;
     mod patience;
+    mod qdevice;
+    mod reconnect;
     mod registration;
-    #[expect(dead_code, reason = "other tests use the rest")]
     mod support;
+    mod tracking;
     mod undecided;
+    mod waiting;
     mod watch_requests;
     mod watching;
 }
+
+#[expect(deprecated, reason = "they are under test")]
+#[path = "../../tests/library/deprecated/corosync.rs"]
+mod deprecated;
 
 #[path = "../../tests/library/watch_contract.rs"]
 mod watch_contract;
