@@ -2,24 +2,36 @@
 
 use std::time::Duration;
 
-use confd_ha::{ErrorCode, HaState, Wait};
+use confd_ha::{ErrorCode, HaState, Synchronised, Wait};
 use fastrand::Rng;
 use quorate_codec::confd_ha::{OrderNumber, Refusal};
-use quorate_fixtures::confd::Reaction;
+use quorate_fixtures::confd::{Quirk, Reaction};
 use quorate_tests::runtime::{paused, run_on};
 use quorate_tests::seeds::{Seeds, Tally};
 use tokio::time::sleep;
 
 use super::{ABSENT, HOUR, MILLISECOND, SECOND, World, node};
 
+const COPYING_AS_SECONDARY: &str = "copying as a secondary";
+
 #[test]
 fn settled_watch_has_the_daemons_role_and_no_copying_node_is_ready() {
+    run_schedules(None);
+}
+
+#[test]
+fn no_copying_node_is_in_sync_even_if_its_status_says_secondary() {
+    run_schedules(Some(Quirk::SecondaryDuringCopy));
+}
+
+fn run_schedules(quirk: Option<Quirk>) {
     let roles = [HaState::None, HaState::Primary, HaState::Secondary, HaState::SecondaryRelay];
     Seeds::schedules(60)
         .require(roles)
         .require(["a join overtakes an event", "a report overtakes an event", "restart"])
-        .require(["ready", "copying"])
-        .run(|seed, tally| run_on(&paused(), run(seed, tally)));
+        .require(["ready", "copying", "in sync"])
+        .require(quirk.map(|_| COPYING_AS_SECONDARY))
+        .run(|seed, tally| run_on(&paused(), run(seed, quirk, tally)));
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -57,9 +69,9 @@ impl Step {
     }
 }
 
-async fn run(seed: u64, tally: &Tally) {
+async fn run(seed: u64, quirk: Option<Quirk>, tally: &Tally) {
     let mut random = Rng::with_seed(seed);
-    let mut world = World::start(seed).await;
+    let mut world = World::with_quirk(seed, quirk).await;
     let mostly_moves = random.bool();
     let mut log = String::new();
     for _ in 0..8 {
@@ -127,8 +139,19 @@ async fn wait_for_report(world: &World) {
 
 fn check(world: &World, tally: &Tally, log: &str) {
     let status = world.n1.status();
-    assert_eq!(world.role(), Some(status.state), "{log}");
-    tally.reach([status.state]);
+    let own = world.monitor.now().known().map(|view| view.synchronised);
+    if status.state == HaState::Secondary && world.n1.is_copying() {
+        // A late event of the previous role can replace the status with none, until the copy ends.
+        assert!(matches!(world.role(), Some(HaState::None | HaState::Secondary)), "{log}");
+        assert_eq!(own, Some(Synchronised::Unknown), "{log}");
+        tally.reach([COPYING_AS_SECONDARY]);
+    } else {
+        assert_eq!(world.role(), Some(status.state), "{log}");
+        tally.reach([status.state]);
+        if status.state == HaState::Secondary {
+            tally.count("in sync", own == Some(Synchronised::Yes));
+        }
+    }
     // A relay sends no events for its secondaries, so its list may be out of date.
     if status.state == HaState::SecondaryRelay {
         return;
@@ -139,7 +162,7 @@ fn check(world: &World, tally: &Tally, log: &str) {
         usize::from(is_listed),
         "{log}"
     );
-    if is_listed && world.n2.status().state == HaState::Secondary {
+    if is_listed && world.n2.status().state == HaState::Secondary && !world.n2.is_copying() {
         tally.count("ready", world.is_n2_ready());
     } else {
         tally.count("copying", is_listed);

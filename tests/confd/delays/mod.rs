@@ -2,13 +2,14 @@
 
 mod cases;
 mod generated;
+mod joins;
 mod proxy;
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use confd_ha::{Builder, Client, HaState, Monitor, Node, Reconnect, Wait};
-use quorate_fixtures::confd::{Cluster, FakeConfd};
+use quorate_fixtures::confd::{self, Cluster, FakeConfd, Quirk};
 use tempfile::TempDir;
 use tokio::time::sleep;
 
@@ -42,16 +43,21 @@ struct World {
     /// Carries the events of node 2.
     reports: Proxy,
     cluster: Cluster,
+    quirk: Option<Quirk>,
     directory: TempDir,
 }
 
 impl World {
     async fn start(seed: u64) -> Self {
+        Self::with_quirk(seed, None).await
+    }
+
+    async fn with_quirk(seed: u64, quirk: Option<Quirk>) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let path = |name: &str| directory.path().join(name);
         let cluster = Cluster::new();
-        let n1 = start_daemon(1, &cluster, path("n1")).await;
-        let n2 = start_daemon(2, &cluster, path("n2")).await;
+        let n1 = start_daemon(1, &cluster, quirk, path("n1")).await;
+        let n2 = start_daemon(2, &cluster, quirk, path("n2")).await;
         let mut random = fastrand::Rng::with_seed(seed);
         let commands = Proxy::start(path("commands"), path("n1"), random.fork());
         let events = Proxy::start(path("events"), path("n1"), random.fork());
@@ -65,12 +71,25 @@ impl World {
         let monitor = Monitor::spawn(watch);
         let n2_client = builder(&n2).connect().await.unwrap();
         sleep(SECOND).await;
-        Self { n1, n2, client, n2_client, monitor, commands, events, reports, cluster, directory }
+        Self {
+            n1,
+            n2,
+            client,
+            n2_client,
+            monitor,
+            commands,
+            events,
+            reports,
+            cluster,
+            quirk,
+            directory,
+        }
     }
 
     async fn restart_n1(mut self) -> Self {
         self.n1.stop().await;
-        self.n1 = start_daemon(1, &self.cluster, self.directory.path().join("n1")).await;
+        self.n1 =
+            start_daemon(1, &self.cluster, self.quirk, self.directory.path().join("n1")).await;
         self
     }
 
@@ -102,8 +121,14 @@ impl World {
     }
 }
 
-async fn start_daemon(number: u8, cluster: &Cluster, path: PathBuf) -> FakeConfd {
+async fn start_daemon(
+    number: u8,
+    cluster: &Cluster,
+    quirk: Option<Quirk>,
+    path: PathBuf,
+) -> FakeConfd {
     let daemon = FakeConfd::builder().cluster(cluster).ha_address(node(number).address);
+    let daemon = quirk.into_iter().fold(daemon, confd::Builder::quirk);
     daemon.peer(node(3)).peer(node(4)).unix(path).start().await.unwrap()
 }
 

@@ -18,9 +18,12 @@ const CAPACITY: usize = 256;
 #[derive(Debug, Default)]
 pub(crate) struct History {
     entries: VecDeque<Entry>,
-    /// The last command that set the role, if that was a join.
     last_join: Option<BeSecondary>,
+    /// Whether nobody can have set the role since `last_join`.
+    has_role_of_last_join: bool,
     invalidated: Stamp,
+    /// When the daemon last acknowledged `be_none` or a promotion.
+    left_primary: Stamp,
     /// When an HA socket last ended.
     ended: Stamp,
     opened: Stamp,
@@ -42,6 +45,8 @@ enum Effect {
     /// The role changes without an event.
     Unreported,
     IsPrimary,
+    /// A join has another primary or id than the previous one, so it has events of its own.
+    Move,
     Initialized,
     JoinResult,
 }
@@ -57,6 +62,25 @@ pub(crate) struct Cursor {
 impl Cursor {
     pub(crate) fn new(subscribed: Stamp) -> Self {
         Self { subscribed, matched: Stamp::default() }
+    }
+}
+
+/// How far the events of a watch have come in the client's joins.
+///
+/// A [`Cursor`] may stay behind for good, which only costs a status. No status shows the end of a
+/// copy, so this one passes over the joins that may never report.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct JoinCursor {
+    /// The last entry that was matched with an event, or passed over.
+    matched: Stamp,
+    /// When the last report of a join was read.
+    reported: Stamp,
+}
+
+impl JoinCursor {
+    /// Returns a cursor that expects no report of the joins so far.
+    pub(crate) fn at_end() -> Self {
+        Self { matched: Stamp::now(), reported: Stamp::now() }
     }
 }
 
@@ -115,10 +139,44 @@ impl History {
         self.after(cursor).filter(|entry| entry.effect == Effect::JoinResult).count()
     }
 
+    /// Moves `joins` past the join that `event` reports. `events` is the cursor of its subscription.
+    pub(crate) fn advance_joins(&self, joins: &mut JoinCursor, events: Cursor, event: &HaEvent) {
+        // An earlier join may have reported before the subscription.
+        let mut matched = joins.matched.max(events.subscribed);
+        if matches!(event, HaEvent::SecondaryInitialized(_)) {
+            // A join that `be_none` or a promotion has ended may never report. If this is its event
+            // after all, the event of that command follows.
+            matched = matched.max(self.left_primary);
+        }
+        if !matches!(event, HaEvent::BeSecondaryResult(Ok(()))) {
+            // A repetition that was sent before the last report may have shared that.
+            let repetitions = self
+                .sent_after(matched)
+                .take_while(|entry| entry.effect != Effect::Move && entry.sent < joins.reported);
+            matched = repetitions.last().map_or(matched, |entry| entry.sent);
+        }
+        let mut cursor = Cursor { matched, ..Cursor::default() };
+        self.advance(&mut cursor, event);
+        *joins = JoinCursor { matched: cursor.matched, reported: Stamp::now() };
+    }
+
+    /// Whether the last join was sent without waiting, and has not reported by `joins`.
+    pub(crate) fn is_joining(&self, joins: JoinCursor) -> bool {
+        let mut unmatched = self.sent_after(joins.matched);
+        let last = unmatched
+            .rfind(|entry| matches!(entry.effect, Effect::Initialized | Effect::JoinResult));
+        last.filter(|entry| entry.effect == Effect::JoinResult).is_some_and(|join| {
+            join.sent > joins.reported || unmatched.any(|entry| entry.effect == Effect::Move)
+        })
+    }
+
     fn after(&self, cursor: Cursor) -> impl DoubleEndedIterator<Item = &Entry> {
-        let first = self.entries.partition_point(|entry| entry.sent <= cursor.matched);
-        let unmatched = self.entries.range(first..);
+        let unmatched = self.sent_after(cursor.matched);
         unmatched.filter(move |entry| entry.finished.is_none_or(|time| time > cursor.subscribed))
+    }
+
+    fn sent_after(&self, time: Stamp) -> impl DoubleEndedIterator<Item = &Entry> {
+        self.entries.range(self.entries.partition_point(|entry| entry.sent <= time)..)
     }
 }
 
@@ -135,16 +193,22 @@ impl History {
             Order::BeNone => {}
             _ => return,
         }
-        self.last_join = None;
+        self.has_role_of_last_join = false;
     }
 
     fn join_sent(&mut self, join: &BeSecondary) {
         self.invalidated = Stamp::now();
-        // A repeated join ends no role.
         let previous = self.last_join.replace(join.clone());
-        if previous.is_none_or(|last| last.node != join.node || last.primary != join.primary) {
+        let is_move =
+            previous.is_none_or(|last| last.node != join.node || last.primary != join.primary);
+        if is_move {
+            self.push(Effect::Move);
+        }
+        // A repeated join ends no role.
+        if is_move || !self.has_role_of_last_join {
             self.push(Effect::Unreported);
         }
+        self.has_role_of_last_join = true;
         self.push(Effect::Initialized);
         if join.wait == Wait::No {
             self.push(Effect::JoinResult);
@@ -158,8 +222,12 @@ impl History {
             (Order::BePrimary(_) | Order::BeSecondary(_), Answered::Reply(Reply::Refused(_))) => {
                 self.entries.pop_back();
             }
+            (Order::BeNone | Order::BePrimary(_), Answered::Reply(Reply::Ok)) => {
+                self.left_primary = Stamp::now();
+                self.finished(self.left_primary);
+            }
             (_, Answered::Reply(Reply::Ok)) => self.finished(Stamp::now()),
-            // A node that is still joining has the role none.
+            // A node that is still joining should have the role none. `JoinCursor` does not rely on it.
             (_, Answered::Status(StatusReply::Status(status))) if status.state != HaState::None => {
                 self.finished(Stamp::now());
             }
@@ -177,7 +245,7 @@ impl History {
 
     pub(super) fn socket_ended(&mut self) {
         self.ended = Stamp::now();
-        self.last_join = None;
+        self.has_role_of_last_join = false;
     }
 
     pub(super) fn daemon_lost(&mut self) {

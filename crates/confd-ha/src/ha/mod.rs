@@ -34,7 +34,7 @@ use queue::{InFlight, Queue};
 use socket::End;
 use witness::Witness;
 
-pub(crate) use history::{Cursor, History};
+pub(crate) use history::{Cursor, History, JoinCursor};
 pub(crate) use link::Link;
 pub(crate) use queue::{Command, Pending};
 pub(crate) use socket::HaSocket;

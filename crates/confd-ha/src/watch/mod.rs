@@ -290,6 +290,14 @@ pub struct HaView {
     /// node is initialised again.
     pub primary: Option<Node>,
     /// Whether the node, if it is a secondary, has its primary's database.
+    ///
+    /// Once the watch's client has sent a join with [`Wait::No`](crate::Wait::No), this is
+    /// [`Synchronised::Unknown`] until the daemon reports the end of that join, whatever its status
+    /// says. If the daemon leaves a join unreported, this can stay unknown after later ones too. Call
+    /// [`be_none`](Client::be_none) then, and join again.
+    ///
+    /// Reports do not name their join. One of an earlier join can count for the last if the watch
+    /// subscribed between the two, or if three joins were sent before it had read the first report.
     pub synchronised: Synchronised,
     /// The connected secondaries, in the order in which they joined.
     ///
@@ -344,8 +352,8 @@ impl HaView {
     /// Promoting one can still lose data: whether it has the latest commits depends on synchronous
     /// replication.
     ///
-    /// **Confirm a secondary's role on its own daemon before you promote it.** The list can include a
-    /// node that is copying, if the node was moved between primaries:
+    /// **Before you promote a secondary, ask its own controller whether its latest join has succeeded.**
+    /// The list can include a node that is copying, if the node was moved between primaries:
     ///
     /// - before its last report had arrived and was [confirmed](Watch::add_secondary);
     /// - while the watch was not polled; or

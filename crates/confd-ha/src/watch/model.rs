@@ -7,7 +7,7 @@ use tracing::debug;
 use super::peer::Peer;
 use super::{HaView, Secondary, Synchronised, WatchState};
 use crate::Event;
-use crate::ha::{Cursor, History};
+use crate::ha::{Cursor, History, JoinCursor};
 use crate::stamp::Stamp;
 
 /// What one daemon, and those of its secondaries, have reported.
@@ -27,6 +27,7 @@ pub(super) struct Model {
     version: u64,
     /// How far the events have come in the client's history.
     cursor: Cursor,
+    joins: JoinCursor,
     /// Whether the view rests on an event that may be as old as the cursor.
     rests_on_cursor: bool,
     /// The history's last invalidation that has been applied.
@@ -113,6 +114,10 @@ impl Model {
             self.doubt("the client has sent a join or be-relay, or its HA socket has changed");
         } else if is_superseded {
             self.doubt("the event that showed it may be older than a command");
+        }
+        // During a copy, the status may already say secondary.
+        if let Some(view) = self.view.as_mut().filter(|_| history.is_joining(self.joins)) {
+            view.synchronised = Synchronised::Unknown;
         }
         if self.lost != history.lost() {
             self.lost = history.lost();
@@ -225,6 +230,7 @@ impl Model {
                 let before = self.role();
                 self.apply_ha(event);
                 self.tell_peers(event, client.is_some_and(|client| client.can_query), now);
+                self.match_join(event, client.map(|client| client.history));
                 if let Some(client) = client {
                     self.match_command(event, before, client.history);
                 }
@@ -252,6 +258,17 @@ impl Model {
             matches!(event, HaEvent::SecondaryArrived(_)) && self.role() != Some(HaState::Primary);
         if is_out_of_place && history.is_superseded(self.cursor) {
             self.doubt("a secondary has arrived at a node that is not known to be primary");
+        }
+    }
+
+    /// Finds the join that an event reports, if it reports one.
+    fn match_join(&mut self, event: &HaEvent, history: Option<&History>) {
+        if !matches!(event, HaEvent::SecondaryInitialized(_) | HaEvent::BeSecondaryResult(_)) {
+            return;
+        }
+        match history {
+            Some(history) => history.advance_joins(&mut self.joins, self.cursor, event),
+            None => self.joins = JoinCursor::at_end(),
         }
     }
 
