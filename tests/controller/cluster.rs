@@ -125,8 +125,12 @@ impl Cluster {
 
     /// Starts the nodes of `conf` on a fake corosync, and waits until node 1 is the primary of all.
     pub(super) async fn in_sync(conf: &str) -> Self {
+        Self::in_sync_with(conf, None).await
+    }
+
+    pub(super) async fn in_sync_with(conf: &str, quirk: Option<Quirk>) -> Self {
         let conf = Conf::parse(conf);
-        let mut cluster = Self::new(Site::fake(&conf, TOKEN), &conf);
+        let mut cluster = Self { quirk, ..Self::new(Site::fake(&conf, TOKEN), &conf) };
         for id in cluster.ids() {
             cluster.power_on(id).await;
         }
@@ -576,7 +580,7 @@ impl Hosts {
         }
         for (id, primary, is_broken) in links {
             let Some(confd) = &self.by_id[&id].confd else { continue };
-            let is_copying = confd.status().state == HaState::None;
+            let is_copying = confd.status().state == HaState::None || confd.is_copying();
             if is_broken {
                 confd.lose_primary(ErrorCode::HaClosed);
             }

@@ -93,7 +93,18 @@ fn generated_histories_end_with_a_primary_and_lose_writes_only_just_after_a_brok
         }
         check_seed(seed, Mix::All, |history| {
             let site = || Site::fake(&history.conf, TOKEN);
-            with_paused_clock(async { run(site(), history, seed, tally).await });
+            with_paused_clock(async { run(site(), history, seed, quirk_of(seed), tally).await });
+        });
+    });
+}
+
+#[test]
+fn generated_histories_end_with_a_primary_if_the_status_says_secondary_during_a_copy() {
+    Seeds::histories(scaled(1, 6)).require(["trial"]).run(|seed, tally| {
+        check_seed(seed, Mix::All, |history| {
+            let site = || Site::fake(&history.conf, TOKEN);
+            let quirk = Some(Quirk::SecondaryDuringCopy);
+            with_paused_clock(async { run(site(), history, seed, quirk, tally).await });
         });
     });
 }
@@ -126,18 +137,22 @@ fn nightly_generated_histories_on_real_corosync() {
             let history = History::generate(seed, Mix::Live);
             println!("{}", history.conf);
             with_real_clock(async {
-                run(Site::live(&history.conf, TOKEN), &history, seed, tally).await;
+                run(Site::live(&history.conf, TOKEN), &history, seed, quirk_of(seed), tally).await;
             });
         });
     }
 }
 
-async fn run(site: Site, history: &History, seed: u64, tally: &Tally) {
+fn quirk_of(seed: u64) -> Option<Quirk> {
+    (seed % 4 == 3).then_some(Quirk::RoleChangeClearsReadOnly)
+}
+
+async fn run(site: Site, history: &History, seed: u64, quirk: Option<Quirk>, tally: &Tally) {
     let mut cluster = Cluster::new(site, &history.conf);
     let ids = cluster.ids();
     // The option stays for all later starts, as it would in a unit file.
     cluster.first = Rng::with_seed(seed).choice(ids.iter().copied());
-    cluster.quirk = (seed % 4 == 3).then_some(Quirk::RoleChangeClearsReadOnly);
+    cluster.quirk = quirk;
     cluster.hosts.known_losses = Some(0);
 
     // A first start needs every node, also one that the history leaves stopped.

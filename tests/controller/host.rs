@@ -95,7 +95,8 @@ impl Host {
     ///
     /// Returns that primary. The fake by itself always closes both ends of a link at once.
     pub(super) fn lose_primary_unnoticed(&mut self) -> Option<Node> {
-        let confd = self.confd.clone().filter(|_| !self.is_half_open())?;
+        let confd =
+            self.confd.clone().filter(|confd| !self.is_half_open() && !confd.is_copying())?;
         let status = confd.status();
         let primary = status.nodes.first().filter(|_| status.state == HaState::Secondary)?.clone();
         confd.report(Some(status));

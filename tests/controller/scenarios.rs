@@ -3,9 +3,9 @@
 use std::fs;
 use std::time::Duration;
 
-use confd_ha::{ErrorCode, HaState};
+use confd_ha::{ErrorCode, HaState, Wait};
 use quorate_codec::confd_ha::{Order, OrderNumber};
-use quorate_fixtures::confd::{Greeting, Reaction};
+use quorate_fixtures::confd::{Greeting, Quirk, Reaction};
 use quorate_fixtures::live::Signal;
 use quorate_tests::history::{Conf, Site, Step};
 use quorate_tests::live::{TOKEN, has_corosync, skip_unless};
@@ -13,6 +13,7 @@ use quorate_tests::thorough::sample;
 use tokio::sync::watch;
 
 use super::cluster::{Cluster, REPORT_TIME, SECOND, with_paused_clock, with_real_clock};
+use super::confd::name;
 use super::example::{self, State};
 use super::trials::Trial;
 
@@ -26,6 +27,15 @@ fn three_nodes() -> Cluster {
 /// Runs a test on three nodes that are in sync, with node 1 as the primary.
 fn on_three_nodes(test: impl AsyncFnOnce(&mut Cluster)) {
     with_paused_clock(async { test(&mut Cluster::in_sync("nodes 1 2 3").await).await });
+}
+
+/// Runs a test with daemons whose status says none during a copy, and with ones that say secondary.
+fn with_either_status(test: impl AsyncFn(&mut Cluster)) {
+    for quirk in [None, Some(Quirk::SecondaryDuringCopy)] {
+        with_paused_clock(async {
+            test(&mut Cluster::in_sync_with("nodes 1 2 3", quirk).await).await;
+        });
+    }
 }
 
 #[track_caller]
@@ -147,7 +157,7 @@ fn a_node_that_loses_its_subscription_and_its_primary_takes_no_writes() {
 
 #[test]
 fn a_node_steps_down_during_a_copy() {
-    on_three_nodes(async |cluster| {
+    with_either_status(async |cluster| {
         begin_long_copy(cluster).await;
         // Unlike a partition, this leaves ConfD's connection intact.
         cluster.steps("stop 3").await;
@@ -159,7 +169,7 @@ fn a_node_steps_down_during_a_copy() {
 
 #[test]
 fn half_a_copy_is_not_promoted() {
-    on_three_nodes(async |cluster| {
+    with_either_status(async |cluster| {
         // Node 2 stays behind in an earlier term than node 3.
         cluster.confd(2).set_sync_delay(LONG_COPY);
         cluster.confd(2).lose_primary(ErrorCode::HaClosed);
@@ -179,6 +189,28 @@ fn half_a_copy_is_not_promoted() {
         cluster.confd(3).set_sync_delay(SECOND);
         cluster.power_on(1).await;
         assert_eq!(cluster.settle_complete().await, 1);
+    });
+}
+
+/// The controller has only the status to judge a join that it has not ordered. This is why the
+/// conformance check `join-status` fails a daemon that says secondary.
+#[test]
+fn a_copy_that_an_operator_has_begun_counts_as_complete_only_if_the_status_says_secondary() {
+    with_either_status(async |cluster| {
+        cluster.kill_controller(3).await;
+        cluster.confd(3).set_sync_delay(LONG_COPY);
+        let primary = cluster.confd(3).status().nodes.remove(0);
+        let operator = cluster.settings(3).confd.connect().await.unwrap();
+        operator.be_none().await.unwrap();
+        operator.be_secondary(name(3), primary, Wait::No).await.unwrap();
+        cluster.start_controller(3);
+        cluster.pass(5 * SECOND).await;
+        assert!(cluster.confd(3).is_copying());
+        let expected = match cluster.quirk {
+            None => State::Copying { primary: 1 },
+            Some(_) => State::Secondary { primary: 1 },
+        };
+        assert_eq!(cluster.state(3), Some(expected));
     });
 }
 
@@ -410,7 +442,7 @@ fn a_write_that_a_secondary_missed_is_in_a_later_term() {
 
 #[test]
 fn a_secondary_takes_over_although_the_other_was_copying() {
-    on_three_nodes(async |cluster| {
+    with_either_status(async |cluster| {
         begin_long_copy(cluster).await;
         cluster.stop_confd(1).await;
         cluster.pass(5 * SECOND).await;
@@ -576,7 +608,7 @@ fn a_refused_copy_leaves_the_record_as_it_was() {
 
 #[test]
 fn a_refused_copy_does_not_make_half_a_copy_complete() {
-    on_three_nodes(async |cluster| {
+    with_either_status(async |cluster| {
         begin_long_copy(cluster).await;
         cluster.cut_link(1, 3);
         until_blocked(cluster, 3, "HA_CONNECT").await;
@@ -617,7 +649,7 @@ fn nodes_that_cannot_join_each_other_take_turns_slowly() {
 
 #[test]
 fn status_queries_do_not_restart_a_copy() {
-    on_three_nodes(async |cluster| {
+    with_either_status(async |cluster| {
         begin_long_copy(cluster).await;
         let joins = |cluster: &Cluster| {
             let orders = cluster.confd(3).orders();

@@ -8,7 +8,7 @@ use super::confd::{Daemon, Role};
 use super::world::{Time, World, members, name};
 use crate::daemon::Mark;
 use crate::ledger::Ledger;
-use crate::report::Position;
+use crate::report::{self, Position, Report};
 use crate::supervisor::protocol::Request;
 
 /// How long a supervisor may take to close its node.
@@ -44,6 +44,8 @@ pub(super) struct Checker {
     pub(super) forced: Option<Ledger>,
     /// The CIB's ledger before the first fault.
     pub(super) backup: Option<Option<Ledger>>,
+    /// Whether a supervisor has asked a copying daemon for its status.
+    pub(super) has_polled_copy: bool,
     pub(super) reached: BTreeSet<Situation>,
 }
 
@@ -142,6 +144,14 @@ impl World {
         };
         if let Some(other) = members(self.ring(node).unwrap_or(0)).find(has_more) {
             self.violate(format_args!("n{node} is promoted over n{other} after a pause"));
+        }
+    }
+
+    /// No node tells the others that it is in sync while it copies.
+    pub(super) fn check_report(&mut self, node: usize, report: &Report) {
+        if matches!(report.role, report::Role::Secondary(_)) && self.source_of_copy(node).is_some()
+        {
+            self.violate(format_args!("n{node} reports that it is in sync while it copies"));
         }
     }
 

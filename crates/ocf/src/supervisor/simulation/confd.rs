@@ -90,6 +90,9 @@ impl World {
             None => DaemonState::Gone,
             Some(daemon) if daemon.suspended => return Output::Suspended,
             Some(daemon) => match daemon.role {
+                Role::Copying if self.setup.secondary_during_copy => self
+                    .source_of_copy(node)
+                    .map_or(DaemonState::NoRole, |primary| DaemonState::Secondary(name(primary))),
                 Role::None | Role::Copying => DaemonState::NoRole,
                 Role::Primary => DaemonState::Primary(
                     served.map(|connection| name(connection.secondary)).collect(),
@@ -97,6 +100,16 @@ impl World {
                 Role::Secondary(primary) => DaemonState::Secondary(name(primary)),
             },
         })
+    }
+
+    /// Returns the primary that has admitted `node`, until the copy ends.
+    pub(super) fn source_of_copy(&self, node: usize) -> Option<usize> {
+        let copy = self.connections.iter().find(|connection| {
+            connection.secondary == node
+                && connection.at_secondary == Socket::Open
+                && matches!(connection.stage, Stage::Copying { .. })
+        });
+        copy.map(|connection| connection.primary)
     }
 
     /// Returns the peers whose connections are stalled. The kernel retransmits only if there is

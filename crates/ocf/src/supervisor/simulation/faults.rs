@@ -33,6 +33,8 @@ pub(super) struct Setup {
     pub(super) fencing: Time,
     pub(super) launch: Time,
     pub(super) copy: Time,
+    /// The status says secondary from a node's admission on, instead of none until its copy has ended.
+    pub(super) secondary_during_copy: bool,
 }
 
 /// Pacemaker's `no-quorum-policy`.
@@ -68,6 +70,7 @@ impl Setup {
         fencing: 2000,
         launch: 300,
         copy: 100,
+        secondary_during_copy: false,
     };
     pub(super) const STRICT: Self = Self { strict: true, tick: 0, ..Self::NORMAL };
 
@@ -90,6 +93,7 @@ impl Setup {
             fencing: rng.choice([200, 2000, 25_000]).unwrap(),
             launch: rng.choice([300, 300, 12_000]).unwrap(),
             copy: rng.choice([100, 100, 7000]).unwrap(),
+            secondary_during_copy: false,
         }
     }
 

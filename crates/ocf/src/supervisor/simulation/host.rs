@@ -284,7 +284,8 @@ impl World {
                 self.send(node, Event::Subscription(Subscription::Absent));
             }
             Action::Publish(report) => {
-                process.unsent = Some(*report);
+                process.unsent = Some((*report).clone());
+                self.check_report(node, &report);
                 self.after(0..5, Self::gossip);
             }
             Action::Reply(id, outcome) => drop(process.replies.insert(id, outcome)),
@@ -337,7 +338,10 @@ impl World {
             }
             (Task::Launch, _) => {}
             (Task::Stop | Task::Kill, _) => self.kill_daemon(node),
-            (Task::Poll, _) => return Ok(self.status(node)),
+            (Task::Poll, _) => {
+                self.checker.has_polled_copy |= self.source_of_copy(node).is_some();
+                return Ok(self.status(node));
+            }
             (Task::Store(stored), _) => host.disk.stored = stored,
             (Task::CheckDatabase { before_launch: true }, _) => {
                 return Ok(self.database_task(node, Some(Moment::BeforeLaunch)));

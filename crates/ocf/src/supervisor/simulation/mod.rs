@@ -7,6 +7,7 @@ mod administration;
 mod cases;
 mod checker;
 mod confd;
+mod copying;
 mod corosync;
 mod database;
 mod faults;
