@@ -1,5 +1,6 @@
 //! `confd conformance --record`, and the replay of its capture.
 
+use std::fs;
 use std::path::Path;
 use std::process::Command;
 
@@ -64,16 +65,20 @@ fn conformance_run_replays_to_the_same_report_20_times() {
 #[test]
 #[ignore = "slow"]
 fn released_recording_decodes_and_replays_with_the_checks_of_its_report() {
-    let file = root().join("crates/cli/tests/command/released/conformance-105efbb9.json");
-    let decoded = Recording::load(&file).unwrap().decode().unwrap();
-    assert!(decoded.iter().any(|decoded| decoded.message().name == "be-secondary"));
+    let released = root().join("crates/cli/tests/command/released");
+    // The second has only the checks that the first lacks.
+    for (commit, count) in [("105efbb9", 24), ("69676503", 9)] {
+        let file = released.join(format!("conformance-{commit}.json"));
+        let decoded = Recording::load(&file).unwrap().decode().unwrap();
+        assert!(decoded.iter().any(|decoded| decoded.message().name == "be-secondary"));
 
-    let report = include_str!("../released/conformance-105efbb9.txt");
-    let lines = report.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
-    let checks: Vec<_> =
-        lines.filter_map(|line| line["check"].as_str().map(String::from)).collect();
-    assert_eq!(checks.len(), 24);
-    let addresses = "--ha-address 127.0.0.1 --peer-ha-address 127.0.0.1";
-    let options = format!("{addresses} --only {}", checks.join(","));
-    runtime::block_on(assert_replays(&file, "replay-released", &options, report));
+        let report = fs::read_to_string(file.with_extension("txt")).unwrap();
+        let lines = report.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+        let checks: Vec<_> =
+            lines.filter_map(|line| line["check"].as_str().map(String::from)).collect();
+        assert_eq!(checks.len(), count);
+        let addresses = "--ha-address 127.0.0.1 --peer-ha-address 127.0.0.1";
+        let options = format!("{addresses} --only {}", checks.join(","));
+        runtime::block_on(assert_replays(&file, &format!("replay-{commit}"), &options, &report));
+    }
 }
