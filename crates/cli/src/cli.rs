@@ -7,8 +7,8 @@ use tokio::runtime::Builder;
 
 use crate::failure::Failure;
 use crate::{
-    admin, bench, cmap, completions, confd, cpg, doctor, exporter, man, nodes, notify, qdevice,
-    reload, status, top, votes, wait, watch,
+    admin, bench, cmap, completions, confd, cpg, doctor, exporter, log, man, nodes, notify,
+    qdevice, reload, status, top, votes, wait, watch,
 };
 
 /// corosync and ConfD HA from a shell: quorum, nodes, configuration, messages, roles.
@@ -20,6 +20,8 @@ use crate::{
 ///
 /// A NODE is an id (16, 0x10), a name as printed or in another case, or an address. The decimal id
 /// of a configured node takes precedence over a name, and an ambiguous name is an error.
+///
+/// RUST_LOG selects a log on standard error, as in RUST_LOG=qbipc=debug,confd_ha=trace.
 #[derive(Debug, Parser)]
 #[command(name = "quorate", version, propagate_version = true)]
 pub(crate) struct Cli {
@@ -60,6 +62,8 @@ enum Command {
 impl Cli {
     /// Runs the command to its end.
     pub(crate) fn run(self) -> Result<(), Failure> {
+        let is_device = matches!(self.command, Command::Qdevice(_));
+        log::subscribe(is_device.then_some("votequorum::qdevice"));
         let mut runtime = match &self.command {
             Command::Bench(args) if args.multi_thread => Builder::new_multi_thread(),
             _ => Builder::new_current_thread(),

@@ -8,10 +8,11 @@ use std::io::{self, Write};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Arc, OnceLock};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{env, thread};
 
 use tracing_subscriber::filter::{LevelFilter, Targets};
+use tracing_subscriber::fmt;
 use tracing_subscriber::prelude::*;
 
 use crate::bytes::printable;
@@ -42,15 +43,26 @@ pub(crate) fn warn(text: impl Display) {
     stderr(format!("quorate: {}\n", lines.join("\n")).into_bytes());
 }
 
-/// Writes the `tracing` warnings of a library's module as diagnostics. Call this at most once.
-pub(crate) fn forward_warnings_of(module: &str) {
-    let format = tracing_subscriber::fmt::layer()
-        .with_ansi(false)
-        .without_time()
-        .with_level(false)
-        .with_target(false);
-    let filter = Targets::new().with_target(module, LevelFilter::WARN);
-    tracing_subscriber::registry().with(format.with_writer(|| Warning)).with(filter).init();
+/// Writes the `tracing` events that `RUST_LOG` selects to standard error. The warnings of the module
+/// `forwarded` are diagnostics, with or without that variable. Call this at most once.
+pub(crate) fn subscribe(forwarded: Option<&str>) {
+    let log = requested_targets()
+        .map(|targets| fmt::layer().with_ansi(false).with_writer(|| LogLine).with_filter(targets));
+    let warnings = forwarded.map(|module| {
+        let format =
+            fmt::layer().with_ansi(false).without_time().with_level(false).with_target(false);
+        let filter = Targets::new().with_target(module, LevelFilter::WARN);
+        format.with_writer(|| Warning).with_filter(filter)
+    });
+    if log.is_some() || warnings.is_some() {
+        tracing_subscriber::registry().with(log).with(warnings).init();
+    }
+}
+
+/// Parses `RUST_LOG`. An invalid value is ignored, since it may be meant for another program.
+fn requested_targets() -> Option<Targets> {
+    // The parser takes an empty directive for the level `error`.
+    env::var("RUST_LOG").ok().filter(|text| !text.is_empty())?.parse().ok()
 }
 
 /// Writes bytes to standard error unchanged.
@@ -81,6 +93,20 @@ struct Warning;
 impl Write for Warning {
     fn write(&mut self, event: &[u8]) -> io::Result<usize> {
         warn(format_args!("warning: {}", String::from_utf8_lossy(event).trim()));
+        Ok(event.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// Takes one formatted `tracing` event per write, and keeps it on one line.
+struct LogLine;
+
+impl Write for LogLine {
+    fn write(&mut self, event: &[u8]) -> io::Result<usize> {
+        stderr(format!("{}\n", printable(String::from_utf8_lossy(event).trim())).into_bytes());
         Ok(event.len())
     }
 

@@ -76,7 +76,6 @@ pub(super) struct Args {
 
 pub(super) async fn run(args: &Args, cluster: &Cluster, json: bool) -> Result<(), Failure> {
     log::detach();
-    log::forward_warnings_of("votequorum::qdevice");
     let interrupted = interrupted()?;
     let is_interrupted = Cell::new(false);
     let mut shutdown = pin!(async {
