@@ -20,7 +20,8 @@ use crate::seconds;
 /// Changes their roles and overwrites their databases. Daemons that have a role are refused, but
 /// asking for the role already disconnects their controller and replaces their token.
 ///
-/// An interrupted run lets --restart or --start-phase2 end before it resets the daemons.
+/// The checks that pause a daemon run before those that restart one. An interrupted run lets --restart
+/// or --start-phase2 end before it resets the daemons.
 ///
 /// The connection options select daemon 1; all but the address also apply to daemon 2.
 ///
@@ -39,7 +40,8 @@ use crate::seconds;
 /// connections, relative to its HA socket. A loaded daemon stops more slowly, so repeat them under load.
 ///
 /// join-status asks for the status while the paused primary holds a join, and again during the copy. If
-/// the copy was too short for that, the report says so; repeat the check with a large database.
+/// no status is asked and answered at least 100 ms from both ends of the copy, the check is skipped;
+/// repeat it with a large database.
 ///
 /// wrong-token expects `HA_BADTOKEN`, but NSO may not use this code. Any other refusal passes if the same
 /// join then succeeds with the right token, and the report names its code.
@@ -67,6 +69,8 @@ pub(crate) struct Args {
     /// How long to wait for an event, a role, a synchronisation or a command.
     #[arg(long, value_name = "DURATION", value_parser = seconds::positive, default_value = "30")]
     pub(super) wait: Duration,
+    #[arg(from_global)]
+    pub(super) timeout: Duration,
     /// Runs only these checks.
     #[arg(long, value_name = "CHECK", value_delimiter = ',')]
     pub(super) only: Vec<Check>,
@@ -93,6 +97,14 @@ impl Args {
         };
         [first, second]
     }
+
+    /// Whether the checks reach the daemons through the recorder.
+    pub(super) fn is_recorded(&self) -> bool {
+        #[cfg(feature = "fake")]
+        return self.record.is_some();
+        #[cfg(not(feature = "fake"))]
+        false
+    }
 }
 
 #[derive(Debug, clap::Args)]
@@ -111,6 +123,9 @@ pub(super) struct Commands {
     #[arg(long, value_name = "COMMAND", requires = "pause")]
     resume: Option<String>,
     /// Stops the daemon and starts it again, as far as start phase 1.
+    ///
+    /// It must not return before phase 1, or --start-phase2 comes too early. It must not open the HA
+    /// socket either, as `quorate confd status` does: that evicts the client that is being checked.
     #[arg(long, value_name = "COMMAND", requires = "start_phase2")]
     restart: Option<String>,
     /// Completes the start after --restart.
@@ -130,6 +145,10 @@ pub(super) enum Action<'a> {
 }
 
 impl Commands {
+    pub(super) fn has(&self, action: Action<'_>) -> bool {
+        self.select(action).is_ok()
+    }
+
     /// Skips a check, before it sends anything, unless the command for `action` was given.
     pub(super) fn require(&self, action: Action<'_>) -> Result<(), Finding> {
         self.select(action).map(drop)

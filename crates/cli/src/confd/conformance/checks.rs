@@ -5,12 +5,13 @@
 use std::pin::pin;
 use std::time::{Duration, Instant};
 
+use clap::ValueEnum;
 use confd_ha::{ErrorCode, Event, HaEvent, HaState, Wait};
 use quorate_codec::confd_ha::HaEventType;
 use tokio::time::timeout;
 
 use super::args::{Action, Args, fresh_value};
-use super::pair::{Observer, Pair, find, link, of_type};
+use super::pair::{Observer, Pair, find, link, of_type, verdict_limit};
 use super::report::{Finding, Outcome, ensure, unless_skipped};
 use super::{disconnection, transitions};
 
@@ -18,7 +19,7 @@ use super::{disconnection, transitions};
 const HOLD: Duration = Duration::from_secs(3);
 
 /// An assumption. The doc comments of the variants appear in `--help` and in the report.
-#[derive(Clone, Copy, Debug, PartialEq, clap::ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
 pub(super) enum Check {
     /// be-primary makes a primary and sends IS_PRIMARY.
     BePrimary,
@@ -93,6 +94,29 @@ pub(super) enum Check {
 impl Check {
     /// The assumption on which every guarantee of the agent rests.
     pub(super) const DECISIVE: Self = Self::SilentSecondary;
+
+    /// Returns the checks to run, in their order.
+    pub(super) fn selected(args: &Args) -> Vec<Self> {
+        let all = Self::value_variants();
+        let mut checks = if args.only.is_empty() { all.to_vec() } else { args.only.clone() };
+        // `--pause` may use a pid from before the restart.
+        let has_both = args.commands.has(Action::Pause) && args.commands.has(Action::Restart);
+        if let Some(first_restart) = checks.iter().position(Self::restarts).filter(|_| has_both) {
+            checks[first_restart..].sort_by_key(|check| !check.pauses());
+        }
+        checks
+    }
+
+    fn pauses(&self) -> bool {
+        matches!(self, Self::SilentPrimary | Self::SilentSecondary | Self::JoinStatus)
+    }
+
+    fn restarts(&self) -> bool {
+        matches!(
+            self,
+            Self::StartRoles | Self::StartReadOnly | Self::RestartReconnect | Self::RestartLost
+        )
+    }
 
     /// Resets both daemons, and checks the assumption on them.
     pub(super) async fn run(self, pair: &mut Pair<'_>) -> Outcome {
@@ -268,7 +292,7 @@ async fn new_controller(pair: &mut Pair<'_>) -> Outcome {
     pair.link().await?;
     let Pair { one, two, args } = pair;
     let previous = std::mem::replace(&mut one.client, one.builder.clone().connect().await?);
-    let closed = timeout(args.wait, previous.lost()).await;
+    let closed = timeout(verdict_limit(args), previous.lost()).await;
     ensure(closed.is_ok(), "the previous controller stays connected")?;
     one.reaches(HaState::Primary, Some(two)).await?;
     Ok(None)

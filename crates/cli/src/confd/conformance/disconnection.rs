@@ -12,7 +12,7 @@ use futures::FutureExt;
 use tokio::time::{sleep, timeout};
 
 use super::args::Action;
-use super::pair::{Member, POLL_INTERVAL, Pair, QUIET};
+use super::pair::{Member, POLL_INTERVAL, Pair, QUIET, verdict_limit};
 use super::report::{Finding, Outcome, ensure, offset};
 
 /// The longest backoff. It is short so that an attempt meets each stage of a stop and of a start.
@@ -49,7 +49,7 @@ async fn evict(Pair { one, args, .. }: &mut Pair<'_>, previous: &Client) -> Resu
     // The reply shows that the daemon has made it the controller.
     previous.status().await?;
     one.client = one.builder.clone().connect().await?;
-    let verdict = timeout(args.wait, previous.lost()).await;
+    let verdict = timeout(verdict_limit(args), previous.lost()).await;
     verdict.map_err(|_| Finding::Failed("the previous controller stays connected".into()))
 }
 
@@ -57,10 +57,19 @@ pub(super) async fn restart_lost(pair: &mut Pair<'_>) -> Outcome {
     pair.args.commands.require(Action::Restart)?;
     let client = pair.one.client.clone();
     let (verdict, stop) = restart(pair, &client).await?;
-    let text =
-        format!("the daemon still took connections, so its stop looked like an eviction; {stop}");
-    ensure(verdict.kind() != ErrorKind::Evicted, text)?;
-    Ok(Some(stop.to_string()))
+    if verdict.kind() != ErrorKind::Evicted {
+        return Ok(Some(stop.to_string()));
+    }
+    Err(if pair.args.is_recorded() {
+        Finding::Inconclusive(format!(
+            "the stop looked like an eviction, but the recorder takes connections for longer than \
+             the daemon; repeat the check without --record; {stop}"
+        ))
+    } else {
+        Finding::Failed(format!(
+            "the daemon still took connections, so its stop looked like an eviction; {stop}"
+        ))
+    })
 }
 
 pub(super) async fn restart_reconnect(pair: &mut Pair<'_>) -> Outcome {
@@ -76,7 +85,7 @@ pub(super) async fn restart_reconnect(pair: &mut Pair<'_>) -> Outcome {
     }
 
     // An attempt that the starting daemon holds has to time out first.
-    let limit = pair.one.start_limit();
+    let limit = pair.one.start_limit().saturating_add(pair.args.timeout);
     match timeout(limit, answers(&client)).await {
         Ok(Ok(())) => {}
         Ok(Err(error)) if error.kind() == ErrorKind::Evicted => {
@@ -156,7 +165,8 @@ async fn restart(
         pending::<Infallible>().await
     };
     let commands = async {
-        one.run_restart(async { timeout(args.wait, verdict.clone()).await.is_ok() }).await?;
+        let has_stopped = async { timeout(verdict_limit(args), verdict.clone()).await.is_ok() };
+        one.run_restart(has_stopped).await?;
         one.finish_start().await
     };
     tokio::select! {

@@ -9,7 +9,6 @@ mod record;
 mod report;
 mod transitions;
 
-use clap::ValueEnum;
 use confd_ha::Builder;
 use tokio::sync::Mutex;
 
@@ -64,9 +63,8 @@ async fn check_and_reset(builders: [Builder; 2], args: &Args, json: bool) -> Res
 async fn check(pair: &mut Pair<'_>, args: &Args, json: bool) -> Result<(), Failure> {
     let mut report =
         Report::start([&pair.one, &pair.two].map(|member| member.client.daemon()), json)?;
-    let checks = if args.only.is_empty() { Check::value_variants() } else { &args.only };
-    for check in checks {
-        report.add(*check, &Box::pin(check.run(pair)).await)?;
+    for check in Check::selected(args) {
+        report.add(check, &Box::pin(check.run(pair)).await)?;
     }
     report.finish()
 }

@@ -22,6 +22,9 @@ const START_WAITS: u32 = 10;
 /// How long to watch for something that should not happen.
 pub(super) const QUIET: Duration = Duration::from_secs(1);
 
+/// More than a client needs to tell an eviction from a stop, once its HA socket has closed.
+const VERDICT_TIME: Duration = Duration::from_secs(5);
+
 pub(super) struct Pair<'a> {
     pub(super) one: Member<'a>,
     pub(super) two: Member<'a>,
@@ -77,6 +80,11 @@ pub(super) async fn link<'a>(primary: &Member<'a>, secondary: &Member<'a>) -> Re
     secondary.follow(primary, Wait::ForSync).await?;
     secondary.reaches(HaState::Secondary, Some(primary)).await?;
     primary.reaches(HaState::Primary, Some(secondary)).await
+}
+
+/// How long to wait for [`Client::lost`]. The daemon has all of `--wait` to close the HA socket.
+pub(super) fn verdict_limit(args: &Args) -> Duration {
+    args.wait.saturating_add(VERDICT_TIME)
 }
 
 /// One of the two daemons.

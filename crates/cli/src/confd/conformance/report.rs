@@ -23,7 +23,7 @@ pub(super) enum Finding {
     Failed(String),
     /// The check could not establish its preconditions.
     Inconclusive(String),
-    /// The check needs an option or a feature that is absent.
+    /// The check needs an option or a feature that is absent, or could not observe its case.
     Skipped(String),
 }
 

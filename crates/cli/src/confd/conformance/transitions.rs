@@ -10,10 +10,12 @@ use super::args::Action;
 use super::pair::{Member, Observer, POLL_INTERVAL, Pair, QUIET, find};
 use super::report::{Finding, Outcome, ensure, offset, unless_skipped};
 
-/// The pause between two statuses during a copy, which is short on a scratch daemon.
-const COPY_POLL_INTERVAL: Duration = Duration::from_millis(1);
+/// How far a status has to be from both ends of a copy to be inside it. Replies and events travel
+/// separately, so a smaller distance shows nothing.
+const MARGIN: Duration = Duration::from_millis(100);
 
-/// No event marks the start of a join, so a watch believes the first status after it.
+/// No event marks the start of a join, so a watch believes the first status after it. The agent
+/// takes a secondary for in sync if it has not ordered the join itself.
 pub(super) async fn join_status(Pair { one, two, args }: &mut Pair<'_>) -> Outcome {
     args.commands.require(Action::Pause)?;
     // A new value forces a copy.
@@ -59,7 +61,9 @@ async fn status_during_copy(
     secondary: &mut Observer,
 ) -> Outcome {
     const STAGE: &str = "during the copy";
-    let limit = secondary.limit;
+    // `--resume` runs meanwhile, and has a limit of its own.
+    let limit = secondary.limit.saturating_mul(2);
+    primary.limit = limit;
     let mut without_role = Vec::new();
     let became_secondary = async {
         let start = Instant::now();
@@ -68,7 +72,7 @@ async fn status_during_copy(
             let role = role_at(member, STAGE).await?;
             let answered = Instant::now();
             match role {
-                HaState::None => without_role.push(asked),
+                HaState::None => without_role.push((asked, answered)),
                 HaState::Secondary => {
                     let has_data = unless_skipped(member.run(Action::Verify(value)).await)?;
                     return Ok((asked, answered, has_data));
@@ -76,7 +80,7 @@ async fn status_during_copy(
                 _ => return Err(Finding::Failed(format!("{STAGE}, the status said {role}"))),
             }
             ensure(start.elapsed() < limit, "the status never said secondary")?;
-            sleep(COPY_POLL_INTERVAL).await;
+            sleep(POLL_INTERVAL).await;
         }
     };
     let ended = async {
@@ -87,21 +91,26 @@ async fn status_during_copy(
     let (began, ended, (asked, answered, has_data)) =
         tokio::try_join!(began, ended, became_secondary)?;
 
-    // The reply and the event travel separately, so a small lead shows nothing.
     let lead = ended - answered;
-    ensure(lead < QUIET, format!("the status said secondary {lead:.1?} before the copy ended"))?;
+    ensure(lead < MARGIN, format!("the status said secondary {lead:.1?} before the copy ended"))?;
     ensure(has_data != Some(false), "the status said secondary while the data were missing")?;
     // A longer copy would make this status time out.
     let wait = answered.min(ended) - asked;
     ensure(wait < QUIET, format!("the status waited {wait:.1?} for the copy to end"))?;
 
     let length = ended - began;
-    Ok(Some(match without_role.iter().filter(|asked| **asked > began).count() {
-        0 => format!("none while held; unknown during the copy, which took only {length:.1?}"),
-        count => format!(
+    let is_inside = |(asked, answered): &&(Instant, Instant)| {
+        began + MARGIN <= *asked && *answered + MARGIN <= ended
+    };
+    match without_role.iter().filter(is_inside).count() {
+        0 => Err(Finding::Skipped(format!(
+            "none while held, but no status was answered well inside the copy of {length:.1?}; \
+             repeat the check with a large database"
+        ))),
+        count => Ok(Some(format!(
             "none while held, and in {count} of {count} answers during a copy of {length:.1?}"
-        ),
-    }))
+        ))),
+    }
 }
 
 /// Returns when a join's copy ended, if it does within the limit. A join that fails shows nothing.
@@ -136,12 +145,9 @@ pub(super) async fn join_events(Pair { one, two, .. }: &Pair<'_>) -> Outcome {
 
     // With two daemons, only another id makes a secondary leave its primary for a new join.
     let renamed = two.client.be_secondary("conformance3", one.node.clone(), Wait::ForSync).await;
-    let note = match renamed {
+    let refusal = match renamed {
         Ok(()) => keeps_role(&mut events, "a secondary joined anew").await.map(|()| None)?,
-        Err(error) => {
-            let code = error.status().ok_or(error)?;
-            Some(format!("unknown for a secondary, whose join with a new id was refused: {code}"))
-        }
+        Err(error) => Some(error.status().ok_or(error)?),
     };
 
     let setup = async {
@@ -152,7 +158,12 @@ pub(super) async fn join_events(Pair { one, two, .. }: &Pair<'_>) -> Outcome {
     setup.await.map_err(Finding::in_setup)?;
     two.follow(one, Wait::ForSync).await?;
     keeps_role(&mut events, "a primary joined").await?;
-    Ok(note)
+    match refusal {
+        None => Ok(None),
+        Some(code) => Err(Finding::Skipped(format!(
+            "unknown for a secondary, whose join with a new id was refused: {code}"
+        ))),
+    }
 }
 
 pub(super) async fn promotion(pair @ Pair { one, two, .. }: &Pair<'_>) -> Outcome {

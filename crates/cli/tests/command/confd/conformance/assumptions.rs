@@ -14,7 +14,7 @@ use quorate_tests::runtime;
 use serde_json::Value;
 
 use super::front::{Admission, Habits, Socket};
-use super::scratch::{Pair, WAIT, concurrently};
+use super::scratch::{LONG_TICK, Pair, SHORT_TICK, Scratch, WAIT, concurrently, totals};
 
 const CHECKS: [&str; 9] = [
     "eviction",
@@ -31,14 +31,20 @@ const CHECKS: [&str; 9] = [
 /// Long enough for a check to tell a copy's stages apart on a busy machine.
 const LONG_COPY: Duration = Duration::from_secs(5);
 
-/// Runs the checks, and returns the line of each. The daemons must be reset afterwards.
+/// Long enough for a status inside the copy on a busy machine.
+const OBSERVABLE_COPY: Duration = Duration::from_secs(2);
+
+/// Runs the checks, and returns their lines in that order. The daemons must be reset afterwards.
 fn run(pair: &Pair, checks: &[&str]) -> Vec<Value> {
     let words = format!("--timeout {WAIT} --wait {WAIT} --only {}", checks.join(","));
     let output = pair.command(&words).output().unwrap();
     let mut lines = json_lines(&output);
     lines.retain(|line| line["check"].is_string());
     assert_eq!(lines.len(), checks.len(), "{}", stderr(&output));
-    assert_eq!(output.status.success(), lines.iter().all(|line| line["result"] == "passed"));
+    lines.sort_by_key(|line| checks.iter().position(|check| line["check"] == *check));
+    let count = |result: &str| lines.iter().filter(|line| line["result"] == result).count();
+    let is_ok = count("passed") > 0 && count("passed") + count("skipped") == lines.len();
+    assert_eq!(output.status.success(), is_ok);
     assert_is_reset(pair);
     lines
 }
@@ -61,6 +67,7 @@ fn assert_fails_before(pair: &Pair, check: &str, detail: &str, others: &[&str]) 
 
 /// Asserts that `check` is the only one of these checks that fails.
 fn assert_only_failure(pair: &Pair, check: &str, detail: &str) -> String {
+    pair.daemons[1].fake.set_sync_delay(OBSERVABLE_COPY);
     let others: Vec<_> = CHECKS.into_iter().filter(|other| *other != check).collect();
     assert_fails_before(pair, check, detail, &others)
 }
@@ -83,6 +90,7 @@ fn each_quirk_fails_only_its_check() {
         ),
         (shows(HaState::Primary), "join-status", "was held, the status said primary"),
         (shows(HaState::Secondary), "join-status", "was held, the status said secondary"),
+        (Quirk::SecondaryDuringCopy, "join-status", "before the copy ended"),
         (Quirk::JoinDelaysStatus, "join-status", "was held, the status got no answer"),
         (Quirk::RepeatedJoinIsSilent, "repeated-join", "got no BESECONDARY_RESULT"),
         (Quirk::JoinReportsLeaving, "join-events", "NOPRIMARY when a secondary joined"),
@@ -133,7 +141,9 @@ fn daemon_that_is_merely_different_passes() {
         Habits::starting(Admission::Ignore),
     ];
     concurrently(cases, |habits| {
-        let lines = run(&Pair::restarting(None, habits), &CHECKS);
+        let pair = Pair::restarting(None, habits);
+        pair.daemons[1].fake.set_sync_delay(OBSERVABLE_COPY);
+        let lines = run(&pair, &CHECKS);
         assert!(lines.iter().all(|line| line["result"] == "passed"), "{habits:?}: {lines:#?}");
         if habits.closes[2].1 == Socket::Ha {
             let detail = lines[1]["detail"].to_string();
@@ -186,6 +196,80 @@ fn status_is_checked_during_the_copy_too() {
 
 #[test]
 #[ignore = "slow"]
+fn copy_without_an_answer_inside_it_is_skipped_like_any_other_check() {
+    let short = Duration::from_millis(5);
+    let cases = [(None, short), (Some(Quirk::SecondaryDuringCopy), Duration::ZERO)];
+    concurrently(cases, |(quirk, copy)| {
+        let pair = Pair::restarting(quirk, Habits::default());
+        pair.daemons[1].fake.set_sync_delay(copy);
+        let mut command = pair.bare("--overwrite-databases --only join-status,be-primary");
+        for name in ["write", "pause", "resume"] {
+            command.args([format!("--{name}"), pair.script(name)]);
+        }
+        let totals = totals(command.env("PATH", "/usr/bin:/bin"));
+        assert_eq!([&totals["passed"], &totals["skipped"]], [1, 1]);
+    });
+
+    // Each status takes longer than the copy, but too short a time to fail.
+    let pair = Pair::restarting(None, Habits::default());
+    let fake = &pair.daemons[1].fake;
+    fake.set_sync_delay(Duration::from_millis(250));
+    fake.react_always(OrderNumber::Status, Some(Reaction::Delay(Duration::from_millis(400))));
+    pair.assert_finds("join-status", "skipped", "repeat the check with a large database");
+}
+
+#[test]
+#[ignore = "slow"]
+fn nothing_is_paused_after_a_restart() {
+    concurrently(["", "--only start-roles,silent-primary,restart-lost,join-status"], |only| {
+        let tick = Duration::from_secs(SHORT_TICK);
+        let daemons = [(); 2].map(|()| Scratch::start(None, tick, Some(Habits::default())));
+        let pair = Pair { daemons, tick };
+        let directory = tempfile::tempdir().unwrap();
+        // Like a pid file that a restart does not rewrite.
+        let restarted = directory.path().join("restarted").display().to_string();
+        let mut command = pair.bare(&format!("--overwrite-databases {only}"));
+        command.env("PATH", "/usr/bin:/bin");
+        for name in ["write", "verify", "pause", "resume", "restart", "start-phase2"] {
+            let before = match name {
+                "restart" => format!("touch {restarted}"),
+                "pause" | "resume" => format!("test ! -e {restarted}"),
+                _ => "true".into(),
+            };
+            command.args([format!("--{name}"), format!("{before} && {}", pair.script(name))]);
+        }
+        // Only a short copy can skip a check.
+        assert!(totals(&mut command)["skipped"].as_u64() <= Some(1));
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn short_wait_does_not_count_the_time_that_the_client_takes() {
+    thread::scope(|scope| {
+        scope.spawn(|| {
+            let pair = Pair::new(None, LONG_TICK);
+            let mut command = pair.command("--wait 1 --only eviction,new-controller");
+            assert_eq!(totals(&mut command)["passed"], 2);
+        });
+        // The daemon never answers one attempt, which lasts longer than ten times --wait.
+        let pair = Pair::restarting(None, Habits::starting(Admission::Ignore));
+        let mut command = pair.command("--wait 1.5 --timeout 25 --only restart-reconnect");
+        assert_eq!(totals(&mut command)["passed"], 1);
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn stop_that_looks_like_an_eviction_is_inconclusive_behind_the_recorder() {
+    let pair = Pair::restarting(None, Habits::closing_late(Socket::Listener));
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let words = format!("restart-lost --record {}", file.path().display());
+    pair.assert_finds(&words, "inconclusive", "repeat the check without --record");
+}
+
+#[test]
+#[ignore = "slow"]
 fn late_or_missing_reports_fail_their_checks() {
     let late = |seconds| {
         let habits = Habits { event_delay: Duration::from_secs(seconds), ..Habits::default() };
@@ -229,7 +313,7 @@ fn late_or_missing_reports_fail_their_checks() {
 #[ignore = "slow"]
 fn join_of_a_primary_is_checked_even_if_a_secondary_cannot_change_its_id() {
     let cases = [
-        (None, "passed", "unknown for a secondary"),
+        (None, "skipped", "unknown for a secondary"),
         (Some(Quirk::JoinReportsLeaving), "failed", "IS_NONE when a primary joined"),
     ];
     concurrently(cases, |(quirk, result, detail)| {
