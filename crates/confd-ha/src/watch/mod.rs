@@ -297,7 +297,7 @@ pub struct HaView {
     /// [`be_none`](Client::be_none) then, and join again.
     ///
     /// Reports do not name their join. One of an earlier join can count for the last if the watch
-    /// subscribed between the two, or if three joins were sent before it had read the first report.
+    /// subscribed between the two, has not been polled since a reconnection, or is three joins behind.
     pub synchronised: Synchronised,
     /// The connected secondaries, in the order in which they joined.
     ///
