@@ -31,7 +31,7 @@ enum Command {
     ReadOnly(order::ReadOnly),
     Run(run::Args),
     Watch(watch::Args),
-    Conformance(conformance::Args),
+    Conformance(Box<conformance::Args>),
 }
 
 pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
