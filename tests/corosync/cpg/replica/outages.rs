@@ -12,7 +12,7 @@ use quorate_tests::fake::{self, Fake};
 use quorate_tests::testbed::{Setup, THREE, Testbed, simulate};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::watch::serving;
 use super::watchdog::watchdog;
@@ -95,6 +95,20 @@ fn the_watchdog_kills_a_silent_member_although_the_ring_keeps_breaking() {
             result = watchdog(all[0].watch_state(), LIMIT, kill) => panic!("it ended: {result:?}"),
             () = break_the_ring => panic!("the watchdog has not fired"),
         }
+    });
+}
+
+/// A member that outlasts `kill` stands for a dead process whose leave corosync has lost.
+#[test]
+fn the_watchdog_kills_a_member_once_although_it_stays_listed() {
+    const LIMIT: Duration = Duration::from_secs(5);
+    THREE.on_fake(async |bed| {
+        let all = three(bed, |builder| builder).await;
+        let (silent, _events) = bed.join(2, "g", |builder| builder.pid(1)).await.unwrap();
+        let mut killed = Vec::new();
+        let watching = watchdog(all[0].watch_state(), LIMIT, |member| killed.push(member));
+        timeout(10 * LIMIT, watching).await.unwrap_err();
+        assert_eq!(killed, [silent.address()]);
     });
 }
 

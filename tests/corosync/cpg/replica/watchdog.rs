@@ -7,7 +7,7 @@ use corosync_cpg::Address;
 use corosync_cpg::view::{Cause, Status, Watch};
 use tokio::time::timeout;
 
-/// Calls `kill` for the members that have stalled the group for `limit`.
+/// Calls `kill` once for each member that has stalled the group for `limit`.
 pub(super) async fn watchdog(
     mut watch: Watch,
     limit: Duration,
@@ -20,13 +20,13 @@ pub(super) async fn watchdog(
         // Only `Serving` ends a stall. Lost packets interrupt it with `RingBroken`.
         while timeout(TICK, watch.wait_for(|state| state.status.is_serving())).await.is_err() {
             let Status::Stalled(members) = watch.now().status else { continue };
-            totals.retain(|member, total| members.contains(member) && *total < limit);
+            totals.retain(|member, _| members.contains(member));
             for member in members {
                 let total = totals.entry(member).or_default();
-                *total += TICK;
-                if *total >= limit {
+                if (*total..*total + TICK).contains(&limit) {
                     kill(member);
                 }
+                *total += TICK;
             }
         }
     }
