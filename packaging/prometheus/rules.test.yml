@@ -415,3 +415,67 @@ tests:
               summary: "a expects so few votes that two partitions can be quorate"
       - alertname: CorosyncNodeMissing
         eval_time: 15m
+  # The survivors of a fencing count a missed ring too. Node 3 is away from a for longer than any
+  # window, from b for three minutes, and from c, its only peer, between two scrapes.
+  - interval: 1m
+    input_series:
+      - series: 'quorate_missed_memberships_total{job="c", instance="a"}'
+        values: 0x24 1x20
+      - series: 'quorate_memberships_total{job="c", instance="a"}'
+        values: 0 1x23 2x20
+      - series: 'quorate_node_state{job="c", instance="a", node_id="3", state="member"}'
+        values: 1 0x23 1x20
+      - series: 'quorate_missed_memberships_total{job="c", instance="b"}'
+        values: 0x24 1x20
+      - series: 'quorate_memberships_total{job="c", instance="b"}'
+        values: 0x21 1x2 2x20
+      - series: 'quorate_node_rejoins_total{job="c", instance="b", node_id="1"}'
+        values: 0x45
+      - series: 'quorate_node_rejoins_total{job="c", instance="b", node_id="3"}'
+        values: 0x24 1x20
+      - series: 'quorate_node_state{job="c", instance="b", node_id="3", state="member"}'
+        values: 1x21 0x2 1x20
+      - series: 'quorate_missed_memberships_total{job="c", instance="c"}'
+        values: 0x24 1x20
+      - series: 'quorate_memberships_total{job="c", instance="c"}'
+        values: 0x24 2x20
+      - series: 'quorate_node_rejoins_total{job="c", instance="c", node_id="3"}'
+        values: 0x24 1x20
+      - series: 'quorate_node_state{job="c", instance="c", node_id="3", state="member"}'
+        values: 1x45
+    promql_expr_test:
+      - expr: count_over_time(ALERTS{alertname="CorosyncNodeWasOut"}[1h])
+        eval_time: 45m
+        exp_samples: []
+  # Node a sees no change of members, and corosync records no pause. Node b is paused after another
+  # node has restarted.
+  - interval: 1m
+    input_series:
+      - series: 'quorate_missed_memberships_total{job="c", instance="a"}'
+        values: 0x14 1x5
+      - series: 'quorate_memberships_total{job="c", instance="a"}'
+        values: 0x14 1x5
+      - series: 'quorate_node_state{job="c", instance="a", node_id="3", state="member"}'
+        values: 1x13 stale 1x5
+      - series: 'quorate_pauses_total{job="c", instance="a"}'
+        values: 0x20
+      - series: 'quorate_missed_memberships_total{job="c", instance="b"}'
+        values: 0x14 1x5
+      - series: 'quorate_memberships_total{job="c", instance="b"}'
+        values: 0x10 1 2x2 3x5
+      - series: 'quorate_node_state{job="c", instance="b", node_id="3", state="member"}'
+        values: 1x10 0 1x8
+      - series: 'quorate_pauses_total{job="c", instance="b"}'
+        values: 0x14 1x5
+    alert_rule_test:
+      - alertname: CorosyncNodeWasOut
+        eval_time: 14m
+      - alertname: CorosyncNodeWasOut
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: c, instance: a}
+            exp_annotations:
+              summary: "The cluster went on without a, which may not have noticed"
+          - exp_labels: {severity: warning, job: c, instance: b}
+            exp_annotations:
+              summary: "The cluster went on without b, which may not have noticed"

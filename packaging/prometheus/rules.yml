@@ -72,8 +72,19 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has lost a node or its network, if only for a moment"
 
+      # A node that returns can raise the count on the nodes that stayed, so a node that has seen the members
+      # change is not blamed. It was out all the same if it was paused, or if all of several peers have rejoined it.
       - alert: CorosyncNodeWasOut
-        expr: increase(quorate_missed_memberships_total[10m]) > 0
+        expr: |
+          increase(quorate_missed_memberships_total[10m]) > 0
+          unless on (job, instance) (
+            (changes(quorate_node_state{state="member"}[15m]) > 0 or increase(quorate_memberships_total[15m]) > 1.5)
+            unless on (job, instance) increase(quorate_pauses_total[10m]) > 0
+            unless on (job, instance) (
+              min by (job, instance) (increase(quorate_node_rejoins_total[10m])) > 0
+              and count by (job, instance) (quorate_node_rejoins_total) > 1
+            )
+          )
         labels:
           severity: warning
         annotations:

@@ -43,7 +43,8 @@ pub struct QuorumView {
     /// sequence numbers.
     ///
     /// It never decreases during a connection, so a change is visible even if intermediate states
-    /// were skipped. See [`RingId::missed_since`] for its limits.
+    /// were skipped. A node that returns, as after fencing, can raise it on the nodes that stayed.
+    /// See [`RingId::missed_since`] for its limits.
     pub missed_rings: u64,
     /// The number of membership changes since the client connected in which nodes both left and
     /// joined.

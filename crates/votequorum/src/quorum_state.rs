@@ -41,10 +41,14 @@ pub struct QuorumView {
     /// quorum. This counter reveals that. It never decreases during a connection, so skipping
     /// states cannot hide a change. It grows too late to prevent damage, so use it to resynchronize
     /// or to raise an alert.
+    ///
+    /// It can also grow on a node that never left the quorate ring, when another node returns that
+    /// had formed rings of its own, as after fencing.
     pub missed_rings: u64,
-    /// The local node's votes, expected votes and flags. The daemon does not
-    /// announce a change of votes by `set_votes`, the registration of a device, or the end of a
-    /// last-man-standing window; see [`Watch::refresh`](crate::Watch::refresh).
+    /// The local node's votes, expected votes and flags. Unless the quorum changes too, the daemon
+    /// does not announce a change of votes by `set_votes`, that a device registers, or starts or
+    /// stops voting, or the end of a last-man-standing window; see
+    /// [`Watch::refresh`](crate::Watch::refresh).
     ///
     /// `None` if a notification has made it stale. [`Watch::changed`](crate::Watch::changed) waits
     /// for the new value, unless quorum was lost or fetching it has failed.

@@ -105,7 +105,8 @@ impl History {
         );
         registry.register(
             "quorate_missed_memberships",
-            "Memberships that were formed without this node, as far as their numbers show",
+            "Memberships that were formed without this node, as far as their numbers show, including \
+             those that a returning node had formed alone",
             self.missed.clone(),
         );
         registry.register(

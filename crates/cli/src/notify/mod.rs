@@ -71,7 +71,8 @@ The environment of CMD:
   REASON        start       the first run
                 quorum      QUORATE has changed
                 membership  the members have changed, or one has restarted
-                missed      like membership, and the others formed memberships without this node
+                missed      like membership, and ring numbers were skipped: the others went on
+                            without this node, or a node that returns had formed rings of its own
                 undecided   unknown: --max-undecided or --max-age has expired, or the partition cannot win
                 lost        unknown: corosync has exited
                 silent      unknown: --max-silence has expired

@@ -73,6 +73,23 @@ fn a_crash_and_a_pause_fire_their_alerts() {
     }
 }
 
+/// The fenced node returns with a higher ring number, which the others count as a missed ring.
+#[test]
+#[ignore = "slow"]
+fn only_a_paused_node_was_out_on_corosync() {
+    skip_unless!(available(&["promtool", "corosync"]));
+    let alerts = |steps| {
+        let history = History::parse(&format!("nodes 1 2 3; start 1 2 3; {steps}"));
+        unexpected_alerts(Operator::live, &history).unwrap_err()
+    };
+    let fenced = alerts("partition 1,2 / 3; crash 3; merge; start 3");
+    assert!(fenced.contains("CorosyncTokenLost"), "{fenced}");
+    assert!(!fenced.contains("CorosyncNodeWasOut"), "{fenced}");
+    let paused = alerts("pause 2; resume 2");
+    assert_eq!(paused.matches("CorosyncNodeWasOut").count(), 1, "{paused}");
+    assert!(paused.contains(r#""CorosyncNodeWasOut", alertstate="firing", instance="n2""#));
+}
+
 fn assert_healthy(operator: &Operator) {
     for node in operator.running() {
         operator.doctor(node).assert(0, &[]);
