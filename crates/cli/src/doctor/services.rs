@@ -8,6 +8,7 @@ use qbipc::engine::{Error, ErrorKind};
 use super::answers::Answers;
 use super::finding::{Check, Finding};
 use super::nodes::mtu_test;
+use super::remedy::Remedy;
 use crate::explain;
 use crate::state::Map;
 
@@ -62,16 +63,20 @@ pub(crate) fn services(answers: &Answers, is_running: bool) -> Vec<Finding> {
         // For one reason, which is shown once.
         let what = format!("{} do not answer: {}", names(true), reason(first));
         let remedy = match first.is_timeout() {
-            true if is_running => format!(
-                "unless `config` reports a wrong address, corosync is overloaded, or blocked by a path \
-                 MTU that is too small: try {} with each node",
-                mtu_test("ADDRESS")
-            ),
-            _ => remedy(first),
+            true if is_running => unresponsive_causes(),
+            _ => remedy(first).into(),
         };
         return vec![Finding::problem(Check::Services, what, remedy)];
     }
     failed.map(|(name, error)| one(name, error, answers)).collect()
+}
+
+/// Why a corosync that runs may let no client in.
+fn unresponsive_causes() -> Remedy {
+    let address = "it has started with an address that this host lacks: correct any that `config` \
+        reports, and restart corosync";
+    let mtu = format!("the path MTU is too small: try {} with each node", mtu_test("ADDRESS"));
+    Remedy::causes("possible causes", ["corosync is overloaded", address, &mtu])
 }
 
 /// A service that does not answer, while others do.

@@ -109,6 +109,34 @@ fn an_address_that_this_host_lacks_is_named() {
 }
 
 #[test]
+#[ignore = "slow"]
+fn udpu_that_has_started_with_a_wrong_address_needs_a_restart() {
+    skip_unless!(has_corosync());
+    let network = Network::new(1);
+    let node = Node::new(&Config::cluster(QbIpcType::Shm, 1), Arc::clone(network.namespace(1)));
+    let host = fs::read_to_string("/proc/sys/kernel/hostname").unwrap();
+    let name = format!("name: {host}");
+    for (from, to) in [
+        ("name: n1\n", &*name),
+        ("10.9.8.1", "10.9.8.15"),
+        ("knet", "udpu"),
+        ("aes256", "none"),
+        ("sha256", "none"),
+    ] {
+        node.edit_config(from, to);
+    }
+    node.spawn();
+    wait_for_problem(&node, "services", "no connection within");
+
+    node.edit_config("10.9.8.15", "10.9.8.1");
+    let report = Report::of_node(&node);
+    assert!(report.has_problem("services", "restart corosync"), "{report:?}");
+    node.end(Signal::TERM);
+    node.restart();
+    wait_until_healthy(&node);
+}
+
+#[test]
 fn an_address_changes_without_a_restart_as_advised() {
     skip_unless!(has_corosync());
     let network = Network::new(2);
