@@ -77,11 +77,11 @@ fn times(count: u64) -> String {
     if count == 1 { "once".into() } else { format!("{count} times") }
 }
 
-/// Reports the times that corosync was not scheduled. `token` is the token timeout in milliseconds,
-/// and `raise_advice` explains how to raise it.
+/// Reports the times that corosync was not scheduled. `detection_time` is in milliseconds, and
+/// `raise_advice` explains how to raise it.
 pub(crate) fn pauses(
     pauses: &[Pause],
-    token: Option<i128>,
+    detection_time: Option<i128>,
     raise_advice: impl FnOnce() -> Remedy,
 ) -> Finding {
     let Some(last) = pauses.first() else {
@@ -94,8 +94,9 @@ pub(crate) fn pauses(
     let mut what = format!(
         "corosync was not scheduled in time {at_least}{times}, the last time {ago}, for up to {longest} ms"
     );
-    if let Some(token) = token {
-        what += &format!("; after {token} ms the other nodes go on without it");
+    if let Some(limit) = detection_time {
+        what +=
+            &format!("; after {limit} ms, token plus consensus, the other nodes go on without it");
     }
     let lead =
         "check for overload, swapping, and suspension or migration of the machine. Otherwise, ";

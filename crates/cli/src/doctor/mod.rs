@@ -39,7 +39,7 @@ use crate::failure::{Exit, Failure};
 use crate::node::NodeArg;
 use crate::output::{print, print_styled};
 use crate::process::Process;
-use crate::state::{Config, Quorum, Running};
+use crate::state::{Config, Map, Quorum, Running};
 
 /// How often the checks are made while the membership changes under them.
 const ATTEMPTS: usize = 3;
@@ -303,10 +303,15 @@ async fn configured(
         Ok(pauses) if pauses.is_empty() && !answers.is_recent() => {
             Finding::not_checked(Check::Pauses, answers.doubt_about("3.0.4"))
         }
-        Ok(pauses) => history::pauses(pauses, map.number(Config::TOKEN), || {
+        Ok(pauses) => history::pauses(pauses, detection_time(map), || {
             adviser.reload(Edit::RaiseToken, "raise `totem.token`, ")
         }),
         Err(error) => not_checked(Check::Pauses, error),
     });
     findings
+}
+
+/// How many milliseconds the other nodes wait for this one before they form a ring without it.
+fn detection_time(map: &Map) -> Option<i128> {
+    Some(map.number(Config::TOKEN)? + map.number("runtime.config.totem.consensus")?)
 }

@@ -92,7 +92,7 @@ fn remedies_fix_a_partition_a_forced_quorum_and_a_pause() {
     wait_until_healthy(node);
     edit("token: 1000", "token: 5000");
     follow(node, &report, "pauses", "quorate reload");
-    wait_for_finding(node, "pauses", "after 5000 ms");
+    wait_for_finding(node, "pauses", "after 11000 ms");
     wait_until_healthy(node);
     follow(node, &report, "history", "quorate cmap clear");
     wait_for_no_finding(node, "history", "link 0");
