@@ -225,7 +225,7 @@ tests:
           - exp_labels: {severity: "warning", job: "c", node: "b"}
             exp_annotations:
               summary: "The quorum device is not registered on b"
-              description: "Start corosync-qdevice there."
+              description: "Start corosync-qdevice there, if that node's corosync.conf has a device."
   - interval: 1m
     input_series:
       - series: 'quorate_node_config_version{job="c", instance="a", node="a"}'

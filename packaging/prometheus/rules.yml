@@ -183,7 +183,7 @@ groups:
           severity: warning
         annotations:
           summary: "The quorum device is not registered on {{ $labels.node }}"
-          description: "Start corosync-qdevice there."
+          description: "Start corosync-qdevice there, if that node's corosync.conf has a device."
 
       - alert: CorosyncConfigOutdated
         expr: |

@@ -246,11 +246,11 @@ impl Client {
     /// that was asked for. corosync then raises the value:
     ///
     /// - to the votes of the members and the quorum device, **even if the device does not vote**. The
-    ///   members then need more votes than the device has, and with `wait_for_all` none are enough. If
-    ///   the missing nodes are off, remove `device` from corosync.conf on the others, reload, and call
-    ///   this again.
+    ///   members then need more votes than the device has, and with `wait_for_all` none are enough.
     /// - with `expected_votes_tracking` or `allow_downscale`, to the highest value that the daemon has
-    ///   seen. Restart it without these options first.
+    ///   seen.
+    ///
+    /// "Restoring the quorum" in the manual has the steps for both cases, and the way back.
     ///
     /// **With fewer than the configured votes, two partitions can be quorate at once.** First make
     /// sure that the missing nodes are off, and stay off.
@@ -287,6 +287,9 @@ impl Client {
     /// Returns before the change has propagated to all nodes. It may raise the expected
     /// votes, but never lowers them.
     ///
+    /// **With the algorithm `ffsplit`, any value but 1 makes corosync-qdevice exit**, which can cost
+    /// the quorum. It exits on every node as soon as the expected votes rise or are set.
+    ///
     /// SETVOTES, request id 2.
     ///
     /// # Errors
@@ -320,6 +323,8 @@ impl Client {
     /// Sets the votes of the quorum device.
     ///
     /// SETVOTES, request id 2, for node 0. The daemon accepts it even if no device is configured.
+    ///
+    /// As with [`set_votes`](Self::set_votes), **any value but 1 can make corosync-qdevice exit**.
     ///
     /// # Errors
     ///

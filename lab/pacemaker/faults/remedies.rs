@@ -34,7 +34,6 @@ pub(super) fn lone_survivor(trial: &Trial<'_>) -> Vec<Hit> {
     lost.power_off();
     survivor.power_on();
     wait_until("the survivor has quorum", || {
-        survivor.run(&["corosync-cmapctl", "-s", "quorum.cancel_wait_for_all", "u8", "1"]);
         survivor.run(&["corosync-quorumtool", "-e", "1"]);
         survivor.run(&["crm_node", "--quorum"]).is_some_and(|quorate| quorate.trim() == "1")
     });

@@ -9,6 +9,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixStream;
 
 use crate::process::Process;
+use crate::state::Map;
 
 /// The socket of `corosync-qdevice-tool`, relative to the root directory.
 const SOCKET: &str = "run/corosync-qdevice/corosync-qdevice.sock";
@@ -45,12 +46,11 @@ pub(super) fn canonical(key: &str, value: &str) -> String {
 /// Describes a setting on which corosync-qdevice exits, at a reload or when it starts.
 pub(super) fn mistake(conf: &Conf) -> Option<String> {
     const MODES: [&str; 7] = ["on", "yes", "1", "off", "no", "0", "sync"];
-    // Other quorum devices use no qnetd.
-    conf.get("quorum.device.net.host").filter(|_| conf.has_device())?;
+    let algorithm = algorithm(|key| conf.text(key))?;
     let mode = conf.text("quorum.device.heuristics.mode").unwrap_or("off").to_ascii_lowercase();
     let has_single_votes = conf.number("quorum.device.votes") == Some(1)
         && conf.nodes().iter().all(|node| node.votes() == 1);
-    let rule = match conf.text("quorum.device.net.algorithm").unwrap_or("ffsplit") {
+    let rule = match algorithm {
         _ if !MODES.contains(&&*mode) => "the `mode` of its heuristics is on, off or sync",
         "ffsplit" if !has_single_votes => {
             "it has `votes: 1`, and each node one vote, as ffsplit needs"
@@ -59,6 +59,19 @@ pub(super) fn mistake(conf: &Conf) -> Option<String> {
         _ => "its `algorithm` is ffsplit or lms",
     };
     Some(format!("corosync-qdevice exits unless {rule}"))
+}
+
+/// Whether the configured corosync-qdevice exits unless it and each node have one vote.
+pub(crate) fn needs_single_votes(map: &Map) -> bool {
+    algorithm(|key| map.text(key)) == Some("ffsplit")
+}
+
+/// The algorithm in a file or in cmap; `None` unless these settings are for corosync-qdevice.
+fn algorithm<'a>(text: impl Fn(&str) -> Option<&'a str>) -> Option<&'a str> {
+    text("quorum.device.model").filter(|model| !model.is_empty())?;
+    // Other quorum devices use no qnetd.
+    text("quorum.device.net.host")?;
+    Some(text("quorum.device.net.algorithm").unwrap_or("ffsplit"))
 }
 
 fn parse(status: &str) -> Option<Settings> {

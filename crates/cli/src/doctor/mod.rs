@@ -34,6 +34,7 @@ use self::adviser::Adviser;
 use self::answers::Answers;
 use self::finding::{Check, Finding, Verdict};
 use crate::cluster::{Cluster, Target};
+use crate::conf::Checked;
 use crate::consequences::Edit;
 use crate::failure::{Exit, Failure};
 use crate::node::NodeArg;
@@ -181,7 +182,8 @@ async fn examine(
         let (map, config) = answers.cmap.as_ref().unwrap_or(&unknown);
         findings.push(votes::quorum(quorum, map, config));
         findings.extend(votes::ignored_options(map, quorum));
-        findings.extend(votes::device(quorum, config));
+        let has_device = has_device(file.as_ref().ok(), answers);
+        findings.extend(votes::device(quorum, config, has_device));
         findings.extend(adviser.into_iter().flat_map(|adviser| vote_settings(quorum, adviser)));
     }
     match adviser {
@@ -213,6 +215,15 @@ async fn examine(
         adviser.sequence(&mut findings);
     }
     findings
+}
+
+/// Whether corosync.conf may have a quorum device. cmap stands in for a file that was not read.
+fn has_device(file: Option<&Checked>, answers: &Answers) -> bool {
+    match (file.and_then(|file| file.conf.as_ref().ok()), &answers.cmap) {
+        (Some(conf), _) => conf.has_device(),
+        (None, Ok((map, _))) => map.text("quorum.device.model").is_some(),
+        (None, Err(_)) => true,
+    }
 }
 
 fn vote_settings(quorum: &Quorum, adviser: Adviser<'_>) -> Vec<Finding> {

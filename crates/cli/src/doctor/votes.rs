@@ -47,7 +47,9 @@ pub(crate) fn quorum(quorum: &Quorum, map: &Map, config: &Config) -> Finding {
             "start all other nodes: with `wait_for_all`, which `two_node` implies, none may be missing"
         }
         Quorate::No => match (is_node_missing, is_device_missing) {
-            (true, true) => "restore the missing nodes or the quorum device",
+            (true, true) => {
+                "restore the missing nodes, or the quorum device unless it votes for them"
+            }
             (true, false) => "restore the missing nodes",
             (false, true) => "restore the quorum device",
             (false, false) => "no node is missing: see `expected_votes`",
@@ -115,10 +117,13 @@ fn rival_condition(quorum: &Quorum, rules: &Rules) -> Option<&'static str> {
     (votes > expected / 2).then_some("if they still run with the votes that they left with")
 }
 
-/// Whether the quorum device, if one is configured, votes on every member.
-pub(crate) fn device(quorum: &Quorum, config: &Config) -> Vec<Finding> {
+/// Whether the quorum device, if it has votes, votes on every member.
+///
+/// `is_in_file` is `false` if this node's corosync.conf is known to have no device.
+pub(crate) fn device(quorum: &Quorum, config: &Config, is_in_file: bool) -> Vec<Finding> {
     const CHECK: Check = Check::QuorumDevice;
-    const START: &str = "start it there, as with `systemctl start corosync-qdevice`";
+    const START: &str = "if corosync.conf there has `device`, start it, as with \
+        `systemctl start corosync-qdevice`";
     if quorum.undecided().is_some() && quorum.devices().next().is_some() {
         let finding = match quorum.is_synchronizing() {
             true => Finding::note(CHECK, "the quorum device has not voted on this membership yet"),
@@ -135,6 +140,12 @@ pub(crate) fn device(quorum: &Quorum, config: &Config) -> Vec<Finding> {
         let what = |verb| format!("the quorum device {verb} on {nodes}");
         (!nodes.is_empty()).then(|| match state {
             Device::Voting => Finding::ok(CHECK, what("votes")),
+            Device::Unregistered if !is_in_file => Finding::problem(
+                CHECK,
+                what("has votes but is not registered"),
+                "this node's corosync.conf has no `device`, so the votes come from another file, or \
+                 were set by hand: give every member the same file, and see `quorate reload --dry-run`",
+            ),
             Device::Unregistered => Finding::problem(
                 CHECK,
                 what("is configured but not registered"),

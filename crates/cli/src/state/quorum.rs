@@ -175,13 +175,18 @@ impl Quorum {
 
     /// The votes, in words.
     pub(crate) fn votes(&self) -> String {
-        let NodeInfo { total_votes, expected_votes, quorum, .. } = &self.local;
+        let NodeInfo { total_votes, expected_votes, quorum, flags, .. } = &self.local;
         let verb = |count: &u32| if *count == 1 { "is" } else { "are" };
-        let votes = if *expected_votes == 1 { "vote" } else { "votes" };
-        let present =
-            format!("{total_votes} of {expected_votes} {votes} {} present", verb(total_votes));
+        let present = match expected_votes {
+            1 => format!("{total_votes} of 1 vote is present"),
+            _ => format!("{total_votes} of {expected_votes} votes {} present", verb(total_votes)),
+        };
+        // corosync waits anew whenever it has lost the quorum.
+        let waits_for_all =
+            self.quorate == Quorate::No && flags.contains(NodeInfoFlags::WAIT_FOR_ALL);
         match self.exception() {
             Some(option) => format!("{present}, which suffices by `{option}`"),
+            None if waits_for_all => format!("{present}, and `wait_for_all` needs all"),
             None => format!("{present}, {quorum} {} needed", verb(quorum)),
         }
     }

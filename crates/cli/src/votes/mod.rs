@@ -5,21 +5,20 @@ mod read_back;
 use std::time::Duration;
 
 use quorate_codec::qb::CsError;
-use votequorum::{Error, NodeId};
+use votequorum::{Error, NodeId, TrackFlags};
 
-use self::read_back::{ReadBack, unreadable};
 use crate::cluster::{Cluster, Target};
 use crate::consequences::{Change, Refusal, predict};
 use crate::failure::Failure;
 use crate::node::NodeArg;
 use crate::output::done;
-use crate::state::{Observed, Running};
+use crate::state::{Observed, Quorate, Running};
 use crate::{explain, log};
 
 /// Sets the votes of nodes, and the expected votes.
 ///
-/// Changes apply to the whole cluster until corosync restarts or reloads corosync.conf. The command reads
-/// the result back, and warns if corosync keeps another value, or if lower expected votes give no quorum.
+/// Changes apply to the whole cluster until corosync restarts or reloads corosync.conf. The command warns
+/// if one can split the cluster, or makes corosync-qdevice exit.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(flatten)]
@@ -34,6 +33,8 @@ enum Command {
     ///
     /// With fewer than the configured votes, two partitions may be quorate at once. The command warns of
     /// that, but does not ask. First make sure that the missing nodes are off, and stay off.
+    ///
+    /// It also warns if corosync keeps another value, or if this node is not quorate afterwards.
     SetExpected { votes: u32 },
     /// Sets the votes of a node.
     Set {
@@ -47,39 +48,48 @@ enum Command {
 
 pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
     let cluster = args.target.open()?;
-    let (node, votes) = match &args.command {
-        Command::SetExpected { votes } => (None, *votes),
-        Command::SetQdevice { votes } => (Some(NodeId::QDEVICE), *votes),
-        Command::Set { node, votes } => (Some(voter(node, &cluster).await?), *votes),
-    };
-    let client = cluster.votequorum().connect().await?;
-    let change = node.map_or(Change::ExpectedVotes(votes), |node| Change::Votes(node, votes));
-    let observed = Box::pin(Observed::read(&cluster, Duration::ZERO)).await;
-    let (reason, warnings) = consequences(observed.as_ref(), change);
-    let is_tracking = observed.is_ok_and(|observed| observed.map.is_tracking());
-    let read_back = ReadBack::start(&cluster, &client, is_tracking).await;
-
-    let changed = match node {
-        None => client.set_expected(votes).await,
-        Some(NodeId::QDEVICE) => client.set_qdevice_votes(votes).await,
-        Some(node) => client.set_votes(node, votes).await,
-    };
-    // After a change that only this node has applied, a repetition may no longer predict them.
-    if changed.as_ref().err().is_none_or(Error::may_have_executed) {
-        warn(warnings);
+    match &args.command {
+        Command::SetExpected { votes } => set_expected(&cluster, *votes).await?,
+        Command::SetQdevice { votes } => set_votes(&cluster, NodeId::QDEVICE, *votes).await?,
+        Command::Set { node, votes } => {
+            set_votes(&cluster, voter(node, &cluster).await?, *votes).await?;
+        }
     }
-    changed.map_err(|error| match (error.status(), reason) {
-        (Some(CsError::InvalidParam), Some(reason)) => Failure::from(error).advise(reason),
-        _ => error.into(),
-    })?;
-
-    let checked = match (read_back, node) {
-        (Ok(read_back), None) => read_back.check_expected(votes).await,
-        (Ok(read_back), Some(node)) => read_back.check_votes(node, votes).await,
-        (Err(error), _) => Err(error),
-    };
-    warn(checked.unwrap_or_else(|error| Some(unreadable(&error))));
     done(json)
+}
+
+async fn set_expected(cluster: &Cluster, votes: u32) -> Result<(), Failure> {
+    let client = cluster.votequorum().connect().await?;
+    let proposal = Proposal::new(cluster, Change::ExpectedVotes(votes)).await;
+    let track = client.track(TrackFlags::CHANGES_ONLY, 0).await;
+    client.set_expected(votes).await.map_err(|error| proposal.fail(error))?;
+
+    match read_back::quorum_after(cluster, &client, track, votes).await {
+        Ok(quorum) => {
+            let is_tracking = proposal.before.as_ref().is_ok_and(|before| before.map.is_tracking());
+            warn(proposal.warnings(Some(quorum.quorate == Quorate::Yes)));
+            warn(read_back::warning(&quorum, votes, is_tracking));
+        }
+        Err(why) => {
+            warn(proposal.warnings(None));
+            warn([format!(
+                "whether the change has worked is unknown: {why}. Check `quorate status`"
+            )]);
+        }
+    }
+    Ok(())
+}
+
+async fn set_votes(cluster: &Cluster, voter: NodeId, votes: u32) -> Result<(), Failure> {
+    let client = cluster.votequorum().connect().await?;
+    let proposal = Proposal::new(cluster, Change::Votes(voter, votes)).await;
+    let changed = match voter {
+        NodeId::QDEVICE => client.set_qdevice_votes(votes).await,
+        node => client.set_votes(node, votes).await,
+    };
+    changed.map_err(|error| proposal.fail(error))?;
+    warn(proposal.warnings(None));
+    Ok(())
 }
 
 fn warn(warnings: impl IntoIterator<Item = String>) {
@@ -97,25 +107,51 @@ async fn voter(node: &NodeArg, cluster: &Cluster) -> Result<NodeId, Failure> {
     }
 }
 
-/// Returns why corosync would refuse the change, and what to warn of if it does not.
-fn consequences(
-    observed: Result<&Observed, &Error>,
-    change: Change<'_>,
-) -> (Option<String>, Vec<String>) {
-    let unknown = |why: &str| {
-        format!("whether two partitions can now be quorate (split brain) is unknown: {why}")
-    };
-    let observed = match observed {
-        Ok(observed) => observed,
-        Err(error) => return (None, vec![unknown(&explain::text(error))]),
-    };
-    let running = Running::from(observed);
-    let consequences = predict(running, change);
-    match &consequences.refusal {
-        Refusal::Certain(reason) => {
-            (Some(reason.clone()), vec![unknown("the votes have just changed")])
+/// A change, and the state of the cluster before it.
+struct Proposal {
+    change: Change<'static>,
+    before: Result<Observed, Error>,
+}
+
+impl Proposal {
+    async fn new(cluster: &Cluster, change: Change<'static>) -> Self {
+        Self { change, before: Box::pin(Observed::read(cluster, Duration::ZERO)).await }
+    }
+
+    /// Explains a refusal, and warns of a change that may have been applied all the same.
+    fn fail(&self, error: Error) -> Failure {
+        // Once this node has applied it, a repetition may no longer predict the harm.
+        if error.may_have_executed() {
+            warn(self.warnings(None));
         }
-        _ if consequences.was_quorate.is_none() => (None, vec![unknown("the quorum is undecided")]),
-        _ => (None, consequences.costs(running)),
+        let refusal =
+            self.before.as_ref().map(|before| predict(before.into(), self.change).refusal);
+        match (error.status(), refusal) {
+            (Some(CsError::InvalidParam), Ok(Refusal::Certain(reason))) => {
+                Failure::from(error).advise(reason)
+            }
+            _ => error.into(),
+        }
+    }
+
+    /// Describes the harm of the change. `is_quorate` is its result, if that was read back.
+    fn warnings(&self, is_quorate: Option<bool>) -> Vec<String> {
+        let unknown = |why: &str| {
+            format!("whether two partitions can now be quorate (split brain) is unknown: {why}")
+        };
+        let running = match &self.before {
+            Ok(before) => Running::from(before),
+            Err(error) => return vec![unknown(&explain::text(error))],
+        };
+        let mut consequences = predict(running, self.change);
+        if let Some(is_quorate) = is_quorate {
+            consequences.correct(is_quorate);
+        }
+        let costs = match consequences.refusal {
+            Refusal::Certain(_) => vec![unknown("the votes have just changed")],
+            _ if consequences.was_quorate.is_none() => vec![unknown("the quorum is undecided")],
+            _ => consequences.costs(running),
+        };
+        consequences.device_exit_text().into_iter().chain(costs).collect()
     }
 }

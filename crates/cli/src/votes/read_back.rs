@@ -1,153 +1,88 @@
-//! Reads the result of a change of votes back, and explains one that has not worked.
+//! Reads the result of `set-expected` back, and explains one that has not worked.
 //!
 //! corosync answers a change when it has queued it for the ring, and shows the new value from then on.
 //! It corrects the expected votes, and decides on the quorum, only when that message is delivered.
 
-use std::time::Duration;
-
-use tokio::time::{Instant, sleep, timeout};
-use votequorum::{Client, Error, Event, NodeId, NodeInfo, NodeInfoFlags, Track, TrackFlags};
+use tokio::time::timeout;
+use votequorum::{Client, Error, Event, NodeInfo, NodeInfoFlags, Track};
 
 use crate::cluster::Cluster;
 use crate::explain;
 use crate::state::{Quorate, Quorum, counted_device_votes};
 
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const PROCEDURE: &str =
+    "follow \"Restoring the quorum\" in /usr/share/doc/quorate/docs/operations/command.md";
 
-const TRACKING: &str =
-    "`expected_votes_tracking`, which `allow_downscale` implies, keeps the highest value";
-const UNKNOWN_CAUSE: &str = "the cause is unknown";
-const REPEAT: &str = "Check `quorate status`, and repeat the change";
-
-/// What has to be read before a change, to judge its result.
-pub(super) struct ReadBack<'a> {
-    cluster: &'a Cluster,
-    client: &'a Client,
-    track: Track,
-    old_expected_votes: u32,
-    /// Whether the daemon keeps the highest expected votes that it has seen.
-    is_tracking: bool,
+/// Returns the quorum that expecting the votes `asked` leaves, or why it is unknown.
+///
+/// `track` has to be older than the change.
+pub(super) async fn quorum_after(
+    cluster: &Cluster,
+    client: &Client,
+    track: Result<Track, Error>,
+    asked: u32,
+) -> Result<Quorum, String> {
+    let patience = cluster.timeout;
+    let delivered = timeout(patience, async { delivery(client, track?, asked).await }).await;
+    delivered
+        .map_err(|_| format!("the ring has not delivered it within {patience:?}"))?
+        .map_err(|error| explain::text(&error))?;
+    let quorum = Box::pin(Quorum::fetch(cluster, patience)).await;
+    let quorum = quorum.map_err(|error| explain::text(&error))?;
+    quorum.why_undecided().map_or(Ok(quorum), Err)
 }
 
-impl<'a> ReadBack<'a> {
-    pub(super) async fn start(
-        cluster: &'a Cluster,
-        client: &'a Client,
-        is_tracking: bool,
-    ) -> Result<Self, Error> {
-        let track = client.track(TrackFlags::CHANGES_ONLY, 0).await?;
-        let old_expected_votes = client.local_info().await?.expected_votes;
-        Ok(Self { cluster, client, track, old_expected_votes, is_tracking })
-    }
-
-    /// Returns a warning unless `node`, which may be the quorum device, has the votes `asked`.
-    pub(super) async fn check_votes(
-        &self,
-        node: NodeId,
-        asked: u32,
-    ) -> Result<Option<String>, Error> {
-        let start = Instant::now();
-        loop {
-            let kept = match node {
-                NodeId::QDEVICE => self.client.local_info().await?.qdevice_votes,
-                node => self.client.get_info(node).await?.votes,
-            };
-            if kept == asked {
-                return Ok(None);
-            }
-            // In a new ring, a member may announce its old votes before the change is delivered.
-            if start.elapsed() >= self.cluster.timeout {
-                return Ok(Some(format!(
-                    "corosync keeps the votes at {kept}, not {asked}; {UNKNOWN_CAUSE}. {REPEAT}"
-                )));
-            }
-            sleep(POLL_INTERVAL).await;
+/// Waits until the change has come back through the ring.
+async fn delivery(client: &Client, mut track: Track, asked: u32) -> Result<(), Error> {
+    while let Some(event) = track.next().await {
+        if matches!(event?, Event::ExpectedVotes(change) if change.expected_votes == asked) {
+            return Ok(());
         }
     }
-
-    /// Returns a warning unless corosync expects the votes `asked`, and lower ones give it a quorum.
-    pub(super) async fn check_expected(mut self, asked: u32) -> Result<Option<String>, Error> {
-        let patience = self.cluster.timeout;
-        let Ok(delivered) = timeout(patience, self.delivery(asked)).await else {
-            return Ok(Some(unknown(&format!(
-                "the ring has not delivered it within {patience:?}"
-            ))));
-        };
-        delivered?;
-        let is_lowered = asked < self.old_expected_votes;
-        if !is_lowered && self.client.local_info().await?.expected_votes == asked {
-            return Ok(None);
-        }
-        let quorum = Box::pin(Quorum::fetch(self.cluster, patience)).await?;
-        if let Some(why) = quorum.why_undecided() {
-            return Ok(Some(unknown(&why)));
-        }
-        Ok(self.explain(&quorum, asked))
-    }
-
-    /// Waits until the change of the expected votes has come back through the ring.
-    async fn delivery(&mut self, asked: u32) -> Result<(), Error> {
-        while let Some(event) = self.track.next().await {
-            if matches!(event?, Event::ExpectedVotes(change) if change.expected_votes == asked) {
-                return Ok(());
-            }
-        }
-        Err(self.client.closed().await)
-    }
-
-    fn explain(&self, quorum: &Quorum, asked: u32) -> Option<String> {
-        let info = &quorum.local;
-        let kept = info.expected_votes;
-        let is_quorate = quorum.quorate == Quorate::Yes;
-        let state = describe(quorum);
-        if kept == asked {
-            return (!is_quorate).then(|| format!("this node {state}. {}", regain_quorum(info)));
-        }
-        let (cause, way_out) = if kept < asked {
-            (UNKNOWN_CAUSE, REPEAT.into())
-        } else if kept == info.total_votes {
-            ("it expects no fewer than are present", "To expect fewer, stop a node first".into())
-        } else if kept == fewest_expected(info) {
-            let way_out = match is_quorate {
-                true => "Repair the quorum device".into(),
-                false => regain_quorum(info),
-            };
-            ("it adds the votes of the quorum device, which does not vote", way_out)
-        } else if self.is_tracking {
-            let steps = format!(
-                "remove these options from corosync.conf on the remaining nodes, restart corosync \
-                 there after stopping what depends on it, such as Pacemaker, and run \
-                 `quorate votes set-expected {asked}`"
-            );
-            (TRACKING, if_nodes_are_off(&steps))
-        } else {
-            (UNKNOWN_CAUSE, REPEAT.into())
-        };
-        Some(format!(
-            "corosync keeps {kept} expected votes, not {asked}; {cause}. This node {state}. {way_out}"
-        ))
-    }
+    Err(client.closed().await)
 }
 
-/// The warning for a result that cannot be read.
-pub(super) fn unreadable(error: &Error) -> String {
-    unknown(&explain::text(error))
-}
-
-fn unknown(why: &str) -> String {
-    format!("whether the change has worked is unknown: {why}. Check `quorate status`")
-}
-
-/// Completes "this node".
-fn describe(quorum: &Quorum) -> String {
+/// Returns a warning unless corosync expects the votes `asked`, and this node is quorate.
+///
+/// `is_tracking` says that the daemon keeps the highest expected votes that it has seen.
+pub(super) fn warning(quorum: &Quorum, asked: u32, is_tracking: bool) -> Option<String> {
     let info = &quorum.local;
-    let votes = quorum.votes();
-    if quorum.quorate == Quorate::Yes {
-        "is quorate".into()
-    } else if info.flags.contains(NodeInfoFlags::WAIT_FOR_ALL) {
-        format!("is not quorate: {votes}, and `wait_for_all` waits for all")
+    let kept = info.expected_votes;
+    let is_quorate = quorum.quorate == Quorate::Yes;
+    if is_quorate && kept == asked {
+        return None;
+    }
+    let state = match is_quorate {
+        true => "is quorate".into(),
+        false => format!("is not quorate: {}", quorum.votes()),
+    };
+    let mut text = match kept == asked {
+        true => format!("this node {state}"),
+        false => format!(
+            "corosync keeps {kept} expected votes, not {asked}; {}. This node {state}",
+            why_kept(info, asked, is_tracking)
+        ),
+    };
+    if info.qdevice_votes > counted_device_votes(info) {
+        text += ". The quorum device does not vote here: it may be down, or voting for the missing nodes";
+    }
+    if !is_quorate || is_tracking {
+        text += &format!(". {}", way_out(info, is_tracking));
+    }
+    Some(text)
+}
+
+fn why_kept(info: &NodeInfo, asked: u32, is_tracking: bool) -> &'static str {
+    let kept = info.expected_votes;
+    let is_raised = kept > asked;
+    if is_raised && kept == info.total_votes {
+        "it expects no fewer than are present"
+    } else if is_raised && kept == fewest_expected(info) {
+        "it adds the votes of the quorum device"
+    } else if is_raised && is_tracking {
+        "`expected_votes_tracking`, which `allow_downscale` implies, keeps the highest value"
     } else {
-        format!("is not quorate: {votes}")
+        "the cause is unknown, so repeat the change"
     }
 }
 
@@ -156,24 +91,17 @@ fn fewest_expected(info: &NodeInfo) -> u32 {
     info.total_votes.saturating_add(info.qdevice_votes - counted_device_votes(info))
 }
 
-/// How a partition without quorum gets one.
-fn regain_quorum(info: &NodeInfo) -> String {
+/// How to make the votes that are present suffice.
+fn way_out(info: &NodeInfo, is_tracking: bool) -> String {
     let present = info.total_votes;
+    if present == 0 {
+        return "Restore a node that has votes".into();
+    }
     let fewest = fewest_expected(info);
     let waits_for_device = info.flags.contains(NodeInfoFlags::WAIT_FOR_ALL) && present < fewest;
-    if present == 0 {
-        "Restore a node that has votes".into()
-    } else if present > fewest / 2 && !waits_for_device {
-        if_nodes_are_off(&format!("run `quorate votes set-expected {fewest}`"))
-    } else {
-        let steps = format!(
-            "remove `device` from corosync.conf on the remaining nodes, run `quorate reload`, and \
-             then `quorate votes set-expected {present}`"
-        );
-        format!("Repair the quorum device, or do without it. {}", if_nodes_are_off(&steps))
-    }
-}
-
-fn if_nodes_are_off(steps: &str) -> String {
-    format!("Only if the missing nodes are off, and stay off: {steps}")
+    let step = match present > fewest / 2 && !waits_for_device && !is_tracking {
+        true => format!("run `quorate votes set-expected {fewest}`"),
+        false => PROCEDURE.into(),
+    };
+    format!("Only if the missing nodes are off, and stay off: {step}")
 }

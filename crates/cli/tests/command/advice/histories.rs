@@ -231,6 +231,9 @@ fn change_votes(operator: &mut Operator, step: &Step) {
     assert!(has_lost || !warning.contains("loses its quorum"), "{words}: {warning}");
     assert!(!after.has_split_since(&before) || !warning.is_empty(), "{words} splits the cluster");
     assert!(!warning.contains("is unknown"), "{words}: {warning}");
+    if output.status.success() && matches!(step, Step::SetExpected { .. }) {
+        assert_eq!(warning.contains("not quorate"), !after.0[&at].is_quorate, "{words}: {warning}");
+    }
 }
 
 /// The steps that one or more remedies describe.

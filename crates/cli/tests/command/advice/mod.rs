@@ -6,5 +6,8 @@ mod histories;
 mod maintenance;
 mod observed;
 mod operator;
+mod qnetd;
+mod restoring;
+mod rig;
 mod tie_breaker;
 mod votes;

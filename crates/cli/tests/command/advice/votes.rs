@@ -1,15 +1,14 @@
 //! `votes` says when a change has not worked, and its way out works.
 
 use std::process::Output;
-use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_fixtures::corosync::engine::{self, Sending};
-use quorate_fixtures::live::{Config, Network, QbIpcType, available, wait_until};
+use quorate_fixtures::live::wait_until;
 use quorate_tests::history::{HOSTS, History, Step};
-use quorate_tests::live::{Node, has_corosync, skip_unless, time_shared};
+use quorate_tests::live::{has_corosync, skip_unless};
 use quorate_tests::overload::{drain_send_queue, fill_send_queue, start_cluster};
-use quorate_tests::process::{json_lines, start_daemon, stderr};
+use quorate_tests::process::{json_lines, stderr};
 use serde_json::json;
 
 use super::cases::{fake_after, on_both};
@@ -17,8 +16,10 @@ use super::operator::Operator;
 use crate::remedies::shell;
 use crate::support::{RunCommand, service, start_fake, start_fake_with};
 
-const COUNTS_DEVICE: &str = "it adds the votes of the quorum device, which does not vote";
-const REMOVE_DEVICE: &str = "remove `device` from corosync.conf";
+pub(super) const COUNTS_DEVICE: &str = "it adds the votes of the quorum device";
+pub(super) const DOWN_OR_ELSEWHERE: &str = "it may be down, or voting for the missing nodes";
+pub(super) const PROCEDURE: &str =
+    "\"Restoring the quorum\" in /usr/share/doc/quorate/docs/operations/command.md";
 const REPEAT: &str = "this node may have applied the change, but not the others: repeat it";
 
 /// Returns what a successful change says about its result. Other tests cover the warning of a split.
@@ -26,6 +27,9 @@ const REPEAT: &str = "this node may have applied the change, but not the others:
 fn result_of(output: &Output) -> String {
     assert!(output.status.success(), "{output:?}");
     assert_eq!(json_lines(output), [json!({ "ok": true })]);
+    let says = |words| stderr(output).contains(words);
+    let promises_quorum = says("may gain quorum") || says("gains quorum");
+    assert!(!(promises_quorum && says("not quorate")), "{output:?}");
     stderr(output).lines().filter(|line| !line.contains("(split brain)")).collect()
 }
 
@@ -36,18 +40,23 @@ fn change(operator: &Operator, words: &str) -> String {
 }
 
 #[track_caller]
-fn assert_says(warning: &str, parts: &[&str]) {
+pub(super) fn assert_says(warning: &str, parts: &[&str]) {
     for part in parts {
         assert!(warning.contains(part), "no {part:?} in {warning:?}");
     }
+}
+
+#[track_caller]
+fn assert_restores_quorum(operator: &Operator, words: &str) {
+    assert_eq!(change(operator, words), "");
+    assert!(operator.views().0.values().all(|view| view.is_quorate), "{words}");
 }
 
 /// Runs the change of votes that a warning advises. It must restore the quorum.
 #[track_caller]
 fn follow(operator: &Operator, warning: &str) {
     let advice = warning.split('`').find(|code| code.starts_with("quorate votes")).expect(warning);
-    assert_eq!(change(operator, advice.trim_start_matches("quorate ")), "");
-    assert!(operator.views().0.values().all(|view| view.is_quorate), "{warning}");
+    assert_restores_quorum(operator, advice.trim_start_matches("quorate "));
 }
 
 #[test]
@@ -60,14 +69,14 @@ fn device_that_does_not_vote_has_to_be_removed() {
     ] {
         on_both(history, |operator| {
             let warning = change(operator, &format!("votes set-expected {asked}"));
-            assert_says(&warning, &[kept, COUNTS_DEVICE, "is not quorate", REMOVE_DEVICE]);
+            assert_says(&warning, &[kept, COUNTS_DEVICE, "is not quorate", PROCEDURE]);
             assert!(!operator.views().0[&1].is_quorate);
 
             let mut file = operator.file(1).clone();
             file.device = None;
             operator.run(&Step::Write(HOSTS.into(), file));
             assert!(operator.output(1, "reload").status.success());
-            follow(operator, &warning);
+            assert_restores_quorum(operator, &format!("votes set-expected {asked}"));
         });
     }
 }
@@ -77,7 +86,7 @@ fn device_is_not_to_be_removed_from_a_quorate_partition() {
     on_both("nodes 1=2 2 3 device=1; device none; start 1", |operator| {
         let warning = change(operator, "votes set-expected 2");
         assert_says(&warning, &["keeps 3 expected votes, not 2", COUNTS_DEVICE, "is quorate"]);
-        assert!(!warning.contains(REMOVE_DEVICE), "{warning}");
+        assert!(warning.contains(DOWN_OR_ELSEWHERE) && !warning.contains(PROCEDURE), "{warning}");
         assert!(operator.views().0[&1].is_quorate);
     });
 }
@@ -93,7 +102,7 @@ fn votes_that_are_not_low_enough_have_to_be_lowered_further() {
         on_both(history, |operator| {
             let warning = change(operator, &format!("votes set-expected {asked}"));
             assert_says(&warning, &["is not quorate", cause, "missing nodes are off"]);
-            assert!(!warning.contains("keeps") && !warning.contains(REMOVE_DEVICE), "{warning}");
+            assert!(!warning.contains("keeps") && !warning.contains(PROCEDURE), "{warning}");
             follow(operator, &warning);
         });
     }
@@ -107,7 +116,7 @@ fn tracked_votes_need_a_restart() {
             let warning = change(operator, "votes set-expected 1");
             assert_says(
                 &warning,
-                &["keeps 3 expected votes, not 1", "`expected_votes_tracking`", "restart corosync"],
+                &["keeps 3 expected votes, not 1", "`expected_votes_tracking`", PROCEDURE],
             );
 
             let mut file = operator.file(1).clone();
@@ -116,9 +125,40 @@ fn tracked_votes_need_a_restart() {
             for step in [Step::Write(HOSTS.into(), file), Step::Stop(1), Step::Start(1)] {
                 operator.run(&step);
             }
-            follow(operator, &warning);
+            assert_restores_quorum(operator, "votes set-expected 1");
         });
     }
+}
+
+#[test]
+fn missing_quorum_is_reported_whether_or_not_the_value_changes() {
+    on_both("nodes 1 2 3; start 1", |operator| {
+        for asked in [3, 2, 2, 7] {
+            let warning = change(operator, &format!("votes set-expected {asked}"));
+            assert_says(&warning, &["is not quorate", "`quorate votes set-expected 1`"]);
+        }
+    });
+    on_both("nodes 1=0 2; start 1", |operator| {
+        let warning = change(operator, "votes set-expected 1");
+        assert_says(&warning, &["is not quorate: 0 of 1 vote is present", "a node that has votes"]);
+    });
+}
+
+#[test]
+fn tracked_votes_are_not_advised_to_be_lowered() {
+    let warning = change(&fake_after("nodes 1 2 3 tracking; start 1"), "votes set-expected 4");
+    assert_says(&warning, &["is not quorate", PROCEDURE]);
+    assert!(!warning.contains("set-expected"), "{warning}");
+}
+
+#[test]
+#[ignore = "slow"]
+fn wait_for_all_is_named_where_it_withholds_the_quorum() {
+    on_both("nodes 1 2 two_node; start 1", |operator| {
+        const REASON: &str = "1 of 2 votes is present, and `wait_for_all` needs all";
+        assert_says(stderr(&operator.output(1, "wait --timeout 2")), &[REASON]);
+        assert!(operator.doctor(1).has_problem("quorum", REASON));
+    });
 }
 
 #[test]
@@ -131,11 +171,11 @@ fn old_corosync_keeps_the_votes_that_are_present() {
 
 /// Histories, each with changes that work one after the other.
 const WORKING: [(&str, &[&str]); 6] = [
-    ("nodes 1 2 3; start 1", &["set-expected 3", "set-expected 7", "set-expected 1"]),
+    ("nodes 1 2 3; start 1", &["set-expected 1", "set-expected 1"]),
     ("nodes 1 2 two_node; start 1", &["set-expected 1", "set-expected 2"]),
-    ("nodes 1 2 3 wait_for_all=1; start 1", &["set-expected 4", "set-expected 1"]),
+    ("nodes 1 2 3 wait_for_all=1; start 1", &["set-expected 1"]),
     ("nodes 1 2 3 device=1; start 1", &["set-expected 3", "set-expected 2", "set-qdevice 2"]),
-    ("nodes 1 2 3 tracking; start 1", &["set-expected 4", "set-expected 4"]),
+    ("nodes 1 2 3 tracking; start 1 2 3", &["set-expected 4", "set-expected 4"]),
     (
         "nodes 1 2 3; start 1 2 3; stop 3",
         &["set 2 2", "set 3 2", "set 1 3", "set 1 2", "set-expected 4", "set-expected 5"],
@@ -196,37 +236,6 @@ fn result_that_does_not_arrive_is_unknown() {
     fake.pause(3).unwrap();
     let warning = result_of(&fake.output("votes set-expected 4 --json --timeout 2"));
     assert_says(&warning, &["whether the change has worked is unknown", "`quorate status`"]);
-}
-
-/// One node is left, and its corosync-qdevice cannot reach qnetd at first.
-#[test]
-#[ignore = "slow"]
-fn votes_of_corosync_qdevice_are_reported_until_qnetd_grants_them() {
-    skip_unless!(available(&["corosync", "corosync-qdevice", "corosync-qnetd"]));
-    for (algorithm, nodes, votes, total) in [("ffsplit", 2, "votes: 1", 2), ("lms", 3, "", 3)] {
-        let network = Network::new(nodes);
-        let net = format!("net {{\nhost: 10.9.8.2\ntls: off\nalgorithm: {algorithm}\n}}");
-        let config = time_shared(Config::cluster(QbIpcType::Shm, nodes))
-            .quorum(&format!("device {{\nmodel: net\n{votes}\n{net}\n}}"));
-        let node = Node::new(&config, Arc::clone(network.namespace(1)));
-        node.spawn();
-        node.wait_until("corosync answers", || shell(&node, "quorate status").status.success());
-        let set_expected = |votes: u32| {
-            result_of(&shell(
-                &node,
-                &format!("quorate votes set-expected {votes} --json --timeout 60"),
-            ))
-        };
-        let _device = start_daemon(node.namespace(), "corosync-qdevice", "");
-        let kept = format!("keeps {total} expected votes, not 1");
-        assert_says(&set_expected(1), &[&kept, COUNTS_DEVICE, "is not quorate", REMOVE_DEVICE]);
-
-        let _qnetd = start_daemon(network.namespace(2), "corosync-qnetd", "-s off");
-        node.wait_until("qnetd votes", || shell(&node, "quorate status --check").status.success());
-        for votes in [total + 1, total] {
-            assert_eq!(set_expected(votes), "", "{algorithm}");
-        }
-    }
 }
 
 #[test]
