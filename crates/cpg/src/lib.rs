@@ -81,7 +81,8 @@
 //!   if the message then does not fit. A few messages of about 1 MB on a stalled ring can be enough.
 //!
 //! This crate cannot see how full the queue is. To leave room in it, limit the bytes that each member has
-//! sent and not yet received back, so that their sum on a node stays below about 2 MB.
+//! sent and not yet received back, so that their sum on a node stays below about 2 MB. Add about 190 bytes
+//! for each message, which corosync's header takes.
 //!
 //! # Messages over sockets
 //!
