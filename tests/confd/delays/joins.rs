@@ -124,6 +124,17 @@ fn late_reports_of_earlier_joins_do_not_count_for_a_move() {
 }
 
 #[test]
+fn late_abort_of_a_join_before_a_promotion_does_not_count_for_a_later_one() {
+    on_both_daemons(async |world| {
+        join(&world, 4, Wait::No, COPY).await;
+        world.events.delay(3000..=3000);
+        world.client.be_primary("n1").await.unwrap();
+        join(&world, 3, Wait::ForSync, NO_COPY).await;
+        assert_in_sync_after_copy(&world, 4, Wait::No).await;
+    });
+}
+
+#[test]
 fn unread_reports_of_a_return_to_the_same_primary_do_not_count_for_a_move() {
     for wait in WAITS {
         on_both_daemons(async |world| {
@@ -196,6 +207,21 @@ fn join_that_the_daemon_has_missed_can_be_repeated() {
         assert_in_sync_after_copy(&world, 3, Wait::No).await;
         assert_in_sync_after_copy(&world, 4, Wait::No).await;
     });
+}
+
+#[test]
+fn join_that_the_daemon_has_missed_is_forgotten_after_be_none_or_a_promotion() {
+    for is_promoted in [false, true] {
+        on_both_daemons(async |world| {
+            world.n1.react(OrderNumber::BeSecondary, Reaction::Send(Vec::new()));
+            join(&world, 3, Wait::No, NO_COPY).await;
+            match is_promoted {
+                true => world.client.be_primary("n1").await.unwrap(),
+                false => world.client.be_none().await.unwrap(),
+            }
+            assert_in_sync_after_copy(&world, 4, Wait::No).await;
+        });
+    }
 }
 
 #[tokio::test(start_paused = true)]
