@@ -1,6 +1,6 @@
 //! What `votes` says beside a real corosync-qdevice and qnetd.
 
-use quorate_fixtures::live::wait_until;
+use quorate_fixtures::live::{Signal, wait_until};
 use quorate_tests::live::skip_unless;
 
 use super::rig::{Rig, device, has_daemons};
@@ -58,6 +58,31 @@ fn fewer_votes_end_an_ffsplit_device_at_the_next_change_of_expected_votes() {
     end_devices_and_recover(&mut rig, "votes set-expected 3", 2, "yes");
     rig.warnings(1, "votes set n2 0");
     end_devices_and_recover(&mut rig, "votes set-expected 3", 1, "no");
+}
+
+#[test]
+#[ignore = "slow"]
+fn way_back_covers_a_node_that_is_down() {
+    skip_unless!(has_daemons());
+    let mut rig = Rig::pair("ffsplit");
+    for starts_node in [true, false] {
+        let warning = rig.warnings(1, "votes set n2 2");
+        wait_until("the devices have exited", || rig.count_running_devices() == 0);
+        assert_says(&warning, &["start that node first, or restart corosync on every member"]);
+        rig.node(2).end(Signal::TERM);
+        let members: &[usize] = if starts_node {
+            rig.start(&[2]);
+            rig.wait_for_members(&BOTH);
+            rig.warnings(1, "reload");
+            &BOTH
+        } else {
+            rig.node(1).end(Signal::TERM);
+            rig.start(&[1]);
+            &[1]
+        };
+        rig.start_devices(members);
+        rig.wait_for_votes(members, if starts_node { 3 } else { 2 }, "yes");
+    }
 }
 
 #[test]

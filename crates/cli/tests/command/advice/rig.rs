@@ -58,6 +58,10 @@ impl Rig {
     /// Starts corosync on these nodes, and waits until each has the others as members.
     pub(super) fn start(&self, ids: &[usize]) {
         ids.iter().for_each(|id| self.node(*id).spawn());
+        self.wait_for_members(ids);
+    }
+
+    pub(super) fn wait_for_members(&self, ids: &[usize]) {
         self.wait_for(ids, "the nodes have joined", |status| {
             let members = status["members"].as_array();
             members.is_some_and(|members| ids.iter().all(|id| members.contains(&json!(id))))
