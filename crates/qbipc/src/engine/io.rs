@@ -368,4 +368,19 @@ mod tests {
         assert_ne!(first, second);
         assert_eq!([first, second], [third, fourth]);
     }
+
+    #[test]
+    fn pool_keeps_16_buffers_of_up_to_128_kibibytes() {
+        for (len, kept) in [(128 * 1024, 16), (128 * 1024 + 1, 0)] {
+            let mut pool = BufferPool::default();
+            let receive = |_| {
+                let mut buffer = BytesMut::zeroed(len);
+                let event = buffer.split();
+                pool.exchange(&mut buffer, len);
+                event
+            };
+            let _held: Vec<_> = (0..20).map(receive).collect();
+            assert_eq!(pool.0.len(), kept);
+        }
+    }
 }

@@ -1,6 +1,5 @@
 //! A full queue leaves events in the connection, but not for long.
 
-use quorate_models::qb::session::service::What;
 use tokio::spawn;
 use tokio::time::Instant;
 
@@ -9,30 +8,6 @@ use super::*;
 const CAPACITY: u64 = 1024;
 const GRACE: Duration = Duration::from_millis(200);
 const TICK: Duration = Duration::from_millis(2);
-
-async fn follow<V: Variant>(client: &Client<Made<V>>) -> Reader<Made<V>> {
-    let mut reader = client.subscribe(Topic::Follow, Begin::Now).await.unwrap();
-    reader.try_take_all().unwrap();
-    reader
-}
-
-/// Sends events to the first subscription, with a single wake-up.
-fn flood(wire: &Wire, events: u64) {
-    wire.with(|state| (0..events).for_each(|value| state.event(id::ADDED + 1, 1, value)));
-    wire.ring();
-}
-
-fn waiting(wire: &Wire) -> u64 {
-    wire.with(|state| state.events.len() as u64)
-}
-
-async fn read_all<V: Variant>(reader: &mut Reader<Made<V>>, events: u64) {
-    for value in 0..events {
-        let item = reader.next().await;
-        let Some(Ok(Item::Event(event))) = &item else { panic!("{item:?} for {value}") };
-        assert!(matches!(event.what, What::Added { to, .. } if to == value), "{event:?}");
-    }
-}
 
 #[tokio::test(start_paused = true)]
 async fn readers_that_keep_up_miss_nothing_whoever_receives() {

@@ -8,7 +8,10 @@ mod descriptor;
 mod ending;
 mod errors;
 mod flow;
+mod limits;
 mod linger;
+mod parting;
+mod phases;
 mod readers;
 mod reconnecting;
 mod replies;
@@ -26,7 +29,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use quorate_codec::Reconnect;
 use quorate_codec::qb::CsError;
-use quorate_models::qb::session::service::{Made, Reply, Request, Topic, id};
+use quorate_models::qb::session::service::{Made, Reply, Request, Topic, What, id};
 use quorate_models::qb::session::variant::{Group, Keyed, Tracked, Variant};
 use tokio::time::sleep;
 
@@ -53,6 +56,30 @@ fn get<V: Variant>(
 
 fn say(number: u64, gated: bool) -> Request {
     Request::Say { number, gated, payload: Bytes::new() }
+}
+
+async fn follow<V: Variant>(client: &Client<Made<V>>) -> Reader<Made<V>> {
+    let mut reader = client.subscribe(Topic::Follow, Begin::Now).await.unwrap();
+    reader.try_take_all().unwrap();
+    reader
+}
+
+/// Sends events to the first subscription, with a single wake-up.
+fn flood(wire: &Wire, events: u64) {
+    wire.with(|state| (0..events).for_each(|value| state.event(id::ADDED + 1, 1, value)));
+    wire.ring();
+}
+
+fn waiting(wire: &Wire) -> u64 {
+    wire.with(|state| state.events.len() as u64)
+}
+
+async fn read_all<V: Variant>(reader: &mut Reader<Made<V>>, events: u64) {
+    for value in 0..events {
+        let item = reader.next().await;
+        let Some(Ok(Item::Event(event))) = &item else { panic!("{item:?} for {value}") };
+        assert!(matches!(event.what, What::Added { to, .. } if to == value), "{event:?}");
+    }
 }
 
 /// Polls a future that nothing wakes.

@@ -252,3 +252,18 @@ async fn a_subscription_that_fails_leaves_nothing() {
     settle().await;
     assert_eq!(Arc::strong_count(&topic), 1, "given up, and too late");
 }
+
+/// The daemon would buffer them without limit.
+#[tokio::test(start_paused = true)]
+async fn events_without_a_subscription_are_discarded() {
+    let wire = Wire::served();
+    let client = connect::<Tracked>(&wire).await;
+    let finished = client.subscribe(Topic::Once, Begin::Snapshot).await.unwrap();
+    settle().await;
+    flood(&wire, 3);
+    settle().await;
+    assert_eq!(waiting(&wire), 0, "by the driver");
+    flood(&wire, 3);
+    finished.catch_up();
+    assert_eq!(waiting(&wire), 0, "without the driver");
+}

@@ -58,8 +58,11 @@ impl Connection {
     pub(crate) fn pop_response(&mut self, out: &mut BytesMut) -> Result<bool, ChannelError> {
         let response = self.wire.with(|state| {
             state.response_receives += 1;
-            state.responses.pop_front()
-        });
+            if state.corrupt {
+                return Err(ChannelError::Datagram { len: 1 });
+            }
+            Ok(state.responses.pop_front())
+        })?;
         Ok(take(response, out))
     }
 
@@ -81,7 +84,10 @@ impl Connection {
     }
 
     pub(crate) fn drain_wakeups(&mut self) -> Result<(), ChannelError> {
-        self.wire.with(|state| if state.ended { Err(ChannelError::Closed) } else { Ok(()) })
+        self.wire.with(|state| {
+            state.backlogs.push(state.events.len());
+            if state.ended { Err(ChannelError::Closed) } else { Ok(()) }
+        })
     }
 
     /// Nothing rings for a foreign event loop.

@@ -45,6 +45,12 @@ pub(crate) struct State {
     pub(crate) polls: usize,
     /// How often the client has tried to receive a response.
     pub(crate) response_receives: usize,
+    /// How many events were waiting each time the client polled without a task.
+    pub(crate) backlogs: Vec<usize>,
+    /// How many more polls find the connection ready without a cause.
+    pub(crate) spurious_rings: usize,
+    /// Whether receiving fails.
+    pub(crate) corrupt: bool,
     rung: bool,
     client: Option<Waker>,
     daemon: Option<Waker>,
@@ -65,6 +71,9 @@ impl Wire {
             removals: 0,
             polls: 0,
             response_receives: 0,
+            backlogs: Vec::new(),
+            spurious_rings: 0,
+            corrupt: false,
             rung: false,
             client: None,
             daemon: None,
@@ -189,6 +198,10 @@ impl Wire {
             }
             if std::mem::take(&mut state.rung) {
                 return Poll::Ready(Ok(Rung::Any));
+            }
+            if state.spurious_rings > 0 {
+                state.spurious_rings -= 1;
+                return Poll::Ready(Ok(Rung::Response));
             }
             std::mem::swap(&mut state.client, &mut waker);
             Poll::Pending
