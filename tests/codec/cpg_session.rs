@@ -154,6 +154,42 @@ fn cancelled_fragmented_message_does_not_block_the_next() {
 }
 
 #[test]
+fn last_fragment_learns_its_status_after_its_call_has_ended() {
+    for end in [Session::abandon, Session::time_out] {
+        for (status, delivered) in [(CsError::Ok, [1].as_slice()), (CsError::TryAgain, &[])] {
+            let mut client = up();
+            let call = client.message(vec![1; 2 * MAX_PAYLOAD].into(), 1);
+            let call = client.session.call(call, None);
+            client.go_part();
+            client.answer(CsError::Ok);
+            assert_eq!(client.go_part(), Some(FragmentType::Last));
+            end(&mut client.session, call);
+            assert!(client.session.garbage().is_empty());
+            client.answer(status);
+            assert_eq!(*client.marks.0.lock().unwrap(), delivered);
+            assert_eq!(client.session.garbage().len(), 1);
+        }
+    }
+}
+
+#[test]
+fn fragment_is_released_with_its_call_unless_it_is_the_last_and_in_flight() {
+    for end in [Session::abandon, Session::time_out] {
+        for is_answered in [false, true] {
+            let mut client = up();
+            let call = client.message(vec![1; 2 * MAX_PAYLOAD].into(), 1);
+            let call = client.session.call(call, None);
+            client.go_part();
+            if is_answered {
+                client.answer(CsError::Ok);
+            }
+            end(&mut client.session, call);
+            assert_eq!(client.session.garbage().len(), 1);
+        }
+    }
+}
+
+#[test]
 fn reader_overflows_when_queued_bytes_exceed_its_capacity() {
     let mut client = up();
     let us = Address { node: 1.into(), pid: 7 };

@@ -126,3 +126,14 @@ fn retried_calls_back_off_concurrently() {
     }
     client.assert_idle();
 }
+
+#[test]
+fn session_waits_for_flow_only_while_a_gated_request_is_stopped() {
+    let mut client = up::<Group>();
+    client.session.set_stopped(true);
+    assert!(!client.session.waits_for_flow());
+    client.call(say(1, true));
+    assert!(client.session.waits_for_flow());
+    client.session.set_stopped(false);
+    assert!(!client.session.waits_for_flow());
+}

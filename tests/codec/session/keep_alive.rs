@@ -229,3 +229,25 @@ fn deadline_missed_before_the_last_message_does_not_mark_the_daemon_silent() {
     client.session.assume_silent(deadline);
     assert!(!client.session.is_silent());
 }
+
+#[test]
+fn only_an_awaited_late_reply_is_pinged_ahead_of_time_and_only_once() {
+    let (mut client, _) = watched();
+    assert_eq!(client.session.ping_behind_late(client.now), None);
+    client.call(Request::Late(1));
+    client.go();
+    assert!(client.session.awaits_late());
+    client.after(INTERVAL / 2);
+    let pinged_at = client.now;
+    for expected in [vec![(id::PING, 0)], vec![]] {
+        assert_eq!(client.session.ping_behind_late(client.now), Some(pinged_at));
+        assert_eq!(client.go(), expected);
+        assert_eq!(client.session.poll_timeout(), Some(pinged_at + INTERVAL));
+        client.after(INTERVAL / 4);
+    }
+
+    let mut client = up::<Keyed>();
+    client.call(Request::Late(1));
+    client.go();
+    assert_eq!(client.session.ping_behind_late(client.now), None);
+}

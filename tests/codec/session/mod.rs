@@ -1,17 +1,21 @@
 //! Example-based tests of the session, on a mock libqb service that can use every feature.
 
+mod backpressure;
 mod calls;
 mod deadlines;
 mod detached;
 mod gated;
+mod held;
 mod keep_alive;
 mod late;
 mod lost;
 mod once;
+mod one_way;
 mod opening;
 mod overflow;
 mod protocol;
 mod readers;
+mod readiness;
 mod sent;
 mod size;
 mod unsubscribe;

@@ -72,3 +72,18 @@ fn timed_out_unsubscribe_counts_as_sent_only_if_the_stop_request_was() {
     let call = client.session.unsubscribe_call(reader, Some(client.now + PAUSE));
     assert!(!timed_out(&mut client, call), "only the start was sent");
 }
+
+#[test]
+fn call_that_is_timed_out_or_aborted_counts_as_sent_only_while_in_flight() {
+    let mut client = up::<Tracked>();
+    let in_flight = [client.get(1), client.get(2)];
+    client.go();
+    let queued = [client.get(3), client.get(4)];
+    client.session.time_out(in_flight[0]);
+    client.session.time_out(queued[0]);
+    client.session.abort();
+    for (calls, sent) in [(in_flight, true), (queued, false)] {
+        let expected = [CallError::Timeout { sent }, CallError::Lost { sent }];
+        assert_eq!(calls.map(|call| client.error(call)), expected);
+    }
+}

@@ -98,3 +98,16 @@ fn payload_is_returned_as_garbage_however_its_call_ends() {
     client.get(7);
     assert_eq!(client.session.garbage(), [], "others are not theirs");
 }
+
+#[test]
+fn request_bypasses_the_queue_or_is_sent_up_to_the_exact_size_limit() {
+    let largest = LIMITS.largest_request - wire::REQUEST;
+    for (len, fits) in [(largest, true), (largest + 1, false)] {
+        let mut client = up::<Tracked>();
+        let request = Request::Say { number: 1, gated: false, payload: vec![0; len].into() };
+        let mut earlier_heads = BytesMut::zeroed(5);
+        assert_eq!(client.session.lets_pass(&request, &mut earlier_heads), fits);
+        client.call(request);
+        assert_eq!(client.go().len(), usize::from(fits));
+    }
+}
