@@ -11,7 +11,7 @@ use quorate_codec::cpg::{
 };
 use quorate_codec::qb::CsError;
 use quorate_codec::qb::header::ResponseHeader;
-use quorate_codec::qb::service::Service;
+use quorate_codec::qb::service::{Open, Service};
 use quorate_codec::qb::session::{
     Begin, CallError, Capacity, End, Item, Limits, Outcome, Session, Window,
 };
@@ -186,6 +186,25 @@ fn fragment_is_released_with_its_call_unless_it_is_the_last_and_in_flight() {
             end(&mut client.session, call);
             assert_eq!(client.session.garbage().len(), 1);
         }
+    }
+}
+
+/// The reply to a join has id 0, as does the refusal of any request.
+#[test]
+fn reply_with_id_zero_is_held_only_if_it_is_a_refusal() {
+    for (error, held) in [(CsError::Ok, 0), (CsError::Access, 1)] {
+        let mut client = up();
+        let topic =
+            Topic { group: GroupName::new("group").unwrap(), pid: 7, flags: JoinFlags::empty() };
+        let Open::Send(join) = Cpg::open(&topic, 1, &[Ok(Reply::LocalGet(1.into()))]) else {
+            panic!("the second step is the join");
+        };
+        let join = client.session.call(join, None);
+        client.session.call(Call::Request(Request::LocalGet), None);
+        while client.go_one().is_some() {}
+        let mut message = BytesMut::from(&ResponseHeader { id: 0, error }.to_bytes(24)[..]);
+        client.session.receive_response(&mut message, client.now).unwrap();
+        assert_eq!((client.session.held(), client.session.is_complete(join)), (held, held == 0));
     }
 }
 

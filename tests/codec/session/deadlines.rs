@@ -30,6 +30,7 @@ fn deadlines_expire_in_order() {
         let mut open: Vec<_> =
             (0..100).map(|n| (at(n), client.session.call(Request::Get(n), Some(at(n))))).collect();
         while let Some(next) = client.session.poll_timeout() {
+            assert_eq!(client.session.stored(), [open.len(), open.len(), 0, 0]);
             assert_eq!(Some(next), open.iter().map(|&(at, _)| at).min());
             client.now = next;
             client.session.handle_timeout(next);

@@ -34,6 +34,7 @@ fn stalled_batch_is_probed_once_and_fails_after_30_seconds() {
     client.check_held_after(PROBE_AFTER - INSTANT).unwrap();
     assert_eq!(client.session.queued(), 0);
     client.check_held_after(INSTANT).unwrap();
+    assert_eq!(client.session.queued(), 1);
     client.check_held_after(STALL_LIMIT - PROBE_AFTER - INSTANT).unwrap();
     assert_eq!(client.session.queued(), 1);
     assert_eq!(client.go(), [(id::PING, 0)]);

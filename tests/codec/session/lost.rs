@@ -123,3 +123,23 @@ fn subscription_without_a_snapshot_is_restored_by_the_reply() {
     client.added(0, 8);
     assert_eq!(client.items(reader).0, [lost(), Item::Restored, grown(0, 1, 8)]);
 }
+
+#[test]
+fn loss_reason_says_what_the_daemon_did() {
+    assert_eq!(LossReason::Disconnected.to_string(), "the daemon closed the connection");
+    assert_eq!(LossReason::Protocol.to_string(), "the daemon broke the protocol");
+}
+
+#[test]
+fn partial_snapshot_causes_only_one_more_report_of_a_loss() {
+    let (mut client, reader) = tracked::<Tracked>(8);
+    client.items(reader);
+    client.lose();
+    client.connect();
+    client.go();
+    client.event(id::BASE, 2, 4);
+    client.lose();
+    client.connect();
+    client.lose();
+    assert_eq!(client.items(reader), (vec![lost(), base(2, 0, 4), lost()], None));
+}

@@ -166,3 +166,15 @@ fn subscription_made_during_an_outage_starts_after_reconnecting() {
     client.established(11);
     assert!(client.is_subscribed(waits));
 }
+
+#[test]
+fn busy_subscription_is_retried_only_after_the_backoff() {
+    let mut client = up::<Tracked>();
+    client.follow();
+    client.go();
+    client.refuse(CsError::TryAgain);
+    client.after(PAUSE / 2);
+    assert_eq!(client.go(), []);
+    client.after(PAUSE / 2);
+    assert_eq!(client.go(), [(id::TRACK, 1)]);
+}

@@ -166,3 +166,34 @@ fn overflow_stops_a_subscription_that_is_not_shared() {
     client.session.unsubscribe(reader);
     client.assert_idle();
 }
+
+/// Returns a client with one reader, of a service whose reconnections bring no events.
+fn without_snapshots(capacity: usize) -> (Client<Plain>, ReaderId) {
+    let (mut client, reader) = tracked::<Plain>(capacity);
+    client.items(reader);
+    (client, reader)
+}
+
+fn reconnect(client: &mut Client<Plain>) {
+    client.lose();
+    client.connect();
+    client.go();
+    client.reply(id::TRACK, 11);
+}
+
+#[test]
+fn queue_keeps_two_more_reports_of_losses_and_restorations_than_events() {
+    let (mut client, reader) = without_snapshots(2);
+    (0..2).for_each(|_| reconnect(&mut client));
+    assert_eq!(client.items(reader).0, [lost(), Item::Restored, lost(), Item::Restored]);
+}
+
+#[test]
+fn repeated_reconnects_do_not_grow_a_queue_that_is_full_of_events() {
+    let (mut client, reader) = without_snapshots(2);
+    (8..=9).for_each(|to| client.added(0, to));
+    (0..100).for_each(|_| reconnect(&mut client));
+    let (seen, _) = client.items(reader);
+    assert!(seen.len() <= 7, "{seen:?}");
+    assert_eq!(seen.last(), Some(&Item::Restored));
+}

@@ -276,6 +276,19 @@ mod tests {
     }
 
     #[test]
+    fn compaction_starts_once_more_than_the_slack_and_half_of_the_entries_are_stale() {
+        for popped in [0, 10] {
+            let mut fifo = Fifo::default();
+            (0..200).for_each(|entry| fifo.push_back(entry));
+            (36..200).rev().for_each(|first| fifo.remove(&first, |&entry| entry >= first));
+            assert_eq!(fifo.stored(), 200);
+            (0..popped).for_each(|_| _ = fifo.pop_front(|&entry| entry >= 36));
+            fifo.remove(&35, |&entry| entry >= 35);
+            assert_eq!(fifo.stored(), 35 - popped);
+        }
+    }
+
+    #[test]
     fn pop_front_skips_stale_entries() {
         let stale = RefCell::new(BTreeSet::new());
         let is_stale = |entry: &u32| stale.borrow().contains(entry);
