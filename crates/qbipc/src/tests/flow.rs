@@ -189,3 +189,16 @@ async fn driver_polls_for_flow_control_and_late_replies_without_a_deadline() {
     wire.with(|state| state.reply(id::LATE, CsError::Ok, 1));
     assert_eq!(timeout(60 * SECOND, late).await.unwrap().unwrap().unwrap().number, 1);
 }
+
+#[tokio::test(start_paused = true)]
+async fn one_way_request_without_room_waits_or_is_reported_as_not_sent() {
+    let wire = Wire::idle();
+    let client = connect::<Tracked>(&wire).await;
+    wire.set_room(Some(0));
+    assert!(!client.try_send(say(1, false)).unwrap());
+    let mut sending = Box::pin(client.send(say(2, false)));
+    assert!(poll_once(sending.as_mut()).is_pending());
+    wire.set_room(None);
+    sending.await.unwrap();
+    assert_eq!(wire.with(|state| state.requests.clone()), [(id::SAY, [2, 0])]);
+}

@@ -99,6 +99,16 @@ fn call_receives_one_batch_with_its_reply_and_leaves_the_rest_to_the_driver() {
     });
 }
 
+#[tokio::test(start_paused = true)]
+async fn call_receives_no_event_before_its_reply() {
+    let wire = Wire::served();
+    let (client, _reader) = subscribed(&wire).await;
+    wire.with(|state| state.serves = false);
+    queue(&wire, 10, RESPONSE);
+    assert!(poll_once(pin!(get(&client, 1))).is_pending());
+    assert_eq!(waiting(&wire), 10);
+}
+
 #[test]
 fn try_next_receives_one_batch_and_leaves_the_rest_to_the_driver() {
     turn_by_turn(async {

@@ -286,3 +286,18 @@ async fn closed_client_never_reconnects_and_keeps_its_reason() {
         assert_eq!(client.closed().await.to_string(), "made-up: the client was closed");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn client_that_was_closed_by_a_loss_keeps_that_reason() {
+    for case in cases().filter(|case| !case.reconnects) {
+        let client = case.connect::<Tracked>().await.unwrap();
+        let reader = follow(&client).await;
+        case.loss.inflict(&case.wire);
+        // Without the driver, the hangup is handled after the messages before it.
+        case.wire.end();
+        reader.catch_up();
+        client.close().await.unwrap();
+        let error = client.closed().await;
+        assert!(case.loss.is_cause_of(&error), "{error}");
+    }
+}

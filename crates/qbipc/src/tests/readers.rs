@@ -260,7 +260,9 @@ async fn events_without_a_subscription_are_discarded() {
     let client = connect::<Tracked>(&wire).await;
     let finished = client.subscribe(Topic::Once, Begin::Snapshot).await.unwrap();
     settle().await;
-    flood(&wire, 3);
+    // Wake-ups that announce no event must not end the discarding.
+    wire.with(|state| state.spurious_rings = 5);
+    flood(&wire, 600);
     settle().await;
     assert_eq!(waiting(&wire), 0, "by the driver");
     flood(&wire, 3);
