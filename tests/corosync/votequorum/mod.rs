@@ -21,7 +21,6 @@ mod patience;
 mod qdevice;
 mod quorum_device;
 mod reconnect;
-mod recovery;
 mod registration;
 mod support;
 mod three_nodes;

@@ -4,6 +4,7 @@ use std::fs;
 
 use quorate_fixtures::live::Signal;
 use quorate_tests::live::skip_unless;
+use serde_json::json;
 
 use super::rig::{Rig, device, has_daemons};
 use super::votes::{PROCEDURE, assert_says};
@@ -22,9 +23,31 @@ fn restart_together(rig: &Rig, ids: &[usize]) {
     rig.start(ids);
 }
 
+/// Returns the section that the warnings point to.
+fn procedure() -> String {
+    let (title, path) = PROCEDURE.split_once(" in /usr/share/doc/quorate/").unwrap();
+    let page = fs::read_to_string(quorate_tests::root().join(path)).unwrap();
+    let heading = format!("{}\n", title.trim_matches('"'));
+    page.split("\n## ").find(|section| section.starts_with(&heading)).expect(title).into()
+}
+
+/// Returns the arguments with which the procedure runs this subcommand.
+fn as_written(subcommand: &str) -> String {
+    let procedure = procedure();
+    let mut commands = procedure.split('`').filter_map(|code| code.strip_prefix("quorate "));
+    commands.find(|words| words.starts_with(subcommand)).expect(subcommand).into()
+}
+
+/// Takes the first step.
+fn remove_device(rig: &Rig, remaining: &[usize], section: &str) {
+    edit(rig, remaining, section, REMOVED);
+    rig.warnings(1, &as_written("reload"));
+}
+
 /// Takes the last step, and returns its warnings.
 fn expect_the_present_votes(rig: &Rig) -> String {
-    rig.warnings(1, &format!("votes set-expected {}", rig.status(1)["total_votes"]))
+    let present = rig.status(1)["total_votes"].to_string();
+    rig.warnings(1, &as_written("votes").replace('N', &present))
 }
 
 /// The last step gives a quorum to `remaining` nodes, which have one vote each.
@@ -42,11 +65,80 @@ fn bring_back(rig: &Rig, missing: &[usize]) {
     }
 }
 
+/// Takes the last step back, once all nodes have returned.
+fn restore_device(rig: &mut Rig, all: &[usize], section: &str) {
+    rig.start_qnetd();
+    edit(rig, all, REMOVED, section);
+    rig.warnings(1, &as_written("reload"));
+    rig.start_devices(all);
+}
+
 #[test]
 fn pointer_names_a_section_of_an_installed_page() {
-    let (title, path) = PROCEDURE.split_once(" in /usr/share/doc/quorate/").unwrap();
-    let page = fs::read_to_string(quorate_tests::root().join(path)).unwrap();
-    assert!(page.contains(&format!("\n## {}\n", title.trim_matches('"'))));
+    assert!(procedure().contains("To go back"));
+}
+
+#[test]
+#[ignore = "slow"]
+fn last_step_suffices_without_a_device() {
+    skip_unless!(has_daemons());
+    for (option, count, survivors) in [
+        ("two_node: 1", 2, 1),
+        ("", 3, 1),
+        ("wait_for_all: 1", 3, 1),
+        ("", 5, 2),
+        ("wait_for_all: 1", 5, 2),
+    ] {
+        let all = Vec::from_iter(1..=count);
+        let (remaining, missing) = all.split_at(survivors);
+        let rig = Rig::new(count, option);
+        rig.start(&all);
+        all.iter().for_each(|id| rig.node(*id).end(Signal::TERM));
+        rig.start(remaining);
+        rig.wait_for_votes(remaining, survivors.try_into().unwrap(), "no");
+        force_quorum(&rig, remaining);
+        rig.start(missing);
+        rig.wait_for_votes(&all, count.try_into().unwrap(), "yes");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn procedure_does_without_a_device_that_does_not_run() {
+    skip_unless!(has_daemons());
+    let section = device("ffsplit", "votes: 1");
+    for (option, count, remaining) in [("", 2, &[1][..]), ("wait_for_all: 1", 4, &[1, 2])] {
+        let rig = Rig::new(count, &format!("{option}\n{section}"));
+        rig.start(remaining);
+        rig.wait_for_votes(remaining, remaining.len().try_into().unwrap(), "no");
+        remove_device(&rig, remaining, &section);
+        force_quorum(&rig, remaining);
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn pair_that_loses_a_node_and_qnetd_recovers_and_gets_its_device_back() {
+    skip_unless!(has_daemons());
+    let section = device("ffsplit", "votes: 1");
+    let mut rig = Rig::pair("ffsplit");
+    rig.kill_qnetd();
+    rig.wait_for_votes(&[1, 2], 2, "yes");
+    rig.crash(2);
+    rig.wait_for_votes(&[1], 1, "no");
+    remove_device(&rig, &[1], &section);
+    force_quorum(&rig, &[1]);
+
+    edit(&rig, &[2], &section, REMOVED);
+    bring_back(&rig, &[2]);
+    restore_device(&mut rig, &[1, 2], &section);
+    rig.wait_for_votes(&[1, 2], 3, "yes");
+    assert_eq!(rig.status(1)["expected_votes"], 3);
+
+    // The device decides again.
+    rig.crash(2);
+    rig.node(1).wait_until("node 2 has left", || rig.status(1)["members"] == json!([1]));
+    rig.wait_for_votes(&[1], 2, "yes");
 }
 
 #[test]
@@ -65,16 +157,12 @@ fn procedure_does_without_a_device_and_restores_it() {
         rig.start_devices(remaining);
         assert_says(&expect_the_present_votes(&rig), &["is not quorate", PROCEDURE]);
 
-        edit(&rig, remaining, &section, REMOVED);
-        rig.warnings(1, "reload");
+        remove_device(&rig, remaining, &section);
         force_quorum(&rig, remaining);
 
         edit(&rig, missing, &section, REMOVED);
         bring_back(&rig, missing);
-        rig.start_qnetd();
-        edit(&rig, &all, REMOVED, &section);
-        rig.warnings(1, "reload");
-        rig.start_devices(&all);
+        restore_device(&mut rig, &all, &section);
         rig.wait_for_votes(&all, all_votes, "yes");
         wait_until_healthy(rig.node(1));
     }

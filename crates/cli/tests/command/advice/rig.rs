@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_fixtures::live::{Config, Network, QbIpcType, available};
+use quorate_fixtures::live::{Config, Network, QbIpcType, Signal, available};
 use quorate_tests::live::{Node, TOKEN, time_shared};
 use quorate_tests::process::{Running, json_lines, start_daemon, stderr};
 use serde_json::{Value, json};
@@ -15,7 +15,7 @@ pub(super) fn has_daemons() -> bool {
 }
 
 /// The host of qnetd, which is not a node.
-const QNETD: usize = 4;
+const QNETD: usize = 6;
 
 /// Returns the section `device`. `votes` is its line of that name, if it has one.
 pub(super) fn device(algorithm: &str, votes: &str) -> String {
@@ -31,7 +31,7 @@ pub(super) struct Rig {
 }
 
 impl Rig {
-    /// Prepares up to three nodes that have these lines in `quorum`. No daemon runs yet.
+    /// Prepares up to five nodes that have these lines in `quorum`. No daemon runs yet.
     pub(super) fn new(count: usize, quorum: &str) -> Self {
         let network = Network::new(QNETD);
         let config = time_shared(Config::cluster(QbIpcType::Shm, count).token(TOKEN));
@@ -70,6 +70,16 @@ impl Rig {
 
     pub(super) fn start_qnetd(&mut self) {
         self.qnetd = Some(start_daemon(self.network.namespace(QNETD), "corosync-qnetd", "-s off"));
+    }
+
+    pub(super) fn kill_qnetd(&mut self) {
+        self.qnetd.take().unwrap().kill();
+    }
+
+    /// Kills a node's corosync-qdevice and its corosync.
+    pub(super) fn crash(&mut self, id: usize) {
+        self.devices.remove(&id).unwrap().kill();
+        self.node(id).end(Signal::KILL);
     }
 
     /// Starts corosync-qdevice on these nodes, after stopping any that runs there.
