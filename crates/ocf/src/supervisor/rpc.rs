@@ -26,6 +26,7 @@ const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), "+6");
 const PREVIOUS_VERSIONS: &[&str] = &[
     "0.1.0", "0.1.0+2", "0.1.0+3", "0.1.1+4", "0.1.2+5", "0.1.3+6", "0.1.4+6", "0.1.5+6",
     "0.1.6+6", "0.1.7+6", "0.1.8+6", "0.1.9+6", "0.1.10+6", "0.1.11+6", "0.1.12+6", "0.1.13+6",
+    "0.1.14+6",
 ];
 
 const LINE_LIMIT: u64 = 64 << 10;
@@ -204,8 +205,9 @@ mod tests {
     async fn released_supervisors_get_the_requests_that_precede_their_replacement() {
         let success = Ok(Code::Success.into());
         for version in [
-            "0.1.13+6", "0.1.12+6", "0.1.11+6", "0.1.10+6", "0.1.9+6", "0.1.8+6", "0.1.7+6",
-            "0.1.6+6", "0.1.5+6", "0.1.4+6", "0.1.3+6", "0.1.2+5", "0.1.1+4", "0.1.0+3", "0.1.0+2",
+            "0.1.14+6", "0.1.13+6", "0.1.12+6", "0.1.11+6", "0.1.10+6", "0.1.9+6", "0.1.8+6",
+            "0.1.7+6", "0.1.6+6", "0.1.5+6", "0.1.4+6", "0.1.3+6", "0.1.2+5", "0.1.1+4", "0.1.0+3",
+            "0.1.0+2",
         ] {
             let force = Request::Force("n1".to_owned());
             for request in [Request::Show, Request::Leave, Request::Discard, force] {
@@ -214,6 +216,7 @@ mod tests {
             assert_eq!(ask(version, Request::Monitor).await, Err(NoAnswer::OtherVersion));
         }
         assert_eq!(ask("0.1.0", Request::Show).await, success);
+        assert_eq!(ask("0.1.14+6", Request::Describe).await, success);
         assert_eq!(ask("0.1.13+6", Request::Describe).await, success);
         assert_eq!(ask("0.1.12+6", Request::Describe).await, success);
         assert_eq!(ask("0.1.11+6", Request::Describe).await, success);

@@ -94,7 +94,7 @@ async fn old_and_new_members_work_in_one_group() {
 fn a_released_client_connects_to_a_fake_and_a_playback_in_its_process() {
     let releases = [
         "79e64332", "2d6c2629", "fb165888", "cbe8efd8", "6dfc9a0e", "8706abbb", "1a910f1a",
-        "2d4b888f", "105efbb9", "69676503",
+        "2d4b888f", "105efbb9", "69676503", "4e6b4275",
     ];
     for commit in selected(&releases) {
         skip_unless!(has_commit(commit));

@@ -16,10 +16,10 @@ use super::program::{Program, write_on};
 use crate::cpg::released::{build, selected};
 use crate::cpg::voter::Voter;
 
-/// The releases that have `Replica`: the last 0.1.0, and 0.1.1 to 0.1.13.
-const RELEASES: [&str; 14] = [
+/// The releases that have `Replica`: the last 0.1.0, and 0.1.1 to 0.1.14.
+const RELEASES: [&str; 15] = [
     "ee8ed0c9", "030d3ec5", "674811b3", "13b850b4", "79e64332", "2d6c2629", "fb165888", "cbe8efd8",
-    "6dfc9a0e", "8706abbb", "1a910f1a", "2d4b888f", "105efbb9", "69676503",
+    "6dfc9a0e", "8706abbb", "1a910f1a", "2d4b888f", "105efbb9", "69676503", "4e6b4275",
 ];
 
 const PATIENCE: Duration = Duration::from_secs(120);
