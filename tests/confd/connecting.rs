@@ -159,7 +159,7 @@ async fn reset_during_the_handshake_suggests_a_secret() {
         script.listener.accept().await.unwrap().0.read_u8().await.unwrap()
     });
     let error = result.unwrap_err();
-    assert!(error.to_string().contains("may want a secret"), "{error}");
+    assert!(error.to_string().contains("wants a secret"), "{error}");
 }
 
 #[tokio::test]
@@ -176,7 +176,7 @@ async fn access_check_needs_the_matching_secret_on_every_transport() {
             assert_eq!(wrong.kind(), ErrorKind::AccessDenied);
             let without = daemon.builder().connect().await.unwrap_err();
             assert_eq!(without.kind(), ErrorKind::Unavailable);
-            assert!(without.to_string().contains("may want a secret"), "{without}");
+            assert!(without.to_string().contains("wants a secret"), "{without}");
         }
     }
     let open = Daemon::start(FakeConfd::builder()).await;

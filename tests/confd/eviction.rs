@@ -20,7 +20,7 @@ async fn a_second_controller_evicts_the_first() {
     // The client notices the eviction without sending an order.
     let reason = timeout(LONG, first.lost()).await.unwrap();
     assert_eq!(reason.kind(), ErrorKind::Evicted, "{reason}");
-    assert!(!reason.to_string().contains("HA may not be enabled"), "{reason}");
+    assert!(!reason.to_string().contains("HA is not enabled"), "{reason}");
     assert_eq!(first.restored().await.unwrap_err().kind(), ErrorKind::Evicted);
     // The daemon keeps its role.
     assert_eq!(second.status().await.unwrap().state, HaState::Primary);
@@ -60,7 +60,7 @@ async fn close_before_the_first_reply_hints_that_ha_may_be_disabled() {
     let client = daemon.client().await;
     let error = client.status().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Evicted);
-    assert!(error.to_string().contains("HA may not be enabled"), "{error}");
+    assert!(error.to_string().contains("HA is not enabled"), "{error}");
 }
 
 #[tokio::test]

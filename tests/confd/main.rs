@@ -13,6 +13,7 @@ mod events;
 mod eviction;
 mod liveness;
 mod logging;
+mod mistakes;
 mod monitor;
 mod newer_protocol;
 mod orders;

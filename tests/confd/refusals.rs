@@ -52,7 +52,10 @@ async fn start_phase_0_allows_status_only() {
         } else {
             let error = result.unwrap_err();
             assert_eq!(error.status(), Some(ErrorCode::BadState));
-            assert!(error.is_retryable() && error.to_string().contains("start phase 0"), "{error}");
+            assert!(
+                error.is_retryable() && error.to_string().contains("still starting"),
+                "{error}"
+            );
             assert!(!error.may_have_executed(), "{error}");
         }
     }

@@ -52,6 +52,7 @@ pub mod seeds;
 pub mod sleeper;
 pub mod stalled;
 pub mod testbed;
+pub mod text;
 pub mod thorough;
 pub mod victim;
 pub mod warnings;

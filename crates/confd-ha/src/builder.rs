@@ -27,9 +27,6 @@ use crate::{Client, Endpoint, Error, Reconnect, Token};
 /// The largest length that a frame's 32-bit prefix can hold.
 const MAX_FRAME_LEN: usize = u32::MAX as usize;
 
-/// The name of the read-only request in errors.
-const READ_ONLY_REQUEST: &str = "the read-only request";
-
 /// Configures a connection to ConfD or NSO.
 ///
 /// Created by [`Client::builder`]. Invalid settings are reported by [`connect`](Self::connect) and
@@ -496,9 +493,7 @@ impl Builder {
         let framed = framed.map_codec(|_| ReadOnlyCodec::new(options.max_frame));
         let call = request_read_only(framed, SetReadOnly(read_only), options.nso);
         let result = match options.call_timeout {
-            Some(limit) => {
-                timeout(limit, call).await.unwrap_or(Err(Cause::OrderTimeout(READ_ONLY_REQUEST)))
-            }
+            Some(limit) => timeout(limit, call).await.unwrap_or(Err(Cause::ReadOnlyTimeout)),
             None => call.await,
         };
         result.map_err(|cause| Error::from(cause).sent())
@@ -586,7 +581,7 @@ async fn request_read_only(
     match reply {
         Some(ReadOnlyReply::Ok) => Ok(()),
         Some(ReadOnlyReply::Refused(refusal)) => {
-            Err(Cause::Refused { what: READ_ONLY_REQUEST, refusal, is_nso })
+            Err(Cause::Refused { what: "the read-only request", refusal, is_nso })
         }
         None => Err(Cause::SessionEnded(Closed::Eof)),
     }

@@ -456,7 +456,7 @@ impl Client {
             Some(deadline) => match timeout_at(deadline, joined).await {
                 Ok(result) => result,
                 Err(_elapsed) if submitted => Err(Error::from(Cause::SyncTimeout).sent()),
-                Err(_elapsed) => Err(Cause::SyncTimeout.into()),
+                Err(_elapsed) => Err(Cause::JoinNotSent.into()),
             },
         }
     }

@@ -60,8 +60,11 @@ async fn handshake(
     let access = options.secret.is_some().then_some(options.access_check);
     let Options { library, sizes, .. } = *options;
     let request = HandshakeRequest { kind, access, protocol, library, sizes };
+    let (socket, place) = socket::open(endpoint)
+        .await
+        .map_err(|error| Error::connect(endpoint, error, options.nso))?;
     let closed = || {
-        let error = Error::from(Cause::ClosedInHandshake { endpoint: endpoint.clone(), access });
+        let error = Error::from(Cause::ClosedInHandshake { endpoint: place.clone(), access });
         // Log it, because a reconnecting client that lacks the secret would fail silently forever.
         warn!(%error, "not admitted");
         error
@@ -69,12 +72,11 @@ async fn handshake(
     let failed = |error: HandshakeError| match error {
         HandshakeError::Io(error) if is_hangup(&error) => closed(),
         HandshakeError::Io(error) => Error::connect(endpoint, error, options.nso),
-        HandshakeError::Failed(failure) => Cause::Handshake { failure, request }.into(),
+        HandshakeError::Failed(failure) => {
+            Cause::Handshake { endpoint: place.clone(), failure, request }.into()
+        }
         other => Error::unexpected("the handshake", &other),
     };
-    let (socket, place) = socket::open(endpoint)
-        .await
-        .map_err(|error| Error::connect(endpoint, error, options.nso))?;
     if let Some(named) = &options.named_nso {
         named.check(place);
     }

@@ -81,6 +81,11 @@ impl Endpoint {
             place => std::slice::from_ref(place),
         }
     }
+
+    /// Whether one of the places is a socket file.
+    pub(crate) fn has_file(&self) -> bool {
+        self.places().iter().any(|place| matches!(place, Self::Unix(_)))
+    }
 }
 
 impl fmt::Display for Endpoint {

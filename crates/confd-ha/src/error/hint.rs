@@ -7,6 +7,7 @@ use quorate_codec::confd_ha::access::AccessCheck;
 use quorate_codec::confd_ha::session::HandshakeFailure;
 
 use super::{Cause, SecretProblem};
+use crate::Endpoint;
 
 /// Advice on resolving an [`Error`](super::Error).
 ///
@@ -114,37 +115,43 @@ pub(super) fn for_cause(cause: &Cause) -> Option<Hint> {
         }
         Cause::TooLong { .. } => RAISE_LIMIT,
         Cause::Malformed(error) if error.is_oversized_frame() => RAISE_LIMIT,
-        Cause::Connect { error, is_nso, .. } => for_connect(error, *is_nso)?,
-        Cause::ConnectTimeout(_) => {
-            Hint::new("the daemon is unresponsive, or another program listens there")
-        }
+        Cause::Connect { endpoint, error, is_nso } => for_connect(endpoint, error, *is_nso)?,
+        Cause::ConnectTimeout(_) => Hint::new(
+            "possible causes: the daemon is busy or hangs, its host is down or behind a firewall, \
+             or another program listens there",
+        ),
         Cause::AmbiguousNso { .. } => Hint {
             nso_advice: Some("call Builder::unix or Builder::tcp after Builder::nso"),
             ..Hint::new("any user can create that socket, so give the address of your NSO")
         },
-        Cause::Handshake { failure, request } => for_handshake(failure, request.access)?,
+        Cause::Handshake { failure, request, .. } => for_handshake(failure, request.access)?,
         Cause::ClosedInHandshake { access, .. } => for_access_mismatch(*access),
         Cause::ClosedInSubscription(_) => Hint::set(
             Setting::SubscriptionForm,
             "unless the daemon is stopping, try the older four-field subscription format",
         ),
         Cause::Refused { refusal, is_nso, .. } => for_refusal(refusal.code, *is_nso)?,
-        Cause::OrderTimeout(_) => {
-            Hint::new("check the status, or reconnect if the daemon is unresponsive")
-        }
-        Cause::SyncTimeout => {
-            Hint::new("the synchronisation may still be running, so check the status")
-        }
-        Cause::Evicted { answered: true } => {
-            Hint::new("a daemon has one HA socket, so decide which controller owns it")
-        }
+        Cause::OrderTimeout(_) | Cause::Busy(_) => Hint::new(
+            "possible causes: a sync subscriber has not read and acknowledged an event, a join is \
+             still copying, or the daemon hangs. When it answers again, check the status",
+        ),
+        Cause::SyncTimeout => Hint::new(
+            "the copy may still be running, or a sync subscriber may not have acknowledged an \
+             event; check the status",
+        ),
+        Cause::JoinNotSent => Hint::new("try again, with a longer timeout"),
+        Cause::ReadOnlyTimeout => Hint::new("the request is safe to repeat"),
+        Cause::Evicted { answered: true } => Hint::new(
+            "a daemon has one HA socket, so decide which controller owns it; within a program, \
+             use clones of one client",
+        ),
         Cause::RuntimeGone => Hint::RECONNECT,
         Cause::AlreadyClosed(first) => first.hint()?,
         _ => return None,
     })
 }
 
-fn for_connect(error: &io::Error, is_nso: bool) -> Option<Hint> {
+fn for_connect(endpoint: &Endpoint, error: &io::Error, is_nso: bool) -> Option<Hint> {
     let text = match error.kind() {
         io::ErrorKind::ConnectionRefused => {
             "start it, or check its address (ConfD's default port is 4565, NSO's 4569 up to 6.6; \
@@ -153,6 +160,9 @@ fn for_connect(error: &io::Error, is_nso: bool) -> Option<Hint> {
         io::ErrorKind::NotFound => {
             "NSO 6.7 listens on /tmp/nso/nso-ipc or the ncs-local-ipc path in ncs.conf; ConfD and \
              NSO up to 6.6 listen on TCP"
+        }
+        io::ErrorKind::PermissionDenied if !endpoint.has_file() => {
+            "possible causes: a firewall, a route, or a security module (SELinux, AppArmor)"
         }
         io::ErrorKind::PermissionDenied => {
             "run as root or as the daemon's user, or check the permissions of the socket and its \
@@ -191,27 +201,30 @@ fn for_handshake(failure: &HandshakeFailure, access: Option<AccessCheck>) -> Opt
             for_access_mismatch(access)
         }
         HandshakeFailure::Unavailable => Hint::new("try again"),
+        HandshakeFailure::Malformed(_) => {
+            Hint::new("possibly another program listens there; check the daemon's IPC address")
+        }
         _ => return None,
     })
 }
 
-/// The daemon may expect a different access check than the one requested.
+/// The daemon may expect a different access check than the one requested, or not be there at all.
 fn for_access_mismatch(requested: Option<AccessCheck>) -> Hint {
     match requested {
         None => Hint::set(
             Setting::AccessFile,
-            "it is stopping, or is an NSO that grants this user no local_ipc_access, or may want a \
-             secret: supply one",
+            "possible causes: the daemon wants a secret, is stopping or is an NSO that grants this \
+             user no local_ipc_access, or another program listens there. Supply a secret",
         ),
         Some(AccessCheck::Md5) => Hint::set(
             Setting::AccessCheck,
-            "if it does not check access, connect without a secret; for a daemon without MD5, \
-             select SHA-256",
+            "possible causes: the daemon does not check access (connect without a secret) or lacks \
+             MD5, or another program listens there. For a daemon without MD5, select SHA-256",
         ),
         Some(_) => Hint::set(
             Setting::AccessCheck,
-            "if it does not check access, connect without a secret; for ConfD or NSO before 5.4, \
-             select MD5",
+            "possible causes: the daemon does not check access (connect without a secret) or is too \
+             old, or another program listens there. For ConfD or NSO before 5.4, select MD5",
         ),
     }
 }
@@ -220,23 +233,20 @@ fn for_access_mismatch(requested: Option<AccessCheck>) -> Hint {
 fn for_refusal(code: ErrorCode, is_nso: bool) -> Option<Hint> {
     Some(Hint::new(match code {
         ErrorCode::BadState if is_nso => {
-            "HA is disabled (set /ncs-config/ha/enabled, and disable ha-raft), or the daemon is \
-             still in start phase 0 or starting phase 2 (wait until it has started), or its role \
-             does not allow this command"
+            "possible causes: HA is disabled (set /ncs-config/ha/enabled, and disable ha-raft), the \
+             daemon is still starting, or its role does not allow this command"
         }
         ErrorCode::BadState => {
-            "HA is disabled (set ha/enabled in confd.conf or ncs.conf), or the daemon is still in \
-             start phase 0 or starting phase 2 (wait until it has started), or its role does not \
-             allow this command"
+            "possible causes: HA is disabled (set ha/enabled in confd.conf or ncs.conf), the daemon \
+             is still starting, or its role does not allow this command"
         }
         ErrorCode::HaConnect => {
-            "the primary cannot be reached; check that its daemon is primary, its address, the \
-             route to its HA port, on NSO the primary's node id, and on NSO 6.7 or later both nodes' \
-             TLS certificates (ha/ssl)"
+            "possible causes: the other daemon is not primary yet, or its HA port cannot be reached \
+             at this address. Also check on NSO the primary's node id, and TLS (ha/ssl)"
         }
         ErrorCode::HaClosed => {
-            "the primary closed the connection, or did not answer the synchronisation in time; \
-             see the primary's log"
+            "possible causes: the primary closed the connection, or did not answer in time; see its \
+             log"
         }
         ErrorCode::HaNoTick => {
             "the other node was silent for three ticks; check it and the network between the \
@@ -246,15 +256,17 @@ fn for_refusal(code: ErrorCode, is_nso: bool) -> Option<Hint> {
         ErrorCode::HaBadFxs => "load the same data models on both nodes",
         ErrorCode::HaBadToken => "connect to both nodes' daemons with the same token",
         ErrorCode::HaBadName if is_nso => {
-            "a duplicate node id: another node uses it, or the primary still has this node's old \
-             connection (wait until it drops that, or report this node dead there)"
+            "possible causes: a duplicate node id, or the primary still has this node's old \
+             connection (wait, or report this node dead there)"
         }
         ErrorCode::HaBadName => {
-            "a duplicate node id: another node uses it, or the primary still has this node's old \
-             connection (wait until it drops that, or report this node dead there); or, on ConfD, the \
-             primary has another id"
+            "possible causes: a duplicate node id, the primary still has this node's old connection \
+             (wait, or report this node dead there), or on ConfD, the primary has another id"
         }
-        ErrorCode::HaBind => "the daemon cannot bind its HA port; check which process uses it",
+        ErrorCode::HaBind => {
+            "possible causes: another process uses the daemon's HA port, or its HA address is not \
+             this host's"
+        }
         ErrorCode::HaBadVsn => "run compatible versions on both nodes",
         ErrorCode::HaBadConfig if is_nso => {
             "give both nodes the same /ncs-config/ha/tick-timeout and notification streams"

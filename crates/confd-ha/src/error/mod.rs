@@ -193,9 +193,7 @@ impl Error {
     pub(crate) fn is_unreachable(&self) -> bool {
         match &*self.cause {
             Cause::Connect { endpoint, error, .. } => {
-                let has_file =
-                    endpoint.places().iter().any(|place| matches!(place, Endpoint::Unix(_)));
-                !(has_file && error.kind() == io::ErrorKind::PermissionDenied)
+                !(endpoint.has_file() && error.kind() == io::ErrorKind::PermissionDenied)
             }
             Cause::ConnectTimeout(_) | Cause::AmbiguousNso { .. } => true,
             _ => false,
@@ -365,6 +363,7 @@ pub(crate) enum Cause {
         uid: u32,
     },
     Handshake {
+        endpoint: Endpoint,
         failure: HandshakeFailure,
         request: HandshakeRequest,
     },
@@ -401,6 +400,9 @@ pub(crate) enum Cause {
     Expired,
     OrderTimeout(&'static str),
     SyncTimeout,
+    /// The deadline passed before a join was submitted.
+    JoinNotSent,
+    ReadOnlyTimeout,
 
     Lost(Option<io::Error>),
     SessionEnded(Closed),
@@ -462,7 +464,9 @@ impl Cause {
             | Self::Disconnected(_)
             | Self::Expired
             | Self::OrderTimeout(_)
-            | Self::SyncTimeout => ErrorKind::Timeout,
+            | Self::SyncTimeout
+            | Self::JoinNotSent
+            | Self::ReadOnlyTimeout => ErrorKind::Timeout,
             Self::Lost(_) | Self::SessionEnded(_) | Self::Replaced | Self::ResultLost(_) => {
                 ErrorKind::Lost
             }
@@ -542,8 +546,11 @@ impl fmt::Display for Cause {
                 Endpoint::localhost(NSO_PORT),
             ),
             Self::RejectedListener { endpoint, uid } => write!(f, "the listener at {endpoint} has uid {uid}, which is not the daemon's; nothing was sent"),
-            Self::Handshake { failure, request } => fmt_handshake(failure, request, f),
-            Self::ClosedInHandshake { endpoint, .. } => write!(f, "the daemon at {endpoint} closed the connection without a reply"),
+            Self::Handshake { endpoint, failure, request } => {
+                write!(f, "the handshake with {endpoint} failed: ")?;
+                fmt_handshake(failure, request, f)
+            }
+            Self::ClosedInHandshake { endpoint, .. } => write!(f, "the listener at {endpoint} closed the connection without a reply"),
             Self::ClosedInSubscription(error) => {
                 f.write_str("the daemon closed the connection before accepting the subscription")?;
                 error.iter().try_for_each(|error| write!(f, ": {error}"))
@@ -567,20 +574,22 @@ impl fmt::Display for Cause {
             Self::Disconnected(endpoint) => write!(f, "this command was not sent: no connection to {endpoint} by the deadline"),
             Self::Expired => f.write_str("this command was not sent: its deadline had already passed"),
             Self::OrderTimeout(what) => write!(f, "no answer to {what} within its timeout"),
-            Self::SyncTimeout => f.write_str("the node did not become secondary within the timeout"),
+            Self::SyncTimeout => f.write_str("no result of the join within its timeout"),
+            Self::JoinNotSent => f.write_str("the join was not sent: its event socket was not open by the deadline"),
+            Self::ReadOnlyTimeout => f.write_str("no answer to the read-only request within its timeout"),
             Self::Lost(None) => f.write_str("the daemon closed the connection and is no longer reachable"),
             Self::Lost(Some(error)) => write!(f, "the connection to the daemon was lost: {error}"),
             Self::SessionEnded(closed) => closed.fmt(f),
             Self::Replaced => f.write_str("the client reconnected before the daemon had answered"),
             Self::ResultLost(error) => write!(f, "the event socket was lost before the result arrived ({})", error.cause),
             Self::Evicted { answered: true } => f.write_str(
-                "the daemon closed the HA socket but is still running: another controller has taken over, \
-                 or the daemon is stopping or starting slowly",
+                "the daemon closed the HA socket but is still running (possible causes: another controller has \
+                 taken over, the daemon is stopping or starting slowly, or a proxy closed the socket)",
             ),
             Self::Evicted { answered: false } => f.write_str(
-                "the daemon closed the HA socket before answering any command: HA may not be enabled \
-                 in its configuration, or another controller has taken over, or the daemon is stopping or \
-                 starting slowly",
+                "the daemon closed the HA socket before answering any command (possible causes: HA is not \
+                 enabled in its configuration, another controller has taken over, or the daemon is stopping \
+                 or starting slowly)",
             ),
             Self::RuntimeGone => f.write_str("the client's runtime has shut down"),
             Self::AlreadyClosed(first) => write!(f, "the connection is already closed ({})", first.cause),
@@ -609,13 +618,13 @@ fn fmt_handshake(
         ),
         HandshakeFailure::AccessDenied => f.write_str("the daemon rejected the access secret"),
         HandshakeFailure::NotChallenged(byte) => {
-            write!(f, "the daemon answered {byte} instead of an access challenge")
+            write!(f, "received {byte} instead of an access challenge")
         }
         HandshakeFailure::Unavailable => {
             f.write_str("the daemon is not available yet: it is starting")
         }
         HandshakeFailure::Malformed(error) => {
-            write!(f, "the daemon violated the protocol ({error})")
+            write!(f, "the reply is not that of ConfD or NSO ({error})")
         }
         other => write!(f, "{other}"),
     }
