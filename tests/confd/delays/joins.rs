@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use confd_ha::{ErrorCode, Synchronised, Wait, Watch, WatchState};
+use confd_ha::{ErrorCode, Monitor, Synchronised, Wait, Watch, WatchState};
 use quorate_codec::confd_ha::OrderNumber;
 use quorate_fixtures::confd::{Quirk, Reaction};
 use quorate_tests::runtime::{paused, run_on};
 use tokio::time::{sleep, timeout};
 
-use super::{ABSENT, SECOND, World, node};
+use super::{ABSENT, SECOND, World, node, reconnecting};
 use crate::common::builder;
 
 const COPY: Duration = Duration::from_secs(60);
@@ -233,4 +233,27 @@ async fn repeated_join_without_a_result_is_unknown_until_be_none_and_a_new_join(
     assert_eq!(world.monitor.now().known().unwrap().synchronised, Synchronised::Unknown);
     world.client.be_none().await.unwrap();
     assert_in_sync_after_copy(&world, 3, Wait::No).await;
+}
+
+#[test]
+fn join_that_fails_during_the_subscription_leaves_later_ones_unknown_until_one_is_repeated() {
+    on_both_daemons(async |mut world| {
+        world.events.delay(3000..=3000);
+        let subscribing = reconnecting(world.directory.path().join("events")).events().unwrap();
+        let (events, ()) = tokio::join!(subscribing.subscribe(), async {
+            // The handshake has gone there and back, and the subscription is in flight.
+            sleep(7 * SECOND).await;
+            join(&world, ABSENT, Wait::No, NO_COPY).await;
+        });
+        world.events.delay(0..=0);
+        world.monitor = Monitor::spawn(Watch::new(events.unwrap()).ask(&world.client));
+        for primary in [3, 4] {
+            join(&world, primary, Wait::No, NO_COPY).await;
+            sleep(10 * SECOND).await;
+            let now = world.monitor.now();
+            assert_eq!(now.known().unwrap().synchronised, Synchronised::Unknown, "{now:?}");
+        }
+        join(&world, 4, Wait::No, NO_COPY).await;
+        assert_in_sync(&world).await;
+    });
 }

@@ -294,7 +294,9 @@ pub struct HaView {
     /// Once the watch's client has sent a join with [`Wait::No`](crate::Wait::No), this is
     /// [`Synchronised::Unknown`] until the daemon reports the end of that join, whatever its status
     /// says. If the daemon leaves a join unreported, this can stay unknown after later ones too. Call
-    /// [`be_none`](Client::be_none) then, and join again.
+    /// [`be_none`](Client::be_none) then, and join again. If a join with `Wait::No` has failed
+    /// while the watch was still subscribing, this stays unknown through later joins as well, until
+    /// the latest one is repeated.
     ///
     /// Reports do not name their join. One of an earlier join can count for the last if the watch
     /// subscribed between the two, has not been polled since a reconnection, or is three joins behind.
