@@ -191,7 +191,7 @@ fn follow_waits_for_corosync_and_reports_its_restart() {
     node.restart();
     read_until(&mut follow, "ring");
     node.end(Signal::KILL);
-    read_until(&mut follow, "corosync does not answer");
+    read_until(&mut follow, "the quorum is unknown");
     node.restart();
     read_until(&mut follow, "ring");
 }

@@ -807,7 +807,7 @@ fn nightly_on_real_corosync_a_late_ring_fails_over_and_an_unreachable_primary_do
         cluster.pass(6 * SECOND).await;
         cluster.site.signal(2, Signal::STOP);
         cluster.pass(3 * SECOND).await;
-        assert_blocked(&cluster, 3, "unknown: corosync does not receive the token");
+        assert_blocked(&cluster, 3, "unknown: no recent evidence that corosync receives the token");
         cluster.site.signal(2, Signal::CONT);
         cluster.site.settle().await.unwrap();
         assert!(cluster.settle().await.is_some());

@@ -7,6 +7,7 @@ mod cfg;
 mod cmap;
 mod connection_contract;
 mod cpg;
+mod mistakes;
 mod quickstart;
 mod quorum;
 mod reloads;

@@ -84,7 +84,7 @@ impl Admin {
     ///
     /// # Errors
     ///
-    /// - [`CsError::NotExist`](crate::CsError::NotExist) if the node does not exist or has left.
+    /// - [`CsError::NotExist`](crate::CsError::NotExist) if the node is not a member now.
     ///   corosync before 3.1.0 reports success instead.
     /// - [`InvalidInput`](crate::ErrorKind::InvalidInput) if `reason` is longer than 255 bytes or
     ///   contains a NUL.

@@ -101,10 +101,14 @@ impl ShutdownRequests {
 
     pub(crate) async fn subscribe(client: &Client) -> Result<Self, Error> {
         const RING: Hint = Hint::new(
-            "a new ring may be forming, or the daemon is stopped or overloaded; allow more time",
+            "possible causes: corosync is forming a ring or waiting for a quorum device, or is paused \
+             or overloaded; allow more time",
         )
         .with_setting(crate::Setting::CallTimeout);
-        let explain = |error: Error| if error.is_timeout() { error.with_hint(RING) } else { error };
+        let explain = |error: Error| {
+            let is_connected = client.inner.epoch().is_some();
+            if error.is_timeout() && is_connected { error.with_hint(RING) } else { error }
+        };
         let reader = client.inner.subscribe((), Begin::Now).await.map_err(explain);
         let reader = reader.map_err(|error| since_3_1_1(error, "TRACKSTART"))?;
         let timeout = Self::DEFAULT_TIMEOUT;
@@ -266,7 +270,13 @@ impl ShutdownRequest {
     }
 
     async fn answer(self, allow: bool) -> Result<(), Error> {
-        if self.subscription.strong_count() == 0 || !self.received.take() {
+        if self.subscription.strong_count() == 0 {
+            return Err(Error::invalid_input(
+                "the `ShutdownRequests` that yielded this request was dropped; keep it until the \
+                 request is answered",
+            ));
+        }
+        if !self.received.take() {
             return Err(Error::invalid_input(
                 "the shutdown request was already answered or superseded",
             ));

@@ -10,16 +10,19 @@ use qbipc::engine::{Error, ErrorKind, Hint, Setting};
 
 /// The message of an error, followed by its advice.
 pub(crate) fn text(error: &Error) -> String {
-    let (message, advice) = (error.message().to_string(), error.hint().and_then(of));
-    let Some((name, rest)) = split_name(&message, error) else { return advised(message, advice) };
+    let message = error.message().to_string();
+    let advice = error.hint().and_then(of);
+    let context = error.context();
+    let named = message.strip_prefix(context).and_then(|message| split_name(message, error));
+    let Some((name, rest)) = named else { return advised(message, advice) };
     match (error.status(), advice) {
         // The hint of a refusal is its reason.
         (Some(status), reason) => {
             let reason = reason.as_deref().unwrap_or("corosync refused the request");
             let status = status.name().map_or_else(|| status.to_string(), Into::into);
-            format!("{reason} ({name}: {status})")
+            format!("{context}{reason} ({name}: {status})")
         }
-        (None, advice) => format!("{} ({name})", advised(rest, advice)),
+        (None, advice) => format!("{context}{} ({name})", advised(rest, advice)),
     }
 }
 
@@ -48,8 +51,6 @@ pub(crate) fn about_corosync(error: &Error) -> String {
 fn split_name<'a>(message: &'a str, error: &Error) -> Option<(&'a str, &'a str)> {
     message.split_once(": ").filter(|(name, _)| match error.kind() {
         ErrorKind::Closed => !name.contains(' '),
-        // It may start with a key.
-        ErrorKind::InvalidInput if error.hint().is_none() => false,
         _ => name.bytes().all(|byte| byte.is_ascii_uppercase() || byte == b'_'),
     })
 }
@@ -57,7 +58,7 @@ fn split_name<'a>(message: &'a str, error: &Error) -> Option<(&'a str, &'a str)>
 /// The advice of a hint; `None` if it concerns a setting that has no flag.
 pub(crate) fn of(hint: Hint) -> Option<String> {
     let flag = match hint.setting() {
-        None => return Some(hint.text().replace("corosync-cfgtool -R", "quorate reload")),
+        None => return Some(in_own_words(hint.text())),
         Some(Setting::ServerUids) => "--server-uid",
         Some(Setting::ShmRoot) => "--shm-root",
         Some(Setting::CallTimeout) => "--timeout",
@@ -65,6 +66,14 @@ pub(crate) fn of(hint: Hint) -> Option<String> {
         Some(_) => return None,
     };
     Some(format!("{} with {flag}", hint.text()))
+}
+
+/// Replaces the types and tools that a hint names with this command's equivalents.
+fn in_own_words(hint: &str) -> String {
+    hint.replace("corosync-cfgtool -R", "quorate reload")
+        .replace("with `Stats`", "with --stats")
+        .replace("with `Client`", "without --stats")
+        .replace(" (a fake's `name_of` returns each one's)", "")
 }
 
 pub(crate) fn advised(message: impl Display, advice: Option<String>) -> String {

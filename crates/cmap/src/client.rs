@@ -6,11 +6,11 @@ use futures_util::StreamExt;
 use quorate_codec::cmap::adjust_int::AdjustInt;
 use quorate_codec::cmap::delete::Delete;
 use quorate_codec::cmap::set::Set;
-use quorate_codec::cmap::{Cmap, Key, Prefix, Request, Value};
+use quorate_codec::cmap::{Cmap, Key, Map, Prefix, Request, Value};
 use quorate_codec::qb::CsError;
 
 use crate::changes::{Changes, Watched};
-use crate::get::{Rooms, get};
+use crate::get::{Rooms, explain, get};
 use crate::iterate::Connection;
 use crate::keys::{Entry, Keys, entries};
 use crate::nodes::Nodes;
@@ -101,7 +101,8 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// - [`CsError::NotExist`] if the key does not exist.
+    /// - [`CsError::NotExist`] if the key does not exist. Keys under `stats.` are read with
+    ///   [`Stats`](crate::Stats).
     /// - [`InvalidInput`](crate::ErrorKind::InvalidInput) if the key is invalid, or the value
     ///   cannot be converted to `T`; see [`WrongType`](crate::WrongType).
     ///
@@ -125,8 +126,7 @@ impl Client {
         key: impl TryInto<Key, Error = impl Into<InvalidInput>>,
     ) -> Result<T, Error> {
         let key = key_of(key)?;
-        let value = get(&self.inner, None, key.clone(), Rooms::Growing).await?;
-        T::from_value(value).map_err(|error| Error::invalid_input(error).with_context(key))
+        self.read(&key).await.map_err(|error| explain(error, &key, Map::Icmap))
     }
 
     /// Returns the value of `key`, or `None` if the key does not exist.
@@ -142,10 +142,17 @@ impl Client {
         &self,
         key: impl TryInto<Key, Error = impl Into<InvalidInput>>,
     ) -> Result<Option<T>, Error> {
-        match self.get(key).await {
+        let key = key_of(key)?;
+        match self.read(&key).await {
+            Ok(value) => Ok(Some(value)),
             Err(error) if error.status() == Some(CsError::NotExist) => Ok(None),
-            value => value.map(Some),
+            Err(error) => Err(error.with_context(key)),
         }
+    }
+
+    async fn read<T: FromValue>(&self, key: &Key) -> Result<T, Error> {
+        let value = get(&self.inner, None, key.clone(), Rooms::Growing).await?;
+        T::from_value(value).map_err(Error::invalid_input)
     }
 
     /// Reads `keys` with pipelined requests, and skips those that do not exist.
@@ -202,8 +209,11 @@ impl Client {
         key: impl TryInto<Key, Error = impl Into<InvalidInput>>,
         value: impl Into<Value>,
     ) -> Result<(), Error> {
-        let set = Set::new(key_of(key)?, value.into()).map_err(Error::invalid_input)?;
-        self.inner.send(Request::Set(set)).await
+        let key = key_of(key)?;
+        let about = |error: Error| error.with_context(&key);
+        let set =
+            Set::new(key.clone(), value.into()).map_err(Error::invalid_input).map_err(about)?;
+        self.inner.send(Request::Set(set)).await.map_err(about)
     }
 
     /// Deletes `key`.
@@ -223,7 +233,9 @@ impl Client {
         &self,
         key: impl TryInto<Key, Error = impl Into<InvalidInput>>,
     ) -> Result<(), Error> {
-        self.inner.send(Request::Delete(Delete { key: key_of(key)? })).await
+        let key = key_of(key)?;
+        let request = Request::Delete(Delete { key: key.clone() });
+        self.inner.send(request).await.map_err(|error| error.with_context(key))
     }
 
     /// Adds `step` to the integer value of `key`, wrapping on overflow.
@@ -245,7 +257,9 @@ impl Client {
         key: impl TryInto<Key, Error = impl Into<InvalidInput>>,
         step: i32,
     ) -> Result<(), Error> {
-        self.inner.send(Request::AdjustInt(AdjustInt { key: key_of(key)?, step })).await
+        let key = key_of(key)?;
+        let request = Request::AdjustInt(AdjustInt { key: key.clone(), step });
+        self.inner.send(request).await.map_err(|error| error.with_context(key))
     }
 
     /// Returns a stream of the keys that start with `prefix`. An empty prefix matches every key.

@@ -1,6 +1,6 @@
-use qbipc::engine::Epoch;
+use qbipc::engine::{Epoch, Hint};
 use quorate_codec::cmap::get::{Get, Got};
-use quorate_codec::cmap::{Key, Reply, Request, Room, Value};
+use quorate_codec::cmap::{Key, Map, Reply, Request, Room, Value};
 use quorate_codec::qb::CsError;
 
 use crate::Error;
@@ -38,6 +38,20 @@ pub(crate) async fn get(
         }
     }
     value_of(ask(key, Room::LARGE).await)
+}
+
+/// Names the key that could not be read from `map`, and the other map if the key belongs there.
+pub(crate) fn explain(error: Error, key: &Key, map: Map) -> Error {
+    let error = error.with_context(key);
+    if error.status() != Some(CsError::NotExist) {
+        return error;
+    }
+    let hint = match (map, key.as_str().starts_with("stats.")) {
+        (Map::Icmap, true) => "keys under `stats.` are statistics; read them with `Stats`",
+        (Map::Stats, false) => "only keys under `stats.` are statistics; read others with `Client`",
+        _ => return error,
+    };
+    error.with_hint(Hint::new(hint))
 }
 
 fn value_of(reply: Result<Reply, Error>) -> Result<Value, Error> {

@@ -16,7 +16,7 @@ use quorate_codec::cmap::{
 use quorate_codec::qb::CsError;
 
 use crate::client::{key_of, prefix_of};
-use crate::get::{Rooms, get};
+use crate::get::{Rooms, explain, get};
 use crate::iterate::{Connection, wait};
 use crate::keys::{Entry, Keys, entries};
 use crate::{Error, FromValue, StatsBuilder};
@@ -105,9 +105,12 @@ impl Stats {
         key: impl TryInto<Key, Error = impl Into<Box<dyn std::error::Error + Send + Sync>>>,
     ) -> Result<T, Error> {
         let key = key_of(key)?;
-        let epoch = self.select_map().await?;
-        let value = get(&self.inner, Some(epoch), key.clone(), Rooms::Large).await?;
-        T::from_value(value).map_err(|error| Error::invalid_input(error).with_context(key))
+        let read = async {
+            let epoch = self.select_map().await?;
+            let value = get(&self.inner, Some(epoch), key.clone(), Rooms::Large).await?;
+            T::from_value(value).map_err(Error::invalid_input)
+        };
+        read.await.map_err(|error| explain(error, &key, Map::Stats))
     }
 
     /// Returns a stream of the keys that start with `prefix`. An empty prefix matches every key.

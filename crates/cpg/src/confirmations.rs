@@ -36,6 +36,8 @@ pub(crate) struct Confirmations {
 #[derive(Debug, Default)]
 struct State {
     is_leave_cancelled: bool,
+    /// Whether the `Events` were dropped before the member had begun to leave.
+    are_events_dropped: bool,
     next_mark: u64,
     /// Messages that need a confirmation and have not been sent yet, keyed by mark.
     queued: HashMap<u64, Waiting>,
@@ -137,6 +139,16 @@ impl Confirmations {
 
     pub(crate) fn is_leave_cancelled(&self) -> bool {
         self.lock().is_leave_cancelled
+    }
+
+    pub(crate) fn events_dropped(&self) {
+        self.lock().are_events_dropped = !self.has_left();
+        self.end();
+    }
+
+    /// Returns whether dropping the `Events` has made the member leave.
+    pub(crate) fn are_events_dropped(&self) -> bool {
+        self.lock().are_events_dropped
     }
 
     /// Closes all pending and future confirmations, because the membership has ended.

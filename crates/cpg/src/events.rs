@@ -242,7 +242,7 @@ impl Events {
         let Confchg { members, joined, left, .. } = change;
         if !members.contains(&self.us) {
             if !self.confirmations.has_left() {
-                let cause = "the daemon removed this member together with an earlier one that had the same pid";
+                let cause = "the daemon has removed this member, possibly with an earlier one that had the same pid";
                 self.fail(Error::missed(cause).with_hint(Hint::new("join again")));
                 return None;
             }
@@ -340,6 +340,6 @@ impl Stream for Events {
 
 impl Drop for Events {
     fn drop(&mut self) {
-        self.confirmations.end();
+        self.confirmations.events_dropped();
     }
 }

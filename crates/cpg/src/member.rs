@@ -60,6 +60,18 @@ pub struct Member {
 /// The maximum size of the headers before an event's payload, in bytes. A request's are shorter.
 const EVENT_HEAD: usize = 200;
 
+/// The hint for a message that was not confirmed in time.
+const UNCONFIRMED: Hint = Hint::new(
+    "possible causes: no other task reads this member's `Events`, corosync is forming a ring, or it \
+     has dropped a message (then leave and join again). For a ring, allow more time",
+)
+.with_setting(crate::Setting::CallTimeout);
+
+/// The hint for a confirmation that met the echo of another message.
+const DROPPED: Hint = Hint::new(
+    "corosync has dropped this message or an earlier one, and delivered a later one in its place",
+);
+
 /// The error returned by [`Member::try_send`].
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -143,7 +155,7 @@ impl Member {
     #[doc(alias = "CPG_TYPE_SAFE")]
     pub async fn send(&self, payload: impl Into<Bytes>) -> Result<(), Error> {
         let call = self.call(payload.into(), None)?;
-        self.client.send(call).await.map_err(explain_timeout)
+        self.client.send(call).await.map_err(|error| self.explain(error))
     }
 
     /// Sends a copy of borrowed bytes, such as `b"hi"` or `&buffer[..len]`.
@@ -180,7 +192,7 @@ impl Member {
         match self.client.try_send(Call::Mcast(message, sent, None)) {
             Ok(true) => Ok(()),
             Ok(false) => Err(TrySendError::Full(payload)),
-            Err(error) => Err(failed(error)),
+            Err(error) => Err(failed(self.explain(error))),
         }
     }
 
@@ -218,7 +230,7 @@ impl Member {
     /// [`Protocol`](crate::ErrorKind::Protocol) if the daemon delivers a different message in its
     /// place, which means that it dropped this or an earlier one.
     ///
-    /// If messages arrive but confirmations keep timing out, corosync has
+    /// If another task receives this member's messages but confirmations keep timing out, corosync has
     /// [dropped one](crate#messages-under-overload), and each delivery is taken for that of an earlier
     /// message. More time does not help: [`leave`](Self::leave), and join again.
     ///
@@ -237,17 +249,20 @@ impl Member {
             self.client.send(call).await?;
             match (&mut confirmation.outcome).await {
                 Ok(Some(delivered)) => Ok(delivered),
-                Ok(None) => Err(Error::unexpected_reply("MCAST")),
+                Ok(None) => Err(Error::unexpected_reply("MCAST").with_hint(DROPPED)),
                 Err(_) => Err(self.client.closed().await.with_may_have_executed(true)),
             }
         };
-        match self.client.timeout() {
+        let outcome = match self.client.timeout() {
             None => confirmed.await,
             Some(within) => timeout(within, confirmed)
                 .await
-                .unwrap_or_else(|_| Err(Error::not_answered("MCAST", Some(within))))
-                .map_err(explain_unconfirmed),
-        }
+                .unwrap_or_else(|_| Err(Error::not_answered("MCAST", Some(within)))),
+        };
+        outcome.map_err(|error| {
+            let is_unconfirmed = error.is_timeout() && error.may_have_executed();
+            if is_unconfirmed { error.with_hint(UNCONFIRMED) } else { self.explain(error) }
+        })
     }
 
     /// Leaves the group, and waits until that has taken effect.
@@ -310,12 +325,12 @@ impl Member {
         leaving: impl Future<Output = Result<(), Error>>,
     ) -> Result<(), Error> {
         if !self.confirmations.leave() {
-            return Err(self.client.close_error());
+            return Err(self.explain(self.client.close_error()));
         }
         // On cancellation, this guard is dropped after the future below. An unsent request is thus
         // cancelled first, and does not keep the connection open.
         let guard = CancelGuard(self);
-        let left = leaving.await.map_err(explain_timeout);
+        let left = leaving.await.map_err(|error| self.explain(error));
         mem::forget(guard);
         if let Err(error) = &left {
             self.client.close_with(error.clone());
@@ -369,7 +384,7 @@ impl Member {
     ///
     /// This method is cancel safe.
     pub async fn closed(&self) -> Error {
-        self.client.closed().await
+        self.explain(self.client.closed().await)
     }
 
     pub(crate) fn connect_options(&self) -> crate::ConnectOptions {
@@ -387,9 +402,24 @@ impl Member {
             return Err(Error::invalid_input(PayloadTooLong { len, most }));
         }
         if self.confirmations.has_left() {
-            return Err(self.client.close_error());
+            return Err(self.explain(self.client.close_error()));
         }
         Ok(())
+    }
+
+    /// Adds what the engine does not know: why the program has ended the membership, and what a
+    /// member waits for.
+    #[cold]
+    fn explain(&self, error: Error) -> Error {
+        let error = explain_timeout(error);
+        if self.confirmations.are_events_dropped() {
+            let hint = Hint::new("join again, and keep reading them");
+            error.with_close_reason("the member has left because its `Events` were dropped", hint)
+        } else if self.confirmations.has_left() {
+            error.with_close_reason("`leave` was called on this member", Hint::new("join again"))
+        } else {
+            error
+        }
     }
 
     fn call(&self, payload: Bytes, mark: Option<u64>) -> Result<Call, Error> {
@@ -407,21 +437,11 @@ impl Member {
     }
 }
 
-/// Adds the usual cause to the timeout of a call that needs the whole ring.
+/// Adds the possible causes to the timeout of a call that needs the whole ring.
 pub(crate) fn explain_timeout(error: Error) -> Error {
     const HINT: Hint = Hint::new(
-        "a new ring may be forming, or the daemon is stopped or overloaded; allow more time",
-    )
-    .with_setting(crate::Setting::CallTimeout);
-    if error.is_timeout() { error.with_hint(HINT) } else { error }
-}
-
-/// Like [`explain_timeout`], for a confirmation, which also times out after a dropped message.
-fn explain_unconfirmed(error: Error) -> Error {
-    const HINT: Hint = Hint::new(
-        "if messages arrive but confirmations keep timing out, corosync has dropped one, so leave \
-         the group and join again; otherwise a new ring may be forming, or the daemon is stopped or \
-         overloaded, so allow more time",
+        "possible causes: corosync is forming a ring or waiting for a quorum device, or is paused or \
+         overloaded; allow more time",
     )
     .with_setting(crate::Setting::CallTimeout);
     if error.is_timeout() { error.with_hint(HINT) } else { error }

@@ -175,14 +175,14 @@ pub enum ConnectError {
 }
 
 impl ConnectError {
-    /// Returns the likely cause or a fix, if one is known.
+    /// Returns the possible causes or a fix, if any is known.
     ///
     /// It refers to corosync only if the address is that of a corosync service.
     pub fn hint(&self) -> Option<Hint> {
         let service = match self {
             Self::Unavailable { address, .. }
             | Self::Refused { address, .. }
-            | Self::Timeout { address, .. } => address.rsplit(['@', '/']).next(),
+            | Self::Timeout { address, .. } => Some(socket_name(address)),
             // "...-SERVICE-request" or "...-SERVICE-event-tx"
             Self::Datagram { address, .. } => address.rsplit('-').find(|part| is_corosync(part)),
             _ => None,
@@ -209,14 +209,17 @@ impl ConnectError {
     /// Returns the hint for a client of `service`, whatever its socket is called.
     pub(crate) fn hint_for(&self, service: &str) -> Option<Hint> {
         Some(Hint::new(match self {
-            Self::ServiceName { .. } => "use the name of the service, not the path of its socket",
+            Self::ServiceName { name, .. } if name.contains('/') => {
+                "use the name of the service, not the path of its socket"
+            }
+            Self::ServiceName { .. } => "use the name that the server listens under",
             Self::NoRuntime { .. } => {
                 "call this within a tokio runtime that has the time and I/O drivers enabled"
             }
-            Self::Unavailable { source, .. } => unavailable_hint(source, service),
+            Self::Unavailable { address, source, .. } => unavailable_hint(source, address, service),
             Self::Denied { .. } => {
-                "a security module (SELinux, AppArmor) or the permissions of the socket's directory \
-                 forbid it: see the audit log, and allow this process to connect to the daemon"
+                "possible causes: the permissions of the socket or its directory, or a security \
+                 module (SELinux, AppArmor), whose audit log names the rule"
             }
             Self::Untrusted { uid: OVERFLOW_UID, .. } => {
                 "the server's user is not mapped in this user namespace: run in the namespace of \
@@ -228,21 +231,28 @@ impl ConnectError {
                 return Some(hint.with_setting(Setting::ServerUids));
             }
             Self::Refused { source, .. } => refusal_hint(source, service)?,
-            Self::Closed { .. } => "the daemon is stopping, or has crashed: see its log",
-            Self::Answer { .. }
-            | Self::Transport { .. }
+            Self::Closed { .. } => {
+                "possible causes: the daemon is stopping or has crashed (see its log), or another \
+                 program listens there"
+            }
+            Self::Answer { .. } => {
+                "possible causes: another program listens there, or the server was built for \
+                 another architecture or with a libqb before 1.0.4"
+            }
+            Self::Transport { .. }
             | Self::Unsupported { .. }
             | Self::MessageSize { .. }
             | Self::Path { .. } => SUPPORTED,
             Self::File { source, .. } => return file_hint(source),
             Self::UnusableFile { .. } => {
-                "another process has changed the daemon's shared memory, or the daemon is not \
-                 supported: it must be built for the same architecture as this program, with glibc \
-                 and libqb 1.0.4 or later"
+                "possible causes: the daemon was not built for this program's architecture with \
+                 glibc and libqb 1.0.4 or later, or another process has changed its shared memory"
             }
             Self::Datagram { source, .. } => datagram_hint(source, service)?,
             Self::Timeout { source: Some(source), .. } => return source.hint_for(service),
-            Self::Timeout { source: None, .. } => "the daemon is stopped or overloaded",
+            Self::Timeout { source: None, .. } => {
+                "possible causes: the daemon is paused or overloaded, or the timeout is too short"
+            }
             Self::Listen { source, .. } => listen_hint(source)?,
             Self::System { source, .. } => system_hint(source)?,
         }))
@@ -332,17 +342,28 @@ fn is_corosync(service: &str) -> bool {
     matches!(service, "votequorum" | "quorum" | "cpg" | "cmap" | "cfg")
 }
 
-fn unavailable_hint(error: &io::Error, service: &str) -> &'static str {
+/// Returns the name of the socket at `address`.
+fn socket_name(address: &str) -> &str {
+    address.rsplit(['@', '/']).next().unwrap_or_default()
+}
+
+fn unavailable_hint(error: &io::Error, address: &str, service: &str) -> &'static str {
     match Errno::from_io_error(error) {
-        Some(Errno::AGAIN) => "the daemon is stopped or overloaded: too many clients are waiting",
+        Some(Errno::AGAIN) => {
+            "too many clients are waiting; the daemon may be paused or overloaded"
+        }
+        _ if !is_corosync(service) => {
+            "possible causes: the daemon is not running, or runs in another network namespace"
+        }
+        _ if !is_corosync(socket_name(address)) => {
+            "possible causes: the service's name is wrong, corosync is not running, or it runs in \
+             another network namespace"
+        }
         _ if service == "votequorum" => {
-            "corosync is not running, does not provide this service (votequorum needs `provider: \
-             corosync_votequorum` in `quorum`), or runs in another network namespace"
+            "possible causes: corosync is not running, runs in another network namespace, or lacks \
+             `provider: corosync_votequorum` in the section `quorum`"
         }
-        _ if is_corosync(service) => {
-            "corosync is not running, or runs in another network namespace"
-        }
-        _ => "the daemon is not running, or runs in another network namespace",
+        _ => "possible causes: corosync is not running, or runs in another network namespace",
     }
 }
 
@@ -357,7 +378,12 @@ fn refusal_hint(error: &io::Error, service: &str) -> Option<&'static str> {
         });
     }
     if errno::is_starting(number) {
-        return Some("the daemon is starting or stopping");
+        return Some(if is_corosync(service) {
+            "corosync is starting or stopping; if that lasts, a firewall may keep it from forming \
+             its first ring"
+        } else {
+            "the daemon is starting or stopping"
+        });
     }
     Some(match Errno::from_raw_os_error(number) {
         Errno::NOSPC => {
@@ -377,8 +403,8 @@ fn file_hint(error: &io::Error) -> Option<Hint> {
     Some(Hint::new(match Errno::from_io_error(error)? {
         Errno::NOENT | Errno::NOTDIR => {
             let hint = Hint::new(
-                "the daemon has just stopped, or its shared memory is not visible here: share \
-                 /dev/shm with the container, or name the directory where it is mounted",
+                "possible causes: the daemon's shared memory is not visible here, or it has just \
+                 stopped. Share /dev/shm with the container, or name the directory where it is mounted",
             );
             return Some(hint.with_setting(Setting::ShmRoot));
         }
@@ -396,12 +422,12 @@ fn file_hint(error: &io::Error) -> Option<Hint> {
 
 fn datagram_hint(error: &io::Error, service: &str) -> Option<&'static str> {
     match Errno::from_io_error(error)? {
-        Errno::CONNREFUSED if !is_corosync(service) => {
-            Some("the daemon uses sockets: run in its network namespace")
-        }
+        Errno::CONNREFUSED if !is_corosync(service) => Some(
+            "the daemon uses sockets: unless it has just stopped, run in its network namespace",
+        ),
         Errno::CONNREFUSED => Some(
-            "the daemon uses sockets, which only processes of its network namespace reach: run \
-             there, or set `qb_ipc_type: shm` in `system` of corosync.conf",
+            "the daemon uses sockets: unless it has just stopped, run in its network namespace, or \
+             set `qb_ipc_type: shm` in `system` of corosync.conf",
         ),
         _ => system_hint(error),
     }
@@ -425,7 +451,7 @@ fn system_hint(error: &io::Error) -> Option<&'static str> {
              (`RestrictAddressFamilies=` of systemd)"
         }
         Errno::ACCESS | Errno::PERM => {
-            "a security module (SELinux, AppArmor) or sandbox forbids it: see the audit log"
+            "possible causes: a security module (SELinux, AppArmor) or a sandbox; see the audit log"
         }
         Errno::MFILE | Errno::NFILE => "this process is out of file descriptors: raise its limit",
         Errno::NOBUFS | Errno::NOMEM => "the system is out of memory",
@@ -497,6 +523,20 @@ mod tests {
             let error =
                 ConnectError::Refused { address: address.into(), source: Errno::ACCESS.into() };
             assert_eq!(error.hint().unwrap().text().contains("corosync"), expected, "{address}");
+        }
+    }
+
+    #[test]
+    fn only_the_socket_of_votequorum_needs_a_provider() {
+        for (address, expected) in
+            [("@votequorum", true), ("/run/votequorum", true), ("@cpg", false)]
+        {
+            let error = ConnectError::Unavailable {
+                address: address.into(),
+                source: Errno::CONNREFUSED.into(),
+                elsewhere: None,
+            };
+            assert_eq!(error.hint().unwrap().text().contains("provider"), expected, "{address}");
         }
     }
 

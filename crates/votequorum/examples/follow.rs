@@ -18,7 +18,7 @@ async fn main() -> Result<(), Error> {
                 println!("ring {}: {quorate}, {} members", now.ring_id, now.members.len());
             }
             // What was known before is out of date.
-            _ => println!("corosync does not answer"),
+            _ => println!("the quorum is unknown"),
         }
         state = watch.changed().await?;
     }

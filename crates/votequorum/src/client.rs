@@ -149,7 +149,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// - [`CsError::NotExist`]: the cluster has never seen the node.
+    /// - [`CsError::NotExist`]: this daemon has not seen the node since it started.
     /// - [`ErrorKind::InvalidInput`](crate::ErrorKind::InvalidInput): `node` is 0, the daemon's alias for the
     ///   local node; see [`local_info`](Self::local_info).
     ///
@@ -250,7 +250,8 @@ impl Client {
     /// - with `expected_votes_tracking` or `allow_downscale`, to the highest value that the daemon has
     ///   seen.
     ///
-    /// "Restoring the quorum" in the manual has the steps for both cases, and the way back.
+    /// "Restoring the quorum", in the manual and in `quorate votes set-expected --help`, has the steps for
+    /// both cases, and the way back.
     ///
     /// **With fewer than the configured votes, two partitions can be quorate at once.** First make
     /// sure that the missing nodes are off, and stay off.
@@ -294,8 +295,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// - [`CsError::NameNotFound`]: the cluster has never seen the
-    ///   node.
+    /// - [`CsError::NameNotFound`]: this daemon has not seen the node since it started.
     /// - [`CsError::InvalidParam`]: the resulting quorum would be
     ///   less than half of the votes present, or more than all of them.
     /// - [`CsError::NoResources`]: the daemon could not send the
@@ -322,9 +322,12 @@ impl Client {
 
     /// Sets the votes of the quorum device.
     ///
-    /// SETVOTES, request id 2, for node 0. The daemon accepts it even if no device is configured.
+    /// **This succeeds even if no device is configured.** corosync then expects votes that nothing
+    /// casts, which can cost the quorum: a value of 1 does so on a single node.
     ///
     /// As with [`set_votes`](Self::set_votes), **any value but 1 can make corosync-qdevice exit**.
+    ///
+    /// SETVOTES, request id 2, for node 0.
     ///
     /// # Errors
     ///

@@ -44,7 +44,7 @@ fn a_join_does_not_inherit_the_events_of_one_that_timed_out() {
             let error = hasty.await.unwrap_err();
             assert!(error.is_timeout() && error.is_retryable(), "{error}");
             let text = error.to_string();
-            assert!(text.starts_with("JOIN") && text.contains("ring may be forming"), "{text}");
+            assert!(text.starts_with("JOIN") && text.contains("forming a ring"), "{text}");
         }
         let (member, mut events) = bed.join(1, "hasty", |builder| builder).await.unwrap();
         member.send("x").await.unwrap();

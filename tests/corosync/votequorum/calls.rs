@@ -92,7 +92,7 @@ fn get_info_fails_for_unknown_nodes() {
             let error = client.get_info(unknown).await.unwrap_err();
             assert_eq!(error.status(), Some(CsError::NotExist));
             assert_eq!(error.kind(), ErrorKind::Refused);
-            assert!(error.to_string().contains("never seen this node"), "{error}");
+            assert!(error.to_string().contains("not seen the node"), "{error}");
         }
         let error = client.get_info(NodeId::QDEVICE).await.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::InvalidInput);

@@ -369,7 +369,7 @@ async fn monitor_prints_its_verdict() {
     fake.leave(3).unwrap();
     fake.leave(2).unwrap();
     assert_eq!(loss(&mut monitor).await.0.to_string(), "not quorate");
-    assert_eq!(Verdict::Unknown(Reason::Silent).to_string(), "unknown: corosync does not answer");
+    assert_eq!(Verdict::Unknown(Reason::Undecided).to_string(), "unknown: the quorum is undecided");
 }
 
 #[tokio::test(start_paused = true)]

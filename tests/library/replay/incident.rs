@@ -227,7 +227,7 @@ fn cause_incident(network: &Network, node: &Node, report: &Report) {
     reaches(whole);
 
     firewall(node, DROP_TOKEN);
-    reaches("does not receive the token");
+    reaches("no recent evidence");
     network.cut(1);
     firewall(node, "flush ruleset");
     reaches(alone);

@@ -148,7 +148,7 @@ fn record_incident(network: &Network, node: &Node) -> Recording {
     reaches(&confd, "writable: quorate");
 
     node.signal(Signal::STOP);
-    reaches(&confd, "read-only: unknown: corosync does not answer");
+    reaches(&confd, &format!("read-only: {}", Verdict::Unknown(Reason::Silent)));
     // A hang that ends just before the token's age limit of 3.7 s can be followed by a moment
     // without a verdict. That depends on the times of the polls, which a replay does not repeat.
     sleep(PHASE);
@@ -156,7 +156,7 @@ fn record_incident(network: &Network, node: &Node) -> Recording {
     reaches(&confd, "writable: quorate");
 
     firewall(node, DROP_TOKEN);
-    reaches(&confd, "read-only: unknown: corosync does not receive the token");
+    reaches(&confd, &format!("read-only: {}", Verdict::Unknown(Reason::NoToken)));
     firewall(node, "flush ruleset");
     reaches(&confd, "writable: quorate");
 

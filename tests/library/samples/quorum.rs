@@ -245,7 +245,7 @@ mod follow_example {
                         let quorate = if now.quorate { "quorate" } else { "not quorate" };
                         println!("ring {}: {quorate}, {} members", now.ring_id, now.members.len());
                     }
-                    _ => println!("corosync does not answer"),
+                    _ => println!("the quorum is unknown"),
                 }
                 state = watch.changed().await?;
             }
@@ -256,7 +256,7 @@ mod follow_example {
     async fn waits_for_corosync_and_prints_a_restart_and_a_partition() {
         let fake = three_nodes();
         let mut program = Program::new(main());
-        for while_down in [&[][..], &["corosync does not answer"]] {
+        for while_down in [&[][..], &["the quorum is unknown"]] {
             fake.crash(1).unwrap();
             assert_eq!(program.settle().await, while_down);
             fake.join(1).unwrap();

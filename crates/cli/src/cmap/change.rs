@@ -60,7 +60,7 @@ pub(super) async fn delete(client: &Client, name: &Prefix, prefix: bool) -> Resu
         match client.delete(&key).await {
             Ok(()) => deleted += 1,
             Err(error) if error.status() == Some(CsError::NotExist) => {}
-            Err(error) => return Err(Failure::from(error).about(key)),
+            Err(error) => return Err(error.into()),
         }
     }
     Ok(deleted)
@@ -69,13 +69,12 @@ pub(super) async fn delete(client: &Client, name: &Prefix, prefix: bool) -> Resu
 impl Step {
     /// Adds the step times `sign`.
     pub(super) async fn run(&self, client: &Client, sign: i32) -> Result<(), Failure> {
-        let about = |error| Failure::from(error).about(&self.key);
-        let value: Value = client.get(&self.key).await.map_err(about)?;
+        let value: Value = client.get(&self.key).await?;
         if value.as_integer().is_none() {
             let value_type = type_name(value.value_type());
             let text = format!("{} is of type {value_type}, not an integer", self.key);
             return Err(Failure::new(Exit::Failed, CsError::InvalidParam, text));
         }
-        client.adjust(&self.key, sign * self.step).await.map_err(about)
+        Ok(client.adjust(&self.key, sign * self.step).await?)
     }
 }

@@ -58,7 +58,7 @@ impl Set {
 /// Sets the value of a key, which has to be of the type it has, or creates the key.
 pub(super) async fn set(client: &Client, key: &Key, value: Value) -> Result<(), Failure> {
     check_type(key, present(client, key).await?, value.value_type())?;
-    client.set(key, value).await.map_err(|error| Failure::from(error).about(key))
+    Ok(client.set(key, value).await?)
 }
 
 /// Fails if a key exists with another type.

@@ -24,11 +24,7 @@ impl Get {
     pub(super) async fn run(&self, cluster: &Cluster, json: bool) -> Result<(), Failure> {
         let map = Map::open(cluster, self.options.stats).await?;
         for key in &self.keys {
-            let value = map.get(key).await.map_err(|error| {
-                let is_missing = error.status() == Some(CsError::NotExist);
-                let failure = Failure::from(error).about(key);
-                if is_missing { self.options.suggest_map(key.as_str(), failure) } else { failure }
-            })?;
+            let value = map.get(key).await?;
             match (json, self.quiet) {
                 (true, _) => print(entry_json(key, &value))?,
                 (false, true) => write(&bare_value(&value))?,
@@ -82,9 +78,9 @@ struct Options {
 }
 
 impl Options {
-    /// Points to the other map if a missing key belongs there.
-    fn suggest_map(&self, key: &str, failure: Failure) -> Failure {
-        match (key.starts_with("stats"), self.stats) {
+    /// Points to the other map if a prefix without keys belongs there.
+    fn suggest_map(&self, prefix: &str, failure: Failure) -> Failure {
+        match (prefix.starts_with("stats"), self.stats) {
             (true, false) => failure.advise("use --stats to read statistics"),
             (false, true) => failure.advise("with --stats, all keys begin with `stats.`"),
             _ => failure,

@@ -6,7 +6,7 @@ use super::local_get::LocalGet;
 use super::track::{TrackStart, TrackStop};
 use super::{Event, PendingQuestion, Received, Reply, Request, RequestId, SERVICE_NAME};
 use crate::DecodeError;
-use crate::qb::service::{Answer, Answered, Class, Epoch, Open, Service};
+use crate::qb::service::{Answer, Answered, Class, Epoch, OTHER_SERVICE, Open, Service};
 use crate::qb::{CsError, read_reply};
 
 /// corosync's cfg service. Its only subscription is to shutdown requests.
@@ -65,18 +65,27 @@ impl Service for Cfg {
         use RequestId as R;
         let request = R::KNOWN.iter().copied().find(|id| id.name() == Some(request))?;
         Some(match (request, status) {
-            (R::GetNodeAddrs | R::KillNode, CsError::NotExist)
-            | (R::NodeStatusGet, CsError::FailedOperation) => "there is no such node",
+            (R::KillNode, CsError::NotExist) => "the node is not a member now",
+            (R::GetNodeAddrs, CsError::NotExist) | (R::NodeStatusGet, CsError::FailedOperation) => {
+                "there is no such node in this daemon's running configuration"
+            }
             (R::TryShutdown, CsError::Busy) => "a listener refused, or did not answer in time",
             (R::TryShutdown, CsError::Exist) => "another shutdown is pending",
             (R::TryShutdown, CsError::Timeout) => {
-                "corosync may still be waiting for its listeners; see cfg.shutdown_timeout in cmap"
+                "possible causes: corosync is still waiting for its listeners (see \
+                 cfg.shutdown_timeout in cmap) or for a new ring, or is paused"
             }
             (R::ReloadConfig, CsError::InvalidParam | CsError::Library) => {
                 "this node rejected its corosync.conf; see corosync's log, or \
                  config.reload_error_message in cmap (corosync 3.1.9 and later)"
             }
             (R::ReplyToShutdown, CsError::Access) => "no shutdown is pending",
+            // It has no parameter.
+            (R::LocalGet, CsError::InvalidParam) => OTHER_SERVICE,
+            (_, CsError::TryAgain) => {
+                "possible causes: corosync is forming a ring or waiting for a quorum device, or its \
+                 queue is full; try again"
+            }
             _ => return None,
         })
     }

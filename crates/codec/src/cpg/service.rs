@@ -324,7 +324,10 @@ fn explain_status(request: &'static str, status: CsError) -> Option<&'static str
         (Some(R::IterationNext | R::IterationFinalize), CsError::Library) => {
             "the daemon has no such iteration"
         }
-        (_, CsError::TryAgain) => "the membership is changing, or the daemon's queue is full",
+        (_, CsError::TryAgain) => {
+            "possible causes: corosync is forming a ring or waiting for a quorum device, or its \
+             queue is full; try again"
+        }
         _ => return None,
     })
 }

@@ -197,7 +197,7 @@ fn explain_status(request: &'static str, status: CsError) -> Option<&'static str
     let request = R::KNOWN.iter().copied().find(|id| id.name() == Some(request))?;
     Some(match (request, status) {
         (R::GetInfo, CsError::NotExist) | (R::SetVotes, CsError::NameNotFound) => {
-            "the cluster has never seen this node"
+            "this daemon has not seen the node since it started"
         }
         (R::SetExpected, CsError::InvalidParam) => {
             "expected votes must not be below the votes present, nor so high that a quorate cluster \
@@ -211,6 +211,10 @@ fn explain_status(request: &'static str, status: CsError) -> Option<&'static str
         (R::QdeviceRegister, CsError::Exist) => "a device of another name is registered",
         (R::QdeviceRegister, CsError::TryAgain) => {
             "another registration is in progress, or the cluster's message queue is full"
+        }
+        (R::QdeviceRegister, CsError::Timeout) => {
+            "possible causes: a node has failed and corosync is forming a ring, or it is paused or \
+             overloaded"
         }
         (
             R::QdeviceUnregister

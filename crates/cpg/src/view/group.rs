@@ -16,7 +16,9 @@ use super::{Builder, Event, SendError, View, ViewId};
 use crate::member::left_anyway;
 use crate::{Address, Bytes, ConnectOptions, Error, ErrorKind, GroupName, Hint};
 
-const STALLED: Hint = Hint::new("a member is not responding, or a new ring is forming");
+const STALLED: Hint = Hint::new(
+    "possible causes: a member is paused or does not poll its `Group`, or a new ring is forming",
+);
 
 /// A membership in a group, as a [`Stream`] of [`Event`]s. See the [module documentation](super).
 ///

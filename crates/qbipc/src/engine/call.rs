@@ -195,7 +195,7 @@ impl<S: Service> Future for Asking<'_, S> {
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         Poll::Ready(match ready!(Pin::new(&mut self.0).poll(cx)) {
             Ok(Outcome::Reply(reply)) => Ok(reply),
-            Ok(_) => Err(Error::unexpected_reply(self.0.name)),
+            Ok(_) => Err(Error::wrong_class(self.0.name, true)),
             Err(error) => Err(error),
         })
     }

@@ -195,7 +195,7 @@ impl<S: Service> Client<S> {
     /// has a reply.
     pub fn try_send(&self, request: S::Request) -> Result<bool, Error> {
         if request.class() != Class::OneWay {
-            return Err(Error::unexpected_reply(request.name()).with_may_have_executed(false));
+            return Err(Error::wrong_class(request.name(), false));
         }
         match self.send_direct(&request, false) {
             Direct::Blocked => self.handle.shared().lock().try_send(request),

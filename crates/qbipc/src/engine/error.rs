@@ -2,14 +2,18 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_codec::qb::service::Service;
-use quorate_codec::qb::session::QueueLimit;
+use quorate_codec::qb::service::{OTHER_SERVICE, Service};
+use quorate_codec::qb::session::{ProtocolError, QueueLimit};
 use quorate_codec::qb::{CsError, errno};
 use tokio::runtime::TryCurrentError;
 
 use super::hint::{Hint, Setting};
-use super::lifecycle::CloseReason;
+use super::lifecycle::{CloseReason, Lifecycle};
 use crate::ConnectError;
+
+/// The hint for a request that was sent and not answered in time.
+const SLOW: &str =
+    "possible causes: the daemon is paused or overloaded, or the timeout is too short";
 
 /// An error from connecting, a call or a subscription.
 ///
@@ -82,12 +86,14 @@ enum Cause {
     CloseTimeout(Option<Duration>),
     Lost { reason: CloseReason },
     Closed { service: &'static str, reason: CloseReason },
+    ClosedBecause { service: &'static str, reason: &'static str },
     Overflowed,
     Missed(Arc<dyn std::error::Error + Send + Sync>),
     TooLarge,
     InvalidInput(Arc<dyn std::error::Error + Send + Sync>),
     NotSupported { since: &'static str },
     UnexpectedReply,
+    WrongClass { is_one_way: bool },
 }
 
 impl Error {
@@ -126,22 +132,20 @@ impl Error {
             .with_retryable(!closed && matches!(status, TryAgain | Busy | NoResources | Interrupt))
     }
 
-    /// `closed`: the client accepts no more calls.
-    pub(super) fn timeout(
+    pub(super) fn timeout<S: Service>(
         request: &'static str,
         within: Option<Duration>,
         sent: bool,
-        remedy: Option<&'static str>,
-        closed: bool,
+        lifecycle: &Lifecycle,
     ) -> Self {
-        let hint = if sent {
-            remedy.unwrap_or("the daemon is stopped or overloaded")
+        let hint = if lifecycle.is_connecting() {
+            "the client has lost its connection, and is still reconnecting"
         } else {
-            "the daemon is not accepting requests"
+            timeout_hint::<S>(request, sent)
         };
         Self::new(Cause::Timeout { within }, Some(Hint::new(hint)))
             .with_request(request)
-            .with_retryable(!closed)
+            .with_retryable(lifecycle.accepts_calls())
             .with_may_have_executed(sent)
     }
 
@@ -150,7 +154,8 @@ impl Error {
     }
 
     pub(super) fn lost(request: &'static str, sent: bool, reason: CloseReason) -> Self {
-        Self::new(Cause::Lost { reason }, None)
+        let hint = unexpected_data_hint(&reason);
+        Self::new(Cause::Lost { reason }, hint)
             .with_request(request)
             .with_retryable(true)
             .with_may_have_executed(sent)
@@ -162,13 +167,15 @@ impl Error {
             CloseReason::Server => Some(Hint::new("connect again")),
             CloseReason::NoConnection(error) => error.hint_for(S::NAME),
             CloseReason::Failed(cause) => cause.hint(),
-            CloseReason::Local | CloseReason::Channel(_) | CloseReason::Protocol(_) => None,
+            CloseReason::Protocol(_) => unexpected_data_hint(&reason),
+            CloseReason::Local | CloseReason::Channel(_) => None,
         };
         Self::new(Cause::Closed { service: S::NAME, reason }, hint)
     }
 
     pub(super) fn overflowed(limit: QueueLimit) -> Self {
-        let hint = Hint::new("read faster, or raise the limit").with_setting(match limit {
+        let hint = Hint::new("read them in a task of their own, or raise the limit");
+        let hint = hint.with_setting(match limit {
             QueueLimit::Events => Setting::EventCapacity,
             QueueLimit::Bytes => Setting::EventBytes,
         });
@@ -180,12 +187,27 @@ impl Error {
         Self::new(Cause::TooLarge, Some(hint)).with_request(request)
     }
 
+    /// The request was passed to a method for the other class of requests.
+    pub(super) fn wrong_class(request: &'static str, is_one_way: bool) -> Self {
+        let hint = Hint::new(if is_one_way { "use `send`" } else { "use `call` or `send`" });
+        // `call` finds out only after it has sent the request.
+        Self::new(Cause::WrongClass { is_one_way }, Some(hint))
+            .with_request(request)
+            .with_may_have_executed(is_one_way)
+    }
+
     /// Returns the error message, without the [`hint`](Self::hint).
     pub fn message(&self) -> impl fmt::Display + '_ {
         &*self.0
     }
 
-    /// Returns the likely cause or a fix, if one is known.
+    /// Returns what the message starts with, such as a key: empty, or ending in `": "`.
+    #[doc(hidden)]
+    pub fn context(&self) -> &str {
+        &self.0.context
+    }
+
+    /// Returns the possible causes or a fix, if any is known.
     pub fn hint(&self) -> Option<Hint> {
         self.0.hint
     }
@@ -198,11 +220,11 @@ impl Error {
             Cause::Refused { .. } => ErrorKind::Refused,
             Cause::Timeout { .. } | Cause::CloseTimeout(_) => ErrorKind::Timeout,
             Cause::Lost { .. } => ErrorKind::Lost,
-            Cause::Closed { .. } => ErrorKind::Closed,
+            Cause::Closed { .. } | Cause::ClosedBecause { .. } => ErrorKind::Closed,
             Cause::Overflowed | Cause::Missed(_) => ErrorKind::Overflowed,
             Cause::TooLarge | Cause::InvalidInput(_) => ErrorKind::InvalidInput,
             Cause::NotSupported { .. } => ErrorKind::NotSupported,
-            Cause::UnexpectedReply => ErrorKind::Protocol,
+            Cause::UnexpectedReply | Cause::WrongClass { .. } => ErrorKind::Protocol,
         }
     }
 
@@ -256,9 +278,8 @@ impl Error {
             },
             Cause::Refused { status } => *status,
             Cause::Timeout { .. } | Cause::CloseTimeout(_) => CsError::Timeout,
-            Cause::Closed { reason: CloseReason::Local | CloseReason::Failed(_), .. } => {
-                CsError::BadHandle
-            }
+            Cause::Closed { reason: CloseReason::Local | CloseReason::Failed(_), .. }
+            | Cause::ClosedBecause { .. } => CsError::BadHandle,
             Cause::InvalidInput(_) => CsError::InvalidParam,
             Cause::TooLarge => CsError::TooBig,
             Cause::NotSupported { .. } => CsError::NotSupported,
@@ -267,7 +288,8 @@ impl Error {
             | Cause::Closed { .. }
             | Cause::Overflowed
             | Cause::Missed(_)
-            | Cause::UnexpectedReply => CsError::Library,
+            | Cause::UnexpectedReply
+            | Cause::WrongClass { .. } => CsError::Library,
         }
     }
 }
@@ -287,12 +309,15 @@ impl Error {
 
     /// Creates an error for a request that was sent, and whose effect was not observed in time.
     pub fn not_answered(request: &'static str, within: Option<Duration>) -> Self {
-        Self::timeout(request, within, true, None, false)
+        Self::new(Cause::Timeout { within }, Some(Hint::new(SLOW)))
+            .with_request(request)
+            .with_retryable(true)
+            .with_may_have_executed(true)
     }
 
     /// Creates an error for a reply that does not match its request.
     pub fn unexpected_reply(request: &'static str) -> Self {
-        Self::new(Cause::UnexpectedReply, Some(Hint::new("check its version and log")))
+        Self::new(Cause::UnexpectedReply, Some(Hint::new(OTHER_SERVICE)))
             .with_request(request)
             .with_may_have_executed(true)
     }
@@ -307,6 +332,17 @@ impl Error {
     pub fn with_hint(mut self, hint: Hint) -> Self {
         Arc::make_mut(&mut self.0).hint = Some(hint);
         self
+    }
+
+    /// If the error says only that the client was closed, says `reason` and `hint` instead.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_close_reason(mut self, reason: &'static str, hint: Hint) -> Self {
+        let Cause::Closed { service, reason: CloseReason::Local } = self.0.cause else {
+            return self;
+        };
+        Arc::make_mut(&mut self.0).cause = Cause::ClosedBecause { service, reason };
+        self.with_hint(hint)
     }
 
     /// Prefixes the message with `"{context}: "`.
@@ -338,6 +374,28 @@ impl Error {
         Arc::make_mut(&mut self.0).may_have_executed = may_have_executed;
         self
     }
+}
+
+fn timeout_hint<S: Service>(request: &'static str, sent: bool) -> &'static str {
+    match S::remedy(request, CsError::Timeout) {
+        Some(remedy) if sent => remedy,
+        // corosync serves only votequorum until a new ring has its quorum decided.
+        _ if matches!(S::NAME, "quorum" | "cpg" | "cmap" | "cfg") => {
+            "possible causes: corosync is forming a ring or waiting for a quorum device, or is \
+             paused or overloaded"
+        }
+        _ if sent => SLOW,
+        _ => {
+            "possible causes: an earlier call is unanswered, or the daemon is paused or overloaded"
+        }
+    }
+}
+
+fn unexpected_data_hint(reason: &CloseReason) -> Option<Hint> {
+    let CloseReason::Protocol(error) = reason else { return None };
+    // Another service answers every request too.
+    let is_missing = matches!(**error, ProtocolError::Missing { .. });
+    (!is_missing).then_some(Hint::new(OTHER_SERVICE))
 }
 
 fn connect_kind(error: &ConnectError) -> ErrorKind {
@@ -411,13 +469,16 @@ impl fmt::Display for Inner {
                 })
             }
             Cause::Closed { service, reason } => write!(f, "{service}: {reason}"),
-            Cause::Overflowed => f.write_str("the reader was too slow and has missed events"),
+            Cause::ClosedBecause { service, reason } => write!(f, "{service}: {reason}"),
+            Cause::Overflowed => f.write_str("the queue of unread events has overflowed"),
             Cause::TooLarge => {
                 f.write_str("the request or its reply is too large for this connection")
             }
             Cause::InvalidInput(problem) | Cause::Missed(problem) => problem.fmt(f),
             Cause::NotSupported { since } => write!(f, "not supported by this corosync; {since}"),
             Cause::UnexpectedReply => f.write_str("unexpected reply from the daemon"),
+            Cause::WrongClass { is_one_way: true } => f.write_str("this request has no reply"),
+            Cause::WrongClass { is_one_way: false } => f.write_str("this request has a reply"),
         }
     }
 }

@@ -282,7 +282,7 @@ async fn the_files_of_a_daemon_that_is_there_are_left() {
     let client = connect::<Tracked>(&wire).await;
     wire.reply(id::GET, CsError::Ok, 1);
     let error = client.closed().await;
-    assert!(error.to_string().contains("protocol"), "{error}");
+    assert!(error.to_string().contains("unexpected data"), "{error}");
     assert!(wire.has_parted());
     assert_eq!(wire.with(|state| state.removals), 0);
 }

@@ -65,7 +65,12 @@ async fn only_the_services_of_corosync_get_advice_about_it() {
     assert!(!advice::<Made<Tracked>>().await.contains("corosync"));
     let cpg = advice::<quorate_codec::cpg::Cpg>().await;
     assert!(cpg.contains("corosync is not running") && !cpg.contains("provider"), "{cpg}");
-    assert!(advice::<quorate_codec::votequorum::Votequorum>().await.contains("provider"));
+    // A port has a custom name, which is a likelier cause than the provider.
+    let votequorum = advice::<quorate_codec::votequorum::Votequorum>().await;
+    assert!(
+        votequorum.contains("name is wrong") && !votequorum.contains("provider"),
+        "{votequorum}"
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -95,7 +100,7 @@ async fn an_overflow_is_the_cause_of_the_close_that_follows() {
         }
     };
     for error in [overflow, closed, client.send(say(1, true)).await.unwrap_err()] {
-        assert!(error.to_string().contains("too slow"), "{error}");
+        assert!(error.to_string().contains("has overflowed"), "{error}");
         assert_eq!(error.hint().unwrap().setting(), Some(Setting::EventCapacity));
     }
 }

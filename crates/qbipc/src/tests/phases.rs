@@ -46,7 +46,7 @@ impl Loss {
         let (text, has_source) = match self {
             Self::Hangup => ("the daemon closed the connection", source.is_none()),
             Self::Violation => {
-                ("broke the protocol", source.is_some_and(|source| source.is::<ProtocolError>()))
+                ("unexpected data", source.is_some_and(|source| source.is::<ProtocolError>()))
             }
             Self::Corruption => {
                 ("is unusable", source.is_some_and(|source| source.is::<ChannelError>()))

@@ -224,10 +224,14 @@ pub enum Reason {
     /// There is no connection to corosync. [`Monitor::last_error`](crate::Monitor::last_error) has the
     /// cause.
     Disconnected,
-    /// corosync has not replied recently: it is stopped or overloaded, or this process was paused.
-    /// It also stops replying while [its send queue is full](MonitorBuilder#heavy-cpg-traffic).
+    /// The monitor has seen no recent reply from corosync.
+    ///
+    /// The monitor's own task may not have run: one task that blocks can stall even a multi-threaded
+    /// runtime. Otherwise this process or corosync may be paused, or corosync is overloaded, as while
+    /// [its send queue is full](MonitorBuilder#heavy-cpg-traffic).
     Silent,
-    /// corosync answers, but has not received the token recently, so its membership is out of date.
+    /// corosync answers, but there is no recent evidence that it receives the token, so its
+    /// membership may be out of date. This can also follow [`Silent`](Self::Silent) for a moment.
     NoToken,
     /// The membership has changed, and corosync has not decided on its quorum. It may be waiting for a
     /// quorum device, or be delayed by [queued cpg messages](MonitorBuilder#heavy-cpg-traffic).
@@ -266,8 +270,11 @@ impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Disconnected => "not connected to corosync",
-            Self::Silent => "corosync does not answer",
-            Self::NoToken => "corosync does not receive the token",
+            Self::Silent => {
+                "no recent reply from corosync (possible causes: a blocked tokio runtime, or a \
+                 paused or overloaded corosync)"
+            }
+            Self::NoToken => "no recent evidence that corosync receives the token",
             Self::Undecided => "the quorum is undecided",
             Self::TokenUnreadable => "the age of the token cannot be read",
         })

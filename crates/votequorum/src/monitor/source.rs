@@ -15,7 +15,7 @@ use super::clock::{Clock, Time};
 use super::evidence::{Evidence, Limits};
 use super::task::{Subscription, Task};
 use super::{Reason, Verdict};
-use crate::{Builder, Error};
+use crate::{Builder, Error, Hint};
 
 #[derive(Debug)]
 pub(super) struct Shared {
@@ -85,7 +85,10 @@ impl Shared {
         let error = subscription.map(|subscription| subscription.client.inner.close_error());
         let error = error.or_else(|| self.evidence().error().cloned());
         let error = error.unwrap_or_else(|| Error::not_answered("connect", None));
-        error.with_context("the monitor's runtime has shut down").with_retryable(false)
+        error
+            .with_context("the monitor's runtime has shut down")
+            .with_hint(Hint::new("start another monitor, in a runtime that keeps running"))
+            .with_retryable(false)
     }
 }
 
