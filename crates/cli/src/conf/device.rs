@@ -17,6 +17,8 @@ const SOCKET: &str = "run/corosync-qdevice/corosync-qdevice.sock";
 /// The status of 384 nodes takes about half of this.
 const MAX_STATUS_LEN: u64 = 64 * 1024;
 
+const ALGORITHM: &str = "quorum.device.net.algorithm";
+
 /// Keys of cmap, each with its value in use.
 pub(crate) type Settings = Vec<(&'static str, String)>;
 
@@ -66,12 +68,20 @@ pub(crate) fn needs_single_votes(map: &Map) -> bool {
     algorithm(|key| map.text(key)) == Some("ffsplit")
 }
 
+/// Whether the running corosync-qdevice uses ffsplit: by the settings `in_use`, or else by cmap.
+pub(crate) fn uses_ffsplit(map: &Map, in_use: Option<&Settings>) -> bool {
+    match in_use {
+        Some(settings) => settings.contains(&(ALGORITHM, "ffsplit".into())),
+        None => needs_single_votes(map),
+    }
+}
+
 /// The algorithm in a file or in cmap; `None` unless these settings are for corosync-qdevice.
 fn algorithm<'a>(text: impl Fn(&str) -> Option<&'a str>) -> Option<&'a str> {
     text("quorum.device.model").filter(|model| !model.is_empty())?;
     // Other quorum devices use no qnetd.
     text("quorum.device.net.host")?;
-    Some(text("quorum.device.net.algorithm").unwrap_or("ffsplit"))
+    Some(text(ALGORITHM).unwrap_or("ffsplit"))
 }
 
 fn parse(status: &str) -> Option<Settings> {
@@ -100,7 +110,7 @@ fn parse(status: &str) -> Option<Settings> {
     let settings = [
         ("quorum.device.net.host", host),
         ("quorum.device.net.port", port),
-        ("quorum.device.net.algorithm", algorithm),
+        (ALGORITHM, algorithm),
         ("quorum.device.net.tie_breaker", tie_breaker),
         ("quorum.device.net.tls", tls),
         ("quorum.device.timeout", field("HB interval")?.strip_suffix("ms")?),

@@ -7,6 +7,7 @@ mod maintenance;
 mod observed;
 mod operator;
 mod qnetd;
+mod reloading;
 mod restoring;
 mod rig;
 mod tie_breaker;

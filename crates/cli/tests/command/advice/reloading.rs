@@ -1,0 +1,178 @@
+//! What `reload` says while a node is cut off from the members, but not from qnetd.
+
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use quorate_fixtures::live::{Signal, wait_until};
+use quorate_tests::live::skip_unless;
+use quorate_tests::process::{json_lines, stderr, stdout};
+use serde_json::{Value, json};
+
+use super::cases::fake_after;
+use super::rig::{Rig, device, has_daemons};
+use super::votes::assert_says;
+use crate::doctor::Report;
+use crate::remedies::shell;
+
+/// How long corosync counts the last vote of the device.
+const DEVICE_TIMEOUT: Duration = Duration::from_secs(4);
+
+const CONDITION: &str = "still runs on n2 with another node list, and reaches qnetd";
+const FIRST_STEP: &str = "First stop corosync and corosync-qdevice on n2";
+
+/// Starts `count` nodes with their devices, and blocks corosync's port on the last one.
+fn with_last_node_cut_off(count: usize, algorithm: Option<&str>) -> Rig {
+    let settings = format!("votes: 1\ntimeout: {}", DEVICE_TIMEOUT.as_millis());
+    let section = device(algorithm.unwrap_or_default(), &settings).replace("algorithm: \n", "");
+    let mut rig = Rig::new(count, &section);
+    let nodes = Vec::from_iter(1..=count);
+    let votes = u32::try_from(count).unwrap();
+    rig.start_qnetd();
+    rig.start(&nodes);
+    rig.start_devices(&nodes);
+    rig.wait_for_votes(&nodes, votes + 1, "yes");
+    cut_off(&rig, count);
+    rig.wait_for_votes(&nodes[..count - 1], votes, "yes");
+    rig.wait_for_votes(&[count], 1, "no");
+    rig
+}
+
+fn cut_off(rig: &Rig, id: usize) {
+    let rule = "nft 'add table inet f { chain i { type filter hook input priority 0; \
+        iifname eth0 udp dport 5405 drop; }; chain o { type filter hook output priority 0; \
+        oifname eth0 udp dport 5405 drop; }; }'";
+    assert!(shell(rig.node(id), rule).status.success());
+}
+
+/// Removes node `id` from the files of all lower nodes.
+fn remove(rig: &Rig, id: usize) {
+    let entry =
+        format!("  node {{\n    ring0_addr: 10.9.8.{id}\n    nodeid: {id}\n    name: n{id}\n  }}");
+    (1..id).for_each(|member| rig.node(member).edit_config(&entry, ""));
+}
+
+fn dry_run(rig: &Rig) -> Value {
+    json_lines(&shell(rig.node(1), "quorate reload --dry-run --json --timeout 1min")).remove(0)
+}
+
+/// Reloads, and asserts that neither this nor the dry run doubts the quorum.
+#[track_caller]
+fn reload_without_warning(rig: &Rig) {
+    let report = dry_run(rig);
+    assert!(report["quorate_after"] == true && report["warnings"] == json!([]), "{report}");
+    assert_eq!(rig.warnings(1, "reload"), "");
+}
+
+/// Asserts that node 1 has two votes for longer than a silent device would keep its own.
+#[track_caller]
+fn assert_keeps_device_vote(rig: &Rig) {
+    let end = Instant::now() + DEVICE_TIMEOUT * 3 / 2;
+    while Instant::now() < end {
+        sleep(Duration::from_millis(200));
+        let status = rig.status(1);
+        assert!(status["total_votes"] == 2 && status["quorum_state"] != "no", "{status}");
+    }
+}
+
+/// The file names no algorithm, which means ffsplit.
+#[test]
+#[ignore = "slow"]
+fn new_node_list_costs_the_ffsplit_vote_until_the_absent_node_stops() {
+    skip_unless!(has_daemons());
+    let rig = with_last_node_cut_off(2, None);
+    rig.node(1).edit_config("logging {", "logging {\nsyslog_priority: warning");
+    reload_without_warning(&rig);
+    assert_keeps_device_vote(&rig);
+
+    remove(&rig, 2);
+    let report = dry_run(&rig);
+    let text = shell(rig.node(1), "quorate reload --dry-run --timeout 1min");
+    let doctor = Report::of_node(rig.node(1));
+    let warning = rig.warnings(1, "reload");
+    rig.wait_for_votes(&[1], 1, "no");
+    rig.node(2).end(Signal::TERM);
+    rig.wait_for_votes(&[1], 2, "yes");
+
+    assert!(report["verdict"] == "risky" && report["quorate_after"].is_null(), "{report}");
+    assert!(text.status.success() && !stdout(&text).contains("stays quorate"), "{text:?}");
+    for said in [stdout(&text), doctor.remedy("config", "differs"), &warning] {
+        assert_says(said, &["may lose its quorum", CONDITION, FIRST_STEP]);
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn stopping_the_absent_node_first_keeps_the_ffsplit_vote() {
+    skip_unless!(has_daemons());
+    let mut rig = with_last_node_cut_off(2, Some("ffsplit"));
+    // corosync-qdevice keeps its algorithm, whatever cmap says afterwards.
+    rig.node(1).edit_config("ffsplit", "lms");
+    rig.warnings(1, "reload");
+    remove(&rig, 2);
+    assert_says(&dry_run(&rig)["warnings"].to_string(), &[FIRST_STEP]);
+
+    rig.node(2).end(Signal::TERM);
+    wait_until("its device has exited too", || rig.count_running_devices() == 1);
+    rig.warnings(1, "reload");
+    assert_keeps_device_vote(&rig);
+    assert_eq!(rig.status(1)["expected_votes"], 2);
+}
+
+/// corosync deletes the node from cmap before it checks the file.
+#[test]
+#[ignore = "slow"]
+fn refused_node_list_costs_the_ffsplit_vote_too() {
+    skip_unless!(has_daemons());
+    let rig = with_last_node_cut_off(2, Some("ffsplit"));
+    remove(&rig, 2);
+    rig.node(1).edit_config("10.9.8.1", "10.9.8.7");
+    let report = dry_run(&rig);
+    let refused = shell(rig.node(1), "quorate reload --timeout 1min");
+    rig.wait_for_votes(&[1], 1, "no");
+
+    assert!(report["verdict"] == "refused" && report["quorate_after"].is_null(), "{report}");
+    assert_says(stderr(&refused), &["rejected its corosync.conf", CONDITION]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn new_node_list_gets_no_warning_with_lms() {
+    skip_unless!(has_daemons());
+    let rig = with_last_node_cut_off(2, Some("lms"));
+    remove(&rig, 2);
+    reload_without_warning(&rig);
+    assert_keeps_device_vote(&rig);
+}
+
+/// The two members need the device before the reload, but not after it.
+#[test]
+#[ignore = "slow"]
+fn new_node_list_gets_no_warning_if_the_members_have_enough_votes() {
+    skip_unless!(has_daemons());
+    let rig = with_last_node_cut_off(3, Some("ffsplit"));
+    remove(&rig, 3);
+    reload_without_warning(&rig);
+    // Without the vote of the device.
+    rig.wait_for_votes(&[1, 2], 2, "yes");
+}
+
+/// No corosync-qdevice answers beside the fake, so the algorithm is the default.
+#[test]
+fn ffsplit_warning_needs_a_new_node_list_an_absent_node_and_too_few_votes() {
+    const DEVICE: &str = "device=1 qnetd=1";
+    for (old, steps, new, warns) in [
+        ("1 2", "stop 2", format!("1 {DEVICE}"), true),
+        ("1 2 3", "stop 2", format!("1 2 3 4 {DEVICE}"), true),
+        ("1 2 3 4", "stop 2; stop 4", format!("1 2 3 5 {DEVICE}"), true),
+        ("1 2", "stop 2", format!("2 1 {DEVICE}"), false),
+        ("1 2", "stop 2", "1".into(), false),
+        ("1 2", "reload 1", format!("1 2 3 {DEVICE}"), false),
+        ("1 2 3 4", "stop 2; stop 4", format!("1 3 {DEVICE}"), false),
+    ] {
+        let history = format!("nodes {old} {DEVICE}; start {old}; {steps}; write 1,3: nodes {new}");
+        let report = fake_after(&history).dry_run(1);
+        let warning = report["warnings"].to_string();
+        assert_eq!(warning.contains("still runs on n2"), warns, "{history}: {report}");
+        assert_eq!(report["quorate_after"].as_bool(), (!warns).then_some(true), "{history}");
+    }
+}
