@@ -212,7 +212,9 @@ impl Comparison<'_> {
         // Its links are still in use.
         let moved = new.keys().filter_map(|name| self.address(ring(name)?, new, &Settings::new()));
         let moved = moved.filter(|difference| difference.takes == Takes::Relink);
-        moved.chain([Difference::of_node(new, "deleted from cmap by a refused reload")]).collect()
+        moved
+            .chain([Difference::of_node(new, "missing from cmap after a refused reload")])
+            .collect()
     }
 
     fn node_setting(&self, name: &str, new: &Settings, old: &Settings) -> Option<Difference> {

@@ -27,8 +27,8 @@ pub(super) fn doubts(conf: &Conf, running: Running<'_>) -> Vec<String> {
     let used = Vec::from_iter(new.difference(&old).filter(|link| !is_standby(**link)));
     if !used.is_empty() {
         doubts.push(format!(
-            "whether link {} carries packets of full size: it takes traffic at once, so check the \
-             path MTU between all nodes first",
+            "whether link {} carries packets of full size: it can take traffic at once, so check \
+             the path MTU between all nodes first",
             join(used, " and ")
         ));
     }
@@ -36,8 +36,8 @@ pub(super) fn doubts(conf: &Conf, running: Running<'_>) -> Vec<String> {
     let is_changed = mtu != running.map.get("totem.knet_mtu") || !new.is_subset(&old);
     if let Some(mtu) = mtu.filter(|_| is_changed) {
         doubts.push(format!(
-            "whether every link carries a knet_mtu of {mtu}: delivery stalls on one that does not, \
-             so check the path MTU between all nodes first"
+            "whether every link carries a knet_mtu of {mtu}: delivery can stall on one that does \
+             not, so check the path MTU between all nodes first"
         ));
     }
     doubts

@@ -48,8 +48,8 @@ pub(super) fn moved_name(conf: &Conf, running: Running<'_>) -> Option<String> {
 pub(super) fn section_in_node(conf: &Conf) -> Option<String> {
     let line = conf.section_in_node()?;
     Some(format!(
-        "the section in line {line} is inside `node`, so corosync before 3.1.10 misnumbers the node \
-         list: remove every such section, and give addresses as `ring0_addr`, `ring1_addr` and so on"
+        "the section in line {line} is inside `node`, so corosync before 3.1.10 can misnumber the \
+         node list: remove every such section, and give addresses as `ring0_addr`, `ring1_addr` and so on"
     ))
 }
 
@@ -92,8 +92,8 @@ fn loopback_name(conf: &Conf, host: &Host) -> Option<String> {
         known().find(|(_, text, address)| address.is_loopback() && parse_ip(text).is_none())?;
     known().any(|(other, _, address)| other == link && !address.is_loopback()).then(|| {
         format!(
-            "{name} resolves to the loopback address {address} here, with which a node cannot join: \
-             fix /etc/hosts, or write the IP address"
+            "{name} resolves to the loopback address {address} here, but link {link} also has other \
+             addresses: fix /etc/hosts, or write the IP address"
         )
     })
 }
@@ -125,8 +125,8 @@ fn other_entry(conf: &Conf, host: &Host, running: Running<'_>) -> Option<String>
     let is_listed = conf.nodes().iter().any(|node| node.id() == Some(local.get()));
     (is_listed && entry.id()? != local.get()).then(|| {
         format!(
-            "this is node {local}, but {} has this host's name: at its next start, corosync takes \
-             that entry and cannot join. Correct the names",
+            "this is node {local}, but {} has this host's name: at its next start, corosync can take \
+             that entry instead. Correct the names",
             label(&entry)
         )
     })

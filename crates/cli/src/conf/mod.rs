@@ -152,8 +152,8 @@ impl Checked {
                  whether a reload has read it since",
             ),
             Key::Touched => Some(
-                "after corosync started, the key file got another mode or owner, or an older file \
-                 took its place",
+                "the key file's ctime is later than the start of corosync (possible causes: another \
+                 mode or owner, or an older file in its place)",
             ),
             _ => None,
         }

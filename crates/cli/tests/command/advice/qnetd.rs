@@ -42,7 +42,7 @@ fn fewer_votes_end_an_ffsplit_device_at_the_next_change_of_expected_votes() {
     let mut rig = Rig::pair("ffsplit");
     for voter in ["set-qdevice", "set n2"] {
         let warning = rig.warnings(1, &format!("votes {voter} 0"));
-        assert_says(&warning, &["corosync-qdevice will exit", "set the votes back to 1"]);
+        assert_says(&warning, &["corosync-qdevice can exit", "set the votes back to 1"]);
         rig.wait_for_votes(&BOTH, 2, "yes");
         assert_eq!(rig.warnings(1, &format!("votes {voter} 1")), "");
         rig.wait_for_votes(&BOTH, 3, "yes");

@@ -176,3 +176,48 @@ fn ffsplit_warning_needs_a_new_node_list_an_absent_node_and_too_few_votes() {
         assert_eq!(report["quorate_after"].as_bool(), (!warns).then_some(true), "{history}");
     }
 }
+
+/// The test is the quorum device of node 1, so that corosync waits for as long as it needs.
+#[test]
+#[ignore = "slow"]
+fn reload_waits_for_the_device_and_does_not_keep_an_older_file_out() {
+    skip_unless!(has_daemons());
+    let long = "timeout: 600000\nsync_timeout: 600000";
+    let rig = Rig::new(2, &format!("device {{\nmodel: net\nvotes: 1\n{long}\n}}"));
+    let run = |words: &str| shell(rig.node(1), &format!("quorate {words}"));
+    let vote_until = |members: Value| {
+        wait_until("node 1 is quorate with these members", || {
+            run("qdevice poll D yes");
+            let status = rig.status(1);
+            status["members"] == members && status["quorum_state"] == "yes"
+        });
+    };
+    for id in [1, 2] {
+        rig.node(id).edit_config("totem {", "totem {\nconfig_version: 1");
+    }
+    rig.start(&[1, 2]);
+    rig.warnings(1, "qdevice register D");
+    vote_until(json!([1, 2]));
+
+    cut_off(&rig, 2);
+    wait_until("node 1 has formed a ring alone", || {
+        let status = run("status --json --timeout 300ms");
+        json_lines(&status)[0]["undecided_reason"] == "membership"
+    });
+    rig.node(1).edit_config("config_version: 1", "config_version: 2");
+    let early = run("reload --timeout 1min");
+    vote_until(json!([1]));
+    assert_eq!(rig.status(1)["config_version"], 1);
+    let warning = rig.warnings(1, "reload");
+
+    assert!(shell(rig.node(2), "nft delete table inet f").status.success());
+    vote_until(json!([1, 2]));
+    rig.wait_for_members(&[1, 2]);
+    assert_eq!([1, 2].map(|id| rig.status(id)["config_version"].clone()), [2, 1]);
+
+    assert_eq!(early.status.code(), Some(1), "{early:?}");
+    assert_says(stderr(&early), &["CS_ERR_TRY_AGAIN", "nothing was reloaded"]);
+    assert!(!stderr(&early).contains("rejected"), "{early:?}");
+    assert_says(&warning, &["n2 will need this file too"]);
+    assert!(!warning.contains("cannot join"), "{warning}");
+}

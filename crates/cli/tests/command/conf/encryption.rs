@@ -116,7 +116,7 @@ fn settings_that_a_refused_reload_has_deleted_may_be_in_effect() {
     pair.edit(1, "totem.secauth=; totem.crypto_cipher=aes256");
     assert!(!pair.reload(1));
     pair.edit(1, DEBIAN);
-    assert_verdict(&pair.dry_run(1), "risky", "is cut off");
+    assert_verdict(&pair.dry_run(1), "risky", "can be cut off");
 }
 
 #[test]

@@ -63,7 +63,7 @@ fn precautions_depend_on_the_members_the_key_and_the_version() {
         println!("{version:?}, {nodes} nodes: {old:?} to {new:?}");
         let (dry_run, doctor) = advice(version, nodes, old, new);
         assert_precautions(&dry_run, expected);
-        assert_eq!(dry_run.contains("is cut off"), nodes > 1, "{dry_run}");
+        assert_eq!(dry_run.contains("can be cut off"), nodes > 1, "{dry_run}");
         let depends_on_key = dry_run.contains("stays quorate if every member has this key");
         assert_eq!(depends_on_key, expected.contains(&SAME_KEY), "{dry_run}");
         let fix = doctor.remedy("config", "differs");

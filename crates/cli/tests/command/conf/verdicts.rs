@@ -33,7 +33,7 @@ fn caveats_appear_only_where_the_change_depends_on_them() {
         ("totem.netmtu=1400", "totem.netmtu=", "unknown", "the effect of totem.netmtu"),
         ("totme.token=1", "totme.token=", "unknown", "the effect of totme.token"),
         ("totem.config_version=1", "totem.config_version=", "unknown", "the other members"),
-        ("totem.crypto_hash=sha1", "totem.crypto_hash=", "risky", "one without it is cut off"),
+        ("totem.crypto_hash=sha1", "totem.crypto_hash=", "risky", "one without it can be cut off"),
         ("totem.ip_version=ipv4", "totem.ip_version=", "risky", "on one node after the other"),
         (
             "nodelist.node.0.name=n2; nodelist.node.1.name=n1",
@@ -67,7 +67,7 @@ fn caveats_appear_only_where_the_change_depends_on_them() {
     pair.node(2).end(Signal::TERM);
     pair.node(1).wait_until("it is alone", || pair.members(1) == json!([1]));
     pair.edit(1, "totem.config_version=2");
-    assert_verdict(&pair.dry_run(1), "risky", "n2 cannot join without this file");
+    assert_verdict(&pair.dry_run(1), "risky", "n2 will need this file too");
 }
 
 #[test]
@@ -118,7 +118,7 @@ fn new_key_is_a_change() {
     assert_eq!(pair.dry_run(1)["verdict"], "safe");
     write_key(&pair, 1);
     pair.edit(1, "totem.link_mode=active");
-    assert_verdict(&pair.dry_run(1), "risky", "is cut off, and both sides may stay quorate");
+    assert_verdict(&pair.dry_run(1), "risky", "can be cut off, and both sides may stay quorate");
     let report = pair.doctor(1);
     assert!(report.has_problem("config", "copy the file and the key to all nodes"), "{report:?}");
     assert_eq!(report.plan(), ["reload", "restart"]);
@@ -310,7 +310,7 @@ fn member_that_a_refused_reload_deleted_from_cmap_only_needs_a_reload() {
     assert_verdict(&pair.dry_run(1), "refused", "a link that is in use cannot change");
     pair.edit_both("nodelist.node.1.ring0_addr=10.9.8.2");
     let report = pair.doctor(2);
-    assert!(report.has_problem("config", "deleted from cmap by a refused reload"), "{report:?}");
+    assert!(report.has_problem("config", "missing from cmap after a refused reload"), "{report:?}");
     assert!(!report.problems().contains(&"quorum") && report.plan() == ["reload"], "{report:?}");
     follow(pair.node(2), &report, "config", "quorate reload");
     wait_until_healthy(pair.node(2));
