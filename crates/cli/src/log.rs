@@ -4,8 +4,8 @@
 //! are dropped and counted.
 
 use std::fmt::Display;
-use std::io::{self, Write};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::io::{self, IsTerminal, Write};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
@@ -25,6 +25,9 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 static STDOUT: OnceLock<Queue> = OnceLock::new();
 static STDERR: OnceLock<Queue> = OnceLock::new();
+
+/// Whether the log that `RUST_LOG` selects is discarded.
+static IS_MUTED: AtomicBool = AtomicBool::new(false);
 
 /// Makes all later writes through this module non-blocking.
 pub(crate) fn detach() {
@@ -57,6 +60,12 @@ pub(crate) fn subscribe(forwarded: Option<&str>) {
     if log.is_some() || warnings.is_some() {
         tracing_subscriber::registry().with(log).with(warnings).init();
     }
+}
+
+/// Discards the rest of the log that `RUST_LOG` selects, if standard error is a terminal.
+/// Diagnostics are still written.
+pub(crate) fn mute_on_terminal() {
+    IS_MUTED.store(io::stderr().is_terminal(), Ordering::Relaxed);
 }
 
 /// Parses `RUST_LOG`. An invalid value is ignored, since it may be meant for another program.
@@ -106,7 +115,9 @@ struct LogLine;
 
 impl Write for LogLine {
     fn write(&mut self, event: &[u8]) -> io::Result<usize> {
-        stderr(format!("{}\n", printable(String::from_utf8_lossy(event).trim())).into_bytes());
+        if !IS_MUTED.load(Ordering::Relaxed) {
+            stderr(format!("{}\n", printable(String::from_utf8_lossy(event).trim())).into_bytes());
+        }
         Ok(event.len())
     }
 

@@ -17,6 +17,7 @@ use super::terminal::{Size, Terminal};
 use super::{summary, table};
 use crate::cluster::Cluster;
 use crate::failure::{Exit, Failure};
+use crate::log;
 use crate::state::{Quorum, State};
 
 /// How long the next reading may be overdue before the state is unknown.
@@ -36,6 +37,8 @@ pub(super) async fn run(cluster: &Cluster, interval: Duration) -> Result<(), Fai
     let mut continued = signal(SignalKind::from_raw(Signal::CONT.as_raw()))?;
     // `Ending` handles the signals that ask for a clean exit.
     let mut aborted = signal(SignalKind::from_raw(Signal::ABORT.as_raw()))?;
+    // The log would scroll the screen, of which only the changed rows are drawn again.
+    log::mute_on_terminal();
     let mut terminal = Terminal::open()?;
     let mut events = terminal.events();
     let mut view = View {

@@ -27,7 +27,8 @@ use crate::state::State;
 /// Monitors the quorum, nodes and links on the full screen.
 ///
 /// Faults come first. The arrow keys, PgUp, PgDn, Home and End scroll, and q quits. It keeps running
-/// while corosync restarts.
+/// while corosync restarts. The full screen hides the log that RUST_LOG selects; redirect standard
+/// error to keep it.
 ///
 /// Without a terminal, and with --count or --json, it prints one table after another.
 #[derive(Debug, clap::Args)]

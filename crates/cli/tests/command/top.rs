@@ -6,6 +6,7 @@ use std::process::Command;
 
 use quorate_fixtures::corosync::engine::Config;
 use quorate_fixtures::live::{self, QbIpcType, available, skip, wait_until};
+use quorate_tests::fake::Fake;
 use quorate_tests::live::{Node, skip_unless};
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::{TempDir, tempdir};
@@ -231,6 +232,64 @@ fn count_json_and_pipes_disable_the_full_screen() {
         kill_process(tmux.pid(), Signal::TERM).unwrap();
         tmux.assert_restored(0);
     }
+}
+
+/// Occurs in the log of every reading, and in no other output.
+const LOGGED: &str = " qbipc::";
+
+/// Waits for the full screen, and for a later reading that changes only some of its rows.
+fn assert_readable(tmux: &Tmux, fake: &Fake) {
+    tmux.shows(&["Quorate: yes (3 of 3"]);
+    fake.crash(3).unwrap();
+    tmux.shows(&["Quorate: yes (2 of 3", "\n3 n3 dead", "\n1 n1 member", "\nq quit updated "]);
+    let screen = tmux.run(&["capture-pane", "-p"]);
+    assert!(!screen.contains(LOGGED), "{screen}");
+}
+
+#[test]
+fn log_stays_off_the_full_screen_and_errors_are_shown() {
+    let Some(tmux) = Tmux::start() else { return };
+    let service = service("top-log-terminal");
+    let fake = start_fake(&service);
+    tmux.enter(&format!("RUST_LOG=trace {}", top(&service)));
+    assert_readable(&tmux, &fake);
+    tmux.press("q");
+    tmux.assert_restored(0);
+
+    tmux.enter(&format!("RUST_LOG=trace {} --server-uid 12345", top(&service)));
+    tmux.assert_restored(1);
+    tmux.wait_for("the error stays", |screen| {
+        screen.contains("quorate: cannot connect to corosync")
+    });
+}
+
+#[test]
+fn log_of_the_full_screen_reaches_a_file_or_a_pipe() {
+    for (name, redirection) in [("file", "2>log"), ("pipe", "2>&1 >/dev/tty | cat >log")] {
+        let Some(tmux) = Tmux::start() else { return };
+        let service = service(&format!("top-log-{name}"));
+        let fake = start_fake(&service);
+        tmux.enter(&format!("RUST_LOG=trace {} {redirection}", top(&service)));
+        assert_readable(&tmux, &fake);
+        let logged = || tmux.file("log").matches(LOGGED).count();
+        let before = logged();
+        wait_until("the log grows", || logged() > before);
+        assert_eq!(tmux.variables("#{alternate_on}"), "1");
+        tmux.press("q");
+        tmux.assert_restored(0);
+    }
+}
+
+#[test]
+fn log_reaches_the_terminal_without_the_full_screen() {
+    let Some(tmux) = Tmux::start() else { return };
+    let service = service("top-log-plain");
+    let _fake = start_fake(&service);
+    tmux.enter(&format!("RUST_LOG=trace {} --json --count 1", top(&service)));
+    tmux.assert_restored(0);
+    wait_until("the log is on the terminal", || {
+        tmux.run(&["capture-pane", "-pJ", "-S-"]).contains(LOGGED)
+    });
 }
 
 #[test]
