@@ -22,7 +22,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: c, instance: a}
             exp_annotations:
-              summary: "a has no token and cannot form a membership: check its firewall"
+              summary: "No token has been seen on a for over a minute"
+              description: "Possible causes: a firewall blocks corosync's UDP port, or the network loses packets. Run `quorate doctor` there."
 
   # In a healthy cluster no alert fires.
   - interval: 1m
@@ -103,38 +104,41 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "critical", instance: "a", job: "c"}
             exp_annotations:
-              summary: "corosync on a is down or unresponsive"
+              summary: "The exporter on a gets no answer from corosync"
+              description: "Possible causes: corosync is down or hangs, or the exporter has no access to it. See the exporter's log."
       - alertname: CorosyncNotQuorate
         eval_time: 15m
         exp_alerts:
           - exp_labels: {severity: "critical", instance: "b", job: "c"}
             exp_annotations:
-              summary: "b has no quorum: its cluster resources are stopped"
+              summary: "b has no quorum, or its quorum is undecided"
+              description: "Its cluster resources can still be running. Run `quorate doctor` there."
       - alertname: CorosyncPartitioned
         eval_time: 15m
         exp_alerts:
           - exp_labels: {severity: "critical", job: "c"}
             exp_annotations:
-              summary: "c is split: its nodes are in 2 memberships"
+              summary: "The nodes of c report 2 memberships: the cluster can be split"
       - alertname: CorosyncNodeMissing
         eval_time: 15m
         exp_alerts:
           - exp_labels: {severity: "warning", job: "c", node: "a"}
             exp_annotations:
-              summary: "a is not a member of c"
-              description: "corosync is not running there, its UDP port is blocked, the authkeys differ, or the path MTU is too small. Run `quorate doctor` there and on a member."
+              summary: "a is missing from the membership of at least one node of c"
+              description: "Possible causes: corosync is not running there, the network is partitioned, its UDP port is blocked, the authkeys differ, or the path MTU is too small. Run `quorate doctor` there and on another node."
       - alertname: CorosyncTokenLost
         eval_time: 15m
         exp_alerts:
           - exp_labels: {severity: "warning", job: "c"}
             exp_annotations:
-              summary: "c has lost a node or its network, if only for a moment"
+              summary: "A node of c has lost the token"
+              description: "Possible causes: a node has crashed or was paused, or the network has failed, if only for a moment."
       - alertname: CorosyncNodeWasOut
         eval_time: 15m
         exp_alerts:
           - exp_labels: {severity: "warning", job: "c", instance: "b"}
             exp_annotations:
-              summary: "The cluster went on without b, which may not have noticed"
+              summary: "b has skipped a ring number: the cluster may have gone on without it"
       - alertname: CorosyncLinkDown
         eval_time: 15m
         exp_alerts:
@@ -146,7 +150,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning", job: "c", instance: "b", service: "cpg", program: "slow"}
             exp_annotations:
-              summary: "slow on b does not read its events, so corosync's memory grows"
+              summary: "corosync on b holds more than 100 unread events for slow"
+              description: "They take up corosync's memory. Possible causes: the program hangs, or reads too slowly."
       - alertname: CorosyncNotReadable
         eval_time: 15m
         exp_alerts:
@@ -166,8 +171,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning", job: "c", node: "b"}
             exp_annotations:
-              summary: "b is not a member of c"
-              description: "corosync is not running there, its UDP port is blocked, the authkeys differ, or the path MTU is too small. Run `quorate doctor` there and on a member."
+              summary: "b is missing from the membership of at least one node of c"
+              description: "Possible causes: corosync is not running there, the network is partitioned, its UDP port is blocked, the authkeys differ, or the path MTU is too small. Run `quorate doctor` there and on another node."
   - interval: 1m
     input_series:
       - series: 'ha_cluster_corosync_quorum_votes{job="c", instance="a", type="total_votes"}'
@@ -183,7 +188,7 @@ tests:
           - exp_labels: {severity: "warning", job: "c", instance: "a"}
             exp_annotations:
               summary: "a has fewer votes than expected"
-              description: "A node or the quorum device is missing. `quorate doctor` shows which."
+              description: "Possible causes: a node or the vote of the quorum device is missing, or the expected votes are too high. Run `quorate doctor` there."
   - interval: 1m
     input_series:
       - series: 'quorate_qdevice_state{job="c", instance="a", node="b", state="not_voting"}'
@@ -197,7 +202,7 @@ tests:
           - exp_labels: {severity: "warning", job: "c", node: "b"}
             exp_annotations:
               summary: "The quorum device does not vote on b"
-              description: "qnetd is unreachable or chose another partition, or a heuristic fails. `corosync-qdevice-tool -sv` there shows which."
+              description: "Possible causes: qnetd is unreachable or gives this partition no vote, or a heuristic fails. Run `corosync-qdevice-tool -sv` there."
   - interval: 1m
     input_series:
       - series: 'quorate_qdevice_state{job="c", instance="a", node="b", state="not_alive"}'
@@ -211,7 +216,7 @@ tests:
           - exp_labels: {severity: "warning", job: "c", node: "b"}
             exp_annotations:
               summary: "The quorum device is not alive on b"
-              description: "Its daemon has died, hangs, or has never reached qnetd. `corosync-qdevice-tool -s` there shows which."
+              description: "Possible causes: its daemon has died, hangs, or has not reached qnetd, or qnetd is waiting because the node lists differ. Run `corosync-qdevice-tool -s` there."
   - interval: 1m
     input_series:
       - series: 'quorate_qdevice_state{job="c", instance="a", node="b", state="unregistered"}'
@@ -225,7 +230,7 @@ tests:
           - exp_labels: {severity: "warning", job: "c", node: "b"}
             exp_annotations:
               summary: "The quorum device is not registered on b"
-              description: "Start corosync-qdevice there, if that node's corosync.conf has a device."
+              description: "Possible causes: its daemon was not started or has exited, or that node's corosync.conf has no device. Run `quorate doctor` there."
   - interval: 1m
     input_series:
       - series: 'quorate_node_config_version{job="c", instance="a", node="a"}'
@@ -241,7 +246,7 @@ tests:
           - exp_labels: {severity: "warning", job: "c", node: "b"}
             exp_annotations:
               summary: "b last announced the outdated config_version 4"
-              description: "corosync exits when it joins with an older version. Copy corosync.conf there, then reload or start it."
+              description: "Copy corosync.conf there, then reload or start corosync."
   - interval: 1m
     input_series:
       - series: 'quorate_config_reload_failed{job="c", instance="a"}'
@@ -255,7 +260,7 @@ tests:
           - exp_labels: {severity: "warning", job: "c", instance: "a"}
             exp_annotations:
               summary: "a refused to reload corosync.conf"
-              description: "`journalctl -u corosync` names the cause. Fix the file before corosync restarts."
+              description: "Look for the cause in corosync's log, as with `journalctl -u corosync`. Fix the file before corosync restarts."
   - interval: 1m
     input_series:
       - series: 'quorate_retransmits_total{job="c", instance="a"}'
@@ -269,7 +274,7 @@ tests:
           - exp_labels: {severity: "warning", job: "c", instance: "a"}
             exp_annotations:
               summary: "a keeps retransmitting messages"
-              description: "The path MTU is too small, the network loses packets, or a member is overloaded. `ping -M do -s 1472 PEER` tests the first two."
+              description: "Possible causes: the path MTU is too small, the network loses packets, or a member is overloaded. `ping -M do -s 1472 PEER` tests the first two."
   - interval: 1m
     input_series:
       - series: 'quorate_local_link_fault{job="c", instance="a", link="0", fault="disabled"}'
@@ -283,7 +288,7 @@ tests:
           - exp_labels: {severity: "warning", job: "c", instance: "a", link: "0", fault: "disabled"}
             exp_annotations:
               summary: "Link 0 of a is disabled"
-              description: "Its interface is down or has lost its address. See `ip address`."
+              description: "Possible causes: its interface is down, or has lost its address. See `ip address`."
   - interval: 1m
     input_series:
       - series: 'quorate_local_link_fault{job="c", instance="a", link="0", fault="loopback"}'
@@ -297,7 +302,7 @@ tests:
           - exp_labels: {severity: "warning", job: "c", instance: "a", link: "0", fault: "loopback"}
             exp_annotations:
               summary: "Link 0 of a is bound to a loopback address"
-              description: "Fix the node's name in /etc/hosts, then restart corosync."
+              description: "Possible cause: /etc/hosts resolves the node's name to that address. If so, correct it and restart corosync."
 
   # Link 1 to b flaps. The link to c went down with c, and the one to d long ago.
   - interval: 1m
@@ -406,13 +411,15 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: c, instance: a}
             exp_annotations:
-              summary: "A member does not receive what a retransmits: check the path MTU"
+              summary: "Retransmits dominate the traffic of a: delivery can be stalled"
+              description: "Possible causes: the path MTU is too small, or the network loses packets."
       - alertname: CorosyncQuorumTooLow
         eval_time: 15m
         exp_alerts:
           - exp_labels: {severity: critical, job: c, instance: a}
             exp_annotations:
-              summary: "a expects so few votes that two partitions can be quorate"
+              summary: "With the quorum settings of a, two partitions can both be quorate"
+              description: "Possible causes: the expected votes are too low, or `two_node` is set for more than two nodes. Run `quorate doctor` there."
       - alertname: CorosyncNodeMissing
         eval_time: 15m
   # The survivors of a fencing count a missed ring too. Node 3 is away from a for longer than any
@@ -475,7 +482,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: c, instance: a}
             exp_annotations:
-              summary: "The cluster went on without a, which may not have noticed"
+              summary: "a has skipped a ring number: the cluster may have gone on without it"
           - exp_labels: {severity: warning, job: c, instance: b}
             exp_annotations:
-              summary: "The cluster went on without b, which may not have noticed"
+              summary: "b has skipped a ring number: the cluster may have gone on without it"

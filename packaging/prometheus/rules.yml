@@ -8,7 +8,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: corosync on {{ $labels.instance }} is down or unresponsive
+          summary: "The exporter on {{ $labels.instance }} gets no answer from corosync"
+          description: "Possible causes: corosync is down or hangs, or the exporter has no access to it. See the exporter's log."
 
       - alert: CorosyncNotQuorate
         expr: ha_cluster_corosync_quorate == 0
@@ -16,7 +17,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} has no quorum: its cluster resources are stopped"
+          summary: "{{ $labels.instance }} has no quorum, or its quorum is undecided"
+          description: "Its cluster resources can still be running. Run `quorate doctor` there."
 
       - alert: CorosyncNoToken
         expr: quorate_token_age_seconds > quorate_token_age_limit_seconds
@@ -24,7 +26,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} has no token and cannot form a membership: check its firewall"
+          summary: "No token has been seen on {{ $labels.instance }} for over a minute"
+          description: "Possible causes: a firewall blocks corosync's UDP port, or the network loses packets. Run `quorate doctor` there."
 
       - alert: CorosyncPartitioned
         expr: count by (job) (count by (job, ring_id) (ha_cluster_corosync_rings)) > 1
@@ -32,7 +35,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.job }} is split: its nodes are in {{ $value }} memberships"
+          summary: "The nodes of {{ $labels.job }} report {{ $value }} memberships: the cluster can be split"
 
       - alert: CorosyncQuorumTooLow
         expr: quorate_quorum_too_low == 1
@@ -40,7 +43,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} expects so few votes that two partitions can be quorate"
+          summary: "With the quorum settings of {{ $labels.instance }}, two partitions can both be quorate"
+          description: "Possible causes: the expected votes are too low, or `two_node` is set for more than two nodes. Run `quorate doctor` there."
 
       # A message that never arrives is retransmitted until it outnumbers all other traffic.
       - alert: CorosyncDeliveryStalled
@@ -51,7 +55,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "A member does not receive what {{ $labels.instance }} retransmits: check the path MTU"
+          summary: "Retransmits dominate the traffic of {{ $labels.instance }}: delivery can be stalled"
+          description: "Possible causes: the path MTU is too small, or the network loses packets."
 
       - alert: CorosyncNodeMissing
         expr: |
@@ -61,8 +66,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.node }} is not a member of {{ $labels.job }}"
-          description: "corosync is not running there, its UDP port is blocked, the authkeys differ, or the path MTU is too small. Run `quorate doctor` there and on a member."
+          summary: "{{ $labels.node }} is missing from the membership of at least one node of {{ $labels.job }}"
+          description: "Possible causes: corosync is not running there, the network is partitioned, its UDP port is blocked, the authkeys differ, or the path MTU is too small. Run `quorate doctor` there and on another node."
 
       # A clean shutdown does not lose the token.
       - alert: CorosyncTokenLost
@@ -70,7 +75,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.job }} has lost a node or its network, if only for a moment"
+          summary: "A node of {{ $labels.job }} has lost the token"
+          description: "Possible causes: a node has crashed or was paused, or the network has failed, if only for a moment."
 
       # A node that returns can raise the count on the nodes that stayed, so a node that has seen the members
       # change is not blamed. It was out all the same if it was paused, or if all of several peers have rejoined it.
@@ -88,7 +94,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The cluster went on without {{ $labels.instance }}, which may not have noticed
+          summary: "{{ $labels.instance }} has skipped a ring number: the cluster may have gone on without it"
 
       # A node that was cut off sees all others rejoin, so most of its peers must agree.
       # A planned restart loses no token.
@@ -137,7 +143,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.program }} on {{ $labels.instance }} does not read its events, so corosync's memory grows"
+          summary: "corosync on {{ $labels.instance }} holds more than 100 unread events for {{ $labels.program }}"
+          description: "They take up corosync's memory. Possible causes: the program hangs, or reads too slowly."
 
       - alert: CorosyncNotReadable
         expr: ha_cluster_scrape_success{collector="corosync"} == 0 and on (job, instance) quorate_up == 1
@@ -156,7 +163,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} has fewer votes than expected"
-          description: "A node or the quorum device is missing. `quorate doctor` shows which."
+          description: "Possible causes: a node or the vote of the quorum device is missing, or the expected votes are too high. Run `quorate doctor` there."
 
       - alert: CorosyncQdeviceNotVoting
         expr: max by (job, node) (quorate_qdevice_state{state="not_voting"}) == 1
@@ -165,7 +172,7 @@ groups:
           severity: warning
         annotations:
           summary: "The quorum device does not vote on {{ $labels.node }}"
-          description: "qnetd is unreachable or chose another partition, or a heuristic fails. `corosync-qdevice-tool -sv` there shows which."
+          description: "Possible causes: qnetd is unreachable or gives this partition no vote, or a heuristic fails. Run `corosync-qdevice-tool -sv` there."
 
       - alert: CorosyncQdeviceNotAlive
         expr: max by (job, node) (quorate_qdevice_state{state="not_alive"}) == 1
@@ -174,7 +181,7 @@ groups:
           severity: warning
         annotations:
           summary: "The quorum device is not alive on {{ $labels.node }}"
-          description: "Its daemon has died, hangs, or has never reached qnetd. `corosync-qdevice-tool -s` there shows which."
+          description: "Possible causes: its daemon has died, hangs, or has not reached qnetd, or qnetd is waiting because the node lists differ. Run `corosync-qdevice-tool -s` there."
 
       - alert: CorosyncQdeviceUnregistered
         expr: max by (job, node) (quorate_qdevice_state{state="unregistered"}) == 1
@@ -183,7 +190,7 @@ groups:
           severity: warning
         annotations:
           summary: "The quorum device is not registered on {{ $labels.node }}"
-          description: "Start corosync-qdevice there, if that node's corosync.conf has a device."
+          description: "Possible causes: its daemon was not started or has exited, or that node's corosync.conf has no device. Run `quorate doctor` there."
 
       - alert: CorosyncConfigOutdated
         expr: |
@@ -194,7 +201,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.node }} last announced the outdated config_version {{ $value }}"
-          description: "corosync exits when it joins with an older version. Copy corosync.conf there, then reload or start it."
+          description: "Copy corosync.conf there, then reload or start corosync."
 
       - alert: CorosyncReloadFailed
         expr: quorate_config_reload_failed == 1
@@ -203,7 +210,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} refused to reload corosync.conf"
-          description: "`journalctl -u corosync` names the cause. Fix the file before corosync restarts."
+          description: "Look for the cause in corosync's log, as with `journalctl -u corosync`. Fix the file before corosync restarts."
 
       - alert: CorosyncRetransmitting
         expr: rate(quorate_retransmits_total[2m]) > 0
@@ -212,7 +219,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} keeps retransmitting messages"
-          description: "The path MTU is too small, the network loses packets, or a member is overloaded. `ping -M do -s 1472 PEER` tests the first two."
+          description: "Possible causes: the path MTU is too small, the network loses packets, or a member is overloaded. `ping -M do -s 1472 PEER` tests the first two."
 
       - alert: CorosyncLocalLinkDisabled
         expr: quorate_local_link_fault{fault="disabled"} == 1
@@ -221,7 +228,7 @@ groups:
           severity: warning
         annotations:
           summary: "Link {{ $labels.link }} of {{ $labels.instance }} is disabled"
-          description: "Its interface is down or has lost its address. See `ip address`."
+          description: "Possible causes: its interface is down, or has lost its address. See `ip address`."
 
       - alert: CorosyncLinkOnLoopback
         expr: quorate_local_link_fault{fault="loopback"} == 1
@@ -230,4 +237,4 @@ groups:
           severity: warning
         annotations:
           summary: "Link {{ $labels.link }} of {{ $labels.instance }} is bound to a loopback address"
-          description: "Fix the node's name in /etc/hosts, then restart corosync."
+          description: "Possible cause: /etc/hosts resolves the node's name to that address. If so, correct it and restart corosync."

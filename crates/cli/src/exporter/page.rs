@@ -40,7 +40,7 @@ impl Collector for Scrape {
         let mut page = Page(encoder);
         page.gauge(
             "quorate_up",
-            "Whether corosync runs and answers.",
+            "Whether corosync answers the exporter.",
             [([], u32::from(quorate.is_ok()))],
         )?;
         page.gauge(
@@ -50,7 +50,7 @@ impl Collector for Scrape {
         )?;
         page.gauge(
             "ha_cluster_corosync_quorate",
-            "Whether the partition of this node is quorate.",
+            "Whether the partition of this node is quorate; 0 while that is undecided.",
             quorate.iter().map(|quorate| ([], u32::from(*quorate))),
         )?;
         if let Some(config) = &reading.config {
@@ -276,7 +276,7 @@ fn encode_rings(rings: &[Ring], quorum: &Quorum, page: &mut Page<'_>) -> fmt::Re
 fn encode_totem(totem: &Totem, page: &mut Page<'_>) -> fmt::Result {
     page.counter(
         "quorate_token_losses",
-        "How often this node noticed first that the token was lost: a node has failed or is unreachable.",
+        "How often this node noticed first that the token was lost.",
         [([], totem.token_losses)],
     )?;
     page.counter(
@@ -300,12 +300,12 @@ fn encode_pauses(pauses: &Pauses, page: &mut Page<'_>) -> fmt::Result {
     )?;
     page.gauge(
         "quorate_last_pause_seconds",
-        "The length of the last pause; 0 without one.",
+        "The length of the last pause; 0 if none is on record.",
         seconds(pauses.last.length),
     )?;
     page.gauge(
         "quorate_last_pause_timestamp_seconds",
-        "When the last pause ended; 0 without one.",
+        "When the last pause ended; 0 if none is on record.",
         seconds(pauses.last.ended),
     )
 }
@@ -321,7 +321,7 @@ fn encode_programs(programs: &Programs, page: &mut Page<'_>) -> fmt::Result {
     )?;
     page.gauge(
         "quorate_ipc_queued",
-        "Events that wait in corosync because the program does not read them.",
+        "Events that wait in corosync for the program to read them.",
         programs.map(|(labels, connections)| (labels, connections.queued)),
     )
 }

@@ -86,6 +86,7 @@ fn only_a_paused_node_was_out_on_corosync() {
     assert!(fenced.contains("CorosyncTokenLost"), "{fenced}");
     assert!(!fenced.contains("CorosyncNodeWasOut"), "{fenced}");
     let paused = alerts("pause 2; resume 2");
+    assert!(paused.contains("CorosyncTokenLost"), "{paused}");
     assert_eq!(paused.matches("CorosyncNodeWasOut").count(), 1, "{paused}");
     assert!(paused.contains(r#""CorosyncNodeWasOut", alertstate="firing", instance="n2""#));
 }
