@@ -37,7 +37,7 @@ const ALL: &[(&str, &str, &str)] = &[
     ("kill", "Make corosync on n3 exit, with a reason for its log", "quorate kill n3 --reason 'failing disk'"),
     ("shutdown", "Stop the local corosync from a script", "quorate shutdown --yes"),
     ("votes set", "Give n1 two votes", "quorate votes set n1 2"),
-    ("votes set-expected", "Expect three votes, after two of five nodes were powered off for good", "quorate votes set-expected 3"),
+    ("votes set-expected", "Expect three votes, while two of five nodes are powered off", "quorate votes set-expected 3"),
     ("votes set-qdevice", "Give the quorum device one vote", "quorate votes set-qdevice 1"),
     ("cmap list", "List the configured nodes", "quorate cmap list nodelist."),
     ("cmap list", "List the statistics of the links", "quorate cmap list --stats stats.knet."),

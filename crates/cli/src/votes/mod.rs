@@ -15,10 +15,15 @@ use crate::output::done;
 use crate::state::{Observed, Quorate, Running};
 use crate::{explain, log};
 
+/// "Restoring the quorum" of `docs/operations/command.md`, which only the Debian package installs.
+const PROCEDURE: &str = include_str!("procedure.txt").trim_ascii_end();
+
 /// Sets the votes of nodes, and the expected votes.
 ///
-/// Changes apply to the whole cluster until corosync restarts or reloads corosync.conf. The command warns
-/// if one can split the cluster, or makes corosync-qdevice exit.
+/// Changes apply to all members, and do not change corosync.conf. A reload or a restart can undo them, but
+/// does not always. The command warns if one can split the cluster, or makes corosync-qdevice exit.
+///
+/// `quorate votes set-expected --help` has the steps to restore a lost quorum, and the way back.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(flatten)]
@@ -35,6 +40,7 @@ enum Command {
     /// that, but does not ask. First make sure that the missing nodes are off, and stay off.
     ///
     /// It also warns if corosync keeps another value, or if this node is not quorate afterwards.
+    #[command(after_long_help = PROCEDURE)]
     SetExpected { votes: u32 },
     /// Sets the votes of a node.
     Set {

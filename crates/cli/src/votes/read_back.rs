@@ -10,8 +10,8 @@ use crate::cluster::Cluster;
 use crate::explain;
 use crate::state::{Quorate, Quorum, counted_device_votes};
 
-const PROCEDURE: &str =
-    "follow \"Restoring the quorum\" in /usr/share/doc/quorate/docs/operations/command.md";
+const FOLLOW_PROCEDURE: &str =
+    "follow \"Restoring the quorum\" in `quorate votes set-expected --help`";
 
 /// Returns the quorum that expecting the votes `asked` leaves, or why it is unknown.
 ///
@@ -101,7 +101,7 @@ fn way_out(info: &NodeInfo, is_tracking: bool) -> String {
     let waits_for_device = info.flags.contains(NodeInfoFlags::WAIT_FOR_ALL) && present < fewest;
     let step = match present > fewest / 2 && !waits_for_device && !is_tracking {
         true => format!("run `quorate votes set-expected {fewest}`"),
-        false => PROCEDURE.into(),
+        false => FOLLOW_PROCEDURE.into(),
     };
     format!("Only if the missing nodes are off, and stay off: {step}")
 }

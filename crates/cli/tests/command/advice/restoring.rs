@@ -2,14 +2,19 @@
 
 use std::fs;
 
-use quorate_fixtures::live::Signal;
+use quorate_fixtures::live::{Signal, wait_until};
+use quorate_tests::history::Step;
 use quorate_tests::live::skip_unless;
+use quorate_tests::process::{Running, start_daemon};
 use serde_json::json;
 
+use super::cases::on_both;
+use super::operator::Operator;
 use super::rig::{Rig, device, has_daemons};
 use super::votes::{PROCEDURE, assert_says};
 use crate::broken_clusters::wait_until_healthy;
 use crate::doctor::Report;
+use crate::support::quorate;
 
 /// Takes the place of the lines that the procedure removes.
 const REMOVED: &str = "# removed";
@@ -23,12 +28,19 @@ fn restart_together(rig: &Rig, ids: &[usize]) {
     rig.start(ids);
 }
 
-/// Returns the section that the warnings point to.
+/// Returns the procedure as the manual has it, from its title on.
 fn procedure() -> String {
-    let (title, path) = PROCEDURE.split_once(" in /usr/share/doc/quorate/").unwrap();
-    let page = fs::read_to_string(quorate_tests::root().join(path)).unwrap();
-    let heading = format!("{}\n", title.trim_matches('"'));
+    let title = PROCEDURE.split('"').nth(1).unwrap();
+    let page =
+        fs::read_to_string(quorate_tests::root().join("docs/operations/command.md")).unwrap();
+    let heading = format!("{title}\n");
     page.split("\n## ").find(|section| section.starts_with(&heading)).expect(title).into()
+}
+
+/// Returns the words of a text, without the marks of headings and emphasis.
+fn words(text: &str) -> Vec<&str> {
+    let words = text.split_whitespace().map(|word| word.trim_matches(['#', '*', ':']));
+    words.filter(|word| !word.is_empty()).collect()
 }
 
 /// Returns the arguments with which the procedure runs this subcommand.
@@ -65,17 +77,59 @@ fn bring_back(rig: &Rig, missing: &[usize]) {
     }
 }
 
-/// Takes the last step back, once all nodes have returned.
-fn restore_device(rig: &mut Rig, all: &[usize], section: &str) {
+/// Starts corosync-qdevice on these nodes. Dropping the result stops it on all of them.
+fn run_devices(rig: &Rig, ids: &[usize]) -> Vec<Running> {
+    ids.iter().map(|id| start_daemon(rig.node(*id).namespace(), "corosync-qdevice", "")).collect()
+}
+
+/// Restores `device` once all nodes have returned. `old` are the devices that may still run.
+fn restore_device(rig: &mut Rig, all: &[usize], section: &str, old: Vec<Running>) {
     rig.start_qnetd();
     edit(rig, all, REMOVED, section);
-    rig.warnings(1, &as_written("reload"));
+    let warning = rig.warnings(1, &as_written("reload"));
+    if section.contains("lms") {
+        // This device has outlived its removal from the file.
+        assert_says(&warning, &["stopped on all nodes before it starts on any"]);
+    }
+    drop(old);
+    rig.wait_for_votes(all, all.len().try_into().unwrap(), "yes");
     rig.start_devices(all);
 }
 
+/// Takes the last step on node 1, where `present` votes are not a quorum so far.
+#[track_caller]
+fn force(operator: &Operator, present: u32) {
+    assert!(!operator.views().0[&1].is_quorate);
+    let output = operator.output(1, &as_written("votes").replace('N', &present.to_string()));
+    assert!(output.status.success(), "{output:?}");
+    assert_all(operator, true, present);
+}
+
+/// Asserts the quorum and the expected votes of every running node.
+#[track_caller]
+fn assert_all(operator: &Operator, is_quorate: bool, expected_votes: u32) {
+    for (node, view) in operator.views().0 {
+        assert_eq!((view.is_quorate, view.expected_votes), (is_quorate, expected_votes), "{node}");
+    }
+}
+
+fn stop_all_and_start(operator: &mut Operator) {
+    let nodes = operator.running();
+    let stops = nodes.iter().copied().map(Step::Stop);
+    for step in stops.chain(nodes.iter().copied().map(Step::Start)) {
+        operator.run(&step);
+    }
+}
+
 #[test]
-fn pointer_names_a_section_of_an_installed_page() {
-    assert!(procedure().contains("To go back"));
+fn warnings_point_to_a_help_that_has_the_words_of_the_manual() {
+    let command = PROCEDURE.split('`').nth(1).unwrap().strip_prefix("quorate ").unwrap();
+    let help = String::from_utf8(quorate(command).output().unwrap().stdout).unwrap();
+    let procedure = procedure();
+    let title = procedure.lines().next().unwrap();
+    let start = help.find(&format!("\n{title}:\n")).expect(&help);
+    let (steps, _) = help[start..].split_once("\nExamples:\n").expect(&help);
+    assert_eq!(words(steps).join(" "), words(&procedure).join(" "));
 }
 
 #[test]
@@ -97,8 +151,9 @@ fn last_step_suffices_without_a_device() {
         rig.start(remaining);
         rig.wait_for_votes(remaining, survivors.try_into().unwrap(), "no");
         force_quorum(&rig, remaining);
-        rig.start(missing);
+        bring_back(&rig, missing);
         rig.wait_for_votes(&all, count.try_into().unwrap(), "yes");
+        assert_eq!(rig.status(1)["expected_votes"], count);
     }
 }
 
@@ -131,7 +186,8 @@ fn pair_that_loses_a_node_and_qnetd_recovers_and_gets_its_device_back() {
 
     edit(&rig, &[2], &section, REMOVED);
     bring_back(&rig, &[2]);
-    restore_device(&mut rig, &[1, 2], &section);
+    wait_until("ffsplit has exited without its vote", || rig.count_running_devices() == 0);
+    restore_device(&mut rig, &[1, 2], &section, Vec::new());
     rig.wait_for_votes(&[1, 2], 3, "yes");
     assert_eq!(rig.status(1)["expected_votes"], 3);
 
@@ -154,7 +210,7 @@ fn procedure_does_without_a_device_and_restores_it() {
         let (remaining, missing) = all.split_at(survivors);
         let mut rig = Rig::new(count, &section);
         rig.start(remaining);
-        rig.start_devices(remaining);
+        let devices = run_devices(&rig, remaining);
         assert_says(&expect_the_present_votes(&rig), &["is not quorate", PROCEDURE]);
 
         remove_device(&rig, remaining, &section);
@@ -162,7 +218,7 @@ fn procedure_does_without_a_device_and_restores_it() {
 
         edit(&rig, missing, &section, REMOVED);
         bring_back(&rig, missing);
-        restore_device(&mut rig, &all, &section);
+        restore_device(&mut rig, &all, &section, devices);
         rig.wait_for_votes(&all, all_votes, "yes");
         wait_until_healthy(rig.node(1));
     }
@@ -170,37 +226,129 @@ fn procedure_does_without_a_device_and_restores_it() {
 
 #[test]
 #[ignore = "slow"]
-fn procedure_does_without_allow_downscale_and_restores_it() {
-    const OPTION: &str = "allow_downscale: 1";
+fn procedure_does_without_tracked_votes_and_restores_them() {
     skip_unless!(has_daemons());
-    let rig = Rig::new(3, OPTION);
-    rig.start(&[1]);
-    assert_says(&expect_the_present_votes(&rig), &["is not quorate", PROCEDURE]);
+    for option in ["allow_downscale: 1", "expected_votes_tracking: 1"] {
+        let rig = Rig::new(3, option);
+        rig.start(&[1]);
+        assert_says(&expect_the_present_votes(&rig), &["is not quorate", PROCEDURE]);
 
-    edit(&rig, &[1], OPTION, REMOVED);
-    restart_together(&rig, &[1]);
-    force_quorum(&rig, &[1]);
+        edit(&rig, &[1], option, REMOVED);
+        restart_together(&rig, &[1]);
+        force_quorum(&rig, &[1]);
 
-    edit(&rig, &[2, 3], OPTION, REMOVED);
-    bring_back(&rig, &[2, 3]);
-    edit(&rig, &[1, 2, 3], REMOVED, OPTION);
-    restart_together(&rig, &[1, 2, 3]);
-    rig.wait_for_votes(&[1, 2, 3], 3, "yes");
-    wait_until_healthy(rig.node(1));
+        edit(&rig, &[2, 3], option, REMOVED);
+        bring_back(&rig, &[2, 3]);
+        edit(&rig, &[1, 2, 3], REMOVED, option);
+        restart_together(&rig, &[1, 2, 3]);
+        rig.wait_for_votes(&[1, 2, 3], 3, "yes");
+        wait_until_healthy(rig.node(1));
+    }
 }
 
 #[test]
 #[ignore = "slow"]
-fn forced_quorum_ends_at_a_reload_or_a_restart() {
+fn single_node_loses_a_forced_quorum_at_a_reload_a_restart_or_a_brief_return() {
+    on_both("nodes 1 2 3; start 1", |operator| {
+        force(operator, 1);
+        operator.run(&Step::Reload(1));
+        assert_all(operator, false, 3);
+
+        force(operator, 1);
+        stop_all_and_start(operator);
+        assert_all(operator, false, 3);
+
+        force(operator, 1);
+        operator.run(&Step::Start(2));
+        assert_all(operator, true, 2);
+        operator.run(&Step::Stop(2));
+        assert_all(operator, false, 2);
+        force(operator, 1);
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn forced_quorum_of_two_nodes_needs_both() {
+    on_both("nodes 1 2 3 4; start 1 2", |operator| {
+        force(operator, 2);
+        operator.run(&Step::Stop(2));
+        assert_all(operator, false, 2);
+        force(operator, 1);
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn two_node_keeps_a_forced_quorum_at_a_reload_but_not_at_a_restart() {
+    on_both("nodes 1 2 two_node; start 1", |operator| {
+        force(operator, 1);
+        operator.run(&Step::Reload(1));
+        assert_all(operator, true, 2);
+        stop_all_and_start(operator);
+        assert_all(operator, false, 2);
+        force(operator, 1);
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn half_of_the_votes_keep_a_forced_quorum_until_a_reload_or_a_restart_of_all() {
+    on_both("nodes 1 2 3 4=3; start 1 2 3", |operator| {
+        force(operator, 3);
+        for node in [1, 2, 3] {
+            for step in [Step::Stop(node), Step::Start(node)] {
+                operator.run(&step);
+                assert_all(operator, true, 3);
+            }
+        }
+        assert_eq!(operator.output(1, "votes set-expected 6").status.code(), Some(1));
+        assert_all(operator, true, 3);
+
+        operator.run(&Step::Reload(1));
+        assert_all(operator, false, 6);
+        force(operator, 3);
+        stop_all_and_start(operator);
+        assert_all(operator, false, 6);
+    });
+}
+
+/// Two of three nodes are a majority by the edited file, and so stay quorate until it is restored.
+#[test]
+#[ignore = "slow"]
+fn ending_on_purpose_needs_the_original_file() {
     skip_unless!(has_daemons());
-    let rig = Rig::new(3, "");
-    rig.start(&[1]);
-    force_quorum(&rig, &[1]);
-    rig.warnings(1, "reload");
-    rig.wait_for_votes(&[1], 1, "no");
-    force_quorum(&rig, &[1]);
-    restart_together(&rig, &[1]);
-    rig.wait_for_votes(&[1], 1, "no");
+    let section = device("lms", "");
+    let remaining = [1, 2];
+    let mut rig = Rig::new(3, &section);
+    rig.start(&remaining);
+    remove_device(&rig, &remaining, &section);
+    force_quorum(&rig, &remaining);
+    restart_together(&rig, &remaining);
+    rig.wait_for_votes(&remaining, 2, "yes");
+
+    remaining.iter().for_each(|id| rig.node(*id).end(Signal::TERM));
+    edit(&rig, &remaining, REMOVED, &section);
+    rig.start(&remaining);
+    rig.start_devices(&remaining);
+    rig.wait_for_votes(&remaining, 2, "no");
+    assert_eq!(rig.status(1)["expected_votes"], 5);
+
+    // The device decides again.
+    rig.start_qnetd();
+    rig.wait_for_votes(&remaining, 4, "yes");
+}
+
+#[test]
+#[ignore = "slow"]
+fn nodes_that_fail_to_join_form_a_second_quorum() {
+    on_both("nodes 1 2 3; partition 1 / 2,3; start 1", |operator| {
+        force(operator, 1);
+        operator.run(&Step::Start(2));
+        assert_eq!(operator.views().quorate_sides(), 1);
+        operator.run(&Step::Start(3));
+        assert_eq!(operator.views().quorate_sides(), 2);
+    });
 }
 
 #[test]

@@ -19,7 +19,7 @@ use crate::support::{RunCommand, service, start_fake, start_fake_with};
 pub(super) const COUNTS_DEVICE: &str = "it adds the votes of the quorum device";
 pub(super) const DOWN_OR_ELSEWHERE: &str = "it may be down, or voting for the missing nodes";
 pub(super) const PROCEDURE: &str =
-    "\"Restoring the quorum\" in /usr/share/doc/quorate/docs/operations/command.md";
+    "\"Restoring the quorum\" in `quorate votes set-expected --help`";
 const REPEAT: &str = "this node may have applied the change, but not the others: repeat it";
 
 /// Returns what a successful change says about its result. Other tests cover the warning of a split.
@@ -148,7 +148,7 @@ fn missing_quorum_is_reported_whether_or_not_the_value_changes() {
 fn tracked_votes_are_not_advised_to_be_lowered() {
     let warning = change(&fake_after("nodes 1 2 3 tracking; start 1"), "votes set-expected 4");
     assert_says(&warning, &["is not quorate", PROCEDURE]);
-    assert!(!warning.contains("set-expected"), "{warning}");
+    assert!(!warning.replace(PROCEDURE, "").contains("set-expected"), "{warning}");
 }
 
 #[test]
