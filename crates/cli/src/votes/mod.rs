@@ -34,7 +34,7 @@ pub(crate) struct Args {
 
 #[derive(Debug, clap::Subcommand)]
 enum Command {
-    /// Sets the expected votes: those of a complete cluster. A quorum is more than half of them.
+    /// Sets the expected votes: those of a complete cluster. A quorum is normally more than half of them.
     ///
     /// With fewer than the configured votes, two partitions may be quorate at once. The command warns of
     /// that, but does not ask. First make sure that the missing nodes are off, and stay off.
@@ -154,7 +154,7 @@ impl Proposal {
             consequences.correct(is_quorate);
         }
         let costs = match consequences.refusal {
-            Refusal::Certain(_) => vec![unknown("the votes have just changed")],
+            Refusal::Certain(_) => vec![unknown("corosync was expected to refuse this change")],
             _ if consequences.was_quorate.is_none() => vec![unknown("the quorum is undecided")],
             _ => consequences.costs(running),
         };

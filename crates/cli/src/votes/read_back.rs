@@ -64,7 +64,7 @@ pub(super) fn warning(quorum: &Quorum, asked: u32, is_tracking: bool) -> Option<
         ),
     };
     if info.qdevice_votes > counted_device_votes(info) {
-        text += ". The quorum device does not vote here: it may be down, or voting for the missing nodes";
+        text += ". The quorum device does not vote here; possible causes: it is down, or votes for the missing nodes";
     }
     if !is_quorate || is_tracking {
         text += &format!(". {}", way_out(info, is_tracking));

@@ -13,11 +13,13 @@ use serde_json::json;
 
 use super::cases::{fake_after, on_both};
 use super::operator::Operator;
+use super::rig::{Rig, has_daemons};
 use crate::remedies::shell;
 use crate::support::{RunCommand, service, start_fake, start_fake_with};
 
 pub(super) const COUNTS_DEVICE: &str = "it adds the votes of the quorum device";
-pub(super) const DOWN_OR_ELSEWHERE: &str = "it may be down, or voting for the missing nodes";
+pub(super) const DOWN_OR_ELSEWHERE: &str =
+    "possible causes: it is down, or votes for the missing nodes";
 pub(super) const PROCEDURE: &str =
     "\"Restoring the quorum\" in `quorate votes set-expected --help`";
 const REPEAT: &str = "this node may have applied the change, but not the others: repeat it";
@@ -203,6 +205,56 @@ fn change_that_works_on_corosync_gets_no_warning_about_its_result() {
         let history = History::parse(history);
         assert_changes_work(&Operator::live(&history.conf).after(&history.steps), changes);
     }
+}
+
+#[test]
+#[ignore = "slow"]
+fn expected_votes_rise_only_to_the_votes_of_the_members_and_the_device() {
+    on_both("nodes 1 2 3 4 5; start 1 2 3", |operator| {
+        for (votes, expected) in [(2, 5), (4, 6), (2, 6)] {
+            change(operator, &format!("votes set 1 {votes}"));
+            assert_eq!(operator.views().0[&2].expected_votes, expected, "{votes}");
+        }
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn corosync_refuses_only_some_changes_that_cost_the_quorum() {
+    on_both("nodes 1 2 device=1; device none; start 1 2", |operator| {
+        assert_eq!(operator.output(1, "votes set 2 0").status.code(), Some(1));
+        assert_eq!(operator.views().quorate_sides(), 1);
+        assert_says(&change(operator, "votes set-qdevice 2"), &["loses its quorum"]);
+        assert_eq!(operator.views().quorate_sides(), 0);
+    });
+}
+
+/// The manual lists this as a limit of the prediction, and says what to do first.
+#[test]
+#[ignore = "slow"]
+fn reload_ends_an_ffsplit_device_unless_the_votes_of_an_absent_node_are_set_back() {
+    skip_unless!(has_daemons());
+    let mut rig = Rig::pair("ffsplit");
+    rig.warnings(1, "votes set n2 0");
+    rig.wait_for_votes(&[1], 2, "yes");
+    rig.crash(2);
+    rig.node(1).wait_until("node 2 has left", || rig.status(1)["members"] == json!([1]));
+    rig.wait_for_votes(&[1], 2, "yes");
+
+    rig.warnings(1, "votes set n2 1");
+    rig.warnings(1, "reload");
+    // This returns only after the ring has delivered what the reload has sent.
+    rig.warnings(1, "votes set-expected 3");
+    rig.wait_for_votes(&[1], 2, "yes");
+    assert_eq!(rig.count_running_devices(), 1);
+
+    rig.warnings(1, "votes set n2 2");
+    assert_eq!(rig.count_running_devices(), 1);
+    let dry_run = shell(rig.node(1), "quorate reload --dry-run --json");
+    assert_eq!(json_lines(&dry_run)[0]["quorate_after"], true, "{dry_run:?}");
+    rig.warnings(1, "reload");
+    wait_until("the device has exited", || rig.count_running_devices() == 0);
+    rig.wait_for_votes(&[1], 1, "no");
 }
 
 /// The change waits for the next ring. Until then, corosync shows the new votes with the old quorum.
