@@ -22,7 +22,7 @@ pub(super) fn check(adviser: Adviser<'_>) -> Vec<Finding> {
                 described above"
                 .into();
         }
-        let remedy = remedy.after("`journalctl -u corosync` names the cause; ");
+        let remedy = remedy.after("look for the cause in `journalctl -u corosync`; ");
         findings.push(Finding::problem(Check::Config, what, remedy));
     }
     let mut versions: BTreeMap<_, Vec<_>> = BTreeMap::new();
@@ -34,9 +34,9 @@ pub(super) fn check(adviser: Adviser<'_>) -> Vec<Finding> {
             versions.iter().map(|(version, names)| format!("{version} on {}", names.join(", ")));
         let what = format!("config_version differs: {}", join(versions, "; "));
         let mut remedy =
-            adviser.reload(Edit::None, "a node that restarts with an older version exits: ");
+            adviser.reload(Edit::None, "a node that restarts with an older version can exit: ");
         if remedy.changes_cluster() {
-            remedy.text += ". A member that keeps its version has refused the file: run \
+            remedy.text += ". A member that keeps its version may have refused the file: run \
                 `quorate doctor` there";
         }
         findings.push(Finding::problem(Check::Config, what, remedy));

@@ -48,11 +48,12 @@ fn judge(intervals: [Totem; 2]) -> Finding {
         Finding::note(Check::Delivery, delivered).remedy(LOSS)
     } else if intervals.iter().all(is_stall) {
         let what = format!(
-            "a member does not receive messages: retransmits keep growing, by {count} during this check"
+            "retransmits keep growing, by {count} during this check: a member may not be receiving \
+             messages"
         );
         Finding::problem(Check::Delivery, what, stall_remedy())
     } else {
-        let what = format!("the network loses packets: {delivered} during this check");
+        let what = format!("retransmits are steady: {delivered} during this check");
         Finding { is_survived: true, ..Finding::problem(Check::Delivery, what, LOSS) }
     }
 }

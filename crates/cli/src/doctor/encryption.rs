@@ -54,7 +54,8 @@ impl<'a> Encryption<'a> {
     /// Returns a problem if the settings in `place` ask for encryption, and do not get it.
     pub(super) fn check(&self, place: &str) -> Option<Finding> {
         let problem = |cause: String, remedy: String| {
-            Finding::problem(Check::Config, format!("{cause}: messages are not encrypted"), remedy)
+            let what = format!("{cause}: messages are not encrypted with these settings");
+            Finding::problem(Check::Config, what, remedy)
         };
         let turn_on = format!("to encrypt, {}", self.how_to_turn_on());
         if self.has_cipher {

@@ -34,21 +34,20 @@ pub(super) fn check(quorum: &Quorum, adviser: Adviser<'_>) -> Option<Finding> {
     let ballot = Ballot::running(config, quorum);
     let total = ballot.total();
     let lowered_by = quorum.lowered_by().filter(|_| expected < total);
-    let what = match lowered_by {
-        Some(option) => {
-            format!("`{option}` has lowered the expected votes from {total} to {expected}")
-        }
-        None => format!("corosync expects {}, of {total} configured", counted(expected, "vote")),
-    };
+    let mut what = format!("corosync expects {}, of {total} configured", counted(expected, "vote"));
+    what.extend(lowered_by.map(|option| format!(", and `{option}` is on")));
     // The check of two nodes reports a quorum that `two_node` lowers.
     if quorum.is_too_low(config) && !info.flags.contains(NodeInfoFlags::TWONODE) {
         let what = format!("{what}: two partitions can both reach the quorum of {}", info.quorum);
         let remedy = match lowered_by {
             _ if expected / 2 >= u8::MAX.into() => {
-                "corosync keeps the quorum in 8 bits: lower `quorum_votes` to a sum below 510".into()
+                "corosync keeps the quorum in 8 bits: lower `quorum_votes` to a sum below 510"
+                    .into()
             }
             Some(_) => {
-                "let the missing nodes join. `wait_for_all: 1` keeps them from a quorum of their own".into()
+                "let the missing nodes join. With `wait_for_all: 1`, nodes that start wait for the \
+                 others"
+                    .into()
             }
             None => restore(quorum, adviser),
         };
@@ -82,8 +81,8 @@ fn restore(quorum: &Quorum, adviser: Adviser<'_>) -> Remedy {
             adviser.reload(Edit::None, &format!("{RISE}. To restore the configured votes now, "))
         }
         _ if quorum.local.qdevice_votes > 0 => format!(
-            "{RISE}. A node that starts expects the quorum device's votes only if `expected_votes` \
-             includes them"
+            "{RISE}. A node that starts may not expect the quorum device's votes, unless \
+             `expected_votes` includes them"
         )
         .into(),
         _ => RISE.into(),
@@ -93,14 +92,14 @@ fn restore(quorum: &Quorum, adviser: Adviser<'_>) -> Remedy {
 /// This node cannot tell which votes are right, so the operator has to.
 fn foreign(votes: ForeignVotes, adviser: Adviser<'_>) -> Finding {
     const LEAD: &str = "the members' files may differ: compare `sha256sum /etc/corosync/corosync.conf` \
-        on all of them, and reload the right file on all. If they are equal, the votes were changed on \
-        purpose; to undo that: ";
+        on all of them, and reload the right file on all. If they are equal, the votes may date from an \
+        earlier file, or have been set by hand; to apply the configured ones: ";
     let (what, undo) = match votes {
         ForeignVotes::Own { votes, listed } => {
             let votes = counted(votes.into(), "vote");
             let what = format!("this node has {votes}, but its node list gives it {listed}");
             let undo = adviser.reload(Edit::None, "");
-            let lead = "the votes were set by hand, and last until the next reload; to undo that: ";
+            let lead = "the votes may have been set by hand; to apply the configured ones: ";
             return Finding::problem(CHECK, what, undo.option_of(lead));
         }
         ForeignVotes::Node { node, votes, listed } => {

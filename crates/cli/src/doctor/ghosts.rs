@@ -21,7 +21,7 @@ pub(super) async fn check(cluster: &Cluster, adviser: Adviser<'_>) -> Option<Fin
             format!("process groups list ghosts of nodes that are gone: {}", ghosts.join(", ")),
             adviser
                 .advise(Action::RestartHere, "restart corosync on this node")
-                .after("programs that wait for every member hang; "),
+                .after("programs that wait for every member can hang; "),
         )),
         Err(error) => Some(Finding::not_looked_at(Check::Delivery, &error)),
     }

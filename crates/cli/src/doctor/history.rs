@@ -16,8 +16,8 @@ use crate::state::{Config, Links, Pause, Totem, rejoins};
 /// How many nodes or links a finding names.
 const MAX_NAMED: usize = 8;
 
-const LEAD: &str = "`journalctl -u corosync` has the times, and `quorate cmap clear all` resets all \
-    counts but rejoins. Possible causes";
+const LEAD: &str = "look for the times in `journalctl -u corosync`; `quorate cmap clear all` resets \
+    all counts but rejoins. Possible causes";
 
 const CAUSES: [&str; 4] = [
     "nodes were restarted",
@@ -49,7 +49,7 @@ pub(crate) fn check(
     let events = join(events.into_iter().flatten(), "; ");
     let mut findings = Vec::new();
     if !events.is_empty() {
-        let what = format!("since corosync started, {events}");
+        let what = format!("corosync has recorded that {events}");
         findings.push(Finding::note(Check::History, what).remedy(Remedy::causes(LEAD, CAUSES)));
     }
     let unknown = |what, error| not_checked(Check::History, error).about(what);
@@ -85,7 +85,7 @@ pub(crate) fn pauses(
     raise_advice: impl FnOnce() -> Remedy,
 ) -> Finding {
     let Some(last) = pauses.first() else {
-        return Finding::ok(Check::Pauses, "corosync was always scheduled in time");
+        return Finding::ok(Check::Pauses, "no pause is on record");
     };
     let longest = pauses.iter().map(|pause| pause.length).max().unwrap_or_default().as_millis();
     let at_least = if pauses.len() < Pause::KEPT { "" } else { "at least " };
@@ -95,8 +95,9 @@ pub(crate) fn pauses(
         "corosync was not scheduled in time {at_least}{times}, the last time {ago}, for up to {longest} ms"
     );
     if let Some(limit) = detection_time {
-        what +=
-            &format!("; after {limit} ms, token plus consensus, the other nodes go on without it");
+        what += &format!(
+            "; after {limit} ms, token plus consensus, the other nodes can go on without it"
+        );
     }
     let lead =
         "check for overload, swapping, and suspension or migration of the machine. Otherwise, ";

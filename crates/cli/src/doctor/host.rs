@@ -31,8 +31,9 @@ pub(crate) fn process(own: &Process, corosyncs: &[Process], is_answering: bool) 
         (None, []) => vec![Finding::problem(
             Check::Process,
             "corosync does not run, or is not visible from this container",
-            "start it with `systemctl start corosync`; `journalctl -u corosync` has the reason why it \
-             ended. For one outside, share its network, process ids and /dev/shm with the container",
+            "start it with `systemctl start corosync`; if it has ended, look for the reason in \
+             `journalctl -u corosync`. For one outside, share its network, process ids and /dev/shm \
+             with the container",
         )],
         (None, elsewhere) => vec![other_network(elsewhere)],
     }
@@ -45,7 +46,8 @@ fn process_state(process: &Process) -> Finding {
             Check::Process,
             format!("corosync is stopped, by a signal or a debugger: process {pid}"),
             format!(
-                "`kill -CONT {pid}` lets it go on. The other nodes may have gone on without it"
+                "after a signal, `kill -CONT {pid}` lets it go on. The other nodes may have gone on \
+                 without it"
             ),
         );
     }

@@ -49,7 +49,7 @@ const ATTEMPTS: usize = 3;
 ///
 /// It checks corosync's process, access to it, the quorum and its device, expected votes, the
 /// configuration, nodes, links and message delivery. It also reports link downs, token losses, rejoins
-/// and pauses since corosync started.
+/// and pauses that corosync has recorded.
 ///
 /// It lists corosync's statistics, which can crash corosync before 3.1.4.
 ///
@@ -247,7 +247,7 @@ fn doubt_quorum_without_delivery(findings: &mut Vec<Finding>) {
     let quorum = findings.iter().find(|finding| finding.check == Check::Quorum);
     if let Some(quorum) = quorum.filter(|quorum| is_stalled && quorum.verdict == Verdict::Ok) {
         let doubted = Finding::note(Check::Quorum, &quorum.what)
-            .remedy("messages are not delivered, so this may be out of date");
+            .remedy("`delivery` has a problem, so this may be out of date");
         withdraw(findings, &doubted);
     }
 }

@@ -56,7 +56,7 @@ pub(super) fn missing(adviser: Adviser<'_>, is_here: bool) -> Vec<Finding> {
             return Finding::note(Check::Nodes, format!("{what}; {why}"));
         }
         if node.addresses.is_empty() {
-            let what = format!("node {label} has no address, and so cannot be a member");
+            let what = format!("node {label} has no address, and is not a member");
             return Finding::problem(Check::Nodes, what, "give it a `ring0_addr` in corosync.conf");
         }
         let local = links.and_then(|links| local_cause(node, config, links, is_here));
@@ -69,8 +69,8 @@ pub(super) fn missing(adviser: Adviser<'_>, is_here: bool) -> Vec<Finding> {
                         "{what}; it last had config_version {theirs}, and this node has {ours}"
                     ),
                     causes.after(&format!(
-                        "corosync exits when it joins with an older version: copy {} there, then \
-                         start it. Other ",
+                        "a possible cause is that corosync has started there with the older version, \
+                         and exited: copy {} there, then start it. Other ",
                         *file
                     )),
                 )
@@ -101,8 +101,10 @@ fn remote_causes(node: &Node, config: &Config, links: Option<&Links>) -> Remedy 
         let has_peers = config.nodes.iter().filter(|node| node.is_member()).count() > 1;
         let indirect =
             has_peers.then_some("it cannot reach another member (`quorate doctor` there)");
-        let causes = indirect.into_iter().chain([file, &mtu]);
-        return Remedy::causes("possible causes, as its corosync answers pings", causes);
+        // The ring can drop a node before its pings time out.
+        let recent = "it has only just stopped, or been cut off";
+        let causes = indirect.into_iter().chain([file, &mtu, recent]);
+        return Remedy::causes("possible causes, as knet reports a link to it as up", causes);
     }
     let family = parse_ip(written).is_none().then(|| {
         format!(
@@ -134,7 +136,8 @@ fn local_cause(node: &Node, config: &Config, links: &Links, is_here: bool) -> Op
         Some("the fault is on this node, which has no usable link: see `links`")
     } else if is_every_address(is_loopback) && !links.local_address(0).is_some_and(is_loopback) {
         Some(
-            "its name resolves to a loopback address on this node: fix /etc/hosts, then run `quorate doctor` again",
+            "this node has a loopback address for it: fix its name in /etc/hosts, or its address in \
+             corosync.conf; then run `quorate doctor` again",
         )
     } else if is_here && is_every_address(is_unroutable) {
         Some(
@@ -175,8 +178,9 @@ pub(crate) fn links(config: &Config, links: &Links, is_here: bool) -> Vec<Findin
                 Check::Links,
                 format!("link {number} is disabled on this node"),
                 match config.transport.as_deref() {
-                    Some("knet") => "knet could not set it up, as with `knet_transport: sctp` on a host without SCTP, or a port that is taken: see `journalctl -u corosync`",
-                    _ => "its interface is down or has lost its address: see `ip address`",
+                    Some("knet") => "see `journalctl -u corosync`. Possible causes are `knet_transport: sctp` \
+                        on a host without SCTP, and a port that is taken",
+                    _ => "its interface may be down, or have lost its address: see `ip address`",
                 },
             ),
             LocalFault::Loopback => Finding::problem(

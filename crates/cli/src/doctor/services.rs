@@ -89,7 +89,7 @@ fn one(name: &str, error: &Error, answers: &Answers) -> Finding {
                 Check::Services,
                 format!("votequorum is unavailable: `quorum.provider` is {provider}"),
                 "set `provider: corosync_votequorum` in `quorum` of corosync.conf, and restart \
-                 corosync. Until then every partition counts as quorate",
+                 corosync. Until then every partition can count as quorate",
             )
         }
         _ if answers.is_suspended(error) => Finding::note(

@@ -4,16 +4,15 @@ use votequorum::{NodeInfoFlags, NodeState, Reason};
 
 use super::adviser::Adviser;
 use super::finding::{Check, Finding};
-use super::remedy::Action;
+use super::remedy::{Action, Remedy};
 use crate::consequences::Edit;
 use crate::output::join;
 use crate::state::{
     Ballot, Config, Device, Map, Node, Quorate, Quorum, Rules, Running, counted_device_votes,
 };
 
-const NO_TOKEN: &str = "corosync cannot form a membership, even alone, and the others may be quorate \
-    without it. The usual cause is the local firewall: allow corosync's UDP port (5405) in both \
-    directions, also on `lo` (`nft list ruleset`)";
+const NO_TOKEN: &str = "the other nodes may be quorate without this one. A possible cause is the local \
+    firewall: allow corosync's UDP port (5405) in both directions, also on `lo` (`nft list ruleset`)";
 
 /// Whether this partition has enough votes.
 pub(crate) fn quorum(quorum: &Quorum, map: &Map, config: &Config) -> Finding {
@@ -44,15 +43,16 @@ pub(crate) fn quorum(quorum: &Quorum, map: &Map, config: &Config) -> Finding {
             );
         }
         Quorate::No if is_node_missing && info.flags.contains(NodeInfoFlags::WAIT_FOR_ALL) => {
-            "start all other nodes: with `wait_for_all`, which `two_node` implies, none may be missing"
+            "restore the missing nodes: with `wait_for_all`, which `two_node` implies, a majority may \
+             not suffice"
         }
         Quorate::No => match (is_node_missing, is_device_missing) {
             (true, true) => {
-                "restore the missing nodes, or the quorum device unless it votes for them"
+                "restore the missing nodes, and see `quorum_device`: the device may be voting for them"
             }
             (true, false) => "restore the missing nodes",
-            (false, true) => "restore the quorum device",
-            (false, false) => "no node is missing: see `expected_votes`",
+            (false, true) => "see `quorum_device`",
+            (false, false) => "no node is known to be missing: see `expected_votes`",
         },
     };
     Finding::problem(Check::Quorum, format!("this partition is not quorate: {votes}"), remedy)
@@ -64,7 +64,7 @@ fn quorate(quorum: &Quorum, map: &Map, config: &Config) -> Finding {
     let rules = Rules::running(map, config, Some(quorum));
     let partition = quorum.partition();
     if config.omits(info.node_id) {
-        let what = "this node is quorate by a configuration that the cluster no longer has";
+        let what = "this node is quorate, but its id is not in the node list";
         return Finding::problem(Check::Quorum, what, "see `nodes`");
     }
     if partition.has_rival(&rules) && !partition.is_low_by_design(rules.votes.len()) {
@@ -122,11 +122,9 @@ fn rival_condition(quorum: &Quorum, rules: &Rules) -> Option<&'static str> {
 /// `is_in_file` is `false` if this node's corosync.conf is known to have no device.
 pub(crate) fn device(quorum: &Quorum, config: &Config, is_in_file: bool) -> Vec<Finding> {
     const CHECK: Check = Check::QuorumDevice;
-    const START: &str = "if corosync.conf there has `device`, start it, as with \
-        `systemctl start corosync-qdevice`";
     if quorum.undecided().is_some() && quorum.devices().next().is_some() {
         let finding = match quorum.is_synchronizing() {
-            true => Finding::note(CHECK, "the quorum device has not voted on this membership yet"),
+            true => Finding::note(CHECK, "the quorum device's vote is not known yet"),
             false => Finding::not_checked(CHECK, "the quorum is undecided"),
         };
         return vec![finding];
@@ -140,45 +138,77 @@ pub(crate) fn device(quorum: &Quorum, config: &Config, is_in_file: bool) -> Vec<
         let what = |verb| format!("the quorum device {verb} on {nodes}");
         (!nodes.is_empty()).then(|| match state {
             Device::Voting => Finding::ok(CHECK, what("votes")),
-            Device::Unregistered if !is_in_file => Finding::problem(
-                CHECK,
-                what("has votes but is not registered"),
-                "this node's corosync.conf has no `device`, so the votes come from another file, or \
-                 were set by hand: give every member the same file, and see `quorate reload --dry-run`",
-            ),
+            Device::Unregistered if !is_in_file => {
+                Finding::problem(CHECK, what("has votes but is not registered"), stray_votes())
+            }
             Device::Unregistered => Finding::problem(
                 CHECK,
                 what("is configured but not registered"),
-                match should_vote {
-                    true => START.to_owned(),
-                    false => format!(
-                        "{START}. If the missing nodes run without the device, first let them join: \
-                         its vote can leave both sides quorate (split brain)"
-                    ),
-                },
+                start(should_vote),
             ),
-            Device::NotAlive => Finding::problem(
-                CHECK,
-                what("is not alive"),
-                "its daemon has died, hangs, or has not reached qnetd since it started; \
-                 `corosync-qdevice-tool -s` there shows which. If it is connecting, qnetd may reject it: \
-                 see `journalctl -u corosync-qdevice` there, and qnetd's log",
-            ),
-            Device::NotVoting if should_vote => Finding::problem(
-                CHECK,
-                what("does not vote"),
-                "qnetd is down or unreachable, it rejects the node, or the device's check fails. \
-                 `corosync-qdevice-tool -sv` there shows the state. The reason for a rejection is in \
-                 `journalctl -u corosync-qdevice` there, and in qnetd's log",
-            ),
-            Device::NotVoting => Finding::note(CHECK, what("does not vote")).remedy(
-                "it votes for another partition, or qnetd is unreachable; \
-                 `corosync-qdevice-tool -sv` shows which",
-            ),
+            Device::NotAlive => Finding::problem(CHECK, what("is not alive"), not_alive()),
+            Device::NotVoting if should_vote => {
+                Finding::problem(CHECK, what("does not vote"), not_voting(should_vote))
+            }
+            Device::NotVoting => {
+                Finding::note(CHECK, what("does not vote")).remedy(not_voting(should_vote))
+            }
         })
     };
     // Faults first.
     Device::ALL.into_iter().rev().filter_map(finding).collect()
+}
+
+/// The remedy for the votes of a quorum device that this node's file does not have.
+fn stray_votes() -> Remedy {
+    let lead = "this node's corosync.conf has no `device`: give every member the same file, and see \
+        `quorate reload --dry-run`. Possible causes";
+    let causes = [
+        "another member's file has a device",
+        "the votes date from an earlier file",
+        "they were set by hand",
+    ];
+    Remedy::causes(lead, causes)
+}
+
+/// The remedy for a quorum device that is not registered.
+fn start(should_vote: bool) -> String {
+    const START: &str = "if corosync.conf there has `device`, start it, as with \
+        `systemctl start corosync-qdevice`";
+    const SPLIT: &str = "If the missing nodes run without the device, first let them join: its vote \
+        can leave both sides quorate (split brain)";
+    const EXIT: &str = "If it exits, see `journalctl -u corosync-qdevice`. A possible cause is that \
+        ffsplit needs one vote for the device and for each node, and these were changed: check \
+        `quorate reload --dry-run`, reload, and start it again";
+    match should_vote {
+        true => format!("{START}. {EXIT}"),
+        false => format!("{START}. {SPLIT}. {EXIT}"),
+    }
+}
+
+fn not_alive() -> Remedy {
+    let lead = "see `corosync-qdevice-tool -s` and `journalctl -u corosync-qdevice` there, and qnetd's \
+        log. Possible causes";
+    let causes = [
+        "its daemon has died, or hangs",
+        "it has not reached qnetd since it started",
+        "qnetd rejects the node",
+        "qnetd does not decide, as when the node lists differ",
+    ];
+    Remedy::causes(lead, causes)
+}
+
+fn not_voting(should_vote: bool) -> Remedy {
+    let lead = "see `corosync-qdevice-tool -sv` and `journalctl -u corosync-qdevice` there, and qnetd's \
+        log. Possible causes";
+    let too_small = (!should_vote).then_some("this partition is too small, even with that vote");
+    let causes = [
+        "qnetd is down or unreachable",
+        "qnetd rejects the node",
+        "the device's check fails",
+        "it votes for another partition",
+    ];
+    Remedy::causes(lead, too_small.into_iter().chain(causes))
 }
 
 /// Two nodes have no majority without each other. What is to be done about it is a setting.
@@ -200,14 +230,14 @@ pub(super) fn two_nodes(quorum: &Quorum, adviser: Adviser<'_>) -> Option<Finding
         (_, 0) => return None,
         (true, 2) if !has(NodeInfoFlags::WAIT_FOR_ALL) => Finding::note(
             CHECK,
-            "`two_node` without `wait_for_all`: two nodes that start partitioned are both quorate",
+            "`two_node` without `wait_for_all`: two nodes that start partitioned can both be quorate",
         )
         .remedy(adviser.advise(
             Action::RestartWaitingForAll,
             "remove `wait_for_all: 0`, restart corosync on both nodes, and use fencing",
         )),
         (true, 2) => {
-            Finding::note(CHECK, "`two_node`: two nodes that lose each other both stay quorate")
+            Finding::note(CHECK, "`two_node`: two nodes that lose each other can both stay quorate")
                 .remedy("what must not run twice needs fencing")
         }
         (true, 1) => Finding::problem(
@@ -219,7 +249,7 @@ pub(super) fn two_nodes(quorum: &Quorum, adviser: Adviser<'_>) -> Option<Finding
             CHECK,
             format!(
                 "`two_node` is set, but the number of configured nodes is {count}: any one or two nodes \
-                 that lose the others stay quorate (split brain)"
+                 that lose the others can stay quorate (split brain)"
             ),
             remove(),
         ),

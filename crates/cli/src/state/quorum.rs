@@ -186,7 +186,7 @@ impl Quorum {
             self.quorate == Quorate::No && flags.contains(NodeInfoFlags::WAIT_FOR_ALL);
         match self.exception() {
             Some(option) => format!("{present}, which suffices by `{option}`"),
-            None if waits_for_all => format!("{present}, and `wait_for_all` needs all"),
+            None if waits_for_all => format!("{present}, and `wait_for_all` is on"),
             None => format!("{present}, {quorum} {} needed", verb(quorum)),
         }
     }

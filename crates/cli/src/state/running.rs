@@ -72,7 +72,8 @@ impl Running<'_> {
     /// Describes votes that this node's configuration does not explain.
     ///
     /// Each member announces the votes in its own file, and the highest expected votes prevail. So
-    /// either a member runs another file, or an operator has changed the votes.
+    /// a member may run another file, an operator may have changed the votes, or a rolling restart may
+    /// have kept those of an earlier file.
     pub(crate) fn foreign_votes(&self) -> Option<ForeignVotes> {
         // A refused reload may have deleted votes from cmap.
         let quorum = self.quorum.filter(|_| !self.config.has_reload_failed)?;
@@ -105,7 +106,7 @@ impl Running<'_> {
 /// Votes that differ from this node's configuration.
 #[derive(Clone, Copy)]
 pub(crate) enum ForeignVotes {
-    /// This node has other votes than its node list gives it, so they were set by hand.
+    /// This node has other votes than its node list gives it.
     Own { votes: u32, listed: u32 },
     /// Another member has other votes than the node list gives it.
     Node { node: NodeId, votes: u32, listed: u32 },

@@ -171,7 +171,7 @@ fn terminal_report_is_coloured_wrapped_and_summarised() {
     );
     assert_eq!(text.matches("possible causes").count(), 1, "{text}");
     assert!(text.contains("   - the authkeys differ") && !text.contains("ADDRESS"), "{text}");
-    assert!(text.contains("since corosync started, links went down"), "{text}");
+    assert!(text.contains("corosync has recorded that links went down"), "{text}");
     assert!(text.ends_with("\n\n1 problem (nodes); 1 note, 6 ok\n"), "{text}");
 }
 

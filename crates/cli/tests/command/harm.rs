@@ -100,7 +100,7 @@ fn doctor_reports_configured_votes_that_allow_a_split() {
 }
 
 #[test]
-fn doctor_attributes_lowered_votes_to_last_man_standing() {
+fn doctor_names_last_man_standing_beside_lowered_votes() {
     for (wait, problems) in
         [(WaitForAll::Yes, &["nodes"; 3][..]), (WaitForAll::No, &["quorum", "expected_votes"])]
     {

@@ -97,7 +97,7 @@ fn remedies_fix_a_partition_a_forced_quorum_and_a_pause() {
     follow(node, &report, "history", "quorate cmap clear");
     wait_for_no_finding(node, "history", "link 0");
     wait_for_no_finding(node, "history", "the token was lost");
-    wait_for_finding(node, "pauses", "always scheduled in time");
+    wait_for_finding(node, "pauses", "no pause is on record");
     assert_eq!(metric("quorate_link_downs_total"), Some(0.0));
 
     assert!(shell(node, "quorate votes set-expected 3").status.success());
@@ -186,7 +186,7 @@ fn remedies_remove_a_misplaced_two_node() {
     node.edit_config("wait_for_all: 0", "");
     node.end(Signal::KILL);
     node.start();
-    wait_for_problem(&node, "quorum", "start all other nodes");
+    wait_for_problem(&node, "quorum", "with `wait_for_all`, which `two_node` implies");
 }
 
 #[test]
@@ -211,8 +211,8 @@ fn recovered_packet_loss_is_a_warning() {
             }
             nagios = String::from_utf8(doctor.join().unwrap().stdout).unwrap();
         });
-        assert!(!nagios.contains("does not receive"), "{nagios}");
-        nagios.starts_with("COROSYNC WARNING - the network loses packets")
+        assert!(!nagios.contains("retransmits keep growing"), "{nagios}");
+        nagios.starts_with("COROSYNC WARNING - retransmits are steady")
     });
     assert_eq!(send.wait(), Some(0));
     let line = nagios.split('`').nth(1).unwrap();

@@ -2,6 +2,7 @@
 
 mod alerts;
 mod cases;
+mod causes;
 mod histories;
 mod maintenance;
 mod observed;
