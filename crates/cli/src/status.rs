@@ -54,7 +54,7 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
     };
     // The library answers for the local node if no node has the id of its deprecated alias.
     if node.get() != 0 && info.node_id != node {
-        let text = format!("the cluster has never seen node {node}");
+        let text = format!("this corosync has not seen node {node}");
         return Err(Failure::new(Exit::Failed, CsError::NotExist, text));
     }
     let extra_info = match args.corosync_3 {

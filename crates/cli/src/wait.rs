@@ -29,7 +29,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
     let cluster = args.target.open()?;
     let mut ending = Ending::after(Some(args.target.timeout.unwrap_or(Duration::from_secs(60))))?;
-    let mut obstacle = Failure::new(Exit::NotThere, CsError::Timeout, "corosync is unresponsive");
+    let mut obstacle = Failure::new(Exit::NotThere, CsError::Timeout, "corosync has not answered");
     let waiting = async {
         loop {
             match poll(&cluster, &mut obstacle).await {

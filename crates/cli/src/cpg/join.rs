@@ -14,8 +14,8 @@ const OWNERS: [(&str, &[&str], &str); 4] = [
     (
         "Proxmox VE",
         &["pve_*"],
-        "another member blocks writes to /etc/pve on all nodes until it leaves, and a foreign message \
-         makes pmxcfs leave the group",
+        "another member can block writes to /etc/pve on all nodes until it leaves, and a foreign message \
+         can make pmxcfs leave the group",
     ),
     (
         "Pacemaker",
@@ -40,7 +40,7 @@ const OWNERS: [(&str, &[&str], &str); 4] = [
 pub(super) struct Join {
     /// The group to join. Joining a group of cluster software can stop the cluster.
     ///
-    /// Another member of Proxmox's pve_* blocks writes to /etc/pve on all nodes. In dlm:* or a group of
+    /// Another member of Proxmox's pve_* can block writes to /etc/pve on all nodes. In dlm:* or a group of
     /// Pacemaker, it can block locking or get this node fenced. For such groups this command warns, and
     /// asks for confirmation if standard input is a terminal. `cpg members` does not join.
     #[arg(value_parser = group_name())]

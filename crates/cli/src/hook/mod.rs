@@ -139,7 +139,10 @@ impl fmt::Display for Problem {
                 if status.code().is_some() {
                     f.write_str(", a shell's status for SIGSYS")?;
                 }
-                f.write_str(": killed by a system call filter, such as systemd's SystemCallFilter=")
+                f.write_str(
+                    "; a possible cause is a system call filter, such as systemd's \
+                     SystemCallFilter=",
+                )
             }
             Self::Exited(status) => status.fmt(f),
             Self::TimedOut => f.write_str("timed out"),

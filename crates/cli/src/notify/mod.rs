@@ -71,10 +71,10 @@ The environment of CMD:
   REASON        start       the first run
                 quorum      QUORATE has changed
                 membership  the members have changed, or one has restarted
-                missed      like membership, and ring numbers were skipped: the others went on
+                missed      like membership, and ring numbers were skipped, as when the others went on
                             without this node, or a node that returns had formed rings of its own
                 undecided   unknown: --max-undecided or --max-age has expired, or the partition cannot win
-                lost        unknown: corosync has exited
+                lost        unknown: the connection to corosync was lost
                 silent      unknown: --max-silence has expired
                 exit        unknown: this program is exiting, with --exec-on-exit
   MEMBERS       the ids of the members, as `1 2 3`; empty if unknown

@@ -81,6 +81,7 @@ fn check_that_dies_of_sigsys_is_reported_although_the_vote_was_no() {
         let killed = wait_for_vote(&mut device, "no");
         let reason = killed["reason"].as_str().unwrap();
         assert!(reason.contains(status) && reason.contains("SystemCallFilter="), "{reason}");
+        assert!(reason.contains("a possible cause is"), "{reason}");
         device.signal(Signal::TERM);
         assert_eq!(device.wait(), Some(0));
     }
