@@ -203,7 +203,7 @@ pub(crate) fn links(config: &Config, links: &Links, is_here: bool) -> Vec<Findin
     });
     let mut findings: Vec<_> = local.chain(down).collect();
     if findings.is_empty() && !up.is_empty() {
-        let what = format!("all links to reachable nodes are up ({})", up.len());
+        let what = format!("corosync reports all links to reachable nodes as up ({})", up.len());
         findings.push(Finding::ok(Check::Links, what));
     }
     findings

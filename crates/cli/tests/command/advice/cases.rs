@@ -123,7 +123,7 @@ fn doctor_advises_no_reload_of_a_file_that_expels_a_member() {
             (
                 5,
                 None,
-                "outdated: it has config_version 5, and the cluster runs 7. Fetch the current file from n2",
+                "outdated: it has config_version 5, and n2 has announced 7. Fetch the current file from n2",
             ),
             (8, None, "a reload expels n3"),
             (7, Some(13), "a reload expels n3"),
@@ -179,7 +179,10 @@ fn votes_that_were_set_by_hand_are_reported_on_every_member() {
     assert!(operator.doctor(2).has_problem("expected_votes", "n1 has 2 votes"));
     assert!(operator.doctor(1).has_problem("expected_votes", "this node has 2 votes"));
     let unknown = operator.dry_run(1)["unknown"].to_string();
-    assert!(unknown.contains("set by hand") && !unknown.contains("other members"), "{unknown}");
+    assert!(
+        unknown.contains("its present votes") && !unknown.contains("other members"),
+        "{unknown}"
+    );
 }
 
 #[test]

@@ -123,7 +123,7 @@ fn loser_of_a_split_does_not_blame_the_device() {
     }
     rig.wait_for_votes(&[1], 2, "yes");
     let report = Report::of_node(rig.node(2));
-    assert!(report.has_problem("quorum", "unless it votes for them"), "{report:?}");
+    assert!(report.has_problem("quorum", "may be voting for them"), "{report:?}");
 }
 
 /// One node is left, and its corosync-qdevice cannot reach qnetd at first.

@@ -157,7 +157,7 @@ fn tracked_votes_are_not_advised_to_be_lowered() {
 #[ignore = "slow"]
 fn wait_for_all_is_named_where_it_withholds_the_quorum() {
     on_both("nodes 1 2 two_node; start 1", |operator| {
-        const REASON: &str = "1 of 2 votes is present, and `wait_for_all` needs all";
+        const REASON: &str = "1 of 2 votes is present, and `wait_for_all` is on";
         assert_says(stderr(&operator.output(1, "wait --timeout 2")), &[REASON]);
         assert!(operator.doctor(1).has_problem("quorum", REASON));
     });
