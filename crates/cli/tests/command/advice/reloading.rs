@@ -177,6 +177,15 @@ fn ffsplit_warning_needs_a_new_node_list_an_absent_node_and_too_few_votes() {
     }
 }
 
+#[test]
+fn ffsplit_warning_does_not_replace_that_about_an_added_node() {
+    let history = "nodes 1 2 3 device=1 qnetd=1; start 1 2 3; stop 2; \
+        write 1,3: nodes 1 2 3 4 device=1 qnetd=1";
+    let report = fake_after(history).doctor(1);
+    let added = "if corosync already runs on 4 with another file";
+    assert_says(report.remedy("config", "differs"), &[FIRST_STEP, added]);
+}
+
 /// The test is the quorum device of node 1, so that corosync waits for as long as it needs.
 #[test]
 #[ignore = "slow"]
