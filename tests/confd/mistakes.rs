@@ -67,7 +67,7 @@ async fn not_reading_a_sync_subscription() {
 
     let unanswered = client.be_none().await.unwrap_err();
     assert!(unanswered.is_timeout() && unanswered.may_have_executed(), "{unanswered:#?}");
-    assert_says(&unanswered, &[CAUSE, "check the status"], &[]);
+    assert_says(&unanswered, &[CAUSE, "Check the status"], &[]);
     let unsent = client.status().await.unwrap_err();
     assert!(unsent.is_timeout() && !unsent.may_have_executed(), "{unsent:#?}");
     assert_says(&unsent, &[CAUSE], &[]);

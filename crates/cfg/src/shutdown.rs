@@ -5,7 +5,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use futures_core::Stream;
-use qbipc::engine::{Begin, Hint, Item, LossReason, Reader};
+use qbipc::engine::{Begin, Item, LossReason, Reader};
 use quorate_codec::cfg::reply_to_shutdown::ReplyToShutdown;
 use quorate_codec::cfg::{Cfg, Event as Wire, Received, Request, ShutdownKind, TestShutdown};
 use quorate_codec::qb::CsError;
@@ -100,14 +100,10 @@ impl ShutdownRequests {
     pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
 
     pub(crate) async fn subscribe(client: &Client) -> Result<Self, Error> {
-        const RING: Hint = Hint::new(
-            "possible causes: corosync is forming a ring or waiting for a quorum device, or is paused \
-             or overloaded; allow more time",
-        )
-        .with_setting(crate::Setting::CallTimeout);
-        let explain = |error: Error| {
-            let is_connected = client.inner.epoch().is_some();
-            if error.is_timeout() && is_connected { error.with_hint(RING) } else { error }
+        // Each hint of a timeout here ends in "allow more time".
+        let explain = |error: Error| match error.hint().filter(|_| error.is_timeout()) {
+            Some(hint) => error.with_hint(hint.with_setting(crate::Setting::CallTimeout)),
+            None => error,
         };
         let reader = client.inner.subscribe((), Begin::Now).await.map_err(explain);
         let reader = reader.map_err(|error| since_3_1_1(error, "TRACKSTART"))?;

@@ -65,15 +65,16 @@ pub(crate) fn of(hint: Hint) -> Option<String> {
         Some(Setting::EventCapacity) => "--event-capacity",
         Some(_) => return None,
     };
-    Some(format!("{} with {flag}", hint.text()))
+    Some(format!("{} with {flag}", in_own_words(hint.text())))
 }
 
 /// Replaces the types and tools that a hint names with this command's equivalents.
 fn in_own_words(hint: &str) -> String {
     hint.replace("corosync-cfgtool -R", "quorate reload")
-        .replace("with `Stats`", "with --stats")
+        .replace("with `Stats`", "with `quorate cmap get --stats`")
         .replace("with `Client`", "without --stats")
         .replace(" (a fake's `name_of` returns each one's)", "")
+        .replace(" (in a task of their own)", "")
 }
 
 pub(crate) fn advised(message: impl Display, advice: Option<String>) -> String {

@@ -255,7 +255,7 @@ fn undecided_text(ring: RingId) -> String {
 fn loss_text(reason: LossReason) -> String {
     match reason {
         LossReason::Disconnected => "corosync has closed it".into(),
-        LossReason::Protocol => "corosync has broken the protocol".into(),
+        LossReason::Protocol => "corosync has sent unexpected data".into(),
         other => format!("{other:?}"),
     }
 }

@@ -62,8 +62,9 @@ const EVENT_HEAD: usize = 200;
 
 /// The hint for a message that was not confirmed in time.
 const UNCONFIRMED: Hint = Hint::new(
-    "possible causes: no other task reads this member's `Events`, corosync is forming a ring, or it \
-     has dropped a message (then leave and join again). For a ring, allow more time",
+    "possible causes: no other task reads this member's `Events`, or corosync is forming a ring, \
+     paused or overloaded. If its messages arrive but confirmations keep timing out, leave and join \
+     again; otherwise allow more time",
 )
 .with_setting(crate::Setting::CallTimeout);
 

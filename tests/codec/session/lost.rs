@@ -127,7 +127,7 @@ fn subscription_without_a_snapshot_is_restored_by_the_reply() {
 #[test]
 fn loss_reason_says_what_the_daemon_did() {
     assert_eq!(LossReason::Disconnected.to_string(), "the daemon closed the connection");
-    assert_eq!(LossReason::Protocol.to_string(), "received unexpected data");
+    assert_eq!(LossReason::Protocol.to_string(), "unexpected data from the daemon");
 }
 
 #[test]

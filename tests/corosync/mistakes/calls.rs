@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use corosync_cfg::{Admin, Event, ShutdownKind};
 use corosync_cmap::{Stats, Value};
-use qbipc::engine::{Client, ErrorKind};
+use qbipc::engine::{Client, ErrorKind, Setting};
 use quorate_codec::cpg::{Call, Cpg, Request};
 use quorate_fixtures::corosync::Fault;
 use quorate_fixtures::corosync::engine::ServiceName;
@@ -100,6 +100,7 @@ fn calling_while_the_client_reconnects() {
         sleep(Duration::from_secs(1)).await;
         let errors =
             [client.local_node().await.unwrap_err(), client.shutdown_requests().await.unwrap_err()];
+        assert_eq!(errors[1].hint().unwrap().setting(), Some(Setting::CallTimeout));
         for error in errors {
             assert!(error.is_timeout() && !error.may_have_executed(), "{error:#?}");
             assert_says(&error, &["still reconnecting"], &["not accepting", "possible causes"]);

@@ -52,6 +52,19 @@ fn confirming_while_no_task_reads_the_events() {
 }
 
 #[test]
+fn confirming_while_corosync_is_paused() {
+    THREE.on_fake(async |bed| {
+        let member = reading_member(bed).await;
+        bed.fake().pause(1).unwrap();
+        let error = member.with_timeout(SHORT).send_confirmed("first").await.unwrap_err();
+        assert_says(&error, &["paused or overloaded", "allow more time"], &[]);
+
+        bed.fake().resume(1).unwrap();
+        member.send_confirmed("second").await.unwrap();
+    });
+}
+
+#[test]
 fn sending_after_dropping_the_events() {
     THREE.on_both(async |bed| {
         let (member, _) = bed.join(1, "g", |builder| builder).await.unwrap();

@@ -148,7 +148,7 @@ impl fmt::Display for State {
             Quorum::Undecided(reason) => write!(f, "unknown: {reason}"),
             Quorum::Exiting => f.write_str("unknown: exiting"),
             Quorum::Lost(error) => write!(f, "unknown: {}", explain::text(error)),
-            Quorum::Silent => f.write_str("unknown: corosync does not answer"),
+            Quorum::Silent => f.write_str("unknown: no recent reply from corosync"),
         }
     }
 }

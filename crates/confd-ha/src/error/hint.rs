@@ -133,7 +133,7 @@ pub(super) fn for_cause(cause: &Cause) -> Option<Hint> {
         Cause::Refused { refusal, is_nso, .. } => for_refusal(refusal.code, *is_nso)?,
         Cause::OrderTimeout(_) | Cause::Busy(_) => Hint::new(
             "possible causes: a sync subscriber has not read and acknowledged an event, a join is \
-             still copying, or the daemon hangs. When it answers again, check the status",
+             still copying, or the daemon is slow or hangs. Check the status, or reconnect if it hangs",
         ),
         Cause::SyncTimeout => Hint::new(
             "the copy may still be running, or a sync subscriber may not have acknowledged an \

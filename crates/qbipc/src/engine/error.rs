@@ -139,7 +139,7 @@ impl Error {
         lifecycle: &Lifecycle,
     ) -> Self {
         let hint = if lifecycle.is_connecting() {
-            "the client has lost its connection, and is still reconnecting"
+            "the client has lost its connection and is still reconnecting; allow more time"
         } else {
             timeout_hint::<S>(request, sent)
         };
@@ -174,7 +174,7 @@ impl Error {
     }
 
     pub(super) fn overflowed(limit: QueueLimit) -> Self {
-        let hint = Hint::new("read them in a task of their own, or raise the limit");
+        let hint = Hint::new("read them faster (in a task of their own), or raise the limit");
         let hint = hint.with_setting(match limit {
             QueueLimit::Events => Setting::EventCapacity,
             QueueLimit::Bytes => Setting::EventBytes,
@@ -382,7 +382,7 @@ fn timeout_hint<S: Service>(request: &'static str, sent: bool) -> &'static str {
         // corosync serves only votequorum until a new ring has its quorum decided.
         _ if matches!(S::NAME, "quorum" | "cpg" | "cmap" | "cfg") => {
             "possible causes: corosync is forming a ring or waiting for a quorum device, or is \
-             paused or overloaded"
+             paused or overloaded; allow more time"
         }
         _ if sent => SLOW,
         _ => {

@@ -210,7 +210,7 @@ impl fmt::Display for CloseReason {
             Self::DriverGone => f.write_str("the client's runtime was shut down"),
             Self::Server => f.write_str("the daemon closed the connection"),
             Self::Channel(error) => write!(f, "the connection is unusable: {error}"),
-            Self::Protocol(error) => write!(f, "received unexpected data: {error}"),
+            Self::Protocol(error) => write!(f, "unexpected data from the daemon: {error}"),
             Self::NoConnection(error) => write!(f, "no connection: {error}"),
         }
     }

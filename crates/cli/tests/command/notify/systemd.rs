@@ -63,7 +63,7 @@ fn watchdog_pings_stop_while_corosync_is_silent() {
     manager.wait_for("WATCHDOG=1");
     fake.signal(Signal::STOP);
     // A loaded machine may have stalled the fake before, so only the latest status counts.
-    let silent = "STATUS=unknown: corosync does not answer";
+    let silent = "STATUS=unknown: no recent reply from corosync";
     let mut received = Vec::new();
     wait_until(silent, || {
         received.extend(manager.0.try_iter());

@@ -80,7 +80,7 @@ impl fmt::Display for LossReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Disconnected => "the daemon closed the connection",
-            Self::Protocol => "received unexpected data",
+            Self::Protocol => "unexpected data from the daemon",
         })
     }
 }
