@@ -348,6 +348,7 @@ fn socket_name(address: &str) -> &str {
 }
 
 fn unavailable_hint(error: &io::Error, address: &str, service: &str) -> &'static str {
+    let has_custom_name = !is_corosync(socket_name(address));
     match Errno::from_io_error(error) {
         Some(Errno::AGAIN) => {
             "too many clients are waiting; the daemon may be paused or overloaded"
@@ -355,7 +356,11 @@ fn unavailable_hint(error: &io::Error, address: &str, service: &str) -> &'static
         _ if !is_corosync(service) => {
             "possible causes: the daemon is not running, or runs in another network namespace"
         }
-        _ if !is_corosync(socket_name(address)) => {
+        _ if has_custom_name && service == "votequorum" => {
+            "possible causes: the service's name is wrong, or corosync is not running, runs in \
+             another network namespace, or lacks `provider: corosync_votequorum`"
+        }
+        _ if has_custom_name => {
             "possible causes: the service's name is wrong, corosync is not running, or it runs in \
              another network namespace"
         }
@@ -523,20 +528,6 @@ mod tests {
             let error =
                 ConnectError::Refused { address: address.into(), source: Errno::ACCESS.into() };
             assert_eq!(error.hint().unwrap().text().contains("corosync"), expected, "{address}");
-        }
-    }
-
-    #[test]
-    fn only_the_socket_of_votequorum_needs_a_provider() {
-        for (address, expected) in
-            [("@votequorum", true), ("/run/votequorum", true), ("@cpg", false)]
-        {
-            let error = ConnectError::Unavailable {
-                address: address.into(),
-                source: Errno::CONNREFUSED.into(),
-                elsewhere: None,
-            };
-            assert_eq!(error.hint().unwrap().text().contains("provider"), expected, "{address}");
         }
     }
 

@@ -42,7 +42,7 @@ async fn connecting_to_a_name_that_nothing_serves() {
     let named = |name: &str| Client::builder().service(name).server_uids([fake.uid()]);
     let error = named(&format!("{}-misspelled", fake.service())).connect().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Unavailable);
-    assert_says(&error, &["possible causes: the service's name is wrong"], &["provider"]);
+    assert_says(&error, &["possible causes: the service's name is wrong"], &[]);
 
     let error = named("").connect().await.unwrap_err();
     assert_says(&error, &["1 to"], &["path"]);

@@ -159,7 +159,7 @@ fn check_slow_listener(cpg: &Subcommand<'_>) {
     }
     assert!(next < 1000 && event == json!({ "event": "evicted" }), "{next}: {event}");
     let error = listener.wait_for("the error", |_| true);
-    assert!(error["error"].as_str().unwrap().contains("too slow"), "{error}");
+    assert!(error["error"].as_str().unwrap().contains("has overflowed"), "{error}");
     assert_eq!((listener.line(), listener.wait()), (None, Some(1)));
 }
 

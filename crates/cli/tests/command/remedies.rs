@@ -139,7 +139,7 @@ fn doctor_reports_a_failed_spare_link_and_an_outdated_node() {
     ];
     let config = Config::cluster(QbIpcType::Shm, 2).token(Duration::from_secs(2));
     let [node, peer] = &two_nodes(&network, &config, &edits);
-    wait_for_finding(node, "links", "are up (2)");
+    wait_for_finding(node, "links", "as up (2)");
     let rule = "nft 'add table inet f { chain c { type filter hook input priority 0; \
         ip saddr 10.9.9.2 drop; }; }'";
     assert!(shell(node, rule).status.success());

@@ -65,12 +65,7 @@ async fn only_the_services_of_corosync_get_advice_about_it() {
     assert!(!advice::<Made<Tracked>>().await.contains("corosync"));
     let cpg = advice::<quorate_codec::cpg::Cpg>().await;
     assert!(cpg.contains("corosync is not running") && !cpg.contains("provider"), "{cpg}");
-    // A port has a custom name, which is a likelier cause than the provider.
-    let votequorum = advice::<quorate_codec::votequorum::Votequorum>().await;
-    assert!(
-        votequorum.contains("name is wrong") && !votequorum.contains("provider"),
-        "{votequorum}"
-    );
+    assert!(advice::<quorate_codec::votequorum::Votequorum>().await.contains("provider"));
 }
 
 #[tokio::test(start_paused = true)]
