@@ -8,6 +8,7 @@ mod replay;
 mod watch;
 
 use std::error::Error;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use corosync_cfg::Admin;
@@ -49,7 +50,10 @@ impl Daemons {
 
     /// Starts to record node 1. Returns the options that lead to the proxy.
     async fn record(&self) -> (Proxy, ConnectOptions) {
-        let name = format!("{}-recorded", self.fake.service());
+        // A name is not used twice, since another test's child process may still hold its socket.
+        static RECORDINGS: AtomicUsize = AtomicUsize::new(0);
+        let number = RECORDINGS.fetch_add(1, Ordering::Relaxed);
+        let name = format!("{}-recorded-{number}", self.fake.service());
         let options = self.fake.options(1, ServiceName::Votequorum);
         let mut proxy = Proxy::new();
         proxy.corosync(options.clone(), &name).await.unwrap();

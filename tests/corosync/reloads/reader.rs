@@ -21,8 +21,6 @@ async fn the_reader_lists_only_after_a_refusal() {
         let (proxy, options) = daemons.record().await;
         let list = reader.read(&cmap_beside(options).await).await.unwrap();
         let listings = requests(&proxy.finish(), "ITER_INIT").len();
-        // The proxy's tasks end, and free its name.
-        sleep(SECOND).await;
         (list.count(), listings)
     };
     assert_eq!(nodes_and_listings().await, (3, 0));
