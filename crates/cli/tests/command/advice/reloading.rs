@@ -186,6 +186,15 @@ fn ffsplit_warning_does_not_replace_that_about_an_added_node() {
     assert_says(report.remedy("config", "differs"), &[FIRST_STEP, added]);
 }
 
+#[test]
+fn ffsplit_warning_does_not_replace_that_about_a_second_reload() {
+    let history = "nodes 1 2 device=1 qnetd=1; start 1 2; stop 2; \
+        write 1: nodes 1 2 3 4 moved=2 device=1 qnetd=1";
+    let report = fake_after(history).doctor(1);
+    let second = "may lose its quorum in the second reload";
+    assert_says(&report.text("config"), &[FIRST_STEP, second]);
+}
+
 /// The test is the quorum device of node 1, so that corosync waits for as long as it needs.
 #[test]
 #[ignore = "slow"]
