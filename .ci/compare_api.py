@@ -2,13 +2,14 @@
 
 cargo-semver-checks judges each crate as a patch release. It does not compare types and does not follow
 re-exports into other crates, so this script also requires that every released path, feature and trait
-implementation still exists, with the same signature.
+implementation still exists, with the same signature. Both ignore what rustdoc does not show.
 """
 
 import argparse
 import json
 import subprocess
 import sys
+from fnmatch import filter as matching
 from pathlib import Path
 
 # Traits that stable Rust cannot name.
@@ -19,6 +20,10 @@ IGNORED = {"has_body", "is_const", "const", "value", "expr"}
 
 def has_attribute(attribute, word):
     return word in json.dumps(attribute)
+
+
+def is_hidden(item: dict) -> bool:
+    return has_attribute(item["attrs"], "doc(hidden")
 
 
 def kind_of(item):
@@ -39,6 +44,8 @@ class Workspace:
             if summary["crate_id"] == 0
         }
         self.names = {}
+        # The item behind each entry of `api`.
+        self.keys: dict[str, tuple[str, int]] = {}
 
     def drop_warnings(self):
         """Deprecating an item, or marking it `must_use`, is allowed."""
@@ -46,6 +53,11 @@ class Workspace:
             for item in crate["index"].values():
                 item["deprecation"] = None
                 item["attrs"] = [a for a in item["attrs"] if not has_attribute(a, "must_use")]
+
+    def hide(self, names: list[str]) -> None:
+        """Hides items, so that cargo-semver-checks does not judge them."""
+        for name in self.keys.keys() & names:
+            self.item(self.keys[name])["attrs"].append({"other": "#[doc(hidden)]"})
 
     def item(self, key):
         return self.crates[key[0]]["index"][str(key[1])]
@@ -62,7 +74,7 @@ class Workspace:
     def visible(self, crate, numbers, visibility=("public",)):
         for number in numbers:
             item = self.item((crate, number))
-            if item["visibility"] in visibility and not has_attribute(item["attrs"], "doc(hidden"):
+            if item["visibility"] in visibility and not is_hidden(item):
                 yield (crate, number), item
 
     def exports(self, module, path):
@@ -71,6 +83,8 @@ class Workspace:
             name = item["name"]
             if use := item["inner"].get("use"):
                 key, name = self.resolve(module[0], use["id"]), use["name"]
+                if not isinstance(key, str) and is_hidden(self.item(key)):
+                    continue
                 if use["is_glob"]:
                     yield from self.exports(key, path)
                     continue
@@ -115,6 +129,7 @@ class Workspace:
             yield path, key
             return
         crate, (kind, inner) = key[0], kind_of(self.item(key))
+        self.keys[path] = key
 
         def members(numbers, path, bound, inherit):
             visibility = ("public", "default") if inherit else ("public",)
@@ -131,8 +146,9 @@ class Workspace:
             yield from members(fields, path, bound, kind == "variant")
         if kind in {"enum", "trait"}:
             yield from members(inner["variants" if kind == "enum" else "items"], path, bound, True)
-        for number in inner["impls"] if kind in {"struct", "enum"} else []:
-            block = self.item((crate, number))["inner"]["impl"]
+        blocks = inner["impls"] if kind in {"struct", "enum"} else []
+        for _, item in self.visible(crate, blocks, ("default",)):
+            block = item["inner"]["impl"]
             this = {"Self": self.render(crate, block["for"], {})}
             if block["trait"] is None:
                 yield from members(block["items"], this["Self"], this, False)
@@ -163,28 +179,32 @@ class Workspace:
         for key, name in self.names.items():
             api.update(self.signatures(key, name, {}))
         for package in json.loads((self.directory / "metadata.json").read_text())["packages"]:
+            if package["publish"] == []:
+                continue
             features = package["features"]
-            if package["name"] == "quorate-tests":
-                # In 0.1.1 these only made cargo build the binaries for this unpublished package.
-                features = {name: on for name, on in features.items() if name not in ("cli", "fixtures", "ocf")}
             api.update({f"feature {package['name']}/{name}": "" for name in features})
             api.update({f"default feature {package['name']}/{name}": "" for name in features.get("default", [])})
         return api
 
 
 def passes_semver_checks(released, current, crate):
-    edited = current.directory / f"{crate}.json"
+    baseline, edited = (version.directory / f"{crate}.json" for version in (released, current))
+    baseline.write_text(json.dumps(released.crates[crate]))
     edited.write_text(json.dumps(current.crates[crate]))
-    baseline = released.directory / "doc" / f"{crate}.json"
     command = ["cargo", "semver-checks", "--release-type", "patch"]
     command += ["--baseline-rustdoc", baseline, "--current-rustdoc", edited]
     print(crate, flush=True)
     return subprocess.run(command, check=False).returncode == 0
 
 
+def read_patterns(file: Path) -> list[str]:
+    return [line for line in file.read_text().splitlines() if line and not line.startswith("#")]
+
+
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--quick", action="store_true", help="do not run cargo-semver-checks")
+    parser.add_argument("--intended", type=Path, required=True, help="the list of intended breaks")
     parser.add_argument("directories", nargs=2, help="of the released and the current version")
     arguments = parser.parse_args()
     released, current = map(Workspace, arguments.directories)
@@ -193,14 +213,23 @@ def main():
     before, now = released.api(paths), current.api(paths)
     if len(before) < 1000:
         sys.exit(f"only {len(before)} released items were found")
-    broken = [name for name in before if before[name] != now.get(name)]
+    differing = [name for name in before if before[name] != now.get(name)]
+    patterns = read_patterns(arguments.intended)
+    if unused := [pattern for pattern in patterns if not matching(differing, pattern)]:
+        sys.exit(f"{arguments.intended} lists what has not changed: {', '.join(unused)}")
+    intended = [name for pattern in patterns for name in matching(differing, pattern)]
+    broken = [name for name in differing if name not in intended]
     for name in broken:
         print(f"changed: {name}\n  was {before[name]}\n  is  {now[name]}" if name in now else f"removed: {name}")
-    print(f"{len(broken)} of {len(before)} released items were removed or changed", flush=True)
+    print(f"{len(differing)} of {len(before)} released items were removed or changed, {len(broken)} by accident", flush=True)
+    released.hide(intended)
     crates = [] if arguments.quick else released.crates
     failed = [crate for crate in crates if not passes_semver_checks(released, current, crate)]
     if broken or failed:
-        sys.exit("The released API is broken. Keep the old item, deprecate it, and add the new one beside it.")
+        sys.exit(
+            "The released API is broken. Restore it, or, if users gain from the break, "
+            f"list it in {arguments.intended} and give its upgrade step in CHANGELOG.md."
+        )
 
 
 if __name__ == "__main__":
