@@ -25,9 +25,5 @@ mod votequorum {
     mod watching;
 }
 
-#[expect(deprecated, reason = "they are under test")]
-#[path = "../../tests/library/deprecated/corosync.rs"]
-mod deprecated;
-
 #[path = "../../tests/library/watch_contract.rs"]
 mod watch_contract;

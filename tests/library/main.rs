@@ -3,7 +3,6 @@
 
 mod allocations;
 mod auto_traits;
-mod deprecated;
 mod error_kinds;
 mod fuzz_replay;
 mod released_device;

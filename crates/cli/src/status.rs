@@ -52,11 +52,6 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
         // The daemon's error explains why the node is unknown.
         (_, None) => client.get_info(node).await?,
     };
-    // The library answers for the local node if no node has the id of its deprecated alias.
-    if node.get() != 0 && info.node_id != node {
-        let text = format!("this corosync has not seen node {node}");
-        return Err(Failure::new(Exit::Failed, CsError::NotExist, text));
-    }
     let extra_info = match args.corosync_3 {
         true => ExtraInfo::fetch(&cluster, &state.quorum).await?,
         false => ExtraInfo::NotRequested,

@@ -99,7 +99,6 @@
 pub mod cfg;
 #[cfg(feature = "cmap")]
 pub mod cmap;
-mod compat;
 #[cfg(feature = "confd")]
 pub mod confd_ha;
 #[cfg(feature = "qb")]
@@ -121,8 +120,6 @@ pub mod votequorum;
 #[cfg(any(feature = "qb", feature = "confd"))]
 mod wire_enum;
 
-#[expect(deprecated, reason = "kept for compatibility")]
-pub use compat::{Reader, Writer};
 pub use error::{DecodeError, Problem};
 pub use fields::Fields;
 pub use reconnect::{Backoff, Reconnect};

@@ -104,7 +104,6 @@
 
 mod builder;
 mod client;
-mod compat;
 mod connect;
 mod endpoint;
 mod environment;
@@ -125,8 +124,6 @@ pub use error::{Error, ErrorKind, Hint, Setting};
 #[doc(inline)]
 pub use events::{Event, Events};
 pub use quorate_codec::Reconnect;
-#[expect(deprecated, reason = "kept for compatibility")]
-pub use quorate_codec::confd_ha::ShortBytes;
 pub use quorate_codec::confd_ha::access::AccessCheck;
 pub use quorate_codec::confd_ha::handshake::{
     HandshakeReply, HandshakeStatus, LibraryVersion, ProtocolVersion, Sizes,

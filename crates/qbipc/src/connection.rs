@@ -55,8 +55,6 @@ pub struct Connection {
     pub(crate) transport: Transport,
     peer: PeerCredentials,
     max_msg_size: u32,
-    /// Set by the deprecated `mute`.
-    pub(crate) muted: bool,
 }
 
 impl Connection {
@@ -66,7 +64,7 @@ impl Connection {
         peer: PeerCredentials,
         max_msg_size: u32,
     ) -> Self {
-        Self { setup, transport, peer, max_msg_size, muted: false }
+        Self { setup, transport, peer, max_msg_size }
     }
 
     /// Returns the transport.

@@ -165,10 +165,7 @@ impl Client {
                 "there is no node 0; use `local_info` for the local node",
             ));
         }
-        match self.info(Some(node)).await {
-            Err(error) if crate::compat::means_local(node, &error) => self.local_info().await,
-            outcome => outcome,
-        }
+        self.info(Some(node)).await
     }
 
     /// Sends a cheap request, and returns its round-trip time.

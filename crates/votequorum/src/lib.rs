@@ -92,7 +92,6 @@
 #![forbid(unsafe_code)]
 
 mod client;
-mod compat;
 mod decided;
 mod extra_info;
 mod monitor;
@@ -103,8 +102,6 @@ mod track;
 mod watch;
 
 pub use client::Client;
-#[expect(deprecated, reason = "kept for compatibility")]
-pub use compat::{GapReason, Options, UnknownNotification};
 pub use extra_info::{Corosync3, ExtraInfo};
 pub use monitor::{Monitor, MonitorBuilder, Reason, Verdict};
 pub use qbipc::engine::{Error, ErrorKind, EventFd, Hint, LossReason, Setting, Transport};

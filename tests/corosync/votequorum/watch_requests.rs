@@ -1,5 +1,6 @@
 //! When a `Watch` asks the daemon, and what it reports meanwhile. The clock is paused.
 
+use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::time::Duration;
 
 use quorate_codec::qb::auth::ConnectionType;
@@ -87,6 +88,32 @@ async fn every_waiting_clone_is_woken() {
     fake.leave(3).unwrap();
     for task in tasks {
         assert_eq!(total_votes(&timeout(SECOND, task).await.unwrap().unwrap().unwrap()), Some(2));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn every_clone_of_a_watch_sees_a_change_and_the_end() {
+    fn clone<T: Clone + UnwindSafe + RefUnwindSafe>(watch: &T) -> T {
+        watch.clone()
+    }
+    let (fake, client, mut watch) = start().await;
+    assert!(watch.now().is_quorate());
+    let tasks = [clone(&watch), clone(&watch)].map(|mut watch| {
+        tokio::spawn(async move {
+            let state = watch.wait_for(|state| !state.is_quorate()).await.unwrap();
+            assert!(!state.known().unwrap().quorate);
+            watch.wait_for(|_| false).await.unwrap_err()
+        })
+    });
+    sleep(SECOND).await;
+    // The clone that polled last goes away.
+    assert!(timeout(SECOND, watch.changed()).await.is_err());
+    drop(watch);
+    fake.partition(&[vec![1], vec![2, 3]]).unwrap();
+    sleep(SECOND).await;
+    client.close().await.unwrap();
+    for task in tasks {
+        assert!(timeout(SECOND, task).await.unwrap().unwrap().is_closed());
     }
 }
 

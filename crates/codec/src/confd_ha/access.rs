@@ -5,8 +5,6 @@
 
 use bytes::{Buf, BufMut, BytesMut};
 
-#[expect(deprecated, reason = "kept for compatibility")]
-pub use crate::compat::confd::CHALLENGE_LEN;
 use crate::limits::{MAX_SECRET, MAX_SECRET_FILE};
 use crate::{DecodeError, Fields, Problem};
 

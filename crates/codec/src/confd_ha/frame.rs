@@ -5,8 +5,6 @@ use std::io;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use tokio_util::codec::{Decoder, Encoder};
 
-#[expect(deprecated, reason = "kept for compatibility")]
-pub use crate::compat::confd::{FrameBuffer, write_frame};
 use crate::limits::MAX_FRAME;
 use crate::{DecodeError, Fields, Problem};
 

@@ -4,8 +4,7 @@ use std::fmt;
 
 use bytes::{Buf, BufMut, BytesMut};
 
-#[doc(hidden)]
-pub use super::access::AccessCheck;
+use super::access::AccessCheck;
 use crate::wire_enum::wire_enum;
 use crate::{DecodeError, Fields, Problem};
 

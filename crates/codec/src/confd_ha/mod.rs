@@ -33,8 +33,6 @@ pub mod sync;
 pub mod term;
 pub mod token;
 
-#[expect(deprecated, reason = "kept for compatibility")]
-pub use crate::compat::confd::ShortBytes;
 pub use error_code::ErrorCode;
 pub use event_mask::EventMask;
 pub use ha_event::{CdbInitialized, HaEvent, HaEventType};

@@ -11,8 +11,6 @@
 use bytes::{BufMut, BytesMut};
 
 use super::CsError;
-#[expect(deprecated, reason = "kept for compatibility")]
-pub use crate::compat::corosync::finish;
 use crate::{DecodeError, Fields, Problem};
 
 /// The length of a request header in bytes.

@@ -15,11 +15,6 @@ mod qdevice_name;
 mod ring_id;
 mod service;
 
-#[expect(deprecated, reason = "kept for compatibility")]
-pub use crate::compat::corosync::{
-    Message, NodesField, Notification, NotificationId, UnknownNotification,
-};
-pub use crate::compat::session;
 pub use crate::corosync::{InvalidRingId, InvalidText, NodeId, RingId, TrackFlags};
 pub use crate::qb::{UnknownEvent, UnknownRequest};
 pub use event::{
@@ -28,7 +23,7 @@ pub use event::{
 };
 pub use message::{EventId, Reply, Request, RequestId, Response, ResponseId};
 pub use node_info::{NodeInfo, NodeInfoFlags, NodeState};
-pub use node_list::{NodeList, NodeStorage};
+pub use node_list::NodeList;
 pub use qdevice::{MasterWins, Vote};
 pub use qdevice_name::{InvalidName, QdeviceName};
 pub use service::{StateView, Votequorum};

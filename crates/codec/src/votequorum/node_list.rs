@@ -1,11 +1,8 @@
-#![expect(deprecated, reason = "the list is stored in the deprecated field")]
-
 use std::fmt;
 use std::ops::Deref;
 use std::sync::Arc;
 
 use super::Node;
-use crate::compat::corosync::NodesField;
 
 /// The most nodes that are stored inline.
 const MAX_INLINE: usize = 4;
@@ -15,11 +12,7 @@ const MAX_INLINE: usize = 4;
 ///
 /// Short lists need no allocation, since a daemon can send 100 000 notifications a second.
 #[derive(Clone, Eq, Hash, PartialEq)]
-pub struct NodeList(pub(crate) NodesField);
-
-#[doc(hidden)]
-#[derive(Clone, Eq, Hash, PartialEq)]
-pub struct NodeStorage(Nodes);
+pub struct NodeList(Nodes);
 
 // Lists of up to `MAX_INLINE` nodes are always `Inline`, and unused slots hold the default. That keeps
 // the derived `Eq` and `Hash` correct.
@@ -33,7 +26,7 @@ impl NodeList {
     #[inline]
     pub(super) fn new(list: impl ExactSizeIterator<Item = Node>) -> Self {
         if list.len() > MAX_INLINE {
-            return Self(NodesField { nodes: NodeStorage(Nodes::Shared(list.collect())) });
+            return Self(Nodes::Shared(list.collect()));
         }
         let mut len = 0;
         let mut nodes = [Node::default(); MAX_INLINE];
@@ -41,20 +34,11 @@ impl NodeList {
             *slot = node;
             len += 1;
         }
-        Self(NodesField { nodes: NodeStorage(Nodes::Inline { len, nodes }) })
+        Self(Nodes::Inline { len, nodes })
     }
 }
 
 impl Deref for NodeList {
-    type Target = [Node];
-
-    #[inline]
-    fn deref(&self) -> &[Node] {
-        &self.0.nodes
-    }
-}
-
-impl Deref for NodeStorage {
     type Target = [Node];
 
     #[inline]

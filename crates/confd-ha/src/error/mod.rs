@@ -77,9 +77,6 @@ pub enum ErrorKind {
     Refused,
     /// The daemon violated the protocol.
     Protocol,
-    #[doc(hidden)]
-    #[deprecated(note = "never returned: cancelling a command leaves the connection usable")]
-    Abandoned,
 }
 
 impl Error {

@@ -61,9 +61,6 @@ pub enum ErrorKind {
     NotSupported,
     /// The daemon violated the protocol.
     Protocol,
-    #[doc(hidden)]
-    #[deprecated(note = "never returned: any number of readers can track")]
-    AlreadyTracking,
 }
 
 #[derive(Clone, Debug)]

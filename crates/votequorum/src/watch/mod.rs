@@ -1,6 +1,7 @@
 mod source;
 
 use std::fmt;
+use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -130,6 +131,10 @@ impl Watch {
         self.inner.source_mut().set_refresh_interval(interval.into());
     }
 }
+
+// A watch runs user code, the predicate of `wait_for`, only between updates.
+impl UnwindSafe for Watch {}
+impl RefUnwindSafe for Watch {}
 
 impl Stream for Watch {
     type Item = Result<QuorumState, Error>;

@@ -7,7 +7,6 @@ use super::super::term::{Dialect, VersionByte};
 use super::super::{Reply, StatusReply};
 use super::{Closed, SessionError};
 use crate::DecodeError;
-use crate::compat::confd::Buffered;
 use crate::limits::MAX_FRAME;
 
 /// The codec of an HA socket after its handshake and token.
@@ -23,7 +22,6 @@ use crate::limits::MAX_FRAME;
 pub struct HaSession {
     state: State,
     max_frame: usize,
-    pub(crate) buffered: Buffered,
 }
 
 #[derive(Debug)]
@@ -48,7 +46,7 @@ pub enum Answered {
 impl HaSession {
     /// Creates a session with no command in flight.
     pub fn new() -> Self {
-        Self { state: State::Ready, max_frame: MAX_FRAME, buffered: Buffered::default() }
+        Self { state: State::Ready, max_frame: MAX_FRAME }
     }
 
     /// Sets the maximum frame size in bytes, excluding the prefix. Defaults to [`MAX_FRAME`].

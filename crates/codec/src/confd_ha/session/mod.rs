@@ -71,8 +71,6 @@ pub use handshake::{Handshake, HandshakeError, HandshakeFailure, Progress};
 
 use super::Refusal;
 use crate::DecodeError;
-#[expect(deprecated, reason = "kept for compatibility")]
-pub use crate::compat::confd::NotReady;
 
 /// The reason why a session ended. A new connection needs a new session.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
@@ -93,14 +91,6 @@ pub enum Closed {
     /// The daemon announced a frame beyond the limit, or sent a malformed reply to the subscription.
     #[error(transparent)]
     Malformed(DecodeError),
-    /// Only from the deprecated `HaSession::abandon`.
-    #[doc(hidden)]
-    #[error("a command was cancelled before its reply arrived")]
-    Abandoned,
-    /// Only from the deprecated `HaSession::poll`.
-    #[doc(hidden)]
-    #[error("a command timed out")]
-    TimedOut,
 }
 
 /// An error from encoding or decoding in a session.
