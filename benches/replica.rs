@@ -66,7 +66,7 @@ async fn group(name: &str, sends: bool) -> f64 {
 
 async fn replica(name: &str, sends: bool) -> f64 {
     let replica = builder().replica(name, Count(0)).await.unwrap();
-    replica.watch().wait_for(|status| sends && *status == Status::Serving).await.unwrap();
+    replica.watch_state().wait_for(|state| sends && state.status == Status::Serving).await.unwrap();
     let (start, mut clients) = (Instant::now(), JoinSet::new());
     for replica in vec![replica; IN_FLIGHT] {
         clients.spawn(async move {

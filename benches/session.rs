@@ -42,7 +42,7 @@ fn votequorum(criterion: &mut Criterion) {
             let ticket = session.call(get_info(), None);
             assert_eq!(session.transmit(&mut out, |_, _| Ok::<_, ()>(())), Ok(true));
             receive(&mut received, &response);
-            session.handle_response(&mut received, now).expect("it was asked for");
+            session.receive_response(&mut received, now).expect("it was asked for");
             while session.poll_output().is_some() {}
             session.take(ticket)
         });
@@ -54,10 +54,12 @@ fn votequorum(criterion: &mut Criterion) {
             let tickets: Vec<_> =
                 (0..IN_FLIGHT).map(|_| session.call(get_info(), Some(now))).collect();
             while session.transmit(&mut out, |_, _| Ok::<_, ()>(())) == Ok(true) {}
-            for ticket in tickets {
+            for _ in 0..IN_FLIGHT {
                 receive(&mut received, &response);
-                session.handle_response(&mut received, now).expect("it was asked for");
+                session.receive_response(&mut received, now).expect("it was asked for");
                 while session.poll_output().is_some() {}
+            }
+            for ticket in tickets {
                 assert!(session.take(ticket).is_some());
             }
         });
@@ -68,7 +70,7 @@ fn votequorum(criterion: &mut Criterion) {
     let context = context_of(&out);
     received.clear();
     Reply::Status(Status).encode(&mut received);
-    session.handle_response(&mut received, now).expect("it was asked for");
+    session.receive_response(&mut received, now).expect("it was asked for");
     let nodes: Vec<_> = (1..=3).map(|id| Node::new(NodeId::new(id), NodeState::Member)).collect();
     let mut event = BytesMut::new();
     Event::Quorum(QuorumNotification::new(context, true, nodes)).encode(&mut event);

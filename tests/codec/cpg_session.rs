@@ -85,7 +85,7 @@ impl Client {
     fn answer(&mut self, error: CsError) {
         let header = ResponseHeader { id: ResponseId::PartialMcast.code(), error };
         let mut message = BytesMut::from(&header.to_bytes(24)[..]);
-        self.session.handle_response(&mut message, self.now).unwrap();
+        self.session.receive_response(&mut message, self.now).unwrap();
     }
 }
 
@@ -224,7 +224,7 @@ fn reader_overflows_when_queued_bytes_exceed_its_capacity() {
         assert!(client.go_one().is_some(), "{request:?}");
         let mut message = BytesMut::new();
         reply.encode(&mut message);
-        client.session.handle_response(&mut message, client.now).unwrap();
+        client.session.receive_response(&mut message, client.now).unwrap();
     }
     let group = Bytes::from_static(b"group");
     let joined = [(us, Reason::Join)].into();

@@ -50,10 +50,12 @@ impl Client {
             tickets.push(self.session.call(Request::Get(number), Some(deadline)));
         }
         self.go();
-        for ticket in tickets.drain(..) {
+        for _ in 0..width {
             self.take_in(response);
-            self.session.handle_response(&mut self.message, self.now).unwrap();
+            self.session.receive_response(&mut self.message, self.now).unwrap();
             while self.session.poll_output().is_some() {}
+        }
+        for ticket in tickets.drain(..) {
             assert!(self.session.take(ticket).unwrap().is_ok());
             self.session.handle_timeout(self.now);
         }
@@ -64,7 +66,7 @@ impl Client {
         self.go();
         if self.session.owed() > 0 {
             self.take_in(&wire::response(id::TRACK, CsError::Ok, [1, 0], RESPONSE));
-            self.session.handle_response(&mut self.message, self.now).unwrap();
+            self.session.receive_response(&mut self.message, self.now).unwrap();
         }
         self.session.events_drained();
         assert!(self.session.take(call).unwrap().is_ok());

@@ -51,8 +51,8 @@ use crate::{ChannelError, PeerCredentials, TransmitError};
 /// ```
 #[derive(Debug)]
 pub struct Connection {
-    pub(crate) setup: UnixStream,
-    pub(crate) transport: Transport,
+    setup: UnixStream,
+    transport: Transport,
     peer: PeerCredentials,
     max_msg_size: u32,
 }

@@ -40,10 +40,8 @@ fn requests_in_flight_never_exceed_the_window() {
     let mut client = with::<Tracked>(Limits { window, ..LIMITS });
     (1..=9).for_each(|number| _ = client.get(number));
     assert_eq!(client.go().len(), 2, "fewer until it has answered");
-    client.reply(id::GET, 1);
-    assert_eq!(client.go().len(), 3);
-    client.reply(id::GET, 2);
-    assert_eq!(client.go().len(), 1);
+    (1..=2).for_each(|number| client.reply(id::GET, number));
+    assert_eq!(client.go().len(), 4);
     assert_eq!((client.session.owed(), client.session.queued()), (4, 3));
     client.lose();
     client.session.connected(Limits { window, ..LIMITS }, client.now);

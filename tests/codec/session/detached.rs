@@ -15,10 +15,8 @@ fn effect_of_a_cancelled_or_timed_out_call_is_undone() {
     client.session.abandon(given_up);
     client.session.handle_timeout(client.now);
     assert!(client.outcome(late).unwrap().is_err());
-    for expected in [vec![UNDONE], vec![UNDONE], vec![]] {
-        client.reply(id::GET, KEPT);
-        assert_eq!(client.go(), expected);
-    }
+    (0..3).for_each(|_| client.reply(id::GET, KEPT));
+    assert_eq!(client.go(), [UNDONE, UNDONE]);
     client.session.abandon(untaken);
     assert_eq!(client.go(), [UNDONE]);
     (0..3).for_each(|_| client.reply(id::GET, 0));
@@ -47,9 +45,9 @@ fn detached_request_waits_for_the_window_and_is_dropped_with_its_connection() {
     let calls: Vec<_> = (1..=4).map(|number| client.get(number)).collect();
     client.session.call_detached(epoch, Request::Get(5));
     assert_eq!(client.go().len(), 4);
-    client.reply(id::GET, 1);
+    (1..=4).for_each(|number| client.reply(id::GET, number));
     assert_eq!(client.go(), [(id::GET, 5)]);
-    (2..=5).for_each(|number| client.reply(id::GET, number));
+    client.reply(id::GET, 5);
     for call in calls {
         client.outcome(call).unwrap().unwrap();
     }

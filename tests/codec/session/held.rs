@@ -8,8 +8,7 @@ const INSTANT: Duration = Duration::from_nanos(1);
 
 impl<V: Variant> Client<V> {
     fn receive(&mut self, id: i32, status: CsError, number: u64) -> Result<(), ProtocolError> {
-        let mut message = wire::response(id, status, [number, 0], RESPONSE);
-        self.session.receive_response(&mut message, self.now)
+        self.handle(wire::response(id, status, [number, 0], RESPONSE))
     }
 
     fn check_held_after(&mut self, time: Duration) -> Result<(), ProtocolError> {

@@ -93,7 +93,7 @@ impl<V: Variant> Client<V> {
     }
 
     fn handle(&mut self, mut message: BytesMut) -> Result<(), ProtocolError> {
-        self.session.handle_response(&mut message, self.now)
+        self.session.receive_response(&mut message, self.now)
     }
 
     fn reply(&mut self, id: i32, number: u64) {

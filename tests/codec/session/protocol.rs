@@ -3,9 +3,15 @@ use super::*;
 /// Delivers an invalid `response` while two calls are in flight, and drops the connection. Returns
 /// the protocol error.
 fn broken(response: BytesMut) -> ProtocolError {
+    broken_after(None, response)
+}
+
+/// The same, after a response that the session holds.
+fn broken_after(held: Option<BytesMut>, response: BytesMut) -> ProtocolError {
     let mut client = up::<Tracked>();
     let calls = [client.get(1), client.get(2)];
     client.go();
+    held.into_iter().for_each(|held| client.handle(held).unwrap());
     let error = client.handle(response).expect_err("it breaks the protocol");
     client.session.connection_lost(LossReason::Protocol);
     // Both calls fail instead of waiting forever.
@@ -28,10 +34,11 @@ fn reply_with_the_wrong_id_is_an_error() {
 
 #[test]
 fn a_reply_that_is_too_long_or_too_short_is_an_error() {
-    let error = broken(wire::response(id::GET, CsError::Ok, [1, 0], RESPONSE + 1));
+    let reply = |len| wire::response(id::GET, CsError::Ok, [1, 0], len);
+    let error = broken_after(Some(reply(RESPONSE + 1)), reply(RESPONSE));
     let (len, most) = (RESPONSE + 1, u32::try_from(RESPONSE).unwrap());
     assert_eq!(error, ProtocolError::TooLong { id: id::GET, len, most });
-    let error = broken(wire::response(id::GET, CsError::Ok, [1, 0], RESPONSE - 1));
+    let error = broken_after(Some(reply(RESPONSE - 1)), reply(RESPONSE));
     assert!(matches!(error, ProtocolError::Decode(_)), "{error:?}");
     let error = broken(BytesMut::from(&[0; 7][..]));
     assert!(matches!(error, ProtocolError::Decode(_)), "{error:?}");

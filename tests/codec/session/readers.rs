@@ -112,14 +112,15 @@ fn each_reader_of_a_keyed_service_has_its_own_subscription() {
     client.connect();
     assert_eq!(client.go(), [(id::TRACK, 1), (id::TRACK, 2)]);
     client.reply(id::TRACK, 33);
-    assert_eq!(client.session.handle(first), Some(&33), "handles are new");
     assert_eq!(client.session.handle(second), None);
-    client.session.unsubscribe(first);
     client.session.unsubscribe(second);
-    assert_eq!(client.go(), [(id::UNTRACK, 33)]);
+    assert_eq!(client.go(), []);
     // The second reader's handle arrives only with this reply.
     client.reply(id::TRACK, 44);
     assert_eq!(client.go(), [(id::UNTRACK, 44)]);
+    assert_eq!(client.session.handle(first), Some(&33), "handles are new");
+    client.session.unsubscribe(first);
+    assert_eq!(client.go(), [(id::UNTRACK, 33)]);
     client.reply(id::UNTRACK, 0);
     client.reply(id::UNTRACK, 0);
     client.session.events_drained();

@@ -20,8 +20,8 @@ fn timed_out_call_counts_as_sent_only_while_in_flight() {
     let insists = client.session.call(Request::Insist(3), deadline);
     client.go();
     client.reply(id::GET, 2);
-    assert!(client.outcome(owed).unwrap().is_ok());
     client.refuse(CsError::TryAgain);
+    assert!(client.outcome(owed).unwrap().is_ok());
     assert!(!timed_out(&mut client, queued));
     assert_eq!(client.error(insists), CallError::Timeout { sent: false }, "it was turned away");
     let deadline = Some(client.now + PAUSE);

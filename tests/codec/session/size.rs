@@ -21,10 +21,10 @@ fn oversized_request_or_reply_fails_the_call_without_blocking_others() {
 #[test]
 fn space_is_reserved_for_every_reply() {
     let mut client = with::<Tracked>(SMALL);
-    (1..=9).for_each(|number| _ = client.get(number));
+    (1..=12).for_each(|number| _ = client.get(number));
     assert_eq!(client.go().len(), 5, "48 bytes each");
-    client.reply(id::GET, 1);
-    assert_eq!(client.go().len(), 1);
+    (1..=5).for_each(|number| client.reply(id::GET, number));
+    assert_eq!(client.go().len(), 5);
 }
 
 #[test]

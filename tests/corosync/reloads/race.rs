@@ -8,7 +8,7 @@ use std::thread;
 use std::time::Duration;
 
 use corosync_cmap::Client;
-use corosync_cpg::view::{Replica, Status};
+use corosync_cpg::view::Replica;
 use quorate_fixtures::live::{QbIpcType, Signal, skip};
 use quorate_tests::host::has_commit;
 use quorate_tests::live::{Cluster, Node, has_corosync, skip_unless};
@@ -101,8 +101,9 @@ fn nightly_simultaneous_reloads_beside_replicas_crash_no_daemon() {
     assert_eq!(first_crash(&bed, ROUNDS, PAUSE), None);
     runtime::block_on(async {
         for replica in replicas {
-            let mut status = replica.watch();
-            timeout(60 * SECOND, status.wait_for(Status::is_serving)).await.unwrap().unwrap();
+            let mut watch = replica.watch_state();
+            let serving = watch.wait_for(|state| state.status.is_serving());
+            timeout(60 * SECOND, serving).await.unwrap().unwrap();
         }
     });
 }

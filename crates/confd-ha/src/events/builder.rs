@@ -37,17 +37,12 @@ pub enum SubscriptionForm {
 impl EventsBuilder {
     pub(crate) fn new(options: Arc<Options>) -> Self {
         let reconnect = options.reconnect;
-        let form = options.subscription_form;
-        let subscription = Subscription::new(EventMask::HA_INFO);
-        Self { options, subscription, silence: None, reconnect, grace: None }.with_form(form)
-    }
-
-    pub(crate) fn with_form(mut self, form: SubscriptionForm) -> Self {
-        self.subscription.verbosity = match form {
+        let mut subscription = Subscription::new(EventMask::HA_INFO);
+        subscription.verbosity = match options.subscription_form {
             SubscriptionForm::Five => Some(0),
             SubscriptionForm::Four => None,
         };
-        self
+        Self { options, subscription, silence: None, reconnect, grace: None }
     }
 
     /// Requests a heartbeat every `interval`.

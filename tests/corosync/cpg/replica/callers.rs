@@ -1,11 +1,8 @@
 //! What one caller or one slow state machine must not do to the others.
 
-use std::collections::HashSet;
 use std::error::Error;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, mpsc};
-use std::task::{Context, Wake, Waker};
-use std::thread::ThreadId;
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use corosync_cpg::view::{Cause, Replica, StateMachine, Status, SubmitError};
@@ -17,70 +14,9 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use votequorum::{Monitor, Verdict};
 
-use super::{Text, start, text, three, until};
+use super::{Text, start, three, until};
 
 const PATIENCE: Duration = Duration::from_secs(60);
-
-#[test]
-fn a_borrowed_status_stops_neither_the_group_nor_other_receivers() {
-    THREE.on_fake(async |bed| {
-        let mut all = three(bed, |builder| builder).await;
-        let mut receiver = all[0].watch();
-        let held = receiver.wait_for(Status::is_serving).await.unwrap();
-
-        all.remove(2).leave().await;
-        all.push(start(bed, 3, Text::default(), |builder| builder).await);
-        text(&all[2]).await;
-        assert_eq!(all[0].submit("x").await, Ok(1));
-        let mut other = all[0].watch();
-        bed.isolate(1);
-        other.wait_for(|status| *status == Status::NoQuorum).await.map(drop).unwrap();
-
-        assert_eq!(*held, Status::Serving);
-        drop(held);
-        // A thread delivers the status, and a paused clock would not wait for it.
-        tokio::time::resume();
-        receiver.wait_for(|status| *status == Status::NoQuorum).await.map(drop).unwrap();
-        all.remove(0).leave().await;
-        other.wait_for(|status| matches!(status, Status::Stopped(_))).await.map(drop).unwrap();
-    });
-}
-
-/// Records the threads that wake it.
-#[derive(Default)]
-struct Threads(Mutex<HashSet<ThreadId>>);
-
-impl Wake for Threads {
-    fn wake(self: Arc<Self>) {
-        self.0.lock().unwrap().insert(std::thread::current().id());
-    }
-}
-
-#[test]
-fn idle_receivers_share_a_thread_even_beside_borrowed_ones() {
-    THREE.on_fake(async |bed| {
-        let mut all = three(bed, |builder| builder).await;
-        let mut receivers = Vec::from_iter((0..1000).map(|_| all[0].watch()));
-        // These are served first.
-        let borrowed = Vec::from_iter((0..3).map(|_| all[0].watch()));
-        let _held = Vec::from_iter(borrowed.iter().map(|receiver| receiver.borrow()));
-        let threads = Arc::new(Threads::default());
-        let waker = Waker::from(Arc::clone(&threads));
-        let mut changes = Vec::new();
-        for receiver in &mut receivers {
-            receiver.mark_unchanged();
-            let mut changed = Box::pin(tokio::task::unconstrained(receiver.changed()));
-            assert!(changed.as_mut().poll(&mut Context::from_waker(&waker)).is_pending());
-            changes.push(changed);
-        }
-        all.remove(2).leave().await;
-        super::watch::serving(&all[0], 2).await;
-        drop(changes);
-        assert!(receivers.iter().all(|receiver| receiver.has_changed().unwrap()));
-        let count = threads.0.lock().unwrap().len();
-        assert!((1..100).contains(&count), "{count} threads");
-    });
-}
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn commands_are_confirmed_while_local_reads_never_pause() {

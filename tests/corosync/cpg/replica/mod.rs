@@ -70,9 +70,9 @@ async fn start<M: StateMachine>(
 
 async fn until<M: StateMachine>(
     replica: &Replica<M>,
-    holds: impl FnMut(&Status) -> bool,
+    mut holds: impl FnMut(&Status) -> bool,
 ) -> Status {
-    replica.watch().wait_for(holds).await.unwrap().clone()
+    replica.watch_state().wait_for(|state| holds(&state.status)).await.unwrap().status
 }
 
 /// Starts a replica on each of three nodes, and waits until all serve.
@@ -173,7 +173,7 @@ fn two_restarted_replicas_on_one_node_count_as_one_node() {
             );
         }
         sleep(Duration::from_secs(30)).await;
-        assert_eq!(*all[1].watch().borrow(), Status::NoMajority(vec![NodeId::new(1)]));
+        assert_eq!(all[1].watch_state().now().status, Status::NoMajority(vec![NodeId::new(1)]));
         bed.merge();
         assert_eq!(text(&all[1]).await, b"x");
     });

@@ -145,10 +145,9 @@ fn votes_that_are_lowered_while_the_group_serves_count_at_the_next_failure() {
         serving(&all[1], 3).await;
         text(&all[1]).await;
 
-        let mut status = all[1].watch();
-        status.mark_unchanged();
+        let mut watch = all[1].watch_state();
         two.0.set_expected(3).await.unwrap();
-        status.changed().await.unwrap();
+        watch.changed().await.unwrap();
         text(&all[1]).await;
         bed.signal(1, Signal::KILL);
         assert_eq!(serving(&all[1], 2).await.resets, 1, "only the first start is a reset");

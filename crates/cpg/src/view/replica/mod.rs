@@ -347,18 +347,6 @@ impl<M: StateMachine> Replica<M> {
         Watch::new(Arc::clone(&self.shared))
     }
 
-    /// Returns a tokio receiver of this replica's [`Status`]. Prefer [`watch_state`](Self::watch_state).
-    ///
-    /// The results of the receiver's `borrow` and `wait_for` are read locks. While one is held, that
-    /// receiver and its clones get no new status. The replica and other receivers go on.
-    ///
-    /// While there are receivers, each change of the status starts one short-lived thread for all of
-    /// them. A receiver that is borrowed at that moment keeps a thread, and delays the replica and the other
-    /// receivers once, by about 100 ms.
-    pub fn watch(&self) -> tokio::sync::watch::Receiver<Status> {
-        self.shared.subscribe()
-    }
-
     /// Returns a handle to the same replica whose calls use `timeout`; `None` disables the deadline.
     ///
     /// Defaults to the [`call_timeout`](crate::Builder::call_timeout) of the cpg connection, 60 s.

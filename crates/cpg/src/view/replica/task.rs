@@ -18,7 +18,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, Sleep, sleep};
 
 use super::daemon::Daemon;
-use super::watch::{Delivery, Publisher};
+use super::watch::Publisher;
 use super::{Cause, Core, Deadlines, Request, StateMachine, Status, VERSION};
 use crate::view::{Event, Group};
 
@@ -88,28 +88,19 @@ impl<M: StateMachine> Task<M> {
         let mut worker =
             Box::new(Worker { group, core, events: Vec::new(), local_reads: VecDeque::new() });
         loop {
-            if let Some(delivery) = poll_fn(|cx| self.poll(&mut worker, cx)).await {
-                self.run_blocking(move || delivery.wait()).await;
-            }
+            poll_fn(|cx| self.poll(&mut worker, cx)).await;
             if worker.core.is_stopped() {
                 return self.leave(worker).await;
             }
-            if worker.has_batch() {
-                let Some(returned) = self.run_blocking(move || worker.run_batch()).await else {
-                    return;
-                };
-                worker = returned;
-            }
+            let Some(returned) = self.run_batch(worker).await else { return };
+            worker = returned;
         }
     }
 
-    /// Runs `job` on a blocking thread, while still timing out calls. Returns `None` if the runtime
-    /// shuts down.
-    async fn run_blocking<T: Send + 'static>(
-        &mut self,
-        job: impl FnOnce() -> T + Send + 'static,
-    ) -> Option<T> {
-        let mut job = spawn_blocking(job);
+    /// Runs the worker's batch on a blocking thread, while still timing out calls. Returns `None` if
+    /// the runtime shuts down.
+    async fn run_batch(&mut self, worker: Box<Worker<M>>) -> Option<Box<Worker<M>>> {
+        let mut job = spawn_blocking(move || worker.run_batch());
         poll_fn(|cx| {
             let finished = Pin::new(&mut job).poll(cx);
             if finished.is_pending() {
@@ -137,9 +128,9 @@ impl<M: StateMachine> Task<M> {
         .await;
     }
 
-    /// Does all non-blocking work. Returns `Ready` if there is a batch to run or a [`Delivery`] to
-    /// wait for, or if the replica has stopped.
-    fn poll(&mut self, worker: &mut Worker<M>, cx: &mut Context<'_>) -> Poll<Option<Delivery>> {
+    /// Does all non-blocking work. Returns `Ready` if there is a batch to run, or if the replica has
+    /// stopped.
+    fn poll(&mut self, worker: &mut Worker<M>, cx: &mut Context<'_>) -> Poll<()> {
         worker.group.protocol.set_time(UNIX_EPOCH.elapsed().unwrap_or_default());
         self.take_orders(worker, cx);
         if (0..BUDGET).all(|_| self.step(worker, cx)) {
@@ -149,12 +140,8 @@ impl<M: StateMachine> Task<M> {
         if self.is_leaving && !worker.core.is_stopped() && is_idle() {
             worker.core.stop(LEFT.into());
         }
-        let delivery = self.publisher.publish(worker.core.state(&worker.group.protocol));
-        if delivery.is_some() || worker.has_batch() || worker.core.is_stopped() {
-            Poll::Ready(delivery)
-        } else {
-            Poll::Pending
-        }
+        self.publisher.publish(worker.core.state(&worker.group.protocol));
+        if worker.has_batch() || worker.core.is_stopped() { Poll::Ready(()) } else { Poll::Pending }
     }
 
     /// Takes the orders before anything is sent, so that their commands share frames.

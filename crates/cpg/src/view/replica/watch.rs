@@ -1,22 +1,17 @@
 //! How a replica's task tells the program about its state, without ever waiting for the program.
 
+use std::fmt;
 use std::pin::Pin;
-use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
-use std::time::Duration;
-use std::{fmt, mem, thread};
 
 use futures_core::Stream;
 use quorate_support::watch::{Source, Watcher};
+use tokio::sync::Notify;
 use tokio::sync::futures::OwnedNotified;
-use tokio::sync::{Notify, watch};
 
 use super::{Cause, ReplicaState, Status};
 use crate::Error;
-
-/// How long a replica waits for a receiver of [`Replica::watch`](super::Replica::watch) that is borrowed.
-const DELIVERY_TIMEOUT: Duration = Duration::from_millis(50);
 
 const SHUT_DOWN: &str = "its runtime has shut down";
 
@@ -164,10 +159,6 @@ pub(super) struct Shared {
 struct Published {
     state: ReplicaState,
     error: Option<Error>,
-    /// The channels of [`Replica::watch`](super::Replica::watch) that have the current status.
-    senders: Vec<watch::Sender<Status>>,
-    /// The channels that have an old status, and wait for a [`Delivery`].
-    outdated: Vec<watch::Sender<Status>>,
 }
 
 impl Shared {
@@ -187,45 +178,6 @@ impl Shared {
     pub(super) fn stop_cause(&self) -> Cause {
         let published = Some(self.status()).filter(Status::is_stopped);
         Cause::NotServing(published.unwrap_or_else(|| Status::Stopped(SHUT_DOWN.into())))
-    }
-
-    /// Returns a receiver with a channel of its own, so that borrowing it blocks no other receiver.
-    pub(super) fn subscribe(&self) -> watch::Receiver<Status> {
-        let mut published = self.lock();
-        let status = &published.state.status;
-        let (sender, mut receiver) = watch::channel(status.clone());
-        // A receiver starts as if it had seen only the replica's first status.
-        if *status != Status::Joining {
-            receiver.mark_changed();
-        }
-        if !status.is_stopped() {
-            published.senders.retain(|sender| !sender.is_closed());
-            published.senders.push(sender);
-        }
-        receiver
-    }
-
-    /// Brings channels up to date until none is left.
-    fn deliver_all(&self) {
-        loop {
-            let Some(sender) = self.lock().outdated.pop() else { return };
-            self.deliver(sender);
-        }
-    }
-
-    /// Brings one channel up to date. This blocks while its receiver is borrowed.
-    fn deliver(&self, sender: watch::Sender<Status>) {
-        loop {
-            let status = self.status();
-            sender.send_replace(status.clone());
-            if status.is_stopped() {
-                return;
-            }
-            let mut published = self.lock();
-            if published.state.status == status {
-                return published.senders.push(sender);
-            }
-        }
     }
 }
 
@@ -247,21 +199,13 @@ impl Publisher {
         self.0.lock().error = Some(error);
     }
 
-    /// Returns a delivery if tokio's receivers are being sent a new status.
-    pub(super) fn publish(&self, state: ReplicaState) -> Option<Delivery> {
+    pub(super) fn publish(&self, state: ReplicaState) {
         let mut published = self.0.lock();
-        if published.state == state {
-            return None;
+        if published.state != state {
+            published.state = state;
+            drop(published);
+            self.0.changed.notify_waiters();
         }
-        if published.state.status != state.status {
-            let senders = mem::take(&mut published.senders);
-            published.outdated.extend(senders.into_iter().filter(|sender| !sender.is_closed()));
-        }
-        let must_deliver = !published.outdated.is_empty();
-        published.state = state;
-        drop(published);
-        self.0.changed.notify_waiters();
-        must_deliver.then(|| Delivery::start(&self.0))
     }
 }
 
@@ -270,59 +214,7 @@ impl Drop for Publisher {
         let last = self.0.state();
         if !last.status.is_stopped() {
             let status = Status::Stopped(SHUT_DOWN.into());
-            let delivery = self.publish(ReplicaState { status, members: Arc::default(), ..last });
-            delivery.into_iter().for_each(Delivery::wait);
+            self.publish(ReplicaState { status, members: Arc::default(), ..last });
         }
     }
-}
-
-/// A new status on its way to tokio's receivers.
-///
-/// Sending blocks while a receiver is borrowed, and tokio has no `try_send` for this channel. So a thread
-/// sends, and others take over if it is stuck. Blocking tasks would not do: one that never ends keeps a
-/// paused clock from advancing, and a runtime from shutting down.
-pub(super) struct Delivery {
-    shared: Arc<Shared>,
-    /// Disconnected when the threads that were started last have finished.
-    finished: mpsc::Receiver<()>,
-}
-
-impl Delivery {
-    fn start(shared: &Arc<Shared>) -> Self {
-        Self { shared: Arc::clone(shared), finished: spawn_senders(shared, 1) }
-    }
-
-    /// Blocks until every receiver that is not borrowed has the new status, so that the program can
-    /// see the status before the replica acts on it.
-    pub(super) fn wait(mut self) {
-        let mut threads = 1;
-        let mut outdated = usize::MAX;
-        while self.finished.recv_timeout(DELIVERY_TIMEOUT) == Err(RecvTimeoutError::Timeout) {
-            let before = mem::replace(&mut outdated, self.shared.lock().outdated.len());
-            if outdated == 0 {
-                return;
-            }
-            if outdated == before {
-                // Doubling bounds the delay if many receivers are borrowed.
-                threads = outdated.min(2 * threads);
-                self.finished = spawn_senders(&self.shared, threads);
-            }
-        }
-        // Channels are left only if no thread could be started.
-        self.shared.deliver_all();
-    }
-}
-
-/// Starts threads that deliver the status. The result is disconnected when all have finished.
-fn spawn_senders(shared: &Arc<Shared>, count: usize) -> mpsc::Receiver<()> {
-    let (running, finished) = mpsc::channel();
-    for _ in 0..count {
-        let shared = Arc::clone(shared);
-        let running = running.clone();
-        let _detached = thread::Builder::new().name("replica-status".into()).spawn(move || {
-            shared.deliver_all();
-            drop(running);
-        });
-    }
-    finished
 }

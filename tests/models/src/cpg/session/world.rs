@@ -353,7 +353,7 @@ impl World {
     pub(super) fn take_in(&mut self, most: usize) {
         let Some(daemon) = &mut self.daemon else { return };
         while let Some(mut response) = daemon.response() {
-            self.session.handle_response(&mut response, self.now).expect("it is as it should be");
+            self.session.receive_response(&mut response, self.now).expect("it is as it should be");
         }
         for _ in 0..most {
             let event = self.daemon.as_mut().and_then(|daemon| daemon.events.pop_front());
@@ -385,7 +385,7 @@ impl World {
         let (id, error) = (i32::from(input.byte()), CsError::from(i32::from(input.byte())));
         let mut message = strange(id, error, input.bytes());
         let Some(daemon) = &mut self.daemon else { return };
-        match self.session.handle_response(&mut message, self.now) {
+        match self.session.receive_response(&mut message, self.now) {
             Ok(()) => daemon.forget_owed(),
             Err(_) => self.lose(LossReason::Protocol),
         }

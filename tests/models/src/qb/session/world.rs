@@ -335,13 +335,7 @@ impl<V: Variant> World<V> {
             self.reached
                 .extend((is_race && !is_refusal && daemon.owes_late()).then_some(PING_FIRST));
             self.reached.extend((is_race && is_refusal).then_some(AMBIGUOUS));
-            // Of the two variants that ping behind a late request, one also holds earlier replies.
-            let handled = if V::AWAITS_LATE_REPLY && !V::PREPARES {
-                self.session.receive_response(&mut response, self.now)
-            } else {
-                self.session.handle_response(&mut response, self.now)
-            };
-            if let Err(error) = handled {
+            if let Err(error) = self.session.receive_response(&mut response, self.now) {
                 assert!(is_second_refusal && daemon.owed() == 0, "{error}");
                 return self.lose();
             }
