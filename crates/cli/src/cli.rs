@@ -5,11 +5,12 @@ use std::time::Duration;
 use clap::{CommandFactory, Parser, Subcommand};
 use tokio::runtime::Builder;
 
-use crate::failure::Failure;
-use crate::{
-    admin, bench, cmap, completions, confd, cpg, doctor, exporter, log, man, nodes, notify,
-    qdevice, reload, status, top, votes, wait, watch,
+use crate::commands::{
+    admin, bench, cmap, completions, confd, cpg, doctor, exporter, man, nodes, notify, qdevice,
+    reload, status, top, votes, wait, watch,
 };
+use crate::util::failure::Failure;
+use crate::util::log;
 
 /// corosync and ConfD HA from a shell: quorum, nodes, configuration, messages, roles.
 ///
@@ -53,7 +54,7 @@ enum Command {
     Confd(confd::Args),
     #[cfg(feature = "fake")]
     #[command(subcommand)]
-    Fake(crate::fake::Daemon),
+    Fake(crate::commands::fake::Daemon),
     Bench(bench::Args),
     Completions(completions::Args),
     Man(man::Args),
@@ -95,7 +96,7 @@ impl Command {
             Self::Notify(args) => notify::run(&args, json).await,
             Self::Confd(args) => confd::run(&args, json).await,
             #[cfg(feature = "fake")]
-            Self::Fake(daemon) => crate::fake::run(daemon).await,
+            Self::Fake(daemon) => crate::commands::fake::run(daemon).await,
             Self::Bench(args) => bench::run(&args).await,
             Self::Completions(args) => completions::run(&args, Cli::command()),
             Self::Man(args) => man::run(&args),

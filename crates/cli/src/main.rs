@@ -4,63 +4,27 @@
 // These macros panic on a closed pipe. Use `output` or `log`.
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 
-mod admin;
-mod bench;
-mod bytes;
 mod cli;
-mod cluster;
-mod cmap;
-mod completions;
-mod conf;
-mod confd;
-mod consent;
-mod consequences;
-mod cpg;
-mod doctor;
-mod embedded;
-mod ending;
-mod explain;
-mod exporter;
-mod extra_info;
-mod failure;
-#[cfg(feature = "fake")]
-mod fake;
-mod guard;
+mod commands;
 mod help;
-mod hook;
-mod input;
-mod log;
-mod man;
-mod node;
-mod nodes;
-mod notify;
-mod output;
-mod process;
-mod qdevice;
-mod reconnect;
-mod reload;
-mod replace;
-mod seconds;
-mod state;
-mod status;
-mod top;
-mod votes;
-mod wait;
-mod watch;
+mod model;
+mod util;
 
 use std::process::ExitCode;
 
 use clap::Parser;
 
 use crate::cli::Cli;
-use crate::failure::{Failure, in_one_line};
+use crate::commands::doctor;
+use crate::util::failure::{Failure, in_one_line};
+use crate::util::{hook, log};
 
 fn main() -> ExitCode {
     if let Some(status) = hook::supervisor::run_if_requested() {
         return status;
     }
     #[cfg(feature = "fake")]
-    if let Some(status) = fake::holder::run_if_requested() {
+    if let Some(status) = commands::fake::holder::run_if_requested() {
         return status;
     }
     let cli = match Cli::try_parse() {

@@ -102,7 +102,7 @@ mod tests {
 
     use super::*;
     use crate::cli::Cli;
-    use crate::output::join;
+    use crate::util::output::join;
 
     fn leaves(command: &Command, path: &str) -> Vec<String> {
         let visible = command.get_subcommands().filter(|subcommand| !subcommand.is_hide_set());

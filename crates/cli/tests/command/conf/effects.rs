@@ -1,6 +1,6 @@
 //! Each setting in the command's table takes effect on real daemons as the table says.
 
-#[path = "../../../src/conf/table.rs"]
+#[path = "../../../src/model/conf/table.rs"]
 mod table;
 
 use std::thread::sleep;

@@ -1,0 +1,77 @@
+//! The group that `listen` and `send` join, and the harm that this can do.
+
+use std::io::{IsTerminal, stdin};
+
+use corosync_cpg::GroupName;
+
+use super::group_name;
+use crate::util::bytes::escaped;
+use crate::util::failure::Failure;
+use crate::util::{consent, log};
+
+/// Cluster software, its groups, and what another member does to it. A final `*` matches anything.
+const OWNERS: [(&str, &[&str], &str); 4] = [
+    (
+        "Proxmox VE",
+        &["pve_*"],
+        "another member can block writes to /etc/pve on all nodes until it leaves, and a foreign message \
+         can make pmxcfs leave the group",
+    ),
+    (
+        "Pacemaker",
+        &["attrd", "cib", "crmd", "pacemakerd", "pacemaker-*", "stonith-ng"],
+        "it can take another member for its own daemon, and its exit for a failure, which can get this \
+         node fenced",
+    ),
+    (
+        "dlm",
+        &["dlm:*"],
+        "another member can block locking, and with it GFS2 and shared LVM, on all nodes, and its exit \
+         can get this node fenced",
+    ),
+    (
+        "cluster storage or fencing",
+        &["clvmd", "fenced:*", "gfs:*", "ocfs2:*", "sbd:*"],
+        "another member can block it on all nodes, or be taken for a failed node",
+    ),
+];
+
+#[derive(Debug, clap::Args)]
+pub(super) struct Join {
+    /// The group to join. Joining a group of cluster software can stop the cluster.
+    ///
+    /// Another member of Proxmox's pve_* can block writes to /etc/pve on all nodes. In dlm:* or a group of
+    /// Pacemaker, it can block locking or get this node fenced. For such groups this command warns, and
+    /// asks for confirmation if standard input is a terminal. `cpg members` does not join.
+    #[arg(value_parser = group_name())]
+    group: GroupName,
+    /// Does not ask before joining a group of cluster software.
+    #[arg(long, short)]
+    yes: bool,
+}
+
+impl Join {
+    /// The group's name, after a warning and confirmation if it belongs to cluster software.
+    pub(super) fn confirmed(&self) -> Result<&[u8], Failure> {
+        let name = self.group.as_bytes();
+        if let Some((owner, harm)) = owner(name) {
+            let group = escaped(name);
+            log::warn(format_args!("warning: '{group}' names a group of {owner}: {harm}"));
+            if !self.yes && stdin().is_terminal() {
+                consent::ask(&format!("join '{group}'"))?;
+            }
+        }
+        Ok(name)
+    }
+}
+
+fn owner(name: &[u8]) -> Option<(&'static str, &'static str)> {
+    // Programs differ in whether the terminator is part of the name.
+    let name = name.strip_suffix(b"\0").unwrap_or(name);
+    let matches = |pattern: &&str| match pattern.strip_suffix('*') {
+        Some(prefix) => name.starts_with(prefix.as_bytes()),
+        None => name == pattern.as_bytes(),
+    };
+    let found = OWNERS.into_iter().find(|(_, patterns, _)| patterns.iter().any(matches));
+    found.map(|(owner, _, harm)| (owner, harm))
+}

@@ -1,0 +1,89 @@
+//! `quorate cpg send`: messages to a group.
+
+use std::ffi::OsString;
+use std::iter;
+use std::os::unix::ffi::OsStringExt;
+use std::path::Path;
+
+use bytes::Bytes;
+use clap::value_parser;
+use corosync_cpg::{Address, Error, Event, Events};
+use serde_json::json;
+use tokio::sync::{mpsc, watch};
+use tokio::time::timeout;
+
+use super::join::Join;
+use crate::util::cluster::Cluster;
+use crate::util::failure::Failure;
+use crate::util::input;
+use crate::util::output::print;
+
+/// The largest message that a client accepts by default.
+const MAX_MESSAGE: usize = 16 * 1024 * 1024;
+
+/// Joins a group, sends it messages, waits until they are delivered, and leaves.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Send {
+    #[command(flatten)]
+    join: Join,
+    /// The message. Without it, or if it is -, each line of standard input is one.
+    #[arg(default_value = "-", hide_default_value = true)]
+    text: OsString,
+    /// All of standard input is one message.
+    #[arg(long)]
+    whole: bool,
+    /// Sends each message N times.
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = value_parser!(u64).range(1..))]
+    count: u64,
+}
+
+impl Send {
+    pub(super) async fn run(&self, cluster: &Cluster, json: bool) -> Result<(), Failure> {
+        let group = self.join.confirmed()?;
+        let client = cluster.cpg().connect().await.map_err(Failure::or_embedded)?;
+        let (member, events) = client.join(group).await?;
+        let mut delivered = count(events, member.address());
+        let mut messages = self.messages();
+        let mut sent = 0;
+        while let Some(message) = messages.recv().await.transpose()? {
+            let message = Bytes::from(message);
+            for _ in 0..self.count {
+                member.send(message.clone()).await?;
+                sent += 1;
+            }
+        }
+        while *delivered.borrow_and_update() < sent {
+            match timeout(cluster.timeout, delivered.changed()).await {
+                Ok(Ok(())) => {}
+                Ok(Err(_)) => return Err(member.closed().await.into()),
+                Err(_) => return Err(Error::not_answered("MCAST", Some(cluster.timeout)).into()),
+            }
+        }
+        member.leave_unconfirmed().await?;
+        if json { print(json!({ "ok": true, "sent": sent })) } else { Ok(()) }
+    }
+
+    /// The messages. A thread reads them, since standard input may have to be waited for.
+    fn messages(&self) -> mpsc::Receiver<Result<Vec<u8>, Failure>> {
+        if self.text != "-" {
+            input::in_background(iter::once(Ok(self.text.clone().into_vec())))
+        } else if self.whole {
+            input::in_background(iter::once_with(|| input::read(Path::new("-"), MAX_MESSAGE)))
+        } else {
+            input::in_background(input::lines(MAX_MESSAGE))
+        }
+    }
+}
+
+/// Counts the messages of a member that are delivered to itself, in a task of its own.
+fn count(mut events: Events, member: Address) -> watch::Receiver<u64> {
+    let (count, delivered) = watch::channel(0);
+    tokio::spawn(async move {
+        while let Some(Ok(event)) = events.next().await {
+            if matches!(event, Event::Message(message) if message.from == member) {
+                count.send_modify(|count| *count += 1);
+            }
+        }
+    });
+    delivered
+}

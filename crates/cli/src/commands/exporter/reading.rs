@@ -1,0 +1,360 @@
+//! What one scrape reads from corosync, and the clients that read it.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use corosync_cfg::Interface;
+use corosync_cmap::{Stats, Value};
+use qbipc::engine::{Builder, Client, Error, ErrorKind};
+use quorate_codec::qb::service::Service;
+use tokio::sync::SetOnce;
+use tokio::time::{Instant, sleep, timeout_at};
+use votequorum::Reconnect;
+
+use crate::model::state::{Config, Links, Pause, Quorum, Totem, pipelined, text_of};
+use crate::util::bytes::printable;
+use crate::util::cluster::Cluster;
+use crate::util::{explain, log};
+
+/// The values read from corosync for one scrape. A value is `None` if reading it failed, or if this version
+/// of corosync lacks it, which is not an error.
+#[derive(Debug, Default)]
+pub(super) struct Reading {
+    pub(super) config: Option<Config>,
+    pub(super) quorum: Option<Quorum>,
+    pub(super) links: Option<Links>,
+    pub(super) rings: Option<Vec<Ring>>,
+    pub(super) totem: Option<Totem>,
+    pub(super) pauses: Option<Vec<Pause>>,
+    pub(super) programs: Option<Programs>,
+    /// Why something could not be read.
+    pub(super) problem: Option<Problem>,
+}
+
+pub(super) type Problem = Box<dyn std::error::Error + Send + Sync>;
+
+impl Reading {
+    /// Reads what corosync answers until the deadline.
+    pub(super) async fn of(
+        clients: &Clients,
+        quorum: Result<Quorum, Problem>,
+        deadline: Instant,
+    ) -> Self {
+        let Clients { cmap, stats, cfg, .. } = clients;
+        // First, because most metrics have the names of nodes in them.
+        let config = match before(deadline, async { Ok(Config::read(cmap.get()?).await?) }).await {
+            Ok(config) => config,
+            Err(problem) => return Self { problem: Some(problem), ..Self::default() },
+        };
+        let mut reading = Self::default();
+        reading.quorum = reading.keep(quorum);
+        if config.nodes.may_be_corosync_2() {
+            // corosync 3 looks the same until it has members.
+            if reading.quorum.as_ref().is_some_and(|quorum| quorum.members.is_empty()) {
+                reading.problem = Some("corosync has not formed its first ring".into());
+            }
+            return Self { config: Some(config), ..reading };
+        }
+        let quorum = reading.quorum.as_ref();
+        let links = async {
+            match Links::read(cfg.get()?, stats.get()?, &config).await {
+                Ok(links) => {
+                    let rings = quorum.map(|quorum| Ring::of_links(&links, &config, quorum));
+                    Ok((Some(links), rings))
+                }
+                Err(error) if error.kind() == ErrorKind::NotSupported => {
+                    let interfaces = cfg.get()?.ring_status().await?;
+                    let ring = |interface| Ring::of_interface(interface, &config, quorum?);
+                    Ok((None, interfaces.iter().map(ring).collect()))
+                }
+                Err(error) => Err(error.into()),
+            }
+        };
+        let (links, totem, pauses, programs) = tokio::join!(
+            before(deadline, links),
+            before(deadline, async { Ok(Totem::read(stats.get()?).await?) }),
+            before(deadline, async { Ok(Pause::read(stats.get()?).await?) }),
+            before(deadline, async { Ok(Programs::read(stats.get()?).await?) }),
+        );
+        (reading.links, reading.rings) = reading.keep(links).unwrap_or_default();
+        reading.totem = reading.keep(totem);
+        // A corosync that reports no links may be too old to record pauses.
+        let is_recent = reading.links.is_some();
+        reading.pauses = reading.keep(pauses).filter(|pauses| is_recent || !pauses.is_empty());
+        reading.programs = reading.keep(programs);
+        Self { config: Some(config), ..reading }
+    }
+
+    fn keep<T>(&mut self, result: Result<T, Problem>) -> Option<T> {
+        result.map_err(|problem| self.problem = Some(problem)).ok()
+    }
+}
+
+/// Fails if `reading` is not done by the deadline, and words a client's error for this command.
+pub(super) async fn before<T>(
+    deadline: Instant,
+    reading: impl Future<Output = Result<T, Problem>>,
+) -> Result<T, Problem> {
+    let read =
+        timeout_at(deadline, reading).await.map_err(|_| "corosync did not answer in time")?;
+    read.map_err(|problem| {
+        problem.downcast().map_or_else(|other| other, |error| explain::text(&error).into())
+    })
+}
+
+/// Why corosync has not answered.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Silence {
+    /// There is no connection.
+    Gone,
+    /// There is a connection, and no answer in time.
+    Silent,
+}
+
+impl fmt::Display for Silence {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Gone => "there is no connection to corosync",
+            Self::Silent => "corosync does not answer",
+        })
+    }
+}
+
+/// The longest backoff between attempts to connect.
+const BACKOFF: Duration = Duration::from_secs(1);
+
+/// A client of each service, kept between scrapes.
+#[derive(Clone, Debug)]
+pub(super) struct Clients {
+    pub(super) quorum: Kept<corosync_quorum::Client>,
+    pub(super) votequorum: Kept<votequorum::Client>,
+    pub(super) cmap: Kept<corosync_cmap::Client>,
+    pub(super) stats: Kept<Stats>,
+    pub(super) cfg: Kept<corosync_cfg::Client>,
+}
+
+/// A client that exists from the first connection on, and reconnects by itself after that.
+#[derive(Clone, Debug)]
+pub(super) struct Kept<T>(Arc<SetOnce<T>>);
+
+impl Clients {
+    /// Connects to all services. Those that are not there yet are tried again in the background.
+    pub(super) async fn connect(cluster: &Cluster) -> Self {
+        let (quorum, votequorum, cmap, stats, cfg) = tokio::join!(
+            Kept::connect(cluster.quorum()),
+            Kept::connect(cluster.votequorum()),
+            Kept::connect(cluster.cmap()),
+            Kept::connect(cluster.stats()),
+            Kept::connect(cluster.cfg()),
+        );
+        // One reason is enough: it is usually the same for all.
+        if let Some(error) = quorum.1.or(votequorum.1).or(cmap.1).or(stats.1).or(cfg.1) {
+            log::warn(format_args!("{}; retrying", explain::text(&error)));
+        }
+        Self {
+            quorum: quorum.0,
+            votequorum: votequorum.0,
+            cmap: cmap.0,
+            stats: stats.0,
+            cfg: cfg.0,
+        }
+    }
+
+    /// New connections for one scrape. While the quorum is undecided, corosync suspends the existing
+    /// ones, except that of votequorum.
+    pub(super) async fn renewed(&self, cluster: &Cluster) -> Self {
+        Self {
+            votequorum: self.votequorum.clone(),
+            quorum: cluster.quorum().connect().await.into(),
+            cmap: cluster.cmap().connect().await.into(),
+            stats: cluster.stats().connect().await.into(),
+            cfg: cluster.cfg().connect().await.into(),
+        }
+    }
+}
+
+impl<T> From<Result<T, Error>> for Kept<T> {
+    fn from(client: Result<T, Error>) -> Self {
+        Self(Arc::new(SetOnce::new_with(client.ok())))
+    }
+}
+
+impl<T: Send + Sync + 'static> Kept<T> {
+    /// Connects. On failure, it also returns the error, and keeps retrying in a task.
+    async fn connect<S: Service>(builder: Builder<S, T>) -> (Self, Option<Error>)
+    where
+        T: From<Client<S>>,
+    {
+        let builder = builder.reconnect(Reconnect::new().longest_pause(BACKOFF));
+        let kept = Self(Arc::default());
+        let failed = kept.attempt(&builder).await.err();
+        if failed.is_some() {
+            let kept = Self(Arc::clone(&kept.0));
+            tokio::spawn(async move {
+                while kept.attempt(&builder).await.is_err() {
+                    sleep(BACKOFF).await;
+                }
+            });
+        }
+        (kept, failed)
+    }
+
+    async fn attempt<S: Service>(&self, builder: &Builder<S, T>) -> Result<(), Error>
+    where
+        T: From<Client<S>>,
+    {
+        let client = builder.connect().await?;
+        // There is only one task that connects.
+        let _ = self.0.set(client);
+        Ok(())
+    }
+
+    /// The client, if there has been a connection.
+    pub(super) fn get(&self) -> Result<&T, &'static str> {
+        self.0.get().ok_or("not all of corosync's services are connected yet")
+    }
+
+    /// The client, once there has been a connection.
+    pub(super) async fn wait(&self) -> &T {
+        self.0.wait().await
+    }
+}
+
+/// A ring, as ha_cluster_exporter defines it: the links with the same number.
+#[derive(Debug)]
+pub(super) struct Ring {
+    pub(super) number: String,
+    pub(super) address: String,
+    pub(super) reaches_members: bool,
+}
+
+impl Ring {
+    fn of_links(links: &Links, config: &Config, quorum: &Quorum) -> Vec<Self> {
+        let reaches_members = |ring| {
+            links.remote().all(|(node, number, link)| {
+                number != ring || link.is_connected || !quorum.members.contains(&node)
+            })
+        };
+        let rings = links.local_faults(config).into_iter().map(|(number, fault)| Self {
+            number: number.to_string(),
+            address: links.local_address(number).unwrap_or_default().into(),
+            reaches_members: fault.is_none() && reaches_members(number),
+        });
+        rings.collect()
+    }
+
+    /// For corosync before 3.1.1. `None` if the status does not fit the configured nodes.
+    fn of_interface(interface: &Interface, config: &Config, quorum: &Quorum) -> Option<Self> {
+        let name = printable(&interface.name);
+        let status = interface.status.to_string();
+        let (number, address) = name.split_once(' ')?;
+        let is_peer = |id| id != quorum.local.node_id && quorum.members.contains(&id);
+        let reaches_members = match &*status {
+            "OK" => true,
+            "FAULTY" => false,
+            // knet has a digit for each node, by id. Its second bit says that the link is connected.
+            _ if status.len() == config.nodes.len() => {
+                let mut links = config.nodes.iter().zip(status.chars());
+                links.all(|(node, state)| !is_peer(node.id) || matches!(state, '3' | '7'))
+            }
+            _ => return None,
+        };
+        Some(Self { number: number.into(), address: address.into(), reaches_members })
+    }
+}
+
+/// The programs that are connected to corosync, by service and name.
+#[derive(Debug)]
+pub(super) struct Programs(pub(super) BTreeMap<(String, String), Connections>);
+
+/// The connections of a program to a service.
+#[derive(Debug, Default)]
+pub(super) struct Connections {
+    pub(super) count: u64,
+    /// How many events wait in corosync until the program reads them.
+    pub(super) queued: u64,
+}
+
+/// Services by the number they have in the statistics.
+const SERVICES: [&str; 8] = ["cmap", "cfg", "cpg", "quorum", "pload", "votequorum", "mon", "wd"];
+
+impl Programs {
+    async fn read(stats: &Stats) -> Result<Self, Error> {
+        let keys = stats.keys("stats.ipcs.service").await?.collect().await?;
+        let connections = keys
+            .iter()
+            .filter_map(|key| key.as_str().strip_suffix(".queued"))
+            .map(str::to_owned)
+            .collect();
+        let connections = pipelined(connections, |key| connection(key, stats)).await?;
+        let mut programs: BTreeMap<_, Connections> = BTreeMap::new();
+        for (program, queued) in connections.into_iter().flatten() {
+            let connections = programs.entry(program).or_default();
+            connections.count += 1;
+            connections.queued += queued;
+        }
+        Ok(Self(programs))
+    }
+}
+
+/// A connection's service and program, and how many events wait for it; `None` if it is closed by now.
+async fn connection(key: String, stats: &Stats) -> Result<Option<((String, String), u64)>, Error> {
+    let read = async {
+        let name = format!("{key}.procname");
+        let queued = format!("{key}.queued");
+        tokio::try_join!(stats.get::<Value>(name), stats.get(queued))
+    };
+    match read.await {
+        // The kernel truncates names at 15 bytes, even inside a character.
+        Ok((program, queued)) => {
+            Ok(Some(((service(&key), text_of(&program).unwrap_or_default()), queued)))
+        }
+        Err(error) if error.status().is_some() => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+/// The name of the service in `stats.ipcs.service5.4711.0x55c92b78bb50`.
+fn service(key: &str) -> String {
+    let number = key.trim_start_matches("stats.ipcs.service").split('.').next().unwrap_or_default();
+    let name = number.parse().ok().and_then(|number: usize| SERVICES.get(number));
+    name.map_or_else(|| number.to_owned(), |name| (*name).to_owned())
+}
+
+/// Counts corosync's scheduling pauses across scrapes, since it keeps only the last few.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Pauses {
+    pub(super) count: usize,
+    pub(super) last: Pause,
+}
+
+impl Pauses {
+    /// Adds the pauses that corosync keeps now, the latest first.
+    pub(super) fn update(&mut self, kept: &[Pause]) {
+        let last = kept.first().copied().unwrap_or_default();
+        if kept.len() < Pause::KEPT {
+            *self = Self { count: kept.len(), last };
+        } else if last.ended > self.last.ended {
+            let new = kept.iter().filter(|pause| pause.ended > self.last.ended).count();
+            *self = Self { count: kept.len().max(self.count + new), last };
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pauses_are_counted_beyond_those_that_corosync_keeps() {
+        let mut pauses = Pauses::default();
+        // The fifth is a concurrent scrape that ends late, the last a restart of corosync.
+        for (total, count) in [(0, 0), (3, 3), (12, 12), (14, 14), (13, 14), (15, 15), (1, 1)] {
+            let pause = |at| Pause { ended: Duration::from_secs(at), ..Pause::default() };
+            pauses.update(&(1..=total).rev().take(Pause::KEPT).map(pause).collect::<Vec<_>>());
+            assert_eq!(pauses.count, count);
+        }
+    }
+}

@@ -1,0 +1,53 @@
+//! `--systemd`: what the service manager is told. Where there is none, nothing happens.
+
+use std::convert::Infallible;
+use std::future::pending;
+use std::sync::mpsc::{Sender, channel};
+use std::thread;
+
+use sd_notify::NotifyState;
+use tokio::sync::watch::Receiver;
+use tokio::time::sleep;
+
+use super::state::{Quorum, State};
+use crate::util::log;
+
+/// The variables that systemd sets for a service, and not for the commands it runs.
+pub(super) const VARIABLES: [&str; 3] = ["NOTIFY_SOCKET", "WATCHDOG_PID", "WATCHDOG_USEC"];
+
+/// systemd. A thread of its own writes to it, because that blocks while systemd does not read.
+#[derive(Debug)]
+pub(super) struct Systemd(Sender<String>);
+
+impl Systemd {
+    /// With `is_wanted` false it is told nothing.
+    pub(super) fn new(is_wanted: bool) -> Self {
+        let (sender, messages) = channel();
+        if is_wanted {
+            thread::spawn(move || messages.iter().for_each(|message: String| notify(&message)));
+        }
+        Self(sender)
+    }
+
+    pub(super) fn tell(&self, what: NotifyState<'_>) {
+        // Without a thread nothing receives it.
+        let _sent = self.0.send(what.to_string());
+    }
+
+    /// Keeps the watchdog of the service (`WatchdogSec=`) quiet, for ever, unless corosync is silent.
+    pub(super) async fn keep_watchdog_quiet(&self, latest: Receiver<State>) -> Infallible {
+        let Some(time) = sd_notify::watchdog_enabled() else { return pending().await };
+        loop {
+            if !matches!(latest.borrow().quorum, Quorum::Silent) {
+                self.tell(NotifyState::Watchdog);
+            }
+            sleep(time / 2).await;
+        }
+    }
+}
+
+fn notify(message: &str) {
+    if let Err(error) = sd_notify::notify(&[NotifyState::Custom(message)]) {
+        log::warn(format_args!("cannot notify systemd: {error}"));
+    }
+}

@@ -1,0 +1,219 @@
+//! `quorate qdevice`: runs a quorum device, or sends a single request as one.
+
+mod run;
+mod signals;
+
+use std::ffi::OsString;
+use std::os::unix::ffi::OsStringExt;
+
+use clap::ValueEnum;
+use qbipc::engine::{self, Builder};
+use quorate_codec::votequorum::qdevice_master_wins::QdeviceMasterWins;
+use quorate_codec::votequorum::qdevice_poll::QdevicePoll;
+use quorate_codec::votequorum::qdevice_register::QdeviceRegister;
+use quorate_codec::votequorum::qdevice_unregister::QdeviceUnregister;
+use quorate_codec::votequorum::qdevice_update::QdeviceUpdate;
+use quorate_codec::votequorum::{QdeviceName, Request, Votequorum};
+use votequorum::{
+    Client, Corosync3, Error, Event, ExtraInfo, MasterWins, RingId, TrackFlags, Vote,
+};
+
+use self::signals::until_second_signal;
+use crate::util::bytes::{printable, unescaped, unhex};
+use crate::util::cluster::{Cluster, Target};
+use crate::util::extra_info;
+use crate::util::failure::Failure;
+use crate::util::node::NodeArg;
+use crate::util::output::{done, print};
+
+/// Runs a quorum device, or makes a single call as one.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    /// Confirms that this corosync is 3.0 or later (see `corosync -v`), which the two commands for extra
+    /// information need: corosync 2 aborts on these requests.
+    #[arg(long = "corosync-3", global = true)]
+    corosync_3: bool,
+    #[command(flatten)]
+    target: Target,
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    Run(run::Args),
+    /// Registers a quorum device.
+    ///
+    /// If a node has just failed, corosync defers its reply, and uses freed memory if the command exits
+    /// first. So while corosync answers pings, the command waits for up to 80 s, even after --timeout or a
+    /// signal. A second signal ends it at once.
+    Register {
+        name: Name,
+    },
+    /// Unregisters a quorum device.
+    Unregister {
+        name: Name,
+    },
+    /// Renames a quorum device.
+    Update {
+        old: Name,
+        new: Name,
+    },
+    /// Reports that a quorum device is alive, and casts its vote. The vote lapses after the
+    /// device's timeout.
+    Poll {
+        name: Name,
+        vote: YesNo,
+        /// The ring it votes for, as 1.14. Defaults to the current one.
+        #[arg(long, value_name = "NODE.SEQ")]
+        ring: Option<RingId>,
+    },
+    /// Sets whether a quorum device's vote alone makes a partition quorate.
+    MasterWins {
+        name: Name,
+        allow: YesNo,
+    },
+    /// Sets the extra information of this node's quorum device (corosync after 3.1.10). Needs
+    /// --corosync-3.
+    SetExtraInfo {
+        /// Up to 4096 bytes; empty to remove it.
+        info: String,
+        /// INFO is hexadecimal.
+        #[arg(long)]
+        hex: bool,
+    },
+    /// Prints the extra information of a node's quorum device (corosync after 3.1.10). Needs
+    /// --corosync-3.
+    GetExtraInfo {
+        /// Its id, name or address.
+        node: NodeArg,
+    },
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum YesNo {
+    Yes,
+    No,
+}
+
+pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
+    let cluster = args.target.open_for_device()?;
+    let connect = async || cluster.votequorum().connect().await;
+    match &args.command {
+        Command::Run(args) => return run::run(args, &cluster, json).await,
+        Command::Register { name } => {
+            let request = Request::QdeviceRegister(QdeviceRegister { name: name.checked()? });
+            let client = connect_engine(&cluster).await?;
+            until_second_signal(async { Ok(client.send_before_exit(request).await?) }).await?;
+        }
+        Command::Unregister { name } => {
+            let name = name.checked()?;
+            send(&cluster, Request::QdeviceUnregister(QdeviceUnregister { name })).await?;
+        }
+        Command::Update { old, new } => {
+            let old_name = old.checked()?;
+            let new_name = new.checked()?;
+            send(&cluster, Request::QdeviceUpdate(QdeviceUpdate { old_name, new_name })).await?;
+        }
+        Command::Poll { name, vote, ring } => {
+            let name = name.checked()?;
+            let ring_id = match ring {
+                Some(ring) => *ring,
+                None => current_ring(&connect().await?).await?,
+            };
+            let vote = match vote {
+                YesNo::Yes => Vote::Yes,
+                YesNo::No => Vote::No,
+            };
+            send(&cluster, Request::QdevicePoll(QdevicePoll { name, vote, ring_id })).await?;
+        }
+        Command::MasterWins { name, allow } => {
+            let allow = match allow {
+                YesNo::Yes => MasterWins::Allow,
+                YesNo::No => MasterWins::Deny,
+            };
+            let name = name.checked()?;
+            send(&cluster, Request::QdeviceMasterWins(QdeviceMasterWins { name, allow })).await?;
+        }
+        Command::SetExtraInfo { info, hex } => {
+            let version = version(args)?;
+            let info = if *hex { unhex(info) } else { Some(info.clone().into()) };
+            let info = info.ok_or_else(|| Failure::usage("INFO is not hexadecimal"))?;
+            connect().await?.extra_info(version).set(info).await?;
+        }
+        Command::GetExtraInfo { node } => {
+            let version = version(args)?;
+            let node = node.id(&cluster).await?.get();
+            let client = connect().await?;
+            return print_extra_info(client.extra_info(version), node, json).await;
+        }
+    }
+    done(json)
+}
+
+/// Sends a request directly, because [`Client`] takes only names in UTF-8.
+async fn send(cluster: &Cluster, request: Request) -> Result<(), Error> {
+    connect_engine(cluster).await?.send(request).await
+}
+
+async fn connect_engine(cluster: &Cluster) -> Result<engine::Client<Votequorum>, Error> {
+    cluster.configure(Builder::<Votequorum>::new()).connect().await
+}
+
+/// Returns the current ring id, which votequorum reports only in notifications.
+async fn current_ring(client: &Client) -> Result<RingId, Error> {
+    let mut current = client.track(TrackFlags::CURRENT, 0).await?;
+    let mut ring_id = RingId::default();
+    while let Some(event) = current.next().await {
+        if let Event::Nodelist(nodelist) = event? {
+            ring_id = nodelist.ring_id;
+        }
+    }
+    Ok(ring_id)
+}
+
+/// The user has to know the daemon's version: votequorum has no request for it.
+fn version(args: &Args) -> Result<Corosync3, Failure> {
+    args.corosync_3.then_some(Corosync3).ok_or_else(|| {
+        Failure::usage(
+            "corosync 2 aborts on requests for extra information, and its node leaves the cluster. \
+             If this corosync is 3.0 or later (`corosync -v`), use --corosync-3",
+        )
+    })
+}
+
+async fn print_extra_info(all: ExtraInfo<'_>, node: u32, json: bool) -> Result<(), Failure> {
+    let info = all.get(node).await?;
+    if !json {
+        return print(extra_info::as_text(&info));
+    }
+    let mut object = extra_info::as_json(node, &info);
+    object["ok"] = true.into();
+    print(object)
+}
+
+/// The name of a quorum device as an argument. The escapes that `status` prints, in text or JSON,
+/// are decoded; any other argument is taken literally.
+#[derive(Clone, Debug)]
+struct Name(Vec<u8>);
+
+impl From<OsString> for Name {
+    fn from(word: OsString) -> Self {
+        let word = word.into_vec();
+        let bytes = unescaped(&word);
+        let is_printed = QdeviceName::new(&bytes).is_ok_and(|name| {
+            [name.to_string(), printable(&name)].iter().any(|text| text.as_bytes() == word)
+        });
+        Self(if is_printed { bytes } else { word })
+    }
+}
+
+impl Name {
+    fn checked(&self) -> Result<QdeviceName, Error> {
+        QdeviceName::new(&self.0).map_err(Error::invalid_input)
+    }
+
+    fn as_str(&self) -> Option<&str> {
+        std::str::from_utf8(&self.0).ok()
+    }
+}

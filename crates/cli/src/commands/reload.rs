@@ -1,0 +1,249 @@
+//! `quorate reload`, and its dry run.
+
+use std::io::{ErrorKind, IsTerminal, stdout};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use corosync_cfg::{Admin, CsError, Error};
+use serde_json::{Value, json};
+
+use crate::model::conf::{Checked, File, Takes};
+use crate::model::consequences::{Change, Consequences, Edit, Refusal, Report, Verdict, predict};
+use crate::model::state::{Config, Observed, Running, Split};
+use crate::util::cluster::{Cluster, Target};
+use crate::util::failure::{Exit, Failure};
+use crate::util::output::{done, join, print, wrap};
+use crate::util::{explain, log};
+
+/// Makes every member reload its own corosync.conf.
+///
+/// Fails if the local node rejects its file or reports that it could not apply it. Warns if the reload
+/// costs the quorum, expels a member, can split the cluster or needs a restart, but does not ask: use
+/// --dry-run first. Run `quorate doctor` afterwards to compare the members' versions.
+///
+/// Reload from one node only: simultaneous reloads can crash corosync while any program lists cmap.
+///
+/// If a node refuses its file, reload the right file at once. Putting it back is not enough: the keys
+/// that the refused file lacked can stay deleted from cmap until a reload succeeds.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    /// Prints whether a reload is safe, risky, refused or unknown, and why. Changes nothing. Exits with 1
+    /// if corosync would refuse it.
+    #[arg(long)]
+    dry_run: bool,
+    /// With --dry-run, assumes this corosync.conf instead of the one that corosync uses.
+    #[arg(long, value_name = "FILE", requires = "dry_run")]
+    config: Option<PathBuf>,
+    #[command(flatten)]
+    target: Target,
+}
+
+pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
+    let cluster = args.target.open()?;
+    if args.dry_run {
+        return Box::pin(dry_run(&cluster, args.config.as_deref(), json)).await;
+    }
+    Box::pin(reload(&cluster)).await?;
+    done(json)
+}
+
+async fn reload(cluster: &Cluster) -> Result<(), Failure> {
+    let admin = Admin::connect(cluster.cfg()).await?;
+    // Afterwards, cmap has some values that the daemon does not use.
+    let warnings = Box::pin(warnings_before(cluster)).await.unwrap_or_else(|error| {
+        vec![format!("the consequences are unknown: {}", explain::text(&error))]
+    });
+    let reloaded = admin.reload_config().await;
+    if let Some(error) = reloaded.as_ref().err().filter(|error| error.status().is_some()) {
+        let mut failure = Failure::from(error.clone());
+        // corosync gives this answer before it tells any member to reload.
+        if error.status() == Some(CsError::TryAgain) {
+            failure = failure.advise("nothing was reloaded");
+        }
+        return Err(warnings.iter().fold(failure, Failure::advise));
+    }
+    // A reload that was not answered may still happen.
+    for warning in &warnings {
+        log::warn(format_args!("warning: {warning}"));
+    }
+    reloaded?;
+    match Config::fetch(cluster).await.map(|config| config.reload_error) {
+        Ok(None) => {}
+        Ok(Some(message)) => {
+            let text = format!("corosync could not apply corosync.conf: {message}; see its log");
+            return Err(Failure::new(Exit::Failed, CsError::FailedOperation, text));
+        }
+        Err(error) => log::warn(format_args!(
+            "corosync accepted the file, but whether it could apply it is unknown: {}",
+            explain::text(&error)
+        )),
+    }
+    Ok(())
+}
+
+/// What to warn of, as far as this user can tell without delaying the reload.
+async fn warnings_before(cluster: &Cluster) -> Result<Vec<String>, Error> {
+    let mut observed = Observed::read(cluster, Duration::ZERO).await?;
+    // Its file has other rules.
+    if observed.config.nodes.may_be_corosync_2() {
+        return Ok(Vec::new());
+    }
+    let read = |file: File| Some((file.read().ok()?, file));
+    let Some((bytes, file)) = File::of_daemon(cluster).and_then(read) else {
+        observed.restore_nodes(cluster, None).await;
+        let running = Running::from(&observed);
+        // Even an unchanged file undoes changes of votes.
+        let warnings = predict(running, Change::Reload(None, &Edit::None)).warnings(running, None);
+        let assume = |warning| format!("if corosync.conf is unchanged, {warning}");
+        return Ok(warnings.into_iter().map(assume).collect());
+    };
+    let mut file = Checked::inspected(cluster, &file, &bytes).await;
+    let consequences = predict_reload(cluster, &mut observed, &mut file).await;
+    let running = Running::from(&observed);
+    let mut warnings = consequences.warnings(running, Some(&file));
+    warnings.extend(file.doubts(running).iter().map(|doubt| format!("unknown: {doubt}")));
+    Ok(warnings)
+}
+
+async fn predict_reload(
+    cluster: &Cluster,
+    observed: &mut Observed,
+    file: &mut Checked,
+) -> Consequences {
+    observed.restore_nodes(cluster, file.conf.as_ref().ok()).await;
+    let running = Running::from(&*observed);
+    file.compare(cluster, running).await;
+    predict(running, Change::Reload(Some(file), &Edit::None))
+}
+
+async fn dry_run(cluster: &Cluster, given: Option<&Path>, json: bool) -> Result<(), Failure> {
+    let mut observed = Observed::read(cluster, cluster.timeout).await?;
+    if observed.config.nodes.may_be_corosync_2() {
+        let reason = "it requires corosync 3.0 or later, with its first ring formed";
+        return Err(Error::not_supported("--dry-run", reason).into());
+    }
+    let mut file = Box::pin(read(cluster, given)).await?;
+    let consequences = predict_reload(cluster, &mut observed, &mut file).await;
+    let running = Running::from(&observed);
+    let report = Report::new(running, &file, &consequences);
+    let dry_run = DryRun { running, file: &file, consequences: &consequences, report: &report };
+    let columns = stdout().is_terminal().then(textwrap::termwidth);
+    if json { print(dry_run.to_json()) } else { print(dry_run.to_text(columns)) }?;
+    match report.verdict {
+        Verdict::Refused => Err(Failure::silent(Exit::Failed)),
+        Verdict::Safe | Verdict::Unknown | Verdict::Risky => Ok(()),
+    }
+}
+
+/// Reads the `given` file, or the daemon's.
+async fn read(cluster: &Cluster, given: Option<&Path>) -> Result<Checked, Failure> {
+    let fail = |text: String| Failure::new(Exit::Failed, CsError::NotExist, text);
+    let file = match (given, File::of_daemon(cluster)) {
+        (Some(path), daemon) => File::given(path, daemon, false),
+        (None, Some(file)) => file,
+        (None, None) => {
+            let text = "corosync's process is not visible: name its corosync.conf with --config";
+            return Err(fail(text.into()));
+        }
+    };
+    match file.read() {
+        Ok(bytes) => Ok(Checked::tested(cluster, &file, &bytes).await),
+        Err(error) if given.is_some() => Err(Failure::usage(error).about(file.name.display())),
+        Err(error) if error.kind() == ErrorKind::NotFound && file.is_seen_as_by_daemon() => {
+            Ok(Checked::unreadable(&file, &error))
+        }
+        Err(error) => Err(fail(format!("{}: {error}", file.name.display()))),
+    }
+}
+
+/// The report of `--dry-run`.
+struct DryRun<'a> {
+    running: Running<'a>,
+    file: &'a Checked,
+    consequences: &'a Consequences,
+    report: &'a Report,
+}
+
+impl DryRun<'_> {
+    fn to_json(&self) -> Value {
+        let Self { file, consequences, report, .. } = *self;
+        let is_refused = match consequences.refusal {
+            Refusal::No => Some(false),
+            Refusal::Possible(_) => None,
+            Refusal::Certain(_) => Some(true),
+        };
+        let changes = file.differences.iter().map(|difference| {
+            json!({ "what": difference.to_string(), "needs": difference.takes.name() })
+        });
+        json!({
+            "verdict": report.verdict.name(),
+            "ok": is_refused != Some(true),
+            "file": file.name,
+            "refused": is_refused,
+            "quorate_before": consequences.was_quorate,
+            "quorate_after": consequences.is_quorate,
+            "expected_votes": consequences.expected_votes,
+            "may_split": consequences.may_split(),
+            "expelled": consequences.expelled.iter().map(|node| node.get()).collect::<Vec<_>>(),
+            "changes": changes.collect::<Vec<_>>(),
+            "warnings": report.warnings,
+            "unknown": report.unknown,
+        })
+    }
+
+    /// Without a number of `columns`, each entry is one line.
+    fn to_text(&self, columns: Option<usize>) -> String {
+        let Self { file, consequences, report, .. } = *self;
+        let reason = match (report.verdict, &consequences.refusal) {
+            (_, Refusal::Certain(reason)) => reason,
+            (Verdict::Safe, _) => "this node sees no risk in a reload of this file",
+            (Verdict::Unknown, _) => "the outcome depends on what this node cannot see",
+            _ => "read the warnings before you reload",
+        };
+        let verdict = format!("{}: {reason}", report.verdict.name());
+        let mut lines = vec![("verdict", verdict), ("file", file.name.clone())];
+        let changes = file.differences.iter();
+        lines.extend(changes.map(|change| match change.takes {
+            Takes::Unknown => ("change", change.to_string()),
+            takes => ("change", format!("{change}: needs {}", takes.text())),
+        }));
+        if file.differences.is_empty() && file.conf.is_ok() {
+            lines.push(("change", "none: it matches the running configuration".into()));
+        }
+        let is_refused = report.verdict == Verdict::Refused;
+        lines.extend((!is_refused).then(|| ("quorum", self.quorum())));
+        // The verdict has the reason of a refusal, which is the first warning.
+        let warnings = report.warnings.iter().skip(is_refused.into());
+        lines.extend(warnings.map(|text| ("warning", text.clone())));
+        lines.extend(report.unknown.iter().map(|text| ("unknown", text.clone())));
+        let lines = lines.iter().flat_map(|(kind, text)| match columns {
+            Some(columns) => wrap(text, &format!("{kind:<8} "), columns.max(32)),
+            None => vec![format!("{kind:<8} {text}")],
+        });
+        join(lines, "\n")
+    }
+
+    fn quorum(&self) -> String {
+        let Consequences { was_quorate, is_quorate, expected_votes, split, adds_split, .. } =
+            self.consequences;
+        let needs_same_key =
+            self.file.needs_same_key(self.running) && self.running.members().len() > 1;
+        let mut text = String::from(match (was_quorate, is_quorate) {
+            (Some(true), Some(true)) if needs_same_key => {
+                "this partition stays quorate if every member has this key"
+            }
+            (Some(true), Some(true)) => "this partition stays quorate",
+            (Some(true), Some(false)) => "this partition is quorate now, but not afterwards",
+            (Some(false), Some(true)) => "this partition becomes quorate",
+            (Some(false), Some(false)) => "this partition stays without quorum",
+            _ => "unknown",
+        });
+        if let Some(votes) = expected_votes {
+            text += &format!("; expected votes: {votes}");
+        }
+        if *split != Split::Impossible && !adds_split {
+            text += "; as now, two partitions can both be quorate";
+        }
+        text
+    }
+}
