@@ -9,13 +9,14 @@ use rustix::termios::tcgetwinsize;
 use serde_json::{Value, json};
 use votequorum::{Corosync3, Error, ErrorKind, NodeInfo, NodeInfoFlags, Reason, Transport};
 
-use crate::commands::nodes::{fitted_table, missing_json, nodes_json, or_absent};
+use crate::commands::nodes::{missing_json, nodes_json};
 use crate::model::state::{Presence, Quorate, Quorum, State, counted_device_votes};
 use crate::util::bytes::printable;
 use crate::util::cluster::{Cluster, Target};
 use crate::util::extra_info;
 use crate::util::failure::{Exit, Failure};
 use crate::util::node::NodeArg;
+use crate::util::node_table::{fitted_table, or_absent};
 use crate::util::output::{BAD, print, print_styled};
 
 /// Shows whether this partition is quorate, its votes, its members, and the links to all nodes.

@@ -12,13 +12,14 @@ use rustix::process::Signal;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{Instant, sleep};
 
-use super::line::Line;
+use super::summary;
 use super::terminal::{Size, Terminal};
-use super::{summary, table};
 use crate::model::state::{Quorum, State};
 use crate::util::cluster::Cluster;
 use crate::util::failure::{Exit, Failure};
+use crate::util::line::Line;
 use crate::util::log;
+use crate::util::node_table::fitted;
 
 /// How long the next reading may be overdue before the state is unknown.
 const GRACE: Duration = Duration::from_secs(3);
@@ -128,7 +129,7 @@ impl View {
             }
             Ok(Reading { state, time, .. }) => {
                 let mut lines = summary::of(state, width);
-                let (header, rows) = table::of(state, width);
+                let (header, rows) = fitted::of(state, width);
                 lines.extend([Line::default(), header]);
                 let total = rows.len();
                 self.page = height.saturating_sub(lines.len() + 1).min(total);

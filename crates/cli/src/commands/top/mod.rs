@@ -1,9 +1,7 @@
 //! `quorate top`: the quorum, nodes and links, on the full screen or as a series of tables.
 
 mod full_screen;
-mod line;
 mod summary;
-mod table;
 mod terminal;
 
 use std::io::{IsTerminal, stdout};
@@ -14,14 +12,15 @@ use clap::value_parser;
 use serde_json::json;
 use tokio::time::sleep;
 
-use crate::commands::nodes::{missing_json, nodes_json, or_absent};
+use crate::commands::nodes::{missing_json, nodes_json};
 use crate::model::state::State;
 use crate::util::bytes::printable;
 use crate::util::cluster::{Cluster, Target};
 use crate::util::embedded::Demo;
 use crate::util::ending::Ending;
 use crate::util::failure::Failure;
-use crate::util::output::{BAD, join, now, stream, stream_styled};
+use crate::util::node_table::{full_table, or_absent};
+use crate::util::output::{BAD, now, stream, stream_styled};
 use crate::util::seconds;
 
 /// Monitors the quorum, nodes and links on the full screen.
@@ -87,13 +86,6 @@ async fn print_tables(args: &Args, cluster: &Cluster, json: bool) -> Result<(), 
     Ok(())
 }
 
-/// The table of the full screen as text, narrowed to `width`.
-pub(crate) fn narrow_table(state: &State, width: usize) -> String {
-    let (header, rows) = table::of(state, width);
-    let rows = rows.iter().map(|row| format!("{0}{1}{0:#}", row.style, row.clipped(width)));
-    join([header.clipped(width).trim_end().to_owned()].into_iter().chain(rows), "\n")
-}
-
 async fn read(cluster: &Cluster) -> Result<State, Failure> {
     let client = cluster.votequorum().connect().await.map_err(Failure::or_embedded)?;
     Ok(State::read(cluster, &client, Duration::ZERO).await?)
@@ -121,6 +113,6 @@ fn as_text(state: &State) -> String {
         quorum.ring_id,
         quorum.quorate.as_str(),
         quorum.why_undecided().unwrap_or_else(|| quorum.votes()),
-        crate::commands::nodes::full_table(state),
+        full_table(state),
     )
 }

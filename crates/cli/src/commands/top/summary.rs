@@ -4,10 +4,10 @@ use std::fmt::Display;
 
 use anstyle::{AnsiColor, Style};
 
-use super::line::Line;
-use crate::commands::nodes::or_absent;
 use crate::model::state::{Device, State};
 use crate::util::explain;
+use crate::util::line::Line;
+use crate::util::node_table::or_absent;
 use crate::util::output::{BAD, join};
 
 const GOOD: Style = AnsiColor::Green.on_default();

@@ -16,7 +16,7 @@ use rustix::process::{Signal, getpgrp, kill_current_process_group};
 use rustix::termios::{tcgetpgrp, tcgetwinsize};
 use tokio::sync::mpsc;
 
-use super::line::Line;
+use crate::util::line::Line;
 
 /// Whether the terminal has to be restored. Static, because the panic hook needs it.
 static IS_ENTERED: AtomicBool = AtomicBool::new(false);

@@ -3,10 +3,10 @@
 use anstyle::Style;
 use unicode_width::UnicodeWidthStr;
 
-use super::line::{Line, elided};
-use crate::commands::nodes::or_absent;
+use super::or_absent;
 use crate::model::state::{Link, Node, State};
 use crate::util::bytes::printable;
+use crate::util::line::{Line, elided};
 use crate::util::output::{BAD, join};
 
 const HEADER: [&str; 11] = [
@@ -43,8 +43,15 @@ struct Row {
     is_bad: bool,
 }
 
+/// The table of the full screen as text, narrowed to `width`.
+pub(super) fn narrow_table(state: &State, width: usize) -> String {
+    let (header, rows) = of(state, width);
+    let rows = rows.iter().map(|row| format!("{0}{1}{0:#}", row.style, row.clipped(width)));
+    join([header.clipped(width).trim_end().to_owned()].into_iter().chain(rows), "\n")
+}
+
 /// Returns the header, and a line per link. Nodes with a fault come first, then the local node.
-pub(super) fn of(state: &State, width: usize) -> (Line, Vec<Line>) {
+pub(crate) fn of(state: &State, width: usize) -> (Line, Vec<Line>) {
     let mut nodes: Vec<_> =
         state.nodes().iter().map(|node| (rows(node, state), node.is_local)).collect();
     nodes.sort_by_key(|(rows, is_local)| (!rows.iter().any(|row| row.is_bad), !is_local));

@@ -9,18 +9,18 @@ use crate::util::bytes::printable;
 
 /// A row of the screen. Its text has no control characters.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub(super) struct Line {
+pub(crate) struct Line {
     text: String,
-    pub(super) style: Style,
+    pub(crate) style: Style,
 }
 
 impl Line {
-    pub(super) fn new(text: impl Display, style: Style) -> Self {
+    pub(crate) fn new(text: impl Display, style: Style) -> Self {
         Self { text: printable(text), style }
     }
 
     /// The text, with `~` in place of what exceeds `width`.
-    pub(super) fn clipped(&self, width: usize) -> String {
+    pub(crate) fn clipped(&self, width: usize) -> String {
         if self.text.width() <= width {
             return self.text.clone();
         }
@@ -28,7 +28,7 @@ impl Line {
     }
 
     /// Breaks the line between words.
-    pub(super) fn wrapped(&self, width: usize) -> Vec<Self> {
+    pub(crate) fn wrapped(&self, width: usize) -> Vec<Self> {
         let mut lines: Vec<Self> = Vec::new();
         for word in self.text.split(' ') {
             match lines.last_mut() {
@@ -43,7 +43,7 @@ impl Line {
 }
 
 /// Shortens a text in the middle, because names and addresses tend to differ at their ends.
-pub(super) fn elided(text: &str, width: usize) -> String {
+pub(crate) fn elided(text: &str, width: usize) -> String {
     if text.width() <= width {
         return text.into();
     }
