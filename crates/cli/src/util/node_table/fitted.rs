@@ -3,43 +3,27 @@
 use anstyle::Style;
 use unicode_width::UnicodeWidthStr;
 
-use super::or_absent;
-use crate::model::state::{Link, Node, State};
-use crate::util::bytes::printable;
+use super::columns::{Column, Row};
+use crate::model::state::{Node, State};
 use crate::util::line::{Line, elided};
 use crate::util::output::{BAD, join};
 
-const HEADER: [&str; 11] = [
-    "Id",
-    "Name",
-    "State",
-    "Votes",
-    "Joins",
-    "Link",
-    "Address",
-    "MTU",
-    "Latency",
-    "Downs",
-    "Link state",
-];
-
-const NUMBERS: [&str; 7] = ["Id", "Votes", "Joins", "Link", "MTU", "Latency", "Downs"];
-
 /// The steps that narrow the table until it fits: a column, and its least width. 0 hides it.
-const NARROWING: [(&str, usize); 9] = [
-    ("Address", 15),
-    ("Name", 20),
-    ("Joins", 0),
-    ("MTU", 0),
-    ("Votes", 0),
-    ("Latency", 0),
-    ("Downs", 0),
-    ("Address", 0),
-    ("Name", 8),
+const NARROWING: [(Column, usize); 9] = [
+    (Column::Address, 15),
+    (Column::Name, 20),
+    (Column::Joins, 0),
+    (Column::Mtu, 0),
+    (Column::Votes, 0),
+    (Column::Latency, 0),
+    (Column::Downs, 0),
+    (Column::Address, 0),
+    (Column::Name, 8),
 ];
 
-struct Row {
-    cells: [String; HEADER.len()],
+/// The text of a [`Row`]. Every row names its node, because the previous row may have scrolled away.
+struct RowText {
+    cells: [String; Column::ALL.len()],
     is_bad: bool,
 }
 
@@ -58,39 +42,20 @@ pub(crate) fn of(state: &State, width: usize) -> (Line, Vec<Line>) {
     fitted(&nodes.into_iter().flat_map(|(rows, _)| rows).collect::<Vec<_>>(), width)
 }
 
-/// Every row names its node, because the previous row may have scrolled away.
-fn rows(node: &Node<'_>, state: &State) -> Vec<Row> {
-    let row = |configured: Option<(u8, &str)>| {
-        let link = configured.and_then(|(number, _)| state.link(node.id, number));
-        let address = configured
-            .map(|(number, address)| printable(state.resolved(node.id, number).unwrap_or(address)));
-        let latency = link.and_then(Link::latency_us).map(|us| f64::from(us) / 1e3);
-        let status = link.map(|link| if link.is_connected { "connected" } else { "disconnected" });
-        let cells = [
-            node.id.to_string(),
-            node.name.clone(),
-            node.presence.to_string(),
-            or_absent(node.info.map(|info| info.votes)),
-            or_absent(node.joins()),
-            or_absent(configured.map(|(number, _)| number)),
-            or_absent(address),
-            or_absent(link.and_then(|link| link.mtu)),
-            or_absent(latency.map(|ms| format!("{ms:.2}ms"))),
-            or_absent(link.and_then(|link| link.statistics).map(|statistics| statistics.downs)),
-            or_absent(if node.is_local { Some("localhost") } else { status }),
-        ];
-        Row { cells, is_bad: node.is_missing() || link.is_some_and(|link| !link.is_connected) }
+fn rows(node: &Node<'_>, state: &State) -> Vec<RowText> {
+    let text = |row: &Row<'_>| RowText {
+        cells: Column::ALL.map(|column| row.cell(column)),
+        is_bad: row.is_bad(),
     };
-    let rows: Vec<_> = node.addresses().map(Some).map(row).collect();
-    if rows.is_empty() { vec![row(None)] } else { rows }
+    Row::all_of(node, state).iter().map(text).collect()
 }
 
-fn fitted(rows: &[Row], width: usize) -> (Line, Vec<Line>) {
+fn fitted(rows: &[RowText], width: usize) -> (Line, Vec<Line>) {
     // With room for the longer values, so that the columns stay in place when a link fails.
-    let mut widths = HEADER.map(|name| match name {
-        "Link state" => "disconnected".len(),
-        "MTU" => "1397".len(),
-        _ => name.len(),
+    let mut widths = Column::ALL.map(|column| match column {
+        Column::LinkState => "disconnected".len(),
+        Column::Mtu => "1397".len(),
+        _ => column.title().len(),
     });
     for row in rows {
         for (width, cell) in widths.iter_mut().zip(&row.cells) {
@@ -101,9 +66,9 @@ fn fitted(rows: &[Row], width: usize) -> (Line, Vec<Line>) {
         let columns = widths.iter().filter(|width| **width > 0).map(|width| width + gap);
         columns.sum::<usize>().saturating_sub(width + gap)
     };
-    for (name, least) in NARROWING {
+    for (narrowed, least) in NARROWING {
         let excess = excess(&widths, 1);
-        let column = widths.iter_mut().zip(HEADER).filter(|(_, other)| *other == name);
+        let column = widths.iter_mut().zip(Column::ALL).filter(|(_, other)| *other == narrowed);
         for (width, _) in column.filter(|_| excess > 0) {
             *width =
                 if least == 0 { 0 } else { width.saturating_sub(excess).max(least).min(*width) };
@@ -111,16 +76,18 @@ fn fitted(rows: &[Row], width: usize) -> (Line, Vec<Line>) {
     }
     let gap = if excess(&widths, 2) == 0 { "  " } else { " " };
     let text = |cells: &[String]| {
-        let columns = cells.iter().zip(widths).zip(HEADER).filter(|((_, width), _)| *width > 0);
-        let cells = columns.map(|((cell, width), name)| {
+        let columns =
+            cells.iter().zip(widths).zip(Column::ALL).filter(|((_, width), _)| *width > 0);
+        let cells = columns.map(|((cell, width), column)| {
             let cell = elided(cell, width);
             let padding = " ".repeat(width.saturating_sub(cell.width()));
-            if NUMBERS.contains(&name) { padding + &cell } else { cell + &padding }
+            if column.is_number() { padding + &cell } else { cell + &padding }
         });
         join(cells, gap)
     };
-    let header = format!("{:width$}", text(&HEADER.map(String::from)));
-    let line = |row: &Row| Line::new(text(&row.cells), if row.is_bad { BAD } else { Style::new() });
+    let header = format!("{:width$}", text(&Column::ALL.map(|column| column.title().into())));
+    let line =
+        |row: &RowText| Line::new(text(&row.cells), if row.is_bad { BAD } else { Style::new() });
     (Line::new(header, Style::new().invert()), rows.iter().map(line).collect())
 }
 
@@ -131,7 +98,7 @@ mod tests {
     fn row(name: &str, address: &str, width: usize) -> String {
         let cells =
             ["2", name, "member", "1", "1", "0", address, "1397", "0.21ms", "4", "disconnected"];
-        let row = Row { cells: cells.map(String::from), is_bad: false };
+        let row = RowText { cells: cells.map(String::from), is_bad: false };
         fitted(&[row], width).1[0].clipped(width)
     }
 
