@@ -52,7 +52,7 @@ use crate::{ChannelError, PeerCredentials, TransmitError};
 #[derive(Debug)]
 pub struct Connection {
     setup: UnixStream,
-    transport: Transport,
+    pub(crate) transport: Transport,
     peer: PeerCredentials,
     max_msg_size: u32,
 }
