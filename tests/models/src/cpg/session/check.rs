@@ -42,7 +42,8 @@ impl World {
         self.completed.clear();
         drop(self.session.garbage());
         let owed = self.daemon.as_ref().map_or(0, Daemon::owed);
-        assert_eq!(self.session.owed(), owed, "messages are owed nothing, all else a reply");
+        let awaited = self.session.owed() - self.session.held();
+        assert_eq!(awaited, owed, "messages are owed nothing, all else a reply");
         if let Some(member) = &self.member {
             if let Some(view) = self.session.view(member.id) {
                 assert!(self.daemon.is_some(), "nothing is known without a connection");

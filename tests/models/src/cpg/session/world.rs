@@ -353,7 +353,11 @@ impl World {
     pub(super) fn take_in(&mut self, most: usize) {
         let Some(daemon) = &mut self.daemon else { return };
         while let Some(mut response) = daemon.response() {
-            self.session.receive_response(&mut response, self.now).expect("it is as it should be");
+            if let Err(error) = self.session.receive_response(&mut response, self.now) {
+                // An injected response is decoded only when the session stops holding it.
+                assert!(!daemon.is_honest, "{error}");
+                return self.lose(LossReason::Protocol);
+            }
         }
         for _ in 0..most {
             let event = self.daemon.as_mut().and_then(|daemon| daemon.events.pop_front());
