@@ -8,6 +8,7 @@ mod cmap;
 mod connection_contract;
 mod cpg;
 mod mistakes;
+mod names;
 mod quickstart;
 mod quorum;
 mod reloads;

@@ -141,7 +141,8 @@ impl Builder {
         self
     }
 
-    /// Sets the name of the service's socket. Defaults to `cpg`.
+    /// Selects the daemon by the [name of any of its sockets](qbipc::engine::Builder::service).
+    /// Defaults to `cpg`.
     pub fn service(mut self, name: impl Into<String>) -> Self {
         self.engine = self.engine.service(name);
         self

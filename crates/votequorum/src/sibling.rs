@@ -8,7 +8,6 @@ use qbipc::{ConnectError, engine};
 use quorate_codec::cmap::get::{Get, Got};
 use quorate_codec::cmap::{Cmap, Key, Reply, Request, Room, Value};
 use quorate_codec::qb::service::Service;
-use quorate_codec::votequorum::sibling_name;
 use quorate_support::timer::sleep;
 
 use crate::{Client, CsError, Error};
@@ -19,9 +18,7 @@ pub(crate) const SUSPENDED: Duration = Duration::from_millis(250);
 /// Returns a builder with the options of `client`. Beside a custom service name `NAME`, cmap is
 /// `NAME-cmap`.
 pub(crate) fn builder<S: Service>(client: &Client) -> engine::Builder<S> {
-    let options = client.inner.connect_options();
-    let name = sibling_name(options.service_name(), S::NAME);
-    let builder = engine::Client::<S>::builder().connect_options(options).service(name);
+    let builder = engine::Client::<S>::builder().connect_options(client.inner.connect_options());
     builder.call_timeout(client.inner.timeout())
 }
 

@@ -10,7 +10,7 @@ use crate::cmap::LONG;
 
 /// Restarts the daemon, fails the following reads with `statuses`, and returns the stream's item.
 async fn resynchronize(statuses: [CsError; 2]) -> Result<Event, Error> {
-    let name = format!("cmap-refusals-{}-{}", std::process::id(), statuses[0].code());
+    let name = format!("refusals-{}-{}-cmap", std::process::id(), statuses[0].code());
     let mut listener = ListenOptions::new(&name).listen().unwrap();
     let daemon = async {
         // Each connection starts with TRACK_ADD. The first one then answers a DELETE and ends.

@@ -41,8 +41,9 @@ fn our_uid() -> [u32; 1] {
 struct Raw(Connection);
 
 impl Raw {
-    async fn connect(service: &str) -> Self {
-        let options = ConnectOptions::new(service).server_uids(our_uid());
+    async fn connect(capture: &Capture, name: &str) -> Self {
+        let socket = capture.service().unwrap().beside(name);
+        let options = ConnectOptions::new(socket).server_uids(our_uid());
         Self(options.connect().await.unwrap())
     }
 
@@ -103,7 +104,7 @@ async fn act(capture: &Capture, service: &str) {
         let index = usize::try_from(message.connection).unwrap() - 1;
         match (recorded.channel, recorded.dir) {
             (Channel::Setup, Direction::ClientToServer) => {
-                connections.push(Raw::connect(service).await);
+                connections.push(Raw::connect(capture, service).await);
             }
             (Channel::Setup, _) => {}
             (Channel::Request, _) => connections[index].send(recorded).await,
@@ -140,7 +141,7 @@ async fn exchange(capture: &Capture, script: &[Recorded], same: impl Fn(&[u8], &
     let name = service_name();
     let replay = CorosyncReplay::publish(capture.clone(), &name).unwrap();
     let client = async {
-        let mut raw = Raw::connect(&name).await;
+        let mut raw = Raw::connect(capture, &name).await;
         for recorded in script {
             let received = match recorded.channel {
                 Channel::Request => {

@@ -39,6 +39,7 @@ async fn play<R>(capture: Capture, decode: fn(&[u8]) -> R, client: impl AsyncFnO
 where
     R: Debug + PartialEq + Send + 'static,
 {
+    let name = capture.service().unwrap().beside(&service_name());
     let mut recording: Vec<Asked<R>> = Vec::new();
     for message in capture.messages {
         match (message.channel, recording.last_mut()) {
@@ -51,7 +52,6 @@ where
         }
     }
     let recording: Recording<R> = Arc::new(Mutex::new(recording));
-    let name = service_name();
     let mut listener = ListenOptions::new(&name).listen().unwrap();
     let mut connections = JoinSet::new();
     let daemon = async {

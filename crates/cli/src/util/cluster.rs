@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use qbipc::engine::{Builder, Client};
 use qbipc::{ConnectOptions, SocketNamespace};
+use quorate_codec::qb::names::is_corosync;
 use quorate_codec::qb::service::Service;
-use quorate_codec::votequorum::sibling_name;
 use votequorum::{Monitor, MonitorBuilder};
 
 use crate::util::embedded::{Demo, Embedded};
@@ -44,7 +44,6 @@ pub(crate) struct Target {
 /// A cluster, and how to connect to its services.
 #[derive(Clone, Debug)]
 pub(crate) struct Cluster {
-    service: String,
     /// How long each answer may take.
     pub(crate) timeout: Duration,
     options: ConnectOptions,
@@ -66,10 +65,10 @@ impl Target {
 
     fn open_with(&self, has_device: bool) -> Result<Cluster, Failure> {
         let embedded = self.embedded.then(|| Embedded::start(has_device)).transpose()?;
-        let service = embedded.as_ref().map_or(&*self.service, Embedded::service).to_owned();
-        let may_be_fake = service != "votequorum" || self.socket_dir.is_some();
+        let service = embedded.as_ref().map_or(&*self.service, Embedded::service);
+        let may_be_fake = !is_corosync(service) || self.socket_dir.is_some();
         let timeout = self.timeout.unwrap_or(Duration::from_secs(5));
-        let mut options = ConnectOptions::default().timeout(timeout);
+        let mut options = ConnectOptions::new(service).timeout(timeout);
         if let Some(directory) = &self.socket_dir {
             options = options.namespace(SocketNamespace::Directory(directory.clone()));
         }
@@ -83,7 +82,7 @@ impl Target {
         }
         let shm_root = self.shm_root.clone();
         let embedded = embedded.map(Arc::new);
-        Ok(Cluster { service, timeout, options, may_be_fake, shm_root, embedded })
+        Ok(Cluster { timeout, options, may_be_fake, shm_root, embedded })
     }
 }
 
@@ -112,7 +111,7 @@ impl Cluster {
 
     /// Every subcommand takes its verdict from here. corosync 2 gets one too, with a warning.
     pub(crate) fn monitor(&self) -> MonitorBuilder {
-        let builder = Monitor::builder().connect_options(self.options("votequorum"));
+        let builder = Monitor::builder().connect_options(self.options.clone());
         builder.call_timeout(self.timeout).allow_unknown_age(true)
     }
 
@@ -135,7 +134,7 @@ impl Cluster {
 
     pub(crate) fn cpg(&self) -> corosync_cpg::Builder {
         corosync_cpg::Client::builder()
-            .connect_options(self.options("cpg"))
+            .connect_options(self.options.clone())
             .call_timeout(self.timeout)
     }
 
@@ -144,10 +143,6 @@ impl Cluster {
         &self,
         builder: Builder<S, T>,
     ) -> Builder<S, T> {
-        builder.connect_options(self.options(S::NAME)).call_timeout(self.timeout)
-    }
-
-    fn options(&self, service: &str) -> ConnectOptions {
-        self.options.clone().service(sibling_name(&self.service, service))
+        builder.connect_options(self.options.clone()).call_timeout(self.timeout)
     }
 }

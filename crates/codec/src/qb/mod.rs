@@ -14,6 +14,8 @@ pub mod header;
 pub(crate) mod layout;
 pub(crate) mod message;
 #[doc(hidden)]
+pub mod names;
+#[doc(hidden)]
 pub mod ring;
 pub mod service;
 pub mod session;

@@ -31,18 +31,6 @@ pub use service::{StateView, Votequorum};
 /// The name of the service's socket.
 pub const SERVICE_NAME: &str = "votequorum";
 
-/// Returns the socket name of `service` on the daemon that serves votequorum as `votequorum`.
-///
-/// corosync uses the plain names. A fake or a proxy serves votequorum under a custom `NAME`, and
-/// every other service as `NAME-SERVICE`.
-#[doc(hidden)]
-pub fn sibling_name(votequorum: &str, service: &str) -> String {
-    match (votequorum, service) {
-        (SERVICE_NAME, name) | (name, SERVICE_NAME) => name.to_owned(),
-        _ => format!("{votequorum}-{service}"),
-    }
-}
-
 pub mod expectedvotes_notification {
     //! EXPECTEDVOTES_NOTIFICATION: the number of expected votes has changed.
 
@@ -155,27 +143,4 @@ pub mod trackstop {
     //! TRACKSTOP: ends the notifications.
 
     pub use super::message::TrackStop;
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn siblings_of_corosync_have_plain_names() {
-        assert_eq!(sibling_name("votequorum", "cmap"), "cmap");
-        assert_eq!(sibling_name("votequorum", "votequorum"), "votequorum");
-    }
-
-    #[test]
-    fn custom_name_prefixes_every_service_but_votequorum() {
-        assert_eq!(sibling_name("fake", "cmap"), "fake-cmap");
-        assert_eq!(sibling_name("fake", "votequorum"), "fake");
-    }
-
-    #[test]
-    fn custom_name_that_resembles_a_service_is_used_verbatim() {
-        assert_eq!(sibling_name("fake-cpg", "cmap"), "fake-cpg-cmap");
-        assert_eq!(sibling_name("quorum", "cmap"), "quorum-cmap");
-    }
 }

@@ -2,7 +2,7 @@ use std::num::NonZeroU32;
 use std::time::Duration;
 
 use quorate_codec::cpg::Bounds;
-use quorate_codec::votequorum::sibling_name;
+use quorate_codec::qb::names::sibling_name;
 
 use super::round::Limits;
 use super::{Group, Replica, StateMachine};

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use quorate_codec::Reconnect;
+use quorate_codec::qb::names::{is_corosync, sibling_name};
 use quorate_codec::qb::service::Service;
 use quorate_codec::qb::session::Capacity;
 
@@ -63,12 +64,13 @@ impl<S: Service, T: From<Client<S>>> Builder<S, T> {
     /// Replaces the namespace, shared-memory root, server uids and connect timeout with those of
     /// `options`.
     ///
-    /// The service name and the message size are replaced only if `options` sets them, so a value
-    /// built from [`ConnectOptions::default`] can configure the clients of all services.
+    /// The [service name](Self::service) and the message size are replaced only if `options` sets
+    /// them. One value can configure the clients of all of corosync's services.
     #[must_use]
     pub fn connect_options(mut self, options: ConnectOptions) -> Self {
         self.connect = options.inherit(self.connect);
-        self
+        let name = self.connect.service_name().to_owned();
+        self.service(name)
     }
 
     /// Returns whether a setting that selects the daemon differs from its default. The service name
@@ -79,9 +81,19 @@ impl<S: Service, T: From<Client<S>>> Builder<S, T> {
         is_named || !self.connect.has_default_daemon()
     }
 
-    /// Sets the name of the service's socket. Defaults to the service's own name.
+    /// Selects the daemon by the name of a socket. Defaults to the service's own name.
+    ///
+    /// A client of corosync takes the name of any of the daemon's services, and connects to its own.
+    /// With a custom `NAME`, as of a fake or a recorder, votequorum is `NAME`, and the others are
+    /// `NAME-cfg`, `NAME-cmap`, `NAME-cpg` and `NAME-quorum`. A client of any other daemon connects
+    /// to exactly `name`.
     #[must_use]
     pub fn service(mut self, name: impl Into<String>) -> Self {
+        let mut name = name.into();
+        // An empty name fails when connecting.
+        if is_corosync(S::NAME) && !name.is_empty() {
+            name = sibling_name(&name, S::NAME);
+        }
         self.connect = self.connect.service(name);
         self
     }

@@ -17,7 +17,7 @@ use futures::stream::FuturesUnordered;
 use qbipc::SocketNamespace;
 use qbipc::server::{ListenOptions, Listener, SocketSource};
 use quorate_codec::corosync::NodeId;
-use quorate_codec::votequorum::sibling_name;
+use quorate_codec::qb::names::sibling_name;
 use quorate_fixtures::commands::fake_corosync::Server;
 use quorate_fixtures::commands::with_causes;
 use quorate_fixtures::corosync::Step;
