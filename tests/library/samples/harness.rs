@@ -122,3 +122,9 @@ impl ConnectOnFake for Monitor {
         Self::builder().on_fake().connect().await
     }
 }
+
+impl ConnectOnFake for corosync_cpg::Client {
+    async fn connect_on_fake() -> Result<Self, Error> {
+        Self::builder().connect_options(corosync_options()).connect().await
+    }
+}

@@ -14,6 +14,7 @@ macro_rules! eprintln {
 
 mod confd;
 mod harness;
+mod migration;
 mod quorum;
 
 #[test]
