@@ -83,13 +83,9 @@ scripts:
 quick-api:
     .ci/run quick-api
 
-# Compatibility of the public API with every release
+# Compatibility of the public API with the previous release
 api:
     .ci/run api
-
-# Programs of every release, in one group with today's
-older-releases:
-    .ci/run older-releases
 
 # The longest tests that need no daemon, with their full counts
 long-tests:

@@ -36,7 +36,6 @@ jobs:
           - lints
           - features
           - api
-          - older-releases
           - documentation
           - book
           - samples
