@@ -231,13 +231,11 @@ mod tests {
         assert_stored(&frames, include_str!("released_frames_0_1_2.hex"));
     }
 
-    fn assert_stored(frames: &[Frame], hex: &str) {
-        let lines: Vec<_> = hex.lines().filter(|line| !line.starts_with('#')).collect();
+    fn assert_stored(frames: &[Frame], stored: &str) {
+        let lines: Vec<_> = stored.lines().filter(|line| !line.starts_with('#')).collect();
         assert_eq!(lines.len(), frames.len());
         for (line, frame) in lines.into_iter().zip(frames) {
-            let digits = line.replace(' ', "");
-            let byte = |at| u8::from_str_radix(&digits[at..at + 2], 16).unwrap();
-            let bytes: Bytes = (0..digits.len()).step_by(2).map(byte).collect();
+            let bytes = Bytes::from(hex::decode(line.replace(' ', "")).unwrap());
             assert_eq!(frame.encode(), bytes);
             assert_eq!(Frame::decode(bytes).as_ref(), Some(frame));
         }

@@ -1,8 +1,7 @@
-//! Replicas of every version have to read and write the bytes in the `released*.hex` files.
+//! Replicas have to read and write the bytes in the `released*.hex` files, as the previous release does.
 
 use std::collections::BTreeSet;
 use std::error::Error;
-use std::num::NonZeroU32;
 use std::time::{Duration, Instant};
 
 use quorate_codec::votequorum::NodeInfo;
@@ -32,18 +31,20 @@ impl StateMachine for Register {
     }
 }
 
-/// The replicas of nodes 1 and 2, and every report and message that they have exchanged. They offer
-/// version 1, unless a test sets another.
+/// The replicas of nodes 1 and 2, and every report and message that they have exchanged.
 struct Pair {
     replicas: Vec<(Protocol, Core<Register>)>,
     census: Census,
     payloads: BTreeSet<Vec<u8>>,
 }
 
-fn replica(node: u32, id: u64, max_payload: usize) -> (Protocol, Core<Register>) {
-    let mut protocol = Protocol::new(max_payload, 1 << 20);
+fn replica(node: u32, id: u64) -> (Protocol, Core<Register>) {
+    // The limit splits the initial snapshot in two.
+    let mut protocol = Protocol::new(160, 1 << 20);
+    protocol.set_version(VERSION);
+    protocol.set_time(Duration::from_secs(0x6000_0000));
     protocol.joined(Address::new(NodeId::new(node), 7), false);
-    (protocol, Core::new(Register(vec![0xab; 81]), id))
+    (protocol, Core::new(Register(vec![0xab; 161]), id))
 }
 
 /// Returns what a daemon says that lists these nodes and votes, and expects all of them.
@@ -57,8 +58,8 @@ fn listing(nodes: &[(u32, u32)]) -> Census {
 }
 
 impl Pair {
-    fn new(census: Census, max_payload: usize) -> Self {
-        let replicas = vec![replica(1, 0x0a01, max_payload), replica(2, 0x0a02, max_payload)];
+    fn new(census: Census) -> Self {
+        let replicas = vec![replica(1, 0x0a01), replica(2, 0x0a02)];
         Self { replicas, census, payloads: BTreeSet::new() }
     }
 
@@ -78,11 +79,9 @@ impl Pair {
         self.run_until_idle();
     }
 
-    fn assert_has_sent(&self, hex: &str) {
-        for line in hex.lines().filter(|line| !line.starts_with('#')) {
-            let digits = line.replace(' ', "");
-            let byte = |at| u8::from_str_radix(&digits[at..at + 2], 16).unwrap();
-            let payload: Vec<_> = (0..digits.len()).step_by(2).map(byte).collect();
+    fn assert_has_sent(&self, stored: &str) {
+        for line in stored.lines().filter(|line| !line.starts_with('#')) {
+            let payload = hex::decode(line.replace(' ', "")).unwrap();
             assert!(self.payloads.contains(&payload), "{line} is not in {:02x?}", self.payloads);
         }
     }
@@ -123,10 +122,11 @@ impl Pair {
 }
 
 #[test]
-fn reports_and_messages_of_ee8ed0c9_are_unchanged() {
-    // The limit splits the snapshot in two.
-    let mut pair = Pair::new(Census { replicas: NonZeroU32::new(2), ..Census::default() }, 80);
+fn messages_are_unchanged() {
+    let mut pair = Pair::new(Census::default());
     pair.announce_members();
+    pair.form_ring(2, &[1, 2]);
+    pair.census = listing(&[(1, 1), (2, 1)]);
     pair.form_ring(4, &[1, 2]);
     let (command, _output) = Request::command(b"set", None);
     let (read, _value) = Request::read(Box::new(|_| {}), None);
@@ -134,6 +134,11 @@ fn reports_and_messages_of_ee8ed0c9_are_unchanged() {
     pair.replicas[1].1.submit(read);
     pair.run_until_idle();
     pair.form_ring(8, &[1, 2]);
+
+    // Node 1 reboots.
+    pair.replicas[0] = replica(1, 0x0b01);
+    pair.announce_members();
+    pair.form_ring(12, &[1, 2]);
 
     pair.assert_has_sent(include_str!("released.hex"));
     for (protocol, core) in &pair.replicas {
@@ -143,52 +148,8 @@ fn reports_and_messages_of_ee8ed0c9_are_unchanged() {
 }
 
 #[test]
-fn reports_and_messages_of_0_1_1_are_unchanged() {
-    let mut pair = Pair::new(Census::default(), 1000);
-    for (protocol, _) in &mut pair.replicas {
-        protocol.set_time(Duration::from_secs(0x6000_0000));
-    }
-    // The nodes are unknown. Then one without votes has just entered the ring, and then it is removed.
-    pair.announce_members();
-    pair.form_ring(4, &[1, 2]);
-    pair.census = listing(&[(1, 1), (2, 1), (3, 0)]);
-    pair.form_ring(8, &[1, 2, 3]);
-    pair.census = listing(&[(1, 1), (2, 1)]);
-    pair.form_ring(12, &[1, 2]);
-    let (command, _output) = Request::command(b"set", None);
-    pair.replicas[1].1.submit(command);
-    pair.run_until_idle();
-
-    // Node 1 reboots.
-    pair.replicas[0] = replica(1, 0x0b01, 1000);
-    pair.announce_members();
-    pair.form_ring(16, &[1, 2]);
-    assert_eq!(pair.replicas[0].1.machine.0, b"set");
-
-    // Both daemons restart, and the replica of node 1 rejoins first. Then node 2 is removed.
-    pair.replicas.pop();
-    let (protocol, core) = &mut pair.replicas[0];
-    protocol.disconnected();
-    core.handle_event(protocol.poll_event().unwrap(), protocol);
-    core.handle_event(Event::Disconnected(crate::Error::missed("the daemon is gone")), protocol);
-    pair.announce_members();
-    pair.form_ring(20, &[1, 2]);
-    pair.census = listing(&[(1, 1)]);
-    pair.form_ring(24, &[1]);
-
-    pair.assert_has_sent(include_str!("released_0_1_1.hex"));
-}
-
-#[test]
-fn reports_of_0_1_2_are_unchanged() {
-    let start = |node, id| {
-        let (mut protocol, core) = replica(node, id, 1000);
-        protocol.set_version(VERSION);
-        protocol.set_time(Duration::from_secs(0x6000_0000));
-        (protocol, core)
-    };
-    let replicas = vec![start(1, 0x0a01), start(2, 0x0a02)];
-    let mut pair = Pair { replicas, census: listing(&[(1, 1), (2, 1)]), payloads: BTreeSet::new() };
+fn reports_are_unchanged() {
+    let mut pair = Pair::new(listing(&[(1, 1), (2, 1)]));
     pair.announce_members();
     pair.form_ring(4, &[1, 2]);
     let (command, _output) = Request::command(b"set", None);
@@ -196,7 +157,7 @@ fn reports_of_0_1_2_are_unchanged() {
     pair.run_until_idle();
 
     // The program of node 1 restarts within the ring.
-    pair.replicas[0] = start(1, 0x0b01);
+    pair.replicas[0] = replica(1, 0x0b01);
     pair.announce_members();
     let nodes = [1, 2].map(NodeId::new);
     let ring = TotemConfchg::new(RingId::new(nodes[0], 4), nodes);
