@@ -9,7 +9,6 @@ use quorate_codec::cpg::{
     PayloadTooLong, Request, Sent, Topic,
 };
 use quorate_support::timer::{Timer, timeout};
-use tokio::runtime::Handle;
 
 use crate::Error;
 use crate::confirmations::{Confirmations, Delivered};
@@ -54,7 +53,6 @@ pub struct Member {
     confirmations: Arc<Confirmations>,
     max_message: usize,
     max_part: usize,
-    runtime: Handle,
 }
 
 /// The maximum size of the headers before an event's payload, in bytes. A request's are shorter.
@@ -92,7 +90,7 @@ impl Member {
         max_message: usize,
     ) -> Self {
         let max_part = max_part(client.largest_request().unwrap_or(usize::MAX));
-        Self { client, group, us, confirmations, max_message, max_part, runtime: Handle::current() }
+        Self { client, group, us, confirmations, max_message, max_part }
     }
 
     /// Returns this member's node and process id.
@@ -390,10 +388,6 @@ impl Member {
 
     pub(crate) fn connect_options(&self) -> crate::ConnectOptions {
         self.client.connect_options()
-    }
-
-    pub(crate) fn runtime(&self) -> &Handle {
-        &self.runtime
     }
 
     /// Checks that a message of `len` bytes can be sent.

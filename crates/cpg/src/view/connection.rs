@@ -125,14 +125,6 @@ impl Connection {
         };
         ready!(self.stall.poll_until(due.into(), cx));
         protocol.handle_timeout(Instant::now().into_std());
-        while let Some(ghost) = protocol.poll_eviction() {
-            let (cpg, name) = (self.cpg.clone().pid(ghost.pid), self.member.group().clone());
-            // If this fails, the next timeout tries again.
-            self.member.runtime().spawn(async move {
-                let (member, _events) = join(&cpg, name).await?;
-                member.leave().await
-            });
-        }
         Poll::Ready(())
     }
 }

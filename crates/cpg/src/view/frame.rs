@@ -31,8 +31,8 @@ pub(super) enum Frame {
 /// What the sender of a proposal can receive.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) struct Offer {
-    /// The longest payload. Members of 232b1cbe state no limit.
-    pub(super) limit: Option<u64>,
+    /// The longest payload. The wire has this plus one, and so 0 for `u64::MAX`.
+    pub(super) limit: u64,
     /// The highest version of the payloads, from 1. It shares a byte with the quorum status, so it is 0 in
     /// a proposal without quorum.
     pub(super) version: u8,
@@ -89,7 +89,7 @@ impl Frame {
         out.put_u64(id.number);
         match self {
             Self::Propose(view, offer) => {
-                out.put_u64(offer.limit.map_or(0, |limit| limit.saturating_add(1)));
+                out.put_u64(offer.limit.wrapping_add(1));
                 out.put_slice(&[PROPOSE, if view.quorate { offer.version } else { 0 }]);
                 put_addresses(&view.members, &mut out);
             }
@@ -135,7 +135,7 @@ impl Frame {
         let body = match kind {
             PROPOSE => {
                 let view = View { id, members: get_addresses(bytes)?.into(), quorate: flag != 0 };
-                let offer = Offer { limit: seq.checked_sub(1), version: flag };
+                let offer = Offer { limit: seq.wrapping_sub(1), version: flag };
                 return Some(Self::Propose(view, offer));
             }
             GHOSTS => return Some(Self::Ghosts(id, get_addresses(bytes)?)),
@@ -193,13 +193,13 @@ mod tests {
         assert_eq!(Frame::decode(bytes), Some(frame));
     }
 
-    /// Members of every version have to read and write these bytes.
+    /// Members have to read and write these bytes, as the previous release does.
     #[test]
     fn released_frames_are_unchanged() {
         let id = ViewId { number: 0x0708, ring: RingId::new(NodeId::new(0x0102), 0x0304_0506) };
         let members = [(1, 0x0a0b), (2, 7)].map(|(node, pid)| Address::new(NodeId::new(node), pid));
         let propose = |quorate| {
-            let offer = Offer { limit: None, version: u8::from(quorate) };
+            let offer = Offer { limit: u64::MAX, version: u8::from(quorate) };
             Frame::Propose(View { id, members: members.into(), quorate }, offer)
         };
         let in_view = |seq, body| Frame::InView { view: id, seq, body };
@@ -215,11 +215,11 @@ mod tests {
     }
 
     #[test]
-    fn frames_of_0_1_2_are_unchanged() {
+    fn offers_ghosts_and_echoes_are_unchanged() {
         let id = ViewId { number: 0x0708, ring: RingId::new(NodeId::new(0x0102), 0x0304_0506) };
         let members = [(1, 0x0a0b), (2, 7)].map(|(node, pid)| Address::new(NodeId::new(node), pid));
         let propose = |quorate, version| {
-            let offer = Offer { limit: Some(0x1000_0000), version };
+            let offer = Offer { limit: 0x1000_0000, version };
             Frame::Propose(View { id, members: members.into(), quorate }, offer)
         };
         let frames = [

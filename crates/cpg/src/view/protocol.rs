@@ -58,8 +58,6 @@ pub struct Protocol {
     disputed: BTreeMap<Address, Vec<Address>>,
     /// Ghosts to tell the others about.
     announce: Vec<Address>,
-    /// Ghosts of this node that a member keeps proposing.
-    evict: Vec<Address>,
     /// A progress counter, incremented for each membership change, ring, view and chunk of an
     /// awaited payload.
     changes: u64,
@@ -129,7 +127,6 @@ impl Protocol {
             last_members: None,
             disputed: BTreeMap::new(),
             announce: Vec::new(),
-            evict: Vec::new(),
             changes: 0,
             stall: None,
             silent: Vec::new(),
@@ -244,17 +241,11 @@ impl Protocol {
                 let quorate = quorate.filter(|_| !*sent && members.contains(&self.us))?;
                 *sent = true;
                 let view = View { id: self.id, members: Arc::clone(members), quorate };
-                let limit = Some(self.limits.max_payload as u64);
+                let limit = self.limits.max_payload as u64;
                 Frame::Propose(view, Offer { limit, version: self.version })
             }
         };
         Some(frame.encode())
-    }
-
-    /// Returns a ghost of this node to remove from the other daemons, by joining under its pid and
-    /// leaving. Members of 232b1cbe need that, since they ignore [`Frame::Ghosts`].
-    pub fn poll_eviction(&mut self) -> Option<Address> {
-        self.evict.pop()
     }
 
     pub fn handle_quorum(&mut self, ring_seq: u64, quorate: bool) {
@@ -354,8 +345,7 @@ impl Protocol {
             let own_limit = self.limits.max_payload;
             let mut agreed = Agreed { state: own_limit, message: own_limit, version };
             for (member, offer) in &*received {
-                let limit = offer.limit.and_then(|limit| usize::try_from(limit).ok());
-                let limit = limit.unwrap_or(usize::MAX);
+                let limit = usize::try_from(offer.limit).unwrap_or(usize::MAX);
                 agreed.message = agreed.message.min(limit);
                 // A newcomer's limit must not prevent existing members from sharing their states.
                 if self.last_members.as_ref().is_none_or(|members| members.contains(member)) {
@@ -450,7 +440,7 @@ impl Protocol {
         let owes_payload = self.round().is_some_and(|round| round.awaits_payload_of(self.us));
         let silent = silent.filter(|member| *member != self.us || owes_payload);
         let ghosts = self.disputed.values().flatten().copied();
-        let mut stalled: Vec<_> = silent.chain(ghosts.clone()).collect();
+        let mut stalled: Vec<_> = silent.chain(ghosts).collect();
         if stalled.is_empty() && self.fruitless {
             // No member is silent, so report those that keep proposing a different member list.
             stalled.extend(self.disputed.keys());
@@ -458,9 +448,6 @@ impl Protocol {
         self.fruitless |= stalled.is_empty();
         stalled.sort_unstable();
         stalled.dedup();
-        let is_local_ghost =
-            |it: &Address| it.node == self.us.node && ghosts.clone().any(|g| g == *it);
-        self.evict = stalled.iter().copied().filter(is_local_ghost).collect();
         if !stalled.is_empty() {
             self.events.push_back(Event::Stalled(stalled.clone()));
         }
@@ -500,7 +487,6 @@ impl Protocol {
     fn daemon_changed(&mut self) {
         self.disputed.clear();
         self.announce.clear();
-        self.evict.clear();
         self.stalled.clear();
         self.is_ring_broken = false;
         self.membership_changed();
