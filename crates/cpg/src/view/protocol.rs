@@ -343,8 +343,16 @@ impl Protocol {
             let version = received.values().map(|offer| offer.version).min().unwrap_or(0);
             view.quorate = version > 0;
             let own_limit = self.limits.max_payload;
-            let mut agreed = Agreed { state: own_limit, message: own_limit, version };
+            let mut agreed = Agreed {
+                state: own_limit,
+                message: own_limit,
+                version,
+                oldest_members: Vec::new(),
+            };
             for (member, offer) in &*received {
+                if offer.version == version {
+                    agreed.oldest_members.push(*member);
+                }
                 let limit = usize::try_from(offer.limit).unwrap_or(usize::MAX);
                 agreed.message = agreed.message.min(limit);
                 // A newcomer's limit must not prevent existing members from sharing their states.

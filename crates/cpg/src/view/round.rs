@@ -29,13 +29,15 @@ pub(super) struct Limits {
 }
 
 /// The limits and the version that this member sends with in a view, negotiated from all offers.
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 pub(super) struct Agreed {
     /// The maximum length of a state, in bytes. `message` is the same limit for a message.
     pub(super) state: usize,
     pub(super) message: usize,
     /// The highest version of the payloads that all members read.
     pub(super) version: u8,
+    /// The members that read no higher version.
+    pub(super) oldest_members: Vec<Address>,
 }
 
 /// The view cannot go on: members have received different frames, or this one refuses a message.
@@ -136,6 +138,10 @@ impl Round {
 
     pub(super) fn version(&self) -> u8 {
         self.agreed.version
+    }
+
+    pub(super) fn oldest_members(&self) -> &[Address] {
+        &self.agreed.oldest_members
     }
 
     pub(super) fn has_states(&self) -> bool {
@@ -400,7 +406,12 @@ mod tests {
         let us = Address::new(NodeId::new(1), 7);
         let view = View { id: ViewId::default(), members: [us].into(), quorate: true };
         let limits = Limits { max_payload: usize::MAX, send_buffer: 1 << 20 };
-        let agreed = Agreed { state: usize::MAX, message: usize::MAX, version: 1 };
+        let agreed = Agreed {
+            state: usize::MAX,
+            message: usize::MAX,
+            version: 1,
+            oldest_members: Vec::new(),
+        };
         let (mut round, mut events) = (Round::new(view, us, limits, agreed), VecDeque::new());
         round.share(Bytes::new()).unwrap();
         assert_eq!(run(&mut round, &mut events), [1]);

@@ -5,12 +5,14 @@ use std::time::Duration;
 
 use corosync_cpg::view::Replica;
 use quorate_fixtures::corosync::engine::ServiceName;
+use quorate_tests::host::has_commit;
 use quorate_tests::process::Running;
 use quorate_tests::testbed::Testbed;
 use tokio::task::block_in_place;
 use tokio::time::sleep;
 
 use super::{Text, start};
+use crate::cpg::released::{PREVIOUS_RELEASE, build};
 
 pub(super) enum Program {
     Old(Running),
@@ -18,6 +20,12 @@ pub(super) enum Program {
 }
 
 impl Program {
+    /// Builds the program against the previous release, and returns its path. Returns `None` if the
+    /// test is skipped.
+    pub(super) fn build_old() -> Option<String> {
+        has_commit(PREVIOUS_RELEASE).then(|| build(PREVIOUS_RELEASE, "replica"))
+    }
+
     pub(super) fn old(path: &str, bed: &Testbed, node: u32) -> Self {
         let uid = if bed.is_live() { 0 } else { bed.fake().uid() };
         let mut command = bed.command(node, path);

@@ -1,37 +1,22 @@
-//! Everyday operations around a reload, on real daemons. Each has to work as it does in 0.1.6, which
-//! takes no notice of a refusal.
+//! Everyday operations around a refused reload, on real daemons.
 
 use quorate_fixtures::live::Signal;
-use quorate_tests::host::has_commit;
-use quorate_tests::live::{has_corosync, skip_unless};
 use quorate_tests::reload::{Edit, accept, entry, refuse};
 use quorate_tests::testbed::Testbed;
 use votequorum::Vote;
 
 use super::node_list::{DEVICE, TWO_NODE, on_corosync};
 use super::program::{Program, write_on};
-use crate::cpg::released::build;
 use crate::cpg::voter::Voter;
-
-const RELEASE: &str = "fb165888";
 
 /// The programs on the first nodes of a cluster, and the state that they should have.
 struct Service<'a> {
     bed: &'a Testbed,
-    /// The path of the released program, unless today's runs.
-    released: Option<&'a str>,
     programs: Vec<Program>,
     state: String,
 }
 
 impl Service<'_> {
-    async fn program(&self, node: u32) -> Program {
-        match self.released {
-            Some(path) => Program::old(path, self.bed, node),
-            None => Program::new(self.bed, node).await,
-        }
-    }
-
     async fn write(&mut self) {
         write_on(&mut self.programs, &mut self.state).await;
     }
@@ -43,7 +28,7 @@ impl Service<'_> {
         }
         self.state.clear();
         for node in 1..=nodes {
-            self.programs.push(self.program(node).await);
+            self.programs.push(Program::new(self.bed, node).await);
         }
         self.write().await;
     }
@@ -63,18 +48,13 @@ impl Service<'_> {
     }
 }
 
-/// Runs a scenario with the released program, and then with today's.
-fn beside_the_release(nodes: u32, edits: &[Edit<'_>], scenario: impl AsyncFn(&mut Service<'_>)) {
-    skip_unless!(has_corosync() && has_commit(RELEASE));
-    let path = build(RELEASE, "replica");
-    for released in [Some(path.as_str()), None] {
-        println!("with {}", released.unwrap_or("today's program"));
-        on_corosync(nodes as usize, edits, async |bed| {
-            let mut service = Service { bed, released, programs: Vec::new(), state: String::new() };
-            service.restart(nodes).await;
-            scenario(&mut service).await;
-        });
-    }
+/// Runs a scenario with a program on each node.
+fn with_service(nodes: u32, edits: &[Edit<'_>], scenario: impl AsyncFnOnce(&mut Service<'_>)) {
+    on_corosync(nodes as usize, edits, async |bed| {
+        let mut service = Service { bed, programs: Vec::new(), state: String::new() };
+        service.restart(nodes).await;
+        scenario(&mut service).await;
+    });
 }
 
 fn nothing_or_a_node() -> [String; 2] {
@@ -85,7 +65,7 @@ fn nothing_or_a_node() -> [String; 2] {
 #[ignore = "nightly"]
 fn nightly_three_nodes_fail_over_after_a_harmless_refusal() {
     for added in nothing_or_a_node() {
-        beside_the_release(3, &[], async |service| {
+        with_service(3, &[], async |service| {
             service.refuse(&added);
             service.restart(3).await;
             service.fail_over().await;
@@ -97,7 +77,7 @@ fn nightly_three_nodes_fail_over_after_a_harmless_refusal() {
 #[ignore = "nightly"]
 fn nightly_a_pair_with_a_device_fails_over_after_a_harmless_refusal() {
     for added in nothing_or_a_node() {
-        beside_the_release(2, &[DEVICE], async |service| {
+        with_service(2, &[DEVICE], async |service| {
             let device = Voter::connect(service.bed, 1).await;
             device.register(2).await;
             service.refuse(&added);
@@ -111,7 +91,7 @@ fn nightly_a_pair_with_a_device_fails_over_after_a_harmless_refusal() {
 #[ignore = "nightly"]
 fn nightly_a_pair_that_had_a_third_node_fails_over_after_a_harmless_refusal() {
     for added in nothing_or_a_node() {
-        beside_the_release(3, &[], async |service| {
+        with_service(3, &[], async |service| {
             service.fail_over().await;
             accept(&service.bed.cluster().nodes[..2], &[(&entry(3), ""), TWO_NODE]);
             service.refuse(&added);
@@ -124,7 +104,7 @@ fn nightly_a_pair_that_had_a_third_node_fails_over_after_a_harmless_refusal() {
 #[test]
 #[ignore = "nightly"]
 fn nightly_a_node_is_removed_and_added_after_a_refusal() {
-    beside_the_release(3, &[], async |service| {
+    with_service(3, &[], async |service| {
         let pair = &service.bed.cluster().nodes[..2];
         service.fail_over().await;
         refuse(pair, &[(&entry(3), "")]);
@@ -134,7 +114,7 @@ fn nightly_a_node_is_removed_and_added_after_a_refusal() {
         accept(pair, &[(&entry(2), &(entry(2) + &entry(3)))]);
         service.bed.start(3);
         service.bed.cluster().wait_for_cpg();
-        service.programs.push(service.program(3).await);
+        service.programs.push(Program::new(service.bed, 3).await);
         service.programs[2].read().await;
         service.write().await;
         service.fail_over().await;
@@ -145,7 +125,7 @@ fn nightly_a_node_is_removed_and_added_after_a_refusal() {
 #[ignore = "nightly"]
 fn nightly_an_operator_lowers_the_votes_after_a_harmless_refusal() {
     for restarts in [false, true] {
-        beside_the_release(2, &[], async |service| {
+        with_service(2, &[], async |service| {
             service.refuse("");
             if restarts {
                 service.restart(2).await;
@@ -163,11 +143,15 @@ fn nightly_an_operator_lowers_the_votes_after_a_harmless_refusal() {
 #[test]
 #[ignore = "nightly"]
 fn nightly_a_rolling_upgrade_after_a_refusal_keeps_the_state() {
-    beside_the_release(3, &[], async |service| {
-        refuse(&service.bed.cluster().nodes, &[(&entry(3), "")]);
+    let Some(path) = Program::build_old() else { return };
+    on_corosync(3, &[], async |bed| {
+        let programs = [1, 2, 3].map(|node| Program::old(&path, bed, node)).into();
+        let mut service = Service { bed, programs, state: String::new() };
+        service.write().await;
+        refuse(&bed.cluster().nodes, &[(&entry(3), "")]);
         for (index, node) in (1..=3).enumerate() {
             service.programs[index].stop().await;
-            service.programs[index] = Program::new(service.bed, node).await;
+            service.programs[index] = Program::new(bed, node).await;
             service.write().await;
         }
         service.fail_over().await;

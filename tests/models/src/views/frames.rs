@@ -5,7 +5,7 @@ use std::num::NonZeroU32;
 use std::time::{Duration, Instant};
 
 use bytes::{BufMut, Bytes};
-use corosync_cpg::view::sans_io::{Census, Core, Protocol, Request};
+use corosync_cpg::view::sans_io::{Census, Core, Protocol, Request, VERSION};
 use corosync_cpg::view::{Event, StateMachine};
 use corosync_cpg::{Address, Configuration, Delivered, Message, NodeId, RingId, TotemConfchg};
 
@@ -62,6 +62,7 @@ fn run(bytes: &[u8]) {
     let nodes = [1, 2].map(NodeId::new);
     let [us, peer] = nodes.map(|node| Address::new(node, 7));
     let (mut protocol, mut core) = (Protocol::new(400, 400), Core::new(Blob(Vec::new()), 1));
+    protocol.set_version(VERSION);
     protocol.joined(us, false);
     protocol.handle_event(corosync_cpg::Event::Configuration(Configuration::new([us, peer])));
     let ring = TotemConfchg::new(RingId::new(nodes[0], 4), nodes);

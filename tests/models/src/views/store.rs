@@ -25,8 +25,6 @@ pub(super) struct World {
     pub(super) censuses: Vec<Census>,
     /// The time at which the clocks read zero.
     start: Option<Instant>,
-    /// Whether the replicas of node 1 offer only version 1, as those of earlier releases do.
-    has_legacy_node: bool,
     pub(super) history: History,
     /// The longest log that a client has seen.
     confirmed: Vec<u64>,
@@ -34,13 +32,7 @@ pub(super) struct World {
 
 impl World {
     pub(super) fn new(censuses: Vec<Census>) -> Self {
-        Self {
-            censuses,
-            start: None,
-            has_legacy_node: false,
-            history: History::default(),
-            confirmed: Vec::new(),
-        }
+        Self { censuses, start: None, history: History::default(), confirmed: Vec::new() }
     }
 }
 
@@ -128,7 +120,7 @@ impl App for Member {
     }
 
     fn due(&self, protocol: &Protocol) -> Option<Instant> {
-        let is_polling = protocol.view().is_some() && self.core.needs_polling(protocol);
+        let is_polling = protocol.view().is_some() && self.core.needs_polling();
         is_polling.then(|| self.census_time + POLL_INTERVAL)
     }
 }
@@ -138,9 +130,7 @@ pub(super) fn start(bus: &mut Bus<Member>, node: usize) {
     // Snapshots take several pieces with the lower limit, and calls wait for room with the lower buffer.
     let (limit, buffer) = (bus.random.choice([1024, 1 << 20]), bus.random.choice([1, 1 << 20]));
     let mut protocol = Protocol::new(limit.unwrap(), buffer.unwrap());
-    if node > 0 || !bus.world.has_legacy_node {
-        protocol.set_version(VERSION);
-    }
+    protocol.set_version(VERSION);
     let now = bus.now;
     bus.start(
         node,
@@ -257,7 +247,7 @@ pub fn run(seed: u64) -> usize {
     let mut random = Rng::with_seed(seed);
     let overlaps = random.bool();
     let nodes = random.choice([3, 3, 3, 3, if overlaps { 3 } else { 2 }, 4, 5]).unwrap();
-    let mut bus = start_all(random, nodes, seed % 4 == 0);
+    let mut bus = start_all(random, nodes);
     for _ in 0..40 {
         for process in 0..bus.processes.len() {
             let timeout = bus.random.choice([None, Some(Duration::from_secs(1))]).unwrap();
@@ -288,14 +278,14 @@ pub fn run(seed: u64) -> usize {
 ///
 /// If a property is violated.
 pub fn run_hand_overs(seed: u64) -> usize {
-    let mut bus = start_all(Rng::with_seed(seed), 3, false);
+    let mut bus = start_all(Rng::with_seed(seed), 3);
     (0..50).for_each(|_| hand_over(&mut bus));
     heal_and_check(bus)
 }
 
-fn start_all(random: Rng, nodes: u32, has_legacy_node: bool) -> Bus<Member> {
+fn start_all(random: Rng, nodes: u32) -> Bus<Member> {
     let census = Census { replicas: NonZeroU32::new(nodes), ..Census::default() };
-    let world = World { has_legacy_node, ..World::new(vec![census; nodes as usize]) };
+    let world = World::new(vec![census; nodes as usize]);
     let mut bus = Bus::new(random, nodes as usize, world);
     (0..bus.daemons.len()).for_each(|node| start(&mut bus, node));
     bus

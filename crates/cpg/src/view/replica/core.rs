@@ -11,13 +11,13 @@ use std::time::Instant;
 use std::{fmt, mem};
 
 use super::census::{has_replica, nodes_of};
-use super::decision::{Plan, Reports, decide, decode_reports};
+use super::decision::{Plan, decide};
 use super::lineage::Lineage;
-use super::message::{Nodes, Payload, Report, VERSION, Voters, Votes};
+use super::message::{Nodes, Payload, Report, VERSION, Votes};
 use super::rejoin::Rejoining;
 use super::{Cause, Census, ReplicaState, Request, Reset, StateMachine, Status};
 use crate::view::protocol::Protocol;
-use crate::view::{Event, Message, SendError, View};
+use crate::view::{Event, Message, SendError};
 use crate::{Address, Bytes, RingId};
 
 /// The maximum length of a snapshot piece. Splitting lets a snapshot exceed `max_payload`.
@@ -157,9 +157,9 @@ impl<M: StateMachine> Core<M> {
                 self.status = Status::Joining;
                 self.must_share = true;
             }
-            Event::States(view, states) => match decode_reports(states) {
-                Ok(reports) => self.handle_reports(&view, &reports, protocol),
-                Err(status) => self.stop_serving(status),
+            Event::States(view, states) => match decide(&view, states) {
+                Ok(plan) => self.begin_sync(plan, protocol),
+                Err(status) => self.stop_serving(self.explain(status, protocol)),
             },
             Event::Message(message) if self.status.is_serving() => {
                 self.backlog.push_back(message);
@@ -183,18 +183,16 @@ impl<M: StateMachine> Core<M> {
     }
 
     /// Returns whether a change of the votes, or the passing of time, could change the view's decision.
-    pub fn needs_polling(&self, protocol: &Protocol) -> bool {
-        self.is_blocked(protocol) || self.has_absent_voters()
+    pub fn needs_polling(&self) -> bool {
+        self.is_blocked() || self.has_absent_voters()
     }
 
-    fn is_blocked(&self, protocol: &Protocol) -> bool {
-        use Status::{NoMajority, Syncing, UnknownNodes, WaitingForNodes, WaitingForRejoin};
-        match self.status {
-            NoMajority(_) | UnknownNodes | WaitingForNodes { .. } | WaitingForRejoin(_) => true,
-            // A replica of ee8ed0c9 may refuse a view that waits for a voter, while the others begin to sync.
-            Syncing => self.report.is_legacy && !protocol.stalled().is_empty(),
-            _ => false,
-        }
+    fn is_blocked(&self) -> bool {
+        use Status::{NoMajority, UnknownNodes, WaitingForNodes, WaitingForRejoin};
+        matches!(
+            self.status,
+            NoMajority(_) | UnknownNodes | WaitingForNodes { .. } | WaitingForRejoin(_)
+        )
     }
 
     fn has_absent_voters(&self) -> bool {
@@ -206,7 +204,7 @@ impl<M: StateMachine> Core<M> {
     pub fn handle_census(&mut self, census: Census, now: Instant, protocol: &mut Protocol) {
         let Some(round) = protocol.round() else { return };
         let view = round.view().id;
-        let is_legacy = round.version() < VERSION;
+        let is_too_old = round.view().quorate && round.version() < VERSION;
         let ring = protocol.ring_nodes();
         let mut rejoining = self.rejoining.update(round.view(), ring, now);
         if census.has_every_replica(&self.members) {
@@ -216,24 +214,24 @@ impl<M: StateMachine> Core<M> {
         let has_other_voters =
             voters != self.census.without_removed_nodes(&self.report.voters, ring);
         self.census = census;
-        let mut missing = self.census.missing_nodes(&self.members, ring);
-        if let Some(missing) = missing.as_mut().filter(|_| is_legacy) {
-            missing.extend(&rejoining);
-        }
+        let missing = self.census.missing_nodes(&self.members, ring);
         let votes = self.census.votes(missing.as_ref());
 
         if mem::take(&mut self.must_share) {
-            self.report.is_legacy = is_legacy;
             self.report.votes = votes;
             self.report.rejoining = rejoining;
-            if let Err(error) = protocol.share(view, self.encode_report(voters)) {
+            let report =
+                Report { voters, confirmed: self.lineage.confirmed(), ..self.report.clone() };
+            // Without a report every member refuses the view, even one that knows the lower version.
+            let state = if is_too_old { Bytes::new() } else { report.encode() };
+            if let Err(error) = protocol.share(view, state) {
                 self.stop(error.to_string());
             }
             return;
         }
         let has_other_votes = votes != self.report.votes;
         let may_serve =
-            self.is_blocked(protocol) && (has_other_votes || rejoining != self.report.rejoining);
+            self.is_blocked() && (has_other_votes || rejoining != self.report.rejoining);
         let may_have_all_nodes = !matches!(votes.expected, Votes::UNKNOWN | Votes::SOME_MISSING);
         // Voters that no longer count are best dropped now, while the old ones still have their majority.
         let may_drop_voters =
@@ -241,18 +239,6 @@ impl<M: StateMachine> Core<M> {
         if may_serve || may_drop_voters {
             protocol.propose_next();
         }
-    }
-
-    fn encode_report(&self, mut voters: Vec<Voters>) -> Bytes {
-        let Report { is_legacy, serving_nodes, rejoining, .. } = &self.report;
-        // Version 1 has no field for the nodes to wait for. Append their voters as an extra set
-        // instead: it has no majority while they are absent, which makes the view wait.
-        if *is_legacy && serving_nodes.is_empty() {
-            let awaited = voters.iter().flatten().filter(|(node, _)| rejoining.contains(node));
-            let awaited = Voters::from_iter(awaited.copied());
-            voters.extend((!awaited.is_empty()).then_some(awaited));
-        }
-        Report { voters, confirmed: self.lineage.confirmed(), ..self.report.clone() }.encode()
     }
 
     /// Queues synchronisation messages and waiting requests while the send buffer has room. Returns
@@ -289,16 +275,13 @@ impl<M: StateMachine> Core<M> {
         self.forget_view();
     }
 
-    /// Adds the nodes that lack a replica, according to the local node list, to a non-serving
-    /// status.
+    /// Adds to a non-serving status what the reports do not show, such as the nodes that lack a
+    /// replica according to the local node list.
     fn explain(&self, status: Status, protocol: &Protocol) -> Status {
         let missing = self.census.missing_nodes(&self.members, protocol.ring_nodes());
         let mut missing: Nodes = missing.unwrap_or_default();
         match status {
             Status::WaitingForNodes { present, expected: Votes::SOME_MISSING, .. } => {
-                if self.report.is_legacy {
-                    missing.extend(&self.report.rejoining);
-                }
                 // The node may be missing only from another member's list.
                 let expected = present.saturating_add(self.census.votes_of(&missing).max(1));
                 Status::WaitingForNodes { present, expected, missing: Vec::from_iter(missing) }
@@ -308,6 +291,10 @@ impl<M: StateMachine> Core<M> {
                 // and cannot return.
                 missing.extend(voters.iter().filter(|node| !has_replica(&self.members, **node)));
                 Status::NoMajority(Vec::from_iter(missing))
+            }
+            Status::Incompatible(members) => {
+                let round = protocol.round().filter(|round| round.version() < VERSION);
+                Status::Incompatible(round.map_or(members, |round| round.oldest_members().to_vec()))
             }
             status => status,
         }
@@ -421,13 +408,6 @@ impl<M: StateMachine> Core<M> {
         self.sync = None;
         self.applied_in_flight = 0;
         self.unconfirmed_sync = 0;
-    }
-
-    fn handle_reports(&mut self, view: &View, reports: &Reports, protocol: &mut Protocol) {
-        match decide(view, reports) {
-            Ok(plan) => self.begin_sync(plan, protocol),
-            Err(status) => self.stop_serving(self.explain(status, protocol)),
-        }
     }
 
     fn begin_sync(&mut self, plan: Plan, protocol: &mut Protocol) {

@@ -9,8 +9,7 @@
 //! A view without most voters serves only if it has all nodes, because then nobody is left to wait for.
 //! A view reports a [`Reset`] unless most voters of the winning history are [accounted for](accounted_for).
 //!
-//! Replicas of 0.1.1 and earlier decide from reports of version 1, and all members have to pick the same
-//! donor. So each later rule has to do nothing when the fields of version 2 are empty.
+//! A view can have replicas of the previous release, which have to reach the same decision.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,7 +22,7 @@ use crate::view::View;
 use crate::view::protocol::first_number;
 use crate::{Address, NodeId};
 
-pub(super) type Reports = BTreeMap<Address, Report>;
+type Reports = BTreeMap<Address, Report>;
 type Member<'a> = (Address, &'a Report);
 
 /// The synchronisation that a view needs before it can serve.
@@ -63,10 +62,12 @@ impl Plan {
     }
 }
 
-pub(super) fn decide(view: &View, reports: &Reports) -> Result<Plan, Status> {
+pub(super) fn decide(view: &View, states: BTreeMap<Address, Bytes>) -> Result<Plan, Status> {
+    // A view without quorum has no version, so its members may share any kind of report.
     if !view.quorate {
         return Err(Status::NoQuorum);
     }
+    let reports = &decode_reports(states)?;
     let ranking = rank_histories(reports);
     let (donor, best) = choose_donor(&ranking).ok_or(Status::Joining)?;
     let all_nodes = check_all_nodes(reports);
@@ -93,7 +94,7 @@ pub(super) fn decide(view: &View, reports: &Reports) -> Result<Plan, Status> {
 }
 
 /// Fails if a member is not a replica: it would not apply the commands that it acknowledges.
-pub(super) fn decode_reports(states: BTreeMap<Address, Bytes>) -> Result<Reports, Status> {
+fn decode_reports(states: BTreeMap<Address, Bytes>) -> Result<Reports, Status> {
     let mut reports = Reports::new();
     let mut foreign = Vec::new();
     for (member, state) in states {
@@ -149,7 +150,7 @@ fn count_serving_nodes(report: &Report, rivals: &[Member<'_>]) -> usize {
 /// `None` if the view serves only because it has all nodes.
 ///
 /// The sponsor is not the donor if the donor has joined a majority of another history. Its arrival must not
-/// stop that majority. A replica of ee8ed0c9 refuses such a view, which then stalls.
+/// stop that majority.
 fn admit<'a>(
     donor: Member<'a>,
     ranking: &[Member<'a>],
@@ -180,7 +181,7 @@ fn has_majority(report: &Report, ranking: &[Member<'_>]) -> bool {
     // history without commands therefore also needs voters on most nodes of this view.
     let here = BTreeSet::from_iter(newest.intersection(&present).map(|(node, _)| *node));
     let nodes = BTreeSet::from_iter(ranking.iter().map(|(member, _)| member.node));
-    let is_outsider = !report.is_legacy && report.applied == 0 && 2 * here.len() <= nodes.len();
+    let is_outsider = report.applied == 0 && 2 * here.len() <= nodes.len();
     !is_outsider && check_voters(&report.voters, &present).is_ok()
 }
 
@@ -217,7 +218,6 @@ fn awaited_nodes(
 /// served without the donor, whether the absent ones left cleanly or were killed. This holds only
 /// until the ring changes: a restarted replica can then serve in another partition.
 fn accounted_for(view: &View, donor: &Report, present: &Voters) -> Voters {
-    // A donor of 0.1.2 also lists replicas that left cleanly in an earlier ring.
     let is_same_ring = donor.epoch >= first_number(view.id.ring);
     if is_same_ring { present | &donor.stayed } else { present.clone() }
 }
@@ -295,7 +295,7 @@ mod tests {
     use super::*;
     use crate::view::ViewId;
 
-    /// A donor of 0.1.2 announces only after its snapshot, and may fail before that.
+    /// The donor may fail before it announces.
     #[test]
     fn a_second_copy_waits_for_the_donor_only_if_it_cannot_tell_of_a_reset() {
         let address = |node| Address::new(NodeId::new(node), 7);
@@ -309,9 +309,9 @@ mod tests {
             ..Report::default()
         };
         let plan = |last| {
-            let reports = [1, 2].map(|node| (address(node), report(node.into(), 9, last)));
+            let states = [1, 2].map(|node| (address(node), report(node.into(), 9, last).encode()));
             let view = View::new(ViewId::default(), [1, 2].map(address), true);
-            decide(&view, &Reports::from(reports)).unwrap()
+            decide(&view, states.into()).unwrap()
         };
         assert!(plan(2).is_reset_known_to(&report(2, 9, 2)));
         assert!(plan(5).is_reset_known_to(&report(2, 8, 5)), "the reports show the reset");
@@ -325,10 +325,10 @@ mod tests {
         let address = |node| Address::new(NodeId::new(node), 7);
         let votes = Votes { own: 1, expected: Votes::SOME_MISSING };
         let report = |node| Report { id: u64::from(node), votes, ..Report::default() };
-        let mut reports = Reports::from([2, 3].map(|node| (address(node), report(node))));
+        let mut states = BTreeMap::from([2, 3].map(|node| (address(node), report(node).encode())));
         let voters = vec![Voters::from([(NodeId::new(4), 4)])];
-        reports.insert(address(4), Report { epoch: 9, voters, ..report(4) });
+        states.insert(address(4), Report { epoch: 9, voters, ..report(4) }.encode());
         let view = View::new(ViewId::default(), [2, 3, 4].map(address), true);
-        assert!(matches!(decide(&view, &reports), Err(Status::WaitingForNodes { .. })));
+        assert!(matches!(decide(&view, states), Err(Status::WaitingForNodes { .. })));
     }
 }

@@ -7,13 +7,12 @@ use bytes::{Buf, BufMut, Bytes};
 use super::Reset;
 use crate::NodeId;
 
-/// The highest version of the reports. A view with a replica of 0.1.1 or earlier uses version 1.
+/// The version of the reports. A replica refuses a view that has a lower one.
 #[doc(hidden)]
 pub const VERSION: u8 = 2;
 
-// Each names the protocol and a version.
-const MAGIC_1: u32 = u32::from_be_bytes(*b"QRP1");
-const MAGIC_2: u32 = u32::from_be_bytes(*b"QRP2");
+/// Names the protocol and its version.
+const MAGIC: u32 = u32::from_be_bytes(*b"QRP2");
 
 // The first byte of each message.
 const COMMAND: u8 = 0;
@@ -39,8 +38,7 @@ pub(super) struct Votes {
     pub(super) expected: u32,
 }
 
-/// Sentinel values of `expected` that decide the check regardless of the sum of the votes. They are
-/// chosen so that replicas of ee8ed0c9, which only compare that sum, reach the same decision.
+/// Sentinel values of `expected` that decide the check regardless of the sum of the votes.
 impl Votes {
     pub(super) const UNKNOWN: u32 = 0;
     pub(super) const NONE_MISSING: u32 = 1;
@@ -50,8 +48,6 @@ impl Votes {
 /// The state that a replica shares in each view.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Report {
-    /// Whether the report has version 1, which lacks the fields after `voters`.
-    pub(super) is_legacy: bool,
     /// The replica's id, chosen at random on each start.
     pub(super) id: u64,
     /// The number of the last view that brought the replica in sync; 0 if none has.
@@ -77,41 +73,38 @@ pub(super) struct Report {
 impl Report {
     pub(super) fn encode(&self) -> Bytes {
         let mut out = Vec::new();
-        out.put_u32(if self.is_legacy { MAGIC_1 } else { MAGIC_2 });
+        out.put_u32(MAGIC);
         out.put_u64(self.id);
         out.put_u64(self.epoch);
         out.put_u64(self.applied);
         out.put_u64(self.digest);
         out.put_u32(self.votes.own);
         out.put_u32(self.votes.expected);
-        if !self.is_legacy {
-            out.put_u64(self.confirmed);
-            put_nodes(&self.serving_nodes, &mut out);
-            put_nodes(&self.rejoining, &mut out);
-            put_voters(&self.stayed, &mut out);
-        }
+        out.put_u64(self.confirmed);
+        put_nodes(&self.serving_nodes, &mut out);
+        put_nodes(&self.rejoining, &mut out);
+        put_voters(&self.stayed, &mut out);
         self.voters.iter().for_each(|voters| put_voters(voters, &mut out));
         out.into()
     }
 
     /// Returns `None` for the state of a member that is not a replica.
     pub(super) fn decode(mut bytes: Bytes) -> Option<Self> {
-        let magic = bytes.try_get_u32().ok().filter(|magic| [MAGIC_1, MAGIC_2].contains(magic))?;
+        if bytes.try_get_u32().ok()? != MAGIC {
+            return None;
+        }
         let mut report = Self {
-            is_legacy: magic == MAGIC_1,
             id: bytes.try_get_u64().ok()?,
             epoch: bytes.try_get_u64().ok()?,
             applied: bytes.try_get_u64().ok()?,
             digest: bytes.try_get_u64().ok()?,
             votes: Votes { own: bytes.try_get_u32().ok()?, expected: bytes.try_get_u32().ok()? },
-            ..Self::default()
+            confirmed: bytes.try_get_u64().ok()?,
+            serving_nodes: get_nodes(&mut bytes)?,
+            rejoining: get_nodes(&mut bytes)?,
+            stayed: get_voters(&mut bytes)?,
+            voters: Vec::new(),
         };
-        if !report.is_legacy {
-            report.confirmed = bytes.try_get_u64().ok()?;
-            report.serving_nodes = get_nodes(&mut bytes)?;
-            report.rejoining = get_nodes(&mut bytes)?;
-            report.stayed = get_voters(&mut bytes)?;
-        }
         while bytes.has_remaining() {
             report.voters.push(get_voters(&mut bytes).filter(|voters| !voters.is_empty())?);
         }
@@ -154,7 +147,7 @@ pub(super) enum Payload<'a> {
         bytes: &'a [u8],
         is_last: bool,
     },
-    /// The sender has the winning state. Replicas of ee8ed0c9 neither send nor read the fields.
+    /// The sender has the winning state. Empty fields are not sent.
     InSync {
         /// The reset that the members report to their programs when they begin to serve.
         reset: Option<Reset>,
@@ -217,10 +210,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn version_2_has_the_documented_layout_and_truncation_is_rejected() {
+    fn a_report_has_the_documented_layout_and_truncation_is_rejected() {
         let node = NodeId::new;
         let report = Report {
-            is_legacy: false,
             id: 1,
             epoch: 2,
             applied: 3,

@@ -111,8 +111,9 @@ pub enum Status {
     /// these nodes have a replica, or earlier if enough of them return with their state.
     #[error("too few replicas are in sync{}", missing_nodes(.0))]
     NoMajority(Vec<NodeId>),
-    /// These members of the group are not replicas.
-    #[error("the group has members that are not replicas: {}", list(.0))]
+    /// These members of the group are not replicas, or are replicas of a release that is too old. The
+    /// replica keeps its state, and serves when they have left.
+    #[error("the group has members that are not replicas, or are too old: {}", list(.0))]
     Incompatible(Vec<Address>),
     /// The connection to corosync was lost, for this reason. The replica keeps its state and rejoins.
     #[error("disconnected from corosync: {0}")]

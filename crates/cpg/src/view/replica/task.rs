@@ -211,7 +211,7 @@ impl<M: StateMachine> Task<M> {
 
     /// Returns whether there was a new census.
     fn poll_census(&mut self, worker: &mut Worker<M>, cx: &mut Context<'_>) -> bool {
-        let needs_polling = worker.core.needs_polling(&worker.group.protocol);
+        let needs_polling = worker.core.needs_polling();
         let Some(census) = self.daemon.as_mut().and_then(|daemon| daemon.poll(needs_polling, cx))
         else {
             return false;
