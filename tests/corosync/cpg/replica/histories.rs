@@ -119,7 +119,7 @@ fn census(cluster: &Cluster, node: u32) -> Census {
         has_default_device: has("quorum.device.model") && !has("quorum.device.votes"),
         is_tracking: has("runtime.votequorum.ev_tracking_barrier"),
     };
-    Census { info: cluster.local_info(node), config: Some(config), replicas: None }
+    Census { info: cluster.local_info(node), config: Some(config), ..Census::default() }
 }
 
 /// Numbers the engine's rings as corosync does, from ring files that can be lost.

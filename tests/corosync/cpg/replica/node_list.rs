@@ -45,12 +45,16 @@ pub(super) fn on_corosync(nodes: usize, edits: &[Edit<'_>], scenario: impl Async
 
 /// Waits until a quorate view of so many members has decided whether it serves.
 async fn decision(replica: &Replica<Text>, members: usize) -> Status {
-    use Status::{NoMajority, Serving, UnknownNodes, WaitingForNodes};
+    use Status::{NoMajority, Serving, UncertainNodeList, UnknownNodes, WaitingForNodes};
     let is_decided = |state: &ReplicaState| {
         state.members.len() == members
             && matches!(
                 state.status,
-                Serving | NoMajority(_) | UnknownNodes | WaitingForNodes { .. }
+                Serving
+                    | NoMajority(_)
+                    | UncertainNodeList(_)
+                    | UnknownNodes
+                    | WaitingForNodes { .. }
             )
     };
     replica.watch_state().wait_for(is_decided).await.unwrap().status
@@ -58,6 +62,15 @@ async fn decision(replica: &Replica<Text>, members: usize) -> Status {
 
 fn waits_for_node_3(status: &Status) -> bool {
     matches!(status, Status::WaitingForNodes { missing, .. } if *missing == [NodeId::new(3)])
+}
+
+fn is_uncertain(status: &Status) -> bool {
+    *status == Status::UncertainNodeList([1, 2].map(NodeId::new).into())
+}
+
+/// Only knet shows a node that a refused reload has deleted.
+fn waits_after_refusal(transport: &[Edit<'_>]) -> fn(&Status) -> bool {
+    if transport == UDPU { is_uncertain } else { waits_for_node_3 }
 }
 
 /// Cuts node 3 off, runs `meanwhile` on the other two, and restarts their programs.
@@ -78,11 +91,13 @@ async fn assert_only_copy_survives(
         all.push(start(bed, node, Text::default(), |builder| builder).await);
     }
     let status = decision(&all[1], 2).await;
-    assert!(waits(&status), "{status:?}");
+    // A side that serves now confirms this, and its history then replaces that of node 3.
+    drop(all[1].submit("b").await);
 
     bed.merge();
     serving(&all[1], 3).await;
     assert_eq!(text(&all[1]).await, b"a");
+    assert!(waits(&status), "{status:?}");
 }
 
 /// Runs `reload` on a `two_node` pair whose file lists node 2 first, and partitions it.
@@ -115,7 +130,8 @@ fn refuse_to_remove_node_3(nodes: &[Node]) {
 fn new_replicas_wait_for_a_node_that_a_refused_reload_deleted() {
     for transport in [KNET, UDPU] {
         on_corosync(3, transport, async |bed| {
-            assert_only_copy_survives(bed, waits_for_node_3, refuse_to_remove_node_3).await;
+            assert_only_copy_survives(bed, waits_after_refusal(transport), refuse_to_remove_node_3)
+                .await;
         });
     }
 }
@@ -124,10 +140,7 @@ fn new_replicas_wait_for_a_node_that_a_refused_reload_deleted() {
 #[ignore = "slow"]
 fn new_replicas_wait_for_a_deleted_node_that_their_daemons_have_never_seen() {
     for transport in [KNET, UDPU] {
-        let waits = |status: &Status| match transport {
-            UDPU => *status == Status::UnknownNodes,
-            _ => waits_for_node_3(status),
-        };
+        let waits = waits_after_refusal(transport);
         let reboot_and_refuse = |nodes: &[Node]| {
             restart_daemons(nodes);
             refuse_to_remove_node_3(nodes);
@@ -136,6 +149,20 @@ fn new_replicas_wait_for_a_deleted_node_that_their_daemons_have_never_seen() {
             assert_only_copy_survives(bed, waits, reboot_and_refuse).await;
         });
     }
+}
+
+/// Neither the members nor the expected votes show this node.
+#[test]
+#[ignore = "slow"]
+fn new_replicas_wait_for_a_deleted_node_without_votes() {
+    let without_votes = entry(3).replace("nodeid: 3\n", "nodeid: 3\n    quorum_votes: 0\n");
+    on_corosync(3, &[UDPU, &[(&entry(3), &without_votes)]].concat(), async |bed| {
+        let reboot_and_refuse = |nodes: &[Node]| {
+            restart_daemons(nodes);
+            refuse(nodes, &[(&without_votes, "")]);
+        };
+        assert_only_copy_survives(bed, is_uncertain, reboot_and_refuse).await;
+    });
 }
 
 #[test]
@@ -196,11 +223,18 @@ fn a_replica_warns_once_of_deleted_nodes_and_not_of_a_harmless_refusal() {
     for transport in [KNET, UDPU] {
         on_corosync(3, transport, async |bed| {
             let nodes = &bed.cluster().nodes;
-            refuse(nodes, &[]);
+            // With udpu, only a replica that has read the list before can tell that this is harmless.
+            if transport == KNET {
+                refuse(nodes, &[]);
+            }
             // Only the warnings of this thread are collected.
             nodes[0].run(async || {
                 let warnings = Warnings::collect();
                 let one = Replica::join("g", Text::default()).await.unwrap();
+                decision(&one, 1).await;
+                if transport == UDPU {
+                    refuse(nodes, &[]);
+                }
                 // Each view takes a census.
                 let count_after_two_views = async || {
                     let two = start(bed, 2, Text::default(), |builder| builder).await;

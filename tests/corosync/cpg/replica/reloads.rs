@@ -1,12 +1,15 @@
 //! Everyday operations around a refused reload, on real daemons.
 
+use corosync_cpg::NodeId;
+use corosync_cpg::view::Status;
 use quorate_fixtures::live::Signal;
-use quorate_tests::reload::{Edit, accept, entry, refuse};
+use quorate_tests::reload::{Edit, UDPU, accept, entry, refuse};
 use quorate_tests::testbed::Testbed;
 use votequorum::Vote;
 
 use super::node_list::{DEVICE, TWO_NODE, on_corosync};
 use super::program::{Program, write_on};
+use super::until;
 use crate::cpg::voter::Voter;
 
 /// The programs on the first nodes of a cluster, and the state that they should have.
@@ -59,6 +62,78 @@ fn with_service(nodes: u32, edits: &[Edit<'_>], scenario: impl AsyncFnOnce(&mut 
 
 fn nothing_or_a_node() -> [String; 2] {
     [String::new(), entry(4)]
+}
+
+/// With udpu, the list is uncertain for each replica that starts after the refusal.
+#[test]
+#[ignore = "slow"]
+fn a_majority_keeps_serving_while_the_list_is_uncertain() {
+    with_service(3, UDPU, async |service| {
+        service.refuse("");
+        for (index, node) in (1..=3).enumerate() {
+            service.programs[index].stop().await;
+            service.programs[index] = Program::new(service.bed, node).await;
+            service.write().await;
+        }
+        service.fail_over().await;
+        accept(&service.bed.cluster().nodes[..2], &[]);
+        service.write().await;
+    });
+}
+
+/// The previous release, on node 2, finds no node missing.
+#[test]
+#[ignore = "slow"]
+fn a_mixed_group_starts_once_a_reload_makes_the_list_certain() {
+    let Some(path) = Program::build_old() else { return };
+    on_corosync(3, UDPU, async |bed| {
+        let nodes = &bed.cluster().nodes;
+        refuse(nodes, &[]);
+        let mut all =
+            [Program::new(bed, 1).await, Program::old(&path, bed, 2), Program::new(bed, 3).await];
+        let Program::New(one) = &all[0] else { unreachable!() };
+        let uncertain = Status::UncertainNodeList([1, 3].map(NodeId::new).into());
+        let mut watch = one.watch_state();
+        watch
+            .wait_for(|state| state.members.len() == 3 && state.status == uncertain)
+            .await
+            .unwrap();
+        assert_eq!(
+            one.submit("x").await.unwrap_err().to_string(),
+            "not applied: corosync's node list may be incomplete, as after a refused reload; reload a \
+             valid corosync.conf on nodes: 1, 3"
+        );
+        all[1].until_refused("waiting for a replica on every node").await;
+
+        accept(nodes, &[]);
+        write_on(&mut all, &mut String::new()).await;
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_pair_keeps_its_state_while_its_programs_restart_after_a_refusal() {
+    with_service(2, UDPU, async |service| {
+        let restart = async |service: &mut Service<'_>, node: u32| {
+            service.programs[node as usize - 1].stop().await;
+            service.programs[node as usize - 1] = Program::new(service.bed, node).await;
+        };
+        service.refuse("");
+        // Node 2 has read the list before the refusal, and node 1 is a majority by itself.
+        for node in [1, 2] {
+            restart(service, node).await;
+            service.write().await;
+        }
+
+        restart(service, 1).await;
+        let uncertain = Status::UncertainNodeList([1, 2].map(NodeId::new).into());
+        for program in &service.programs {
+            let Program::New(replica) = program else { unreachable!() };
+            until(replica, |status| *status == uncertain).await;
+        }
+        accept(&service.bed.cluster().nodes, &[]);
+        service.write().await;
+    });
 }
 
 #[test]

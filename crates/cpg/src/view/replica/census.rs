@@ -11,8 +11,8 @@ use std::num::NonZeroU32;
 use quorate_codec::cmap::conf::ConfiguredVotes;
 use quorate_codec::votequorum::{NodeInfo, NodeInfoFlags};
 
-use super::message::{Nodes, Voters, Votes};
-use crate::{Address, NodeId};
+use super::message::{Nodes, Report, Voters, Votes};
+use crate::{Address, Bytes, NodeId};
 
 /// What a replica knows about its cluster.
 #[doc(hidden)]
@@ -21,10 +21,12 @@ use crate::{Address, NodeId};
 pub struct Census {
     /// The setting [`Builder::nodes`](crate::view::Builder::nodes).
     pub replicas: Option<NonZeroU32>,
-    /// `None` without votequorum, or if the votes cannot stand in for a missing `config`.
+    /// `None` without votequorum.
     pub info: Option<NodeInfo>,
     /// `None` if cmap cannot be read, or has no node list.
     pub config: Option<NodeConfig>,
+    /// Whether the daemon may run with nodes that `config` lacks.
+    pub is_uncertain: bool,
 }
 
 /// The parts of corosync.conf that a daemon has loaded, and that say who the nodes are.
@@ -43,13 +45,22 @@ pub struct NodeConfig {
 }
 
 impl Census {
-    /// Returns the votes to report in a view that lacks these [nodes](Self::missing_nodes).
-    pub(super) fn votes(&self, missing: Option<&Nodes>) -> Votes {
+    /// Returns the votes to report in a view that lacks these [nodes](Self::missing_nodes). If the list
+    /// is uncertain, they leave the verdict to the view's [witness](find_witness).
+    pub(super) fn votes(&self, missing: Option<&Nodes>, has_witness: bool) -> Votes {
         if let Some(replicas) = self.replicas {
             return Votes { own: 1, expected: replicas.get() };
         }
         let Some(info) = &self.info else { return Votes::default() };
         let expected = match missing.map(Nodes::len) {
+            // The expected votes need not show a hidden node either: it may have no votes.
+            Some(0) | None if self.is_uncertain => {
+                if has_witness {
+                    Votes::UNKNOWN
+                } else {
+                    Votes::UNCERTAIN
+                }
+            }
             // Report at least one vote, so that the members' sum reaches `NONE_MISSING` even if
             // only a quorum device has votes.
             Some(0) => return Votes { own: info.votes.max(1), expected: Votes::NONE_MISSING },
@@ -84,13 +95,28 @@ impl Census {
 
     /// Returns these sets of voters without the nodes that are neither listed nor in the ring.
     pub(super) fn without_removed_nodes(&self, sets: &[Voters], ring: &[NodeId]) -> Vec<Voters> {
-        let Some(config) = &self.config else { return sets.to_vec() };
+        let Some(config) = self.config.as_ref().filter(|_| !self.is_uncertain) else {
+            return sets.to_vec();
+        };
         let remains =
             |(node, _): &&(NodeId, u64)| config.nodes.contains_key(node) || ring.contains(node);
         let sets =
             sets.iter().map(|voters| Voters::from_iter(voters.iter().filter(remains).copied()));
         sets.filter(|voters| !voters.is_empty()).collect()
     }
+}
+
+/// Returns a member that has served, and finds no node missing.
+///
+/// The verdict of a new replica is not enough: in the previous release it can rest on a list that a
+/// refused reload had already shortened.
+pub(super) fn find_witness(states: &BTreeMap<Address, Bytes>) -> Option<Address> {
+    let is_witness =
+        |report: Report| report.epoch > 0 && report.votes.expected == Votes::NONE_MISSING;
+    let witness = states
+        .iter()
+        .find(|(_, state)| Report::decode(Bytes::clone(state)).is_some_and(is_witness));
+    witness.map(|(member, _)| *member)
 }
 
 pub(super) fn has_replica(members: &[Address], node: NodeId) -> bool {

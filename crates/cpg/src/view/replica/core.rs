@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Instant;
 use std::{fmt, mem};
 
-use super::census::{has_replica, nodes_of};
+use super::census::{find_witness, has_replica, nodes_of};
 use super::decision::{Plan, decide};
 use super::lineage::Lineage;
 use super::message::{Nodes, Payload, Report, VERSION, Votes};
@@ -29,6 +29,8 @@ pub struct Core<M: StateMachine> {
     report: Report,
     lineage: Lineage,
     census: Census,
+    /// The member of the last view that can tell who all nodes are, if this one cannot.
+    witness: Option<Address>,
     /// Whether another replica on this node may be a voter too.
     shares_vote: bool,
     rejoining: Rejoining,
@@ -76,6 +78,7 @@ impl<M: StateMachine> Core<M> {
             report: Report { id, digest: id, ..Report::default() },
             lineage: Lineage::default(),
             census: Census::default(),
+            witness: None,
             shares_vote: false,
             rejoining: Rejoining::default(),
             ring: None,
@@ -157,10 +160,13 @@ impl<M: StateMachine> Core<M> {
                 self.status = Status::Joining;
                 self.must_share = true;
             }
-            Event::States(view, states) => match decide(&view, states) {
-                Ok(plan) => self.begin_sync(plan, protocol),
-                Err(status) => self.stop_serving(self.explain(status, protocol)),
-            },
+            Event::States(view, states) => {
+                self.witness = find_witness(&states).filter(|witness| *witness != us);
+                match decide(&view, states) {
+                    Ok(plan) => self.begin_sync(plan, protocol),
+                    Err(status) => self.stop_serving(self.explain(status, protocol)),
+                }
+            }
             Event::Message(message) if self.status.is_serving() => {
                 self.backlog.push_back(message);
                 self.apply_backlog(us);
@@ -188,10 +194,16 @@ impl<M: StateMachine> Core<M> {
     }
 
     fn is_blocked(&self) -> bool {
-        use Status::{NoMajority, UnknownNodes, WaitingForNodes, WaitingForRejoin};
+        use Status::{
+            NoMajority, UncertainNodeList, UnknownNodes, WaitingForNodes, WaitingForRejoin,
+        };
         matches!(
             self.status,
-            NoMajority(_) | UnknownNodes | WaitingForNodes { .. } | WaitingForRejoin(_)
+            NoMajority(_)
+                | UncertainNodeList(_)
+                | UnknownNodes
+                | WaitingForNodes { .. }
+                | WaitingForRejoin(_)
         )
     }
 
@@ -215,7 +227,8 @@ impl<M: StateMachine> Core<M> {
             voters != self.census.without_removed_nodes(&self.report.voters, ring);
         self.census = census;
         let missing = self.census.missing_nodes(&self.members, ring);
-        let votes = self.census.votes(missing.as_ref());
+        let has_witness = self.witness.is_some_and(|witness| self.members.contains(&witness));
+        let votes = self.census.votes(missing.as_ref(), has_witness);
 
         if mem::take(&mut self.must_share) {
             self.report.votes = votes;
@@ -232,7 +245,8 @@ impl<M: StateMachine> Core<M> {
         let has_other_votes = votes != self.report.votes;
         let may_serve =
             self.is_blocked() && (has_other_votes || rejoining != self.report.rejoining);
-        let may_have_all_nodes = !matches!(votes.expected, Votes::UNKNOWN | Votes::SOME_MISSING);
+        let may_have_all_nodes =
+            !matches!(votes.expected, Votes::UNKNOWN | Votes::UNCERTAIN | Votes::SOME_MISSING);
         // Voters that no longer count are best dropped now, while the old ones still have their majority.
         let may_drop_voters =
             has_other_voters || (self.has_absent_voters() && has_other_votes && may_have_all_nodes);

@@ -1,5 +1,6 @@
 //! Takes a replica's [`Census`] from votequorum and cmap, for each view and after each reload.
 
+use std::collections::BTreeMap;
 use std::error::Error as _;
 use std::future::pending;
 use std::num::NonZeroU32;
@@ -174,9 +175,7 @@ impl Reader {
             warn!("{warning}");
         }
         self.warning = warning;
-        // The votes stand in for a list that never existed, but not for one that was deleted.
-        let info = info.filter(|_| config.is_some() || !list.is_estimate);
-        Census { replicas: self.replicas, info, config }
+        Census { replicas: self.replicas, info, config, is_uncertain: is_uncertain(list) }
     }
 
     async fn node_info(&mut self) -> Result<NodeInfo, Error> {
@@ -243,7 +242,7 @@ impl Cmap {
     }
 
     async fn read(&mut self, reader: &mut NodeListReader) -> Result<NodeList, Error> {
-        if self.has_changed()? || self.list.is_estimate {
+        if self.has_changed()? || is_uncertain(&self.list) {
             self.list = reader.read(&self.client).await?;
             self.is_stale = false;
         }
@@ -251,10 +250,17 @@ impl Cmap {
     }
 }
 
-/// Returns `None` if there is no list, or it has a node that cannot be identified.
+/// Returns whether the daemon may run with nodes that `list` does not name.
+fn is_uncertain(list: &NodeList) -> bool {
+    list.is_estimate || list.unidentified > 0
+}
+
+/// Returns `None` if there is no list.
 fn config_of(list: &NodeList) -> Option<NodeConfig> {
-    (!list.nodes.is_empty() && list.unidentified == 0).then(|| NodeConfig {
-        nodes: list.nodes.iter().map(|node| (node.id, node.votes.unwrap_or(1))).collect(),
+    let listed = list.nodes.iter().filter(|node| !is_uncertain(list) || node.position.is_some());
+    let nodes = BTreeMap::from_iter(listed.map(|node| (node.id, node.votes.unwrap_or(1))));
+    (!nodes.is_empty()).then_some(NodeConfig {
+        nodes,
         expected_votes: list.expected_votes,
         has_default_device: list.has_default_device,
         is_tracking: list.is_tracking,

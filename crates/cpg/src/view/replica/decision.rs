@@ -165,10 +165,12 @@ fn admit<'a>(
         return Err(lacks_nodes);
     }
     let sponsor = ranking.iter().copied().find(|(_, report)| has_majority(report, ranking));
-    sponsor.map(Some).ok_or_else(|| {
-        check_voters(&donor.1.voters, &voters_of(ranking))
-            .err()
-            .map_or(lacks_nodes, Status::NoMajority)
+    sponsor.map(Some).ok_or_else(|| match check_voters(&donor.1.voters, &voters_of(ranking)) {
+        // While a list is uncertain, a new replica on those nodes would not end the wait.
+        Err(absent) if !matches!(lacks_nodes, Status::UncertainNodeList(_)) => {
+            Status::NoMajority(absent)
+        }
+        _ => lacks_nodes,
     })
 }
 
@@ -244,6 +246,12 @@ fn check_all_nodes(reports: &Reports) -> Result<(), Status> {
     let present = BTreeMap::from_iter(by_node).into_values().fold(0, u32::saturating_add);
     match reports.values().map(|report| report.votes.expected).max().unwrap_or_default() {
         Votes::UNKNOWN => Err(Status::UnknownNodes),
+        Votes::UNCERTAIN => {
+            let uncertain =
+                reports.iter().filter(|(_, report)| report.votes.expected == Votes::UNCERTAIN);
+            let nodes = Nodes::from_iter(uncertain.map(|(member, _)| member.node));
+            Err(Status::UncertainNodeList(Vec::from_iter(nodes)))
+        }
         expected if present < expected => {
             Err(Status::WaitingForNodes { present, expected, missing: Vec::new() })
         }

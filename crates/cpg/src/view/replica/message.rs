@@ -42,6 +42,8 @@ pub(super) struct Votes {
 impl Votes {
     pub(super) const UNKNOWN: u32 = 0;
     pub(super) const NONE_MISSING: u32 = 1;
+    /// Unlike `UNKNOWN`, this overrules a member that finds no node missing.
+    pub(super) const UNCERTAIN: u32 = u32::MAX - 1;
     pub(super) const SOME_MISSING: u32 = u32::MAX;
 }
 

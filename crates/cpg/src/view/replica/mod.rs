@@ -132,7 +132,6 @@ pub trait StateMachine: Send + 'static {
 /// | You add a node | The node counts towards a majority once its replica has served. If the state has no commands yet, the node counts at once |
 /// | A node has no votes | To have all nodes, the node must be in the ring, but needs no replica |
 /// | Only some nodes run a replica, or corosync has no quorum provider | Set `Builder::nodes` to the number of nodes that run a replica |
-/// | corosync.conf has empty `node { }` sections or, before corosync 3.1.10, sections inside `node` | Each takes a position in cmap's list. Nodes behind a gap of more than 16 positions are not counted, so remove the sections. `quorate doctor` does not report the empty ones |
 /// | cmap has no node list, or denies access | The replicas compare their nodes' votes with the expected votes instead. With a quorum device, you must then set `Builder::nodes` |
 /// | cmap returns any other error | The replica logs the error, and reads the list again |
 ///
@@ -149,20 +148,16 @@ pub trait StateMachine: Send + 'static {
 /// # After a refused reload
 ///
 /// A reload that corosync refuses still deletes from cmap the nodes and settings that the file
-/// lacked. They count all the same: a running replica keeps what it has read, and a new one finds
-/// the nodes in knet's statistics. A replica that starts after the refusal has these limits, until
-/// a reload succeeds. It logs a warning if they can make it wait.
+/// lacked. They count all the same, and a running replica keeps what it has read. Until a reload
+/// succeeds, a replica that starts after the refusal has these limits:
 ///
+/// - With `udp` or `udpu`, it cannot tell who all nodes are. Its side needs a majority in sync, or
+///   an in-sync replica that knows the list, or `Builder::nodes`. Otherwise the status is
+///   [`Status::UncertainNodeList`]. With knet, it finds the nodes in the statistics.
 /// - If an operator has lowered the votes before its start, only a still lower value counts as
-///   lowered, unless cmap has `quorum.expected_votes`. A deleted setting would look the same.
-///   Reload, and then lower the votes again.
+///   lowered, unless cmap has `quorum.expected_votes`. A deleted setting would look the same. The
+///   replica logs a warning; reload, and then lower the votes again.
 /// - A node whose `quorum_votes` were deleted counts as having one vote.
-/// - With `udp` or `udpu`, every node that the daemon has seen counts, even one that was removed
-///   properly. If the daemon expects more votes than these nodes have, even those of a quorum
-///   device, the number of nodes is unknown.
-/// - With those transports, it misses a deleted node that the daemon has never seen, if the expected
-///   votes do not show that node either: it has no votes, or they were set lower. **State that only
-///   that node has can then be lost.**
 ///
 /// # The wait for rejoining replicas
 ///

@@ -101,8 +101,7 @@ pub enum Status {
     },
     /// No replica here has served yet, and the daemon does not say who the nodes are: it has no
     /// votequorum, has a quorum device and no readable node list, or fails to answer. A failure is logged
-    /// and retried. Without knet, a [refused reload](super::Replica#after-a-refused-reload) can also be
-    /// the cause, and is logged too.
+    /// and retried.
     #[error(
         "the number of nodes is unknown; without votequorum and a node list, set `Builder::nodes`"
     )]
@@ -129,6 +128,15 @@ pub enum Status {
     /// when their replicas join, or when the nodes have been in the ring for 10 s.
     #[error("waiting up to 10 s for replicas to rejoin on nodes: {}", list(.0))]
     WaitingForRejoin(Vec<NodeId>),
+    /// Too few replicas are in sync, and the daemons of these nodes may run with more nodes than their
+    /// lists show, as [after a refused reload](super::Replica#after-a-refused-reload). A hidden node may
+    /// have the latest commands. It ends when a reload succeeds, or when replicas return with their state.
+    #[error(
+        "corosync's node list may be incomplete, as after a refused reload; reload a valid \
+         corosync.conf on nodes: {}",
+        list(.0)
+    )]
+    UncertainNodeList(Vec<NodeId>),
 }
 
 impl Status {
