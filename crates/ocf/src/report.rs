@@ -1,7 +1,7 @@
 //! What the supervisors of a cluster tell each other through a corosync process group.
 //!
 //! A report is one line: `NODE ADDRESS ROLE [LEDGER [DETAILS]]`. The details are a JSON object.
-//! Older agents send none, and skip them as an extension of the ledger.
+//! A node without a ledger sends none.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -89,7 +89,7 @@ impl Position {
     }
 
     /// Of a primary that was paused. Nobody has seen until when it took writes, or which secondaries
-    /// have them. Older agents take it for a late position.
+    /// have them.
     pub(crate) fn unknown(epoch: u64) -> Self {
         Self { epoch, until: u64::MAX - 1 }
     }

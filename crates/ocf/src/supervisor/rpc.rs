@@ -22,12 +22,8 @@ use crate::process::Process;
 /// The first word of a request. An action replaces a supervisor of another version.
 const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), "+6");
 
-/// Those of the supervisors that may still run right after an upgrade, oldest first.
-const PREVIOUS_VERSIONS: &[&str] = &[
-    "0.1.0", "0.1.0+2", "0.1.0+3", "0.1.1+4", "0.1.2+5", "0.1.3+6", "0.1.4+6", "0.1.5+6",
-    "0.1.6+6", "0.1.7+6", "0.1.8+6", "0.1.9+6", "0.1.10+6", "0.1.11+6", "0.1.12+6", "0.1.13+6",
-    "0.1.14+6",
-];
+/// That of the previous release, whose supervisor still runs right after an upgrade.
+const PREVIOUS_VERSION: &str = "0.1.15+6";
 
 const LINE_LIMIT: u64 = 64 << 10;
 
@@ -78,15 +74,16 @@ impl SupervisorClient {
         limit: Duration,
     ) -> Result<Outcome, NoAnswer> {
         let answer = async {
-            // Only these can reach a supervisor before an action has replaced it.
-            // Each is sent to the versions that know it.
-            let previous = match request {
-                Request::Show => PREVIOUS_VERSIONS,
-                Request::Leave | Request::Force(_) | Request::Discard => &PREVIOUS_VERSIONS[1..],
-                Request::Describe => &PREVIOUS_VERSIONS[2..],
-                _ => &[],
+            let versions: &[&str] = match request {
+                // Only these can reach a supervisor before an action has replaced it.
+                Request::Show
+                | Request::Describe
+                | Request::Leave
+                | Request::Force(_)
+                | Request::Discard => &[VERSION, PREVIOUS_VERSION],
+                _ => &[VERSION],
             };
-            for version in previous.iter().chain([&VERSION]).rev() {
+            for version in versions {
                 let outcome = self.exchange(version, request).await.ok_or(NoAnswer::Missing)?;
                 if outcome.code != Code::Unimplemented {
                     return Ok(outcome);
@@ -202,35 +199,18 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn released_supervisors_get_the_requests_that_precede_their_replacement() {
-        let success = Ok(Code::Success.into());
-        for version in [
-            "0.1.14+6", "0.1.13+6", "0.1.12+6", "0.1.11+6", "0.1.10+6", "0.1.9+6", "0.1.8+6",
-            "0.1.7+6", "0.1.6+6", "0.1.5+6", "0.1.4+6", "0.1.3+6", "0.1.2+5", "0.1.1+4", "0.1.0+3",
-            "0.1.0+2",
-        ] {
-            let force = Request::Force("n1".to_owned());
-            for request in [Request::Show, Request::Leave, Request::Discard, force] {
-                assert_eq!(ask(version, request).await, success, "{version}");
-            }
-            assert_eq!(ask(version, Request::Monitor).await, Err(NoAnswer::OtherVersion));
+    async fn the_previous_supervisor_gets_the_requests_that_precede_its_replacement() {
+        use Request::{Describe, Discard, Force, Leave, Show};
+        for request in [Show, Describe, Leave, Discard, Force("n1".to_owned())] {
+            assert_eq!(ask("0.1.15+6", request).await, Ok(Code::Success.into()));
         }
-        assert_eq!(ask("0.1.0", Request::Show).await, success);
-        assert_eq!(ask("0.1.14+6", Request::Describe).await, success);
-        assert_eq!(ask("0.1.13+6", Request::Describe).await, success);
-        assert_eq!(ask("0.1.12+6", Request::Describe).await, success);
-        assert_eq!(ask("0.1.11+6", Request::Describe).await, success);
-        assert_eq!(ask("0.1.10+6", Request::Describe).await, success);
-        assert_eq!(ask("0.1.9+6", Request::Describe).await, success);
-        assert_eq!(ask("0.1.8+6", Request::Describe).await, success);
-        assert_eq!(ask("0.1.7+6", Request::Describe).await, success);
-        assert_eq!(ask("0.1.6+6", Request::Describe).await, success);
-        assert_eq!(ask("0.1.5+6", Request::Describe).await, success);
-        assert_eq!(ask("0.1.4+6", Request::Describe).await, success);
-        assert_eq!(ask("0.1.3+6", Request::Describe).await, success);
-        assert_eq!(ask("0.1.2+5", Request::Describe).await, success);
-        assert_eq!(ask("0.1.1+4", Request::Describe).await, success);
-        assert_eq!(ask("0.1.0+3", Request::Describe).await, success);
-        assert_eq!(ask("0.1.0+2", Request::Describe).await, Err(NoAnswer::OtherVersion));
+    }
+
+    #[tokio::test]
+    async fn an_action_finds_that_the_previous_supervisor_is_of_another_version() {
+        use Request::{Demote, Monitor, Probe, Promote, Settle, Start};
+        for request in [Start, Probe, Monitor, Promote, Demote, Settle] {
+            assert_eq!(ask("0.1.15+6", request).await, Err(NoAnswer::OtherVersion));
+        }
     }
 }
