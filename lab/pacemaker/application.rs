@@ -31,7 +31,7 @@ pub(crate) enum Application {
     OnDemand,
     /// With ticks that time out before corosync does, against the guide's advice.
     ShortTicks,
-    /// With the released agent and its hooks, until a scenario upgrades it.
+    /// With the previous release's agent, until a scenario upgrades it.
     Released,
     /// `ocf:quorate:nso` on a system install, with only `token_file` and `bootstrap`.
     Nso,

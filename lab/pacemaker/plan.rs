@@ -107,11 +107,12 @@ const SHORT_SET: &[&str] = &[
     "ConfD 3 nodes: crash with on-fail=stop for demote$",
     "ConfD 3 nodes: warning then the DC is lost$",
     "ConfD 3 nodes: primary paused after a refused reload$",
-    "ConfD 3 nodes: set-up of the README$",
+    "ConfD 3 nodes: set-up with pcs$",
     "ConfD 2 nodes: one of two nodes boots alone$",
     "ConfD as a service 3 nodes: switchover$",
     "ConfD strict 3 nodes: replication reset in a corosync partition$",
     "ConfD on demand 3 nodes: cold start with blank databases$",
+    "ConfD with the released agent 3 nodes: upgrade in place$",
     "NSO 3 nodes: system install$",
 ];
 

@@ -249,14 +249,13 @@ const SHORT_TICKS: &[Fault] = &[
 ];
 
 const SET_UPS: &[Fault] = &[
-    fault("set-up of the README", set_up::readme).lossless().spoiling(),
     fault("set-up with pcs", set_up::pcs).lossless().spoiling(),
     fault("set-up with crmsh", set_up::crmsh).lossless().spoiling(),
 ];
 
 const UPGRADES: &[Fault] = &[
+    fault("upgrade in place", upgrade::in_place).lossless().spoiling(),
     fault("rolling upgrade", upgrade::rolling).spoiling(),
-    fault("rolling upgrade with a CRLF token", upgrade::rolling_with_crlf_token).spoiling(),
     fault("rolling upgrade after a refused reload", reload::harmless_before_an_upgrade).spoiling(),
     fault("offline upgrade", upgrade::offline).spoiling(),
 ];

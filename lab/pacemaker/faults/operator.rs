@@ -108,8 +108,7 @@ pub(super) fn restart(trial: &Trial<'_>) -> Vec<Hit> {
 pub(super) fn force_primary_if_none(trial: &Trial<'_>, node: Node, running: usize) -> bool {
     let is_needed = !trial.elects_a_primary(running);
     if is_needed {
-        // The released agent knows the command by this name only.
-        node.sh(&format!("quorate-confd-ocf bless app {node}"));
+        node.sh(&format!("quorate-confd-ocf force-primary app {node}"));
         trial.wait_for_a_write();
     }
     is_needed

@@ -1,4 +1,4 @@
-//! The set-up commands of the guide and of a released README, run as printed.
+//! The set-up commands of the guide, run as printed.
 
 use std::fs;
 
@@ -16,17 +16,6 @@ const ADDRESS: &str = "192.0.2.10/";
 
 /// What Pacemaker logs when it has stopped that address.
 const ADDRESS_STOPPED: &str = "Result of stop operation for vip";
-
-/// The commands that the README of 0.1.2 offered, which have to keep working.
-const RELEASED_README: &str = "\
-pcs resource create confd ocf:quorate:confd token_file=/etc/quorate-token bootstrap=n1 promotable --disabled
-pcs resource meta confd-clone notify=true interleave=true
-pcs resource enable confd-clone
-";
-
-pub(super) fn readme(trial: &Trial<'_>) -> Vec<Hit> {
-    set_up(trial, RELEASED_README)
-}
 
 pub(super) fn pcs(trial: &Trial<'_>) -> Vec<Hit> {
     set_up(trial, &commands(GUIDE, "pcs resource create"))

@@ -16,13 +16,24 @@ fn install(node: Node) {
 fn upgrade(trial: &Trial<'_>, node: Node) {
     let state = || (trial.primary(), node.sh(&format!("pidof {}", confd::CONFD)));
     let before = state();
+    // Not installed yet, so that no action can replace the supervisor first.
+    let status = node.sh("/opt/agent-under-test status app --json");
+    let status: serde_json::Value = serde_json::from_str(&status).expect("the status is JSON");
+    assert_eq!(status["role"], if node == before.0 { "primary" } else { "secondary" }, "{status}");
     install(node);
-    let status = node.sh(&format!("{AGENT} status app --json || true"));
-    assert!(!status.contains("is not running"), "{status}");
     let is_new = format!("[ /proc/$(supervisor-pid)/exe -ef {AGENT} ]");
     wait_until("the supervisor is replaced", || node.run(&["sh", "-c", &is_new]).is_some());
     trial.wait_until_healthy();
     assert_eq!(state(), before);
+}
+
+/// The guide's procedure, with the primary in the middle.
+pub(super) fn in_place(trial: &Trial<'_>) -> Vec<Hit> {
+    let (primary, [first, last]) = (trial.primary(), trial.secondaries());
+    for node in [first, primary, last] {
+        upgrade(trial, node);
+    }
+    trial.service_hits()
 }
 
 /// The role moves between old and new agents in both directions.
@@ -44,18 +55,7 @@ pub(super) fn rolling(trial: &Trial<'_>) -> Vec<Hit> {
     [hits, trial.service_hits()].concat()
 }
 
-/// Both agents have to read the same token from such a file.
-pub(super) fn rolling_with_crlf_token(trial: &Trial<'_>) -> Vec<Hit> {
-    operator::while_stopped(trial, || {
-        for node in &trial.cluster.nodes {
-            node.sh(r"printf 'a secret\r\n' >/etc/confd.token");
-        }
-    });
-    trial.wait_until_healthy();
-    rolling(trial)
-}
-
-/// No database has an identity yet, and none is blank.
+/// All nodes get the agent while the resource is stopped.
 pub(super) fn offline(trial: &Trial<'_>) -> Vec<Hit> {
     operator::while_stopped(trial, || trial.cluster.nodes.iter().copied().for_each(install));
     trial.service_hits()

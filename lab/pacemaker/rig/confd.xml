@@ -13,8 +13,6 @@
     <instance_attributes id="app-parameters">
       <nvpair id="app-token" name="token_file" value="/etc/confd.token"/>
       <nvpair id="app-bootstrap" name="bootstrap" value="n1"/>
-      <nvpair id="app-north-down" name="north_down" value="/usr/local/sbin/north down"/>
-      <nvpair id="app-north-up" name="north_up" value="/usr/local/sbin/north up"/>
       <nvpair id="app-ports" name="northbound_ports" value="2022"/>
       <nvpair id="app-durability" name="durability" value="strict"/>
       <nvpair id="app-mode" name="mode" value="managed"/>
