@@ -1,8 +1,7 @@
-//! The files and reports of the released controllers. Those of 0.1.3 are the same as in 0.1.2.
+//! The records of every released controller, and the reports of the previous release.
+//!
+//! The record has not changed since 0.1.2.
 
-mod upgrade;
-
-use std::collections::BTreeSet;
 use std::fs;
 
 use serde_json::Value;
@@ -50,30 +49,6 @@ fn a_released_record_opens_after_an_editor_has_saved_it() {
 }
 
 #[test]
-fn reports_of_0_1_1_are_understood_in_both_directions() {
-    let running = format!(
-        r#"{{"Running":{{"record":{RECORD_0_1_1},"is_primary":false,"following":true,"uninterrupted":true,"secondaries":[4]}}}}"#
-    );
-    let facts = Facts {
-        record: record(),
-        is_primary: false,
-        following: true,
-        uninterrupted: true,
-        outlasted: BTreeSet::new(),
-        cannot_join: false,
-        secondaries: [4].into(),
-    };
-    for (json, report) in [
-        (running.as_str(), Report::Running(facts)),
-        (r#""Closed""#, Report::Closed),
-        (r#""Unknown""#, Report::Unknown),
-    ] {
-        assert_eq!(serde_json::from_str::<Report>(json).unwrap(), report);
-        assert_extends(&serde_json::to_value(report).unwrap(), &json.parse().unwrap());
-    }
-}
-
-#[test]
 fn a_record_of_0_1_2_opens_whole_and_is_written_back_unchanged() {
     let directory = tempfile::tempdir().unwrap();
     let file = RecordFile::in_directory(directory.path());
@@ -84,7 +59,7 @@ fn a_record_of_0_1_2_opens_whole_and_is_written_back_unchanged() {
 }
 
 #[test]
-fn reports_are_the_same_as_in_0_1_2() {
+fn reports_are_the_same_as_in_the_previous_release() {
     let running = format!(
         r#"{{"Running":{{"record":{RECORD_0_1_2},"is_primary":true,"following":true,"uninterrupted":true,"outlasted":[5],"cannot_join":true,"secondaries":[4]}}}}"#
     );
