@@ -152,18 +152,9 @@ mod tests {
 
     #[test]
     fn released_parameters_and_actions_remain() {
-        let now = facts(&meta_data(Flavour::Confd));
-        let mut lost = facts(include_str!("released/meta-data.xml"));
-        lost.retain(|fact| !now.contains(fact));
-        // `auto` still restarts wherever nothing else closes the node.
-        assert_eq!(lost, ["demote default=restart"]);
-    }
-
-    #[test]
-    fn parameters_and_actions_of_later_releases_remain() {
         for (flavour, released) in [
-            (Flavour::Confd, include_str!("released/030d3ec5/confd.xml")),
-            (Flavour::Nso, include_str!("released/030d3ec5/nso.xml")),
+            (Flavour::Confd, include_str!("released/41cfddbd/confd.xml")),
+            (Flavour::Nso, include_str!("released/41cfddbd/nso.xml")),
         ] {
             let (now, mut lost) = (facts(&meta_data(flavour)), facts(released));
             assert!(lost.contains(&"durability default=normal".to_owned()));

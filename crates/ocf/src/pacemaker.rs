@@ -301,10 +301,11 @@ mod tests {
     #[test]
     fn the_released_warning_keeps_its_attribute_and_its_text() {
         let pacemaker = Pacemaker { resource: "app".into(), node: "n1".into() };
-        let status: serde_json::Value =
-            serde_json::from_str(&released("030d3ec5", "status.json")).unwrap();
         let name = pacemaker.warning_attribute();
-        let value = attribute_value(status["monitor"]["reason"].as_str().unwrap());
+        let value = attribute_value(
+            "cannot promote: the daemon was restarted, and the database of n2 may be newer: \
+             let that node be promoted, or run force-primary",
+        );
         let xml = released("030d3ec5", "crm_mon.xml");
         assert!(xml.contains(&format!(r#"<attribute name="{name}" value="{value}"/>"#)));
         assert!(pacemaker.parse_status(&xml).unwrap().active.iter().eq(["n1", "n2", "n3"]));

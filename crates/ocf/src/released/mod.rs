@@ -4,10 +4,10 @@
 //! open primary `n1`.
 //!
 //! In `ee8ed0c9`, the database has the format `on-demand-v1`, and `unused` is the state of a primary
-//! that began with an empty one. `run`, `beside` and `status.json` are those of a secondary that has
+//! that began with an empty one. `run` and `beside` are those of a secondary that has
 //! crashed and cannot open. Its `endpoint` and `protocol` are from a probe of a fake NSO.
 //!
-//! `030d3ec5` ran with `mode=roles`. Its `state`, `cdb`, `attribute`, `beside` and `status.json` are
+//! `030d3ec5` ran with `mode=roles`. Its `state`, `cdb`, `attribute` and `beside` are
 //! those of the primary `n1`, which has crashed beside banned secondaries; `crm_mon.xml` has its
 //! warning. `run` is that of a paused secondary. `empty` is what `check` has made of the state
 //! `unused` beside an empty database directory.
@@ -23,7 +23,8 @@
 //! `1a910f1a` ran on one node. `run` has only its new files: NSO has listened at the default socket with
 //! uid 1, and then on TCP, beside a stranger with uid 65534.
 //!
-//! The help and the meta-data only grow, so those of `030d3ec5` stand for the other releases.
+//! `41cfddbd` is the previous release. It has only what scripts read: the help, the meta-data, and the
+//! status of a secondary.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -376,7 +377,7 @@ async fn the_commands_remain() {
         let usages = lines.filter_map(|line| line.split("  ").next());
         usages.filter(|usage| !usage.is_empty()).map(str::to_owned).collect()
     };
-    let before = usages(&released("030d3ec5", "help"));
+    let before = usages(&released("41cfddbd", "help"));
     let now = usages(crate::operator::HELP);
     assert_eq!(before.len(), 9);
     for usage in before {

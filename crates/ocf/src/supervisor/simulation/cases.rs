@@ -541,15 +541,13 @@ fn the_status_is_available_as_json() {
     ] {
         assert_eq!(status.pointer(pointer).unwrap().to_string(), value, "{text}");
     }
-    for release in ["ee8ed0c9", "030d3ec5"] {
-        let released: serde_json::Map<_, _> =
-            serde_json::from_str(&crate::released::released(release, "status.json")).unwrap();
-        // The command adds the notes to what the supervisor says.
-        let missing = released.keys().filter(|key| status.get(key).is_none());
-        let mut missing: Vec<_> = missing.collect();
-        missing.sort();
-        assert_eq!(missing, ["last_failure", "warning"]);
-    }
+    let released: serde_json::Map<_, _> =
+        serde_json::from_str(&crate::released::released("41cfddbd", "status.json")).unwrap();
+    // The command adds the notes to what the supervisor says.
+    let missing = released.keys().filter(|key| status.get(key).is_none());
+    let mut missing: Vec<_> = missing.collect();
+    missing.sort();
+    assert_eq!(missing, ["last_failure", "warning"]);
 }
 
 #[test]

@@ -1,8 +1,8 @@
 <?xml version="1.0"?>
-<resource-agent name="nso" version="0.1.1">
+<resource-agent name="confd" version="0.1.15">
 <version>1.1</version>
-<longdesc lang="en">Makes one NSO (by Tail-f, now Cisco) of a cluster the primary and the others its secondaries, by NSO's HA control. A promotable clone: set promotable=true, notify=true and interleave=true. Pacemaker decides who is primary; the agent allows only an in-sync node, and blocks client access to a daemon whose writes would be lost. It needs fencing, and corosync.</longdesc>
-<shortdesc lang="en">primary and secondary NSO with replicated data</shortdesc>
+<longdesc lang="en">Makes one ConfD (by Tail-f, now Cisco) of a cluster the primary and the others its secondaries, by ConfD's HA control. A promotable clone: set promotable=true, notify=true and interleave=true. Pacemaker decides who is primary; the agent allows only an in-sync node, and blocks client access to a daemon whose writes would be lost. It needs fencing, and corosync.</longdesc>
+<shortdesc lang="en">primary and secondary ConfD with replicated data</shortdesc>
 <parameters>
 <parameter name="mode" reloadable="0">
 <longdesc lang="en">managed: the agent starts and stops the daemon. Disable its systemd unit. roles: systemd or a container engine does, and the agent only assigns the role.</longdesc>
@@ -114,7 +114,7 @@
 <parameter name="order_timeout" reloadable="1">
 <longdesc lang="en">A daemon that misses it twice in a row has failed.</longdesc>
 <shortdesc lang="en">timeout for one answer of the daemon</shortdesc>
-<content type="string" default="30s">
+<content type="string" default="5s">
 </content>
 </parameter>
 <parameter name="fast_fail" reloadable="1">
@@ -227,12 +227,12 @@
 </parameter>
 </parameters>
 <actions>
-<action name="start" timeout="600s"/>
-<action name="stop" timeout="180s"/>
+<action name="start" timeout="120s"/>
+<action name="stop" timeout="60s"/>
 <action name="monitor" timeout="20s" interval="10s" depth="0" role="Promoted"/>
 <action name="monitor" timeout="20s" interval="11s" depth="0" role="Unpromoted"/>
-<action name="promote" timeout="600s"/>
-<action name="demote" timeout="180s"/>
+<action name="promote" timeout="120s"/>
+<action name="demote" timeout="120s"/>
 <action name="notify" timeout="60s"/>
 <action name="reload-agent" timeout="20s"/>
 <action name="validate-all" timeout="10s"/>
