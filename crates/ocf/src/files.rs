@@ -5,6 +5,7 @@ use std::io::{self, ErrorKind, Read, Write};
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::Path;
 
+use quorate_support::text;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -27,9 +28,9 @@ impl Inode {
     }
 }
 
-/// Reads a file as text, without a byte order mark. Returns `None` if it does not exist.
+/// Reads a file as text. Returns `None` if it does not exist.
 ///
-/// What is not UTF-8 is read as Latin-1, the other encoding that configuration files use.
+/// What is neither UTF-8 nor UTF-16 is read as Latin-1, the other encoding that configuration files use.
 pub(crate) fn read(path: &Path) -> Result<Option<String>, Error> {
     let mut bytes = Vec::new();
     match File::open(path).and_then(|file| file.take(LIMIT + 1).read_to_end(&mut bytes)) {
@@ -37,9 +38,9 @@ pub(crate) fn read(path: &Path) -> Result<Option<String>, Error> {
         Ok(length) if length as u64 > LIMIT => return Err(invalid(path, "larger than 4 MiB")),
         result => result.map_err(Error::file(path))?,
     };
-    let text = String::from_utf8(bytes)
+    let text = String::from_utf8(text::decode(&bytes).map_err(Error::file(path))?)
         .unwrap_or_else(|error| error.into_bytes().into_iter().map(char::from).collect());
-    Ok(Some(text.trim_start_matches('\u{feff}').to_owned()))
+    Ok(Some(text))
 }
 
 /// Replaces a file atomically. It is on disk when this returns.

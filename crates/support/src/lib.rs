@@ -7,6 +7,9 @@
 
 pub mod duration;
 pub mod escape;
+#[cfg(feature = "text")]
+#[doc(hidden)]
+pub mod text;
 #[doc(hidden)]
 pub mod timer;
 pub mod watch;

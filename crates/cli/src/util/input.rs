@@ -1,11 +1,12 @@
 //! Bounded reads of files and standard input.
 
 use std::fs::File;
-use std::io::{self, BufRead, Read};
+use std::io::{self, BufRead, BufReader, Read};
 use std::os::fd::AsFd;
 use std::path::Path;
 use std::{iter, thread};
 
+use quorate_support::text;
 use tokio::sync::mpsc;
 
 use crate::util::bytes::quoted;
@@ -32,27 +33,42 @@ pub(crate) fn is_regular_file() -> bool {
     file.and_then(|file| file.metadata()).is_ok_and(|metadata| metadata.is_file())
 }
 
-/// The lines of standard input, without their LF, each of at most `limit` bytes.
+/// The lines of standard input, byte for byte and without their LF, each of at most `limit` bytes.
 pub(crate) fn lines(limit: usize) -> impl Iterator<Item = Result<Vec<u8>, Failure>> {
-    lines_after(0, limit)
+    let mut number = 0;
+    iter::from_fn(move || {
+        number += 1;
+        next_line(io::stdin().lock(), number, limit)
+    })
 }
 
-/// Like [`lines`], when `number` lines have been read already.
-pub(crate) fn lines_after(
+/// Like [`lines`], but decoded as text. `number` lines have been read already.
+///
+/// It reads ahead, so it takes all the rest of standard input.
+pub(crate) fn text_lines(
     mut number: usize,
     limit: usize,
 ) -> impl Iterator<Item = Result<Vec<u8>, Failure>> {
+    let mut source = BufReader::new(text::decoder(io::stdin()));
     iter::from_fn(move || {
         number += 1;
-        let mut line = Vec::new();
-        match io::stdin().lock().take(limit as u64 + 1).read_until(b'\n', &mut line) {
-            Ok(0) => return None,
-            Ok(_) if line.ends_with(b"\n") => line.truncate(line.len() - 1),
-            Ok(_) => {}
-            Err(error) => return Some(Err(error.into())),
-        }
-        Some(within(line, limit).map_err(|failure| failure.about(format!("line {number}"))))
+        next_line(&mut source, number, limit)
     })
+}
+
+fn next_line(
+    source: impl BufRead,
+    number: usize,
+    limit: usize,
+) -> Option<Result<Vec<u8>, Failure>> {
+    let mut line = Vec::new();
+    match source.take(limit as u64 + 1).read_until(b'\n', &mut line) {
+        Ok(0) => return None,
+        Ok(_) if line.ends_with(b"\n") => line.truncate(line.len() - 1),
+        Ok(_) => {}
+        Err(error) => return Some(Err(error.into())),
+    }
+    Some(within(line, limit).map_err(|failure| failure.about(format!("line {number}"))))
 }
 
 /// Runs blocking reads on their own thread, up to the first error.
@@ -76,19 +92,4 @@ fn within(bytes: Vec<u8>, limit: usize) -> Result<Vec<u8>, Failure> {
         return Err(Failure::usage(format!("exceeds the limit of {limit} bytes")));
     }
     Ok(bytes)
-}
-
-/// Strips a byte order mark and surrounding whitespace from a line. Returns `None` for a blank line
-/// or a comment.
-pub(crate) fn statement(line: &[u8]) -> Result<Option<&[u8]>, Failure> {
-    let line = line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(line).trim_ascii();
-    if line.starts_with(b"\xff\xfe") || line.starts_with(b"\xfe\xff") || line.contains(&0) {
-        return Err(Failure::usage("the input is UTF-16 or has NUL bytes; save it as UTF-8"));
-    }
-    if line.contains(&b'\r') {
-        return Err(Failure::usage(
-            "a carriage return is inside the line; end lines with LF or CRLF",
-        ));
-    }
-    Ok(Some(line).filter(|line| !line.is_empty() && !line.starts_with(b"#")))
 }

@@ -135,6 +135,22 @@ mod tests {
     }
 
     #[test]
+    fn a_file_in_utf16_is_understood_unless_it_is_malformed() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let text = "\u{feff}<?xml version='1.0' encoding='UTF-16'?>\r\n<c><dir>/grün</dir></c>";
+        let read = |bytes: &[u8]| {
+            std::fs::write(&file, bytes).unwrap();
+            Configuration::read(file.path(), &Variables::new())
+        };
+        for order in [u16::to_le_bytes, u16::to_be_bytes] {
+            let bytes: Vec<_> = text.encode_utf16().flat_map(order).collect();
+            assert_eq!(read(&bytes).unwrap().get("dir"), Some("/grün"));
+            let error = read(&bytes[..bytes.len() - 1]).unwrap_err().to_string();
+            assert!(error.ends_with("line 2 is not UTF-16"), "{error}");
+        }
+    }
+
+    #[test]
     fn valid_spellings_are_understood() {
         let file = tempfile::NamedTempFile::new().unwrap();
         for (prefix, enabled, expected) in [

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 
 use corosync_cmap::{Client, Key, Prefix, Value, ValueType};
 use quorate_codec::cmap::set::Set;
+use quorate_support::text;
 
 use super::change::{check_deletion, delete};
 use super::format::parse_type;
@@ -42,10 +43,11 @@ enum Change {
 
 impl Load {
     pub(super) async fn run(&self, client: &Client) -> Result<(), Failure> {
-        let content = input::read(&self.file, MAX_FILE)?;
+        let content = text::decode(&input::read(&self.file, MAX_FILE)?).map_err(Failure::usage)?;
         let mut changes = Vec::new();
         for (number, line) in (1..).zip(content.split(|byte| *byte == b'\n')) {
-            if let Some(line) = input::statement(line).map_err(at(number))? {
+            let line = text::statement(line).map_err(Failure::usage).map_err(at(number))?;
+            if !line.is_empty() {
                 changes.push((number, self.parse(line).map_err(at(number))?));
             }
         }

@@ -4,12 +4,12 @@ use std::fmt::Display;
 
 use clap::Parser;
 use confd_ha::{Builder, Client, ErrorKind};
+use quorate_support::text;
 use serde_json::Value;
 
 use super::daemon::Daemon;
 use super::failure;
 use super::order::Order;
-use crate::util::bytes::quoted;
 use crate::util::failure::{Exit, Failure, in_one_line};
 use crate::util::input;
 use crate::util::output::print;
@@ -41,7 +41,7 @@ struct Line {
 
 /// `skipped` is the number of lines that were read from standard input before.
 pub(crate) async fn run(daemon: Daemon, args: &Args, skipped: usize) -> Result<(), Failure> {
-    let lines = input::lines_after(skipped, MAX_LINE);
+    let lines = input::text_lines(skipped, MAX_LINE);
     // Before connecting, which evicts the daemon's controller.
     let lines: Box<dyn Iterator<Item = _> + Send> = match input::is_regular_file() {
         true => Box::new(checked(lines, skipped)?.into_iter().map(Ok)),
@@ -93,10 +93,7 @@ fn checked(
 
 /// The words of a line; none for a comment.
 fn words(line: &[u8]) -> Result<Vec<&str>, Failure> {
-    let line = input::statement(line).map_err(invalid)?.unwrap_or_default();
-    let text = std::str::from_utf8(line);
-    let text = text.map_err(|_| invalid(format!("{} is not UTF-8", quoted(line))))?;
-    Ok(text.split_whitespace().collect())
+    Ok(text::command(line).map_err(invalid)?.split_whitespace().collect())
 }
 
 fn parse(words: &[&str]) -> Result<Line, Failure> {

@@ -103,6 +103,24 @@ fn fake_accepts_windows_line_endings_but_no_bare_carriage_return() {
 }
 
 #[test]
+fn fake_reads_utf16_and_refuses_a_malformed_line() {
+    for bytes in [u16::to_le_bytes, u16::to_be_bytes] {
+        let dir = tempfile::tempdir().unwrap();
+        let lines = "\u{feff}status\r\nwrite confd a ".encode_utf16().chain([0xd800, 0xa]);
+        let input = dir.path().join("input");
+        std::fs::write(&input, lines.flat_map(bytes).collect::<Vec<_>>()).unwrap();
+        let mut command = quorate("fake confd --unix");
+        command.arg(dir.path().join("socket")).stdin(std::fs::File::open(input).unwrap());
+        let mut fake = Running::start(&mut command);
+        fake.line().expect("the fake prints its address");
+        for expected in ["ok confd none", "error the line has malformed UTF-16"] {
+            let answer = fake.line().unwrap();
+            assert!(answer.starts_with(expected), "{answer}");
+        }
+    }
+}
+
+#[test]
 fn ipv6_address_is_read_from_the_option_or_the_environment() {
     skip_unless!(has_ipv6());
     let daemon = Daemon::start_at("[::1]:0");

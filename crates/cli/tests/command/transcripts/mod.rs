@@ -55,6 +55,7 @@ transcripts!(
     confd_orders,
     corosync_errors,
     cpg,
+    encodings,
     fake_corosync,
     qdevice,
     status,
