@@ -1,4 +1,4 @@
-//! The duration syntax of command lines, scripts and resource parameters.
+//! The duration syntax of command lines, scripts and resource parameters, and that of XML.
 
 use std::fmt;
 use std::time::Duration;
@@ -50,6 +50,36 @@ pub fn parse(text: &str) -> Result<Duration, ParseError> {
     Ok(scaled.ok_or(ParseError::Overflow)? / divisor)
 }
 
+/// Parses an `xs:duration` that is not negative, such as `PT1M30S` or `P0D`.
+///
+/// A month has 30 days, and a year 365.
+#[doc(hidden)]
+pub fn parse_xml(text: &str) -> Option<Duration> {
+    const DAY: u32 = 86_400;
+    // How ncs.conf(5) spells "never".
+    if text == "PT0" {
+        return Some(Duration::ZERO);
+    }
+    let text = text.strip_prefix('P').filter(|rest| !rest.is_empty() && !rest.ends_with('T'))?;
+    let (date, time) = text.split_once('T').unwrap_or((text, ""));
+    let date = sum(date, [('Y', 365 * DAY), ('M', 30 * DAY), ('D', DAY)])?;
+    date.checked_add(sum(time, [('H', 3600), ('M', 60), ('S', 1)])?)
+}
+
+/// Adds up numbers, each followed by one of the `units`, which are given in order and in seconds.
+fn sum(mut text: &str, units: [(char, u32); 3]) -> Option<Duration> {
+    let mut total = Duration::ZERO;
+    for (unit, seconds) in units {
+        let Some((number, rest)) = text.split_once(unit) else { continue };
+        if !number.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.') {
+            return None;
+        }
+        total = total.checked_add(parse(number).ok()?.checked_mul(seconds)?)?;
+        text = rest;
+    }
+    text.is_empty().then_some(total)
+}
+
 impl ParseError {
     /// Returns the error message.
     pub fn as_str(self) -> &'static str {
@@ -87,6 +117,32 @@ mod tests {
             for text in texts {
                 assert_eq!(parse(text), Ok(Duration::from_millis(millis)), "{text:?}");
             }
+        }
+    }
+
+    #[test]
+    fn an_xml_duration_has_a_date_and_a_time() {
+        for (millis, texts) in [
+            (0, &["PT0S", "PT0", "PT0.0S", "P0D", "P0DT0S", "P0Y0M0DT0H0M0S"][..]),
+            (500, &["PT0.5S", "PT.500S"]),
+            (90_000, &["PT90S", "PT1M30S", "PT1.5M"]),
+            (86_460_000, &["P1DT1M", "PT24H60S"]),
+            (30 * 86_400_000, &["P1M", "P30D"]),
+            (365 * 86_400_000, &["P1Y"]),
+        ] {
+            for text in texts {
+                assert_eq!(parse_xml(text), Some(Duration::from_millis(millis)), "{text}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_malformed_xml_duration_is_refused() {
+        let incomplete = ["", "0", "20S", "P", "PT", "P0", "PT20", "P0DT", "PD"];
+        let misplaced = ["P0S", "PT1D", "PT1S1M", "PT1S1S", "PT1HT1S"];
+        let out_of_range = ["PT-1S", "-PT1S", "PTinfS", "PT1e3S", "P999999999999Y"];
+        for text in [&incomplete[..], &misplaced, &out_of_range].concat() {
+            assert_eq!(parse_xml(text), None, "{text}");
         }
     }
 

@@ -5,6 +5,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use quorate_support::duration;
 use roxmltree::{Document, Node, ParsingOptions};
 
 use super::variables::{Variables, expand};
@@ -78,7 +79,7 @@ impl Configuration {
     /// The HA tick timeout, if it is known. Zero disables ticks.
     pub(crate) fn tick(&self) -> Option<Duration> {
         match self.has("ha/ticktimeout") {
-            true => duration(self.get("ha/ticktimeout")?),
+            true => duration::parse_xml(self.get("ha/ticktimeout")?),
             false => (!self.0.is_empty()).then_some(Duration::from_secs(20)),
         }
     }
@@ -103,36 +104,9 @@ pub(super) fn fragments(path: &Path) -> Vec<PathBuf> {
     paths
 }
 
-/// Reads an `xs:duration` such as `PT1M30S` or `P0D`. The manual also writes `PT0`.
-fn duration(text: &str) -> Option<Duration> {
-    let text = text.strip_prefix('P').filter(|it| !it.is_empty() && !it.ends_with('T'))?;
-    let (date, time) = text.split_once('T').unwrap_or((text, ""));
-    let date = date.split_inclusive(['Y', 'M', 'D']).map(|part| {
-        let (count, days) = [('Y', 365), ('M', 30), ('D', 1)]
-            .into_iter()
-            .find_map(|(unit, days)| Some((part.strip_suffix(unit)?, days)))?;
-        Duration::from_secs(days * 86_400).checked_mul(count.parse().ok()?)
-    });
-    let time = time.split_inclusive(['H', 'M', 'S']);
-    let time = time.map(|part| quorate_support::duration::parse(part).ok());
-    date.chain(time).try_fold(Duration::ZERO, |sum, part| sum.checked_add(part?))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_duration_may_have_a_date_part() {
-        for zero in ["PT0S", "PT0", "PT0.0S", "P0D", "P0DT0S", "P0Y0M0DT0H0M0S"] {
-            assert_eq!(duration(zero), Some(Duration::ZERO), "{zero}");
-        }
-        assert_eq!(duration("P1DT1M"), Some(Duration::from_secs(86_460)));
-        assert_eq!(duration("P1M"), Some(Duration::from_secs(30 * 86_400)));
-        for invalid in ["", "0", "P", "PT", "P0", "P0S", "P0DT", "PD"] {
-            assert_eq!(duration(invalid), None, "{invalid}");
-        }
-    }
 
     #[test]
     fn a_file_in_utf16_is_understood_unless_it_is_malformed() {
