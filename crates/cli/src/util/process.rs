@@ -5,14 +5,14 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
+use procfs::process::{self as proc, MountInfos};
 use rustix::process::geteuid;
 use rustix::time::{ClockId, clock_gettime};
 
 /// Where a corosync, or this program, runs.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Process {
-    /// The number, or `self`.
-    pub(crate) pid: String,
+    pub(crate) pid: i32,
     /// Stopped by a signal or a debugger.
     pub(crate) is_stopped: bool,
     pub(crate) network: Network,
@@ -34,7 +34,7 @@ pub(crate) struct Directory {
 impl Process {
     /// This program, with its shared memory in `shm_root`.
     pub(crate) fn own(shm_root: &Path) -> Option<Self> {
-        Self::look("self", shm_root)
+        Self::look(&proc::Process::myself().ok()?, shm_root)
     }
 
     /// All that run `corosync`.
@@ -54,49 +54,46 @@ impl Process {
 
     fn named(name: &str) -> Vec<Self> {
         // The kernel keeps 15 bytes of a name.
-        let comm = format!("{name:.15}\n");
-        let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-        let pids = entries.filter_map(|entry| entry.file_name().into_string().ok());
-        let pids = pids.filter(|pid| {
-            fs::read_to_string(format!("/proc/{pid}/comm")).is_ok_and(|other| other == comm)
-        });
-        pids.filter_map(|pid| Self::look(&pid, Path::new("/dev/shm"))).collect()
+        let comm = format!("{name:.15}");
+        let all = proc::all_processes().into_iter().flatten().flatten();
+        let named = all.filter(|process| process.stat().is_ok_and(|stat| stat.comm == comm));
+        named.filter_map(|process| Self::look(&process, Path::new("/dev/shm"))).collect()
     }
 
     /// Its directory in `/proc`.
     pub(crate) fn path(&self) -> PathBuf {
-        Path::new("/proc").join(&self.pid)
+        format!("/proc/{}", self.pid).into()
     }
 
     /// What it finds at `path`.
     pub(crate) fn directory(&self, path: &Path) -> Option<Directory> {
-        find(&fs::read_to_string(self.path().join("mountinfo")).ok()?, path)
+        find(self.open()?.mountinfo().ok()?, path)
     }
 
     /// A time just after it was started. The kernel counts in ticks.
     pub(crate) fn started(&self) -> Option<SystemTime> {
-        let ticks =
-            procfs::process::Process::new_with_root(self.path()).ok()?.stat().ok()?.starttime;
+        let ticks = self.open()?.stat().ok()?.starttime;
         let since_boot = Duration::from_millis((ticks + 1) * 1000 / procfs::ticks_per_second());
         let uptime = Duration::try_from(clock_gettime(ClockId::Boottime)).ok()?;
         SystemTime::now().checked_sub(uptime)?.checked_add(since_boot)
     }
 
     fn real_uid(&self) -> Option<u32> {
-        let status = fs::read_to_string(self.path().join("status")).ok()?;
-        let uids = status.lines().find_map(|line| line.strip_prefix("Uid:"))?;
-        uids.split_whitespace().next()?.parse().ok()
+        Some(self.open()?.status().ok()?.ruid)
     }
 
-    fn look(pid: &str, shm_root: &Path) -> Option<Self> {
-        let state = state_of(pid)?;
-        let network = fs::metadata(format!("/proc/{pid}/net/unix")).ok()?.ino();
-        let mounts = fs::read_to_string(format!("/proc/{pid}/mountinfo")).ok()?;
+    fn open(&self) -> Option<proc::Process> {
+        proc::Process::new(self.pid).ok()
+    }
+
+    fn look(process: &proc::Process, shm_root: &Path) -> Option<Self> {
+        let state = state(process)?;
+        let network = fs::metadata(format!("/proc/{}/net/unix", process.pid)).ok()?.ino();
         Some(Self {
-            pid: pid.into(),
+            pid: process.pid,
             is_stopped: matches!(state, 'T' | 't'),
             network: Network(network),
-            shared_memory: find(&mounts, shm_root)?,
+            shared_memory: find(process.mountinfo().ok()?, shm_root)?,
         })
     }
 }
@@ -110,28 +107,22 @@ pub(crate) fn all_are_visible() -> bool {
 
 /// Whether there is such a process.
 pub(crate) fn is_alive(pid: u32) -> bool {
-    state_of(&pid.to_string()).is_some()
+    let process = i32::try_from(pid).ok().and_then(|pid| proc::Process::new(pid).ok());
+    process.is_some_and(|process| state(&process).is_some())
 }
 
-/// The state of a process: a letter. `None` if there is none, or it has ended and waits for its parent.
-fn state_of(pid: &str) -> Option<char> {
-    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    state(&stat).filter(|state| *state != 'Z')
-}
-
-/// The state in `/proc/PID/stat`: a letter after the name, which may have anything in it.
-fn state(stat: &str) -> Option<char> {
-    stat.rsplit_once(") ")?.1.chars().next()
+/// The state of a process: a letter. `None` if it has ended, even if it still waits for its parent.
+fn state(process: &proc::Process) -> Option<char> {
+    Some(process.stat().ok()?.state).filter(|state| *state != 'Z')
 }
 
 /// What the mounts of a process have at a path.
-fn find(mountinfo: &str, path: &Path) -> Option<Directory> {
-    let mounts = mountinfo.lines().filter_map(|line| {
-        let mut fields = line.split(' ').skip(2);
-        let (device, root, point) = (fields.next()?, fields.next()?, fields.next()?);
-        let below = path.strip_prefix(point).ok()?;
-        let directory = Directory { device: device.into(), path: Path::new(root).join(below) };
-        Some((point.len(), directory))
+fn find(mounts: MountInfos, path: &Path) -> Option<Directory> {
+    let mounts = mounts.into_iter().filter_map(|mount| {
+        let below = path.strip_prefix(&mount.mount_point).ok()?;
+        let directory =
+            Directory { device: mount.majmin, path: Path::new(&mount.root).join(below) };
+        Some((mount.mount_point.as_os_str().len(), directory))
     });
     // Of two at the same place the later one hides the other.
     mounts.max_by_key(|(len, _)| *len).map(|(_, directory)| directory)
@@ -139,12 +130,31 @@ fn find(mountinfo: &str, path: &Path) -> Option<Directory> {
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::process::CommandExt;
+    use std::process::{Command, Stdio};
+
+    use procfs::FromBufRead;
+    use quorate_fixtures::live::wait_until;
+
     use super::*;
 
     #[test]
-    fn a_name_may_look_like_a_state() {
-        assert_eq!(state("12 (corosync) S 1 12"), Some('S'));
-        assert_eq!(state("12 (a) Z (b) T 1 12"), Some('T'));
+    fn a_process_is_found_by_a_name_that_looks_like_a_state() {
+        let directory = tempfile::tempdir().unwrap();
+        let name = "a) Z (b) T and more";
+        std::os::unix::fs::symlink("/bin/sh", directory.path().join(name)).unwrap();
+        let mut command = Command::new(directory.path().join(name));
+        command.arg0("sh").stdin(Stdio::piped());
+        let mut child = command.spawn().unwrap();
+        let own = Process::own(Path::new("/dev/shm")).unwrap();
+        let pid = child.id();
+        wait_until("it is found", || own.neighbour(name).is_some_and(|found| !found.is_stopped));
+        assert!(is_alive(pid));
+
+        drop(child.stdin.take());
+        wait_until("its zombie does not count", || !is_alive(pid));
+        assert_eq!(own.neighbour(name), None);
+        child.wait().unwrap();
     }
 
     #[test]
@@ -153,7 +163,9 @@ mod tests {
         let shared = "70 1 0:90 / / rw - overlay o rw\n71 70 0:24 / /dev/shm rw - tmpfs tmpfs rw\n";
         let other = "70 1 0:90 / / rw - overlay o rw\n71 70 0:91 / /dev/shm rw - tmpfs shm rw\n";
         let elsewhere = "70 1 0:90 / / rw - overlay o rw\n71 70 0:24 / /host rw - tmpfs tmpfs rw\n";
-        let at = |mounts, path| find(mounts, Path::new(path)).unwrap();
+        let at = |mounts: &str, path| {
+            find(MountInfos::from_buf_read(mounts.as_bytes()).unwrap(), Path::new(path)).unwrap()
+        };
         assert_eq!(at(host, "/dev/shm"), at(shared, "/dev/shm"));
         assert_eq!(at(host, "/dev/shm"), at(elsewhere, "/host"));
         assert_ne!(at(host, "/dev/shm"), at(other, "/dev/shm"));

@@ -55,7 +55,7 @@ fn process_state(process: &Process) -> Finding {
 }
 
 fn other_network(elsewhere: &[&Process]) -> Finding {
-    let pids: Vec<_> = elsewhere.iter().map(|process| &*process.pid).collect();
+    let pids: Vec<_> = elsewhere.iter().map(|process| process.pid.to_string()).collect();
     Finding::problem(
         Check::Network,
         format!(

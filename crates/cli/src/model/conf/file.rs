@@ -45,7 +45,7 @@ impl File {
         let process = daemon.path();
         let arguments = fs::read(process.join("cmdline")).ok()?;
         let name = PathBuf::from(config_argument(&arguments).unwrap_or_else(|| DEFAULT.as_ref()));
-        let is_native = root_mount(&process) == root_mount(Path::new("/proc/self"));
+        let is_native = daemon.directory(Path::new("/")) == own.directory(Path::new("/"));
         let root = Some(process.join("root")).filter(|root| root.exists());
         let path = match (name.strip_prefix("/"), &root) {
             (Err(_), _) => process.join("cwd").join(&name),
@@ -97,15 +97,6 @@ fn config_argument(cmdline: &[u8]) -> Option<&OsStr> {
         }
     }
     file.map(OsStr::from_bytes)
-}
-
-/// The device and directory that a process has mounted at `/`.
-fn root_mount(process: &Path) -> Option<String> {
-    let mounts = fs::read_to_string(process.join("mountinfo")).ok()?;
-    mounts.lines().rev().find_map(|line| match line.split(' ').collect::<Vec<_>>()[..] {
-        [_, _, device, directory, "/", ..] => Some(format!("{device} {directory}")),
-        _ => None,
-    })
 }
 
 #[cfg(test)]
