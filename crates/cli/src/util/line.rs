@@ -3,6 +3,7 @@
 use std::fmt::Display;
 
 use anstyle::Style;
+use textwrap::{Options, WordSplitter};
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
 use crate::util::bytes::printable;
@@ -29,16 +30,9 @@ impl Line {
 
     /// Breaks the line between words.
     pub(crate) fn wrapped(&self, width: usize) -> Vec<Self> {
-        let mut lines: Vec<Self> = Vec::new();
-        for word in self.text.split(' ') {
-            match lines.last_mut() {
-                Some(line) if line.text.width() + word.width() < width => {
-                    line.text.extend([" ", word]);
-                }
-                _ => lines.push(Self { text: word.into(), style: self.style }),
-            }
-        }
-        lines
+        let options = Options::new(width).break_words(false);
+        let lines = textwrap::wrap(&self.text, options.word_splitter(WordSplitter::NoHyphenation));
+        lines.into_iter().map(|text| Self { text: text.into(), style: self.style }).collect()
     }
 }
 

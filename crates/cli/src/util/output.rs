@@ -81,8 +81,8 @@ pub(crate) fn now() -> String {
 
 /// Wraps `text`, which has no control characters, and indents it to the end of `lead`.
 pub(crate) fn wrap(text: &str, lead: &str, width: usize) -> Vec<String> {
-    /// Stands for a space inside a command, so that it stays on one line.
-    const GLUE: &str = "\0";
+    /// The no-break space, which keeps a command on one line.
+    const GLUE: &str = "\u{a0}";
     let parts = text.split('`').enumerate().map(|(index, part)| {
         let is_glued = index % 2 == 1 && part.len() + lead.len() + 5 <= width;
         if is_glued { part.replace(' ', GLUE) } else { part.into() }
