@@ -36,6 +36,11 @@ impl Victim {
         }
     }
 
+    /// Waits until the victim has exited by itself, and returns its status.
+    pub fn wait(mut self) -> Option<i32> {
+        self.0.wait()
+    }
+
     pub fn kill(mut self) {
         self.0.kill();
     }

@@ -90,6 +90,12 @@ impl Connection {
         self.peer
     }
 
+    /// Returns whether the server runs in this process.
+    #[doc(hidden)]
+    pub fn is_in_process(&self) -> bool {
+        self.peer.is_this_process()
+    }
+
     /// Returns `true` if the server applies any level of flow control.
     ///
     /// [`Transmit::push`] rejects requests only at the level that stops every client. At other

@@ -1,6 +1,7 @@
 //! The client of cpg: recorded messages, and real corosyncs in network namespaces of their own.
 
 mod captures;
+mod exit;
 mod fake;
 mod fidelity;
 mod groups;

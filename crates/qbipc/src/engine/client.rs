@@ -29,7 +29,7 @@ const PING_INTERVAL: Duration = Duration::from_millis(500);
 ///
 /// When the last clone and the last [`Reader`] are dropped, the connection is closed, without
 /// blocking. If one-way requests were sent, that happens in the background once the daemon has read
-/// them, within a second; if the process exits earlier, they may be lost.
+/// them, or after 5 s. The shutdown of the client's runtime waits for that.
 ///
 /// # Deadlines
 ///

@@ -10,6 +10,7 @@ use tracing::info;
 
 use super::connect::Connector;
 use super::lifecycle::CloseReason;
+use super::linger::Flush;
 use super::shared::Shared;
 use super::state::Step;
 use crate::runtime::{Arc, Sleep, sleep};
@@ -18,24 +19,41 @@ use crate::runtime::{Arc, Sleep, sleep};
 const ROUNDS: usize = 16;
 
 /// Closes the client when the driver task is dropped, for example with its runtime. This works even
-/// if the task was never polled.
-pub(super) struct Guard<S: Service>(Arc<Shared<S>>);
+/// if the task was never polled. The process may exit next, so it then blocks for a [`Flush`].
+pub(super) struct Guard<S: Service> {
+    shared: Arc<Shared<S>>,
+    flush: Option<Flush>,
+}
 
 impl<S: Service> Guard<S> {
     pub(super) fn new(shared: Arc<Shared<S>>) -> Self {
-        Self(shared)
+        Self { shared, flush: None }
     }
 }
 
 impl<S: Service> Drop for Guard<S> {
     fn drop(&mut self) {
-        self.0.lock().terminate(CloseReason::DriverGone);
+        let mut state = self.shared.lock();
+        state.terminate(CloseReason::DriverGone);
+        let flush = self.flush.take().or_else(|| state.take_flush());
+        // Unlocking hands the connection to the lingering thread.
+        drop(state);
+        if let Some(flush) = flush {
+            flush.block();
+        }
     }
 }
 
-/// Drives a client from its first connection until it is closed.
-pub(super) async fn drive<S: Service>(guard: Guard<S>, mut connect: Connector) {
-    let shared = &*guard.0;
+/// Drives a client until it is closed, and outlasts the flush of its connection.
+pub(super) async fn drive<S: Service>(mut guard: Guard<S>, connect: Connector) {
+    drive_until_closed(&guard.shared, connect).await;
+    guard.flush = guard.shared.lock().take_flush();
+    if let Some(flush) = &mut guard.flush {
+        flush.wait().await;
+    }
+}
+
+async fn drive_until_closed<S: Service>(shared: &Shared<S>, mut connect: Connector) {
     let mut driver = Driver { shared, armed: None };
     let mut timer = pin!(sleep(Duration::ZERO));
     loop {

@@ -13,7 +13,7 @@ use quorate_codec::qb::service::{Request, Service};
 use quorate_codec::qb::session::{Limits, LossReason, Session, Window};
 
 use super::lifecycle::CloseReason;
-use super::linger::Closing;
+use super::linger::{Closing, Flush};
 use crate::runtime::Connection;
 use crate::{ChannelError, Rung, TransmitError};
 
@@ -73,6 +73,8 @@ pub(super) struct Link {
     /// Events received since the sockets were last polled.
     unpolled: usize,
     batched: usize,
+    /// Set if the last connection was closed while the daemon may not have read a one-way request.
+    flush: Option<Flush>,
 }
 
 /// How many events to receive at most.
@@ -127,7 +129,10 @@ impl Link {
         session: &Session<S>,
         reason: &CloseReason,
     ) -> Option<Closing> {
+        let may_have_unread = self.may_have_unread();
         let mut connection = self.connection.take()?;
+        // A server in this process ends with it, and may even need the runtime that would wait.
+        let needs_flush = may_have_unread && !connection.is_in_process();
         // An error no longer matters.
         let _ = connection.transmit().finish();
         let mut closing =
@@ -138,6 +143,7 @@ impl Link {
         }
         if session.has_unread() {
             closing = closing.with_unread();
+            self.flush = needs_flush.then(|| closing.flush());
         }
         let ping = || session.ends_one_way().then(S::ping).flatten();
         let farewell = session.expects_events().then(S::farewell).flatten();
@@ -149,6 +155,10 @@ impl Link {
             closing = closing.with_last_request(message);
         }
         Some(closing)
+    }
+
+    pub(super) fn take_flush(&mut self) -> Option<Flush> {
+        self.flush.take()
     }
 
     /// Waits until a message may have arrived.

@@ -6,6 +6,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
+use tokio::sync::oneshot::{self, error::TryRecvError};
 use tracing::debug;
 
 use crate::TransmitError;
@@ -14,6 +15,9 @@ use crate::runtime::{Connection, spawn_thread};
 /// How long a connection stays open for ordinary replies. A slower daemon is assumed to be
 /// stopped.
 const LINGER: Duration = Duration::from_secs(1);
+
+/// How long the daemon gets to read one-way requests, which would be lost with the connection.
+const FLUSH_LIMIT: Duration = Duration::from_secs(5);
 
 /// The interval at which lingering connections are polled.
 const LOOK_AGAIN: Duration = Duration::from_millis(2);
@@ -44,6 +48,17 @@ struct Last {
     /// Whether a late reply is outstanding. The connection then stays open past `until`.
     awaits_late: bool,
     until: Instant,
+    /// Dropping it ends the [`Flush`].
+    flushed: Option<oneshot::Sender<()>>,
+}
+
+/// Lasts while a closed connection stays open for the daemon to read its one-way requests.
+///
+/// The thread that keeps it open ends with the process, so the runtime's shutdown has to wait for this.
+#[derive(Debug)]
+pub(super) struct Flush {
+    ended: oneshot::Receiver<()>,
+    until: Instant,
 }
 
 impl Closing {
@@ -57,6 +72,7 @@ impl Closing {
             last_request: None,
             awaits_late: false,
             until,
+            flushed: None,
         };
         Self { last: Some(last), daemon_is_gone }
     }
@@ -67,6 +83,17 @@ impl Closing {
             last.has_unread = true;
         }
         self
+    }
+
+    /// Allows the daemon [`FLUSH_LIMIT`] to read those requests.
+    pub(super) fn flush(&mut self) -> Flush {
+        let (flushed, ended) = oneshot::channel();
+        let until = Instant::now() + FLUSH_LIMIT;
+        if let Some(last) = &mut self.last {
+            last.until = until;
+            last.flushed = Some(flushed);
+        }
+        Flush { ended, until }
     }
 
     /// Keeps the connection open until all replies have arrived or the daemon closes it, however long
@@ -95,6 +122,29 @@ impl Drop for Closing {
             last.connection.remove_files();
         } else if last.look() {
             linger(last);
+        }
+    }
+}
+
+impl Flush {
+    pub(super) async fn wait(&mut self) {
+        let _closed = (&mut self.ended).await;
+    }
+
+    /// Blocks until the flush ends, for at most [`FLUSH_LIMIT`].
+    ///
+    /// A runtime drops its clients one after the other. Once one has waited in vain, those right after
+    /// it do not wait, so that a hung daemon costs the limit only once.
+    pub(super) fn block(mut self) {
+        if lingering().gave_up_at.is_some_and(|at| at.elapsed() < LINGER) {
+            return;
+        }
+        while self.ended.try_recv() == Err(TryRecvError::Empty) {
+            thread::sleep(LOOK_AGAIN);
+            if Instant::now() >= self.until {
+                lingering().gave_up_at = Some(Instant::now());
+                return;
+            }
         }
     }
 }
@@ -154,12 +204,14 @@ impl Last {
 
 /// The lingering connections of this process.
 static LINGERING: Mutex<Lingering> =
-    Mutex::new(Lingering { connections: Vec::new(), watched: false });
+    Mutex::new(Lingering { connections: Vec::new(), watched: false, gave_up_at: None });
 
 struct Lingering {
     connections: Vec<Last>,
     /// Whether a thread is polling them.
     watched: bool,
+    /// When a runtime's shutdown last waited in vain for a [`Flush`].
+    gave_up_at: Option<Instant>,
 }
 
 fn lingering() -> MutexGuard<'static, Lingering> {

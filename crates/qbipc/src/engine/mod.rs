@@ -120,7 +120,8 @@
 //! | the daemon closes the connection | remaining messages are received, and its files are unlinked |
 //! | the last handle is dropped | the connection closes once no late reply is outstanding |
 //! | the daemon still needs the sockets | they linger for up to a second, on one thread per process (`linger.rs`) |
-//! | the runtime is dropped | the client closes |
+//! | the daemon has not read all one-way requests | the connection lingers for up to 5 s |
+//! | the runtime is dropped | the client closes, and the drop waits until the daemon has read those requests, for up to 5 s |
 //! | a client closes while votequorum owes a late reply | the connection lingers until that arrives |
 
 mod builder;

@@ -35,6 +35,10 @@ impl Connection {
         1 << 16
     }
 
+    pub(crate) fn is_in_process(&self) -> bool {
+        true
+    }
+
     pub(crate) fn is_stopped(&self) -> bool {
         self.wire.is_stopped()
     }
