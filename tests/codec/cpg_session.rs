@@ -1,64 +1,96 @@
 //! Multicast in the cpg session: ordering, fragmentation and memory limits.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
 use quorate_codec::cpg::{
     Address, Call, Confchg, Cpg, Deliver, Event, FragmentType, Fragments, GroupName, JoinFlags,
-    MAX_PAYLOAD, Mcast, Reason, Reply, Request, ResponseId, Sent, Topic,
+    MAX_PAYLOAD, Mcast, Reason, Reply, Request, ResponseId, Topic,
 };
 use quorate_codec::qb::CsError;
 use quorate_codec::qb::header::ResponseHeader;
 use quorate_codec::qb::service::{Open, Service};
 use quorate_codec::qb::session::{
-    Begin, CallError, Capacity, End, Item, Limits, Outcome, Session, Window,
+    Begin, CallError, Capacity, End, Gate, Item, Limits, Outcome, Session, Window,
 };
 
+/// A gate that the test operates.
+#[derive(Clone, Debug, Default)]
+struct Manual(Arc<Mutex<Seen>>);
+
 #[derive(Debug, Default)]
-struct Marks(Mutex<Vec<u64>>);
+struct Seen {
+    is_shut: bool,
+    /// Whether the gate wants to send a request of its own.
+    is_due: bool,
+    /// The ids of the messages that were sent, once per request.
+    marks: Vec<u64>,
+    answers: Vec<bool>,
+}
 
-impl Sent for Marks {
-    fn sent(&self, mark: Option<u64>) {
-        self.0.lock().unwrap().extend(mark);
+impl Manual {
+    fn seen(&self) -> MutexGuard<'_, Seen> {
+        self.0.lock().unwrap()
+    }
+}
+
+impl Gate<Cpg> for Manual {
+    fn admits(&self, request: &Call) -> bool {
+        !self.seen().is_shut || matches!(request, Call::Fragments(_, None))
     }
 
-    fn last_part_sent(&self, mark: u64, _payload: &Bytes) {
-        self.0.lock().unwrap().push(mark);
+    fn held_back(&mut self) {
+        self.seen().is_due = true;
     }
 
-    fn last_part_answered(&self, mark: u64, accepted: bool) {
-        let mut marks = self.0.lock().unwrap();
-        if !accepted {
-            assert_eq!(marks.pop(), Some(mark));
+    fn sent(&mut self, request: &Call) {
+        if let Call::Mcast(_, mark) | Call::Fragments(_, mark) = request {
+            self.seen().marks.extend(mark);
         }
+    }
+
+    fn answered(&mut self, _: i32, is_success: bool) {
+        self.seen().answers.push(is_success);
+    }
+
+    fn received(&mut self, _: &Event, _: Instant) {}
+
+    fn poll_timeout(&self) -> Option<Instant> {
+        None
+    }
+
+    fn handle_timeout(&mut self, _: Instant) -> Option<Call> {
+        let own = || Call::Fragments(Fragments::new(Bytes::new()).unwrap().into(), None);
+        self.seen().is_due.then(own)
     }
 }
 
 struct Client {
     session: Session<Cpg>,
     now: Instant,
-    marks: Arc<Marks>,
+    gate: Manual,
 }
 
 fn up() -> Client {
-    let mut client = Client { session: Session::new(), now: Instant::now(), marks: Arc::default() };
+    let mut client =
+        Client { session: Session::new(), now: Instant::now(), gate: Manual::default() };
     let window = Window { requests: 4, reply_space: 1 << 20, first: None };
     let limits = Limits { window, largest_request: 1 << 20 };
     client.session.connected(limits, client.now);
+    client.session.set_gate(Box::new(client.gate.clone()));
     client
 }
 
-impl Client {
-    fn message(&self, payload: Bytes, mark: u64) -> Call {
-        let sent: Arc<dyn Sent> = self.marks.clone();
-        if payload.len() > MAX_PAYLOAD {
-            return Call::Fragments(Fragments::new(payload).unwrap().into(), sent, mark);
-        }
-        Call::Mcast(Mcast::new(payload).unwrap(), sent, Some(mark))
+fn message(payload: Bytes, mark: u64) -> Call {
+    if payload.len() > MAX_PAYLOAD {
+        return Call::Fragments(Fragments::new(payload).unwrap().into(), Some(mark));
     }
+    Call::Mcast(Mcast::new(payload).unwrap(), Some(mark))
+}
 
+impl Client {
     fn go_one(&mut self) -> Option<Request> {
         let mut message = Vec::new();
         let send = |head: &[u8], body: &[u8]| {
@@ -93,17 +125,17 @@ impl Client {
 fn multicasts_need_no_reply_and_are_reported_in_send_order() {
     let mut client = up();
     let [dropped, kept] = [1, 2].map(|mark| {
-        let call = client.message(vec![0; 10].into(), mark);
+        let call = message(vec![0; 10].into(), mark);
         client.session.call(call, None)
     });
-    let last = client.message(Bytes::new(), 3);
+    let last = message(Bytes::new(), 3);
     let last = client.session.call(last, None);
     client.session.set_stopped(true);
     assert_eq!(client.go_one(), None, "the daemon asks for flow control");
     client.session.abandon(dropped);
     client.session.set_stopped(false);
     while client.go_one().is_some() {}
-    assert_eq!(*client.marks.0.lock().unwrap(), [2, 3], "what was dropped was not sent");
+    assert_eq!(client.gate.seen().marks, [2, 3], "what was dropped was not sent");
     assert_eq!(client.session.owed(), 0);
     for call in [kept, last] {
         assert!(matches!(client.session.take(call), Some(Ok(Outcome::Sent))));
@@ -113,9 +145,9 @@ fn multicasts_need_no_reply_and_are_reported_in_send_order() {
 #[test]
 fn fragments_are_not_interleaved_with_other_messages() {
     let mut client = up();
-    let long = client.message(vec![1; 2 * MAX_PAYLOAD].into(), 1);
+    let long = message(vec![1; 2 * MAX_PAYLOAD].into(), 1);
     let long = client.session.call(long, None);
-    let short = client.message(Bytes::from_static(b"after"), 2);
+    let short = message(Bytes::from_static(b"after"), 2);
     client.session.call(short, None);
     assert_eq!(client.go_part(), Some(FragmentType::First));
     assert_eq!(client.go_one(), None);
@@ -140,9 +172,9 @@ fn fragments_are_not_interleaved_with_other_messages() {
 #[test]
 fn cancelled_fragmented_message_does_not_block_the_next() {
     let mut client = up();
-    let long = client.message(vec![1; 3 * MAX_PAYLOAD].into(), 1);
+    let long = message(vec![1; 3 * MAX_PAYLOAD].into(), 1);
     let long = client.session.call(long, None);
-    let next = client.message(vec![2; 2 * MAX_PAYLOAD].into(), 2);
+    let next = message(vec![2; 2 * MAX_PAYLOAD].into(), 2);
     let next = client.session.call(next, None);
     assert_eq!(client.go_part(), Some(FragmentType::First));
     client.session.abandon(long);
@@ -154,30 +186,50 @@ fn cancelled_fragmented_message_does_not_block_the_next() {
 }
 
 #[test]
-fn last_fragment_learns_its_status_after_its_call_has_ended() {
+fn gate_learns_the_status_of_a_fragment_after_its_call_has_ended() {
     for end in [Session::abandon, Session::time_out] {
-        for (status, delivered) in [(CsError::Ok, [1].as_slice()), (CsError::TryAgain, &[])] {
+        for status in [CsError::Ok, CsError::TryAgain] {
             let mut client = up();
-            let call = client.message(vec![1; 2 * MAX_PAYLOAD].into(), 1);
-            let call = client.session.call(call, None);
+            let call = client.session.call(message(vec![1; 2 * MAX_PAYLOAD].into(), 1), None);
             client.go_part();
             client.answer(CsError::Ok);
             assert_eq!(client.go_part(), Some(FragmentType::Last));
             end(&mut client.session, call);
-            assert!(client.session.garbage().is_empty());
             client.answer(status);
-            assert_eq!(*client.marks.0.lock().unwrap(), delivered);
-            assert_eq!(client.session.garbage().len(), 1);
+            assert_eq!(client.gate.seen().answers, [true, status == CsError::Ok]);
         }
     }
 }
 
+/// A first fragment in the middle of a message would make libcpg write past its buffer.
 #[test]
-fn fragment_is_released_with_its_call_unless_it_is_the_last_and_in_flight() {
+fn gates_own_request_overtakes_queued_messages_but_never_comes_between_fragments() {
+    let mut client = up();
+    client.session.call(message(vec![1; 2 * MAX_PAYLOAD].into(), 1), None);
+    client.session.call(message("next".into(), 2), None);
+    assert_eq!(client.go_part(), Some(FragmentType::First));
+    client.answer(CsError::Ok);
+    client.gate.seen().is_shut = true;
+    assert_eq!(client.go_one(), None);
+    client.session.handle_timeout(client.now);
+    assert_eq!(client.go_one(), None);
+
+    client.gate.seen().is_shut = false;
+    assert_eq!(client.go_part(), Some(FragmentType::Last));
+    client.answer(CsError::Ok);
+    client.session.handle_timeout(client.now);
+    client.session.handle_timeout(client.now);
+    assert_eq!(client.go_part(), Some(FragmentType::First));
+    client.answer(CsError::Ok);
+    assert!(matches!(client.go_one(), Some(Request::Mcast(_))), "it was queued once");
+}
+
+#[test]
+fn fragment_is_released_with_its_call() {
     for end in [Session::abandon, Session::time_out] {
         for is_answered in [false, true] {
             let mut client = up();
-            let call = client.message(vec![1; 2 * MAX_PAYLOAD].into(), 1);
+            let call = message(vec![1; 2 * MAX_PAYLOAD].into(), 1);
             let call = client.session.call(call, None);
             client.go_part();
             if is_answered {
@@ -256,7 +308,7 @@ fn reader_overflows_when_queued_bytes_exceed_its_capacity() {
 fn header_buffer_reserves_no_space_for_the_payload() {
     for len in [MAX_PAYLOAD, 2 * MAX_PAYLOAD] {
         let mut client = up();
-        let call = client.message(vec![0; len].into(), 1);
+        let call = message(vec![0; len].into(), 1);
         client.session.call(call, None);
         let mut head = BytesMut::new();
         assert_eq!(client.session.transmit(&mut head, |_, _| Ok::<_, ()>(())), Ok(true));

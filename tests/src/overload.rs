@@ -6,6 +6,8 @@ use std::io::{Write, stderr};
 use std::time::Duration;
 
 use corosync_cpg::{Client, Error, Event, Events, MAX_PAYLOAD, Member};
+use qbipc::engine::{self, Begin};
+use quorate_codec::cpg::{Call, Cpg, GroupName, JoinFlags, Mcast, Request, Topic};
 use quorate_fixtures::live::{Config, Corosync, QbIpcType, Signal, Version};
 use tokio::time::{sleep, timeout};
 
@@ -41,12 +43,16 @@ pub fn fill_send_queue(node: &Node, peer: &Node) -> bool {
     let has_dropped = node.run(async || {
         let client = Client::connect().await.unwrap();
         let (member, mut events) = client.join("filler").await.unwrap();
-        peer.signal(Signal::STOP);
-        wait_for_stall(&member, &mut events).await;
+        // Like libcpg, the bare engine has no send window, and does not fragment these messages.
+        let filler = engine::Builder::<Cpg>::new().connect().await.unwrap();
+        let group = GroupName::new("overflow").unwrap();
+        let topic = Topic { group, pid: std::process::id(), flags: JoinFlags::empty() };
+        let _membership = filler.subscribe(topic, Begin::Snapshot).await.unwrap();
+        stall_ring(peer, &member, &mut events).await;
         let before = dropped_messages(node);
         let overflow = async {
             // A daemon without the bug holds these messages back. Only its log decides.
-            if let Err(error) = send_too_much(&member).await {
+            if let Err(error) = send_too_much(&filler).await {
                 println!("filling the queue: {error}");
             }
             while dropped_messages(node) == before {
@@ -84,8 +90,9 @@ pub fn dropped_messages(node: &Corosync) -> usize {
     node.stderr().matches("(2:2 - 1) No buffer space available").count()
 }
 
-/// Sends messages until one is not delivered, because the token has reached the stopped peer.
-async fn wait_for_stall(member: &Member, events: &mut Events) {
+/// Stops `peer`, and sends `probe` until one is not delivered, because the token has reached the peer.
+pub async fn stall_ring(peer: &Node, member: &Member, events: &mut Events) {
+    peer.signal(Signal::STOP);
     loop {
         member.send("probe").await.unwrap();
         let echo =
@@ -96,13 +103,19 @@ async fn wait_for_stall(member: &Member, events: &mut Events) {
     }
 }
 
-/// Uses up the send queue without triggering flow control, and sends one more message.
+/// Returns the lengths of messages that use up the send queue without triggering flow control.
 ///
 /// The queue holds 63 packets of 64 KiB. These sizes leave exactly the 17 that the longest message needs.
 /// corosync's estimate of the free space then becomes negative, and it takes the queue for empty.
-async fn send_too_much(member: &Member) -> Result<(), Error> {
-    for len in [60_000; 46].into_iter().chain([130_000, MAX_PAYLOAD]) {
-        member.send(vec![0; len]).await?;
+pub fn exact_fill() -> impl Iterator<Item = usize> {
+    [60_000; 46].into_iter().chain([130_000, MAX_PAYLOAD])
+}
+
+/// Uses up the send queue, and sends one more message.
+async fn send_too_much(filler: &engine::Client<Cpg>) -> Result<(), Error> {
+    for len in exact_fill().chain([12]) {
+        let message = Mcast::new(vec![0; len].into()).unwrap();
+        filler.send(Call::Request(Request::Mcast(message))).await?;
     }
-    member.send("one too many").await
+    Ok(())
 }

@@ -14,6 +14,9 @@ type Engine = qbipc::engine::Builder<Cpg>;
 /// The default memory limit of a member's event queue, in bytes.
 const EVENT_BYTES: usize = 64 * 1024 * 1024;
 
+/// The default limit of a member's undelivered bytes. corosync applies flow control from 3 MiB.
+const SEND_WINDOW: usize = 2 * 1024 * 1024;
+
 /// The default deadline of calls that need the whole ring. With corosync's defaults, 16 nodes take 27 s
 /// to detect a failure, and then wait up to 30 s for a quorum device.
 pub(crate) const MEMBER_TIMEOUT: Duration = Duration::from_secs(60);
@@ -26,6 +29,7 @@ pub struct Builder {
     pub(crate) pid: u32,
     pub(crate) flags: JoinFlags,
     pub(crate) bounds: Bounds,
+    pub(crate) send_window: usize,
     pub(crate) member_timeout: Option<Duration>,
     pub(crate) keep_alive: Option<Duration>,
     reconnect: Option<Reconnect>,
@@ -39,6 +43,7 @@ impl Builder {
             pid: std::process::id(),
             flags: JoinFlags::INITIAL_TOTEM_CONFCHG,
             bounds: Bounds::default(),
+            send_window: SEND_WINDOW,
             member_timeout: Some(MEMBER_TIMEOUT),
             keep_alive: None,
             reconnect: None,
@@ -67,6 +72,18 @@ impl Builder {
     /// A larger message from another member ends the membership: see [`Events`](crate::Events).
     pub fn max_message(mut self, bytes: usize) -> Self {
         self.bounds.message = bytes;
+        self
+    }
+
+    /// Sets how many bytes a member may have sent and not yet received back. Defaults to 2 MiB.
+    ///
+    /// Further sends wait. A message counts 190 bytes more than its payload, until the client receives
+    /// it, whether or not the [`Events`](crate::Events) are read. One message or fragment always fits.
+    ///
+    /// From 3 MiB of undelivered messages on a node, corosync suspends all its clients. Lower the window
+    /// if several members on a node send at full speed.
+    pub fn send_window(mut self, bytes: usize) -> Self {
+        self.send_window = bytes;
         self
     }
 

@@ -1,9 +1,8 @@
-use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::collections::{HashMap, VecDeque};
+use std::mem;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use bytes::Bytes;
-use quorate_codec::cpg::Sent;
 use tokio::sync::oneshot;
 
 /// The position of a delivered message in the group's total order.
@@ -17,15 +16,11 @@ pub struct Delivered {
     pub position: u64,
 }
 
-/// Matches a member's sent messages with their *echoes*: their deliveries to that same member.
+/// The messages of a member that await a confirmation, each under a local id: its *mark*.
 ///
-/// Messages have no id on the wire. The daemon delivers a connection's messages in the order in
-/// which they were sent, so the n-th echo belongs to the n-th message. Until a message is sent,
-/// only a local id identifies it: its *mark*.
-///
-/// The daemon can reject a fragmented message after its last fragment was sent, so those cannot be
-/// counted in this way. Their echoes arrive as a different kind of event, and are matched in a separate
-/// queue. A rejected message leaves that queue before the next one enters it.
+/// The [window](crate::window) decides whether a message was delivered, and as which of the member's
+/// echoes. The `Events` know its position. They also wake the caller, since the window runs with the
+/// client locked.
 #[derive(Debug, Default)]
 pub(crate) struct Confirmations {
     state: Mutex<State>,
@@ -39,87 +34,71 @@ struct State {
     /// Whether the `Events` were dropped before the member had begun to leave.
     are_events_dropped: bool,
     next_mark: u64,
-    /// Messages that need a confirmation and have not been sent yet, keyed by mark.
-    queued: HashMap<u64, Waiting>,
-    /// Unfragmented messages that were sent and need a confirmation, keyed by sequence number: the
-    /// value of `sent_count` when they were sent.
-    sent: BTreeMap<u64, Waiting>,
-    sent_count: u64,
-    echo_count: u64,
-    /// Fragmented messages whose last fragment has been sent, oldest first.
-    parts: VecDeque<SentParts>,
+    waiting: HashMap<u64, Waiting>,
+    /// The numbers of echoes that the `Events` have not yielded yet, and the marks of their messages.
+    matches: VecDeque<(u64, u64)>,
+    /// The outcomes that are known, but not sent yet.
+    ready: Vec<(Outcome, Option<Delivered>)>,
     over: bool,
 }
 
+type Outcome = oneshot::Sender<Option<Delivered>>;
+
 #[derive(Debug)]
 struct Waiting {
-    payload: Bytes,
-    outcome: oneshot::Sender<Option<Delivered>>,
+    outcome: Outcome,
+    at: Option<Delivered>,
+    is_delivered: bool,
 }
 
-#[derive(Debug)]
-struct SentParts {
-    mark: u64,
-    /// `None` if the message needs no confirmation, or no longer does.
-    waiting: Option<Waiting>,
-}
-
-/// A handle for awaiting the echo of one message.
-///
-/// Dropping it unregisters the message. One that has been sent keeps its place in the order.
+/// A handle for awaiting the echo of one message. Dropping it unregisters the message.
 #[derive(Debug)]
 pub(crate) struct Confirmation {
     confirmations: Arc<Confirmations>,
     pub(crate) mark: u64,
-    /// Receives the message's position, or `None` if another message was echoed in its place: the
-    /// daemon has then dropped this message or an earlier one. Closed when the membership ends.
+    /// Receives the message's position, or `None` if the daemon may have dropped it. Closed when the
+    /// membership ends.
     pub(crate) outcome: oneshot::Receiver<Option<Delivered>>,
 }
 
 impl Confirmations {
-    pub(crate) fn wait(self: &Arc<Self>, payload: Bytes) -> Confirmation {
+    pub(crate) fn wait(self: &Arc<Self>) -> Confirmation {
         let (sender, outcome) = oneshot::channel();
         let mut state = self.lock();
-        let mark = state.mark();
+        let mark = state.next_mark;
+        state.next_mark += 1;
         if !state.over {
-            state.queued.insert(mark, Waiting { payload, outcome: sender });
+            state.waiting.insert(mark, Waiting { outcome: sender, at: None, is_delivered: false });
         }
         drop(state);
         Confirmation { confirmations: Arc::clone(self), mark, outcome }
     }
 
-    /// Allocates a mark for a fragmented message that needs no confirmation.
-    pub(crate) fn mark(&self) -> u64 {
-        self.lock().mark()
+    /// Records that an echo belongs to a message, if that was delivered.
+    pub(crate) fn matched(&self, mark: u64, echo: u64) {
+        self.lock().matches.push_back((echo, mark));
     }
 
-    /// Handles the echo of a fragmented message.
-    pub(crate) fn echo_of_parts(&self, payload: &Bytes, delivered: Delivered) {
-        let waiting = self.lock().parts.pop_front().and_then(|sent| sent.waiting);
-        if let Some(Waiting { payload: expected, outcome }) = waiting {
-            let _ = outcome.send((expected == *payload).then_some(delivered));
+    /// Records whether a message is proven to be delivered.
+    pub(crate) fn decide(&self, mark: u64, is_delivered: bool) {
+        let mut state = self.lock();
+        let Some(waiting) = state.waiting.get_mut(&mark) else { return };
+        waiting.is_delivered = is_delivered;
+        if !is_delivered || waiting.at.is_some() {
+            state.finish(mark);
         }
     }
 
-    /// Handles the echo of an unfragmented message.
-    ///
-    /// An overloaded daemon can drop messages silently, which makes `echo_count` lag behind the
-    /// sequence numbers of the echoes. This is detected when an echo differs from the expected
-    /// payload. Each mismatch fails that confirmation and skips its number, which compensates for
-    /// one dropped message.
-    pub(crate) fn echo(&self, payload: &Bytes, delivered: Delivered) {
-        loop {
-            let mut state = self.lock();
-            let number = state.echo_count;
-            state.echo_count += 1;
-            let waiting = state.sent.remove(&number);
-            drop(state);
-            let Some(Waiting { payload: expected, outcome }) = waiting else { return };
-            let is_it = expected == *payload;
-            let _ = outcome.send(is_it.then_some(delivered));
-            if is_it {
-                return;
-            }
+    /// Handles an echo that the `Events` have reached, with its position if it completes a message.
+    pub(crate) fn yielded(&self, echo: u64, at: Option<Delivered>) {
+        let mut state = self.lock();
+        if state.matches.front().is_some_and(|(number, _)| *number == echo) {
+            state.place_first(at);
+        }
+        let ready = mem::take(&mut state.ready);
+        drop(state);
+        for (outcome, at) in ready {
+            let _ = outcome.send(at);
         }
     }
 
@@ -155,8 +134,7 @@ impl Confirmations {
     pub(crate) fn end(&self) {
         let mut state = self.lock();
         state.over = true;
-        let parts = std::mem::take(&mut state.parts);
-        let waiting = (std::mem::take(&mut state.queued), std::mem::take(&mut state.sent), parts);
+        let waiting = (mem::take(&mut state.waiting), mem::take(&mut state.ready));
         drop(state);
         drop(waiting);
     }
@@ -166,52 +144,27 @@ impl Confirmations {
     }
 }
 
-impl Sent for Confirmations {
-    fn sent(&self, mark: Option<u64>) {
-        let mut state = self.lock();
-        let number = state.sent_count;
-        state.sent_count += 1;
-        if let Some(waiting) = mark.and_then(|mark| state.queued.remove(&mark)) {
-            state.sent.insert(number, waiting);
-        }
-    }
-
-    fn last_part_sent(&self, mark: u64, _payload: &Bytes) {
-        let mut state = self.lock();
-        let waiting = state.queued.remove(&mark);
-        state.parts.push_back(SentParts { mark, waiting });
-    }
-
-    fn last_part_answered(&self, mark: u64, accepted: bool) {
-        if accepted {
-            return;
-        }
-        let mut state = self.lock();
-        let Some(at) = state.parts.iter().rposition(|sent| sent.mark == mark) else { return };
-        if let Some(waiting) = state.parts.remove(at).and_then(|sent| sent.waiting) {
-            state.queued.insert(mark, waiting);
-        }
-    }
-}
-
 impl State {
-    fn mark(&mut self) -> u64 {
-        let mark = self.next_mark;
-        self.next_mark += 1;
-        mark
+    fn place_first(&mut self, at: Option<Delivered>) {
+        let Some((_, mark)) = self.matches.pop_front() else { return };
+        let Some(waiting) = self.waiting.get_mut(&mark) else { return };
+        waiting.at = at;
+        if waiting.is_delivered || at.is_none() {
+            self.finish(mark);
+        }
     }
 
-    /// Takes a confirmation that is queued, or that a rejection would queue again.
-    fn withdraw(&mut self, mark: u64) -> Option<Waiting> {
-        let queued = self.queued.remove(&mark);
-        queued.or_else(|| self.parts.iter_mut().find(|sent| sent.mark == mark)?.waiting.take())
+    fn finish(&mut self, mark: u64) {
+        if let Some(Waiting { outcome, at, is_delivered }) = self.waiting.remove(&mark) {
+            self.ready.push((outcome, at.filter(|_| is_delivered)));
+        }
     }
 }
 
 impl Drop for Confirmation {
     fn drop(&mut self) {
-        let waiting = self.confirmations.lock().withdraw(self.mark);
-        // Drop the payload after unlocking, because that can run a user's destructor.
+        let waiting = self.confirmations.lock().waiting.remove(&self.mark);
+        // Dropping the sender wakes a task, so it follows the unlocking.
         drop(waiting);
     }
 }
@@ -220,112 +173,13 @@ impl Drop for Confirmation {
 mod tests {
     use super::*;
 
-    const FIRST: Delivered = Delivered { view: 1, position: 0 };
-
-    fn waiting(count: usize) -> (Arc<Confirmations>, Vec<Confirmation>) {
-        let confirmations = Arc::<Confirmations>::default();
-        let all = (0..count).map(|_| confirmations.wait(Bytes::from_static(b"same"))).collect();
-        (confirmations, all)
-    }
-
-    #[test]
-    fn equal_messages_are_told_apart_by_the_order_they_went() {
-        let (confirmations, mut all) = waiting(2);
-        confirmations.sent(None);
-        confirmations.sent(Some(all[1].mark));
-        confirmations.sent(Some(all[0].mark));
-        let same = Bytes::from_static(b"same");
-        confirmations.echo(&same, FIRST);
-        assert!(all[1].outcome.try_recv().is_err());
-        confirmations.echo(&same, Delivered { position: 1, ..FIRST });
-        assert_eq!(all[1].outcome.try_recv().unwrap().unwrap().position, 1);
-        assert!(all[0].outcome.try_recv().is_err());
-    }
-
-    #[test]
-    fn a_message_that_the_daemon_lost_is_not_confirmed_by_the_next() {
-        let (confirmations, mut all) = waiting(1);
-        confirmations.sent(Some(all[0].mark));
-        confirmations.echo(&Bytes::from_static(b"next"), FIRST);
-        assert_eq!(all[0].outcome.try_recv(), Ok(None));
-    }
-
-    #[test]
-    fn messages_are_confirmed_again_after_some_were_lost() {
-        let confirmations = Arc::<Confirmations>::default();
-        let confirmed = |payload: u8, is_lost: bool| {
-            let payload = Bytes::from(vec![payload]);
-            let mut waiting = confirmations.wait(payload.clone());
-            confirmations.sent(Some(waiting.mark));
-            if !is_lost {
-                confirmations.echo(&payload, FIRST);
-            }
-            waiting.outcome.try_recv().ok().flatten().is_some()
-        };
-        for payload in 0..3 {
-            assert!(!confirmed(payload, true));
-        }
-        // Confirmations resume. Then a plain send is lost, which fails only the next confirmation.
-        assert!(confirmed(3, false));
-        confirmations.sent(None);
-        assert!(!confirmed(4, false));
-        for payload in 5..10 {
-            assert!(confirmed(payload, false), "{payload}");
-        }
-    }
-
-    #[test]
-    fn a_message_in_parts_is_confirmed_when_it_comes_back() {
-        let (confirmations, mut all) = waiting(3);
-        let same = Bytes::from_static(b"same");
-        // The daemon rejects the last fragment of the first message, which is resent below.
-        confirmations.last_part_sent(all[0].mark, &same);
-        confirmations.last_part_answered(all[0].mark, false);
-        // A message that needs no confirmation is sent before the retry.
-        let between = confirmations.mark();
-        confirmations.last_part_sent(between, &same);
-        confirmations.last_part_answered(between, true);
-        confirmations.last_part_sent(all[0].mark, &same);
-        // The echo may arrive before the reply to the last fragment.
-        confirmations.echo_of_parts(&same, FIRST);
-        assert!(all[0].outcome.try_recv().is_err());
-        confirmations.echo_of_parts(&same, Delivered { position: 1, ..FIRST });
-        confirmations.last_part_answered(all[0].mark, true);
-        assert_eq!(all[0].outcome.try_recv().unwrap().unwrap().position, 1);
-        // The echo of an unfragmented message does not confirm a fragmented one.
-        confirmations.sent(Some(all[1].mark));
-        confirmations.last_part_sent(all[2].mark, &same);
-        confirmations.echo(&same, FIRST);
-        assert!(all[1].outcome.try_recv().unwrap().is_some());
-        assert!(all[2].outcome.try_recv().is_err());
-    }
-
-    #[test]
-    fn a_cancelled_message_in_parts_takes_an_echo_only_if_it_was_accepted() {
-        let same = Bytes::from_static(b"same");
-        for accepted in [true, false] {
-            let (confirmations, mut all) = waiting(2);
-            let cancelled = all[0].mark;
-            confirmations.last_part_sent(cancelled, &same);
-            drop(all.remove(0));
-            confirmations.last_part_answered(cancelled, accepted);
-            confirmations.last_part_sent(all[0].mark, &same);
-            if accepted {
-                confirmations.echo_of_parts(&same, Delivered { position: 1, ..FIRST });
-            }
-            assert!(all[0].outcome.try_recv().is_err());
-            confirmations.echo_of_parts(&same, FIRST);
-            assert_eq!(all[0].outcome.try_recv(), Ok(Some(FIRST)));
-            assert!(confirmations.lock().queued.is_empty());
-        }
-    }
-
     #[test]
     fn the_end_is_told() {
-        let (confirmations, mut all) = waiting(1);
+        let confirmations = Arc::<Confirmations>::default();
+        let mut early = confirmations.wait();
         confirmations.end();
-        assert_eq!(all[0].outcome.try_recv(), Err(oneshot::error::TryRecvError::Closed));
-        let mut late = confirmations.wait(Bytes::new());
+        assert_eq!(early.outcome.try_recv(), Err(oneshot::error::TryRecvError::Closed));
+        let mut late = confirmations.wait();
         assert_eq!(late.outcome.try_recv(), Err(oneshot::error::TryRecvError::Closed));
     }
 }

@@ -56,6 +56,8 @@ pub struct Events {
     view: u64,
     configuration: Option<Configuration>,
     position: u64,
+    /// The number of this member's own messages and fragments so far.
+    echoes: u64,
     ring: Option<TotemConfchg>,
     /// A ring that arrived before the first configuration, and is held back until after it.
     early_ring: Option<TotemConfchg>,
@@ -83,6 +85,7 @@ impl Events {
             view: 0,
             configuration: None,
             position: 0,
+            echoes: 0,
             ring: None,
             early_ring: None,
             bounds: builder.bounds,
@@ -204,12 +207,17 @@ impl Events {
         match event {
             Wire::Deliver(event) => {
                 let at = self.deliver();
-                if event.from == self.us {
-                    self.confirmations.echo(&event.payload, at);
-                }
+                self.confirm(event.from, Some(at));
                 Some(Event::Message(Message { from: event.from, payload: event.payload, at }))
             }
-            Wire::PartialDeliver(part) => self.part(&part),
+            Wire::PartialDeliver(part) => {
+                let event = self.part(&part);
+                match &event {
+                    Some(Event::Message(message)) => self.confirm(part.from, Some(message.at)),
+                    _ => self.confirm(part.from, None),
+                }
+                event
+            }
             Wire::Confchg(change) => self.configuration(change),
             Wire::TotemConfchg(ring) => self.ring_changed(ring),
             Wire::FlowControl(_) => None,
@@ -219,22 +227,31 @@ impl Events {
 
     fn part(&mut self, part: &PartialDeliver) -> Option<Event> {
         let from = part.from;
+        if part.kind == FragmentType::First && part.total == 0 {
+            // The marker of a send window, which needs no room.
+            self.assembler.left(from);
+            return None;
+        }
         self.peak_assemblies = self.peak_assemblies.max(self.assembler.under_way().0);
         match self.assembler.push(part) {
             Ok(None) if part.kind == FragmentType::Last => {
                 Some(Event::Missed { from, len: part.total as usize })
             }
             Ok(payload) => {
-                let (payload, at) = (payload?, self.deliver());
-                if from == self.us {
-                    self.confirmations.echo_of_parts(&payload, at);
-                }
-                Some(Event::Message(Message { from, payload, at }))
+                Some(Event::Message(Message { from, payload: payload?, at: self.deliver() }))
             }
             Err(reason) => {
                 self.fail(Error::missed(Discarded { from, reason }).with_hint(self.hint(reason)));
                 None
             }
+        }
+    }
+
+    /// Passes on the position of a message or fragment, if it is this member's own.
+    fn confirm(&mut self, from: Address, at: Option<Delivered>) {
+        if from == self.us {
+            self.confirmations.yielded(self.echoes, at);
+            self.echoes += 1;
         }
     }
 

@@ -22,9 +22,10 @@ use tokio::time::Instant;
 use crate::builder::MEMBER_TIMEOUT;
 use crate::confirmations::Confirmations;
 use crate::member::explain_timeout;
+use crate::window::SendWindow;
 use crate::{Builder, CsError, Error, Events, GroupName, Member};
 
-/// How long a closed connection may still hold its pid. The engine lingers for up to a second.
+/// How long a closed connection may still hold its pid, with a daemon that reads its requests.
 const CLOSE_GRACE: Duration = Duration::from_secs(2);
 
 const RETRY_DELAY: Duration = Duration::from_millis(20);
@@ -40,6 +41,7 @@ pub(crate) async fn join(builder: &Builder, group: GroupName) -> Result<(Member,
         return Err(client.close_error().with_may_have_executed(true));
     };
     let confirmations = Arc::<Confirmations>::default();
+    client.set_gate(Box::new(SendWindow::new(us, builder.send_window, Arc::clone(&confirmations))));
     let events = Events::new(client.clone(), reader, us, builder, Arc::clone(&confirmations));
     Ok((Member::new(client, topic.group, us, confirmations, builder.bounds.message), events))
 }

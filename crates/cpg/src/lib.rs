@@ -37,12 +37,11 @@
 //! - A [`Member`] sends. [`send`](Member::send) waits out flow control and membership changes, with a
 //!   deadline; [`send_confirmed`](Member::send_confirmed) also waits for the local delivery.
 //! - [`Events`] is a stream of configurations, messages and rings.
-//! - A message of more than [`MAX_PAYLOAD`] bytes is fragmented, as by libcpg, and reassembled within
+//! - A message of more than [`MAX_UNFRAGMENTED`] bytes is fragmented, in libcpg's format, and reassembled within
 //!   limits ([`Builder::max_message`]). A member that joins in the middle of one gets [`Event::Missed`].
 //! - A member that reads too slowly, receives more than its limits allow, or loses its connection
 //!   leaves the group, and its event stream ends with an error.
-//! - An empty group name, or a request that is too long for the daemon, cannot be sent. Valid messages
-//!   can still [crash an overloaded daemon](#messages-under-overload).
+//! - An empty group name, or a request that is too long for the daemon, cannot be sent.
 //!
 //! # Replicated state
 //!
@@ -59,35 +58,24 @@
 //!
 //! # Messages under overload
 //!
-//! A node's messages wait for the ring in a send queue of 4 MiB, which all its processes share. Flow
-//! control does not always protect that queue:
+//! A node's messages wait for the ring in a send queue of 4 MiB, which all its processes share. A member
+//! leaves room in it, by its [window](Builder::send_window) and by fragmenting long messages.
 //!
-//! - It lapses after a synchronization, and when a message fills the queue exactly. Messages of about
-//!   1 MB can then overflow the queue, typically while a failed node stalls the ring.
-//! - It misses a connection that is opened while it is on. A libcpg program that connects then can
-//!   overflow the queue for everybody, with short messages too, and even on a healthy ring.
+//! corosync's flow control does not always protect the queue from other programs. libcpg can overflow it
+//! with messages of about 1 MB while a failed node stalls the ring, or with any messages if it connects while
+//! flow control is on. Then:
 //!
-//! A full queue has these effects, with this crate as with libcpg:
-//!
-//! - **corosync drops messages after [`send`](Member::send) has succeeded.** It drops unfragmented
-//!   messages of any size until there is room, and only logs `No buffer space available`. No member
-//!   receives them, and no event reports the gap. To detect it, number your messages, or use [`view`],
-//!   which does. [`send_confirmed`](Member::send_confirmed) fails for a dropped message, unless a later
-//!   one has the same payload. It can then [keep timing out](Member::send_confirmed) for
-//!   messages that are delivered, until the member joins again.
+//! - **corosync drops unfragmented messages after [`send`](Member::send) has succeeded**, and only logs
+//!   `No buffer space available`. [`send_confirmed`](Member::send_confirmed) fails for such a message, and
+//!   [`view`] detects the gap.
 //! - **corosync loses the leave of a process that exits.** All nodes go on listing it, which
 //!   [stalls every replica](view::Replica#ghosts) of its group until corosync is restarted on its node.
-//! - **corosync can abort.** It underestimates the room that a message needs, and fails an assertion
-//!   if the message then does not fit. A few messages of about 1 MB on a stalled ring can be enough.
-//!
-//! This crate cannot see how full the queue is. To leave room in it, limit the bytes that each member has
-//! sent and not yet received back, so that their sum on a node stays below about 2 MB. Add about 190 bytes
-//! for each message, which corosync's header takes.
+//! - **corosync can abort**, because it underestimates the room that a message needs.
 //!
 //! # Messages over sockets
 //!
 //! With `system.qb_ipc_type: socket`, the kernel's `net.core.wmem_max` limits the size of a message: its
-//! default of 212992 allows 425,752 bytes. This crate fragments longer ones. libcpg does not, and corosync
+//! default of 212992 allows 425,752 bytes. This crate stays below that. libcpg does not, and corosync
 //! drops what it cannot deliver to a member, which **cannot detect that**. So set the limit to 1048576 on
 //! all nodes; connecting logs a warning if it is lower.
 //!
@@ -115,6 +103,7 @@ mod events;
 mod join;
 mod member;
 pub mod view;
+mod window;
 
 pub use builder::Builder;
 pub use bytes::Bytes;
@@ -122,7 +111,7 @@ pub use client::Client;
 pub use confirmations::Delivered;
 pub use event::{Configuration, Event, Message};
 pub use events::Events;
-pub use member::{Member, TrySendError};
+pub use member::{MAX_UNFRAGMENTED, Member, TrySendError};
 pub use qbipc::engine::{Error, ErrorKind, EventFd, Hint, Setting, Transport};
 pub use qbipc::{ConnectOptions, SocketNamespace};
 pub use quorate_codec::Reconnect;

@@ -5,13 +5,19 @@ use std::{fmt, mem};
 use bytes::Bytes;
 use qbipc::engine::{Hint, Item, Reader, Transport};
 use quorate_codec::cpg::{
-    Address, Call, Cpg, Event, Fragments, GroupName, JoinFlags, Leave, MAX_PAYLOAD, Mcast,
-    PayloadTooLong, Request, Sent, Topic,
+    Address, Call, Cpg, Event, Fragments, GroupName, JoinFlags, Leave, Mcast, PayloadTooLong,
+    Request, Topic,
 };
 use quorate_support::timer::{Timer, timeout};
 
 use crate::Error;
 use crate::confirmations::{Confirmations, Delivered};
+
+/// The longest message that a [`Member`] sends in one piece: 256 KiB.
+///
+/// corosync applies flow control when a quarter of its send queue is left. A message near libcpg's limit,
+/// [`MAX_PAYLOAD`](crate::MAX_PAYLOAD), can take all of that, which makes corosync drop messages or abort.
+pub const MAX_UNFRAGMENTED: usize = 256 * 1024;
 
 /// The sending half of a group membership. Created by [`Client::join`](crate::Client::join),
 /// together with its [`Events`](crate::Events).
@@ -44,7 +50,8 @@ use crate::confirmations::{Confirmations, Delivered};
 /// # Order
 ///
 /// A member's messages are delivered to all members, including itself, in the order in which the
-/// sends were first polled. An [overloaded](crate#messages-under-overload) daemon can drop some.
+/// sends were first polled. A daemon that [other programs overload](crate#messages-under-overload) can
+/// drop some.
 #[derive(Clone)]
 pub struct Member {
     client: qbipc::engine::Client<Cpg>,
@@ -61,10 +68,12 @@ const EVENT_HEAD: usize = 200;
 /// The hint for a message that was not confirmed in time.
 const UNCONFIRMED: Hint = Hint::new(
     "possible causes: no other task reads this member's `Events`, or corosync is forming a ring, \
-     paused or overloaded. If its messages arrive but confirmations keep timing out, leave and join \
-     again; otherwise allow more time",
+     paused or overloaded; allow more time",
 )
 .with_setting(crate::Setting::CallTimeout);
+
+/// The hint for a message that [`Member::try_send`] would have to fragment.
+const UNFRAGMENTED: Hint = Hint::new("use `send`, which fragments it");
 
 /// The hint for a confirmation that met the echo of another message.
 const DROPPED: Hint = Hint::new(
@@ -75,7 +84,8 @@ const DROPPED: Hint = Hint::new(
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum TrySendError {
-    /// The daemon is under flow control, or its queue is full. Contains the unsent message.
+    /// The message would have to wait, as for the [window](crate::Builder::send_window) or the daemon's
+    /// flow control. Contains the unsent message.
     Full(Bytes),
     /// The message is too long for one request, or the membership has ended.
     Failed(Error),
@@ -114,8 +124,8 @@ impl Member {
         Self { client: self.client.with_timeout(timeout), ..self.clone() }
     }
 
-    /// Sends a message to the group, waiting while the daemon applies flow control or its queue is
-    /// full. Returns once the message is queued.
+    /// Sends a message to the group, waiting while the member's [window](crate::Builder::send_window) is
+    /// full or the daemon applies flow control. Returns once the message is queued.
     ///
     /// On a multi-threaded runtime, wake-ups of a busy daemon are batched: one per 256 KiB or 32
     /// messages, or when the member's task runs. A `current_thread` runtime makes one system call per
@@ -123,13 +133,13 @@ impl Member {
     /// runs again.
     ///
     /// Queued does not mean delivered: see [`send_confirmed`](Self::send_confirmed). If the
-    /// [`Events`](crate::Events) are dropped right after, the connection lingers for up to a second
-    /// until the daemon has read the message. Exiting earlier may lose it; [`leave`](Self::leave)
-    /// waits.
+    /// [`Events`](crate::Events) are dropped right after, the connection stays open until the daemon has
+    /// read the message, for up to 5 s. The runtime's shutdown waits for that, so `main` may return.
+    /// Before [`std::process::exit`], call [`leave`](Self::leave).
     ///
-    /// A message of more than [`MAX_PAYLOAD`] bytes is sent in fragments, between which this member sends
-    /// nothing else. If the membership changes meanwhile, it is sent again from the start; it is
-    /// delivered once.
+    /// A message of more than [`MAX_UNFRAGMENTED`] bytes is sent in fragments, between which this member sends
+    /// nothing else. If the membership changes meanwhile, it is sent again from the start, until the
+    /// deadline; it is delivered once.
     ///
     /// # Errors
     ///
@@ -172,7 +182,7 @@ impl Member {
 
     /// Tries to send a message without waiting. It never overtakes pending sends of this member.
     ///
-    /// The limit is [`MAX_PAYLOAD`] bytes, and can be [lower](crate#messages-over-sockets) over sockets.
+    /// The limit is [`MAX_UNFRAGMENTED`] bytes, and can be [lower](crate#messages-over-sockets) over sockets.
     ///
     /// # Errors
     ///
@@ -185,10 +195,14 @@ impl Member {
     pub fn try_send(&self, payload: impl Into<Bytes>) -> Result<(), TrySendError> {
         let payload = payload.into();
         let failed = TrySendError::Failed;
-        self.admit(payload.len(), self.max_part.min(self.max_message)).map_err(failed)?;
+        let len = payload.len();
+        self.admit(len).map_err(failed)?;
+        if len > self.max_part {
+            let error = Error::invalid_input(PayloadTooLong { len, most: self.max_part });
+            return Err(failed(error.with_hint(UNFRAGMENTED)));
+        }
         let message = Mcast::new(payload.clone()).map_err(Error::invalid_input).map_err(failed)?;
-        let sent: Arc<dyn Sent> = self.confirmations.clone();
-        match self.client.try_send(Call::Mcast(message, sent, None)) {
+        match self.client.try_send(Call::Mcast(message, None)) {
             Ok(true) => Ok(()),
             Ok(false) => Err(TrySendError::Full(payload)),
             Err(error) => Err(failed(self.explain(error))),
@@ -199,7 +213,8 @@ impl Member {
     ///
     /// It returns when [`Events`](crate::Events) yields that message, so another task has to read
     /// them. The daemon delivers as soon as the message is ordered: this does not prove that other
-    /// members have it yet.
+    /// members have it yet. If equal messages of this member are in flight, the call also waits until it
+    /// is certain which of them has arrived.
     ///
     /// ```
     /// # use corosync_cpg::Client;
@@ -226,12 +241,9 @@ impl Member {
     /// See [`send`](Self::send). The deadline also covers delivery. After
     /// [`Timeout`](crate::ErrorKind::Timeout) or [`Closed`](crate::ErrorKind::Closed) the message may
     /// still be delivered, so a retry can duplicate it: see [`Error::may_have_executed`]. Returns
-    /// [`Protocol`](crate::ErrorKind::Protocol) if the daemon delivers a different message in its
-    /// place, which means that it dropped this or an earlier one.
-    ///
-    /// If another task receives this member's messages but confirmations keep timing out, corosync has
-    /// [dropped one](crate#messages-under-overload), and each delivery is taken for that of an earlier
-    /// message. More time does not help: [`leave`](Self::leave), and join again.
+    /// [`Protocol`](crate::ErrorKind::Protocol) if the daemon has
+    /// [dropped](crate#messages-under-overload) this message, or one that cannot be told from it. That shows
+    /// only when a later message of this member arrives; without one, the call times out.
     ///
     /// # Cancel safety
     ///
@@ -241,9 +253,8 @@ impl Member {
     ///
     /// With a deadline, panics in a tokio runtime that does not have time enabled.
     pub async fn send_confirmed(&self, payload: impl Into<Bytes>) -> Result<Delivered, Error> {
-        let payload = payload.into();
-        let mut confirmation = self.confirmations.wait(payload.clone());
-        let call = self.call(payload, Some(confirmation.mark))?;
+        let mut confirmation = self.confirmations.wait();
+        let call = self.call(payload.into(), Some(confirmation.mark))?;
         let confirmed = async {
             self.client.send(call).await?;
             match (&mut confirmation.outcome).await {
@@ -392,9 +403,9 @@ impl Member {
 
     /// Checks that a message of `len` bytes can be sent.
     #[inline]
-    fn admit(&self, len: usize, most: usize) -> Result<(), Error> {
-        if len > most {
-            return Err(Error::invalid_input(PayloadTooLong { len, most }));
+    fn admit(&self, len: usize) -> Result<(), Error> {
+        if len > self.max_message {
+            return Err(Error::invalid_input(PayloadTooLong { len, most: self.max_message }));
         }
         if self.confirmations.has_left() {
             return Err(self.explain(self.client.close_error()));
@@ -419,16 +430,12 @@ impl Member {
 
     fn call(&self, payload: Bytes, mark: Option<u64>) -> Result<Call, Error> {
         let len = payload.len();
-        self.admit(len, self.max_message)?;
-        let sent: Arc<dyn Sent> = self.confirmations.clone();
+        self.admit(len)?;
         if len > self.max_part {
             let parts = Fragments::new(payload).map_err(Error::invalid_input)?;
-            let parts = parts.in_parts_of(self.max_part);
-            let mark = mark.unwrap_or_else(|| self.confirmations.mark());
-            return Ok(Call::Fragments(parts.into(), sent, mark));
+            return Ok(Call::Fragments(parts.in_parts_of(self.max_part).into(), mark));
         }
-        let message = Mcast::new(payload).map_err(Error::invalid_input)?;
-        Ok(Call::Mcast(message, sent, mark))
+        Ok(Call::Mcast(Mcast::new(payload).map_err(Error::invalid_input)?, mark))
     }
 }
 
@@ -450,7 +457,7 @@ pub(crate) fn left_anyway(error: Error) -> Error {
 /// Returns the longest payload that fits into both a request and an event, assuming that the
 /// daemon's socket buffers are as large as the client's.
 fn max_part(largest_request: usize) -> usize {
-    MAX_PAYLOAD.min(largest_request.saturating_sub(EVENT_HEAD))
+    MAX_UNFRAGMENTED.min(largest_request.saturating_sub(EVENT_HEAD))
 }
 
 /// Closes the connection of a member whose leave is cancelled, without waiting for it.
@@ -495,8 +502,8 @@ mod tests {
 
     #[test]
     fn parts_are_as_long_as_the_connection_carries() {
-        assert_eq!(max_part(1 << 20), MAX_PAYLOAD);
-        // The socket transport, with the default `net.core.wmem_max`.
-        assert_eq!(max_part(2 * 212_992 - 32), 425_752);
+        assert_eq!(max_part(1 << 20), MAX_UNFRAGMENTED);
+        // The socket transport, with a `net.core.wmem_max` of 64 KiB.
+        assert_eq!(max_part(2 * 65_536 - 32), 130_840);
     }
 }

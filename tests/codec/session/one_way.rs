@@ -28,7 +28,7 @@ fn request_that_bypassed_the_queue_is_unread_after_an_earlier_one_is_answered() 
     let mut client = up::<Tracked>();
     client.get(1);
     client.go();
-    client.session.passed();
+    client.session.passed(&say(1, false));
     client.reply(id::GET, 1);
     assert_eq!(is_unread_and_last(&client), (true, true));
     client.lose();

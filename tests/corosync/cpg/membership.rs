@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use bytes::BytesMut;
 use corosync_cpg::{
-    Bytes, Client, ConnectOptions, ErrorKind, Event, MAX_PAYLOAD, Reason, Setting, TrySendError,
+    Bytes, Client, ConnectOptions, ErrorKind, Event, MAX_UNFRAGMENTED, Reason, Setting,
+    TrySendError,
 };
 use quorate_codec::cpg::{Join, JoinFlags, Request};
 use quorate_codec::qb::auth::ConnectionType;
@@ -99,7 +100,7 @@ fn a_join_between_fragments_reports_the_missed_message() {
     // No node fails here, so a long token timeout costs little and keeps the ring together under load.
     Setup { nodes: 2, token: Duration::from_secs(5), ..THREE }.on_both(async |bed| {
         let (sender, mut old) = bed.join(1, "g", |builder| builder).await.unwrap();
-        let long = Bytes::from(vec![7; 2 * MAX_PAYLOAD + 1]);
+        let long = Bytes::from(vec![7; 2 * MAX_UNFRAGMENTED + 1]);
         if !bed.is_live() {
             bed.fake().inject_newest(Fault::DelayReplies(Duration::from_millis(4)));
         }

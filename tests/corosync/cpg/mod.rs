@@ -1,6 +1,7 @@
 //! The client of cpg: recorded messages, and real corosyncs in network namespaces of their own.
 
 mod captures;
+mod confirming;
 mod exit;
 mod fake;
 mod fidelity;
@@ -22,3 +23,4 @@ mod three_nodes;
 mod unhurt;
 mod views;
 mod voter;
+mod window;

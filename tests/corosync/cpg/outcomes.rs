@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use corosync_cpg::{
-    CsError, Error, ErrorKind, Event, Events, MAX_PAYLOAD, Member, Reason, TrySendError,
+    CsError, Error, ErrorKind, Event, Events, MAX_UNFRAGMENTED, Member, Reason, TrySendError,
 };
 use futures::StreamExt;
 use quorate_fixtures::corosync::Fault;
@@ -19,7 +19,7 @@ const SECOND: Duration = Duration::from_secs(1);
 
 /// Returns a payload that is sent in two fragments.
 fn long() -> Bytes {
-    vec![7; MAX_PAYLOAD + 1].into()
+    vec![7; MAX_UNFRAGMENTED + 1].into()
 }
 
 /// Joins a witness on node 2, and then a member on node 1.

@@ -1,14 +1,20 @@
 //! A daemon whose ring is stalled: it applies flow control, or its send queue overflows.
 
+use std::pin::pin;
 use std::time::Duration;
 
 use bytes::Bytes;
-use corosync_cpg::ErrorKind;
+use corosync_cpg::{Builder, ErrorKind};
+use futures::StreamExt;
+use futures::future::join_all;
 use quorate_fixtures::live::Signal;
 use quorate_tests::live::{Node, has_corosync, skip_unless};
-use quorate_tests::overload::{drain_send_queue, dropped_messages, fill_send_queue, start_cluster};
+use quorate_tests::overload::{
+    drain_send_queue, dropped_messages, exact_fill, fill_send_queue, stall_ring, start_cluster,
+};
+use tokio::time::timeout;
 
-use crate::cpg::support::{client, next_message};
+use crate::cpg::support::{client, next_message, start_c_member};
 
 /// The deadline of a call that is expected to time out.
 const SHORT: Duration = Duration::from_secs(1);
@@ -31,7 +37,7 @@ fn flow_control_holds_back_messages_of_64_kib_and_none_is_lost() {
     let node = cluster.node(1);
     let peer = cluster.node(2);
     node.run(async || {
-        let client = client(1001, |builder| builder).await;
+        let client = client(1001, |builder| builder.send_window(usize::MAX)).await;
         let (member, mut events) = client.join("g").await.unwrap();
         let before = flow_control_changes(node);
 
@@ -64,62 +70,154 @@ fn flow_control_holds_back_messages_of_64_kib_and_none_is_lost() {
     });
 }
 
-#[test]
-fn a_message_that_the_daemon_drops_is_not_confirmed() {
-    skip_unless!(has_corosync());
+/// Sends what would overflow the queue of a stalled ring, and checks that all of it arrives.
+fn send_an_exact_fill(adapt: fn(Builder) -> Builder) {
     let cluster = start_cluster(2, |config| config);
     let node = cluster.node(1);
     let peer = cluster.node(2);
     node.run(async || {
-        let client = client(1001, |builder| builder).await;
-        let (member, mut events) = client.join("g").await.unwrap();
-        skip_unless!(fill_send_queue(node, peer));
-        let before = dropped_messages(node);
-
-        let recover = async {
-            member.send("plain").await.unwrap();
-            node.wait_until("both messages are dropped", || dropped_messages(node) == before + 2);
-            drain_send_queue(node, peer);
-            member.send("next").await.unwrap();
-            assert_eq!(next_message(&mut events).await.payload, "next");
-        };
-        let (confirmed, ()) = tokio::join!(biased; member.send_confirmed("confirmed"), recover);
-        assert_eq!(confirmed.unwrap_err().kind(), ErrorKind::Protocol);
+        let (member, mut events) = client(1001, adapt).await.join("g").await.unwrap();
+        stall_ring(peer, &member, &mut events).await;
+        let lens: Vec<_> = exact_fill().chain([5; 10]).collect();
+        let mut send_all = pin!(async {
+            for len in &lens {
+                member.send(vec![0; *len]).await.unwrap();
+            }
+        });
+        let is_held_back = timeout(SHORT, &mut send_all).await.is_err();
+        peer.signal(Signal::CONT);
+        if is_held_back {
+            send_all.await;
+        }
+        drain_send_queue(node, peer);
+        assert_eq!(dropped_messages(node), 0);
+        assert_eq!(next_message(&mut events).await.payload, "probe");
+        for len in &lens {
+            assert_eq!(next_message(&mut events).await.payload.len(), *len);
+        }
     });
 }
 
 #[test]
 #[ignore = "slow"]
-fn joining_again_ends_the_timeouts_that_follow_a_dropped_message() {
+fn long_messages_do_not_overflow_the_queue() {
+    skip_unless!(has_corosync());
+    send_an_exact_fill(|builder| builder);
+    // Several members together can exceed any window.
+    send_an_exact_fill(|builder| builder.send_window(usize::MAX));
+}
+
+/// Flow control suspends every client of the node, those of votequorum too.
+#[test]
+#[ignore = "slow"]
+fn a_member_on_a_stalled_ring_causes_no_flow_control() {
     skip_unless!(has_corosync());
     let cluster = start_cluster(2, |config| config);
     let node = cluster.node(1);
     let peer = cluster.node(2);
     node.run(async || {
-        let client = client(1001, |builder| builder).await;
+        let votequorum = node.options().connect().await.unwrap();
+        let (member, mut events) = client(1001, |builder| builder).await.join("g").await.unwrap();
+        let before = flow_control_changes(node);
+        stall_ring(peer, &member, &mut events).await;
+        let hasty = member.with_timeout(SHORT);
+        for _ in 0..8 {
+            if hasty.send(vec![0; 1_000_000]).await.is_err() {
+                break;
+            }
+        }
+        votequorum.local_info().await.unwrap();
+        assert_eq!(flow_control_changes(node), before);
+        peer.signal(Signal::CONT);
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_dropped_message_is_not_confirmed_by_a_later_one() {
+    const PAIRS: [(&str, &str); 4] = [("first", "next"), ("inc", "inc"), ("x", "x"), ("", "")];
+    skip_unless!(has_corosync());
+    let cluster = start_cluster(2, |config| config);
+    let node = cluster.node(1);
+    let peer = cluster.node(2);
+    node.run(async || {
+        let mut members = Vec::new();
+        for (pid, pair) in (1001..).zip(PAIRS) {
+            let client = client(pid, |builder| builder).await;
+            let (member, events) = client.join("g").await.unwrap();
+            tokio::spawn(events.count());
+            members.push((member, pair));
+        }
+        skip_unless!(fill_send_queue(node, peer));
+        let before = dropped_messages(node);
+        let confirm = members.iter().map(|(member, (dropped, _))| member.send_confirmed(*dropped));
+        let recover = async {
+            node.wait_until("all are dropped", || dropped_messages(node) == before + PAIRS.len());
+            drain_send_queue(node, peer);
+            for (member, (_, later)) in &members {
+                member.send(*later).await.unwrap();
+            }
+        };
+        let (outcomes, ()) = tokio::join!(biased; join_all(confirm), recover);
+        for (outcome, (member, (dropped, _))) in outcomes.into_iter().zip(&members) {
+            assert_eq!(outcome.expect_err(dropped).kind(), ErrorKind::Protocol);
+            member.send_confirmed(*dropped).await.unwrap();
+        }
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn equal_messages_are_confirmed_after_a_dropped_one() {
+    skip_unless!(has_corosync());
+    let cluster = start_cluster(2, |config| config);
+    let node = cluster.node(1);
+    let peer = cluster.node(2);
+    node.run(async || {
+        let client = client(1001, |builder| builder.call_timeout(10 * SHORT)).await;
         let (member, mut events) = client.join("g").await.unwrap();
         skip_unless!(fill_send_queue(node, peer));
         let before = dropped_messages(node);
-        let hasty = member.with_timeout(SHORT);
-        assert!(hasty.send_confirmed("inc").await.unwrap_err().is_timeout());
+        assert!(member.with_timeout(SHORT).send_confirmed("inc").await.unwrap_err().is_timeout());
         node.wait_until("the message is dropped", || dropped_messages(node) == before + 1);
         drain_send_queue(node, peer);
 
-        // Each echo counts for the call before it.
-        for _ in 0..2 {
-            let (confirmed, echo) =
-                tokio::join!(hasty.send_confirmed("inc"), next_message(&mut events));
-            assert_eq!(echo.payload, "inc");
-            let error = confirmed.unwrap_err();
-            assert!(error.is_timeout() && error.to_string().contains("join again"), "{error}");
-        }
-
-        member.leave().await.unwrap();
-        let (member, mut events) = client.join("g").await.unwrap();
         for _ in 0..2 {
             let (confirmed, echo) =
                 tokio::join!(member.send_confirmed("inc"), next_message(&mut events));
             assert_eq!(confirmed.unwrap(), echo.at);
         }
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn dropped_messages_do_not_wedge_the_window_and_libcpg_sees_only_messages() {
+    skip_unless!(has_corosync());
+    let cluster = start_cluster(2, |config| config);
+    let node = cluster.node(1);
+    let peer = cluster.node(2);
+    let Some(mut other) = start_c_member(node.namespace(), "g", "read") else { return };
+    node.run(async || {
+        let (member, mut events) = client(1001, |builder| builder).await.join("g").await.unwrap();
+        skip_unless!(fill_send_queue(node, peer));
+        let before = dropped_messages(node);
+        let payload = Bytes::from(vec![7; 60_000]);
+        let mut accepted = 0;
+        while member.with_timeout(2 * SHORT).send(payload.clone()).await.is_ok() {
+            accepted += 1;
+            assert!(accepted < 100, "nothing is held back");
+        }
+        node.wait_until("all are dropped", || dropped_messages(node) == before + accepted);
+        drain_send_queue(node, peer);
+
+        for _ in 0..100 {
+            member.send(payload.clone()).await.unwrap();
+        }
+        for _ in 0..100 {
+            assert!(next_message(&mut events).await.payload == payload);
+        }
+        member.send("bye").await.unwrap();
+        assert_eq!(other.line().as_deref(), Some("100"));
     });
 }

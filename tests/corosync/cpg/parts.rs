@@ -1,7 +1,7 @@
 //! Messages that are too long for one request.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicU32, Ordering};
 
 use bytes::Bytes;
 use corosync_cpg::{ErrorKind, Event, Events, MAX_PAYLOAD, Member, Message};
@@ -9,6 +9,9 @@ use qbipc::engine::{Begin, Builder, Item};
 use quorate_codec::cpg::{Cpg, Event as Wire, FragmentType, GroupName, JoinFlags, Topic};
 
 use crate::cpg::support::{client, next_configuration, next_message, on_a_node, until_members};
+
+/// How often a message has to start again.
+const RESTARTS: u32 = 5;
 
 fn numbered(number: u32, len: usize) -> Bytes {
     let mut bytes = vec![number.to_le_bytes()[0]; len];
@@ -101,15 +104,12 @@ fn a_message_that_is_longer_than_allowed_ends_the_membership() {
 
 #[test]
 fn a_message_that_is_interrupted_is_delivered_once() {
-    /// How often one has to start again.
-    const RESTARTS: u32 = 5;
     on_a_node(async || {
         // A first part after other parts says that the message was interrupted.
         let restarts =
             count_parts(|before, part| part == FragmentType::First && before != FragmentType::Last)
                 .await;
-        let over = Arc::<AtomicBool>::default();
-        let changes = tokio::spawn(change_the_membership(Arc::clone(&over)));
+        let changes = tokio::spawn(change_the_membership(Arc::clone(&restarts)));
         let client = client(1001, |b| b).await;
         let (member, events) = client.join("g").await.unwrap();
         let reader = tokio::spawn(messages(events));
@@ -117,7 +117,6 @@ fn a_message_that_is_interrupted_is_delivered_once() {
         while restarts.load(Ordering::Relaxed) < RESTARTS {
             sent.push(send(&member, sent.len()).await);
         }
-        over.store(true, Ordering::Relaxed);
         changes.await.unwrap();
         member.leave().await.unwrap();
         let seen = reader.await.unwrap();
@@ -136,10 +135,10 @@ async fn send(member: &Member, number: usize) -> (Bytes, corosync_cpg::Delivered
     (payload, at)
 }
 
-/// A process that joins and leaves.
-async fn change_the_membership(over: Arc<AtomicBool>) {
+/// A process that joins and leaves, until it has caused enough restarts.
+async fn change_the_membership(restarts: Arc<AtomicU32>) {
     let client = client(1002, |b| b).await;
-    while !over.load(Ordering::Relaxed) {
+    while restarts.load(Ordering::Relaxed) < RESTARTS {
         let (member, _events) = client.join("g").await.unwrap();
         member.leave().await.unwrap();
     }

@@ -4,7 +4,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 use bytes::Bytes;
-use corosync_cpg::{ErrorKind, MAX_PAYLOAD, Member, TrySendError};
+use corosync_cpg::{ErrorKind, MAX_PAYLOAD, MAX_UNFRAGMENTED, Member, TrySendError};
 
 use crate::cpg::support::{
     client, next_configuration, next_message, on_a_node, on_clusters, start_c_member,
@@ -23,7 +23,7 @@ fn numbered(number: u32, len: usize) -> Bytes {
 #[test]
 fn concurrent_sends_keep_their_order_through_flow_control() {
     on_a_node(async || {
-        let client = client(1001, |builder| builder.call_timeout(Duration::from_secs(60))).await;
+        let client = client(1001, |builder| builder.send_window(usize::MAX)).await;
         let (member, mut events) = client.join("g").await.unwrap();
         let sends: Vec<_> = (0..300)
             .map(|i| {
@@ -214,7 +214,16 @@ fn fragmented_messages_are_exchanged_with_libcpg() {
         node.run(async || {
             let client = client(1001, |builder| builder).await;
             let (member, mut events) = client.join("long").await.unwrap();
-            let lens = [0, 1, MAX_PAYLOAD, MAX_PAYLOAD + 1, 2 * MAX_PAYLOAD, 5_000_001];
+            let lens = [
+                0,
+                1,
+                MAX_UNFRAGMENTED,
+                MAX_UNFRAGMENTED + 1,
+                MAX_PAYLOAD,
+                MAX_PAYLOAD + 1,
+                2 * MAX_PAYLOAD,
+                5_000_001,
+            ];
             for len in lens {
                 let payload = Bytes::from(vec![7; len]);
                 member.send(payload.clone()).await.unwrap();
@@ -228,7 +237,7 @@ fn fragmented_messages_are_exchanged_with_libcpg() {
             assert_eq!(error.kind(), ErrorKind::InvalidInput);
             member.send("bye").await.unwrap();
         });
-        assert_eq!(other.line().as_deref(), Some("12"));
+        assert_eq!(other.line().as_deref(), Some("16"));
         assert_eq!(other.wait(), Some(0));
     });
 }

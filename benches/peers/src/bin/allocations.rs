@@ -61,7 +61,8 @@ const USAGE: &str = "usage: allocations get_info|drain|send|receive N";
 
 /// Messages to a group and of a group.
 fn messages(runtime: &Runtime, case: &str, n: u32) -> Outcome<()> {
-    let builder = corosync_cpg::Client::builder().event_capacity(usize::MAX);
+    // The stub server drops what is sent, so a window would stay full.
+    let builder = corosync_cpg::Client::builder().send_window(usize::MAX);
     let joined = async { builder.connect().await?.join("bench").await };
     let (member, mut events) = runtime.block_on(joined)?;
     let payload = Bytes::from_static(&[0; 64]);

@@ -31,7 +31,7 @@ pub use message::{EventId, RequestId, ResponseId};
 pub use partial::{FragmentType, PartialDeliver, PartialMcast};
 pub use reply::{Membership, Reply, Response};
 pub use request::{Iterated, IterationInitialize, IterationType, Join, JoinFlags, Leave, Request};
-pub use service::{Call, Cpg, GroupView, Sent, Topic};
+pub use service::{Call, Cpg, GroupView, Topic};
 
 /// The name of the service's socket.
 pub const SERVICE_NAME: &str = "cpg";

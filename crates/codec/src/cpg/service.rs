@@ -1,14 +1,13 @@
 //! The service as a session sees it: its calls, the group's state and its error hints.
 
-use std::fmt::Debug;
 use std::sync::Arc;
 
-use bytes::{Bytes, BytesMut};
+use bytes::BytesMut;
 
 use super::message::ResponseId;
 use super::{
-    Address, Confchg, Event, FragmentType, Fragments, GroupName, Join, JoinFlags, Mcast,
-    Membership, Reply, Request, RequestId, SERVICE_NAME, TotemConfchg,
+    Address, Confchg, Event, Fragments, GroupName, Join, JoinFlags, Mcast, Membership, Reply,
+    Request, RequestId, SERVICE_NAME, TotemConfchg,
 };
 use crate::qb::CsError;
 use crate::qb::header::RESPONSE_LEN;
@@ -52,27 +51,10 @@ pub struct Topic {
 pub enum Call {
     /// A request.
     Request(Request),
-    /// A message, with a callback for when it has been sent.
-    Mcast(Mcast, Arc<dyn Sent>, Option<u64>),
-    /// A fragmented message, with the sender's sequence number. Boxed to keep other calls small.
-    Fragments(Box<Fragments>, Arc<dyn Sent>, u64),
-}
-
-/// Callbacks for messages that have been handed to the daemon, in the order in which it receives
-/// them.
-///
-/// They run with the client locked, so they must not call user code.
-pub trait Sent: Debug + Send + Sync {
-    /// Called when a message has been sent, with the sender's sequence number if it has one.
-    fn sent(&self, mark: Option<u64>);
-
-    /// Called when the last fragment has been sent. The message is delivered if the daemon accepts
-    /// it.
-    fn last_part_sent(&self, mark: u64, payload: &Bytes);
-
-    /// Called with whether the daemon accepted the last fragment. If not, the message is resent or
-    /// the call fails. This is also called if the call was cancelled or timed out meanwhile.
-    fn last_part_answered(&self, mark: u64, accepted: bool);
+    /// A message, with the sender's own id for it, if it has one. That is not sent.
+    Mcast(Mcast, Option<u64>),
+    /// The same for a fragmented message. Boxed to keep other calls small.
+    Fragments(Box<Fragments>, Option<u64>),
 }
 
 impl Call {
@@ -233,31 +215,11 @@ impl crate::qb::service::Request<Cpg> for Call {
 
     fn advance(&mut self, answer: &Answered<Cpg>) -> Advance {
         match self {
-            Self::Fragments(parts, sent, mark) => {
-                if parts.kind() == FragmentType::Last {
-                    sent.last_part_answered(*mark, answer.is_ok());
-                }
-                parts.advance(answer)
-            }
+            Self::Fragments(parts, _) => parts.advance(answer),
             Self::Request(Request::Leave(_)) if matches!(answer, Err(CsError::TryAgain)) => {
                 Advance::Pause
             }
             _ => Advance::Done,
-        }
-    }
-
-    /// The reply to the last fragment says whether the message is delivered.
-    fn needs_reply(&self) -> bool {
-        matches!(self, Self::Fragments(parts, ..) if parts.kind() == FragmentType::Last)
-    }
-
-    fn sent(&self) {
-        match self {
-            Self::Mcast(_, sent, mark) => sent.sent(*mark),
-            Self::Fragments(parts, sent, mark) if parts.kind() == FragmentType::Last => {
-                sent.last_part_sent(*mark, parts.payload());
-            }
-            Self::Fragments(..) | Self::Request(_) => {}
         }
     }
 }
@@ -334,6 +296,8 @@ fn explain_status(request: &'static str, status: CsError) -> Option<&'static str
 
 #[cfg(test)]
 mod tests {
+    use bytes::Bytes;
+
     use super::*;
     use crate::cpg::Deliver;
 

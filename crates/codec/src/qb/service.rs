@@ -214,13 +214,6 @@ pub trait Request<S: Service>: Debug + Send {
     fn advance(&mut self, _answer: &Answered<S>) -> Advance {
         Advance::Done
     }
-
-    /// Returns whether [`advance`](Self::advance) needs the reply even if the call is cancelled or
-    /// times out first. Its result is then ignored. It requires [`is_users`](Self::is_users).
-    #[doc(hidden)]
-    fn needs_reply(&self) -> bool {
-        false
-    }
 }
 
 /// The way in which the daemon replies to a request.

@@ -3,7 +3,7 @@ use std::{fmt, io};
 
 use quorate_codec::qb::auth::ConnectionType;
 use quorate_codec::qb::service::{Class, Epoch, Request, Service};
-use quorate_codec::qb::session::{Begin, CallError, Capacity};
+use quorate_codec::qb::session::{Begin, CallError, Capacity, Gate};
 use tokio::task::yield_now;
 
 use super::call::{Asking, Call};
@@ -310,6 +310,12 @@ impl<S: Service> Client<S> {
     /// the connection is lost.
     pub fn send_detached(&self, epoch: Epoch, request: S::Request) {
         self.handle.shared().lock().send_detached(epoch, request);
+    }
+
+    /// Lets `gate` hold back gated requests, for as long as the current connection lasts.
+    #[doc(hidden)]
+    pub fn set_gate(&self, gate: Box<dyn Gate<S>>) {
+        self.handle.shared().lock().set_gate(gate);
     }
 
     /// Marks the daemon as unresponsive after a call has missed its `deadline`, as a missed

@@ -316,8 +316,7 @@ impl Link {
             // Queueing the request reports a broken connection.
             return Ok(Staged::No);
         }
-        session.passed();
-        request.sent();
+        session.passed(request);
         *batched += (head.len() + body.len()).max(MIN_REQUEST_COST);
         if *batched >= BATCH_BYTES {
             *batched = 0;

@@ -71,9 +71,10 @@ pub(crate) async fn latency(n: u64) -> Outcome<Value> {
     Ok(latencies.add_to(meter.line(n)))
 }
 
-/// N messages to the stub server, which drops them.
+/// N messages to the stub server, which drops them. A window would therefore stay full.
 pub(crate) async fn send_only(n: u64, size: usize) -> Outcome<Value> {
-    let (member, _events) = join(1).await?;
+    let client = Client::builder().send_window(usize::MAX).connect().await?;
+    let (member, _events) = client.join(GROUP).await?;
     let mut meter = Meter::new();
     meter.start();
     send(&member, n, size, SENDERS).join_all().await.into_iter().collect::<Result<(), _>>()?;

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use bytes::BytesMut;
 
 use super::error::{CallError, ProtocolError};
+use super::gate::Gate;
 use super::keys::{CallKey, ReaderId, Slots, SubscriptionId, Ticket};
 use super::queues::{Deadlines, Lane, Lanes};
 use super::replies::{Limits, Owed, Window};
@@ -33,11 +34,12 @@ pub(super) struct Calls<S: Service> {
     largest_request: usize,
     /// Whether the daemon asks for flow control.
     stopped: bool,
+    gate: Option<Box<dyn Gate<S>>>,
+    /// The last request that the gate has made itself.
+    gate_call: Option<Ticket>,
     one_way: OneWay,
     /// User calls whose outcome can be taken.
     completed: VecDeque<Ticket>,
-    /// Requests in flight that [need their reply](Request::needs_reply), but whose call has ended.
-    orphans: Vec<(Ticket, S::Request)>,
     garbage: Vec<S::Request>,
 }
 
@@ -48,6 +50,10 @@ struct OneWay {
     unread: bool,
     /// The last request sent was one.
     last: bool,
+}
+
+impl OneWay {
+    const JUST_SENT: Self = Self { unread: true, last: true };
 }
 
 impl<S: Service> Default for Calls<S> {
@@ -62,9 +68,10 @@ impl<S: Service> Default for Calls<S> {
             closed: false,
             largest_request: 0,
             stopped: false,
+            gate: None,
+            gate_call: None,
             one_way: OneWay::default(),
             completed: VecDeque::new(),
-            orphans: Vec::new(),
             garbage: Vec::new(),
         }
     }
@@ -202,10 +209,7 @@ impl<S: Service> Calls<S> {
         if !self.awaits_late() {
             return self.call_own(request, Owner::KeepAlive);
         }
-        let outgoing = Outgoing { lane: Lane::Own, sent: false, request };
-        let ticket = self.insert(Stage::Request(outgoing), None, Owner::KeepAlive);
-        self.lanes.of_mut(Lane::Own).calls.push_front(ticket);
-        ticket
+        self.enqueue_first(Lane::Own, request, Owner::KeepAlive)
     }
 
     /// Starts a call without a request. The subscriptions [complete](Self::complete) it.
@@ -230,6 +234,13 @@ impl<S: Service> Calls<S> {
         let outgoing = Outgoing { lane, sent: false, request };
         let ticket = self.insert(Stage::Request(outgoing), deadline, owner);
         self.lanes.of_mut(lane).calls.push_back(ticket);
+        ticket
+    }
+
+    fn enqueue_first(&mut self, lane: Lane, request: S::Request, owner: Owner) -> Ticket {
+        let outgoing = Outgoing { lane, sent: false, request };
+        let ticket = self.insert(Stage::Request(outgoing), None, owner);
+        self.lanes.of_mut(lane).calls.push_front(ticket);
         ticket
     }
 
@@ -317,7 +328,8 @@ impl<S: Service> Calls<S> {
 
     /// Returns the time of the next deadline or retry.
     pub(super) fn poll_timeout(&self) -> Option<Instant> {
-        self.deadlines.next().into_iter().chain(self.lanes.resumes_at()).min()
+        let gate = self.gate.as_ref().and_then(|gate| gate.poll_timeout());
+        self.deadlines.next().into_iter().chain(self.lanes.resumes_at()).chain(gate).min()
     }
 
     /// Resumes the lanes whose retry is due.
@@ -346,6 +358,34 @@ impl<S: Service> Calls<S> {
     }
 }
 
+/// The gate.
+impl<S: Service> Calls<S> {
+    pub(super) fn set_gate(&mut self, gate: Box<dyn Gate<S>>) {
+        self.gate = self.connected.map(|_| gate);
+    }
+
+    /// Queues the gate's own request, if one is due.
+    pub(super) fn poll_gate(&mut self, now: Instant) {
+        let Some(request) = self.gate.as_mut().and_then(|gate| gate.handle_timeout(now)) else {
+            return;
+        };
+        let is_pending = self.gate_call.is_some_and(|call| self.calls.get(call).is_some());
+        if is_pending || self.lanes.of(Lane::Gated).held_by.is_some() {
+            self.discard(request);
+        } else {
+            self.gate_call = Some(self.enqueue_first(Lane::Gated, request, Owner::Detached));
+        }
+    }
+
+    /// Shows an event to the gate.
+    #[inline]
+    pub(super) fn received(&mut self, event: &S::Event, now: Instant) {
+        if let Some(gate) = &mut self.gate {
+            gate.received(event, now);
+        }
+    }
+}
+
 /// Sending requests.
 impl<S: Service> Calls<S> {
     pub(super) fn set_stopped(&mut self, stopped: bool) {
@@ -371,6 +411,13 @@ impl<S: Service> Calls<S> {
             let Some((lane, ticket, class)) = self.next_request() else { return Ok(false) };
             let Some(call) = self.calls.get_mut(ticket) else { return Ok(false) };
             let Stage::Request(outgoing) = &mut call.stage else { return Ok(false) };
+            // No lane comes after the gated one.
+            if let Some(gate) = self.gate.as_mut().filter(|_| lane == Lane::Gated) {
+                if !gate.admits(&outgoing.request) {
+                    gate.held_back();
+                    return Ok(false);
+                }
+            }
             head.clear();
             outgoing.request.encode(head);
             let body = outgoing.request.body();
@@ -384,8 +431,11 @@ impl<S: Service> Calls<S> {
             }
             send(head, body)?;
             outgoing.request.sent();
+            if let Some(gate) = &mut self.gate {
+                gate.sent(&outgoing.request);
+            }
             let Some(answer) = class.answer() else {
-                self.passed();
+                self.one_way = OneWay::JUST_SENT;
                 self.complete(ticket, Ok(Outcome::Sent));
                 return Ok(true);
             };
@@ -406,7 +456,8 @@ impl<S: Service> Calls<S> {
         let lane = Lane::of::<S>(request);
         let queue = self.lanes.of(lane);
         let is_free = queue.calls.len() == 0 && queue.held_by.is_none();
-        let is_stopped = lane == Lane::Gated && self.stopped;
+        let is_shut = || self.gate.as_ref().is_some_and(|gate| !gate.admits(request));
+        let is_stopped = lane == Lane::Gated && (self.stopped || is_shut());
         if self.connected.is_none() || !is_free || is_stopped || request.class() != Class::OneWay {
             return false;
         }
@@ -415,10 +466,14 @@ impl<S: Service> Calls<S> {
         head.len() - start + request.body().len() <= self.largest_request
     }
 
-    /// Records that a one-way request was sent.
+    /// Records that a one-way request has bypassed the queue.
     #[inline]
-    pub(super) fn passed(&mut self) {
-        self.one_way = OneWay { unread: true, last: true };
+    pub(super) fn passed(&mut self, request: &S::Request) {
+        self.one_way = OneWay::JUST_SENT;
+        request.sent();
+        if let Some(gate) = &mut self.gate {
+            gate.sent(request);
+        }
     }
 
     /// Returns the first request that is ready to be sent.
@@ -535,19 +590,17 @@ impl<S: Service> Calls<S> {
             return Err(ProtocolError::Unexpected { found: header.id, expected: owed.answer.id });
         }
         let ticket = owed.call;
+        if let Some(gate) = &mut self.gate {
+            gate.answered(owed.answer.id, status.is_ok());
+        }
         // The daemon reads requests in order, so a reply to the last one confirms all before it.
         self.one_way.unread &= self.one_way.last || self.owed.len() > 1;
         let call = self.calls.get_mut(ticket);
         let Some(Call { stage: Stage::Request(outgoing), owner, .. }) = call else {
             // The call was cancelled or has timed out.
             self.owed.pop();
-            match status.map(|()| S::decode_reply(header.id, message)) {
-                Ok(Ok(reply)) => {
-                    self.undo(&reply);
-                    self.answer_orphan(ticket, &Ok(reply));
-                }
-                Ok(Err(_malformed)) => {}
-                Err(error) => self.answer_orphan(ticket, &Err(error)),
+            if let Ok(Ok(reply)) = status.map(|()| S::decode_reply(header.id, message)) {
+                self.undo(&reply);
             }
             return Ok(None);
         };
@@ -574,16 +627,6 @@ impl<S: Service> Calls<S> {
             queue.paused_until = Some(now + RETRY_DELAY);
         }
         Ok(None)
-    }
-
-    /// Passes a reply to its request, if that was kept after its call had ended.
-    #[cold]
-    fn answer_orphan(&mut self, ticket: Ticket, answer: &Answered<S>) {
-        if let Some(index) = self.orphans.iter().position(|(orphan, _)| *orphan == ticket) {
-            let (_, mut request) = self.orphans.swap_remove(index);
-            request.advance(answer);
-            self.discard(request);
-        }
     }
 
     /// Reverts the effect of a reply that no caller will receive.
@@ -634,15 +677,9 @@ impl<S: Service> Calls<S> {
             }
             &Stage::Request(Outgoing { lane, sent, ref request }) => {
                 if request.is_users() {
-                    let is_owed = matches!(outcome, Err(CallError::Timeout { sent: true }));
-                    match std::mem::replace(&mut call.stage, Stage::Done(outcome)) {
-                        Stage::Request(Outgoing { request, .. })
-                            if is_owed && request.needs_reply() =>
-                        {
-                            self.orphans.push((ticket, request));
-                        }
-                        Stage::Request(outgoing) => self.garbage.push(outgoing.request),
-                        Stage::Waiting(_) | Stage::Done(_) => {}
+                    let stage = std::mem::replace(&mut call.stage, Stage::Done(outcome));
+                    if let Stage::Request(outgoing) = stage {
+                        self.garbage.push(outgoing.request);
                     }
                 } else {
                     call.stage = Stage::Done(outcome);
@@ -661,11 +698,7 @@ impl<S: Service> Calls<S> {
         match stage {
             Stage::Request(Outgoing { lane, sent, request }) => {
                 self.detach(ticket, deadline, Some((lane, sent)));
-                if sent && request.needs_reply() {
-                    self.orphans.push((ticket, request));
-                } else {
-                    self.discard(request);
-                }
+                self.discard(request);
             }
             Stage::Waiting(_) => self.detach(ticket, deadline, None),
             Stage::Done(_) => {}
@@ -698,7 +731,7 @@ impl<S: Service> Calls<S> {
 
     /// Fails all calls that have a request, sent or not.
     fn fail_all(&mut self, error: impl Fn(bool) -> CallError) {
-        self.garbage.extend(self.orphans.drain(..).map(|(_, request)| request));
+        self.gate = None;
         self.owed.release();
         while let Some(owed) = self.owed.pop() {
             self.complete(owed.call, Err(error(true)));

@@ -685,6 +685,7 @@ impl<S: Service> Subscriptions<S> {
         if let Some(epoch) = calls.epoch() {
             S::received(&mut event, epoch, now);
         }
+        calls.received(&event, now);
         let route = S::route(&event);
         let id = match (S::SUBSCRIPTIONS, route) {
             (Multiplicity::Many, Route::Instance(instance)) => instance,

@@ -8,11 +8,13 @@ use bytes::{BufMut, Bytes, BytesMut};
 use quorate_codec::corosync::NodeId;
 use quorate_codec::cpg::{
     Address, Call, Cpg, Deliver, Event, FragmentType, Fragments, GroupName, JoinFlags, Leave,
-    MAX_PAYLOAD, Mcast, PartialDeliver, Request, Sent, Topic,
+    MAX_PAYLOAD, Mcast, PartialDeliver, Request, ResponseId, Topic,
 };
 use quorate_codec::qb::CsError;
 use quorate_codec::qb::header::{RESPONSE_LEN, ResponseHeader};
-use quorate_codec::qb::session::{Begin, Capacity, Limits, LossReason, Session, Ticket, Window};
+use quorate_codec::qb::session::{
+    Begin, Capacity, Gate, Limits, LossReason, Session, Ticket, Window,
+};
 
 use super::daemon::{Asked, Daemon, GROUP, Mood, US};
 use super::member::Member;
@@ -60,7 +62,7 @@ pub(super) struct World {
     /// The message that is being sent in parts. Nothing may be sent between them.
     pub(super) in_parts: Option<u64>,
     pub(super) stopped: bool,
-    marks: Arc<Marks>,
+    marks: Marks,
     /// The expected content of [`marks`](Self::marks).
     marked: Vec<u64>,
 }
@@ -80,25 +82,47 @@ pub(super) enum What {
     Other,
 }
 
-#[derive(Debug, Default)]
+/// An open gate, which records the ids of the unfragmented messages that are sent.
+#[derive(Clone, Debug, Default)]
 struct Marks {
-    sent: Mutex<Vec<u64>>,
-    /// The message whose last part went out last.
-    last_part: Mutex<Option<u64>>,
+    sent: Arc<Mutex<Vec<u64>>>,
+    /// The fragments whose reply is outstanding.
+    unanswered: usize,
 }
 
-impl Sent for Marks {
-    fn sent(&self, mark: Option<u64>) {
-        self.sent.lock().unwrap_or_else(PoisonError::into_inner).extend(mark);
+impl Gate<Cpg> for Marks {
+    fn admits(&self, _: &Call) -> bool {
+        true
     }
 
-    fn last_part_sent(&self, mark: u64, _: &Bytes) {
-        *self.last_part.lock().unwrap_or_else(PoisonError::into_inner) = Some(mark);
+    fn held_back(&mut self) {
+        panic!("every request is admitted");
     }
 
-    fn last_part_answered(&self, mark: u64, _: bool) {
-        let sent = self.last_part.lock().unwrap_or_else(PoisonError::into_inner).take();
-        assert_eq!(sent, Some(mark), "what is answered went out, and nothing after it");
+    fn sent(&mut self, request: &Call) {
+        match request {
+            Call::Mcast(_, mark) => {
+                self.sent.lock().unwrap_or_else(PoisonError::into_inner).extend(mark);
+            }
+            Call::Fragments(..) => self.unanswered += 1,
+            Call::Request(_) => {}
+        }
+    }
+
+    fn answered(&mut self, id: i32, _: bool) {
+        if id == ResponseId::PartialMcast.code() {
+            self.unanswered = self.unanswered.checked_sub(1).expect("what is answered went out");
+        }
+    }
+
+    fn received(&mut self, _: &Event, _: Instant) {}
+
+    fn poll_timeout(&self) -> Option<Instant> {
+        None
+    }
+
+    fn handle_timeout(&mut self, _: Instant) -> Option<Call> {
+        None
     }
 }
 
@@ -118,7 +142,7 @@ impl World {
             gone: BTreeSet::new(),
             in_parts: None,
             stopped: false,
-            marks: Arc::default(),
+            marks: Marks::default(),
             marked: Vec::new(),
         };
         world.connect();
@@ -220,13 +244,13 @@ impl World {
     }
 
     fn message(&mut self, payload: Bytes, what: What, input: &mut Input<'_>) {
-        let (marks, number): (Arc<dyn Sent>, _) = (self.marks.clone(), self.last_number);
+        let mark = Some(self.last_number);
         let call = match what {
             What::Parts(_) => {
                 let parts = Fragments::new(payload).expect("it can be sent");
-                Call::Fragments(parts.into(), marks, number)
+                Call::Fragments(parts.into(), mark)
             }
-            _ => Call::Mcast(Mcast::new(payload).expect("it can be sent"), marks, Some(number)),
+            _ => Call::Mcast(Mcast::new(payload).expect("it can be sent"), mark),
         };
         self.call(call, what, input);
     }
@@ -414,6 +438,7 @@ impl World {
     fn connect(&mut self) {
         self.daemon = Some(Daemon::new());
         self.session.connected(LIMITS, self.now);
+        self.session.set_gate(Box::new(self.marks.clone()));
     }
 }
 

@@ -1,0 +1,35 @@
+//! Flow control that the client applies to itself.
+
+use std::fmt::Debug;
+use std::time::Instant;
+
+use crate::qb::service::Service;
+
+/// Decides when [gated](crate::qb::service::Request::is_gated) requests are sent, from the traffic of
+/// one connection. A request that is held back keeps its place and its deadline.
+///
+/// The methods run with the client locked, so they must not call user code, nor wake a task.
+pub trait Gate<S: Service>: Debug + Send {
+    /// Returns whether a gated request may be sent now.
+    fn admits(&self, request: &S::Request) -> bool;
+
+    /// Called whenever the first gated request stays queued because it was not admitted.
+    fn held_back(&mut self);
+
+    /// Called when a request has been sent, in transmission order.
+    fn sent(&mut self, request: &S::Request);
+
+    /// Called for every reply, even that to a cancelled call, with the id that its request expects.
+    fn answered(&mut self, id: i32, is_success: bool);
+
+    /// Called for every event when it is received, before any reader sees it.
+    fn received(&mut self, event: &S::Event, now: Instant);
+
+    /// Returns when to call [`handle_timeout`](Self::handle_timeout).
+    fn poll_timeout(&self) -> Option<Instant>;
+
+    /// Returns a gated request to send before the queued ones, if one is due.
+    ///
+    /// It is discarded while the previous one is pending, and between the requests of one call.
+    fn handle_timeout(&mut self, now: Instant) -> Option<S::Request>;
+}

@@ -1,0 +1,364 @@
+//! Follows a member's messages until their *echoes*: their deliveries to that same member.
+//!
+//! Messages have no id on the wire, and an overloaded daemon drops unfragmented ones silently. So the
+//! echoes are a subsequence of what was sent. An echo is matched with the oldest message in flight that
+//! looks the same, and the messages before that one are given up. The match is never too late, but it is
+//! too early if the daemon has dropped a *twin*: an earlier message that looks the same.
+//!
+//! A match is *exact* if the message has no later twin in flight, or is a fragment that the daemon has
+//! accepted, which it never drops. That proves all matches since a message was last given up.
+//!
+//! If no exact match comes by itself, a *marker* forces one. It is the first fragment of an empty message
+//! that never ends, which receivers ignore.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use quorate_codec::cpg::{Address, Call, Cpg, Event, FragmentType, Fragments, Request, ResponseId};
+use quorate_codec::qb::session::Gate;
+
+use crate::confirmations::Confirmations;
+
+/// The bytes that corosync's headers add to a message in its send queue.
+const OVERHEAD: usize = 190;
+
+/// After this long without an exact match, the messages in flight may have been dropped.
+const SUSPECT_AFTER: Duration = Duration::from_secs(1);
+
+/// How long a confirmation waits for an exact match to come by itself.
+const PROOF_DELAY: Duration = Duration::from_millis(50);
+
+/// How soon a marker is repeated if the daemon has not accepted it.
+const RETRY_DELAY: Duration = Duration::from_millis(100);
+
+/// How many bytes at each end of a payload go into its fingerprint.
+const SAMPLE: usize = 256;
+
+/// Limits the bytes that a member has in flight, and decides its [`Confirmations`].
+#[derive(Debug)]
+pub(crate) struct SendWindow {
+    us: Address,
+    limit: usize,
+    confirmations: Arc<Confirmations>,
+    /// Oldest first.
+    in_flight: VecDeque<Sent>,
+    bytes: usize,
+    /// The number of fragments whose reply is outstanding.
+    unanswered: usize,
+    /// The number of echoes so far.
+    echoes: u64,
+    /// The marks of the messages that were matched since the last exact match.
+    unproven: Vec<u64>,
+    /// When the messages in flight were last known not to include dropped ones, or were followed by an
+    /// accepted fragment.
+    exact_at: Instant,
+    marker_at: Option<Instant>,
+    has_left: bool,
+}
+
+/// A message or fragment in flight.
+#[derive(Debug)]
+struct Sent {
+    fingerprint: u64,
+    cost: usize,
+    kind: Kind,
+    /// Set if its echo confirms a message.
+    mark: Option<u64>,
+    /// Whether a later twin needs a confirmation.
+    has_marked_twin: bool,
+}
+
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Kind {
+    Unfragmented,
+    UnansweredFragment,
+    AcceptedFragment,
+}
+
+impl SendWindow {
+    pub(crate) fn new(us: Address, limit: usize, confirmations: Arc<Confirmations>) -> Self {
+        Self {
+            us,
+            limit,
+            confirmations,
+            in_flight: VecDeque::new(),
+            bytes: 0,
+            unanswered: 0,
+            echoes: 0,
+            unproven: Vec::new(),
+            exact_at: now(),
+            marker_at: None,
+            has_left: false,
+        }
+    }
+
+    fn has_in_flight(&self, fingerprint: u64) -> bool {
+        self.in_flight.iter().any(|sent| sent.fingerprint == fingerprint)
+    }
+
+    /// Returns whether the echo of this payload could be taken for that of a dropped twin.
+    fn has_suspect_twin(&self, payload: &[u8]) -> bool {
+        self.has_in_flight(fingerprint(None, payload)) && now() >= self.exact_at + SUSPECT_AFTER
+    }
+
+    fn push(&mut self, sent: Sent) {
+        if self.in_flight.is_empty() {
+            self.exact_at = now();
+        }
+        if sent.mark.is_some() {
+            for earlier in &mut self.in_flight {
+                earlier.has_marked_twin |= earlier.fingerprint == sent.fingerprint;
+            }
+        }
+        self.bytes += sent.cost;
+        self.in_flight.push_back(sent);
+    }
+
+    fn echo(&mut self, fingerprint: u64, now: Instant) {
+        let number = self.echoes;
+        self.echoes += 1;
+        let found = self.in_flight.iter().position(|sent| sent.fingerprint == fingerprint);
+        let Some(index) = found else { return };
+        if index > 0 {
+            self.give_up(index);
+        }
+        let Some(sent) = self.in_flight.pop_front() else { return };
+        self.bytes -= sent.cost;
+        if let Some(mark) = sent.mark {
+            self.confirmations.matched(mark, number);
+            self.unproven.push(mark);
+        }
+        // The search for a twin takes linear time, so it is made only for a confirmation.
+        let is_awaited = sent.has_marked_twin || !self.unproven.is_empty();
+        if sent.kind == Kind::AcceptedFragment
+            || self.in_flight.is_empty()
+            || (is_awaited && !self.has_in_flight(fingerprint))
+        {
+            self.decide(true);
+            self.record_exact(now);
+        } else if is_awaited {
+            let due = now + PROOF_DELAY;
+            self.marker_at = Some(self.marker_at.map_or(due, |earlier| earlier.min(due)));
+        }
+    }
+
+    /// Gives up the oldest messages. Unless all are fragments, which the daemon never drops, the unproven
+    /// messages may be those that were really dropped.
+    #[cold]
+    fn give_up(&mut self, count: usize) {
+        if self.in_flight.iter().take(count).any(|sent| sent.kind == Kind::Unfragmented) {
+            self.decide(false);
+        }
+        for sent in self.in_flight.drain(..count) {
+            self.bytes -= sent.cost;
+            if let Some(mark) = sent.mark {
+                self.confirmations.decide(mark, false);
+            }
+        }
+    }
+
+    fn decide(&mut self, is_delivered: bool) {
+        for mark in self.unproven.drain(..) {
+            self.confirmations.decide(mark, is_delivered);
+        }
+    }
+
+    fn record_exact(&mut self, now: Instant) {
+        self.exact_at = now;
+        self.marker_at = None;
+    }
+}
+
+impl Gate<Cpg> for SendWindow {
+    fn admits(&self, request: &Call) -> bool {
+        let cost = match request {
+            Call::Mcast(message, Some(_)) if self.has_suspect_twin(message.payload()) => {
+                return false;
+            }
+            Call::Mcast(message, _) => OVERHEAD + message.payload().len(),
+            Call::Fragments(parts, _) => cost_of(parts),
+            Call::Request(_) => 0,
+        };
+        cost == 0 || self.bytes == 0 || self.bytes + cost <= self.limit
+    }
+
+    fn held_back(&mut self) {
+        self.marker_at.get_or_insert(self.exact_at + SUSPECT_AFTER);
+    }
+
+    fn sent(&mut self, request: &Call) {
+        match request {
+            Call::Mcast(message, mark) => self.push(Sent {
+                fingerprint: fingerprint(None, message.payload()),
+                cost: OVERHEAD + message.payload().len(),
+                kind: Kind::Unfragmented,
+                mark: *mark,
+                has_marked_twin: false,
+            }),
+            Call::Fragments(parts, mark) => {
+                self.unanswered += 1;
+                self.push(Sent {
+                    fingerprint: fingerprint(Some(parts.kind()), parts.fragment()),
+                    cost: cost_of(parts),
+                    kind: Kind::UnansweredFragment,
+                    mark: mark.filter(|_| parts.kind() == FragmentType::Last),
+                    has_marked_twin: false,
+                });
+            }
+            Call::Request(request) => self.has_left |= matches!(request, Request::Leave(_)),
+        }
+    }
+
+    fn answered(&mut self, id: i32, is_success: bool) {
+        if id != ResponseId::PartialMcast.code() {
+            return;
+        }
+        self.unanswered = self.unanswered.saturating_sub(1);
+        let newest_first = self.in_flight.iter_mut().enumerate().rev();
+        let mut fragments = newest_first.filter(|(_, sent)| sent.kind == Kind::UnansweredFragment);
+        // Its echo can have arrived first.
+        let Some((index, sent)) = fragments.nth(self.unanswered) else { return };
+        if is_success {
+            sent.kind = Kind::AcceptedFragment;
+            self.record_exact(now());
+        } else {
+            self.bytes -= sent.cost;
+            self.in_flight.remove(index);
+        }
+    }
+
+    fn received(&mut self, event: &Event, now: Instant) {
+        match event {
+            Event::Deliver(message) if message.from == self.us => {
+                self.echo(fingerprint(None, &message.payload), now);
+            }
+            Event::PartialDeliver(part) if part.from == self.us => {
+                self.echo(fingerprint(Some(part.kind), &part.payload), now);
+            }
+            _ => {}
+        }
+    }
+
+    fn poll_timeout(&self) -> Option<Instant> {
+        self.marker_at.filter(|_| !self.has_left)
+    }
+
+    fn handle_timeout(&mut self, now: Instant) -> Option<Call> {
+        self.poll_timeout().filter(|due| *due <= now)?;
+        self.marker_at = Some(now + RETRY_DELAY);
+        Some(Call::Fragments(Fragments::new(Bytes::new()).ok()?.into(), None))
+    }
+}
+
+/// The engine's clock, which tests can pause.
+fn now() -> Instant {
+    tokio::time::Instant::now().into_std()
+}
+
+/// Returns what the next fragment takes of the window. A marker has to pass a full one.
+fn cost_of(parts: &Fragments) -> usize {
+    if parts.payload().is_empty() { 0 } else { OVERHEAD + parts.fragment().len() }
+}
+
+/// Hashes the length and the ends of a payload. A collision only makes twins of two messages.
+fn fingerprint(fragment: Option<FragmentType>, payload: &[u8]) -> u64 {
+    let mix =
+        |hash: u64, word: u64| (hash.rotate_left(26) ^ word).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+    let (head, rest) = payload.split_at(payload.len().min(SAMPLE));
+    let (_, tail) = rest.split_at(rest.len().saturating_sub(SAMPLE));
+    let mut hash = mix(fragment.map_or(0, FragmentType::code).into(), payload.len() as u64);
+    for mut bytes in [head, tail] {
+        while let Some((word, later)) = bytes.split_first_chunk() {
+            hash = mix(hash, u64::from_ne_bytes(*word));
+            bytes = later;
+        }
+        hash = bytes.iter().fold(hash, |hash, byte| mix(hash, (*byte).into()));
+    }
+    hash
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_codec::cpg::{Deliver, Mcast, PartialDeliver};
+
+    use super::*;
+    use crate::Delivered;
+
+    const LEN: u32 = 6;
+
+    /// Sends six messages of two payloads, of which the daemon drops some, and then a marker. Each
+    /// argument has one bit per message. At most `lag` messages are sent ahead of their echoes.
+    fn check(payloads: u32, dropped: u32, marked: u32, lag: usize) {
+        let us = Address::default();
+        let confirmations = Arc::<Confirmations>::default();
+        let mut window = SendWindow::new(us, usize::MAX, Arc::clone(&confirmations));
+        let mut position = 0;
+        let mut deliver = |window: &mut SendWindow, event: Event| {
+            window.received(&event, now());
+            confirmations.yielded(position, Some(Delivered { view: 1, position }));
+            position += 1;
+        };
+        let mut ring = VecDeque::new();
+        let mut expected = Vec::new();
+        let mut delivered = 0;
+        for bit in (0..LEN).map(|index| 1 << index) {
+            let payload = Bytes::from_static(if payloads & bit == 0 { b"a" } else { b"b" });
+            let confirmation = (marked & bit != 0).then(|| confirmations.wait());
+            let mark = confirmation.as_ref().map(|confirmation| confirmation.mark);
+            window.sent(&Call::Mcast(Mcast::new(payload.clone()).unwrap(), mark));
+            let position = (dropped & bit == 0).then_some(delivered);
+            expected.extend(confirmation.map(|confirmation| (confirmation, position)));
+            if position.is_some() {
+                delivered += 1;
+                ring.push_back(Event::Deliver(Deliver { group: Bytes::new(), from: us, payload }));
+            }
+            if ring.len() > lag {
+                deliver(&mut window, ring.pop_front().unwrap());
+            }
+        }
+        window.held_back();
+        let marker = window.handle_timeout(now() + 2 * SUSPECT_AFTER).unwrap();
+        window.sent(&marker);
+        window.answered(ResponseId::PartialMcast.code(), true);
+        ring.push_back(Event::PartialDeliver(PartialDeliver {
+            group: Bytes::new(),
+            total: 0,
+            from: us,
+            kind: FragmentType::First,
+            payload: Bytes::new(),
+        }));
+        ring.into_iter().for_each(|event| deliver(&mut window, event));
+
+        assert_eq!((window.bytes, window.in_flight.len(), window.marker_at), (0, 0, None));
+        for (mut confirmation, position) in expected {
+            let outcome = confirmation.outcome.try_recv().unwrap().map(|at| at.position);
+            let may_fail = dropped != 0 && outcome.is_none();
+            assert!(outcome == position || may_fail, "{payloads:b} {dropped:b} {marked:b} {lag}");
+        }
+    }
+
+    #[test]
+    fn no_pattern_of_drops_confirms_wrongly_or_leaks() {
+        for payloads in 0..1 << (LEN - 1) {
+            for dropped in 0..1 << LEN {
+                for marked in [0b11_1111, 0b00_0001, 0b00_0100, 0b01_0010, 0b10_0000] {
+                    [0, 2, 6].into_iter().for_each(|lag| check(payloads, dropped, marked, lag));
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn a_reply_belongs_to_the_oldest_unanswered_fragment() {
+        let mut window = SendWindow::new(Address::default(), 1, Arc::default());
+        for payload in ["cancelled", "next"] {
+            window.sent(&Call::Fragments(Fragments::new(payload.into()).unwrap().into(), None));
+        }
+        window.answered(ResponseId::PartialMcast.code(), false);
+        window.answered(ResponseId::LocalGet.code(), false);
+        window.answered(ResponseId::PartialMcast.code(), true);
+        assert_eq!(window.bytes, OVERHEAD + "next".len());
+    }
+}
