@@ -95,11 +95,13 @@ async fn takeover_fails_if_a_write_is_removed_or_moved() {
     for (from, name, time) in [(0, "be-secondary", "at 0.000s"), (3, "be-primary", "at 45.000s")] {
         let mut without = TAKEOVER.to_vec();
         let write = without.remove(from);
-        let moved = (0..TAKEOVER.len()).filter(|to| *to != from).map(|to| {
-            let mut steps = without.clone();
-            steps.insert(to, write);
-            steps
-        });
+        // A promotion after the last status is merely late.
+        let moved =
+            (0..TAKEOVER.len()).filter(|to| *to != from && (from, *to) != (3, 4)).map(|to| {
+                let mut steps = without.clone();
+                steps.insert(to, write);
+                steps
+            });
         for steps in moved.chain([without.clone()]) {
             let error = verify_takeover(&steps).await.expect_err(&format!("{steps:?}")).to_string();
             assert!(error.contains(name) && error.contains(time), "{steps:?}: {error}");
@@ -130,16 +132,12 @@ async fn a_promotion_on_a_timer_fails_if_the_primary_is_still_there() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_hold_down_passes_but_a_status_during_it_is_stale() {
+async fn a_hold_down_passes_and_a_status_during_it_shows_no_role() {
     let delayed = [BeSecondary, Watch, ORPHANED, Sleep(3), BePrimary, Status];
     assert_eq!(verify_takeover(&delayed).await.unwrap(), [HaState::None, HaState::Primary]);
     for pause in [0, 3] {
         let steps = [BeSecondary, Watch, ORPHANED, Sleep(pause), Status, BePrimary];
-        let error = verify_takeover(&steps).await.unwrap_err();
-        assert!(
-            matches!(&error, ReplayError::Stale { request, .. } if request.contains("status")),
-            "{error}"
-        );
+        assert_eq!(verify_takeover(&steps).await.unwrap(), [HaState::None, HaState::None]);
     }
 }
 
@@ -155,7 +153,7 @@ async fn run_still_passes_programs_that_verify_fails() {
     for (steps, roles) in [
         (&[BeSecondary, Watch, ORPHANED, Sleep(2), Status][..], &[None, Primary][..]),
         (&[BeSecondary, Watch, ORPHANED, WaitFor(Primary)], &[None, Primary]),
-        (&[BeSecondary, Watch, ORPHANED, Status, BePrimary], &[None, Secondary]),
+        (&[BeSecondary, Watch, ORPHANED, Status, BePrimary], &[None, None]),
         (&[BeSecondary, Sleep(37), BePrimary, Status], &[Secondary]),
     ] {
         let playback = shipped("failover.json");

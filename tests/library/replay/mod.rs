@@ -11,6 +11,8 @@ mod payloads;
 mod playback;
 mod read_only;
 mod reconnects;
+mod released;
+mod state;
 mod subscribers;
 mod verify;
 mod votequorum_calls;
