@@ -6,6 +6,7 @@ mod deadlines;
 mod detached;
 mod gated;
 mod held;
+mod iterations;
 mod keep_alive;
 mod late;
 mod lost;

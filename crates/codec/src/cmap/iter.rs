@@ -8,7 +8,7 @@
 //! keeps a pointer into the receive buffer of ITER_INIT, and reads it at the first ITER_NEXT.
 //! Another request overwrites that buffer: always over sockets, and over shared memory once the
 //! ring wraps. The iteration then yields the keys of another prefix, or none. The empty prefix is
-//! not affected.
+//! not affected. [`Session::iterate`](crate::qb::session::Session::iterate) keeps that order.
 
 use bytes::BufMut;
 

@@ -122,6 +122,15 @@ impl Service for Cmap {
         }
     }
 
+    fn next_item(opened: &Reply) -> Option<Request> {
+        match opened {
+            Reply::IterInit(iteration) => {
+                Some(Request::IterNext(IterNext { handle: iteration.handle }))
+            }
+            _ => None,
+        }
+    }
+
     /// Advances a nonexistent iteration, which the daemon rejects immediately.
     fn ping() -> Option<Request> {
         Some(Request::IterNext(IterNext { handle: IterHandle(0) }))
@@ -132,7 +141,9 @@ impl Service for Cmap {
         let request = R::KNOWN.iter().copied().find(|id| id.name() == Some(request))?;
         Some(match (request, status) {
             (R::Get | R::Delete | R::AdjustInt, CsError::NotExist) => "there is no such key",
-            (R::Set | R::Delete, CsError::Access) => "the daemon keeps this key for itself",
+            (R::Set | R::Delete | R::AdjustInt, CsError::Access) => {
+                "the daemon keeps this key for itself"
+            }
             (R::AdjustInt, CsError::InvalidParam) => "its value is not an integer",
             _ => return None,
         })

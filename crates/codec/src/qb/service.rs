@@ -149,6 +149,14 @@ pub trait Service: Sized + Send + 'static {
         None
     }
 
+    /// Returns the request for the next item of the iterator that a reply has opened, for
+    /// [`Session::iterate`](super::session::Session::iterate). The daemon must answer it with
+    /// [`CsError::NoSections`] from the end on, and [`undo`](Self::undo) must release the iterator.
+    /// Defaults to `None`.
+    fn next_item(_opened: &Self::Reply) -> Option<Self::Request> {
+        None
+    }
+
     /// Returns a hint for a refused request, as a clause of the error message. For
     /// [`CsError::Timeout`], it is the likely reason for the missing reply.
     fn remedy(_request: &'static str, _status: CsError) -> Option<&'static str> {

@@ -53,7 +53,8 @@ impl<'a, S: Service> Call<'a, S> {
         let name = match &operation {
             Operation::Request(request)
             | Operation::RequestIn(_, request)
-            | Operation::LastRequest(request) => request.name(),
+            | Operation::LastRequest(request)
+            | Operation::Iterate { open: request, .. } => request.name(),
             Operation::Subscribe { .. } | Operation::SubscribeLatest(_) => "subscribe",
             Operation::Unsubscribe(_) => "unsubscribe",
         };
@@ -140,8 +141,16 @@ impl<'a, S: Service> Call<'a, S> {
         }
         let fired = self.own_timer.as_mut().is_some_and(|timer| timer.poll_elapsed(cx).is_ready());
         if fired {
-            (self.own_timer, self.deadline) = (None, None);
-            self.shared.lock().expire();
+            self.own_timer = None;
+            let mut state = self.shared.lock();
+            state.expire();
+            // An iteration that has made progress has a later deadline.
+            self.deadline = match self.stage {
+                Stage::Yielded(ticket) | Stage::Parked(ticket) => {
+                    state.session().deadline(ticket).filter(|later| *later > deadline)
+                }
+                Stage::New(_) | Stage::Done => None,
+            };
         }
         fired
     }

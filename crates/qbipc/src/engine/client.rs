@@ -3,7 +3,7 @@ use std::{fmt, io};
 
 use quorate_codec::qb::auth::ConnectionType;
 use quorate_codec::qb::service::{Class, Epoch, Request, Service};
-use quorate_codec::qb::session::{Begin, CallError, Capacity, Gate};
+use quorate_codec::qb::session::{Begin, CallError, Capacity, Gate, Outcome};
 use tokio::task::yield_now;
 
 use super::call::{Asking, Call};
@@ -242,6 +242,37 @@ impl<S: Service> Client<S> {
         request: S::Request,
     ) -> impl Future<Output = Result<S::Reply, Error>> {
         Asking(self.run(Operation::RequestIn(epoch, request)))
+    }
+
+    /// Opens an iterator with the request `open`, on the connection of `epoch`. Returns the replies for
+    /// its [items](Service::next_item), up to the end or the `limit`.
+    ///
+    /// The client reads and releases the iterator whether or not the future is polled again. It sends no
+    /// other request between `open` and the request for the first item. The timeout restarts with each
+    /// batch of items.
+    ///
+    /// # Errors
+    ///
+    /// See [`call`](Self::call).
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe. Dropping the future releases the iterator.
+    ///
+    /// # Panics
+    ///
+    /// See [`Client`].
+    pub async fn iterate_in(
+        &self,
+        epoch: Epoch,
+        open: S::Request,
+        limit: usize,
+    ) -> Result<Vec<S::Reply>, Error> {
+        let name = open.name();
+        match self.run(Operation::Iterate { epoch, open, limit }).await? {
+            Outcome::Items(items) => Ok(items),
+            _ => Err(Error::unexpected_reply(name)),
+        }
     }
 
     /// Returns the epoch of the current connection, or `None` while disconnected.

@@ -1,6 +1,6 @@
 //! Calls, from the queued request to the outcome.
 //!
-//! Subscriptions and the keep-alive make calls too. Their replies are returned to the session with
+//! Subscriptions, iterations and the keep-alive make calls too. Their replies are returned to the session with
 //! their [`Owner`].
 
 use std::collections::VecDeque;
@@ -38,6 +38,8 @@ pub(super) struct Calls<S: Service> {
     /// The last request that the gate has made itself.
     gate_call: Option<Ticket>,
     one_way: OneWay,
+    /// The [`Owner::Opening`] request in flight. Nothing is sent behind it.
+    exclusive: Option<Ticket>,
     /// User calls whose outcome can be taken.
     completed: VecDeque<Ticket>,
     garbage: Vec<S::Request>,
@@ -71,6 +73,7 @@ impl<S: Service> Default for Calls<S> {
             gate: None,
             gate_call: None,
             one_way: OneWay::default(),
+            exclusive: None,
             completed: VecDeque::new(),
             garbage: Vec::new(),
         }
@@ -82,6 +85,8 @@ impl<S: Service> Default for Calls<S> {
 pub enum Outcome<S: Service> {
     /// The reply.
     Reply(S::Reply),
+    /// The replies that an [iteration](super::Session::iterate) has read, one for each item.
+    Items(Vec<S::Reply>),
     /// A one-way request has been sent.
     Sent,
     /// The reader's initial state is available.
@@ -106,6 +111,10 @@ pub(super) enum Owner {
     User,
     /// The subscription that the request opens or closes.
     Subscription(SubscriptionId),
+    /// The iteration in this slot, whose iterator the request opens.
+    Opening(usize),
+    /// The iteration in this slot, whose next item the request reads.
+    Iteration(usize),
     /// The keep-alive.
     KeepAlive,
     /// None: the reply is discarded.
@@ -125,6 +134,8 @@ pub(super) enum Awaited {
 enum Stage<S: Service> {
     Request(Outgoing<S>),
     Waiting(Awaited),
+    /// Other calls make the requests.
+    Iterating,
     Done(Result<Outcome<S>, CallError>),
 }
 
@@ -183,8 +194,19 @@ impl<S: Service> Calls<S> {
         request: S::Request,
         deadline: Option<Instant>,
     ) -> Result<Ticket, CallError> {
+        let request = self.check_epoch(epoch, request)?;
+        Ok(self.call(request, deadline))
+    }
+
+    /// Returns the request if the connection of `epoch` is the current one, and else discards it.
+    #[inline]
+    pub(super) fn check_epoch(
+        &mut self,
+        epoch: Epoch,
+        request: S::Request,
+    ) -> Result<S::Request, CallError> {
         if self.connected == Some(epoch) {
-            return Ok(self.call(request, deadline));
+            return Ok(request);
         }
         self.discard(request);
         Err(if self.closed { CallError::Closed } else { CallError::Lost { sent: false } })
@@ -209,7 +231,35 @@ impl<S: Service> Calls<S> {
         if !self.awaits_late() {
             return self.call_own(request, Owner::KeepAlive);
         }
-        self.enqueue_first(Lane::Own, request, Owner::KeepAlive)
+        self.call_first(request, Owner::KeepAlive)
+    }
+
+    /// Queues a request of the session itself before all others.
+    pub(super) fn call_first(&mut self, request: S::Request, owner: Owner) -> Ticket {
+        self.enqueue_first(Lane::Own, request, owner)
+    }
+
+    /// Queues a request of an iteration behind those of users.
+    pub(super) fn call_step(&mut self, request: S::Request, owner: Owner) -> Ticket {
+        self.enqueue(Lane::Main, request, None, owner)
+    }
+
+    /// Starts the user's call of an iteration, which [completes](Self::complete) it.
+    pub(super) fn start_iteration(&mut self, deadline: Option<Instant>) -> Ticket {
+        self.insert(Stage::Iterating, deadline, Owner::User)
+    }
+
+    /// Moves a call's deadline to `later`, if it has an earlier one.
+    pub(super) fn postpone(&mut self, ticket: Ticket, later: Instant) {
+        let Some(call) = self.calls.get_mut(ticket) else { return };
+        let Some(earlier) = call.deadline.filter(|deadline| *deadline < later) else { return };
+        call.deadline = Some(later);
+        self.clear_deadline(ticket, earlier);
+        self.deadlines.insert(later, ticket);
+    }
+
+    pub(super) fn deadline(&self, ticket: Ticket) -> Option<Instant> {
+        self.calls.get(ticket)?.deadline
     }
 
     /// Starts a call without a request. The subscriptions [complete](Self::complete) it.
@@ -441,6 +491,9 @@ impl<S: Service> Calls<S> {
             };
             outgoing.sent = true;
             call.sent_in = self.connected;
+            if let Owner::Opening(_) = call.owner {
+                self.exclusive = Some(ticket);
+            }
             self.one_way.last = false;
             self.leave_lane(lane);
             if lane == Lane::Gated {
@@ -455,7 +508,7 @@ impl<S: Service> Calls<S> {
     pub(super) fn lets_pass(&self, request: &S::Request, head: &mut BytesMut) -> bool {
         let lane = Lane::of::<S>(request);
         let queue = self.lanes.of(lane);
-        let is_free = queue.calls.len() == 0 && queue.held_by.is_none();
+        let is_free = queue.calls.len() == 0 && queue.held_by.is_none() && self.exclusive.is_none();
         let is_shut = || self.gate.as_ref().is_some_and(|gate| !gate.admits(request));
         let is_stopped = lane == Lane::Gated && (self.stopped || is_shut());
         if self.connected.is_none() || !is_free || is_stopped || request.class() != Class::OneWay {
@@ -478,7 +531,9 @@ impl<S: Service> Calls<S> {
 
     /// Returns the first request that is ready to be sent.
     fn next_request(&self) -> Option<(Lane, Ticket, Class)> {
-        self.connected?;
+        if self.connected.is_none() || self.exclusive.is_some() {
+            return None;
+        }
         // Once a request is blocked on reply space, later lanes may not take any. Otherwise a stream of
         // small replies would starve a large one.
         let mut blocked = false;
@@ -671,7 +726,7 @@ impl<S: Service> Calls<S> {
         // Updated in place, because moving a request or an outcome copies hundreds of bytes.
         let lane = match &call.stage {
             Stage::Done(_) => return,
-            Stage::Waiting(_) => {
+            Stage::Waiting(_) | Stage::Iterating => {
                 call.stage = Stage::Done(outcome);
                 None
             }
@@ -695,12 +750,13 @@ impl<S: Service> Calls<S> {
     /// Removes a call. A queued request is never sent, and the reply to one in flight is discarded.
     pub(super) fn remove(&mut self, ticket: Ticket) {
         let Some(Call { stage, deadline, .. }) = self.calls.remove(ticket) else { return };
+        self.exclusive.take_if(|exclusive| *exclusive == ticket);
         match stage {
             Stage::Request(Outgoing { lane, sent, request }) => {
                 self.detach(ticket, deadline, Some((lane, sent)));
                 self.discard(request);
             }
-            Stage::Waiting(_) => self.detach(ticket, deadline, None),
+            Stage::Waiting(_) | Stage::Iterating => self.detach(ticket, deadline, None),
             Stage::Done(_) => {}
         }
     }
