@@ -102,7 +102,8 @@ impl Client {
 
     /// Returns the status of `node` and of the links to it, as reported by the transport.
     ///
-    /// Sends `NODESTATUSGET` (request id 9). **This request aborts corosync 2.**
+    /// Sends `NODESTATUSGET` (request id 9), which **aborts corosync 2**. If the reply does not show that
+    /// the node exists, also sends `GET_NODE_ADDRS`.
     ///
     /// # Errors
     ///
@@ -114,11 +115,36 @@ impl Client {
     /// See [`Client`](Client#cancel-safety).
     #[doc(alias = "corosync_cfg_node_status_get")]
     pub async fn node_status(&self, node: impl Into<NodeId>) -> Result<NodeStatus, Error> {
-        let request = Request::NodeStatusGet(NodeStatusGet::new(node.into()));
-        match self.inner.call(request).await {
-            Ok(Reply::NodeStatusGet(status)) => Ok(status),
-            Ok(_) => Err(Error::unexpected_reply("NODESTATUSGET")),
-            Err(error) => Err(since_3_1_1(error, "NODESTATUSGET")),
+        const NAME: &str = "NODESTATUSGET";
+        let node = node.into();
+        let status = match self.inner.call(Request::NodeStatusGet(NodeStatusGet::new(node))).await {
+            Ok(Reply::NodeStatusGet(status)) => status,
+            Ok(_) => return Err(Error::unexpected_reply(NAME)),
+            Err(error) => return Err(since_3_1_1(error, NAME)),
+        };
+        if self.exists(node, &status).await? {
+            Ok(status)
+        } else {
+            Err(Error::refused::<Cfg>(NAME, CsError::FailedOperation, false))
+        }
+    }
+
+    /// Returns whether the `status` that the daemon has returned for `node` is that of such a node.
+    async fn exists(&self, node: NodeId, status: &NodeStatus) -> Result<bool, Error> {
+        if node == LOCAL {
+            return Ok(false);
+        }
+        // udp and udpu answer for any id, with a link only for a node of the list. Multicast needs no
+        // list, and knet looks up only the low 16 bits.
+        let has_link = status.links.iter().any(|link| link.enabled);
+        let is_certain =
+            if has_link { u16::try_from(node.get()).is_ok() } else { status.reachable };
+        if is_certain {
+            return Ok(true);
+        }
+        match self.addresses_of(node).await {
+            Err(error) if error.status() == Some(CsError::NotExist) => Ok(false),
+            addresses => addresses.map(|_| true),
         }
     }
 

@@ -3,9 +3,12 @@
 use std::net::IpAddr;
 
 use quorate::cfg::{Client, CsError, ErrorKind, NodeStatus};
-use quorate_fixtures::live::Config;
+use quorate_fixtures::live::{Config, QbIpcType};
 
-use quorate_tests::live::{Cluster, Node, on_live_nodes, over_each_transport};
+use quorate_tests::live::{
+    Cluster, Node, has_corosync, on_live_nodes, over_each_transport, skip_unless,
+};
+use quorate_tests::reload::{UDPU, edit};
 
 #[test]
 fn a_single_node_reports_what_cfgtool_prints() {
@@ -29,6 +32,31 @@ fn a_single_node_reports_what_cfgtool_prints() {
         });
         interfaces_are_as_printed(node, "n");
     });
+}
+
+/// knet keeps only 16 bits of the id, and udpu answers for any id.
+#[test]
+fn an_id_that_is_no_node_has_no_status() {
+    skip_unless!(has_corosync());
+    let large = ("nodeid: 2", "nodeid: 70000");
+    for (edits, peer) in [(Vec::new(), 2), ([UDPU, &[large]].concat(), 70_000)] {
+        let cluster = Cluster::new(2, &Config::cluster(QbIpcType::Shm, 2));
+        edit(&cluster.nodes, &edits);
+        let node = cluster.node(1);
+        node.spawn();
+        node.wait_until("cfg answers", || node.run(async || Client::connect().await.is_ok()));
+        node.run(async || {
+            let client = Client::connect().await.unwrap();
+            for id in [1, peer] {
+                assert_eq!(client.node_status(id).await.unwrap().node.get(), id);
+            }
+            for id in [0, 3, 65_537, 65_538, u32::MAX] {
+                let error = client.node_status(id).await.expect_err(&format!("node {id}"));
+                assert_eq!(error.status(), Some(CsError::FailedOperation));
+                assert!(error.to_string().contains("no such node"), "{error}");
+            }
+        });
+    }
 }
 
 /// Asserts that the interfaces of a node are those that `corosync-cfgtool` prints, with this status.

@@ -118,11 +118,8 @@ impl Error {
     }
 
     /// `closed`: the client accepts no more calls.
-    pub(super) fn refused<S: Service>(
-        request: &'static str,
-        status: CsError,
-        closed: bool,
-    ) -> Self {
+    #[doc(hidden)]
+    pub fn refused<S: Service>(request: &'static str, status: CsError, closed: bool) -> Self {
         use CsError::{Busy, Interrupt, NoResources, TryAgain};
         Self::new(Cause::Refused { status }, S::remedy(request, status).map(Hint::new))
             .with_request(request)
