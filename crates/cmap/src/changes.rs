@@ -1,3 +1,4 @@
+use std::collections::VecDeque;
 use std::fmt;
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
@@ -5,17 +6,18 @@ use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
 use futures_core::Stream;
-use qbipc::engine::{Begin, Epoch, Item, LossReason, Reader};
+use qbipc::engine::{Epoch, Item, LossReason, Reader};
 use quorate_codec::cmap::{
-    ChangeKind, ChangeKinds, Cmap, Event as Wire, InvalidKey, Key, Map, Notify, Prefix, Target,
-    Topic, Value,
+    ChangeKind, ChangeKinds, Cmap, Event as Wire, Key, Notify, Target, Value,
 };
-use quorate_codec::qb::CsError;
 use quorate_support::timer::Timer;
 use tracing::debug;
 
-use crate::get::{Rooms, get};
+use crate::connection::connected;
+use crate::get::{Rooms, get_all};
 use crate::keys::{Entry, entries};
+use crate::mirror::Mirror;
+use crate::watched::Watched;
 use crate::{Client, Error, ErrorKind};
 
 /// The delay before repeating a read that failed [transiently](is_transient).
@@ -25,28 +27,15 @@ pub(crate) fn is_transient(error: &Error) -> bool {
     error.is_retryable() || matches!(error.kind(), ErrorKind::Timeout | ErrorKind::Lost)
 }
 
-/// Selects the keys and the kinds of change that [`Client::watch`] reports.
-///
-/// # Examples
-///
-/// ```
-/// use corosync_cmap::{ChangeKinds, Watched};
-///
-/// let members = Watched::prefix("runtime.members.")?;
-/// let token = Watched::key("totem.token")?.kinds(ChangeKinds::MODIFY);
-/// # Ok::<(), corosync_cmap::InvalidKey>(())
-/// ```
-#[derive(Clone, Debug, Eq, Hash, PartialEq)]
-pub struct Watched {
-    /// `None` if converted from text that is not a key.
-    target: Option<Target>,
-    kinds: ChangeKinds,
-}
-
 /// An event yielded by [`Changes`].
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub enum Event {
+    /// The first event of a watch [with the current values](Watched::with_current).
+    Started {
+        /// The current values of the watched keys.
+        now: Vec<Entry>,
+    },
     /// A watched key changed.
     #[doc(alias = "cmap_notify_fn_t")]
     Changed(Change),
@@ -54,8 +43,8 @@ pub enum Event {
     Lagged {
         /// The number of dropped changes.
         missed: u64,
-        /// The current values of the watched keys. They may already reflect the changes that
-        /// follow.
+        /// The current values of the watched keys. Without [`Watched::with_current`], they may already
+        /// reflect the changes that follow.
         now: Vec<Entry>,
     },
     /// The connection was lost, so changes may be missed.
@@ -67,9 +56,9 @@ pub enum Event {
     },
     /// The connection was restored, and changes resume.
     Restored {
-        /// The current values of the watched keys. They may already reflect the changes that
-        /// follow. A key that is missing was deleted, or was not set again after the daemon
-        /// restarted.
+        /// The current values of the watched keys. Without [`Watched::with_current`], they may already
+        /// reflect the changes that follow. A key that is missing was deleted, or was not set again
+        /// after the daemon restarted.
         now: Vec<Entry>,
     },
 }
@@ -127,6 +116,13 @@ pub struct Changes {
     client: Client,
     reader: Reader<Cmap>,
     target: Target,
+    kinds: ChangeKinds,
+    /// Set for a watch with the current values, which subscribes to every kind of change.
+    mirror: Option<Mirror>,
+    /// The values for [`Event::Started`], until it is yielded.
+    started: Option<Vec<Entry>>,
+    /// Items that were taken from the reader, and are handled before its others.
+    taken: VecDeque<Item<Wire>>,
     /// Whether [`Event::Lost`] has been yielded, and [`Event::Restored`] has not followed yet.
     is_lost: bool,
     /// Whether changes were missed, and no event has reported that yet. Later changes are skipped.
@@ -145,85 +141,29 @@ struct Reading {
 
 type Values = Pin<Box<dyn Future<Output = Result<Vec<Entry>, Error>> + Send + Sync>>;
 
-impl Watched {
-    /// Selects all changes to one key, which need not exist yet.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the key is invalid.
-    pub fn key(key: &str) -> Result<Self, InvalidKey> {
-        Ok(Key::new(key)?.into())
-    }
-
-    /// Selects all changes to keys that start with `prefix`. An empty prefix matches every key.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the prefix is invalid.
-    #[doc(alias = "CMAP_TRACK_PREFIX")]
-    pub fn prefix(prefix: &str) -> Result<Self, InvalidKey> {
-        Ok(Prefix::new(prefix)?.into())
-    }
-
-    /// Restricts the selection to the given kinds of change.
-    #[must_use]
-    pub fn kinds(mut self, kinds: ChangeKinds) -> Self {
-        self.kinds = kinds;
-        self
-    }
-
-    pub(crate) async fn subscribe(self, client: &Client) -> Result<(Target, Reader<Cmap>), Error> {
-        let target = self.target.ok_or_else(|| Error::invalid_input(InvalidKey))?;
-        let topic =
-            Topic::new(Map::Icmap, target.clone(), self.kinds).map_err(Error::invalid_input)?;
-        Ok((target, client.inner.subscribe(topic, Begin::Now).await?))
-    }
-}
-
-impl From<Key> for Watched {
-    fn from(key: Key) -> Self {
-        Self { target: Some(Target::Key(key)), kinds: ChangeKinds::all() }
-    }
-}
-
-/// Selects one key. If the key is invalid, [`Client::watch`] returns [`ErrorKind::InvalidInput`].
-impl From<&str> for Watched {
-    fn from(key: &str) -> Self {
-        Self { target: Key::new(key).ok().map(Target::Key), kinds: ChangeKinds::all() }
-    }
-}
-
-impl From<String> for Watched {
-    fn from(key: String) -> Self {
-        key.as_str().into()
-    }
-}
-
-impl From<&String> for Watched {
-    fn from(key: &String) -> Self {
-        key.as_str().into()
-    }
-}
-
-impl From<Prefix> for Watched {
-    fn from(prefix: Prefix) -> Self {
-        Self { target: Some(Target::Prefix(prefix)), kinds: ChangeKinds::all() }
-    }
-}
-
 impl Changes {
     pub(crate) async fn start(client: &Client, watched: Watched) -> Result<Self, Error> {
         let (target, reader) = watched.subscribe(client).await?;
-        Ok(Self {
+        let mut changes = Self {
             client: client.clone(),
             reader,
             target,
+            kinds: watched.kinds,
+            mirror: watched.has_current.then(Mirror::default),
+            started: None,
+            taken: VecDeque::new(),
             is_lost: false,
             has_gap: false,
             reading: None,
             backoff: None,
             has_ended: false,
-        })
+        };
+        if watched.has_current {
+            let epoch = connected(&client.inner).await?;
+            let listed = read(client.clone(), epoch, changes.target.clone()).await?;
+            changes.started = Some(changes.align(listed)?);
+        }
+        Ok(changes)
     }
 
     /// Receives the next event, or `None` if the stream has ended.
@@ -276,6 +216,8 @@ impl Changes {
                 self.reader.snooze_event_fd(polled.is_pending());
                 let Poll::Ready(values) = polled else { break };
                 self.finish_read(values)?
+            } else if self.has_taken() {
+                self.handle_taken()
             } else {
                 let Some(item) = self.reader.try_next()? else { break };
                 self.handle(item)
@@ -298,6 +240,8 @@ impl Changes {
                 let event = self.finish_read(values)?;
                 self.backoff = self.reading.is_some().then(|| Timer::after(RETRY_DELAY));
                 event
+            } else if self.has_taken() {
+                self.handle_taken()
             } else {
                 let Some(item) = ready!(Pin::new(&mut self.reader).poll_next(cx)?) else { break };
                 self.handle(item)
@@ -309,10 +253,22 @@ impl Changes {
         Poll::Ready(None)
     }
 
+    fn has_taken(&self) -> bool {
+        self.started.is_some() || !self.taken.is_empty()
+    }
+
+    fn handle_taken(&mut self) -> Option<Event> {
+        match self.started.take() {
+            Some(now) => Some(Event::Started { now }),
+            None => self.taken.pop_front().and_then(|item| self.handle(item)),
+        }
+    }
+
     fn handle(&mut self, item: Item<Wire>) -> Option<Event> {
         match item {
             Item::Event(Wire::Notify(notify)) if !self.has_gap => {
-                return Some(Event::Changed(notify.into()));
+                let change = notify.into();
+                return self.is_reported(&change).then_some(Event::Changed(change));
             }
             Item::Event(_) => {}
             Item::Lagged { missed } => {
@@ -330,15 +286,49 @@ impl Changes {
         None
     }
 
+    fn is_reported(&mut self, change: &Change) -> bool {
+        let Some(mirror) = &mut self.mirror else { return true };
+        let kind = match change.kind {
+            ChangeKind::Add => ChangeKinds::ADD,
+            ChangeKind::Delete => ChangeKinds::DELETE,
+            _ => ChangeKinds::MODIFY,
+        };
+        mirror.apply(change) && self.kinds.contains(kind)
+    }
+
+    /// For a watch with the current values, applies the changes that arrived during a listing to it.
+    /// The listed values are of different moments, and the result is that of the last change.
+    fn align(&mut self, listed: Vec<Entry>) -> Result<Vec<Entry>, Error> {
+        let Some(mirror) = &mut self.mirror else { return Ok(listed) };
+        *mirror = Mirror::new(listed);
+        self.taken.extend(self.reader.try_take_all()?);
+        match self.taken.iter().position(|item| !matches!(item, Item::Event(_))) {
+            // The changes before a gap may be those of another connection, and a new listing follows it.
+            Some(gap) => drop(self.taken.drain(..gap)),
+            None => {
+                for item in self.taken.drain(..) {
+                    if let Item::Event(Wire::Notify(notify)) = item {
+                        mirror.apply(&notify.into());
+                    }
+                }
+            }
+        }
+        // The reader is empty, but this stream is not.
+        self.reader.snooze_event_fd(false);
+        Ok(mirror.entries())
+    }
+
     /// Turns the result of a read into an event, or starts another read.
     fn finish_read(&mut self, values: Result<Vec<Entry>, Error>) -> Result<Option<Event>, Error> {
         let missed = self.reading.take().and_then(|reading| reading.missed);
         self.has_gap &= values.is_err();
         match (values, missed) {
-            (Ok(now), Some(missed)) => Ok(Some(Event::Lagged { missed, now })),
-            (Ok(now), None) => {
+            (Ok(listed), Some(missed)) => {
+                Ok(Some(Event::Lagged { missed, now: self.align(listed)? }))
+            }
+            (Ok(listed), None) => {
                 self.is_lost = false;
-                Ok(Some(Event::Restored { now }))
+                Ok(Some(Event::Restored { now: self.align(listed)? }))
             }
             // The reader reports the disconnection next, and a reconnection rereads all values.
             (Err(error), _) if error.kind() == ErrorKind::Lost || error.is_closed() => Ok(None),
@@ -365,14 +355,9 @@ impl Changes {
 }
 
 async fn read(client: Client, epoch: Epoch, target: Target) -> Result<Vec<Entry>, Error> {
-    let epoch = Some(epoch);
     match target {
         Target::Prefix(prefix) => entries(&client.inner, epoch, prefix, Rooms::Growing).await,
-        Target::Key(key) => match get(&client.inner, epoch, key.clone(), Rooms::Growing).await {
-            Ok(value) => Ok(vec![Entry { key, value }]),
-            Err(error) if error.status() == Some(CsError::NotExist) => Ok(Vec::new()),
-            Err(error) => Err(error),
-        },
+        Target::Key(key) => get_all(&client.inner, Some(epoch), vec![key], Rooms::Growing).await,
     }
 }
 

@@ -1,22 +1,19 @@
-use std::future::poll_fn;
-use std::task::{Poll, ready};
 use std::time::Duration;
 
-use futures_util::StreamExt;
 use quorate_codec::cmap::adjust_int::AdjustInt;
 use quorate_codec::cmap::delete::Delete;
 use quorate_codec::cmap::set::Set;
 use quorate_codec::cmap::{Cmap, Key, Map, Prefix, Request, Value};
 use quorate_codec::qb::CsError;
 
-use crate::changes::{Changes, Watched};
+use crate::changes::Changes;
+use crate::connection::{Connection, connected};
 use crate::get::{Rooms, explain, get};
-use crate::iterate::Connection;
 use crate::keys::{Entry, Keys, entries};
+use crate::node_list::{Former, NodeListReader};
 use crate::nodes::Nodes;
 use crate::nodes_watch::NodesWatch;
-use crate::pipeline::{DEPTH, Pipeline, start};
-use crate::{Builder, Error, FromValue};
+use crate::{Builder, Error, FromValue, Watched};
 
 /// A client for the local corosync's cmap service, which holds its configuration and state.
 ///
@@ -155,29 +152,6 @@ impl Client {
         T::from_value(value).map_err(Error::invalid_input)
     }
 
-    /// Reads `keys` with pipelined requests, and skips those that do not exist.
-    pub(crate) async fn find_all(&self, keys: Vec<String>) -> Result<Vec<Entry>, Error> {
-        let mut keys = keys.into_iter();
-        let mut values = Pipeline::new();
-        let mut present = Vec::new();
-        poll_fn(|cx| {
-            loop {
-                while values.len() < DEPTH {
-                    let Some(key) = keys.next() else { break };
-                    let client = self.clone();
-                    let key = Key::new(&key).map_err(Error::invalid_input)?;
-                    values.push_back(start(async move { (client.find(&key).await, key) }, cx));
-                }
-                match ready!(values.poll_next_unpin(cx)) {
-                    Some((value, key)) => present.extend(value?.map(|value| Entry { key, value })),
-                    None => return Poll::Ready(Ok(())),
-                }
-            }
-        })
-        .await?;
-        Ok(present)
-    }
-
     /// Sets the value and type of `key`.
     ///
     /// Setting a key to its current value has no effect and notifies no subscribers. Sends `SET`
@@ -246,6 +220,7 @@ impl Client {
     ///
     /// - [`CsError::NotExist`] if the key does not exist.
     /// - [`CsError::InvalidParam`] if its value is not an integer.
+    /// - [`CsError::Access`] if the key is read-only.
     ///
     /// # Cancel safety
     ///
@@ -262,20 +237,20 @@ impl Client {
         self.inner.send(request).await.map_err(|error| error.with_context(key))
     }
 
-    /// Returns a stream of the keys that start with `prefix`. An empty prefix matches every key.
+    /// Lists the keys that start with `prefix`. An empty prefix matches every key.
     ///
-    /// The client iterates over all keys and filters them itself, because corosync confuses an
-    /// iteration's prefix with other requests on the same connection. Sends pipelined `ITER_INIT`,
-    /// `ITER_NEXT` and `ITER_FINALIZE` requests (ids 4 to 6).
+    /// The client reads all of them at once, even if the future is not polled meanwhile. The result is
+    /// not a snapshot: a key that is added during the call may be omitted. Sends `ITER_INIT`,
+    /// pipelined `ITER_NEXT` requests and `ITER_FINALIZE` (ids 4 to 6).
     ///
-    /// **Any listing can crash corosync if it stays open across reloads** of corosync.conf, because the
-    /// daemon can free the key on which its iterator rests. Reload from one node only, and do not keep
-    /// an unfinished [`Keys`]. [`entries`](Self::entries) and [`nodes`](Self::nodes) list too, as does
-    /// the watch of a prefix after it has lagged or reconnected.
+    /// List no more than you need. While any program's listing passes a key, corosync delays that key's
+    /// deletion: it then loses a value that was set since, or crashes if the key is deleted again, as
+    /// `nodelist.local_node_pos` is by simultaneous reloads. Keys outside the prefix are not affected.
     ///
     /// # Errors
     ///
-    /// Fails if the call times out or the client is closed.
+    /// Fails if the daemon sends no keys for the call timeout, the client is closed, or more than
+    /// 1 000 000 keys match.
     ///
     /// # Cancel safety
     ///
@@ -286,7 +261,8 @@ impl Client {
         &self,
         prefix: impl TryInto<Prefix, Error = impl Into<InvalidInput>>,
     ) -> Result<Keys, Error> {
-        Keys::start(&self.inner, None, prefix_of(prefix)?).await
+        let prefix = prefix_of(prefix)?;
+        Keys::read(&self.inner, connected(&self.inner).await?, prefix).await
     }
 
     /// Returns the keys that start with `prefix`, with their values.
@@ -304,7 +280,8 @@ impl Client {
         &self,
         prefix: impl TryInto<Prefix, Error = impl Into<InvalidInput>>,
     ) -> Result<Vec<Entry>, Error> {
-        entries(&self.inner, None, prefix_of(prefix)?, Rooms::Growing).await
+        let prefix = prefix_of(prefix)?;
+        entries(&self.inner, connected(&self.inner).await?, prefix, Rooms::Growing).await
     }
 
     /// Returns a handle to the same connection with a different call timeout.
@@ -317,14 +294,16 @@ impl Client {
 
     /// Subscribes to changes to the selected keys.
     ///
-    /// Changes made after this method returns are reported. Sends `TRACK_ADD` (request id 7).
-    ///
-    /// Do not watch `quorum.cancel_wait_for_all`, or a prefix of it. corosync can then **crash** when
-    /// an operator sets that key.
+    /// Changes made after this method returns are reported. To start with the current values, use
+    /// [`Watched::with_current`]. Sends `TRACK_ADD` (request id 7).
     ///
     /// # Errors
     ///
-    /// Fails if the call times out or the client is closed.
+    /// Fails if the call times out or the client is closed. Returns
+    /// [`InvalidInput`](crate::ErrorKind::InvalidInput) if `watched`:
+    ///
+    /// - is a string that is not a key, or that ends in a dot, as a [prefix](Self::watch_prefix) does;
+    /// - covers `quorum.cancel_wait_for_all`, without [`Watched::allow_daemon_crash`].
     ///
     /// # Cancel safety
     ///
@@ -335,8 +314,6 @@ impl Client {
     }
 
     /// Subscribes to changes to all keys that start with `prefix`.
-    ///
-    /// See [`watch`](Self::watch) for a key that the prefix should not cover.
     ///
     /// # Errors
     ///
@@ -353,10 +330,8 @@ impl Client {
         self.watch(prefix_of(prefix)?).await
     }
 
-    /// Returns all nodes known to the local daemon.
-    ///
-    /// This iterates over every key to find nodes that are not configured.
-    /// [`configured_nodes`](Self::configured_nodes) avoids that.
+    /// Returns the [configured nodes](Self::configured_nodes), and every other node that has been a
+    /// member since the daemon started.
     ///
     /// # Errors
     ///
@@ -366,22 +341,15 @@ impl Client {
     ///
     /// See [`keys`](Self::keys).
     pub async fn nodes(&self) -> Result<Nodes, Error> {
-        Nodes::read_all(self).await
+        NodeListReader::read_nodes(self, Former::Included).await
     }
 
-    /// Returns the configured nodes and their runtime state.
+    /// Returns the nodes that the daemon is configured with, and their runtime state.
     ///
-    /// Sends one request for each of their keys.
-    ///
-    /// Do not count a majority from the result, which can lack nodes that the daemon runs with:
-    ///
-    /// - It ends at the first gap in the nodes' positions. A section inside `node` in corosync.conf
-    ///   leaves such a gap, and so does an empty `node { }`.
-    /// - A reload that corosync refuses still deletes the keys that the file lacked, until a reload
-    ///   succeeds.
-    ///
-    /// [`nodes`](Self::nodes) reads across gaps, and adds every node that has been a member since the
-    /// daemon started.
+    /// A reload that corosync refuses still deletes the keys that the file lacked, until a reload
+    /// succeeds. This method then briefly opens a second connection, and finds the deleted nodes in
+    /// knet's statistics, without their names, addresses and votes. Where it cannot, as with udpu, it
+    /// adds only those that are members, and [`Nodes::is_complete`] returns `false`.
     ///
     /// # Errors
     ///
@@ -391,7 +359,7 @@ impl Client {
     ///
     /// See [`keys`](Self::keys).
     pub async fn configured_nodes(&self) -> Result<Nodes, Error> {
-        Nodes::read_configured(self).await
+        NodeListReader::read_nodes(self, Former::Omitted).await
     }
 
     /// Creates a [`NodesWatch`] and waits for the initial list of nodes.

@@ -1,10 +1,15 @@
+use futures_util::{StreamExt, stream};
 use qbipc::engine::{Epoch, Hint};
 use quorate_codec::cmap::get::{Get, Got};
 use quorate_codec::cmap::{Key, Map, Reply, Request, Room, Value};
 use quorate_codec::qb::CsError;
 
-use crate::Error;
-use crate::iterate::Connection;
+use crate::connection::Connection;
+use crate::{Entry, Error};
+
+/// The most reads in flight in [`get_all`]. It is below the connection's default request window, to
+/// leave room for other callers.
+const DEPTH: usize = 32;
 
 /// The strategy for choosing the buffer size that a `GET` offers for the value.
 #[derive(Clone, Copy, Debug)]
@@ -38,6 +43,26 @@ pub(crate) async fn get(
         }
     }
     value_of(ask(key, Room::LARGE).await)
+}
+
+/// Reads the values of `keys` with pipelined requests, and skips those that do not exist.
+pub(crate) async fn get_all(
+    connection: &Connection,
+    epoch: Option<Epoch>,
+    keys: Vec<Key>,
+    rooms: Rooms,
+) -> Result<Vec<Entry>, Error> {
+    let mut entries = Vec::with_capacity(keys.len());
+    let read = |key: Key| async move { (get(connection, epoch, key.clone(), rooms).await, key) };
+    let mut values = stream::iter(keys).map(read).buffered(DEPTH);
+    while let Some((value, key)) = values.next().await {
+        match value {
+            Ok(value) => entries.push(Entry { key, value }),
+            Err(error) if error.status() == Some(CsError::NotExist) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(entries)
 }
 
 /// Names the key that could not be read from `map`, and the other map if the key belongs there.

@@ -1,26 +1,22 @@
-use std::future::poll_fn;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use futures_core::Stream;
-use futures_util::StreamExt;
 use qbipc::engine::Epoch;
-use quorate_codec::cmap::iter::KeyInfo;
-use quorate_codec::cmap::{Key, Prefix, Value};
-use quorate_codec::qb::CsError;
+use quorate_codec::cmap::iter::{IterInit, KeyInfo};
+use quorate_codec::cmap::{Key, Prefix, Reply, Request, Value};
 
 use crate::Error;
-use crate::get::{Rooms, get};
-use crate::iterate::{Connection, Iterate};
-use crate::pipeline::{DEPTH, Pipeline, start};
+use crate::connection::Connection;
+use crate::get::{Rooms, get_all};
+
+/// The most keys in one listing.
+const MAX_KEYS: usize = 1_000_000;
 
 /// A [`Stream`] of keys, in byte order.
 ///
-/// Created by [`Client::keys`](crate::Client::keys) and [`Stats::keys`](crate::Stats::keys). The
-/// stream is not a snapshot: a key added during the iteration is yielded only if it sorts after the
-/// current position. Dropping the stream releases the daemon's iterator.
-///
-/// Do not keep an unfinished stream: across reloads, it [can crash corosync](crate::Client::keys).
+/// Created by [`Client::keys`](crate::Client::keys) and [`Stats::keys`](crate::Stats::keys), which
+/// read all of them. The stream holds nothing in the daemon, and never waits or fails.
 ///
 /// # Examples
 ///
@@ -44,7 +40,7 @@ use crate::pipeline::{DEPTH, Pipeline, start};
 #[derive(Debug)]
 #[doc(alias = "cmap_iter_handle_t")]
 pub struct Keys {
-    inner: Iterate,
+    inner: std::vec::IntoIter<KeyInfo>,
 }
 
 /// A key and its value.
@@ -59,41 +55,59 @@ pub struct Entry {
 }
 
 impl Keys {
-    pub(crate) async fn start(
+    /// Lists the keys that start with `prefix`, on the connection of `epoch`.
+    pub(crate) async fn read(
         connection: &Connection,
-        epoch: Option<Epoch>,
+        epoch: Epoch,
         prefix: Prefix,
     ) -> Result<Self, Error> {
-        Ok(Self { inner: Iterate::start(connection, epoch, prefix).await? })
+        let open = Request::IterInit(IterInit { prefix: prefix.clone() });
+        let replies = connection.iterate_in(epoch, open, MAX_KEYS + 1).await?;
+        if replies.len() > MAX_KEYS {
+            let prefix = prefix.as_str();
+            let problem =
+                format!("more than {MAX_KEYS} keys start with `{prefix}`; list a longer prefix");
+            return Err(Error::invalid_input(problem));
+        }
+        let key_of = |reply| match reply {
+            Reply::IterNext(found) => Ok(found),
+            _ => Err(Error::unexpected_reply("ITER_NEXT")),
+        };
+        let mut keys = replies.into_iter().map(key_of).collect::<Result<Vec<_>, _>>()?;
+        // A key that is added meanwhile can split a node of libqb's trie. The iterator then repeats a
+        // key, or leaves its prefix.
+        keys.retain(|found| found.key.as_str().starts_with(prefix.as_str()));
+        keys.dedup_by(|one, other| one.key == other.key);
+        Ok(Self { inner: keys.into_iter() })
     }
 
-    /// Returns the next key, or `None` at the end of the iteration.
+    /// Returns the next key, or `None` after the last.
     ///
     /// # Errors
     ///
-    /// Fails if the call times out or the connection is lost. An error ends the stream.
+    /// This never fails.
     ///
     /// # Cancel safety
     ///
-    /// This method is cancel safe. No key is lost if the future is dropped.
+    /// This method is cancel safe.
     #[doc(alias = "cmap_iter_next")]
     pub async fn next(&mut self) -> Option<Result<KeyInfo, Error>> {
-        poll_fn(|cx| self.inner.poll_next(cx)).await
+        futures_util::StreamExt::next(self).await
     }
 
     /// Collects the remaining keys.
     ///
     /// # Errors
     ///
-    /// Returns the same errors as [`next`](Self::next).
+    /// This never fails.
     ///
     /// # Cancel safety
     ///
-    /// Dropping the future ends the iteration.
+    /// Dropping the future drops the keys.
     pub async fn collect(mut self) -> Result<Vec<Key>, Error> {
-        let mut keys = Vec::new();
-        while let Some(key) = self.next().await {
-            keys.push(key?.key);
+        let mut keys = Vec::with_capacity(self.inner.len());
+        while let Some(found) = self.next().await {
+            keys.push(found?.key);
         }
         Ok(keys)
     }
@@ -102,51 +116,19 @@ impl Keys {
 impl Stream for Keys {
     type Item = Result<KeyInfo, Error>;
 
-    fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        self.get_mut().inner.poll_next(cx)
+    fn poll_next(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        Poll::Ready(self.get_mut().inner.next().map(Ok))
     }
 }
 
-/// Reads the keys that start with `prefix` and their values, all on the same connection. Skips a
+/// Reads the keys that start with `prefix` and their values, on the connection of `epoch`. Skips a
 /// key that is deleted before its value is read.
 pub(crate) async fn entries(
     connection: &Connection,
-    epoch: Option<Epoch>,
+    epoch: Epoch,
     prefix: Prefix,
     rooms: Rooms,
 ) -> Result<Vec<Entry>, Error> {
-    let mut keys = Iterate::start(connection, epoch, prefix).await?;
-    let epoch = Some(keys.epoch());
-    let mut has_keys = true;
-    let mut values: Pipeline<(Key, Result<Value, Error>)> = Pipeline::new();
-    let mut entries = Vec::new();
-    poll_fn(|cx| {
-        loop {
-            while has_keys && values.len() < DEPTH {
-                match keys.poll_next(cx) {
-                    Poll::Ready(Some(found)) => {
-                        let (connection, key) = (connection.clone(), found?.key);
-                        let value = async move {
-                            let value = get(&connection, epoch, key.clone(), rooms).await;
-                            (key, value)
-                        };
-                        values.push_back(start(value, cx));
-                    }
-                    Poll::Ready(None) => has_keys = false,
-                    Poll::Pending => break,
-                }
-            }
-            match values.poll_next_unpin(cx) {
-                Poll::Ready(Some((key, Ok(value)))) => entries.push(Entry { key, value }),
-                Poll::Ready(Some((_, Err(error)))) => match error.status() {
-                    Some(CsError::NotExist) => {}
-                    _ => return Poll::Ready(Err(error)),
-                },
-                Poll::Ready(None) if !has_keys => return Poll::Ready(Ok(())),
-                Poll::Ready(None) | Poll::Pending => return Poll::Pending,
-            }
-        }
-    })
-    .await?;
-    Ok(entries)
+    let keys = Keys::read(connection, epoch, prefix).await?.collect().await?;
+    get_all(connection, Some(epoch), keys, rooms).await
 }

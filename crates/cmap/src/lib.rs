@@ -1,7 +1,8 @@
 //! An async, pure-Rust client for cmap, corosync's key-value store of configuration and state.
 //!
 //! - [`Client`] reads and writes keys. Start here.
-//! - [`Changes`] is a stream of changes to a key or prefix.
+//! - [`Changes`] is a stream of changes to a key or prefix, which can
+//!   [start with the current values](Watched::with_current).
 //! - [`Nodes`] lists the cluster's nodes, and [`NodesWatch`] keeps that list current.
 //! - [`Stats`] reads the statistics, which are a separate map.
 //!
@@ -61,20 +62,21 @@
 
 mod changes;
 mod client;
+mod connection;
 mod from_value;
 mod get;
-mod iterate;
 mod keys;
+mod mirror;
 #[doc(hidden)]
 pub mod node_list;
 mod nodes;
 mod nodes_watch;
-mod pipeline;
 mod stats;
+mod watched;
 
 #[doc(no_inline)]
 pub use bytes::Bytes;
-pub use changes::{Change, Changes, Event, Watched};
+pub use changes::{Change, Changes, Event};
 pub use client::Client;
 pub use from_value::{FromValue, WrongType};
 pub use keys::{Entry, Keys};
@@ -90,6 +92,7 @@ pub use quorate_codec::cmap::{
 pub use quorate_codec::corosync::{InvalidText, NodeId};
 pub use quorate_codec::qb::CsError;
 pub use stats::{Cleared, Stats, StatsChanges, StatsEvent};
+pub use watched::Watched;
 
 /// Configures a [`Client`]. Created by [`Client::builder`].
 pub type Builder = qbipc::engine::Builder<Cmap, Client>;

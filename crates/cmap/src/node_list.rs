@@ -1,21 +1,24 @@
-//! Reads the nodes that the daemon runs with, for programs that count majorities.
+//! The one reader of the nodes that the daemon runs with.
 //!
-//! This module is shared by the agent and the replica. It is not part of the public API.
+//! [`Client::nodes`] and its kin use it, as do the agent and the replica, which count majorities. It
+//! is not part of the public API.
 //!
 //! A reload deletes the keys that the file lacks before corosync validates the file. If corosync then
 //! refuses the file, it runs on with its old nodes and votes, but the keys stay deleted until a reload
 //! succeeds. A refusal never adds or changes a key.
 //!
-//! The list is read just when reloads happen, and an open iterator can
-//! [crash corosync](Client::keys) then. So keys are listed only after a refusal.
+//! The list is read just when reloads happen. Each of them deletes `nodelist.local_node_pos`, so
+//! [no listing may pass that key](Client::keys).
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use qbipc::engine::Reader;
 use quorate_codec::cmap::conf::node_key;
+use tracing::debug;
 
-use crate::client::prefix_of;
-use crate::nodes::{MAX_LINKS, MEMBERS, configured_keys, number, split_index};
+use crate::client::{key_of, prefix_of};
+use crate::get::{Rooms, get_all};
+use crate::nodes::{CONFIGURED, MEMBERS, number, split_index};
 use crate::{Client, Cmap, Entry, Error, Key, Node, NodeId, Nodes, Stats, Value, Watched};
 
 const EXPECTED_VOTES: &str = "quorum.expected_votes";
@@ -28,12 +31,7 @@ const TRACKING_BARRIER: &str = "runtime.votequorum.ev_tracking_barrier";
 const BARRIER: &str = "runtime.votequorum.ev_barrier";
 
 /// The keys that are read besides the node list.
-const SETTINGS: [&str; 6] =
-    [EXPECTED_VOTES, DEVICE_MODEL, DEVICE_VOTES, TRANSPORT, TRACKING_BARRIER, BARRIER];
-
-/// The longest run of unused positions that the reader crosses. An empty `node` section takes a
-/// position, and before corosync 3.1.10 so does each section inside `node`.
-const MAX_GAP: u32 = 16;
+const SETTINGS: [&str; 5] = [EXPECTED_VOTES, DEVICE_MODEL, DEVICE_VOTES, TRACKING_BARRIER, BARRIER];
 
 /// The nodes and the vote settings that a daemon runs with.
 #[derive(Clone, Debug, Default)]
@@ -94,6 +92,13 @@ struct Baseline {
     barrier: Option<u32>,
 }
 
+/// Whether a list has the former members that are not known to be configured.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Former {
+    Included,
+    Omitted,
+}
+
 impl NodeListReader {
     /// Reads the list. After a refused reload, this briefly opens a second connection.
     ///
@@ -105,17 +110,38 @@ impl NodeListReader {
     ///
     /// This method is cancel safe.
     pub async fn read(&mut self, client: &Client) -> Result<NodeList, Error> {
-        loop {
-            let is_refused = is_reload_refused(client).await?;
-            let keys = KeyMap::read(client).await?;
-            let runtime = if is_refused { Some(Runtime::read(client, &keys).await?) } else { None };
-            // A reload in between could make a shortened list look intact.
-            if is_reload_refused(client).await? == is_refused {
-                return Ok(match runtime {
-                    Some(runtime) => self.restore(keys, &runtime),
-                    None => self.accept(keys),
-                });
-            }
+        let (keys, runtime) = read_keys(client, &SETTINGS, read_knet_nodes).await?;
+        Ok(self.evaluate(keys, runtime.as_ref()))
+    }
+
+    /// Reads the nodes with their runtime state, without the vote settings. If knet's statistics cannot
+    /// be read after a refusal, the result is incomplete.
+    pub(crate) async fn read_nodes(client: &Client, former: Former) -> Result<Nodes, Error> {
+        let (keys, runtime) = read_keys(client, &[], try_read_knet_nodes).await?;
+        let mut reader = Self::default();
+        let list = reader.evaluate(keys, runtime.as_ref());
+        let members = match runtime {
+            Some(runtime) => runtime.members,
+            None => client.entries(MEMBERS).await?,
+        };
+        let mut nodes = reader.keys.to_list(&members).nodes;
+        for node in &list.nodes {
+            nodes.add(node.id);
+        }
+        if former == Former::Omitted {
+            nodes.retain(|node| match list.is_estimate {
+                true => node.position.is_some() || node.is_member(),
+                false => list.nodes.get(node.id).is_some(),
+            });
+        }
+        nodes.set_complete(!list.is_estimate && list.unidentified == 0);
+        Ok(nodes)
+    }
+
+    fn evaluate(&mut self, keys: KeyMap, runtime: Option<&Runtime>) -> NodeList {
+        match runtime {
+            Some(runtime) => self.restore(keys, runtime),
+            None => self.accept(keys),
         }
     }
 
@@ -187,22 +213,12 @@ pub async fn subscribe(client: &Client, prefix: &str) -> Result<Notifications, E
 struct KeyMap(BTreeMap<Key, Value>);
 
 impl KeyMap {
-    /// Reads the keys by name, until more than [`MAX_GAP`] positions in a row are unused.
-    async fn read(client: &Client) -> Result<Self, Error> {
-        let mut entries = Vec::new();
-        let mut positions = 0..=MAX_GAP;
-        loop {
-            let keys =
-                positions.clone().flat_map(|position| configured_keys(position, 0..MAX_LINKS));
-            let found = client.find_all(keys.collect()).await?;
-            let Some((last_used, _)) = found.last().and_then(|entry| node_key(entry.key.as_str()))
-            else {
-                break;
-            };
-            positions = positions.end() + 1..=last_used + 1 + MAX_GAP;
-            entries.extend(found);
-        }
-        entries.extend(client.find_all(SETTINGS.map(str::to_owned).into()).await?);
+    /// Lists the nodes' keys, whose positions can have gaps of any length: an empty `node` section takes
+    /// a position, and before corosync 3.1.10 so does each section inside `node`.
+    async fn read(client: &Client, settings: &[&str]) -> Result<Self, Error> {
+        let settings = settings.iter().map(|key| key_of(*key)).collect::<Result<_, _>>()?;
+        let mut entries = client.entries(CONFIGURED).await?;
+        entries.extend(get_all(&client.inner, None, settings, Rooms::Growing).await?);
         Ok(Self(entries.into_iter().map(|entry| (entry.key, entry.value)).collect()))
     }
 
@@ -235,15 +251,40 @@ struct Runtime {
     knet_nodes: BTreeSet<NodeId>,
 }
 
-impl Runtime {
-    async fn read(client: &Client, keys: &KeyMap) -> Result<Self, Error> {
-        let members = client.entries(MEMBERS).await?;
-        let knet_nodes = match keys.0.get(TRANSPORT).and_then(Value::as_str) {
-            Some("udp" | "udpu") => BTreeSet::new(),
-            _ => read_knet_nodes(client).await?,
+/// Reads the node list and the `settings`, and after a refusal also the traces of deleted nodes.
+async fn read_keys<'a, F: Future<Output = Result<BTreeSet<NodeId>, Error>>>(
+    client: &'a Client,
+    settings: &[&str],
+    read_knet_nodes: impl Fn(&'a Client) -> F,
+) -> Result<(KeyMap, Option<Runtime>), Error> {
+    loop {
+        let is_refused = is_reload_refused(client).await?;
+        let keys = KeyMap::read(client, settings).await?;
+        let runtime = if is_refused {
+            let members = client.entries(MEMBERS).await?;
+            let transport: Option<Value> = client.find(TRANSPORT).await?;
+            let knet_nodes = match transport.as_ref().and_then(Value::as_str) {
+                Some("udp" | "udpu") => BTreeSet::new(),
+                _ => Box::pin(read_knet_nodes(client)).await?,
+            };
+            Some(Runtime { members, knet_nodes })
+        } else {
+            None
         };
-        Ok(Self { members, knet_nodes })
+        // A reload in between could make a shortened list look intact.
+        if is_reload_refused(client).await? == is_refused {
+            return Ok((keys, runtime));
+        }
     }
+}
+
+/// Returns no nodes where [`read_knet_nodes`] fails, or may lack a runtime to connect in.
+async fn try_read_knet_nodes(client: &Client) -> Result<BTreeSet<NodeId>, Error> {
+    if !client.inner.is_in_own_runtime() {
+        return Ok(BTreeSet::new());
+    }
+    let nodes = read_knet_nodes(client).await;
+    Ok(nodes.inspect_err(|error| debug!(%error, "cannot read knet's nodes")).unwrap_or_default())
 }
 
 async fn read_knet_nodes(client: &Client) -> Result<BTreeSet<NodeId>, Error> {

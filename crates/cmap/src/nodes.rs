@@ -5,11 +5,11 @@ use quorate_codec::cmap::Value;
 use quorate_codec::corosync::NodeId;
 
 use crate::keys::Entry;
-use crate::{Client, Error};
 
 /// The cluster's nodes, ordered by id.
 ///
-/// Includes configured nodes and nodes that the daemon has seen. Returned by [`Client::nodes`].
+/// Includes configured nodes and nodes that the daemon has seen. Returned by
+/// [`Client::nodes`](crate::Client::nodes).
 ///
 /// # Examples
 ///
@@ -35,6 +35,8 @@ pub struct Nodes {
     by_id: BTreeMap<NodeId, Node>,
     /// The daemon has member keys, but for none of these nodes.
     has_unlisted_members: bool,
+    /// The daemon may run with other nodes too.
+    is_incomplete: bool,
 }
 
 /// A node's configuration and runtime state.
@@ -86,16 +88,10 @@ pub enum MemberStatus {
 }
 
 /// The prefix of the configured nodes' keys.
-pub(crate) const NODELIST: &str = "nodelist.";
+pub(crate) const CONFIGURED: &str = "nodelist.node.";
 
 /// The prefix of the nodes' runtime keys.
 pub(crate) const MEMBERS: &str = "runtime.members.";
-
-/// The runtime keys of each node.
-const RUNTIME_FIELDS: [&str; 4] = ["status", "ip", "join_count", "config_version"];
-
-/// The number of links that a node can have.
-pub(crate) const MAX_LINKS: u8 = 8;
 
 impl Nodes {
     /// Returns the node with the given id.
@@ -123,6 +119,14 @@ impl Nodes {
         self.by_id.is_empty()
     }
 
+    /// Returns `true` if this has every node that the daemon is configured with.
+    ///
+    /// That is unknown if an entry has no id in cmap, and can be unknown
+    /// [after a refused reload](crate::Client::configured_nodes).
+    pub fn is_complete(&self) -> bool {
+        !self.is_incomplete
+    }
+
     /// Returns `true` if the daemon may be corosync 2.
     ///
     /// corosync 2 **aborts** on any request that it does not know, such as `node_status` in
@@ -132,47 +136,28 @@ impl Nodes {
         !self.has_unlisted_members && self.iter().all(|node| node.status.is_none())
     }
 
-    pub(crate) async fn read_all(client: &Client) -> Result<Self, Error> {
-        let (configured, runtime) =
-            tokio::try_join!(client.entries(NODELIST), client.entries(MEMBERS))?;
-        Ok(Self::of(&configured, &runtime))
+    /// Removes the nodes that `is_kept` rejects.
+    pub(crate) fn retain(&mut self, is_kept: impl Fn(&Node) -> bool) {
+        let has_members = !self.may_be_corosync_2();
+        self.by_id.retain(|_, node| is_kept(node));
+        // A reload can remove every member from the node list.
+        self.has_unlisted_members |= has_members && self.may_be_corosync_2();
     }
 
-    /// Reads the keys by name, because an iteration would visit every key of the map.
-    pub(crate) async fn read_configured(client: &Client) -> Result<Self, Error> {
-        let mut configured = Vec::new();
-        let mut ids = Vec::new();
-        let mut rings: Vec<u8> = (0..MAX_LINKS).collect();
-        for position in 0u32.. {
-            let keys = configured_keys(position, rings.iter().copied());
-            let entries = client.find_all(keys).await?;
-            if entries.is_empty() {
-                break;
-            }
-            for node in &Self::of(&entries, &[]) {
-                // corosync requires the same links of all nodes, but tolerates one that has none.
-                if !node.addresses.is_empty() {
-                    rings.retain(|ring| node.addresses.contains_key(ring));
-                }
-                ids.push(node.id);
-            }
-            configured.extend(entries);
-        }
-        let fields = |id| RUNTIME_FIELDS.iter().map(move |field| format!("{MEMBERS}{id}.{field}"));
-        let runtime = client.find_all(ids.into_iter().flat_map(fields).collect()).await?;
-        let mut nodes = Self::of(&configured, &runtime);
-        if nodes.may_be_corosync_2() {
-            // A reload can remove every member from the node list.
-            nodes.has_unlisted_members = !client.entries(MEMBERS).await?.is_empty();
-        }
-        Ok(nodes)
+    /// Adds a node of which only the id is known, unless it is present.
+    pub(crate) fn add(&mut self, id: NodeId) -> &mut Node {
+        self.by_id.entry(id).or_insert_with(|| Node { id, ..Node::default() })
+    }
+
+    pub(crate) fn set_complete(&mut self, is_complete: bool) {
+        self.is_incomplete = !is_complete;
     }
 
     pub(crate) fn of(configured: &[Entry], runtime: &[Entry]) -> Self {
         let mut nodes = Self::default();
         let mut by_position: BTreeMap<u32, Node> = BTreeMap::new();
         for Entry { key, value } in configured {
-            let Some((position, field)) = split_index(key.as_str(), "nodelist.node.") else {
+            let Some((position, field)) = split_index(key.as_str(), CONFIGURED) else {
                 continue;
             };
             let node = by_position.entry(position).or_default();
@@ -184,9 +169,7 @@ impl Nodes {
         nodes.by_id.extend(with_id.map(|node| (node.id, node)));
         for Entry { key, value } in runtime {
             let Some((id, field)) = split_index(key.as_str(), MEMBERS) else { continue };
-            let id = NodeId::new(id);
-            let node = nodes.by_id.entry(id).or_insert_with(|| Node { id, ..Node::default() });
-            node.set_runtime(field, value);
+            nodes.add(NodeId::new(id)).set_runtime(field, value);
         }
         nodes
     }
@@ -222,13 +205,6 @@ impl Node {
     }
 }
 
-/// Returns the keys that configure the node at `position`, with the addresses of these links.
-pub(crate) fn configured_keys(position: u32, links: impl Iterator<Item = u8>) -> Vec<String> {
-    let fields = ["nodeid", "name", "quorum_votes"].map(str::to_owned).into_iter();
-    let fields = fields.chain(links.map(|link| format!("ring{link}_addr")));
-    fields.map(|field| format!("nodelist.node.{position}.{field}")).collect()
-}
-
 /// Splits `{prefix}N.FIELD` into `N` and `FIELD`.
 pub(crate) fn split_index<'a>(key: &'a str, prefix: &str) -> Option<(u32, &'a str)> {
     let (number, field) = key.strip_prefix(prefix)?.split_once('.')?;
@@ -250,7 +226,7 @@ fn text(value: &Value) -> Option<String> {
 impl FromIterator<Node> for Nodes {
     fn from_iter<I: IntoIterator<Item = Node>>(nodes: I) -> Self {
         let by_id = nodes.into_iter().map(|node| (node.id, node)).collect();
-        Self { by_id, has_unlisted_members: false }
+        Self { by_id, ..Self::default() }
     }
 }
 

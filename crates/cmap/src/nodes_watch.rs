@@ -13,8 +13,11 @@ use tracing::debug;
 
 use crate::changes::{RETRY_DELAY, is_transient};
 use crate::node_list::{Notifications, subscribe};
-use crate::nodes::{MEMBERS, NODELIST};
+use crate::nodes::MEMBERS;
 use crate::{Client, Error, Nodes};
+
+/// The prefix of the keys that a reload changes, even if it changes no node or is refused.
+const NODELIST: &str = "nodelist.";
 
 /// How long a read waits after a reload, since other nodes may be about to reload too.
 const SETTLING_TIME: Duration = Duration::from_millis(250);
@@ -26,7 +29,7 @@ pub enum NodesState {
     /// The client is disconnected or the daemon is unresponsive. Any earlier list is stale.
     #[default]
     Unknown,
-    /// The current nodes.
+    /// The current nodes, as [`Client::nodes`] returns them.
     Known(Nodes),
 }
 
@@ -40,13 +43,11 @@ pub enum NodesState {
 ///
 /// # Reloads
 ///
-/// Each read lists the keys, which [can crash corosync](Client::keys) during reloads. So a reload
-/// cancels a read in flight, and the next read waits until the watch has seen no reload for 250 ms.
+/// Several nodes may reload at once, and the keys [should not be listed](Client::keys) meanwhile. So
+/// the next read waits until the watch has seen no reload for 250 ms.
 /// Meanwhile [`now`](Self::now) returns [`NodesState::Unknown`]. A watch sees a reload only when it is
 /// polled or `now` is called, so allow for the wait in any timeout. Outside the client's runtime, the
 /// wait starts one timer thread for the process.
-///
-/// A read stays open when its future is dropped. Poll the watch again soon, or drop it.
 ///
 /// # Examples
 ///

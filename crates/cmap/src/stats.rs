@@ -16,8 +16,8 @@ use quorate_codec::cmap::{
 use quorate_codec::qb::CsError;
 
 use crate::client::{key_of, prefix_of};
+use crate::connection::{Connection, connected};
 use crate::get::{Rooms, explain, get};
-use crate::iterate::{Connection, wait};
 use crate::keys::{Entry, Keys, entries};
 use crate::{Error, FromValue, StatsBuilder};
 
@@ -25,8 +25,8 @@ use crate::{Error, FromValue, StatsBuilder};
 ///
 /// The statistics are a separate map, so they need their own connection, which clones share.
 ///
-/// **[`keys`](Self::keys) and [`entries`](Self::entries) can crash corosync before 3.1.4**, if another
-/// client disconnects during the listing.
+/// **[`keys`](Self::keys) and [`entries`](Self::entries) can crash corosync before 3.1.4**, if one of
+/// the listed keys is deleted meanwhile. Each client that disconnects deletes some under `stats.ipcs.`.
 ///
 /// | prefix | statistics |
 /// |---|---|
@@ -113,7 +113,7 @@ impl Stats {
         read.await.map_err(|error| explain(error, &key, Map::Stats))
     }
 
-    /// Returns a stream of the keys that start with `prefix`. An empty prefix matches every key.
+    /// Lists the keys that start with `prefix`. An empty prefix matches every key.
     ///
     /// # Errors
     ///
@@ -128,7 +128,7 @@ impl Stats {
     ) -> Result<Keys, Error> {
         let prefix = prefix_of(prefix)?;
         let epoch = self.select_map().await?;
-        Keys::start(&self.inner, Some(epoch), prefix).await
+        Keys::read(&self.inner, epoch, prefix).await
     }
 
     /// Returns the keys that start with `prefix`, with their values. An empty prefix matches every
@@ -147,7 +147,7 @@ impl Stats {
     ) -> Result<Vec<Entry>, Error> {
         let prefix = prefix_of(prefix)?;
         let epoch = self.select_map().await?;
-        entries(&self.inner, Some(epoch), prefix, Rooms::Large).await
+        entries(&self.inner, epoch, prefix, Rooms::Large).await
     }
 
     /// Resets the selected statistics to zero.
@@ -192,9 +192,9 @@ impl Stats {
     ///
     /// # Errors
     ///
-    /// Returns [`InvalidInput`](crate::ErrorKind::InvalidInput) if the key holds a client's process
-    /// name, because tracking such a key corrupts corosync's memory. Also fails if the call times
-    /// out or the client is closed.
+    /// Returns [`InvalidInput`](crate::ErrorKind::InvalidInput) if the key ends in a dot, as a
+    /// [prefix](Self::watch_keys) does, or holds a client's process name, because tracking such a key
+    /// corrupts corosync's memory. Also fails if the call times out or the client is closed.
     ///
     /// # Cancel safety
     ///
@@ -203,13 +203,22 @@ impl Stats {
         &self,
         key: impl TryInto<Key, Error = impl Into<Box<dyn std::error::Error + Send + Sync>>>,
     ) -> Result<StatsChanges, Error> {
-        self.track(Target::Key(key_of(key)?), ChangeKinds::MODIFY).await
+        let key = key_of(key)?;
+        if key.as_str().ends_with('.') {
+            let problem = "no statistic ends in a dot; use `watch_keys` for a prefix";
+            return Err(Error::invalid_input(problem).with_context(key));
+        }
+        self.track(Target::Key(key), ChangeKinds::MODIFY).await
     }
 
     /// Subscribes to the creation and deletion of keys that start with `prefix`.
     ///
     /// corosync does not report changes to their values. It reports nothing for the prefix
     /// `stats.schedmiss.`, but [`watch`](Self::watch) works on one such key.
+    ///
+    /// corosync also omits the deletion of a key that any program's listing is passing at that moment,
+    /// and nothing tells a subscriber so. A client of the daemon has many keys, so take the deletion of
+    /// any of them as its end.
     ///
     /// # Errors
     ///
@@ -229,10 +238,7 @@ impl Stats {
     /// Waits for a connection, selects the statistics map once per connection, and returns the
     /// epoch.
     async fn select_map(&self) -> Result<Epoch, Error> {
-        let epoch = match self.inner.epoch() {
-            Some(epoch) => epoch,
-            None => wait(&self.inner).await?,
-        };
+        let epoch = connected(&self.inner).await?;
         if *self.selected.lock().unwrap_or_else(PoisonError::into_inner) == Some(epoch) {
             return Ok(epoch);
         }

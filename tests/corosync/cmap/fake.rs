@@ -177,7 +177,7 @@ async fn cancelled_iterations_are_finalized() {
         let client = connect(fake).await;
         let stats = stats(fake).await;
         assert_eq!(fake.iterations(), 0);
-        // Dropped in the middle, with a window full of other calls.
+        // Dropped half read, with a window full of other calls.
         let mut keys = client.keys("").await.unwrap();
         assert!(keys.next().await.unwrap().is_ok());
         let calls: Vec<_> = (0..200)

@@ -2,11 +2,14 @@
 
 mod calls;
 mod cmapctl;
+mod current;
 mod dropped_replies;
 mod fake;
 mod hostile;
 mod iteration;
 mod lagging;
+mod listing;
+mod mistakes;
 mod nodes;
 mod refusals;
 mod stats;

@@ -72,7 +72,8 @@ fn each_watch_has_its_own_target_and_kinds() {
             let deleted = exact.clone().kinds(ChangeKinds::DELETE);
             let mut exact = client.watch(exact).await.unwrap();
             let mut deleted = client.watch(deleted).await.unwrap();
-            let mut all = client.watch(Watched::prefix("").unwrap()).await.unwrap();
+            let mut all =
+                client.watch(Watched::prefix("").unwrap().allow_daemon_crash()).await.unwrap();
             let dropped = client.watch(Watched::prefix("test.").unwrap()).await.unwrap();
             client.set("test.one.two", 1u8).await.unwrap();
             drop(dropped);

@@ -1,7 +1,8 @@
 //! A cmap iterator that is open across reloads can crash corosync.
 //!
-//! Only `race` provokes the crash. The other tests check which requests are sent, and when.
+//! Only `race` provokes the crash. The other tests check what is read, with which requests, and when.
 
+mod nodes;
 mod race;
 mod reader;
 mod replay;
@@ -86,6 +87,15 @@ fn requests(recording: &Recording, name: &str) -> Vec<Duration> {
     messages
         .filter(|message| message["channel"] == "request" && message["name"] == name)
         .map(|request| Duration::from_secs_f64(request["t"].as_f64().unwrap()))
+        .collect()
+}
+
+/// Returns the prefix of each listing.
+fn listed_prefixes(recording: &Recording) -> Vec<String> {
+    let messages = recording.decode().unwrap().into_iter().map(|message| message.to_json());
+    messages
+        .filter(|message| message["channel"] == "request" && message["name"] == "ITER_INIT")
+        .map(|request| request["fields"]["prefix"].as_str().unwrap().to_owned())
         .collect()
 }
 

@@ -1,4 +1,4 @@
-//! The reader of the node list, which the agent and `Replica` share.
+//! The reader of the node list, which the agent and `Replica` share with `nodes`.
 
 use std::time::Duration;
 
@@ -11,28 +11,34 @@ use quorate_tests::live::{Cluster, has_corosync, skip_unless};
 use quorate_tests::reload::{UDPU, edit, entry};
 use tokio::time::sleep;
 
-use super::{Daemons, SECOND, Stateless, cmap_beside, conf, invalid_conf, requests};
+use super::{
+    Daemons, SECOND, Stateless, cmap_beside, conf, invalid_conf, listed_prefixes, requests,
+};
+
+/// The prefix of the nodes' keys. It leaves out `nodelist.local_node_pos`, which every reload deletes.
+const NODES: &str = "nodelist.node.";
 
 #[tokio::test(start_paused = true)]
-async fn the_reader_lists_only_after_a_refusal() {
+async fn the_reader_lists_only_the_nodes_unless_a_reload_was_refused() {
     let daemons = Daemons::start();
     let mut reader = NodeListReader::default();
     let mut nodes_and_listings = async || {
         let (proxy, options) = daemons.record().await;
         let list = reader.read(&cmap_beside(options).await).await.unwrap();
-        let listings = requests(&proxy.finish(), "ITER_INIT").len();
-        (list.count(), listings)
+        (list.count(), listed_prefixes(&proxy.finish()))
     };
-    assert_eq!(nodes_and_listings().await, (3, 0));
+    let only_nodes = |count| (count, vec![NODES.to_owned()]);
+    assert_eq!(nodes_and_listings().await, only_nodes(3));
     daemons.reload(conf(40)).await.unwrap();
-    assert_eq!(nodes_and_listings().await, (40, 0));
+    assert_eq!(nodes_and_listings().await, only_nodes(40));
     daemons.reload(invalid_conf(2)).await.unwrap_err();
-    assert_eq!(nodes_and_listings().await, (40, 2), "it lists the members and the statistics");
+    let all = [NODES, "runtime.members.", "stats.knet.node"].map(str::to_owned);
+    assert_eq!(nodes_and_listings().await, (40, all.into()));
     daemons.reload(conf(3)).await.unwrap();
-    assert_eq!(nodes_and_listings().await, (3, 0));
+    assert_eq!(nodes_and_listings().await, only_nodes(3));
 }
 
-async fn assert_replica_reads_by_name(reloaded: String, reply_delay: Duration) {
+async fn assert_replica_lists_only_the_nodes(reloaded: String, reply_delay: Duration) {
     let daemons = Daemons::start();
     let (proxy, options) = daemons.record().await;
     let _replica = Group::builder().connect_options(options).replica("g", Stateless).await.unwrap();
@@ -44,27 +50,28 @@ async fn assert_replica_reads_by_name(reloaded: String, reply_delay: Duration) {
     sleep(10 * SECOND).await;
     let recording = proxy.finish();
     assert!(requests(&recording, "GET").last() > Some(&SECOND), "it reads the list again");
-    assert_eq!(requests(&recording, "ITER_INIT"), []);
+    let prefixes = listed_prefixes(&recording);
+    assert!(prefixes.iter().all(|prefix| prefix == NODES), "{prefixes:?}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_replica_opens_no_iterator() {
-    assert_replica_reads_by_name(conf(4), Duration::ZERO).await;
+async fn a_replica_lists_only_the_nodes() {
+    assert_replica_lists_only_the_nodes(conf(4), Duration::ZERO).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_replica_opens_no_iterator_when_a_reload_overflows_its_queue() {
+async fn a_replica_lists_only_the_nodes_when_a_reload_overflows_its_queue() {
     let keys = Vec::from_iter((0..3000).map(|index| format!("key{index}: x\n"))).concat();
     let reloaded = conf(3).replace("name: n3\n", &format!("name: n3\n{keys}"));
-    assert_replica_reads_by_name(reloaded, SECOND / 2).await;
+    assert_replica_lists_only_the_nodes(reloaded, SECOND / 2).await;
 }
 
 /// Each section inside `node` takes a position.
 #[test]
 #[ignore = "slow"]
-fn the_reader_finds_what_a_listing_finds_across_the_longest_gaps() {
+fn the_reader_finds_the_nodes_across_gaps_inside_them() {
     skip_unless!(has_corosync());
-    let gap = "meta {\nrack: a\n}\n".repeat(16);
+    let gap = "meta {\nrack: a\n}\n".repeat(17);
     // corosync does not start unless the address and the id of node 1 stay at position 0.
     for (place, first) in [("    ring0_addr", 2), ("    nodeid", 2), ("    name", 1), ("  }\n", 1)]
     {

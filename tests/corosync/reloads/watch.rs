@@ -42,11 +42,11 @@ async fn a_burst_of_reloads_causes_one_read_after_the_last() {
         start.elapsed()
     };
     let (state, last_reload) = tokio::join!(watch.changed(), burst);
-    assert_eq!(count(state.unwrap()), Some(4));
+    assert_eq!(count(state.unwrap()), Some(6));
 
-    // A read takes two listings.
+    // A read takes two listings, and after a refusal one more of the statistics.
     let listings = requests(&proxy.finish(), "ITER_INIT");
-    assert_eq!(listings.len(), 4, "{listings:?}");
+    assert_eq!(listings.len(), 5, "{listings:?}");
     assert!(listings[2].abs_diff(last_reload + SETTLING) < MOMENT / 2, "{listings:?}");
 }
 
@@ -104,7 +104,7 @@ async fn the_wait_begins_when_now_sees_the_reload() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reload_ends_a_listing_in_flight() {
+async fn a_read_that_is_not_polled_keeps_no_iterator_across_a_reload() {
     let (daemons, mut watch) = start().await;
     daemons.fake.leave(3).unwrap();
     sleep(MOMENT).await;
@@ -112,11 +112,10 @@ async fn a_reload_ends_a_listing_in_flight() {
         assert!(watch.changed().now_or_never().is_none());
         sleep(MOMENT).await;
     }
-    assert_eq!(daemons.fake.iterations(), 2);
+    assert_eq!(daemons.fake.iterations(), 0);
 
     daemons.reload(conf(4)).await.unwrap();
     timeout(MOMENT, watch.changed()).await.unwrap_err();
-    assert_eq!(daemons.fake.iterations(), 0);
     assert_eq!(count(watch.changed().await.unwrap()), Some(4));
 }
 
@@ -160,14 +159,25 @@ fn the_wait_ends_on_any_executor() {
     assert_eq!(count(watch.last()), Some(6));
 }
 
+/// Only the client's runtime is sure to be able to connect for knet's statistics.
+#[test]
+fn on_another_executor_a_refusal_makes_the_list_incomplete() {
+    let home = runtime::multi_thread(1);
+    let (daemons, mut watch) = start_reloaded(&home);
+    home.block_on(daemons.reload(invalid_conf(3))).unwrap_err();
+    let is_incomplete =
+        |state: &NodesState| state.known().is_some_and(|nodes| !nodes.is_complete());
+    assert_eq!(count(runtime::without_tokio(watch.wait_for(is_incomplete)).unwrap()), Some(3));
+}
+
 #[test]
 fn another_executor_does_not_repeat_the_wait() {
     let home = runtime::paused();
-    let (daemons, mut watch) = start_reloaded(&home);
+    let (_daemons, mut watch) = start_reloaded(&home);
     home.block_on(async { sleep(SETTLING + MOMENT).await });
     assert!(watch.changed().now_or_never().is_none());
-    home.block_on(async { sleep(MOMENT).await });
-    assert_eq!(daemons.fake.iterations(), 2);
+    let changed = home.block_on(async { timeout(MOMENT, watch.changed()).await });
+    assert_eq!(count(changed.unwrap().unwrap()), Some(4));
 }
 
 #[test]

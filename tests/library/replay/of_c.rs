@@ -9,7 +9,7 @@ use qbipc::server::{ListenOptions, ServerConnection};
 use quorate::cmap::{ChangeKind, Value, Watched};
 use quorate::quorum::TrackFlags;
 use quorate::{cfg, cmap, cpg, quorum};
-use quorate_codec::cmap::{Prefix, Room};
+use quorate_codec::cmap::Room;
 use quorate_fixtures::captures::corosync::{Capture, Channel, directory};
 use tokio::task::JoinSet;
 
@@ -200,11 +200,6 @@ async fn cmap() {
         Request::Get(mut get) => {
             get.room = Room::SMALL;
             Request::Get(get)
-        }
-        // Ours picks the keys itself, since a daemon may forget the prefix.
-        Request::IterInit(mut init) => {
-            init.prefix = Prefix::all();
-            Request::IterInit(init)
         }
         other => other,
     };

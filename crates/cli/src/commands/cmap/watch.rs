@@ -73,16 +73,19 @@ impl Watch {
     async fn subscribe(&self, cluster: &Cluster) -> Result<Changes, Failure> {
         let is_prefix = self.prefix || self.name.as_str().is_empty();
         if self.stats {
+            if !is_prefix && self.name.as_str().ends_with('.') {
+                return Err(Failure::usage("no statistic ends in a dot; add --prefix"));
+            }
             let stats = reconnect::connect(cluster.stats(), self.reconnect).await?;
             let watch = async || Statistics::watch(&stats, &self.name, is_prefix).await;
             return reconnect::call(self.reconnect, watch).await.map(Changes::Stats);
         }
-        let watched = match is_prefix {
+        let watched: Watched = match is_prefix {
             true => self.name.clone().into(),
             false => Watched::key(self.name.as_str()).map_err(Failure::usage)?,
         };
         let client = reconnect::connect(cluster.cmap(), self.reconnect).await?;
-        let watch = async || client.watch(watched.clone()).await;
+        let watch = async || client.watch(watched.clone().allow_daemon_crash()).await;
         reconnect::call(self.reconnect, watch).await.map(Changes::Icmap)
     }
 }

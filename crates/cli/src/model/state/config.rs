@@ -68,7 +68,8 @@ impl Config {
         Some(links)
     }
 
-    /// Adds the members, and the file's nodes that corosync has seen or still has links to.
+    /// Adds the members, and the file's nodes that corosync has seen or still has links to. Those that
+    /// cmap does not list get their settings from the file.
     pub(crate) fn restored(
         &self,
         map: &Map,
@@ -79,8 +80,10 @@ impl Config {
         let entries = conf.map(Conf::nodes).unwrap_or_default();
         let listed = entries.iter().filter_map(|entry| entry.id().map(NodeId::new));
         let known = listed.filter(|id| quorum.node(*id).is_some() || is_linked(*id));
-        let lost =
-            known.chain(quorum.members.iter().copied()).filter(|id| self.nodes.get(*id).is_none());
+        let ids = known
+            .chain(quorum.members.iter().copied())
+            .chain(self.nodes.iter().map(|node| node.id));
+        let lost = ids.filter(|id| self.nodes.get(*id).is_none_or(|node| node.position.is_none()));
         let restore = |id: NodeId| {
             let entry = entries.iter().find(|entry| entry.id() == Some(id.get()));
             let mut node = entry.map(node_of).unwrap_or_default();
@@ -101,9 +104,9 @@ impl Config {
         names.find(|name| !name.is_empty()).map_or_else(|| id.to_string(), printable)
     }
 
-    /// Whether there is a node list, and this node is not in it.
+    /// Whether there is a complete node list, and this node is not in it.
     pub(crate) fn omits(&self, id: NodeId) -> bool {
-        !self.nodes.is_empty() && self.nodes.get(id).is_none()
+        !self.nodes.is_empty() && self.nodes.is_complete() && self.nodes.get(id).is_none()
     }
 }
 

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use corosync_cmap::{Entry, Error, Value};
-use quorate_codec::cmap::conf::node_key;
 
 use super::{Config, on_new_connection};
 use crate::util::cluster::Cluster;
@@ -19,23 +18,13 @@ impl Map {
         let fetch = || async {
             let client = cluster.cmap().connect().await?;
             let map = Self::new(client.entries("").await?);
-            let mut config = Config::read(&client).await?;
-            // A section inside `node` leaves a gap in the positions, at which that read stops.
-            if config.nodes.len() < map.count_node_ids() {
-                let all = client.nodes().await?.into_iter();
-                config.nodes = all.filter(|node| node.position.is_some()).collect();
-            }
-            Ok((map, config))
+            Ok((map, Config::read(&client).await?))
         };
         on_new_connection(Duration::from_secs(1), fetch).await
     }
 
     fn new(entries: Vec<Entry>) -> Self {
         entries.into_iter().map(|entry| (entry.key.as_str().to_owned(), entry.value)).collect()
-    }
-
-    fn count_node_ids(&self) -> usize {
-        self.0.keys().filter(|key| matches!(node_key(key), Some((_, "nodeid")))).count()
     }
 
     /// A number, or text that is one: what corosync does not know the type of is text.

@@ -92,6 +92,11 @@ impl State {
         if let Some(Missing { what, error, .. }) = &self.missing {
             log::warn(format_args!("{what} are missing: {}", explain::text(error)));
         }
+        if !self.config.nodes.is_complete() {
+            log::warn(format_args!(
+                "nodes may be missing: cmap does not identify all of them; run `quorate doctor`"
+            ));
+        }
         warn_of_unknown_age(self.quorum.token_error.as_ref());
     }
 }

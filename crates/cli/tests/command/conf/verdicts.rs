@@ -317,6 +317,29 @@ fn member_that_a_refused_reload_deleted_from_cmap_only_needs_a_reload() {
 }
 
 #[test]
+fn nodes_has_a_node_behind_a_gap_or_a_refusal_or_warns() {
+    skip_unless!(has_corosync());
+    let no_third = "nodelist.node.2.nodeid=; nodelist.node.2.name=; nodelist.node.2.ring0_addr=";
+    for (transport, after_refusal) in [("knet", 3), ("udpu", 2)] {
+        let mut pair = Pair::new(&format!("{THIRD_NODE}; totem.transport={transport}"));
+        pair.run(1, r"sed -i '/ring0_addr: 10.9.8.1/a }\nnode {' $NODE/corosync.conf");
+        pair.node(1).start();
+        let count = |pair: &Pair| {
+            let nodes = json_lines(&pair.output(1, "quorate nodes --json")).remove(0);
+            nodes["nodes"].as_array().map(Vec::len)
+        };
+        pair.node(1).wait_until("it lists all nodes", || count(&pair) == Some(3));
+        pair.edit(1, "");
+        assert!(pair.reload(1));
+        pair.edit(1, &format!("{no_third}; totem.join=1"));
+        assert!(!pair.reload(1));
+        assert_eq!(count(&pair), Some(after_refusal));
+        let warns = stderr(&pair.run(1, "quorate nodes")).contains("nodes may be missing");
+        assert_eq!(warns, after_refusal < 3);
+    }
+}
+
+#[test]
 fn daemon_with_a_placeholder_file_restarts_alone() {
     skip_unless!(has_corosync());
     let mut pair = Pair::new("");

@@ -96,6 +96,7 @@ fn quorum(simulation: &Simulation, at: u32) -> Quorum {
 fn node(map: &Map, quorum: &Quorum, position: usize) -> Node {
     let key = |name| format!("nodelist.node.{position}.{name}");
     let mut node = Node::default();
+    node.position = position.try_into().ok();
     node.id = NodeId::new(map.get(&key("nodeid")).unwrap());
     node.name = map.text(&key("name")).map(Into::into);
     node.addresses.extend(map.text(&key("ring0_addr")).map(|address| (0, address.into())));
