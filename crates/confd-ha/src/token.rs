@@ -28,7 +28,6 @@ use crate::secret::read_limited;
 #[derive(Clone)]
 pub struct Token {
     bytes: Zeroizing<Vec<u8>>,
-    legacy: Option<Zeroizing<Vec<u8>>>,
 }
 
 impl Token {
@@ -91,14 +90,6 @@ impl Token {
         &self.bytes
     }
 
-    /// Returns the input with only one final LF removed, if that differs from the token.
-    ///
-    /// Older resource agents read token files that way. During a rolling upgrade, a node needs this
-    /// value to join a primary that such an agent controls.
-    pub fn legacy(&self) -> Option<&[u8]> {
-        self.legacy.as_deref().map(Vec::as_slice)
-    }
-
     /// Describes content that is part of the token but probably unintended, without revealing it.
     pub fn warning(&self) -> Option<&'static str> {
         let invisible = |c: char| {
@@ -125,7 +116,6 @@ impl Token {
     }
 
     fn parse(input: &[u8]) -> Result<Self, SecretProblem> {
-        let legacy = input.strip_suffix(b"\n").unwrap_or(input);
         // Growing the buffer would leave unwiped copies behind.
         let mut bytes = Zeroizing::new(Vec::with_capacity(input.len() + 1));
         if let Ok(text) = std::str::from_utf8(input) {
@@ -141,16 +131,16 @@ impl Token {
             }
             bytes.truncate(end);
         } else {
-            bytes.extend_from_slice(input.strip_suffix(b"\r\n").unwrap_or(legacy));
+            let line = input.strip_suffix(b"\r\n").or_else(|| input.strip_suffix(b"\n"));
+            bytes.extend_from_slice(line.unwrap_or(input));
         }
-        let legacy = (*bytes != legacy).then(|| Zeroizing::new(legacy.to_vec()));
-        Ok(Self { legacy, ..Self::checked(bytes)? })
+        Self::checked(bytes)
     }
 
     fn checked(bytes: Zeroizing<Vec<u8>>) -> Result<Self, SecretProblem> {
         match bytes.len() {
             0 => Err(SecretProblem::Empty),
-            1..=Self::MAX_LEN => Ok(Self { bytes, legacy: None }),
+            1..=Self::MAX_LEN => Ok(Self { bytes }),
             _ => Err(SecretProblem::TooLong(Self::MAX_LEN)),
         }
     }
@@ -213,19 +203,18 @@ mod tests {
     }
 
     #[test]
-    fn editor_artifacts_are_only_part_of_the_legacy_token() {
-        for (content, legacy) in [
-            ("sec", None),
-            ("sec\n", None),
-            ("sec\r\n", Some("sec\r")),
-            ("sec\r", Some("sec\r")),
-            ("sec\n\n", Some("sec\n")),
-            ("\u{feff}sec\n", Some("\u{feff}sec")),
-            ("\u{feff}\r\n \nsec\r\n\t\r\n", Some("\u{feff}\r\n \nsec\r\n\t\r")),
+    fn editor_artifacts_are_not_part_of_the_token() {
+        for content in [
+            "sec",
+            "sec\n",
+            "sec\r\n",
+            "sec\r",
+            "sec\n\n",
+            "\u{feff}sec\n",
+            "\u{feff}\r\n \nsec\r\n\t\r\n",
         ] {
             let token = read(content, 0o600).unwrap();
             assert_eq!((token.as_bytes(), token.warning()), (&b"sec"[..], None), "{content:?}");
-            assert_eq!(token.legacy(), legacy.map(str::as_bytes), "{content:?}");
             assert_eq!(format!("{token:?}"), "Token(..)");
         }
     }

@@ -38,8 +38,6 @@ pub(crate) enum Mark {
     /// ended nor ceased to be primary unexpectedly. Its database cannot have gone back. It holds
     /// only for the process that the run directory records.
     Current,
-    /// An older agent is in the cluster, which takes a CR or a byte order mark as part of the token.
-    RawToken,
     /// An operator has stopped the supervisor, and the node has not been in sync since. It may have
     /// missed ledgers, and may have followed for longer than its position says.
     Paused,
@@ -59,7 +57,7 @@ pub(crate) enum Note {
 }
 
 /// The names of the files.
-const FILES: [(Mark, &str); 13] = [
+const FILES: [(Mark, &str); 12] = [
     (Mark::Active, "active"),
     (Mark::Starting, "starting"),
     (Mark::Opening, "north-opening"),
@@ -69,7 +67,6 @@ const FILES: [(Mark, &str); 13] = [
     (Mark::Silent, "silent"),
     (Mark::Ordered, "ordered"),
     (Mark::Current, "current"),
-    (Mark::RawToken, "raw-token"),
     (Mark::Paused, "paused"),
     (Mark::CannotOpen, "cannot-open"),
     (Mark::Unnotified, "unnotified"),

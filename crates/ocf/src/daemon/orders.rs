@@ -16,7 +16,6 @@ use zeroize::Zeroizing;
 
 use super::endpoint::{self, Recorded};
 use super::guess::Guess;
-use super::{Mark, Marks};
 use crate::error::Error;
 use crate::files;
 use crate::flavour::Flavour;
@@ -50,7 +49,6 @@ pub(crate) fn token(parameters: &Parameters) -> Result<Token, Error> {
 #[derive(Clone, Debug)]
 pub(crate) struct Orders {
     parameters: Parameters,
-    marks: Marks,
     run_directory: PathBuf,
     pub(super) guess: Option<Guess>,
     /// The connection of an order to follow, until its result. A new connection makes the daemon
@@ -60,8 +58,8 @@ pub(crate) struct Orders {
 
 impl Orders {
     pub(super) fn new(parameters: &Parameters, run_directory: &Path, guess: Option<Guess>) -> Self {
-        let (marks, run_directory) = (Marks::new(run_directory), run_directory.to_owned());
-        Self { parameters: parameters.clone(), marks, run_directory, guess, held: Arc::default() }
+        let run_directory = run_directory.to_owned();
+        Self { parameters: parameters.clone(), run_directory, guess, held: Arc::default() }
     }
 
     /// Where the daemon may listen, beginning with where it last answered.
@@ -202,11 +200,7 @@ impl Orders {
     }
 
     fn token(&self) -> Result<Token, Error> {
-        let token = token(&self.parameters).or_else(|error| self.kept_token().ok_or(error))?;
-        match token.legacy() {
-            Some(raw) if self.marks.has(Mark::RawToken) => Token::new(raw).map_err(Error::Token),
-            _ => Ok(token),
-        }
+        token(&self.parameters).or_else(|error| self.kept_token().ok_or(error))
     }
 
     fn kept_token(&self) -> Option<Token> {
@@ -341,8 +335,6 @@ mod tests {
 
         files::replace(&file, b"sec\r\n", 0o640).unwrap();
         assert_eq!(orders().token().unwrap().as_bytes(), b"sec");
-        Marks::new(directory.path()).set(Mark::RawToken).unwrap();
-        assert_eq!(orders().token().unwrap().as_bytes(), b"sec\r", "beside an older agent");
     }
 
     #[tokio::test]

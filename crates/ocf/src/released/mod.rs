@@ -294,10 +294,12 @@ async fn the_run_directory_opens_whole() {
     let root = copy("232b1cbe", &[("run", "quorate-app")]);
     let daemon = |address| nso(&root, address);
     let (marks, directory) = (daemon(None).marks, root.path().join("quorate-app"));
-    use Mark::{Active, Current, Open, Opening, Paused, Phase2, RawToken, Suspended};
+    use Mark::{Active, Current, Open, Opening, Paused, Phase2, Suspended};
+    // A mark that only agents up to 0.1.15 know.
+    fs::write(directory.join("raw-token"), "").unwrap();
     assert_eq!(marks.all(), [Active, Opening, Phase2, Open, Current].into());
     assert_eq!(marks.start_limit(), Duration::from_secs(30));
-    for (name, mark) in [("suspended", Suspended), ("raw-token", RawToken), ("paused", Paused)] {
+    for (name, mark) in [("suspended", Suspended), ("paused", Paused)] {
         fs::write(directory.join(name), "").unwrap();
         assert!(marks.has(mark), "{name}");
     }

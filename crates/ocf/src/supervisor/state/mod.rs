@@ -24,7 +24,7 @@ use crate::daemon::{DaemonState, Mark};
 use crate::error::Error;
 use crate::ledger::Ledger;
 use crate::parameters::Rules;
-use crate::report::{Position, Report, Role};
+use crate::report::{Position, Report};
 use crate::store::Stored;
 
 /// The daemon sends a heartbeat every second, so a longer gap means that this process did not run.
@@ -166,15 +166,10 @@ impl Supervisor {
         if view.ledger().is_some_and(|ledger| ledger.is_led_by(&report.node)) {
             view.lost_epoch = None;
         }
-        if view.daemon.is_primary() {
-            // A secondary that has lost this primary may be the first sign that it hangs.
-            if before.as_ref().is_none_or(|before| before.role != report.role) {
-                self.request_poll();
-            }
-            // Agents that send no details take a repeated report for their admission.
-            if report.details.is_none() && report.role == Role::None {
-                self.published = None;
-            }
+        // A secondary that has lost this primary may be the first sign that it hangs.
+        let has_new_role = before.as_ref().is_none_or(|before| before.role != report.role);
+        if view.daemon.is_primary() && has_new_role {
+            self.request_poll();
         }
         let view = &mut self.view;
         if let Some(join) = view.secondary.join.as_mut().filter(|join| join.primary == report.node)
@@ -287,14 +282,6 @@ impl Supervisor {
         if let Some(report) = report {
             self.published = Some(report.clone());
             self.actions.push_back(Action::Publish(Box::new(report)));
-        }
-        // All daemons need the same token, however their agents read its file.
-        let cluster = &self.view.cluster;
-        let is_raw = cluster.peers().any(|peer| peer.ledger.is_some() && peer.details.is_none());
-        if cluster.has_heard_all() && is_raw != self.view.has(Mark::RawToken) {
-            self.mark(Mark::RawToken, is_raw);
-            self.invalidate_status();
-            self.drive_poll();
         }
     }
 
