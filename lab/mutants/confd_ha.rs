@@ -20,7 +20,6 @@ mod confd {
     mod reconnect;
     mod refusals;
     mod replay;
-    mod reports;
     mod resubscribe;
     mod secondary;
     mod sync;

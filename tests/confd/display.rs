@@ -41,5 +41,5 @@ async fn status_and_watch_show_the_role_and_the_connected_nodes() {
     daemon.arrive(Node::new("node3", "10.0.0.3"));
     assert_shown("primary, connected to node2 at 10.0.0.2, node3 at 10.0.0.3").await;
     assert_eq!(WatchState::Unknown.to_string(), "unknown");
-    assert_eq!(Synchronised::No.to_string(), "not synchronised");
+    assert_eq!(Synchronised::Yes.to_string(), "synchronised");
 }

@@ -21,7 +21,6 @@ mod read_only;
 mod reconnect;
 mod refusals;
 mod replay;
-mod reports;
 mod resubscribe;
 mod secondary;
 mod sync;

@@ -37,7 +37,7 @@ async fn view_is_built_from_one_status_and_later_events() {
     assert_eq!((view.role, view.secondaries.len()), (HaState::Primary, 1));
     daemon.arrive(Node::new("node3", "10.0.0.3"));
     let view = wait_for(&mut watch, |view| view.secondaries.len() == 2).await;
-    assert_eq!(view.secondary(&"node3".into()).unwrap().synchronised, Synchronised::Unknown);
+    assert_eq!(view.secondary(&"node3".into()).unwrap().node, Node::new("node3", "10.0.0.3"));
     client.secondary_dead("node2").await.unwrap();
     wait_for(&mut watch, |view| view.secondary(&"node2".into()).is_none()).await;
     client.be_none().await.unwrap();
@@ -46,24 +46,6 @@ async fn view_is_built_from_one_status_and_later_events() {
     // The watch has sent one status order, on the controller's own socket.
     let statuses = daemon.orders().iter().filter(|order| **order == Order::Status).count();
     assert_eq!((statuses, daemon.connections()), (1, 2));
-}
-
-#[tokio::test]
-async fn a_secondary_is_ready_when_its_own_daemon_says_so() {
-    let (primary, secondary) =
-        (Daemon::start(FakeConfd::builder()).await, Daemon::start(FakeConfd::builder()).await);
-    let client = primary.client().await;
-    let mut watch = client.watch().await.unwrap().add_secondary("node2", secondary.events().await);
-    client.be_primary("node1").await.unwrap();
-    primary.arrive(Node::new("node2", "10.0.0.2"));
-    let view = wait_for(&mut watch, |view| view.secondaries.len() == 1).await;
-    assert_eq!(view.ready().count(), 0);
-    secondary.emit(HaEvent::SecondaryInitialized(CdbInitialized::WithoutCopy));
-    wait_for(&mut watch, |view| view.ready().count() == 1).await;
-    // The secondary's daemon stops, but the primary still lists it as connected.
-    secondary.fake.stop().await;
-    let view = wait_for(&mut watch, |view| view.ready().count() == 0).await;
-    assert_eq!(view.secondaries[0].synchronised, Synchronised::Unknown);
 }
 
 #[tokio::test]
@@ -313,32 +295,13 @@ async fn secondary_stays_synchronised_only_while_its_primary_is_the_same() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn secondary_is_ready_from_a_recent_copy_until_it_loses_its_role() {
-    let primary = Daemon::on_stopped_clock(FakeConfd::builder()).await;
-    let secondary = Daemon::on_stopped_clock(FakeConfd::builder()).await;
-    let watch = Watch::new(primary.events().await).add_secondary("node0", secondary.events().await);
-    primary.emit(HaEvent::IsPrimary);
-    // Without a status, the two daemons' reports of one copy may be up to 250 ms apart.
-    for (milliseconds_apart, ready) in [(6000, 0), (3000, 0), (251, 0), (250, 1)] {
-        view_after(&watch, &primary, HaEvent::SecondaryDied(node0())).await;
-        view_after(&watch, &secondary, INITIALIZED).await;
-        primary.emit(HaEvent::SecondaryArrived(node0()));
-        sleep(Duration::from_millis(milliseconds_apart)).await;
-        let view = watch.now().known().unwrap().clone();
-        assert_eq!(view.ready().count(), ready, "{milliseconds_apart} ms apart");
-    }
-    let view = view_after(&watch, &secondary, HaEvent::IsNone).await;
-    assert_eq!(view.secondaries[0].synchronised, Synchronised::No);
-}
-
-#[tokio::test(start_paused = true)]
-async fn state_is_unknown_while_a_secondarys_events_are_backed_up() {
+async fn state_is_unknown_while_the_events_are_backed_up() {
     const IS_NONE: &[u8] = b"\0\0\0\x0b\x83h\x02a@h\x02a\x06a\0";
-    let primary = Daemon::on_stopped_clock(FakeConfd::builder()).await;
-    let secondary = Daemon::on_stopped_clock(FakeConfd::builder()).await;
-    let events = secondary.builder().events().unwrap().sync().subscribe().await.unwrap();
-    let watch = primary.client().await.watch().await.unwrap().add_secondary("node2", events);
-    secondary.send_to_subscribers(&IS_NONE.repeat(30_000));
+    let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+    let client = daemon.client().await;
+    let mut watch = Watch::new(client.events().sync().subscribe().await.unwrap()).ask(&client);
+    assert!(has_role(HaState::None)(&watch.refresh().await.unwrap()));
+    daemon.send_to_subscribers(&IS_NONE.repeat(30_000));
     sleep(SECOND).await;
     // Depending on the socket's buffer, the first call reaches its limit, or its acknowledgements
     // block the second.
@@ -367,19 +330,6 @@ async fn now_reads_the_heartbeats_of_hours_at_once() {
     let watch = daemon.client().await.watch().await.unwrap();
     daemon.inject_newest_subscriber(EventFault::Flood(1000));
     assert_eq!(view_after(&watch, &daemon, HaEvent::IsPrimary).await.role, HaState::Primary);
-}
-
-#[tokio::test(start_paused = true)]
-async fn secondary_that_is_added_during_its_copy_becomes_ready() {
-    let primary = Daemon::on_stopped_clock(FakeConfd::builder()).await;
-    let secondary = Daemon::on_stopped_clock(FakeConfd::builder()).await;
-    let watch = Watch::new(primary.events().await);
-    // A malformed first event does no harm either.
-    primary.inject_newest_subscriber(EventFault::WrongShape);
-    primary.emit(HaEvent::IsPrimary);
-    view_after(&watch, &primary, HaEvent::SecondaryArrived(node0())).await;
-    let watch = watch.add_secondary("node0", secondary.events().await);
-    assert_eq!(view_after(&watch, &secondary, INITIALIZED).await.ready().count(), 1);
 }
 
 #[tokio::test(start_paused = true)]

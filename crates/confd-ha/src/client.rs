@@ -369,9 +369,6 @@ impl Client {
     /// receive the events of later commands. If a subscription fails, this call still succeeds, and
     /// the watch treats that as the loss of its event socket.
     ///
-    /// It need not wait for a primary's watch with [`add_secondary`](Watch::add_secondary), which
-    /// subscribes at its next poll. See [`Watch`](Watch#reconnection) for the other limits.
-    ///
     /// **First drop any [synchronous](EventsBuilder::sync) watch that you are not polling.** It gets a
     /// new subscription even if its socket has ended, as after a restart. The daemon then blocks at its
     /// first event, and a join hangs, until the watch is read or dropped.

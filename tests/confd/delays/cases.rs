@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use confd_ha::{ErrorCode, HaEvent, HaState, Wait, Watch, WatchState};
+use confd_ha::{ErrorCode, HaEvent, HaState, Monitor, Synchronised, Wait, Watch, WatchState};
 use quorate_codec::confd_ha::{Order, OrderNumber, Refusal};
 use quorate_fixtures::confd::Reaction;
 use tokio::time::{sleep, timeout};
@@ -160,187 +160,29 @@ async fn ask_replaces_a_role_that_only_events_have_shown() {
     assert_eq!(state.known().unwrap().role, HaState::None);
 }
 
+/// The primary lists the node from the start of its copy, so only the node's own watch can tell.
 #[tokio::test(start_paused = true)]
-async fn copy_from_another_primary_does_not_make_a_secondary_ready() {
-    for is_arrival_missed in [false, true] {
-        let world = promoted().await;
-        world.move_n2(3, NO_COPY).await;
-        sleep(3 * SECOND).await;
-        if is_arrival_missed {
-            world.events.delay(400..=400);
-            world.n1.close_event_sockets();
-        }
-        world.move_n2(1, HOUR).await;
-        world.settle().await;
-        assert!(!world.is_n2_ready());
-        sleep(HOUR).await;
-        assert!(world.is_n2_ready());
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn slow_status_does_not_confirm_a_report() {
+async fn secondary_that_is_moved_straight_after_its_join_is_in_sync_only_after_the_copy() {
     let world = promoted().await;
-    world.commands.delay(2000..=2000);
+    let own = Monitor::spawn(world.n2_client.watch().await.unwrap());
+    let is_in_sync =
+        || own.now().known().is_some_and(|view| view.synchronised == Synchronised::Yes);
     world.move_n2(3, NO_COPY).await;
-    sleep(SECOND).await;
     world.move_n2(1, HOUR).await;
     world.settle().await;
-    assert!(!world.is_n2_ready());
-}
-
-#[tokio::test(start_paused = true)]
-async fn secondary_is_ready_whichever_daemon_is_heard_first() {
-    for (events, reports, queries) in [(0, 400, 0), (400, 0, 1), (3000, 0, 1)] {
-        let world = World::start(0).await;
-        world.events.delay(events..=events);
-        world.reports.delay(reports..=reports);
-        world.client.be_primary("n1").await.unwrap();
-        for joins in 1..=3 {
-            world.n2_client.be_none().await.unwrap();
-            world.move_n2(1, NO_COPY).await;
-            world.settle().await;
-            assert!(world.is_n2_ready(), "join {joins}, with events {events} ms late");
-            assert!(statuses(&world) <= 1 + joins * queries);
-        }
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn secondary_stays_ready_while_the_primarys_sockets_are_replaced() {
-    let world = promoted().await;
-    world.move_n2(1, NO_COPY).await;
-    world.settle().await;
-    world.n1.close_event_sockets();
-    world.settle().await;
-    assert!(world.is_n2_ready());
-
-    let _rival = builder(&world.n1).connect().await.unwrap();
-    world.client.lost().await;
-    world.client.reconnect().await.unwrap();
-    world.client.be_primary("n1").await.unwrap();
-    world.settle().await;
-    assert!(world.is_n2_ready());
-}
-
-#[tokio::test(start_paused = true)]
-async fn report_from_before_a_restart_does_not_count_after_it() {
-    let world = promoted().await;
-    world.move_n2(1, NO_COPY).await;
-    world.settle().await;
-    world.events.delay(3000..=3000);
-    // Only the primary reports this, and too late.
-    world.move_n2(ABSENT, NO_COPY).await;
-    let world = world.restart_n1().await;
-    sleep(SECOND).await;
-    world.client.be_primary("n1").await.unwrap();
-    world.move_n2(1, HOUR).await;
-    world.settle().await;
-    assert!(!world.is_n2_ready());
-}
-
-#[tokio::test(start_paused = true)]
-async fn secondary_stays_ready_if_the_promotion_is_repeated_after_an_outage() {
-    let world = promoted().await;
-    world.move_n2(1, NO_COPY).await;
-    world.settle().await;
-    world.events.delay(400..=400);
-    world.n1.close_event_sockets();
-    world.n1.close_ha_socket();
-    world.client.lost().await;
-    world.client.be_primary("n1").await.unwrap();
-    world.settle().await;
-    assert!(world.is_n2_ready());
-}
-
-#[tokio::test(start_paused = true)]
-async fn report_causes_no_query_while_the_node_is_not_primary() {
-    let world = World::start(0).await;
-    world.move_n2(3, NO_COPY).await;
-    world.client.be_primary("n1").await.unwrap();
-    world.move_n2(1, HOUR).await;
-    world.settle().await;
-    assert_eq!((world.is_n2_ready(), statuses(&world)), (false, 1));
-}
-
-#[tokio::test(start_paused = true)]
-async fn repeated_join_makes_an_unconfirmed_secondary_ready() {
-    let world = promoted().await;
-    world.commands.delay(2000..=2000);
-    world.events.delay(2000..=2000);
-    world.move_n2(1, NO_COPY).await;
-    world.settle().await;
-    assert!(!world.is_n2_ready());
-    world.n2_client.be_secondary_joined("n2", node(1)).await.unwrap();
-    world.settle().await;
-    assert!(world.is_n2_ready());
+    assert!(world.monitor.now().known().unwrap().secondary(&"n2".into()).is_some());
+    assert!(!is_in_sync());
+    sleep(HOUR).await;
+    assert!(is_in_sync());
 }
 
 #[tokio::test(start_paused = true)]
 async fn unanswered_query_of_a_watch_does_not_disable_reconnect() {
     let world = promoted().await;
     world.n1.react(OrderNumber::Status, Reaction::Silent);
-    world.move_n2(3, NO_COPY).await;
+    fail_to_join(&world).await;
     sleep(SECOND / 2).await;
     assert!(world.client.be_none().await.unwrap_err().is_timeout());
     world.client.reconnect().await.unwrap();
     world.client.be_none().await.unwrap();
-}
-
-async fn evict_and_reconnect(world: &World) {
-    let _rival = builder(&world.n1).connect().await.unwrap();
-    world.client.lost().await;
-    world.client.reconnect().await.unwrap();
-}
-
-/// A status lists the node before a new subscription could announce it.
-#[tokio::test(start_paused = true)]
-async fn secondary_that_joins_straight_after_a_reconnect_is_ready() {
-    let world = promoted().await;
-    world.commands.delay(10..=10);
-    world.events.delay(100..=100);
-    evict_and_reconnect(&world).await;
-    world.move_n2(1, NO_COPY).await;
-    world.settle().await;
-    assert!(world.is_n2_ready());
-}
-
-/// At some of these times, the old subscription has announced the node, and a new one has not yet.
-#[tokio::test(start_paused = true)]
-async fn secondary_that_joins_between_a_reconnect_and_the_next_poll_is_ready() {
-    for milliseconds in 30..50 {
-        let world = World::start(milliseconds).await;
-        let subscribe = |name| reconnecting(world.directory.path().join(name)).events().unwrap();
-        let mut watch = Watch::new(subscribe("events").subscribe().await.unwrap())
-            .ask(&world.client)
-            .add_secondary("n2", subscribe("reports").subscribe().await.unwrap());
-        watch.refresh().await.unwrap();
-        world.events.delay(0..=50);
-        evict_and_reconnect(&world).await;
-        world.client.be_primary("n1").await.unwrap();
-        world.move_n2(1, NO_COPY).await;
-        sleep(Duration::from_millis(milliseconds)).await;
-        timeout(10 * SECOND, watch.wait_for(|_| false)).await.unwrap_err();
-        let ready = watch.now().known().map(|view| view.ready().count());
-        assert_eq!(ready, Some(1), "after {milliseconds} ms");
-    }
-}
-
-/// The events are the same as if the node had rejoined at once and finished its copy.
-#[tokio::test(start_paused = true)]
-async fn secondary_that_returns_before_a_new_subscription_is_read_is_not_ready_while_it_copies() {
-    let world = promoted().await;
-    let reports = builder(&world.n2).events().unwrap().subscribe().await.unwrap();
-    let mut watch = world.client.watch().await.unwrap().add_secondary("n2", reports);
-    evict_and_reconnect(&world).await;
-    assert!(watch.changed().await.unwrap().known().is_none());
-    sleep(SECOND).await;
-    world.move_n2(1, NO_COPY).await;
-    world.n2_client.be_none().await.unwrap();
-    world.move_n2(3, NO_COPY).await;
-    world.move_n2(1, HOUR).await;
-    timeout(10 * SECOND, watch.changed()).await.unwrap().unwrap();
-    timeout(10 * SECOND, watch.wait_for(|_| false)).await.unwrap_err();
-    let counts = watch.now().known().map(|view| (view.secondaries.len(), view.ready().count()));
-    assert_eq!(counts, Some((1, 0)));
 }

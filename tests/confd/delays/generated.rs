@@ -15,7 +15,7 @@ use super::{ABSENT, HOUR, MILLISECOND, SECOND, World, node};
 const COPYING_AS_SECONDARY: &str = "copying as a secondary";
 
 #[test]
-fn settled_watch_has_the_daemons_role_and_no_copying_node_is_ready() {
+fn settled_watch_has_the_daemons_role_and_secondaries() {
     run_schedules(None);
 }
 
@@ -28,8 +28,8 @@ fn run_schedules(quirk: Option<Quirk>) {
     let roles = [HaState::None, HaState::Primary, HaState::Secondary, HaState::SecondaryRelay];
     Seeds::schedules(60)
         .require(roles)
-        .require(["a join overtakes an event", "a report overtakes an event", "restart"])
-        .require(["ready", "copying", "in sync"])
+        .require(["a join overtakes an event", "a move overtakes an event", "restart"])
+        .require(["listed", "in sync"])
         .require(quirk.map(|_| COPYING_AS_SECONDARY))
         .run(|seed, tally| run_on(&paused(), run(seed, quirk, tally)));
 }
@@ -75,11 +75,10 @@ async fn run(seed: u64, quirk: Option<Quirk>, tally: &Tally) {
     let mostly_moves = random.bool();
     let mut log = String::new();
     for _ in 0..8 {
-        let delays = [[0, 20, 400], [0, 400, 4000], [0, 20, 400]];
+        let delays = [[0, 20, 400], [0, 400, 4000]];
         let delays = delays.map(|longest| random.choice(longest).unwrap());
         world.commands.delay(0..=delays[0]);
         world.events.delay(0..=delays[1]);
-        world.reports.delay(0..=delays[2]);
         log += &format!("\ndelays {delays:?}:");
         for _ in 0..random.u8(1..7) {
             let step = Step::random(&mut random, mostly_moves);
@@ -111,8 +110,7 @@ async fn take(step: Step, world: World, tally: &Tally) -> World {
         }
         Step::LosePrimary => n1.lose_primary(ErrorCode::HaClosed),
         Step::Move { primary, copy } => {
-            wait_for_report(&world).await;
-            tally.count("a report overtakes an event", !events.is_idle_for(Duration::ZERO));
+            tally.count("a move overtakes an event", !events.is_idle_for(Duration::ZERO));
             world.move_n2(primary, copy).await;
         }
         Step::DropSecondary => _ = client.secondary_dead("n2").await,
@@ -123,18 +121,6 @@ async fn take(step: Step, world: World, tally: &Tally) -> World {
         Step::Pause(time) => sleep(time).await,
     }
     world
-}
-
-/// Waits until node 2's report has arrived, and so has the status query that it may cause. Nothing
-/// can tell a move before then from a late event.
-async fn wait_for_report(world: &World) {
-    loop {
-        sleep(10 * MILLISECOND).await;
-        if [&world.reports, &world.commands].iter().all(|proxy| proxy.is_idle_for(5 * MILLISECOND))
-        {
-            return;
-        }
-    }
 }
 
 fn check(world: &World, tally: &Tally, log: &str) {
@@ -162,10 +148,5 @@ fn check(world: &World, tally: &Tally, log: &str) {
         usize::from(is_listed),
         "{log}"
     );
-    if is_listed && world.n2.status().state == HaState::Secondary && !world.n2.is_copying() {
-        tally.count("ready", world.is_n2_ready());
-    } else {
-        tally.count("copying", is_listed);
-        assert!(!world.is_n2_ready(), "{log}");
-    }
+    tally.count("listed", is_listed);
 }

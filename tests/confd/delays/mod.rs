@@ -28,7 +28,7 @@ fn node(number: u8) -> Node {
 /// A node that does not exist.
 const ABSENT: u8 = 9;
 
-/// A monitor of node 1 and its secondary, behind proxies.
+/// A monitor of node 1, behind proxies.
 struct World {
     n1: FakeConfd,
     n2: FakeConfd,
@@ -40,8 +40,6 @@ struct World {
     commands: Proxy,
     /// Carries the events of node 1.
     events: Proxy,
-    /// Carries the events of node 2.
-    reports: Proxy,
     cluster: Cluster,
     quirk: Option<Quirk>,
     directory: TempDir,
@@ -61,29 +59,14 @@ impl World {
         let mut random = fastrand::Rng::with_seed(seed);
         let commands = Proxy::start(path("commands"), path("n1"), random.fork());
         let events = Proxy::start(path("events"), path("n1"), random.fork());
-        let reports = Proxy::start(path("reports"), path("n2"), random.fork());
 
-        let subscribe = |name| reconnecting(path(name)).events().unwrap().subscribe();
+        let subscription = reconnecting(path("events")).events().unwrap();
         let client = reconnecting(path("commands")).connect().await.unwrap();
-        let watch = confd_ha::Watch::new(subscribe("events").await.unwrap())
-            .ask(&client)
-            .add_secondary("n2", subscribe("reports").await.unwrap());
+        let watch = confd_ha::Watch::new(subscription.subscribe().await.unwrap()).ask(&client);
         let monitor = Monitor::spawn(watch);
         let n2_client = builder(&n2).connect().await.unwrap();
         sleep(SECOND).await;
-        Self {
-            n1,
-            n2,
-            client,
-            n2_client,
-            monitor,
-            commands,
-            events,
-            reports,
-            cluster,
-            quirk,
-            directory,
-        }
+        Self { n1, n2, client, n2_client, monitor, commands, events, cluster, quirk, directory }
     }
 
     async fn restart_n1(mut self) -> Self {
@@ -103,7 +86,7 @@ impl World {
 
     /// Waits until everything that was sent has arrived, and no retry is pending.
     async fn settle(&self) {
-        let proxies = [&self.commands, &self.events, &self.reports];
+        let proxies = [&self.commands, &self.events];
         loop {
             sleep(2 * SECOND).await;
             if proxies.iter().all(|proxy| proxy.is_idle_for(2 * SECOND)) {
@@ -114,10 +97,6 @@ impl World {
 
     fn role(&self) -> Option<HaState> {
         self.monitor.now().known().map(|view| view.role)
-    }
-
-    fn is_n2_ready(&self) -> bool {
-        self.monitor.now().known().is_some_and(|view| view.ready().count() == 1)
     }
 }
 

@@ -302,7 +302,7 @@ async fn one_capture_holds_corosync_and_confd_on_one_clock() {
     assert_eq!(verified.unwrap(), Some(()));
 }
 
-/// Like the watch of 0.1.8, the recorded program subscribes to the secondary but never queries for it.
+/// The recorded program never queries the status after a join.
 #[tokio::test(start_paused = true)]
 async fn status_after_a_secondarys_report_is_derived_from_the_events() {
     let own = Node::new("a", "10.0.0.1");
@@ -311,19 +311,15 @@ async fn status_after_a_secondarys_report_is_derived_from_the_events() {
         let [a, b] = paths.map(|path| Client::builder().unix(path).token(TOKEN).connect());
         let a = a.await.unwrap();
         let b = b.await.unwrap();
-        let mut reports = Some(b.events().subscribe().await.unwrap());
-        let mut watch = a.watch().await.unwrap();
-        if let Some(reports) = reports.take_if(|_| is_replay) {
-            watch = watch.add_secondary("b", reports);
-        }
-        let monitor = confd_ha::Monitor::spawn(watch);
+        let _reports = b.events().subscribe().await.unwrap();
+        let monitor = confd_ha::Monitor::spawn(a.watch().await.unwrap());
         a.be_primary("a").await.unwrap();
         for (primary, listed) in [(&other, 0), (&own, 1), (&other, 0)] {
             sleep(3 * SECOND + lag).await;
             b.be_secondary("b", primary.clone(), Wait::ForSync).await.unwrap();
             sleep(SECOND / 2).await;
             if is_replay {
-                assert_eq!(monitor.now().known().unwrap().ready().count(), listed);
+                assert_eq!(monitor.now().known().unwrap().secondaries.len(), listed);
                 assert_eq!(a.status().await.unwrap().nodes.len(), listed);
             }
         }

@@ -30,13 +30,11 @@ impl Resubscribers {
         Self { runtime: Handle::current(), all: Mutex::default() }
     }
 
-    /// Replaces each subscription from before `time` that is not lazy, and waits up to `limit` for those
-    /// attempts to end.
+    /// Replaces each subscription from before `time`, and waits up to `limit` for those attempts to end.
     pub(crate) async fn renew_older_than(&self, time: Stamp, limit: Duration) {
         let all: Vec<_> = lock(&self.all).iter().filter_map(Weak::upgrade).collect();
         let attempts: Vec<_> = all
             .into_iter()
-            .filter(|resubscriber| !lock(&resubscriber.state).is_lazy)
             .filter_map(|resubscriber| {
                 resubscriber.renew_if_older_than(time);
                 lock(&resubscriber.state).running.clone()
@@ -79,8 +77,6 @@ pub(super) struct Resubscriber {
 struct State {
     /// When the stream's newest subscription, or the attempt at it, began.
     newest: Stamp,
-    /// Whether only the stream starts an attempt, and not `Client::reconnect`.
-    is_lazy: bool,
     replacement: Option<Replacement>,
     /// Closes when the last attempt has ended, even if the stream has taken it.
     running: Option<watch::Receiver<()>>,
@@ -122,15 +118,6 @@ impl Resubscriber {
         if state.replacement.is_none() {
             state.newest = time;
         }
-    }
-
-    /// Sets whether only the stream starts an attempt. Becoming lazy discards an earlier attempt.
-    pub(super) fn set_lazy(&self, is_lazy: bool) {
-        let mut state = lock(&self.state);
-        if is_lazy && !state.is_lazy && state.replacement.take().is_some() {
-            state.newest = Stamp::default();
-        }
-        state.is_lazy = is_lazy;
     }
 
     /// Returns whether there is a replacement to take, and registers `waker` for the next.

@@ -29,7 +29,6 @@ pub(crate) struct History {
     opened: Stamp,
     /// The value of `ended` when the newest HA socket opened.
     replaced: Stamp,
-    lost: Stamp,
 }
 
 #[derive(Debug)]
@@ -101,11 +100,6 @@ impl History {
         self.replaced
     }
 
-    /// When the daemon was last found to be gone.
-    pub(crate) fn lost(&self) -> Stamp {
-        self.lost
-    }
-
     /// Moves `cursor` past the oldest command that can have caused `event`. Returns whether there is
     /// one.
     pub(crate) fn advance(&self, cursor: &mut Cursor, event: &HaEvent) -> bool {
@@ -127,11 +121,6 @@ impl History {
         let mut effects = self.after(cursor).map(|entry| entry.effect);
         let last = effects.rfind(|effect| matches!(effect, Effect::Unreported | Effect::IsPrimary));
         last == Some(Effect::Unreported)
-    }
-
-    /// Whether the event of a promotion may still follow `cursor`.
-    pub(crate) fn has_promotion_after(&self, cursor: Cursor) -> bool {
-        self.after(cursor).any(|entry| entry.effect == Effect::IsPrimary)
     }
 
     /// How many joins can report their result after `cursor`.
@@ -249,8 +238,7 @@ impl History {
     }
 
     pub(super) fn daemon_lost(&mut self) {
-        self.lost = Stamp::now();
-        self.invalidated = self.lost;
+        self.invalidated = Stamp::now();
     }
 
     /// Another controller may have set the role since the previous socket ended.
@@ -314,10 +302,8 @@ mod tests {
     fn promotion_reports_the_role_that_an_earlier_command_has_hidden() {
         let mut history = after(&[join(Wait::No), Order::BeRelay]);
         assert!(is_first_join_superseded(&history));
-        assert!(!history.has_promotion_after(Cursor::default()));
         history.sent(&promotion());
         assert!(!is_first_join_superseded(&history));
-        assert!(history.has_promotion_after(Cursor::default()));
     }
 
     #[test]

@@ -55,11 +55,6 @@ impl Link {
         self.is_open.has_changed().is_ok() && *self.is_open.borrow()
     }
 
-    /// Whether the socket stays closed until a caller reconnects.
-    pub(crate) fn is_closed(&self) -> bool {
-        matches!(*self.state.borrow(), LinkState::Closed(_))
-    }
-
     /// Waits until the socket has opened or closed since the last call. Fails once the driver has
     /// stopped.
     pub(crate) async fn opened_or_closed(&mut self) -> Result<(), Error> {

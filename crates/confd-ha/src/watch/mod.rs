@@ -2,7 +2,6 @@
 
 mod model;
 mod monitor;
-mod peer;
 mod source;
 
 use std::fmt;
@@ -45,26 +44,6 @@ pub use self::monitor::Monitor;
 /// # }
 /// ```
 ///
-/// Wait until a secondary has copied the database. Limit the wait, because a watch can
-/// [miss that](Self::add_secondary):
-///
-/// ```no_run
-/// # async fn example(client: confd_ha::Client) -> Result<(), confd_ha::Error> {
-/// use std::time::Duration;
-///
-/// use confd_ha::Client;
-///
-/// let node2 = Client::builder().tcp("10.0.0.2:4565").events()?.subscribe().await?;
-/// let mut watch = client.watch().await?.add_secondary("node2", node2);
-/// let ready = watch.wait_for(|state| state.known().is_some_and(|view| view.ready().count() > 0));
-/// match tokio::time::timeout(Duration::from_secs(600), ready).await {
-///     Ok(state) => println!("there is a secondary to fall back to: {}", state?),
-///     Err(_elapsed) => println!("node2 is not known to be in sync: repeat its join"),
-/// }
-/// # Ok(())
-/// # }
-/// ```
-///
 /// # Panics
 ///
 /// Waiting can panic in a tokio runtime that does not have I/O and time enabled.
@@ -77,9 +56,6 @@ pub use self::monitor::Monitor;
 ///   The same command from *another* controller goes undetected.
 /// - **The secondaries connected to a primary.** The primary reports a secondary when its
 ///   initialisation *starts*.
-/// - **Whether a secondary is initialised.** Only the secondary's own daemon reports this, and only
-///   as an event. Subscribe to it with [`add_secondary`](Self::add_secondary) before it joins;
-///   until that daemon reports, the secondary is [`Synchronised::Unknown`].
 /// - **A secondary's primary, and a relay's secondaries.** Only a status query shows these; see
 ///   [`refresh`](Self::refresh).
 ///
@@ -110,10 +86,6 @@ pub use self::monitor::Monitor;
 /// watch's next poll. Poll it between two reconnections, because the second discards a subscription
 /// that has not been read. A watch that has lost its event socket also discards it, and can miss a
 /// join until its own backoff has ended.
-///
-/// A primary's watch with [`add_secondary`](Self::add_secondary) instead subscribes at its next poll,
-/// and `reconnect` need not wait for that. If that node itself joins a primary before the subscription
-/// is complete, its [`synchronised`](HaView::synchronised) can stay unknown.
 ///
 /// If a watch loses its event socket, as when the daemon restarts, it ends unless
 /// [reconnection](crate::Builder::reconnect) is enabled. `Client::reconnect` does not revive it:
@@ -156,30 +128,6 @@ impl Watch {
     /// The state is [`WatchState::Unknown`] until the first status has answered.
     pub fn ask(mut self, client: &Client) -> Self {
         self.inner.source_mut().ask(client);
-        self
-    }
-
-    /// Adds the events of a secondary's daemon, to learn when that secondary is initialised.
-    ///
-    /// `id` must be the id that the secondary joins with. If `events` ends, the watch continues and
-    /// the secondary becomes [`Synchronised::Unknown`]. Enable
-    /// [reconnection](crate::Builder::reconnect) on `events` to avoid that.
-    ///
-    /// A secondary's report does not name its primary. If it arrives before this daemon has announced
-    /// the secondary, it counts only if a status lists the secondary within 1 s. A watch without a
-    /// client instead needs the announcement within 250 ms.
-    ///
-    /// A secondary that is in sync can therefore stay [`Synchronised::Unknown`]. That happens if it
-    /// joins a restarted primary before the client has reconnected, or if its report comes first and
-    /// the watch is then not polled for a second. It can stay [`Synchronised::No`] if it joins more than
-    /// 5 s before the watch has restored a lost event socket, because it may have left and returned
-    /// since. Either can also happen around a new subscription: if its copy is quicker than the daemon's
-    /// events or replies, or if it joins twice before the watch has read that subscription.
-    ///
-    /// Limit any wait for it. To have it report again, repeat its join with
-    /// [`be_secondary_joined`](Client::be_secondary_joined).
-    pub fn add_secondary(mut self, id: impl Into<NodeId>, events: Events) -> Self {
-        self.inner.source_mut().add_secondary(id.into(), events);
         self
     }
 
@@ -307,16 +255,13 @@ pub struct HaView {
     pub secondaries: Vec<Secondary>,
 }
 
-/// A secondary that is connected to its primary.
+/// A secondary that is connected to its primary, and may still be copying the database.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 #[non_exhaustive]
 pub struct Secondary {
     /// The secondary's id and address.
     pub node: Node,
-    /// Whether the secondary has the primary's database. Requires
-    /// [`Watch::add_secondary`].
-    pub synchronised: Synchronised,
 }
 
 /// Whether a secondary has its primary's database.
@@ -325,11 +270,9 @@ pub struct Secondary {
 #[cfg_attr(feature = "serde", serde(rename_all = "lowercase"))]
 #[non_exhaustive]
 pub enum Synchronised {
-    /// The secondary's state is not known.
+    /// The node has not reported the end of a copy.
     #[default]
     Unknown,
-    /// The secondary is not yet initialised, or is no longer in sync.
-    No,
     /// The secondary is initialised: it copied the database, or already had it.
     Yes,
 }
@@ -347,26 +290,6 @@ impl WatchState {
 impl HaView {
     fn new(role: HaState) -> Self {
         Self { role, primary: None, synchronised: Synchronised::Unknown, secondaries: Vec::new() }
-    }
-
-    /// Returns the connected secondaries that are known to have completed their copy of the database.
-    ///
-    /// Promoting one can still lose data: whether it has the latest commits depends on synchronous
-    /// replication.
-    ///
-    /// **Before you promote a secondary, ask its own controller whether its latest join has succeeded.**
-    /// The list can include a node that is copying, if the node was moved between primaries:
-    ///
-    /// - before its last report had arrived and was [confirmed](Watch::add_secondary);
-    /// - while the watch was not polled; or
-    /// - while the primary's events were late or lost.
-    ///
-    /// It can also include such a node if that node's daemon sends a successful `BeSecondaryResult`
-    /// before the end of the copy. The check `be-secondary-result` of `quorate confd conformance`
-    /// tests your daemon for that.
-    pub fn ready(&self) -> impl Iterator<Item = &Node> {
-        let ready = |secondary: &&Secondary| secondary.synchronised == Synchronised::Yes;
-        self.secondaries.iter().filter(ready).map(|secondary| &secondary.node)
     }
 
     /// Returns the connected secondary with the given id.
@@ -397,7 +320,6 @@ impl fmt::Display for Synchronised {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Unknown => "unknown",
-            Self::No => "not synchronised",
             Self::Yes => "synchronised",
         })
     }

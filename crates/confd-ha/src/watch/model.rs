@@ -1,19 +1,17 @@
 //! What events and statuses show of a role, without any I/O or clock.
 
-use quorate_codec::confd_ha::{HaEvent, HaState, Node, NodeId, Status};
-use tokio::time::Instant;
+use quorate_codec::confd_ha::{HaEvent, HaState, Node, Status};
 use tracing::debug;
 
-use super::peer::Peer;
 use super::{HaView, Secondary, Synchronised, WatchState};
 use crate::Event;
 use crate::ha::{Cursor, History, JoinCursor};
 use crate::stamp::Stamp;
 
-/// What one daemon, and those of its secondaries, have reported.
+/// What a daemon has reported.
 #[derive(Debug, Default)]
 pub(super) struct Model {
-    /// What is known of the role. The secondaries in it have no [`Synchronised`] yet.
+    /// What is known of the role.
     view: Option<HaView>,
     /// Whether the connection is up.
     connected: bool,
@@ -21,8 +19,6 @@ pub(super) struct Model {
     silent: bool,
     /// Whether the view may be wrong, as only a status can show.
     doubted: bool,
-    /// Whether the subscription has been replaced since the last status.
-    is_resuming: bool,
     /// How many events were about the role.
     version: u64,
     /// How far the events have come in the client's history.
@@ -32,20 +28,6 @@ pub(super) struct Model {
     rests_on_cursor: bool,
     /// The history's last invalidation that has been applied.
     invalidated: Stamp,
-    /// When the client last lost the daemon. If that has restarted, no earlier report counts, and only
-    /// a status that precedes the secondary's next join shows it.
-    lost: Stamp,
-    peers: Vec<Peer>,
-    /// Whether events change only the view, and count as missed for the peers.
-    ignores_announcements: bool,
-}
-
-/// The state of the watch's client.
-#[derive(Clone, Copy)]
-pub(super) struct ClientState<'a> {
-    pub(super) history: &'a History,
-    /// Whether it has an HA socket, or is reconnecting.
-    pub(super) can_query: bool,
 }
 
 impl Model {
@@ -53,51 +35,15 @@ impl Model {
         Self { connected: true, ..Self::default() }
     }
 
-    pub(super) fn add_peer(&mut self, id: NodeId, now: Instant) {
-        let mut peer = Peer::new(id);
-        if let Some(view) = self.view.as_ref().filter(|_| !self.doubted) {
-            peer.set_listed(view.secondary(&peer.id).is_some(), now);
-        }
-        self.peers.push(peer);
-    }
-
     /// Returns the current state.
     pub(super) fn now(&self) -> WatchState {
-        let Some(view) = self.view.as_ref().filter(|_| !self.silent) else {
-            return WatchState::Unknown;
-        };
-        let mut view = view.clone();
-        for secondary in &mut view.secondaries {
-            let peer = self.peers.iter().find(|peer| peer.id == secondary.node.id);
-            secondary.synchronised = peer.map(Peer::synchronised).unwrap_or_default();
-        }
-        WatchState::Known(view)
+        let view = self.view.clone().filter(|_| !self.silent);
+        view.map_or(WatchState::Unknown, WatchState::Known)
     }
 
     /// Whether only a status can show the role.
     pub(super) fn needs_status(&self) -> bool {
         self.connected && (self.doubted || self.view.is_none())
-    }
-
-    /// Whether only a status can show which primary a secondary's report is about.
-    pub(super) fn needs_confirmation(&self, now: Instant) -> bool {
-        let has_early_report = self.peers.iter().any(|peer| peer.needs_status(now));
-        // The status that the view needs may settle that too, unless the commands that follow a
-        // reconnection overtake it.
-        (has_early_report && (self.is_resuming || !self.needs_status()))
-            || self.peers.iter().any(|peer| peer.was_verified_before(self.lost))
-    }
-
-    /// Checks the secondaries' reports against a status, which was requested at `asked`.
-    pub(super) fn confirm(&mut self, asked: Stamp, status: &Status, now: Instant) {
-        for peer in &mut self.peers {
-            let mut secondaries = status.nodes.iter().skip(is_secondary(status.state).into());
-            let is_listed = secondaries.any(|node| node.id == peer.id);
-            peer.confirm(asked, is_listed, now);
-            if asked > self.lost && peer.was_verified_before(self.lost) {
-                peer.verify(asked, is_listed);
-            }
-        }
     }
 
     /// Starts to match the events of a subscription with the client's history.
@@ -106,8 +52,7 @@ impl Model {
     }
 
     /// Doubts whatever the client's commands and connections have made obsolete.
-    pub(super) fn review(&mut self, client: ClientState<'_>) {
-        let history = client.history;
+    pub(super) fn review(&mut self, history: &History) {
         let is_superseded = self.rests_on_cursor && history.is_superseded(self.cursor);
         if self.invalidated != history.invalidated() {
             self.invalidated = history.invalidated();
@@ -119,43 +64,12 @@ impl Model {
         if let Some(view) = self.view.as_mut().filter(|_| history.is_joining(self.joins)) {
             view.synchronised = Synchronised::Unknown;
         }
-        if self.lost != history.lost() {
-            self.lost = history.lost();
-            self.peers.iter_mut().for_each(Peer::suspect_departure);
-        }
-        let cannot_have_secondaries =
-            matches!(self.role(), Some(HaState::None | HaState::Secondary))
-                && !self.doubted
-                && !history.has_promotion_after(self.cursor);
-        // After an eviction, the history lacks the other controller's commands.
-        if cannot_have_secondaries && client.can_query {
-            self.peers.iter_mut().for_each(Peer::reject_early_report);
-        }
     }
 
     /// The event socket is being replaced.
     pub(super) fn resubscribing(&mut self) {
         self.doubt("the event socket is being replaced");
         self.connected = false;
-        self.is_resuming = true;
-        self.peers.iter_mut().for_each(Peer::missed_events);
-    }
-
-    pub(super) fn is_resuming(&self) -> bool {
-        self.is_resuming
-    }
-
-    /// Sets whether the events that follow are withheld from the peers.
-    pub(super) fn ignore_announcements(&mut self, ignore: bool) {
-        self.ignores_announcements = ignore;
-    }
-
-    /// Whether the daemon announces the peers' joins, or `None` if its role is unknown.
-    pub(super) fn expects_announcements(&self, history: &History) -> Option<bool> {
-        if self.peers.is_empty() {
-            return Some(false);
-        }
-        Some(history.has_promotion_after(self.cursor) || self.role()? == HaState::Primary)
     }
 
     /// Whether the view may be wrong.
@@ -178,7 +92,7 @@ impl Model {
     }
 
     /// A status has arrived. Without events it would not stay true.
-    pub(super) fn status(&mut self, status: Status, now: Instant) {
+    pub(super) fn status(&mut self, status: Status) {
         if !self.connected {
             return;
         }
@@ -192,12 +106,8 @@ impl Model {
             view.synchronised = known.map(|known| known.synchronised).unwrap_or_default();
         }
         view.secondaries = nodes.map(secondary).collect();
-        for peer in &mut self.peers {
-            peer.set_listed(view.secondary(&peer.id).is_some(), now);
-        }
         self.view = Some(view);
         self.doubted = false;
-        self.is_resuming = false;
         self.rests_on_cursor = false;
     }
 
@@ -205,10 +115,6 @@ impl Model {
     pub(super) fn forget(&mut self) {
         self.version += 1;
         self.view = None;
-        for peer in &mut self.peers {
-            peer.missed_events();
-            peer.suspect_departure();
-        }
     }
 
     /// There is no HA socket to ask for a status over.
@@ -218,7 +124,7 @@ impl Model {
         }
     }
 
-    pub(super) fn apply(&mut self, event: &Event, client: Option<ClientState<'_>>, now: Instant) {
+    pub(super) fn apply(&mut self, event: &Event, history: Option<&History>) {
         let is_missed = matches!(event, Event::Missed { .. });
         if std::mem::replace(&mut self.silent, is_missed) && !is_missed {
             // What arrives after a silence may have been sent at its start.
@@ -229,10 +135,9 @@ impl Model {
                 self.version += 1;
                 let before = self.role();
                 self.apply_ha(event);
-                self.tell_peers(event, client.is_some_and(|client| client.can_query), now);
-                self.match_join(event, client.map(|client| client.history));
-                if let Some(client) = client {
-                    self.match_command(event, before, client.history);
+                self.match_join(event, history);
+                if let Some(history) = history {
+                    self.match_command(event, before, history);
                 }
             }
             Event::Missed { .. } => log_doubt("a heartbeat is overdue"),
@@ -269,22 +174,6 @@ impl Model {
         match history {
             Some(history) => history.advance_joins(&mut self.joins, self.cursor, event),
             None => self.joins = JoinCursor::at_end(),
-        }
-    }
-
-    fn tell_peers(&mut self, event: &HaEvent, can_query: bool, now: Instant) {
-        if self.ignores_announcements {
-            return;
-        }
-        for peer in &mut self.peers {
-            match event {
-                HaEvent::SecondaryArrived(node) if node.id == peer.id => {
-                    peer.arrived(now, can_query);
-                }
-                HaEvent::SecondaryDied(node) if node.id == peer.id => peer.departed(),
-                HaEvent::IsNone | HaEvent::NoPrimary { .. } => peer.departed(),
-                _ => {}
-            }
         }
     }
 
@@ -334,13 +223,6 @@ impl Model {
         }
     }
 
-    /// The daemon of a secondary has reported something, or is not heard any more (`None`).
-    pub(super) fn apply_peer(&mut self, index: usize, event: Option<&Event>, now: Instant) {
-        if let Some(peer) = self.peers.get_mut(index) {
-            peer.apply(event, now);
-        }
-    }
-
     fn role(&self) -> Option<HaState> {
         self.view.as_ref().map(|view| view.role)
     }
@@ -355,7 +237,7 @@ fn is_secondary(role: HaState) -> bool {
 }
 
 fn secondary(node: Node) -> Secondary {
-    Secondary { node, synchronised: Synchronised::Unknown }
+    Secondary { node }
 }
 
 #[cfg(test)]
@@ -375,7 +257,7 @@ mod tests {
     }
 
     fn apply(model: &mut Model, events: impl IntoIterator<Item = HaEvent>) {
-        events.into_iter().for_each(|event| model.apply(&ha(event), None, Instant::now()));
+        events.into_iter().for_each(|event| model.apply(&ha(event), None));
     }
 
     fn connected(model: &Model) -> Vec<String> {
@@ -391,7 +273,7 @@ mod tests {
         let mut model = Model::new();
         assert!(model.needs_status());
         let status = Status::new(HaState::Primary, vec![node("a"), node("b")]);
-        model.status(status, Instant::now());
+        model.status(status);
         apply(
             &mut model,
             [HaEvent::SecondaryArrived(node("c")), HaEvent::SecondaryDied(node("a"))],
@@ -413,7 +295,7 @@ mod tests {
     #[test]
     fn a_secondary_that_loses_its_primary_has_no_role() {
         let mut model = Model::new();
-        model.status(Status::new(HaState::Secondary, vec![node("p")]), Instant::now());
+        model.status(Status::new(HaState::Secondary, vec![node("p")]));
         let state = model.now();
         let view = state.known().unwrap();
         assert_eq!(view.primary, Some(node("p")));
@@ -441,100 +323,21 @@ mod tests {
     fn a_silent_daemon_and_a_lost_one_are_unknown() {
         let mut model = Model::new();
         apply(&mut model, [HaEvent::IsPrimary]);
-        model.apply(&Event::Missed { silent_for: Duration::from_secs(15) }, None, Instant::now());
+        model.apply(&Event::Missed { silent_for: Duration::from_secs(15) }, None);
         assert_eq!(model.now(), WatchState::Unknown);
         assert!(!model.needs_status(), "it is silent");
-        model.apply(&Event::Heartbeat, None, Instant::now());
+        model.apply(&Event::Heartbeat, None);
         assert!(model.now().known().is_some());
-        model.apply(&Event::Lost { reason: crate::Error::events_ended() }, None, Instant::now());
+        model.apply(&Event::Lost { reason: crate::Error::events_ended() }, None);
         assert_eq!((model.now(), model.needs_status()), (WatchState::Unknown, false));
-        model.apply(&Event::Restored, None, Instant::now());
+        model.apply(&Event::Restored, None);
         assert_eq!((model.now(), model.needs_status()), (WatchState::Unknown, true));
-    }
-
-    #[test]
-    fn a_secondary_that_was_silent_for_a_while_is_as_it_was() {
-        let mut model = Model::new();
-        model.add_peer("a".into(), Instant::now());
-        apply(&mut model, [HaEvent::IsPrimary, HaEvent::SecondaryArrived(node("a"))]);
-        let ready = |model: &Model| model.now().known().unwrap().ready().count();
-        model.apply_peer(0, Some(&ha(INITIALIZED)), Instant::now());
-        assert_eq!(ready(&model), 1);
-        model.apply_peer(
-            0,
-            Some(&Event::Missed { silent_for: Duration::from_secs(15) }),
-            Instant::now(),
-        );
-        assert_eq!(ready(&model), 0);
-        // Its connection has lasted: what it would have reported comes after the silence.
-        model.apply_peer(0, Some(&Event::Heartbeat), Instant::now());
-        assert_eq!(ready(&model), 1);
-    }
-
-    /// The two daemons' events come over two sockets, in any order.
-    #[test]
-    fn ready_is_who_is_connected_and_says_so_itself() {
-        let orders: [&[u8]; 2] = [&[0, 1], &[1, 0]];
-        for order in orders {
-            let mut model = Model::new();
-            model.add_peer("a".into(), Instant::now());
-            apply(&mut model, [HaEvent::IsPrimary]);
-            for step in order {
-                assert_eq!(model.now().known().unwrap().ready().count(), 0);
-                match step {
-                    0 => apply(&mut model, [HaEvent::SecondaryArrived(node("a"))]),
-                    _ => model.apply_peer(0, Some(&ha(INITIALIZED)), Instant::now()),
-                }
-            }
-            // One whose daemon is not listened to is connected, and not known to be ready.
-            apply(&mut model, [HaEvent::SecondaryArrived(node("b"))]);
-            let ready = |model: &Model| -> Vec<NodeId> {
-                model.now().known().unwrap().ready().map(|node| node.id.clone()).collect()
-            };
-            assert_eq!((connected(&model).len(), ready(&model)), (2, vec!["a".into()]));
-            model.apply_peer(0, Some(&Event::Heartbeat), Instant::now());
-            assert_eq!(ready(&model).len(), 1);
-            model.apply_peer(0, None, Instant::now());
-            assert_eq!(ready(&model).len(), 0);
-        }
-    }
-    /// It goes from one primary to another, which its own daemon reports at the end only.
-    #[test]
-    fn what_a_secondary_had_of_another_primary_does_not_make_it_ready() {
-        let now = Instant::now();
-        let later = now + Duration::from_secs(60);
-        let mut model = Model::new();
-        model.add_peer("a".into(), Instant::now());
-        model.apply_peer(0, Some(&ha(INITIALIZED)), now);
-        model.apply(&ha(HaEvent::IsPrimary), None, later);
-        model.apply(&ha(HaEvent::SecondaryArrived(node("a"))), None, later);
-        let ready = |model: &Model| model.now().known().unwrap().ready().count();
-        assert_eq!(ready(&model), 0);
-        model.apply_peer(0, Some(&ha(INITIALIZED)), later);
-        assert_eq!(ready(&model), 1);
-    }
-
-    #[test]
-    fn backlog_of_a_new_subscription_does_not_announce_a_secondary_twice() {
-        let now = Instant::now();
-        let mut model = Model::new();
-        model.add_peer("a".into(), now);
-        apply(&mut model, [HaEvent::IsPrimary, HaEvent::SecondaryArrived(node("a"))]);
-        model.apply_peer(0, Some(&ha(INITIALIZED)), now);
-        model.resubscribing();
-        model.ignore_announcements(true);
-        model.apply(&Event::Restored, None, now);
-        apply(&mut model, [HaEvent::SecondaryArrived(node("a"))]);
-        assert!(model.is_resuming());
-        model.status(Status::new(HaState::Primary, vec![node("a")]), now);
-        assert!(!model.is_resuming());
-        assert_eq!(model.now().known().unwrap().ready().count(), 1);
     }
 
     #[test]
     fn a_secondary_that_is_initialised_again_may_have_another_primary() {
         let mut model = Model::new();
-        model.status(Status::new(HaState::Secondary, vec![node("p")]), Instant::now());
+        model.status(Status::new(HaState::Secondary, vec![node("p")]));
         apply(&mut model, [INITIALIZED]);
         assert_eq!(model.now().known().unwrap().primary, None);
     }

@@ -79,6 +79,10 @@ fn released_recording_decodes_and_replays_with_the_checks_of_its_report() {
         assert_eq!(checks.len(), count);
         let addresses = "--ha-address 127.0.0.1 --peer-ha-address 127.0.0.1";
         let options = format!("{addresses} --only {}", checks.join(","));
+        let report = report.replace(
+            r#"The primary reports a secondary soon enough for a watch to list it as ready","result":"skipped","detail":"needs --write"#,
+            r#"Nothing. A recording of 0.1.15 or earlier has a reset of the daemons under this name","result":"skipped","detail":"this check was removed"#,
+        );
         runtime::block_on(assert_replays(&file, &format!("replay-{commit}"), &options, &report));
     }
 }

@@ -87,7 +87,8 @@ pub(super) enum Check {
     Promotion,
     /// The status shows a change of role as soon as a reply or an event has reported it.
     StatusOrder,
-    /// The primary reports a secondary soon enough for a watch to list it as ready.
+    /// Nothing. A recording of 0.1.15 or earlier has a reset of the daemons under this name.
+    #[value(hide = true)]
     SecondaryReady,
 }
 
@@ -97,8 +98,9 @@ impl Check {
 
     /// Returns the checks to run, in their order.
     pub(super) fn selected(args: &Args) -> Vec<Self> {
-        let all = Self::value_variants();
-        let mut checks = if args.only.is_empty() { all.to_vec() } else { args.only.clone() };
+        let all = Self::value_variants().iter().copied();
+        let all = all.filter(|check| *check != Self::SecondaryReady);
+        let mut checks = if args.only.is_empty() { all.collect() } else { args.only.clone() };
         // `--pause` may use a pid from before the restart.
         let has_both = args.commands.has(Action::Pause) && args.commands.has(Action::Restart);
         if let Some(first_restart) = checks.iter().position(Self::restarts).filter(|_| has_both) {
@@ -157,7 +159,7 @@ impl Check {
             Self::RepeatedJoin => transitions::repeated_join(pair).await,
             Self::Promotion => transitions::promotion(pair).await,
             Self::StatusOrder => transitions::status_order(pair).await,
-            Self::SecondaryReady => transitions::secondary_ready(pair).await,
+            Self::SecondaryReady => Err(Finding::Skipped("this check was removed".into())),
         }
     }
 }

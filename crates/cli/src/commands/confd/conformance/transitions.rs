@@ -2,13 +2,13 @@
 
 use std::time::{Duration, Instant};
 
-use confd_ha::{ErrorKind, Event, HaEvent, HaState, Monitor, Wait, Watch, WatchState};
+use confd_ha::{ErrorKind, Event, HaEvent, HaState, Wait};
 use quorate_codec::confd_ha::HaEventType;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use super::args::Action;
 use super::pair::{Member, Observer, POLL_INTERVAL, Pair, QUIET, find};
-use super::report::{Finding, Outcome, ensure, offset, unless_skipped};
+use super::report::{Finding, Outcome, ensure, unless_skipped};
 
 /// How far a status has to be from both ends of a copy to be inside it. Replies and events travel
 /// separately, so a smaller distance shows nothing.
@@ -228,37 +228,4 @@ pub(super) async fn status_order(Pair { one, two, .. }: &Pair<'_>) -> Outcome {
     two.client.be_secondary_joined(two.node.id.clone(), one.node.clone()).await?;
     shows(two, HaState::Secondary, "after BESECONDARY_RESULT").await?;
     Ok(None)
-}
-
-/// A watch pairs the events of two daemons by when they arrive.
-pub(super) async fn secondary_ready(Pair { one, two, args }: &Pair<'_>) -> Outcome {
-    // A new value forces a copy.
-    one.write().await?;
-    let mut monitors = Vec::new();
-    for (watch, name) in [
-        (one.client.watch().await?, "a watch"),
-        (Watch::new(one.observe().await?.events), "a watch without a client"),
-    ] {
-        let watch = watch.add_secondary(two.node.id.clone(), two.observe().await?.events);
-        monitors.push((Monitor::spawn(watch), name));
-    }
-    let mut primary = one.observe().await?;
-    let mut secondary = two.observe().await?;
-    one.be_primary().await?;
-    primary.expect(HaEventType::IsPrimary).await?;
-    let (arrived, initialized, ()) = tokio::try_join!(
-        primary.time_of(HaEventType::SecondaryArrived),
-        secondary.time_of(HaEventType::SecondaryInitialized),
-        async { Ok(two.follow(one, Wait::ForSync).await?) },
-    )?;
-    let times = format!(
-        "relative to SECONDARY_INITIALIZED, SECONDARY_ARRIVED came at {}",
-        offset(initialized, arrived)
-    );
-    let is_ready = |state: &WatchState| state.known().is_some_and(|view| view.ready().count() == 1);
-    for (mut monitor, name) in monitors {
-        let ready = timeout(args.wait, monitor.wait_for(is_ready)).await;
-        ready.map_err(|_| Finding::Failed(format!("{name} missed the secondary; {times}")))??;
-    }
-    Ok(Some(times))
 }

@@ -16,7 +16,7 @@ use serde_json::Value;
 use super::front::{Admission, Habits, Socket};
 use super::scratch::{LONG_TICK, Pair, SHORT_TICK, Scratch, WAIT, concurrently, totals};
 
-const CHECKS: [&str; 9] = [
+const CHECKS: [&str; 8] = [
     "eviction",
     "restart-reconnect",
     "restart-lost",
@@ -25,7 +25,6 @@ const CHECKS: [&str; 9] = [
     "repeated-join",
     "promotion",
     "status-order",
-    "secondary-ready",
 ];
 
 /// Long enough for a check to tell a copy's stages apart on a busy machine.
@@ -271,18 +270,8 @@ fn stop_that_looks_like_an_eviction_is_inconclusive_behind_the_recorder() {
 #[test]
 #[ignore = "slow"]
 fn late_or_missing_reports_fail_their_checks() {
-    let late = |seconds| {
-        let habits = Habits { event_delay: Duration::from_secs(seconds), ..Habits::default() };
-        Pair::restarting(None, habits)
-    };
     let next = &["be-secondary"];
     thread::scope(|scope| {
-        scope.spawn(|| {
-            assert_fails_before(&late(8), "secondary-ready", "a watch missed", &["switchover"])
-        });
-        scope.spawn(|| {
-            assert_fails_before(&late(2), "secondary-ready", "missed the secondary", next)
-        });
         scope.spawn(|| {
             let omits = Quirk::OmitsEvent(HaEventType::IsPrimary);
             let pair = Pair::restarting(Some(omits), Habits::default());

@@ -14,7 +14,6 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Runtime;
 use tokio::sync::{broadcast, watch};
 use tokio::task::JoinHandle;
-use tokio::time::sleep;
 
 /// How a daemon stops and starts. By default, it closes everything at once.
 #[derive(Clone, Copy, Debug)]
@@ -26,7 +25,6 @@ pub(super) struct Habits {
     pub(super) down: Duration,
     /// What the daemon does for [`STARTING`] once it listens again.
     pub(super) starting: Option<Admission>,
-    pub(super) event_delay: Duration,
 }
 
 const STARTING: Duration = Duration::from_secs(4);
@@ -39,7 +37,6 @@ impl Default for Habits {
             stopping: Admission::Ignore,
             down: Duration::from_secs(2),
             starting: None,
-            event_delay: Duration::ZERO,
         }
     }
 }
@@ -166,15 +163,15 @@ impl Proxy {
         daemon.set_nodelay(true)?;
         daemon.write_all(&request).await?;
         forward_reply(&mut daemon, &mut client).await?;
-        let (socket, delay) = match (admission, is_ha) {
+        let socket = match (admission, is_ha) {
             (Admission::CloseHaAfterHandshake, true) => return Ok(()),
-            (Admission::CloseHaAfterHandshake, false) => (Socket::Listener, Duration::ZERO),
-            (_, true) => (Socket::Ha, Duration::ZERO),
-            (_, false) => (Socket::Events, self.habits.event_delay),
+            (Admission::CloseHaAfterHandshake, false) => Socket::Listener,
+            (_, true) => Socket::Ha,
+            (_, false) => Socket::Events,
         };
         tokio::select! {
             () = closed(socket) => Ok(()),
-            forwarded = forward(client, daemon, delay) => forwarded,
+            forwarded = forward(client, daemon) => forwarded,
         }
     }
 
@@ -205,21 +202,12 @@ async fn forward_reply(daemon: &mut TcpStream, client: &mut TcpStream) -> io::Re
     client.write_all(&reply).await
 }
 
-/// Forwards both directions until either ends. What follows the daemon's first reply is delayed.
-async fn forward(mut client: TcpStream, mut daemon: TcpStream, delay: Duration) -> io::Result<()> {
+/// Forwards both directions until either ends.
+async fn forward(mut client: TcpStream, mut daemon: TcpStream) -> io::Result<()> {
     let (mut from_client, mut to_client) = client.split();
     let (mut from_daemon, mut to_daemon) = daemon.split();
-    let replies = async {
-        let mut buffer = [0; 1024];
-        let mut pause = Duration::ZERO;
-        while let len @ 1.. = from_daemon.read(&mut buffer).await? {
-            sleep(std::mem::replace(&mut pause, delay)).await;
-            to_client.write_all(&buffer[..len]).await?;
-        }
-        Ok(())
-    };
     tokio::select! {
+        copied = copy(&mut from_daemon, &mut to_client) => copied.map(drop),
         copied = copy(&mut from_client, &mut to_daemon) => copied.map(drop),
-        forwarded = replies => forwarded,
     }
 }

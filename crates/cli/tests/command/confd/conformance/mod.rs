@@ -24,7 +24,7 @@ fn the_fake_passes_and_checks_without_their_commands_are_skipped() {
     let pair = Pair::new(None, LONG_TICK);
     let output = pair.bare("--overwrite-databases").output().unwrap();
     let expected = json!({
-        "ok": false, "decisive": "skipped", "passed": 20, "failed": 0, "inconclusive": 0, "skipped": 13
+        "ok": false, "decisive": "skipped", "passed": 20, "failed": 0, "inconclusive": 0, "skipped": 12
     });
     assert_eq!((json_lines(&output).pop(), output.status.code()), (Some(expected), Some(1)));
     let writes =

@@ -175,21 +175,3 @@ fn refresh_interval_corrects_a_status_that_lagged() {
         watch.wait_for(has_role(HaState::None)).await.unwrap();
     });
 }
-
-#[test]
-#[ignore = "slow"]
-fn repeated_join_makes_a_missed_secondary_ready() {
-    let habits = Habits { event_delay: Duration::from_secs(8), ..Habits::default() };
-    with_clients(&Pair::restarting(None, habits), async |other, client, primary| {
-        let events = client.events().subscribe().await.unwrap();
-        let mut monitor = Monitor::spawn(other.watch().await.unwrap().add_secondary("n2", events));
-        client.be_secondary("n2", primary.clone(), Wait::ForSync).await.unwrap();
-        let is_listed =
-            |state: &WatchState| state.known().is_some_and(|view| !view.secondaries.is_empty());
-        let is_ready =
-            |state: &WatchState| state.known().is_some_and(|view| view.ready().count() == 1);
-        assert!(!is_ready(&monitor.wait_for(is_listed).await.unwrap()));
-        client.be_secondary_joined("n2", primary).await.unwrap();
-        monitor.wait_for(is_ready).await.unwrap();
-    });
-}
