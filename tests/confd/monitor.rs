@@ -127,10 +127,9 @@ async fn monitor_of_an_evicted_client_warns_and_ignores_events() {
     let warnings = Warnings::collect();
     let daemon = Daemon::start(FakeConfd::builder()).await;
     let client = daemon.client().await;
-    let mut watch = client.watch().await.unwrap();
+    let watch = client.watch().await.unwrap();
     daemon.client().await.be_primary("node1").await.unwrap();
     client.lost().await;
-    assert_eq!(watch.changed().await.unwrap().known().unwrap().role, HaState::Primary);
     let monitor = Monitor::spawn(watch);
     assert_eq!(role(&monitor), None);
     warnings.wait_for(1, "another controller has taken over").await;
@@ -151,12 +150,14 @@ fn role_is_unknown_once_the_clients_runtime_has_shut_down() {
 }
 
 #[tokio::test]
-async fn monitor_without_a_client_follows_events() {
+async fn monitor_without_a_client_reports_only_the_role_none() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
     let monitor = Monitor::spawn(Watch::new(daemon.events().await));
     assert_eq!(role(&monitor), None);
+    daemon.emit(HaEvent::IsNone);
+    wait_for(&monitor, Some(HaState::None)).await;
     daemon.emit(HaEvent::IsPrimary);
-    wait_for(&monitor, Some(HaState::Primary)).await;
+    wait_for(&monitor, None).await;
 }
 
 #[tokio::test]
@@ -277,8 +278,8 @@ mod waiting {
         let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
         let monitor = Monitor::spawn(Watch::new(daemon.events().await));
         let waiter = spawn_waiter(&monitor).await;
-        daemon.emit(HaEvent::IsPrimary);
-        assert!(is_primary(&at_once(waiter).await));
+        daemon.emit(HaEvent::IsNone);
+        assert_eq!(at_once(waiter).await.known().unwrap().role, HaState::None);
     }
 
     #[test]

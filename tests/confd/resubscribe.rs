@@ -262,7 +262,7 @@ fn reconnect_keeps_its_time_limit_in_a_runtime_without_timers() {
 }
 
 #[test]
-fn new_subscription_does_not_depend_on_the_runtime_of_the_client() {
+fn new_subscription_works_while_the_runtime_of_the_client_is_idle_and_ends_with_it() {
     let has_role =
         |role| move |state: &WatchState| state.known().is_some_and(|view| view.role == role);
     for is_dropped in [false, true] {
@@ -281,7 +281,13 @@ fn new_subscription_does_not_depend_on_the_runtime_of_the_client() {
             watch
         });
         let mut watch = other.block_on(resubscribed).unwrap();
-        let _idle = (!is_dropped).then_some(other);
+        if is_dropped {
+            drop(other);
+            assert_eq!(watch.now(), WatchState::Unknown);
+            let error = home.block_on(watch.changed()).unwrap_err();
+            assert!(error.to_string().contains("runtime"), "{error}");
+            continue;
+        }
         home.block_on(async {
             let mut waiting = pin!(timeout(LONG, watch.wait_for(has_role(HaState::None))));
             assert!(futures::poll!(&mut waiting).is_pending());

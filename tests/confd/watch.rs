@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use confd_ha::{
-    CdbInitialized, ErrorCode, ErrorKind, HaEvent, HaState, HaView, Node, Reconnect, Status,
-    Synchronised, Wait, Watch, WatchState,
+    CdbInitialized, ErrorCode, ErrorKind, HaEvent, HaState, HaView, Monitor, Node, Reconnect,
+    Status, Synchronised, Wait, Watch, WatchState,
 };
 use futures::StreamExt;
 use quorate_codec::confd_ha::{Order, OrderNumber};
@@ -180,24 +180,6 @@ async fn state_is_unknown_while_the_daemon_hangs() {
     assert_eq!(state.known().unwrap().role, HaState::None);
 }
 
-#[tokio::test]
-async fn watch_of_an_evicted_client_continues_on_events_alone() {
-    let daemon = Daemon::start(FakeConfd::builder()).await;
-    let client = daemon.client().await;
-    let mut watch = client.watch().await.unwrap();
-    let other = daemon.client().await;
-    timeout(LONG, client.lost()).await.unwrap();
-    // Events still arrive, and the other controller is not evicted.
-    other.be_primary("node1").await.unwrap();
-    wait_for(&mut watch, |view| view.role == HaState::Primary).await;
-    daemon.emit(HaEvent::BeSecondaryResult(Err(ErrorCode::HaConnect)));
-    let state = timeout(LONG, watch.changed()).await.unwrap().unwrap();
-    assert_eq!(state, WatchState::Unknown);
-    other.be_none().await.unwrap();
-    wait_for(&mut watch, |view| view.role == HaState::None).await;
-    other.status().await.unwrap();
-}
-
 fn has_role(role: HaState) -> impl Fn(&WatchState) -> bool {
     move |state| state.known().is_some_and(|view| view.role == role)
 }
@@ -265,20 +247,6 @@ async fn status_is_discarded_if_a_join_follows_it() {
     assert!(futures::poll!(&mut refresh).is_pending());
     client.be_secondary("node1", node0(), Wait::ForSync).await.unwrap_err();
     assert!(has_role(HaState::None)(&refresh.await.unwrap()));
-}
-
-#[tokio::test(start_paused = true)]
-async fn event_reveals_the_role_if_an_eviction_prevents_the_status() {
-    let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
-    let client = daemon.client().await;
-    let mut watch = client.watch().await.unwrap();
-    client.be_secondary("node1", node0(), Wait::ForSync).await.unwrap_err();
-    assert_eq!(watch.now(), WatchState::Unknown);
-    let other = daemon.client().await;
-    client.lost().await;
-    timeout(LONG, watch.wait_for(|state| state.known().is_some())).await.unwrap_err();
-    other.be_primary("node1").await.unwrap();
-    wait_for(&mut watch, |view| view.role == HaState::Primary).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -351,4 +319,116 @@ async fn commands_from_before_the_watch_cast_no_doubt_on_its_events() {
     client.be_secondary("node1", node0(), Wait::ForSync).await.unwrap();
     let watch = client.watch().await.unwrap();
     assert_eq!(view_after(&watch, &daemon, HaEvent::IsPrimary).await.role, HaState::Primary);
+}
+
+#[tokio::test(start_paused = true)]
+async fn watch_is_unknown_from_an_eviction_until_the_client_reconnects() {
+    let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+    let client = daemon.client().await;
+    client.be_primary("node1").await.unwrap();
+    let mut watch = client.watch().await.unwrap();
+    let idle = client.watch().await.unwrap();
+    let waiter = tokio::spawn(async move { (watch.changed().await.unwrap(), watch) });
+    sleep(SECOND).await;
+    let other = daemon.client().await;
+    // No event reports that this join has ended the role.
+    other.be_secondary("node1", node0(), Wait::ForSync).await.unwrap_err();
+    let (state, mut watch) = timeout(SECOND / 10, waiter).await.unwrap().unwrap();
+    assert_eq!([state, idle.now()], [WatchState::Unknown, WatchState::Unknown]);
+
+    other.be_primary("node1").await.unwrap();
+    timeout(LONG, watch.changed()).await.expect_err("no event can be relied on");
+    other.status().await.expect("the watch evicts nobody");
+    client.reconnect().await.unwrap();
+    assert_eq!(wait_for(&mut watch, |_| true).await.role, HaState::Primary);
+}
+
+/// A join that fails, or is still copying, ends either role without an event.
+#[tokio::test(start_paused = true)]
+async fn watch_without_a_client_reports_neither_a_primary_nor_a_secondary() {
+    let daemon = Daemon::on_stopped_clock(FakeConfd::builder().peer(node0())).await;
+    let client = daemon.client().await;
+    let watch = Watch::new(daemon.events().await);
+    for is_primary in [true, false] {
+        match is_primary {
+            true => client.be_primary("node1").await.unwrap(),
+            false => client.be_secondary("node1", node0(), Wait::ForSync).await.unwrap(),
+        }
+        let absent = Node::new("node9", "10.9.9.9");
+        client.be_secondary("node1", absent, Wait::ForSync).await.unwrap_err();
+        sleep(SECOND).await;
+        assert_eq!((daemon.status().state, watch.now()), (HaState::None, WatchState::Unknown));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn watch_that_is_read_late_agrees_with_a_monitor_about_a_hang() {
+    // The heartbeats come every 10 s. All times are in seconds.
+    for hang in [1, 11, 35, 1000] {
+        for reads in [&[14, 16, 24, 26][..], &[28], &[44, 46], &[52], &[600]] {
+            let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+            let client = daemon.client().await;
+            client.be_primary("node1").await.unwrap();
+            let start = Instant::now();
+            let monitor = Monitor::spawn(client.watch().await.unwrap());
+            let read = client.watch().await.unwrap();
+            let mut polled = client.watch().await.unwrap();
+            let hanging = async {
+                sleep(hang * SECOND).await;
+                daemon.hang();
+            };
+            let reading = async {
+                for time in reads {
+                    sleep((*time * SECOND).saturating_sub(start.elapsed())).await;
+                    let expected = monitor.now();
+                    assert_eq!(expected.known().is_some(), *time < hang / 10 * 10 + 15);
+                    assert_eq!(read.now(), expected, "hang at {hang}, read at {time}");
+                    let _unchanged = timeout(SECOND / 10, polled.changed()).await;
+                    assert_eq!(polled.now(), expected, "hang at {hang}, polled at {time}");
+                }
+            };
+            tokio::join!(hanging, reading);
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn watch_that_was_not_read_during_a_silence_needs_a_status_after_it() {
+    let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+    let client = daemon.client().await;
+    client.be_primary("node1").await.unwrap();
+    let mut watch = client.watch().await.unwrap();
+    sleep(11 * SECOND).await;
+    daemon.hang();
+    sleep(LONG).await;
+    daemon.recover();
+    daemon.report(Some(Status::new(HaState::None, Vec::new())));
+    sleep(LONG).await;
+    assert_eq!(watch.now(), WatchState::Unknown);
+    assert_eq!(wait_for(&mut watch, |_| true).await.role, HaState::None);
+}
+
+/// Nothing notes when the heartbeats arrive, so only their number shows a hang.
+#[test]
+fn watch_on_an_idle_runtime_tells_a_hang_from_a_backlog() {
+    let background = quorate_tests::runtime::multi_thread(1);
+    let watches = [1, 1000].map(|heartbeats| {
+        let daemon = background.block_on(Daemon::start(FakeConfd::builder()));
+        let idle = quorate_tests::runtime::current_thread();
+        let watch = idle.block_on(async {
+            let client = daemon.client().await;
+            client.be_primary("node1").await.unwrap();
+            let events = client.events().heartbeat(SECOND).heartbeat_grace(SECOND / 2);
+            let mut watch = Watch::new(events.subscribe().await.unwrap()).ask(&client);
+            daemon.hang();
+            watch.refresh().await.unwrap();
+            watch
+        });
+        daemon.inject_newest_subscriber(EventFault::Flood(heartbeats));
+        (watch, daemon, idle)
+    });
+    std::thread::sleep(3 * SECOND);
+    let are_primary =
+        watches.each_ref().map(|(watch, ..)| has_role(HaState::Primary)(&watch.now()));
+    assert_eq!(are_primary, [false, true]);
 }

@@ -293,7 +293,7 @@ impl Client {
     ///
     /// Like every command, this needs the HA socket. Connecting only to query the status evicts the
     /// controller and replaces the daemon's [token](Builder::token). To monitor the role, use
-    /// [`watch`](Self::watch) in the controller, or [`Watch::new`] elsewhere.
+    /// [`watch`](Self::watch) in the controller, or [`Builder::events`] elsewhere.
     ///
     /// # Errors
     ///

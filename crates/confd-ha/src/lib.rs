@@ -5,7 +5,7 @@
 //!
 //! - [`Client`] sets and queries a daemon's role. Start here.
 //! - [`Watch`] tracks the current role and the connected secondaries. [`Monitor`] keeps a watch
-//!   current in the background, and also notices an eviction.
+//!   current in the background.
 //! - [`Events`] is a stream of HA events and heartbeats. It needs no token, and does not disturb
 //!   the controller.
 //!

@@ -152,7 +152,7 @@ async fn ask_replaces_a_role_that_only_events_have_shown() {
     let world = World::start(0).await;
     let mut watch = Watch::new(world.client.events().subscribe().await.unwrap());
     world.client.be_primary("n1").await.unwrap();
-    watch.changed().await.unwrap();
+    timeout(SECOND, watch.changed()).await.unwrap_err();
     fail_to_join(&world).await;
     let mut watch = watch.ask(&world.client);
     assert_eq!(watch.now(), WatchState::Unknown);

@@ -180,7 +180,7 @@ fn result_that_a_watch_has_read_before_it_had_a_client_still_counts() {
     on_both_daemons(async |world| {
         let mut watch = Watch::new(world.client.events().subscribe().await.unwrap());
         join(&world, 3, Wait::No, NO_COPY).await;
-        watch.wait_for(is_in_sync).await.unwrap();
+        timeout(SECOND, watch.wait_for(is_in_sync)).await.unwrap_err();
         assert!(is_in_sync(&watch.ask(&world.client).refresh().await.unwrap()));
     });
 }

@@ -19,6 +19,8 @@ pub struct EventsBuilder {
     pub(super) subscription: Subscription,
     pub(super) silence: Option<Duration>,
     pub(super) reconnect: Option<Reconnect>,
+    /// Whether a heartbeat counts from its arrival, and not from when it is read.
+    pub(super) times_arrivals: bool,
     grace: Option<Duration>,
 }
 
@@ -42,7 +44,7 @@ impl EventsBuilder {
             SubscriptionForm::Five => Some(0),
             SubscriptionForm::Four => None,
         };
-        Self { options, subscription, silence: None, reconnect, grace: None }
+        Self { options, subscription, silence: None, reconnect, times_arrivals: false, grace: None }
     }
 
     /// Requests a heartbeat every `interval`.
@@ -166,11 +168,14 @@ impl EventsBuilder {
     /// Panics if called outside a tokio runtime with I/O and time enabled.
     pub async fn subscribe(mut self) -> Result<Events, Error> {
         if self.subscription.mask.contains(EventMask::HEARTBEAT) {
-            let milliseconds = u64::try_from(self.subscription.heartbeat_ms).unwrap_or_default();
-            let interval = Duration::from_millis(milliseconds);
+            let interval = self.heartbeat_interval();
             self.silence = Some(interval.saturating_add(self.grace.unwrap_or(interval / 2)));
         }
         Events::subscribe(self).await
+    }
+
+    pub(super) fn heartbeat_interval(&self) -> Duration {
+        Duration::from_millis(self.subscription.heartbeat_ms.unsigned_abs().into())
     }
 }
 

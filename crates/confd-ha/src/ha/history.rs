@@ -90,6 +90,11 @@ impl History {
         self.invalidated
     }
 
+    /// Whether there is an HA socket. This does not wait until the cause of a close is known.
+    pub(crate) fn is_open(&self) -> bool {
+        self.opened >= self.ended
+    }
+
     /// When the newest HA socket opened.
     pub(crate) fn opened(&self) -> Stamp {
         self.opened

@@ -31,34 +31,22 @@ impl LinkState {
 #[derive(Clone, Debug)]
 pub(crate) struct Link {
     state: watch::Receiver<LinkState>,
-    is_open: watch::Receiver<bool>,
     history: watch::Receiver<History>,
 }
 
 impl Link {
-    pub(super) fn new(
-        state: &watch::Sender<LinkState>,
-        is_open: &watch::Sender<bool>,
-        history: &watch::Sender<History>,
-    ) -> Self {
-        Self {
-            state: state.subscribe(),
-            is_open: is_open.subscribe(),
-            history: history.subscribe(),
-        }
+    pub(super) fn new(state: &watch::Sender<LinkState>, history: &watch::Sender<History>) -> Self {
+        Self { state: state.subscribe(), history: history.subscribe() }
+    }
+
+    /// Whether the driver is running. It stops with its runtime.
+    pub(crate) fn is_running(&self) -> bool {
+        self.history.has_changed().is_ok()
     }
 
     /// Whether the driver is running and holds the HA socket.
-    ///
-    /// Unlike the [`LinkState`], this does not wait until the cause of a close is known.
     pub(crate) fn is_open(&self) -> bool {
-        self.is_open.has_changed().is_ok() && *self.is_open.borrow()
-    }
-
-    /// Waits until the socket has opened or closed since the last call. Fails once the driver has
-    /// stopped.
-    pub(crate) async fn opened_or_closed(&mut self) -> Result<(), Error> {
-        self.is_open.changed().await.map_err(|_| Error::runtime_gone())
+        self.is_running() && self.history().is_open()
     }
 
     /// Calls `report` with the cause whenever the client is closed, until the driver stops.
@@ -91,16 +79,11 @@ impl Link {
         self.history.borrow()
     }
 
-    /// Waits until the history changes after this call.
+    /// Waits until the history changes after this call, or the driver has stopped.
     pub(crate) fn history_changed(&self) -> impl Future<Output = ()> + Send + Sync + use<> {
         let mut receiver = self.history.clone();
         receiver.mark_unchanged();
-        async move {
-            if receiver.changed().await.is_err() {
-                // The driver has stopped.
-                std::future::pending::<()>().await;
-            }
-        }
+        async move { receiver.changed().await.unwrap_or_default() }
     }
 
     /// Waits until the HA socket is open. Fails if it is closed for good.

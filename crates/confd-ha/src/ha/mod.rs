@@ -50,8 +50,6 @@ pub(crate) struct Driver {
     options: Arc<Options>,
     commands: mpsc::UnboundedReceiver<Command>,
     state: watch::Sender<LinkState>,
-    /// See [`Link::is_open`].
-    is_open: watch::Sender<bool>,
     history: watch::Sender<History>,
     phase: Phase,
     /// The liveness connection, present while the HA socket is open.
@@ -96,9 +94,8 @@ impl Driver {
     ) -> (mpsc::UnboundedSender<Command>, Link) {
         let (sender, commands) = mpsc::unbounded_channel();
         let state = watch::Sender::new(LinkState::Open { last_loss: None });
-        let is_open = watch::Sender::new(true);
         let history = watch::Sender::default();
-        let link = Link::new(&state, &is_open, &history);
+        let link = Link::new(&state, &history);
         let mut driver = Self {
             backoff: options.reconnect.map(Reconnect::backoff),
             outage: Outage::default(),
@@ -106,7 +103,6 @@ impl Driver {
             options,
             commands,
             state,
-            is_open,
             history,
             phase: Phase::Open(Box::new(socket)),
             queue: Queue::default(),
@@ -141,8 +137,6 @@ impl Driver {
                 Phase::Opening(_) => self.poll_opening(cx),
                 Phase::Closed { .. } => self.poll_closed(),
             };
-            let is_open = matches!(self.phase, Phase::Open(_));
-            self.is_open.send_if_modified(|was_open| mem::replace(was_open, is_open) != is_open);
             if progress.is_pending() && self.poll_deadlines(cx).is_pending() {
                 return Poll::Pending;
             }

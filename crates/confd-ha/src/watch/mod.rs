@@ -21,9 +21,12 @@ pub use self::monitor::Monitor;
 
 /// Tracks a node's role and its connected secondaries.
 ///
-/// A `Watch` starts from one status query and then applies the daemon's events. It is also a
-/// [`Stream`] of states. It has no background task, so keep polling [`changed`](Self::changed) or
-/// the stream. To read the role without polling, as a health endpoint does, use a [`Monitor`].
+/// Create it with [`Client::watch`], in the program that assigns the roles. It starts from one status
+/// query and then applies the daemon's events. It is also a [`Stream`] of states.
+///
+/// Keep polling [`changed`](Self::changed) or the stream: only then does it query the status and
+/// reconnect. To read the role without polling, as a health endpoint does, use a [`Monitor`], which
+/// reports the same states.
 ///
 /// # Examples
 ///
@@ -48,55 +51,24 @@ pub use self::monitor::Monitor;
 ///
 /// Waiting can panic in a tokio runtime that does not have I/O and time enabled.
 ///
-/// # What is tracked
+/// # When the state is unknown
 ///
-/// - **The role.** A secondary that loses its primary has the role none. The daemon sends no event
-///   when a node becomes a relay, or a secondary that is not yet initialised. After such a command
-///   from this client, the state is [`WatchState::Unknown`] until a status query shows the role.
-///   The same command from *another* controller goes undetected.
-/// - **The secondaries connected to a primary.** The primary reports a secondary when its
-///   initialisation *starts*.
-/// - **A secondary's primary, and a relay's secondaries.** Only a status query shows these; see
-///   [`refresh`](Self::refresh).
+/// | Cause | What to do |
+/// |---|---|
+/// | The client has sent a join or `be_relay`, or has reconnected | Keep polling, until a status shows the role |
+/// | The client is [evicted](crate::ErrorKind::Evicted) or closed | If you are still in charge, call [`Client::reconnect`] |
+/// | A heartbeat is overdue | Treat the daemon as hung. The watch recovers when the daemon does |
+/// | The event socket is lost, as in a restart | Enable [reconnection](crate::Builder::reconnect), or else create a new watch |
 ///
-/// # Late events
+/// After a daemon hangs, its last role is reported for up to 15 s; if you block the runtime, for up
+/// to twice that. One that hangs only in part may go on sending heartbeats, so probe its northbound
+/// interfaces too.
 ///
-/// Events and replies arrive on different sockets, so an event can be older than a command that has
-/// already returned. If that could leave a wrong role in place, a watch with a client is unknown
-/// until a status answers. The same holds after missed heartbeats, and after the client has
-/// reconnected.
+/// # What events do not show
 ///
-/// Events carry no time. A watch that has not been polled takes an old heartbeat for a new one, and
-/// cannot order the events of two daemons. A [`Monitor`] avoids such a backlog.
-///
-/// # Eviction
-///
-/// A watch does not notice that its client was [evicted](crate::ErrorKind::Evicted). It goes on
-/// applying events, so it can report a primary that the new controller has since told to join
-/// another node. A [`Monitor`] is unknown after an eviction: use one to act on a loss of the role.
-///
-/// An evicted client cannot query the status. Once its watch needs one, as after missed heartbeats,
-/// the state is unknown until an event reveals the role or the client reconnects.
-///
-/// # Reconnection
-///
-/// Once its client has a new HA socket, a watch replaces its subscription and queries the status.
-/// [`Client::reconnect`] waits for the new subscription, up to the
-/// [connect timeout](crate::Builder::connect_timeout). From then on, the node's events wait for the
-/// watch's next poll. Poll it between two reconnections, because the second discards a subscription
-/// that has not been read. A watch that has lost its event socket also discards it, and can miss a
-/// join until its own backoff has ended.
-///
-/// If a watch loses its event socket, as when the daemon restarts, it ends unless
-/// [reconnection](crate::Builder::reconnect) is enabled. `Client::reconnect` does not revive it:
-/// create a new watch.
-///
-/// # Status queries
-///
-/// A status query needs the HA socket, and opening another would evict the controller and replace
-/// its token. [`Client::watch`] therefore uses the controller's own socket, initially and whenever
-/// events leave the role undetermined. [`Watch::new`] never queries, and is [`WatchState::Unknown`]
-/// until an event reveals the role.
+/// - **A secondary's primary, and a relay's secondaries.** Call [`refresh`](Self::refresh).
+/// - **Whether a primary's secondary has finished its copy.** Read
+///   [`synchronised`](HaView::synchronised) from that secondary's own watch.
 #[derive(Debug)]
 #[must_use = "nothing is watched once this is dropped"]
 pub struct Watch {
@@ -113,12 +85,10 @@ impl Watch {
         Ok(Self { inner: Watcher::new(source, initial) })
     }
 
-    /// Creates a watch that relies on `events` alone.
+    /// Creates a watch from a subscription of your own, such as one with a shorter heartbeat.
     ///
-    /// The state is [`WatchState::Unknown`] until an event reveals the role.
-    ///
-    /// No event marks the start of a join. This watch therefore goes on reporting a primary that its
-    /// controller has told to become a secondary.
+    /// Give it the controller's client with [`ask`](Self::ask). Without one, it reports only the role
+    /// none, and is otherwise [`WatchState::Unknown`]: a join ends any other role without an event.
     pub fn new(events: Events) -> Self {
         Self { inner: Watcher::new(RoleSource::new(events), WatchState::Unknown) }
     }
@@ -147,7 +117,7 @@ impl Watch {
     ///
     /// # Errors
     ///
-    /// Returns the error that ended the event stream, if it has ended.
+    /// Fails once the event stream has ended, or the client's runtime has shut down.
     ///
     /// # Cancel safety
     ///
@@ -162,7 +132,7 @@ impl Watch {
     ///
     /// # Errors
     ///
-    /// Returns the error that ended the event stream, if it has ended.
+    /// Fails once the event stream has ended, or the client's runtime has shut down.
     ///
     /// # Cancel safety
     ///
@@ -239,15 +209,12 @@ pub struct HaView {
     pub primary: Option<Node>,
     /// Whether the node, if it is a secondary, has its primary's database.
     ///
-    /// Once the watch's client has sent a join with [`Wait::No`](crate::Wait::No), this is
-    /// [`Synchronised::Unknown`] until the daemon reports the end of that join, whatever its status
-    /// says. If the daemon leaves a join unreported, this can stay unknown after later ones too. Call
-    /// [`be_none`](Client::be_none) then, and join again. If a join with `Wait::No` has failed
-    /// while the watch was still subscribing, this stays unknown through later joins as well, until
-    /// the latest one is repeated.
+    /// Only an event shows this, so create the watch before the first join, and keep polling it. A join
+    /// with [`Wait::No`](crate::Wait::No) makes this [`Synchronised::Unknown`] until its end.
+    /// If it stays unknown on a secondary, call [`be_none`](Client::be_none), and join again.
     ///
-    /// Reports do not name their join. One of an earlier join can count for the last if the watch
-    /// subscribed between the two, has not been polled since a reconnection, or is three joins behind.
+    /// Promoting a synchronised node can still lose data: whether it has the latest commits depends
+    /// on synchronous replication.
     pub synchronised: Synchronised,
     /// The connected secondaries, in the order in which they joined.
     ///

@@ -117,8 +117,8 @@ impl Model {
         self.view = None;
     }
 
-    /// There is no HA socket to ask for a status over.
-    pub(super) fn rely_on_events(&mut self) {
+    /// There is no HA socket to ask for a status over. A view that is in doubt is given up.
+    pub(super) fn status_unavailable(&mut self) {
         if std::mem::take(&mut self.doubted) {
             self.forget();
         }

@@ -1,9 +1,9 @@
 //! A watch that a background task keeps current.
 
 use std::future::poll_fn;
-use std::pin::{Pin, pin};
+use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::task::{Context, Poll};
+use std::task::Context;
 
 use futures_core::Stream;
 use tokio::sync::watch;
@@ -12,7 +12,6 @@ use tracing::warn;
 
 use super::{Watch, WatchState};
 use crate::Error;
-use crate::ha::Link;
 
 /// A cloneable handle to a node's role, which stays current without being polled.
 ///
@@ -30,19 +29,8 @@ use crate::ha::Link;
 ///
 /// # Eviction
 ///
-/// No event reports that a primary has begun to join another node, so only the controller can know
-/// the role. Run the monitor in the program that assigns the roles.
-///
-/// If the watch's client is [evicted](crate::ErrorKind::Evicted) or closed, the monitor logs a
-/// warning with the cause. Its state is then unknown until you call
-/// [`Client::reconnect`](crate::Client::reconnect). Even `quorate confd status` evicts the client.
-///
-/// That call helps only while the watch has not ended. Without
-/// [reconnection](crate::Builder::reconnect), a restart of the daemon ends the watch too, and the
-/// state stays unknown. Reconnect the client then, and spawn a new monitor with a new watch.
-///
-/// A watch [without a client](Watch::new) only repeats the last role that an event reported, which
-/// may be stale. Do not base a health endpoint on it.
+/// The state is unknown [whenever the watch's is](Watch#when-the-state-is-unknown). If the client is
+/// [evicted](crate::ErrorKind::Evicted) or closed, the monitor also logs a warning with the cause.
 ///
 /// # Examples
 ///
@@ -75,8 +63,6 @@ use crate::ha::Link;
 #[must_use = "monitoring stops when this is dropped"]
 pub struct Monitor {
     watch: Arc<Mutex<Watch>>,
-    /// The HA socket of the watch's client, if it has one.
-    link: Option<Link>,
     /// Changes whenever the task has polled the watch. Holds the error that has ended the watch.
     progress: watch::Receiver<Option<Error>>,
     /// The state that this clone has last seen.
@@ -96,31 +82,24 @@ impl Monitor {
     /// Panics if called outside a tokio runtime.
     pub fn spawn(mut watch: Watch) -> Self {
         let link = watch.inner.source_mut().link();
-        let last = state(&watch, link.as_ref());
+        let last = watch.now();
         let watch = Arc::new(Mutex::new(watch));
         let (sender, progress) = watch::channel(None);
         let mut tasks = JoinSet::new();
         tasks.spawn(drive(Arc::clone(&watch), sender));
-        if let Some(link) = link.clone() {
+        if let Some(link) = link {
             tasks.spawn(link.for_each_close(|error| {
                 warn!(%error, "the role is unknown while the client is closed");
             }));
         }
-        Self { watch, link, progress, last, _tasks: Arc::new(tasks) }
+        Self { watch, progress, last, _tasks: Arc::new(tasks) }
     }
 
     /// Returns the current state, without waiting or sending a request.
     ///
-    /// It reflects every event that has arrived, even if the task has not run since. It is
-    /// [`WatchState::Unknown`] while the daemon is down or misses heartbeats, while the client has
-    /// [no HA socket](Self#eviction), and while a status query is outstanding.
-    ///
-    /// With [`Client::watch`](crate::Client::watch), a daemon keeps its last role for up to 15 s after
-    /// its heartbeats stop. If the monitor's runtime is blocked, that time starts when the last
-    /// heartbeat is read. The vendor promises that heartbeats stop only if the daemon hangs completely,
-    /// so one that hangs in part can keep its role indefinitely.
+    /// It reflects every event that has arrived, even if the task has not run since.
     pub fn now(&self) -> WatchState {
-        state(&lock(&self.watch), self.link.as_ref())
+        lock(&self.watch).now()
     }
 
     /// Waits until [`now`](Self::now) differs from the state last seen by this method or
@@ -172,22 +151,9 @@ impl Monitor {
 
     /// Waits until the state may have changed. Fails if nothing will report a further change.
     async fn wait_for_progress(&mut self) -> Result<(), Error> {
-        let mut polled = pin!(async {
-            let polled = self.progress.changed().await;
-            polled.map_err(|_| self.progress.borrow().clone().unwrap_or_else(Error::runtime_gone))
-        });
-        let Some(link) = &mut self.link else { return polled.await };
-        let mut toggled = pin!(link.opened_or_closed());
-        poll_fn(|cx| match polled.as_mut().poll(cx) {
-            Poll::Pending => toggled.as_mut().poll(cx),
-            ready => ready,
-        })
-        .await
+        let polled = self.progress.changed().await;
+        polled.map_err(|_| self.progress.borrow().clone().unwrap_or_else(Error::runtime_gone))
     }
-}
-
-fn state(watch: &Watch, link: Option<&Link>) -> WatchState {
-    if link.is_none_or(Link::is_open) { watch.now() } else { WatchState::Unknown }
 }
 
 async fn drive(watch: Arc<Mutex<Watch>>, progress: watch::Sender<Option<Error>>) {

@@ -7,7 +7,7 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use futures_core::Stream;
-use quorate_codec::confd_ha::Status;
+use quorate_codec::confd_ha::{HaState, Status};
 use quorate_support::watch::{Refetch, Source};
 use tokio::task::unconstrained;
 use tracing::debug;
@@ -44,7 +44,8 @@ struct Controller {
 }
 
 impl RoleSource {
-    pub(super) fn new(events: Events) -> Self {
+    pub(super) fn new(mut events: Events) -> Self {
+        events.time_arrivals();
         Self(Box::new(Mutex::new(Inner {
             model: Model::new(),
             events,
@@ -131,11 +132,14 @@ impl Source for RoleSource {
 }
 
 impl Inner {
+    /// No event marks the start of a join, which ends any role. Only the controller knows of it.
     fn state(&self) -> WatchState {
-        if self.controller.is_some() && self.model.is_doubted() {
-            return WatchState::Unknown;
-        }
-        self.model.now()
+        let state = self.model.now();
+        let is_certain = match &self.controller {
+            Some(controller) => controller.client.link().is_open() && !self.model.is_doubted(),
+            None => state.known().is_some_and(|view| view.role == HaState::None),
+        };
+        if is_certain { state } else { WatchState::Unknown }
     }
 
     async fn current_version(&mut self) -> Result<u64, Error> {
@@ -159,8 +163,11 @@ impl Inner {
             self.apply(item.ok_or_else(|| self.error.clone().unwrap_or_else(Error::events_ended))?);
         }
         self.review();
-        // After an automatic reconnection, nobody else starts the replacement.
         let Some(controller) = &self.controller else { return Ok(()) };
+        if !controller.client.link().is_running() {
+            return Err(Error::runtime_gone());
+        }
+        // After an automatic reconnection, nobody else starts the replacement.
         let replaced = controller.client.link().history().replaced();
         if self.events.renew_if_older_than(replaced) {
             return self.poll_events(cx);
@@ -220,7 +227,8 @@ impl Inner {
     fn review(&mut self) {
         let Some(controller) = &mut self.controller else { return };
         let Controller { client, history_changed, .. } = controller;
-        while history_changed.as_mut().poll(&mut Context::from_waker(&self.waker)).is_ready() {
+        let cx = &mut Context::from_waker(&self.waker);
+        while client.link().is_running() && history_changed.as_mut().poll(cx).is_ready() {
             *history_changed = Box::pin(unconstrained(client.link().history_changed()));
         }
         controller.review(&mut self.model);
@@ -251,7 +259,7 @@ impl Controller {
                         // The failure says nothing about the new socket, so skip the backoff.
                         self.fetch.cancel();
                     } else if error.is_closed() {
-                        model.rely_on_events();
+                        model.status_unavailable();
                     }
                 }
             }
