@@ -38,7 +38,8 @@ enum Step {
     Cancel,
     /// The newest call gets this reply.
     Answer(&'static [u8]),
-    /// The oldest call, which is a join, gets its result.
+    /// The oldest call, which is a join, gets its result. Only after an acknowledged command does
+    /// that need no status.
     JoinResult,
     /// The daemon closes the HA socket.
     Close,
@@ -300,11 +301,11 @@ async fn dropped_client_resets_its_connection_only_to_withdraw_a_command() {
         (&[Command, Cancel], true),
         (&[Join, Cancel], true),
         (&[Join, Cancel, Query, Cancel], true),
-        (&[Join, Command, JoinResult, Cancel], true),
+        (&[Command, Answer(OK), Join, Command, JoinResult, Cancel], true),
         (&[], false),
         (&[Query, Cancel], false),
         (&[Command, Answer(OK)], false),
-        (&[Join, JoinResult], false),
+        (&[Command, Answer(OK), Join, JoinResult], false),
         (&[OneWay], false),
         (&[Join, Cancel, OneWay], false),
     ];
@@ -321,7 +322,7 @@ async fn reconnect_replaces_the_socket_only_to_withdraw_a_join() {
     let cases: [(&[Step], _); 5] = [
         (&[Join, Cancel], true),
         (&[Join], false),
-        (&[Join, JoinResult], false),
+        (&[Command, Answer(OK), Join, JoinResult], false),
         (&[Join, Cancel, OneWay], false),
         (&[Join, Cancel, Query, Answer(STATUS_NONE)], false),
     ];

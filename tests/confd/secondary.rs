@@ -2,10 +2,13 @@
 
 use std::time::Duration;
 
-use confd_ha::{CdbInitialized, ErrorCode, ErrorKind, HaEvent, HaState, Node, Reconnect, Wait};
+use confd_ha::{
+    CdbInitialized, Client, ErrorCode, ErrorKind, HaEvent, HaState, Node, Reconnect, Status, Wait,
+};
 use quorate_codec::confd_ha::{OrderNumber, Refusal};
 use quorate_fixtures::confd::{FakeConfd, Reaction};
 use quorate_tests::warnings::Warnings;
+use tokio::time::sleep;
 
 use crate::common::{Daemon, LONG, node0};
 
@@ -37,7 +40,7 @@ async fn unrelated_events_do_not_complete_the_join() {
         daemon.emit(HaEvent::NoPrimary { reason: ErrorCode::HaClosed });
         daemon.emit(HaEvent::SecondaryInitialized(CdbInitialized::ByCopy));
         daemon.emit(HaEvent::IsNone);
-        tokio::time::sleep(30 * SECOND).await;
+        sleep(30 * SECOND).await;
     };
     tokio::select! {
         joined = &mut joined => panic!("{joined:?}"),
@@ -128,36 +131,114 @@ fn absent() -> Node {
     Node::new("node9", "10.9.9.9")
 }
 
+fn node2() -> Node {
+    Node::new("node2", "127.0.0.2")
+}
+
+/// Returns a daemon whose copies take a while, and a client that has left it copying from node 0.
+async fn copying() -> (Daemon, Client) {
+    let fake = FakeConfd::builder().peer(node0()).peer(node2()).sync_delay(LONG);
+    let daemon = Daemon::on_stopped_clock(fake).await;
+    let client = daemon.client().await;
+    client.with_timeout(SECOND).be_secondary_joined("node1", node0()).await.unwrap_err();
+    (daemon, client)
+}
+
 #[tokio::test(start_paused = true)]
-async fn join_that_gets_the_abort_of_an_earlier_one_may_have_executed() {
+async fn success_of_an_earlier_join_is_not_taken_for_this_ones() {
     for is_same_client in [true, false] {
-        let other = Node::new("node2", "127.0.0.2");
-        let fake = FakeConfd::builder().peer(node0()).peer(other.clone()).sync_delay(LONG);
-        let daemon = Daemon::on_stopped_clock(fake).await;
-        let first = daemon.client().await;
-        first.with_timeout(SECOND).be_secondary_joined("node1", node0()).await.unwrap_err();
-        let second = if is_same_client { first } else { daemon.client().await };
-        let error = second.be_secondary_joined("node1", other).await.unwrap_err();
-        assert_eq!((error.status(), error.may_have_executed()), (Some(ErrorCode::HaAbort), true));
-        daemon.wait_for_status(|status| status.state == HaState::Secondary).await;
+        for primary in [absent(), node2(), node0()] {
+            let (daemon, first) = copying().await;
+            let client = if is_same_client { first } else { daemon.client().await };
+            // The earlier join ends before the daemon gets to this one.
+            daemon.react(OrderNumber::BeSecondary, Reaction::Delay(LONG));
+            let joined = client.be_secondary_joined("node1", primary.clone()).await;
+            if primary == absent() {
+                assert_eq!(joined.unwrap_err().status(), Some(ErrorCode::HaConnect));
+                assert_eq!(daemon.status().state, HaState::None);
+            } else {
+                joined.unwrap();
+                assert_eq!(daemon.status(), Status::new(HaState::Secondary, vec![primary]));
+            }
+        }
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn refusal_is_certain_only_if_no_earlier_join_is_outstanding() {
+async fn abort_of_an_earlier_join_is_not_taken_for_this_ones() {
+    for is_same_client in [true, false] {
+        for primary in [node2(), absent()] {
+            let (daemon, first) = copying().await;
+            let client = if is_same_client { first } else { daemon.client().await };
+            let joined = client.be_secondary_joined("node1", primary.clone()).await;
+            if primary == absent() {
+                assert_eq!(joined.unwrap_err().status(), Some(ErrorCode::HaConnect));
+            } else {
+                joined.unwrap();
+                assert_eq!(daemon.status(), Status::new(HaState::Secondary, vec![primary]));
+            }
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn refusal_of_an_earlier_join_is_not_taken_for_this_ones() {
     let daemon = Daemon::on_stopped_clock(FakeConfd::builder().peer(node0())).await;
     let client = daemon.client().await;
     daemon.react(OrderNumber::BeSecondary, Reaction::Delay(2 * SECOND));
     client.with_timeout(SECOND).be_secondary_joined("node1", absent()).await.unwrap_err();
-    let error = client.be_secondary_joined("node1", node0()).await.unwrap_err();
-    assert_eq!((error.status(), error.may_have_executed()), (Some(ErrorCode::HaConnect), true));
-    assert!(error.is_retryable());
+    client.be_secondary_joined("node1", node0()).await.unwrap();
     assert_eq!(client.status().await.unwrap().state, HaState::Secondary);
 
     for _ in 0..3 {
         let error = client.be_secondary_joined("node1", absent()).await.unwrap_err();
         assert!(error.is_retryable() && !error.may_have_executed(), "{error}");
     }
+}
+
+/// At some of these times, the join is still finding out whose abort it has received.
+#[tokio::test(start_paused = true)]
+async fn join_is_not_repeated_after_the_node_has_stepped_down() {
+    for half_seconds in [1, 3, 5, 7, 9] {
+        let (daemon, client) = copying().await;
+        daemon.react(OrderNumber::Status, Reaction::Delay(SECOND));
+        daemon.react_to_subscriptions(Some(Reaction::Delay(SECOND)));
+        let (joined, ()) = tokio::join!(client.be_secondary_joined("node1", node2()), async {
+            daemon.wait_for_orders(2).await;
+            sleep(half_seconds * SECOND / 2).await;
+            client.be_none().await.unwrap();
+        });
+        assert_eq!(joined.unwrap_err().status(), Some(ErrorCode::HaAbort));
+        sleep(2 * LONG).await;
+        assert_eq!(daemon.status().state, HaState::None, "after {half_seconds} half seconds");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn success_that_the_status_does_not_show_is_unconfirmed() {
+    let daemon = Daemon::on_stopped_clock(FakeConfd::builder().peer(node0())).await;
+    daemon.report(Some(Status::new(HaState::Secondary, vec![node2()])));
+    let error = daemon.client().await.be_secondary_joined("node1", node0()).await.unwrap_err();
+    assert_eq!((error.kind(), error.may_have_executed()), (ErrorKind::Unconfirmed, true));
+}
+
+#[tokio::test(start_paused = true)]
+async fn abort_that_the_daemon_keeps_sending_is_returned() {
+    let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+    let abort = Reaction::Refuse(Refusal::new(ErrorCode::HaAbort));
+    daemon.react_always(OrderNumber::BeSecondary, Some(abort));
+    let error = daemon.client().await.be_secondary_joined("node1", node0()).await.unwrap_err();
+    assert_eq!(error.status(), Some(ErrorCode::HaAbort));
+}
+
+#[tokio::test(start_paused = true)]
+async fn join_that_follows_an_acknowledged_command_sends_nothing_else() {
+    let daemon = Daemon::on_stopped_clock(FakeConfd::builder().peer(node0())).await;
+    let client = daemon.client().await;
+    client.be_none().await.unwrap();
+    client.be_secondary_joined("node1", absent()).await.unwrap_err();
+    client.be_secondary_joined("node1", node0()).await.unwrap();
+    assert_eq!(daemon.orders().len(), 3);
 }
 
 #[tokio::test(start_paused = true)]
@@ -174,18 +255,18 @@ async fn replies_that_set_no_role_leave_a_join_outstanding() {
     assert_eq!((error.status(), error.may_have_executed()), (Some(ErrorCode::HaBadToken), true));
 }
 
-/// Each call receives the result of the join before its own.
+/// Each refused call receives the result of the equal join before its own.
 #[tokio::test(start_paused = true)]
 async fn refusal_after_an_ambiguous_one_may_have_executed() {
     let daemon = Daemon::on_stopped_clock(FakeConfd::builder().peer(node0())).await;
     let client = daemon.client().await;
     daemon.react_always(OrderNumber::BeSecondary, Some(Reaction::Delay(2 * SECOND)));
     client.with_timeout(SECOND).be_secondary_joined("node1", absent()).await.unwrap_err();
-    for primary in [absent(), absent(), node0()] {
-        let error = client.be_secondary_joined("node1", primary).await.unwrap_err();
+    for _ in 0..2 {
+        let error = client.be_secondary_joined("node1", absent()).await.unwrap_err();
         assert_eq!((error.status(), error.may_have_executed()), (Some(ErrorCode::HaConnect), true));
     }
-    daemon.wait_for_status(|status| status.state == HaState::Secondary).await;
+    client.be_secondary_joined("node1", node0()).await.unwrap();
 
     client.be_none().await.unwrap();
     let error = client.be_secondary_joined("node1", absent()).await.unwrap_err();

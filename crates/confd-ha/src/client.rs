@@ -1,14 +1,11 @@
-use std::future::poll_fn;
-use std::pin::pin;
 use std::sync::Arc;
-use std::task::Poll;
 use std::time::Duration;
 
 use quorate_codec::confd_ha::handshake::HandshakeReply;
 use quorate_codec::confd_ha::session::Answered;
 use quorate_codec::confd_ha::{
-    BePrimary, BeSecondary, ErrorCode, HaEvent, Node, NodeId, Order, Refusal, Reply, SecondaryDead,
-    Status, StatusReply, Wait,
+    BePrimary, BeSecondary, Node, NodeId, Order, Refusal, Reply, SecondaryDead, Status,
+    StatusReply, Wait,
 };
 use quorate_support::timer::timeout_at;
 use tokio::sync::{mpsc, oneshot};
@@ -18,9 +15,9 @@ use tracing::{Instrument, debug_span, warn};
 use crate::builder::{Builder, Options};
 use crate::connect::connect_first;
 use crate::error::Cause;
-use crate::events::{Event, Events, EventsBuilder, Resubscribers};
-use crate::ha::{Command, Cursor, Driver, HaSocket, Link, Pending};
-use crate::stamp::Stamp;
+use crate::events::{EventsBuilder, Resubscribers};
+use crate::ha::{Command, Driver, HaSocket, JoinOptions, Link, Pending};
+use crate::join::Join;
 use crate::watch::Watch;
 use crate::{Address, Error, Hint};
 
@@ -203,7 +200,8 @@ impl Client {
     ///
     /// # Cancel safety
     ///
-    /// See [`Client`](Client#cancel-safety). Cancelling does not stop the synchronisation.
+    /// See [`Client`](Client#cancel-safety). Cancelling does not stop the synchronisation. With
+    /// [`Wait::ForSync`], later commands wait for its end, even [`be_none`](Self::be_none).
     ///
     /// # Panics
     ///
@@ -216,7 +214,7 @@ impl Client {
         wait: Wait,
     ) -> Result<(), Error> {
         let address = primary.address.clone();
-        let order = join_order(node.into(), primary, wait);
+        let order = Order::BeSecondary(join_order(node.into(), primary, wait));
         self.expect_ok(order).await.map_err(|error| error.with_primary(&address))
     }
 
@@ -400,15 +398,13 @@ impl Client {
     /// the `BeSecondaryResult` event (type 7) arrives. The whole operation has the same timeout as
     /// [`be_secondary`](Self::be_secondary) with [`Wait::ForSync`].
     ///
-    /// The event does not identify its command, so the result of an earlier command that is still
-    /// in progress may be mistaken for this one's. A refusal therefore has
-    /// [`Error::may_have_executed`] set if this client has not seen its previous join end, or if the
-    /// code is `HA_ABORT`.
+    /// Use it if the node may have to step down during its copy: [`be_none`](Self::be_none) then ends
+    /// the join, which fails with `HA_ABORT`.
     ///
-    /// Such a call has not seen its own join end either, so every later refusal has the flag too. That
-    /// lasts until the daemon acknowledges a command that sets the role, or a status shows a role
-    /// other than none. It outlasts a restart of the daemon, which the client cannot tell from an
-    /// outage of the network. To be certain of the result, call [`be_none`](Self::be_none) first.
+    /// The event does not name its join. If it may be that of an earlier one, as after a cancelled call
+    /// or on a new client, this method queries the status. If that does not settle it, the join is sent
+    /// once more, unless another command has set the role since. A refusal has
+    /// [`Error::may_have_executed`] set if an equal join may still go ahead, or if it is `HA_ABORT`.
     ///
     /// # Errors
     ///
@@ -416,6 +412,9 @@ impl Client {
     /// socket is lost before the result arrives, the outcome is unknown. The error is then
     /// [`Lost`](crate::ErrorKind::Lost) if the client [reconnects](crate::Builder::reconnect), and
     /// [`Closed`](crate::ErrorKind::Closed) otherwise.
+    ///
+    /// The error is [`Unconfirmed`](crate::ErrorKind::Unconfirmed) if the daemon reports a success that
+    /// its status does not show.
     ///
     /// The call also fails, with an unknown outcome, if the HA socket fails and the daemon may not
     /// have read the command. After an orderly eviction, it goes on waiting for the result. A proxy
@@ -442,10 +441,7 @@ impl Client {
             let events = self.events().once().subscribe().await?;
             submitted = true;
             let order = join_order(node.into(), primary, Wait::No);
-            let send_by = deadline_after(self.timeout_of(&order)).into_iter().chain(deadline).min();
-            let (sender, undelivered) = oneshot::channel();
-            self.submit(order, send_by, Some(sender)).await?;
-            let result = unless_undelivered(self.join_result(events), undelivered).await;
+            let result = Join { client: self, order, deadline }.run(events).await;
             result.map_err(|error| error.with_primary(&address))
         };
         match deadline {
@@ -492,31 +488,11 @@ impl Client {
         &self.shared.resubscribers
     }
 
-    /// Waits for the result of a join that was sent after `events` had subscribed.
-    async fn join_result(&self, mut events: Events) -> Result<(), Error> {
-        let cursor = Cursor::new(events.subscribed().unwrap_or_default());
-        let result = be_secondary_result(&mut events).await.map_err(|error| {
-            if !error.is_closed() {
-                return error.sent();
-            }
-            // Only the event stream has ended. The client stays usable if it reconnects.
-            let lost = Error::from(Cause::ResultLost(error)).sent();
-            if self.shared.options.reconnect.is_some() { lost } else { lost.closed() }
-        })?;
-        let received = Stamp::now();
-        // An abort can also be that of a previous controller's join.
-        let is_own = result != Err(ErrorCode::HaAbort)
-            && self.link().history().join_results_after(cursor) <= 1;
-        let result = result.map_err(|code| self.refused("be-secondary", Refusal::new(code)));
-        if !is_own {
-            return result.map_err(Error::ambiguous);
-        }
-        // The result stands even if the driver has stopped.
-        let _ = self.command(Command::Joined(received));
-        result
+    pub(crate) fn options(&self) -> &Options {
+        &self.shared.options
     }
 
-    fn refused(&self, what: &'static str, refusal: Refusal) -> Error {
+    pub(crate) fn refused(&self, what: &'static str, refusal: Refusal) -> Error {
         Error::refused(what, refusal, self.shared.options.nso)
     }
 
@@ -534,21 +510,21 @@ impl Client {
     }
 
     async fn send(&self, order: Order) -> Result<Option<Answered>, Error> {
-        let deadline = deadline_after(self.timeout_of(&order));
-        self.submit(order, deadline, None).await
+        self.submit(order, None, JoinOptions::default()).await
     }
 
-    /// Queues the order, and waits for its outcome. The driver enforces the deadline, because only
-    /// it knows whether the reply has already arrived.
-    async fn submit(
+    /// Queues the order, and waits for its outcome until its timeout or `limit`. The driver enforces
+    /// both, because only it knows whether the reply has already arrived.
+    pub(crate) async fn submit(
         &self,
         order: Order,
-        deadline: Option<Instant>,
-        undelivered: Option<oneshot::Sender<Error>>,
+        limit: Option<Instant>,
+        join: JoinOptions,
     ) -> Result<Option<Answered>, Error> {
+        let deadline = deadline_after(self.timeout_of(&order)).into_iter().chain(limit).min();
         let (reply, answered) = oneshot::channel();
         let name = order_name(&order);
-        self.command(Command::Order(Pending { order, name, deadline, reply, undelivered }))?;
+        self.command(Command::Order(Pending { order, name, deadline, reply, join }))?;
         let span = debug_span!("confd_ha_order", order = name);
         answered.instrument(span).await.unwrap_or_else(|_| Err(Error::runtime_gone().sent()))
     }
@@ -563,17 +539,17 @@ impl Client {
         })
     }
 
-    fn command(&self, command: Command) -> Result<(), Error> {
+    pub(crate) fn command(&self, command: Command) -> Result<(), Error> {
         self.shared.commands.send(command).map_err(|_| Error::runtime_gone())
     }
 }
 
-fn join_order(node: NodeId, primary: Node, wait: Wait) -> Order {
+fn join_order(node: NodeId, primary: Node, wait: Wait) -> BeSecondary {
     if wait == Wait::No && matches!(primary.address, Address::Text(_)) {
         // No reply will carry this hint.
         warn!(address = %primary.address, "{}", Hint::USE_IP_ADDRESS);
     }
-    Order::BeSecondary(BeSecondary { node, primary, wait })
+    BeSecondary { node, primary, wait }
 }
 
 fn order_name(order: &Order) -> &'static str {
@@ -584,37 +560,4 @@ fn order_name(order: &Order) -> &'static str {
 fn deadline_after(timeout: Option<Duration>) -> Option<Instant> {
     // A deadline beyond the range of the clock never passes.
     timeout.and_then(|timeout| Instant::now().checked_add(timeout))
-}
-
-/// Waits for `result`, or for the driver to report that the order may not have reached the daemon.
-async fn unless_undelivered(
-    result: impl Future<Output = Result<(), Error>>,
-    undelivered: oneshot::Receiver<Error>,
-) -> Result<(), Error> {
-    let mut result = pin!(result);
-    let mut failure = pin!(async {
-        match undelivered.await {
-            Ok(error) => Err(error),
-            Err(_delivered) => std::future::pending().await,
-        }
-    });
-    poll_fn(|cx| match result.as_mut().poll(cx) {
-        Poll::Pending => failure.as_mut().poll(cx),
-        ready => ready,
-    })
-    .await
-}
-
-/// Waits for the event that reports the outcome of becoming a secondary.
-async fn be_secondary_result(events: &mut Events) -> Result<Result<(), ErrorCode>, Error> {
-    loop {
-        match events.next().await {
-            Some(Ok(Event::Ha { event: HaEvent::BeSecondaryResult(result), .. })) => {
-                return Ok(result);
-            }
-            Some(Ok(_)) => {}
-            Some(Err(error)) => return Err(error),
-            None => return Err(Error::events_ended()),
-        }
-    }
 }

@@ -56,7 +56,7 @@
 //!   [`ErrorKind::Evicted`] and does not reconnect. It [can miss that](Builder::reconnect) in an outage.
 //! - One command (an *order*, in the protocol) is in flight at a time. Commands time out after 5 s,
 //!   except for becoming a secondary; see [`Builder::call_timeout`] and [`Builder::sync_timeout`].
-//! - With [`Builder::reconnect`], the client survives daemon restarts. Commands are never resent.
+//! - With [`Builder::reconnect`], the client survives daemon restarts. Commands are not resent then.
 //! - An [`Error`] prints its cause and a [`Hint`]. Match on [`Error::kind`], and check
 //!   [`Error::is_retryable`] before retrying.
 //!
@@ -110,6 +110,7 @@ mod environment;
 mod error;
 pub mod events;
 mod ha;
+mod join;
 mod secret;
 mod socket;
 mod stamp;

@@ -258,6 +258,8 @@ async fn check_next_order(client: &Client, reaction: &Reaction, case: &str) {
 async fn check_join(daemon: &Daemon, client: &Client, reaction: &Reaction, case: &str) {
     // A short timeout would expire during the subscription, before the order is sent.
     let client = client.with_timeout(LONG);
+    // No earlier join can report after this, so the event needs no status.
+    client.be_none().await.unwrap();
     let mut join = pin!(patiently(Order::BeSecondaryJoined.send(&client), case));
     match reaction {
         // The event arrives, and reports that there is no such primary.
@@ -272,7 +274,7 @@ async fn check_join(daemon: &Daemon, client: &Client, reaction: &Reaction, case:
         // Neither silence nor an eviction proves that no event will follow.
         Reaction::Silent | Reaction::Delay(_) | Reaction::Close => {
             let fault = async {
-                daemon.fake.wait_for_orders(1).await;
+                daemon.fake.wait_for_orders(2).await;
                 if *reaction == Reaction::Close {
                     assert_eq!(client.lost().await.kind(), Evicted, "{case}");
                 }
@@ -290,7 +292,7 @@ async fn check_join(daemon: &Daemon, client: &Client, reaction: &Reaction, case:
             assert!(error.is_closed() && error.may_have_executed(), "{case}: {error}");
         }
     }
-    assert_eq!(daemon.fake.orders().len(), 1, "{case}: the daemon must receive the order once");
+    assert_eq!(daemon.fake.orders().len(), 2, "{case}: the daemon must receive the join once");
 }
 
 /// Returns the text of an error, followed by that of its source.

@@ -77,6 +77,9 @@ pub enum ErrorKind {
     Refused,
     /// The daemon violated the protocol.
     Protocol,
+    /// The daemon reported a successful [join](crate::Client::be_secondary_joined), but its status
+    /// does not show this one.
+    Unconfirmed,
 }
 
 impl Error {
@@ -197,7 +200,7 @@ impl Error {
         }
     }
 
-    /// Marks a refusal as possibly that of another order, so that the outcome is unknown.
+    /// Marks the outcome as unknown, even if this is a refusal, which may be that of another order.
     pub(crate) fn ambiguous(self) -> Self {
         Self { sent: true, ..self }
     }
@@ -388,6 +391,7 @@ pub(crate) enum Cause {
         answer: String,
     },
     Unsolicited,
+    Unconfirmed,
 
     /// The deadline passed while the named order was in flight.
     Busy(&'static str),
@@ -451,6 +455,7 @@ impl Cause {
             | Self::ClosedInHandshake { .. }
             | Self::ClosedInSubscription(_) => ErrorKind::Unavailable,
             Self::Refused { .. } => ErrorKind::Refused,
+            Self::Unconfirmed => ErrorKind::Unconfirmed,
             Self::Malformed(_)
             | Self::MalformedAnswer { .. }
             | Self::MalformedNotification(_)
@@ -567,6 +572,7 @@ impl fmt::Display for Cause {
             Self::MalformedNotification(error) => write!(f, "skipped a malformed notification from the daemon ({error})"),
             Self::Unexpected { what, answer } => write!(f, "unexpected answer to {what}: {answer}"),
             Self::Unsolicited => f.write_str("the daemon sent an unsolicited answer; the connection is closed"),
+            Self::Unconfirmed => f.write_str("the daemon reported a successful join, but its status does not show this one"),
             Self::Busy(other) => write!(f, "this command was not sent: {other} was still unanswered at the deadline"),
             Self::Disconnected(endpoint) => write!(f, "this command was not sent: no connection to {endpoint} by the deadline"),
             Self::Expired => f.write_str("this command was not sent: its deadline had already passed"),

@@ -21,6 +21,12 @@ pub(crate) struct History {
     last_join: Option<BeSecondary>,
     /// Whether nobody can have set the role since `last_join`.
     has_role_of_last_join: bool,
+    /// Whether the daemon has yet to answer anything since a join that differs from its predecessor.
+    is_moving: bool,
+    /// When it last did.
+    moved: Stamp,
+    /// When it was first known, on the newest HA socket, that no other controller's join is running.
+    idle: Option<Stamp>,
     invalidated: Stamp,
     /// When the daemon last acknowledged `be_none` or a promotion.
     left_primary: Stamp,
@@ -133,6 +139,22 @@ impl History {
         self.after(cursor).filter(|entry| entry.effect == Effect::JoinResult).count()
     }
 
+    /// Whether no join of another controller can report its result after `cursor`.
+    pub(crate) fn was_idle_at(&self, cursor: Cursor) -> bool {
+        self.idle.is_some_and(|idle| idle < cursor.subscribed)
+    }
+
+    /// Whether the daemon may have gone from one of this client's joins to another after `cursor`.
+    pub(crate) fn has_moved_after(&self, cursor: Cursor) -> bool {
+        self.is_moving || self.moved > cursor.subscribed
+    }
+
+    /// Whether `order` equals the last join, and nobody can have set the role since.
+    pub(super) fn is_repetition(&self, order: &Order) -> bool {
+        self.has_role_of_last_join
+            && matches!(order, Order::BeSecondary(join) if self.last_join.as_ref() == Some(join))
+    }
+
     /// Moves `joins` past the join that `event` reports. `events` is the cursor of its subscription.
     pub(crate) fn advance_joins(&self, joins: &mut JoinCursor, events: Cursor, event: &HaEvent) {
         // An earlier join may have reported before the subscription.
@@ -193,8 +215,9 @@ impl History {
     fn join_sent(&mut self, join: &BeSecondary) {
         self.invalidated = Stamp::now();
         let previous = self.last_join.replace(join.clone());
-        let is_move =
-            previous.is_none_or(|last| last.node != join.node || last.primary != join.primary);
+        let differs = previous.map(|last| last.node != join.node || last.primary != join.primary);
+        self.is_moving |= differs == Some(true);
+        let is_move = differs != Some(false);
         if is_move {
             self.push(Effect::Move);
         }
@@ -211,6 +234,9 @@ impl History {
 
     /// Records the answer to the last order.
     pub(super) fn answered(&mut self, order: &Order, answer: &Answered) {
+        if std::mem::take(&mut self.is_moving) {
+            self.moved = Stamp::now();
+        }
         match (order, answer) {
             (Order::SecondaryDead(_), _) => {}
             (Order::BePrimary(_) | Order::BeSecondary(_), Answered::Reply(Reply::Refused(_))) => {
@@ -231,6 +257,9 @@ impl History {
 
     /// Records that the daemon had finished every command by `time`.
     pub(super) fn finished(&mut self, time: Stamp) {
+        if time > self.opened {
+            self.idle.get_or_insert(time);
+        }
         let unfinished = self.entries.iter_mut().rev().take_while(|entry| entry.finished.is_none());
         for entry in unfinished.filter(|entry| entry.sent < time) {
             entry.finished = Some(time);
@@ -248,6 +277,7 @@ impl History {
 
     /// Another controller may have set the role since the previous socket ended.
     pub(super) fn socket_opened(&mut self) {
+        self.idle = None;
         self.replaced = self.ended;
         self.opened = Stamp::now();
         self.invalidated = self.opened;

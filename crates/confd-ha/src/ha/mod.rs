@@ -36,7 +36,7 @@ use witness::Witness;
 
 pub(crate) use history::{Cursor, History, JoinCursor};
 pub(crate) use link::Link;
-pub(crate) use queue::{Command, Pending};
+pub(crate) use queue::{Command, JoinOptions, Pending};
 pub(crate) use socket::HaSocket;
 
 /// Sends orders on the HA socket, and reopens it when it closes.
@@ -209,6 +209,10 @@ impl Driver {
         let Some(mut pending) = self.queue.pop() else { return Poll::Pending };
         if pending.is_expired(Instant::now()) {
             pending.finish(Err(Cause::Expired.into()));
+            return Poll::Ready(());
+        }
+        if pending.join.is_repetition && !self.history.borrow().is_repetition(&pending.order) {
+            pending.finish(Err(Cause::Unconfirmed.into()));
             return Poll::Ready(());
         }
         match socket.begin(&mut pending) {

@@ -29,9 +29,16 @@ pub(crate) struct Pending {
     pub(crate) deadline: Option<Instant>,
     /// Closed if the call was cancelled.
     pub(crate) reply: oneshot::Sender<Result<Option<Answered>, Error>>,
-    /// For a join whose caller awaits the result as an event: receives the error if the socket
-    /// fails before the daemon is known to have the order.
+    pub(crate) join: JoinOptions,
+}
+
+/// For a join whose caller awaits the result as an event.
+#[derive(Debug, Default)]
+pub(crate) struct JoinOptions {
+    /// Receives the error if the socket fails before the daemon is known to have the order.
     pub(crate) undelivered: Option<oneshot::Sender<Error>>,
+    /// The order is sent only if an equal one was the last to set the role.
+    pub(crate) is_repetition: bool,
 }
 
 impl Pending {
@@ -131,7 +138,10 @@ mod tests {
 
     fn pending(name: &'static str, deadline: Option<Instant>) -> (Pending, Reply) {
         let (reply, receiver) = oneshot::channel();
-        (Pending { order: Order::Status, name, deadline, reply, undelivered: None }, receiver)
+        (
+            Pending { order: Order::Status, name, deadline, reply, join: JoinOptions::default() },
+            receiver,
+        )
     }
 
     #[test]

@@ -87,10 +87,10 @@ impl HaSocket {
         if !matches!(pending.order, Order::Status) {
             // A caller that waits for nothing relies on delivery, even if it drops the client.
             let is_awaited =
-                pending.order.answer() != Answer::Nothing || pending.undelivered.is_some();
+                pending.order.answer() != Answer::Nothing || pending.join.undelivered.is_some();
             self.set_reset_on_close(is_awaited);
         }
-        if let Some(caller) = pending.undelivered.take() {
+        if let Some(caller) = pending.join.undelivered.take() {
             self.joins.retain(|earlier| !earlier.is_closed());
             self.joins.push(caller);
         }
@@ -264,6 +264,7 @@ mod tests {
 
     use super::*;
     use crate::Client;
+    use crate::ha::JoinOptions;
 
     async fn open() -> (FakeConfd, Arc<Options>, HaSocket) {
         let daemon = FakeConfd::builder().tcp("127.0.0.1:0").start().await.unwrap();
@@ -317,7 +318,7 @@ mod tests {
                 name: "be-secondary",
                 deadline: None,
                 reply: oneshot::channel().0,
-                undelivered: Some(oneshot::channel().0),
+                join: JoinOptions { undelivered: Some(oneshot::channel().0), is_repetition: false },
             };
             socket.begin(&mut join).unwrap();
         }
